@@ -18,7 +18,7 @@ import { Ingester } from './write/ingester.ts';
 import { Unlogged } from './write/unlogged.ts';
 import { Health } from './fail-stop.ts';
 import type { KeyspaceState } from './keys/keyspace-state.ts';
-import type { Settings } from './options.ts';
+import { type Settings, memtableBytesFor } from './options.ts';
 import type { Ground, Recovered } from './recovery.ts';
 import { Rest } from './rest.ts';
 
@@ -47,8 +47,11 @@ export function assemble(ground: Ground, recovered: Recovered, flush: () => void
   const health = new Health(settings, { 'too-many-files': () => files.giveBack(), 'no-space': () => space.noteFull() });
   const tree = new Tree(settings, lasting.manifest, files, cache, (retentions) => keyspaces.watermarks(retentions), runs);
   const readDebt = new ReadDebt(() => merger.wake(), flush);
-  const rows = new RowCache(cache, settings.memtableBytes, memtables);
-  memtables.onFreeze(() => rows.clear());
+  const rows = new RowCache(cache, memtables);
+  memtables.onFreeze(() => {
+    rows.clear();
+    memtables.resize(memtableBytesFor(settings, tree.version.byteLength));
+  });
   const reader = new Reader(memtables, rows, tree, health, readDebt, new DiskWaits(clock, timers, () => fs.diskReads()));
   const reads = (): number => reader.reads;
   keyspaces.attach(reader);
@@ -58,13 +61,25 @@ export function assemble(ground: Ground, recovered: Recovered, flush: () => void
   const onWrite = fs.isHost ? (): void => rest.wake() : (): void => {};
   cache.onData = onWrite;
   health.onEnd(() => rest.stop());
+  const onThread = settings.sparesMemory ? (): void => rest.watchThread() : (): void => {};
   const writing = writingOf(settings, health, tree);
-  const { memtableBytes } = settings;
-  const pace = new WritePace({ clock, timers, memtables, memtableBytes, mergeDebt: () => merger.debt });
-  const { thread, prepare, write, merge } = backgroundOf(settings, health, tree, writing);
+  const pace = new WritePace({ clock, timers, memtables, mergeDebt: () => merger.debt });
+  const { thread, prepare, write, merge } = backgroundOf(settings, health, tree, writing, onThread);
   const quiet = new QuietMerges({ timers, memtables, flushedBytes: () => flusher.bytesWritten, onDue: () => merger.wake() });
   const { tableBytes } = writing;
-  const merger: Merger = new Merger({ settings, health, tree, keyspaces, readDebt, quiet, tableBytes, write: merge, pace, space });
+  const merger: Merger = new Merger({
+    settings,
+    health,
+    memtables,
+    tree,
+    keyspaces,
+    readDebt,
+    quiet,
+    tableBytes,
+    write: merge,
+    pace,
+    space,
+  });
   const freeze: FlusherOptions['freeze'] = async (then, isFreezing) => (commit ?? unlogged)?.freeze(then, isFreezing);
   const flusher: Flusher = new Flusher({
     settings,
@@ -117,9 +132,15 @@ interface Background {
   readonly merge: MergerOptions['write'];
 }
 
-/** Who does the work of flushes and merges. */
-function backgroundOf({ env, background, mergeBytesPerSecond }: Settings, health: Health, tree: Tree, writing: Writing): Background {
-  const thread = background === 'thread' ? BackgroundThread.create() : undefined;
+/** Who does the work of flushes and merges. `onStart`: of a thread. */
+function backgroundOf(
+  { env, background, mergeBytesPerSecond }: Settings,
+  health: Health,
+  tree: Tree,
+  writing: Writing,
+  onStart: () => void,
+): Background {
+  const thread = background === 'thread' ? BackgroundThread.create(onStart) : undefined;
   if (thread === undefined) {
     const pacer = new Pacer(env, mergeBytesPerSecond);
     health.onEnd(() => pacer.stop());

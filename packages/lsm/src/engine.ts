@@ -65,6 +65,15 @@ export interface EngineOptions {
   readonly onFatal?: (error: Error) => void;
 }
 
+/** `openEngine` takes this beside `EngineOptions`, which stay what they are for programs that name every one of them. */
+export interface MemoryUse {
+  /**
+   * Of `memoryLimitBytes`, takes what the store and its load need (default: all that comes in handy). Memtables begin with 8 MiB and grow with the store, blocks
+   * get more than 5 MiB only while they are read again and again, and the background thread ends while nobody writes.
+   */
+  readonly sparesMemory?: boolean;
+}
+
 /** One write of many keys, atomic; built, written once, and not used again. Keys and values are copied. */
 export interface WriteBatch {
   /** `version` is required in a `caller` keyspace (a safe natural number), forbidden in a `latest` one. */

@@ -10,6 +10,7 @@ import type {
   IngestReport,
   Keyspace,
   KeyspaceOptions,
+  MemoryUse,
   Snapshot,
   TreeState,
   UnloggedWriter,
@@ -24,6 +25,7 @@ import type { Segment } from './log/segments.ts';
 import { diskBytesFor, settingsOf } from './options.ts';
 import { type Ground, type Recovered, recover } from './recovery.ts';
 import { BlockCache } from './table/block-cache.ts';
+import { CacheGrowth } from './table/cache-growth.ts';
 import { isAvailable } from './table/codec.ts';
 import { FilePool } from './table/file-pool.ts';
 import { Batch, BatchBuffers } from './write/batch.ts';
@@ -32,7 +34,7 @@ import { Batch, BatchBuffers } from './write/batch.ts';
  * Opens the engine in `options.directory`, and makes it there if the directory is empty. Throws LsmError `corrupt` or
  * `newer-format`, with nothing touched; `invalid` if a keyspace was made with another mode, or the directory is somebody else's; FsError, `locked` if the store is in use.
  */
-export async function openEngine(options: EngineOptions): Promise<Engine> {
+export async function openEngine(options: EngineOptions & MemoryUse): Promise<Engine> {
   const { directory, env, codecs } = settingsOf(options);
   if (codecs.length === 0 || !codecs.every(isAvailable))
     throw new LsmError('invalid', `codecs are one at least, and of those that this runtime has; they were: ${codecs.join(', ')}`);
@@ -42,7 +44,8 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
   try {
     const settings = settingsOf(options, await diskBytesFor(options));
     const files = new FilePool(env.fs, settings.maxOpenFiles);
-    const ground = { settings, files, cache: new BlockCache(settings.blockCacheBytes), owner: {}, space: new DiskSpace(settings) };
+    const cache = new BlockCache(settings.blockCacheBytes, settings.sparesMemory ? new CacheGrowth(settings.env.clock) : undefined);
+    const ground = { settings, files, cache, owner: {}, space: new DiskSpace(settings) };
     return new OpenEngine(ground, await recover(ground), lock);
   } catch (error) {
     await lock?.release();
@@ -198,7 +201,8 @@ class OpenEngine implements Engine {
   }
 
   tree(): TreeState {
-    return this.#parts.tree.describe(this.#parts.merger.current);
+    const { tree, merger, memtables } = this.#parts;
+    return { ...tree.describe(merger.current), memtableLimitBytes: memtables.limitBytes };
   }
 
   close(): Promise<void> {

@@ -1,6 +1,6 @@
 // The engine's options with their defaults, checked once.
 import { type Env, type Logger, silentLogger } from '@distrokv/env';
-import type { Codec, EngineOptions, KeyspaceOptions, WalMode } from './engine.ts';
+import type { Codec, EngineOptions, KeyspaceOptions, MemoryUse, WalMode } from './engine.ts';
 import { LsmError } from './errors.ts';
 
 export interface Settings {
@@ -10,6 +10,8 @@ export interface Settings {
   readonly wal: WalMode;
   readonly logger: Logger;
   readonly memoryLimitBytes: number;
+  readonly sparesMemory: boolean;
+  /** The most: see `memtableBytesFor`. */
   readonly memtableBytes: number;
   /** For tables: indexes, filters and blocks. */
   readonly blockCacheBytes: number;
@@ -37,6 +39,18 @@ const MAX_MEMTABLE_BYTES = 32 << 20;
 const DISK_SHARE = 1 / 64;
 const LEAST_MEMTABLE_BYTES = 1 << 20;
 
+/** Where memory is spared, memtables are halved while they are more than this part of the store, but not below this size. */
+const STORE_SHARE = 1 / 64;
+const SPARING_MEMTABLE_BYTES = 8 << 20;
+
+/** The size of the next memtable, in a store whose tables have so many bytes. */
+export function memtableBytesFor({ memtableBytes, sparesMemory }: Settings, tableBytes: number): number {
+  if (!sparesMemory) return memtableBytes;
+  let bytes = memtableBytes;
+  while (bytes > tableBytes * STORE_SHARE && bytes >= 2 * SPARING_MEMTABLE_BYTES) bytes >>>= 1;
+  return bytes;
+}
+
 /** What a store can have of its disk, its own files included; Infinity where that is more than matters. */
 export async function diskBytesFor({ env: { fs }, directory, memtableBytes }: EngineOptions): Promise<number> {
   if (memtableBytes !== undefined) return Infinity;
@@ -47,7 +61,7 @@ export async function diskBytesFor({ env: { fs }, directory, memtableBytes }: En
 }
 
 /** Throws LsmError `invalid` for an option out of its bounds. `diskBytes`: what the store can have of the disk. */
-export function settingsOf(options: EngineOptions, diskBytes: number = Infinity): Settings {
+export function settingsOf(options: EngineOptions & MemoryUse, diskBytes: number = Infinity): Settings {
   const names = new Set(options.keyspaces.map((keyspace) => keyspace.name));
   if (names.size !== options.keyspaces.length || names.has(''))
     throw new LsmError('invalid', 'keyspaces have different names, none of them empty');
@@ -59,6 +73,7 @@ export function settingsOf(options: EngineOptions, diskBytes: number = Infinity)
     wal: oneOf('wal', options.wal, ['sync', 'nosync', 'none']),
     logger: options.logger ?? silentLogger,
     ...memory,
+    sparesMemory: options.sparesMemory ?? false,
     blockBytes: within('blockBytes', options.blockBytes ?? 4096, 64, 1 << 20),
     mergeFanIn: within('mergeFanIn', options.mergeFanIn ?? 4, 1, 64),
     maxOpenFiles: within('maxOpenFiles', options.maxOpenFiles ?? 2048, 1, 1 << 20),

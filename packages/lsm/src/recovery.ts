@@ -13,7 +13,7 @@ import { Memtables } from './memtable/memtables.ts';
 import { Keyspaces } from './read/keyspaces.ts';
 import { Manifest, ManifestState, readManifest } from './log/manifest.ts';
 import { MANIFEST, parseName, segmentNumbers } from './names.ts';
-import type { Settings } from './options.ts';
+import { type Settings, memtableBytesFor } from './options.ts';
 import type { VersionEdit } from './log/version-edit.ts';
 import { type Run, areDisjoint, makeRun } from './tree/run.ts';
 import { type ReadSegment, SealedSegments, readSegments, sealSegments } from './log/segments.ts';
@@ -60,7 +60,9 @@ export async function recover({ settings, files, cache, owner, space }: Ground):
     const runs = await openRuns(settings, state, files, cache, tables);
     const numbers = segmentNumbers(names, state.walFrom);
     const log = await readSegments(env, directory, numbers, state);
-    const memtables = await replay(settings, state, keyspaces, log.segments);
+    const tableBytes = tables.reduce((sum, { byteLength }) => sum + byteLength, 0);
+    const memtables = new Memtables(memtableBytesFor(settings, tableBytes), state.sequence, keyspaces.byId);
+    await replay(settings, memtables, keyspaces, log.segments);
     // Everything made sense. From here on the directory is ours.
     const hasLog = settings.wal !== 'none';
     // A manifest says that there is a log only behind the making of its first segment, which must be there from then on.
@@ -80,8 +82,7 @@ export async function recover({ settings, files, cache, owner, space }: Ground):
     if (newKeyspaces.length > 0 && !areNamed)
       await manifest.append({ keyspaces: newKeyspaces, ...(hasLog ? { walFrom: state.walFrom, hasLog } : {}) });
     // What a memtable will hold, in a store that has filled some.
-    const storeBytes = tables.reduce((sum, { byteLength }) => sum + byteLength, 0) + sealed.byteLength;
-    space.cover(Math.min(settings.memtableBytes, storeBytes));
+    space.cover(Math.min(memtables.limitBytes, tableBytes + sealed.byteLength));
     await space.keep();
     await space.checkRoom();
     await parents;
@@ -125,13 +126,7 @@ async function openRuns(
 }
 
 /** Puts what the log holds into memtables; what was flushed already comes again, and does no harm. */
-async function replay(
-  { env, memtableBytes }: Settings,
-  state: ManifestState,
-  { byId }: Keyspaces,
-  segments: readonly ReadSegment[],
-): Promise<Memtables> {
-  const memtables = new Memtables(memtableBytes, state.sequence, byId);
+async function replay({ env }: Settings, memtables: Memtables, { byId }: Keyspaces, segments: readonly ReadSegment[]): Promise<void> {
   const slices = new ApplySlices(env);
   for (const { records, path, number } of segments) {
     // Not behind the last one: it may have to go on.
@@ -144,7 +139,6 @@ async function replay(
     }
     memtables.active.publish();
   }
-  return memtables;
 }
 
 /** `first`: what the manifest of a new store begins with. */

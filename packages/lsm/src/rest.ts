@@ -7,6 +7,8 @@ import type { RowCache } from './rows/row-cache.ts';
 import type { BlockCache } from './table/block-cache.ts';
 
 export const LOOK_MS = 10_000;
+/** The thread takes some 15 MiB, and who only reads has no use for it: where memory is spared, it ends when nothing was written for so long. */
+export const THREAD_MS = 4000;
 /** Keys that are written and read from one look to the next: for fewer, nothing need be kept at hand. */
 const MANY = 5000;
 /** Less is not worth a flush, nor a look. */
@@ -29,6 +31,7 @@ export class Rest {
   #timer: Timer | undefined;
   /** Writes and reads, as of the last look. */
   #uses = 0;
+  #threadTimer: Timer | undefined;
 
   constructor(options: RestOptions) {
     this.#options = options;
@@ -40,8 +43,19 @@ export class Rest {
     if (this.#timer === undefined && (memtables.activeBytes >= MUCH_BYTES || cache.dataBytes >= MUCH_BYTES)) this.#wait();
   }
 
+  /** The thread was started. */
+  watchThread(): void {
+    const { timers, memtables, endThread } = this.#options;
+    const { sequence } = memtables;
+    this.#threadTimer ??= timers.after(THREAD_MS, () => {
+      this.#threadTimer = undefined;
+      if (memtables.sequence !== sequence || !endThread()) this.watchThread();
+    });
+  }
+
   stop(): void {
     this.#timer?.cancel();
+    this.#threadTimer?.cancel();
   }
 
   #wait(): void {

@@ -97,7 +97,7 @@ test('rows take no more of memory that had to grow than a memtable may', () => {
   }
   memtables.unfreeze();
   memtables.unfreeze();
-  const rows = new RowCache(new BlockCache(0), bytes, memtables);
+  const rows = new RowCache(new BlockCache(0), memtables);
   const found = Object.assign(new Found(), { bytes: group, end: 1000, version: 1 });
   for (let i = 0; i < 20_000; i++) {
     const wanted = { key: keyOf(i), keyEnd: 3, hash: hashKey(keyOf(i), 0, 3), at: NEWEST };

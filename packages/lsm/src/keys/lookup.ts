@@ -16,5 +16,6 @@ export class Found {
   bytes: Uint8Array = EMPTY;
   start = 0;
   end = 0;
-  version = 0;
+  /** No small integer from the beginning: when the first other one came, V8 would throw away the compiled code of all reads. */
+  version: number = Number.MAX_SAFE_INTEGER;
 }

@@ -32,7 +32,7 @@ export class Memtables {
   readonly frozen: Frozen[] = [];
   /** The engine's own version counter: each write takes the next. */
   sequence: number;
-  readonly #memtableBytes: number;
+  #memtableBytes: number;
   readonly #keyspaces: readonly (KeyspaceState | undefined)[];
   /** Of memtables that were flushed, for the next ones: neither thread's garbage collector would see soon enough how much it is. */
   readonly #spares: MemtableMemory[] = [];
@@ -52,6 +52,19 @@ export class Memtables {
     this.sequence = sequence;
     this.#keyspaces = keyspaces;
     this.active = this.#newMemtable();
+  }
+
+  /** The active one is full with so much. */
+  get limitBytes(): number {
+    return this.#memtableBytes;
+  }
+
+  /** Memtables have another size from the next one on: to be called by who hears of a freeze, while nothing is lent. */
+  resize(bytes: number): void {
+    assert(this.#lent === 0, 'memory that is lent has the size of a memtable');
+    if (bytes === this.#memtableBytes) return;
+    this.#memtableBytes = bytes;
+    this.#spares.length = 0;
   }
 
   get isFull(): boolean {
@@ -132,7 +145,7 @@ export class Memtables {
   }
 
   #keep(memory: MemtableMemory): void {
-    if (this.#isResting) return;
+    if (this.#isResting || memory.arena.byteLength < this.#memtableBytes) return;
     // What had to grow much is not kept, nor more than can be there at a time.
     const isInBounds = memory.arena.byteLength + memory.nodes.byteLength <= 2 * this.#memtableBytes + SMALL_BYTES;
     if (isInBounds && this.#spares.length + this.#lent + this.frozen.length < MAX_FROZEN) this.#spares.push(memory);

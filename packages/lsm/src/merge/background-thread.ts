@@ -21,19 +21,21 @@ interface Pending {
 
 export class BackgroundThread {
   /** Undefined where it has no code to run: then the work is done on this thread. */
-  static create(): BackgroundThread | undefined {
+  static create(onStart: () => void): BackgroundThread | undefined {
     const entry = entryBeside('background-worker.js', import.meta.url);
-    return entry && new BackgroundThread(entry);
+    return entry && new BackgroundThread(entry, onStart);
   }
 
   readonly #entry: URL;
+  readonly #onStart: () => void;
   readonly #pending = new Map<number, Pending>();
   #thread: Thread<JobRequest> | undefined;
   #jobs = 0;
   #crash: Error | undefined;
 
   /** `entry`: what the thread runs; it answers as background-worker.ts does. */
-  constructor(entry: URL) {
+  constructor(entry: URL, onStart: () => void = () => {}) {
+    this.#onStart = onStart;
     this.#entry = entry;
   }
 
@@ -43,7 +45,8 @@ export class BackgroundThread {
 
   /** Starts the thread, unless it was. */
   start(): Thread<JobRequest> {
-    this.#thread ??= startThread<JobRequest, JobAnswer>(this.#entry, {
+    if (this.#thread !== undefined) return this.#thread;
+    this.#thread = startThread<JobRequest, JobAnswer>(this.#entry, {
       onAnswer: (answer) => this.#settle(answer.id, (pending) => settleWith(pending, answer)),
       onCrash: (error) => {
         if (isTransient(error)) this.#thread = undefined;
@@ -51,6 +54,7 @@ export class BackgroundThread {
         for (const id of [...this.#pending.keys()]) this.#settle(id, (pending) => pending.reject(error));
       },
     });
+    this.#onStart();
     return this.#thread;
   }
 

@@ -128,12 +128,12 @@ export class Flusher {
 
   /** After a write: its flush will need room; and half of a memtable is reason enough to get ready. */
   foresee(): void {
-    const { memtables, settings, prepare, onWrite, space } = this.#options;
+    const { memtables, prepare, onWrite, space } = this.#options;
     let memoryBytes = memtables.active.byteLength;
     for (const { memtable } of memtables.frozen) memoryBytes += memtable.byteLength;
     // What comes while nothing can be flushed is little, and would have no room anyway.
     if (!space.isFull) space.cover(memoryBytes);
-    if (memtables.active.byteLength >= settings.memtableBytes / 2) prepare();
+    if (memtables.active.byteLength >= memtables.limitBytes / 2) prepare();
     onWrite();
   }
 
@@ -423,7 +423,7 @@ export class Flusher {
     const { atMs, bytes, ranges } = this.#tried;
     const isWorthIt =
       active.ranges.length !== ranges ||
-      Math.abs(active.byteLength - bytes) >= settings.memtableBytes * RELIEF_SHARE ||
+      Math.abs(active.byteLength - bytes) >= memtables.limitBytes * RELIEF_SHARE ||
       settings.env.clock.monotonicMs() - atMs >= RELIEF_MS;
     this.#isDue = (hasRoom && memtables.frozen.length > 0) || (sequence !== this.#tried.sequence && isWorthIt);
     if (this.#isDue) this.wake();

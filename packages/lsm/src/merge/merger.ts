@@ -22,6 +22,7 @@ import { pickTightMerge } from './tight-merges.ts';
 import type { CurrentMerge, Tree } from '../tree/tree.ts';
 import { bytesOf } from '../tree/version.ts';
 import { WorkLoop } from './work-loop.ts';
+import type { Memtables } from '../memtable/memtables.ts';
 import type { WritePace } from './write-pace.ts';
 
 /** While range deletes are not more than this, they wait for the merges that come anyway. */
@@ -34,6 +35,7 @@ const SLACK = 4;
 export interface MergerOptions {
   readonly settings: Settings;
   readonly health: Health;
+  readonly memtables: Pick<Memtables, 'limitBytes'>;
   readonly tree: Tree;
   readonly keyspaces: Keyspaces;
   readonly readDebt: ReadDebt;
@@ -119,15 +121,20 @@ export class Merger {
 
   /** How far merges lag behind: 0 not at all, 1 so far that flushes wait. */
   get debt(): number {
-    const { tree, settings } = this.#options;
-    const runs = tree.version.freshRuns - settings.mergeFanIn - 1;
-    return Math.max(0, runs / ((SLACK - 1) * settings.mergeFanIn));
+    const fanIn = this.#fanIn;
+    return Math.max(0, (this.#options.tree.version.freshRuns - fanIn - 1) / ((SLACK - 1) * fanIn));
+  }
+
+  /** Of memtables that are smaller than they may be, as many more wait for their merge: no byte is written more often for that. */
+  get #fanIn(): number {
+    const { settings, memtables } = this.#options;
+    return Math.floor((settings.mergeFanIn * settings.memtableBytes) / memtables.limitBytes);
   }
 
   /** Holds up a flush while merges lag far behind, which bounds what a read has to ask. */
   async keepUp(): Promise<void> {
-    const { tree, health, settings, space } = this.#options;
-    const isBehind = (): boolean => tree.version.freshRuns > SLACK * settings.mergeFanIn;
+    const { tree, health, space } = this.#options;
+    const isBehind = (): boolean => tree.version.freshRuns > SLACK * this.#fanIn;
     // On a full disk the usual merges wait for room, and nobody may wait for them.
     while (isBehind() && health.isWritable && !this.#loop.isStuck && !space.isFull) {
       this.#loop.wake();
@@ -199,7 +206,7 @@ export class Merger {
     const { tree, settings, readDebt, quiet, tableBytes, space } = this.#options;
     const { version } = tree;
     const options = {
-      fanIn: settings.mergeFanIn,
+      fanIn: this.#fanIn,
       baseBytes: settings.mergeFanIn * settings.memtableBytes,
       tableBytes,
       rangeDeletes: MAX_LAZY_RANGES,

@@ -20,7 +20,7 @@ function setUp(lateMs: number = 0): { env: MemoryEnv; memtables: Memtables; pace
   let mergeDebt = 0;
   const { clock, timers } = env;
   const late = { ...timers, after: (delayMs: number, callback: () => void) => timers.after(delayMs + lateMs, callback) };
-  const pace = new WritePace({ clock, timers: late, memtables, memtableBytes: MEMTABLE_BYTES, mergeDebt: () => mergeDebt });
+  const pace = new WritePace({ clock, timers: late, memtables, mergeDebt: () => mergeDebt });
   return { env, memtables, pace, setDebt: (debt) => (mergeDebt = debt) };
 }
 

@@ -22,7 +22,6 @@ export interface WritePaceOptions {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly memtables: Memtables;
-  readonly memtableBytes: number;
   /** How far merges lag behind: 0 not at all, 1 so far that flushes stop. */
   readonly mergeDebt: () => number;
 }
@@ -75,10 +74,10 @@ export class WritePace {
   }
 
   #pressure(): number {
-    const { memtables, memtableBytes, mergeDebt } = this.#options;
+    const { memtables, mergeDebt } = this.#options;
     let bytes = memtables.active.byteLength;
     for (const { memtable } of memtables.frozen) bytes += memtable.byteLength;
-    const memory = (bytes / memtableBytes - 1) / (MAX_FROZEN - 1);
+    const memory = (bytes / memtables.limitBytes - 1) / (MAX_FROZEN - 1);
     return Math.min(MAX_PRESSURE, Math.max(memtables.frozen.length > 0 ? memory : 0, mergeDebt()));
   }
 

@@ -352,13 +352,14 @@ export class Reader {
   /** Makes what a search found in a block a row, if it is the newest that tables have of the key. */
   #keepRow(version: Version, search: TableSearch, block: Block): void {
     const rows = this.#rows;
+    const isPassing = rows.isBlockPassing;
     const isRow =
       this.#found.isThere &&
       search.at === NEWEST &&
       this.#blockRows.isWorthRow(block, version, rows.isBrief(this.#memtables.active.byteLength)) &&
       rows.add(version.contents, search, this.#found);
     // For a key that has a row the block is not needed any more.
-    if (isRow) this.#blockRows.noteRow(block, version, search.table as Table, rows);
+    if (isRow) this.#blockRows.noteRow(block, version, search.table as Table, rows, isPassing);
     else if (!block.used) block.used = true;
   }
 

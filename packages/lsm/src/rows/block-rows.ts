@@ -39,10 +39,15 @@ export class BlockRows {
     return ++block.gets > GETS_PER_RESTART * block.restartCount || isNew || !isBrief;
   }
 
-  /** A key of the block, which is one of `table`, has become a row, as the version has it. The caller holds the block: it may have to leave the cache for its own rows. */
-  noteRow(block: Block, version: Version, table: Table, rows: RowCache): void {
+  /**
+   * A key of the block, which is one of `table`, has become a row, as the version has it. The caller holds the block: it may have to leave the cache for its own rows.
+   * `isPassing`: it was read for the second time, and would be for each further key.
+   */
+  noteRow(block: Block, version: Version, table: Table, rows: RowCache, isPassing: boolean): void {
     assert(block.isHeld, 'what rows are made of stays what it is');
-    if (++block.rows !== ROWS_PER_RESTART * block.restartCount || rows.isFull) return;
+    const enough = ROWS_PER_RESTART * block.restartCount;
+    if (isPassing && block.rows === 0) block.rows = enough - 1;
+    if (++block.rows !== enough || rows.isFull) return;
     this.#addAll(block, version, table, rows);
   }
 

@@ -28,7 +28,7 @@ function cacheOf(blocks: BlockCache = new BlockCache(0)): { cache: RowCache; len
     lent.add(memory);
     return memory;
   };
-  return { cache: new RowCache(blocks, MEMTABLE_BYTES, { lend, takeBack: (memory) => void lent.delete(memory) }), lent };
+  return { cache: new RowCache(blocks, { limitBytes: MEMTABLE_BYTES, lend, takeBack: (memory) => void lent.delete(memory) }), lent };
 }
 
 function wantedOf(key: Uint8Array, hash: number = hashKey(key, 0, key.length)): Wanted {

@@ -27,13 +27,14 @@ const GETS_PER_CHECK = 1024;
 
 /** Who has memory of memtables, and does not always need it. */
 export interface MemoryLender {
+  /** What a memtable holds: rows take no more of the memory of each. */
+  readonly limitBytes: number;
   lend(): MemtableMemory | undefined;
   takeBack(memory: MemtableMemory): void;
 }
 
 export class RowCache {
   readonly #cache: BlockCache;
-  readonly #memtableBytes: number;
   readonly #lender: MemoryLender;
   #rows: Rows | undefined;
   #lent: readonly MemtableMemory[] = [];
@@ -49,10 +50,8 @@ export class RowCache {
   #writtenBytes = 0;
   #isBrief = false;
 
-  /** With at most `memtableBytes` of rows in the memory of each memtable. */
-  constructor(cache: BlockCache, memtableBytes: number, lender: MemoryLender) {
+  constructor(cache: BlockCache, lender: MemoryLender) {
     this.#cache = cache;
-    this.#memtableBytes = memtableBytes;
     this.#lender = lender;
   }
 
@@ -88,14 +87,16 @@ export class RowCache {
       this.#contents = contents;
     }
     this.#rows ??= this.#begin();
-    return this.#rows !== undefined && this.#rows.add(wanted, found);
+    if (this.#rows?.add(wanted, found) !== true) return false;
+    if (!this.#isBrief) this.#cache.growth?.excuse();
+    return true;
   }
 
   /** A block has answered a get, while the memtable holds so much. Returns whether a flush will soon end all rows. */
   isBrief(writtenBytes: number): boolean {
     if (++this.#gets % GETS_PER_CHECK === 0) {
       const grown = writtenBytes - this.#writtenBytes;
-      this.#isBrief = grown < 0 || grown * (BRIEF_GETS / GETS_PER_CHECK) > this.#memtableBytes;
+      this.#isBrief = grown < 0 || grown * (BRIEF_GETS / GETS_PER_CHECK) > this.#lender.limitBytes;
       this.#writtenBytes = writtenBytes;
     }
     return this.#isBrief;
@@ -104,6 +105,11 @@ export class RowCache {
   /** An iterator was placed, which has no use for rows. */
   noteSeek(): void {
     if (++this.#seeks === SEEKS_TO_REST) this.#rows?.rest(true);
+  }
+
+  /** Whether the block that was read last had been read before, found no room, and rows would last: it is not likely to stay until it has earned them. */
+  get isBlockPassing(): boolean {
+    return !this.#isBrief && this.#cache.growth?.isMissedAgain === true;
   }
 
   /** Whether new rows would only push out others. */
@@ -119,7 +125,7 @@ export class RowCache {
     const [first, second] = [this.#lender.lend(), this.#lender.lend()];
     if (first !== undefined && second !== undefined) {
       this.#lent = [first, second];
-      return new Rows(this.#cache, [first, second], this.#memtableBytes);
+      return new Rows(this.#cache, [first, second], this.#lender.limitBytes);
     }
     if (first !== undefined) this.#lender.takeBack(first);
     return undefined;

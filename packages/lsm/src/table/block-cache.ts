@@ -13,9 +13,10 @@
 //
 // Pages of rows (rows.ts) stand in line with the blocks. While nobody asks for rows, a block needs to be missed only once to take the place of one.
 //
-// The bound is that of all memory for tables. A little of each stays as long as it is open (`pin`), and comes first. A piece that leaves gives its
+// The bound is that of all memory for tables. A little of each stays as long as it is open (`pin`), and comes first. Data may have less than is left (cache-growth.ts). A piece that leaves gives its
 // memory to the next one that is read, unless somebody still holds it: what is between the two is within the bound, too.
 import { BlockMemory } from './block-memory.ts';
+import type { CacheGrowth } from './cache-growth.ts';
 import { ReadsUnderWay } from './reads-under-way.ts';
 
 /** What a piece costs beside its bytes, about: the objects around it, and its place. */
@@ -169,8 +170,11 @@ export class BlockCache {
   readonly memory: BlockMemory;
   /** Those that are read in the background. */
   readonly reads: ReadsUnderWay;
+  /** Undefined: data may take all that is left of the bound. */
+  readonly growth: CacheGrowth | undefined;
 
-  constructor(maxBytes: number) {
+  constructor(maxBytes: number, growth?: CacheGrowth) {
+    this.growth = growth;
     const burstBytes = Math.min(BURST_BYTES, maxBytes / BURST_PART);
     const freeBytes = Math.min(MAX_FREE_BYTES, Math.floor(Math.max(maxBytes / FREE_PART, burstBytes)));
     this.memory = new BlockMemory(freeBytes);
@@ -235,6 +239,7 @@ export class BlockCache {
   /** Puts a page of rows among the data; its owner finds it. */
   addRows(page: CachePiece): void {
     this.#rowPages++;
+    this.growth?.noteRows(this.rowPagesInUse * (page.memoryBytes + OVERHEAD_BYTES));
     // It has had no time yet to be.
     page.used = true;
     this.#add(this.#data, page, 0, page.memoryBytes);
@@ -248,6 +253,8 @@ export class BlockCache {
       this.#remove(piece);
     }
     this.memory.drop();
+    // Else all that is left would leave at once.
+    if (this.#data.oldest === undefined) this.growth?.beginAnew();
   }
 
   /** Empties the slots of a table that closes. */
@@ -260,16 +267,22 @@ export class BlockCache {
     return this.#maxBytes - this.#pinnedBytes;
   }
 
+  /** Of that, for data. */
+  get #dataRoom(): number {
+    return this.growth === undefined ? this.#maxBytes : this.growth.roomBytes;
+  }
+
   #isWelcome(bytes: number, name: number): boolean {
-    if (bytes < LARGE_BYTES) {
-      if (this.#data.byteLength + this.#metadata.byteLength + bytes + OVERHEAD_BYTES <= this.#room) return true;
-      if (this.#rowPages > this.rowPagesInUse) return true;
-    }
+    const dataBytes = this.#data.byteLength + bytes + OVERHEAD_BYTES;
+    const isInBound = dataBytes + this.#metadata.byteLength <= this.#room;
+    const isInRoom = dataBytes <= this.#dataRoom;
+    if (bytes < LARGE_BYTES && ((isInBound && isInRoom) || this.#rowPages > this.rowPagesInUse)) return true;
     const missed = this.#missed;
     const place = name & (missed.length - 1);
     const rest = name >>> 16 || 1;
     const isSecond = missed[place] === rest;
     missed[place] = isSecond ? 0 : rest;
+    if (isInBound && !isInRoom) this.growth?.noteMiss(bytes, isSecond);
     return isSecond;
   }
 
@@ -292,13 +305,17 @@ export class BlockCache {
 
   #shrink(): void {
     const room = this.#room;
+    const dataRoom = this.#dataRoom;
     let spared = 0;
-    while (this.#data.byteLength + this.#metadata.byteLength > room) {
-      const isDataFirst = this.#data.oldest !== undefined && this.#metadata.byteLength <= room * METADATA_SHARE;
+    while (this.#data.byteLength > dataRoom || this.#data.byteLength + this.#metadata.byteLength > room) {
+      const isInBound = this.#data.byteLength + this.#metadata.byteLength <= room;
+      const isDataFirst = isInBound || (this.#data.oldest !== undefined && this.#metadata.byteLength <= room * METADATA_SHARE);
       const line = isDataFirst || this.#metadata.oldest === undefined ? this.#data : this.#metadata;
       const candidate = line.oldest;
       if (candidate === undefined) return;
-      if (candidate.used && spared++ < MOST_SPARED) {
+      // Rows that are asked for have room of their own there: the few blocks come up so often that no page would have been used since.
+      const isOwnRoom = isInBound && candidate.parent === undefined && this.#rowPages === this.rowPagesInUse;
+      if ((candidate.used || isOwnRoom) && spared++ < MOST_SPARED) {
         candidate.used = false;
         line.unlink(candidate);
         line.append(candidate);

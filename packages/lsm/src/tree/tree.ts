@@ -81,7 +81,7 @@ export class Tree {
   }
 
   /** `merge`: the one that is being done. */
-  describe(merge: CurrentMerge | undefined): TreeState {
+  describe(merge: CurrentMerge | undefined): Omit<TreeState, 'memtableLimitBytes'> {
     const { written, arrived } = this.#manifest.state;
     return {
       tables: this.#version.runs.flatMap(({ level, number: run, tables }) =>
@@ -93,7 +93,6 @@ export class Tree {
       ...(merge && { mergedPercent: merge.progress[0] ?? 0 }),
       arrivedBytes: arrived,
       writtenBytes: [...written.values()].reduce((sum, bytes) => sum + bytes, 0),
-      memtableLimitBytes: this.#settings.memtableBytes,
     };
   }
 

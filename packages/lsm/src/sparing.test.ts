@@ -1,0 +1,173 @@
+// An engine that spares memory: what it takes follows the store and its load, and what it answers is the same.
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { seededRandom, utf8 } from '@distrokv/base';
+import { type Env, createMemoryEnv, createNodeEnv } from '@distrokv/env';
+import type { Engine } from './engine.ts';
+import { Memtables } from './memtable/memtables.ts';
+import { NewEntry } from './memtable/new-entry.ts';
+import { openEngine } from './open.ts';
+import { memtableBytesFor, settingsOf } from './options.ts';
+import { LOOK_MS, THREAD_MS } from './rest.ts';
+import { FIRST_BYTES, WITHIN_MS } from './table/cache-growth.ts';
+
+const MIB = 1 << 20;
+const KEYS = 100_000;
+const VALUE_BYTES = 256;
+const options = { keyspaces: [{ name: 'kv', versions: 'latest' }], wal: 'nosync', sparesMemory: true } as const;
+
+const keyOf = (i: number): Uint8Array => utf8(`key ${String(i).padStart(6, '0')}`);
+const valueOf = (i: number, round: number): Uint8Array => new Uint8Array(VALUE_BYTES).fill(i + round);
+
+interface Time {
+  ms: number;
+  /** Of the wait for the end of the thread. */
+  endOfWait: (() => void) | undefined;
+  /** The next look whether it is at rest. */
+  look: (() => void) | undefined;
+}
+
+/** On the host's disk. Its time goes on only when the test says so. */
+async function open(t: TestContext): Promise<{ engine: Engine; time: Time }> {
+  const directory = mkdtempSync(join(tmpdir(), 'distrokv-sparing-'));
+  const host = createNodeEnv();
+  const time: Time = { ms: 0, endOfWait: undefined, look: undefined };
+  const after: Env['timers']['after'] = (delayMs, callback) => {
+    // Writers are slowed down; but no moment is quiet.
+    if (delayMs <= 50) return host.timers.after(delayMs, callback);
+    if (delayMs === THREAD_MS) time.endOfWait = callback;
+    if (delayMs === LOOK_MS) time.look = callback;
+    return { cancel: () => {} };
+  };
+  const env = { ...host, clock: { ...host.clock, monotonicMs: () => time.ms }, timers: { ...host.timers, after } };
+  const engine = await openEngine({ env, directory, ...options, memtableBytes: 32 * MIB });
+  t.after(async () => {
+    await engine.close();
+    rmSync(directory, { recursive: true });
+  });
+  return { engine, time };
+}
+
+/** Every `step`-th key; those that `isGone` names are deleted. */
+async function write(engine: Engine, round: number, step = 1, isGone: (i: number) => boolean = () => false): Promise<void> {
+  const kv = engine.keyspace('kv');
+  for (let from = 0; from < KEYS; from += 1000 * step) {
+    const batch = engine.batch();
+    for (let i = from; i < Math.min(KEYS, from + 1000 * step); i += step)
+      if (isGone(i)) batch.delete(kv, keyOf(i));
+      else batch.put(kv, keyOf(i), valueOf(i, round));
+    await engine.write(batch);
+  }
+  await engine.flush();
+}
+
+test('memtables grow with the store, up to what they may have', () => {
+  const base = { env: createMemoryEnv({ seed: 1 }), directory: '/db', ...options };
+  const sizes = (more: object): number[] =>
+    [0, 1000, 1024, 2047, 2048, 1 << 20].map((mib) => memtableBytesFor(settingsOf({ ...base, ...more }), mib * MIB) / MIB);
+  assert.deepEqual(sizes({}), [8, 8, 16, 16, 32, 32]);
+  assert.deepEqual(sizes({ memoryLimitBytes: 16 * MIB }), [2, 2, 2, 2, 2, 2]);
+  assert.deepEqual(sizes({ sparesMemory: false }), [32, 32, 32, 32, 32, 32]);
+});
+
+test('a memtable of another size does not lie where smaller or much larger ones lay', () => {
+  const memtables = new Memtables(MIB, 0, []);
+  let next = MIB;
+  memtables.onFreeze(() => memtables.resize(next));
+  for (next of [MIB, MIB, 2 * MIB, 2 * MIB, 2 * MIB, MIB, MIB, MIB]) {
+    for (let i = 0; !memtables.isFull; i++) memtables.active.insert(NewEntry.of(1, keyOf(i), 1, valueOf(i, 0)));
+    memtables.active.publish();
+    memtables.freeze(1);
+    memtables.unfreeze();
+    const { byteLength } = memtables.active.share().arena;
+    assert.equal(memtables.limitBytes, next);
+    assert.ok(byteLength >= next && byteLength < 1.5 * next, `${byteLength} bytes for ${next}`);
+  }
+});
+
+test('small memtables are not merged more often than large ones', async (t) => {
+  const { engine } = await open(t);
+  assert.equal(engine.tree().memtableLimitBytes, 8 * MIB);
+  for (let round = 0; round < 2; round++) await write(engine, round);
+  const { flushes, merges } = engine.stats();
+  assert.ok(flushes >= 7 && merges === 0, `${flushes} flushes, ${merges} merges`);
+});
+
+test('blocks get room while they are read again and again, and not for being read now and then', async (t) => {
+  const { engine, time } = await open(t);
+  await write(engine, 0);
+  const kv = engine.keyspace('kv');
+  const random = seededRandom(1);
+  const seek = (count: number, msEach: number): number => {
+    for (let i = 0; i < count; i++) {
+      time.ms += msEach;
+      const keys = kv.iterator({ gte: keyOf(random.below(KEYS)) });
+      assert.equal(keys.advance(), true);
+      keys.close();
+    }
+    return engine.stats().blockCacheBytes;
+  };
+  const seldom = seek(30_000, WITHIN_MS / 1000);
+  assert.ok(seldom > FIRST_BYTES / 2 && seldom <= FIRST_BYTES, `${seldom} bytes`);
+  const often = seek(60_000, 0);
+  assert.ok(often > 3 * FIRST_BYTES, `${often} bytes`);
+});
+
+test('keys that are read become rows, all of them right, and their blocks are not kept as well', async (t) => {
+  const { engine } = await open(t);
+  const isGone = (i: number): boolean => i % 21 === 0;
+  await write(engine, 0);
+  await write(engine, 1, 3, isGone);
+  const kv = engine.keyspace('kv');
+  const random = seededRandom(2);
+  for (let n = 0; n < 4 * KEYS; n++) {
+    const i = random.below(KEYS);
+    const value = kv.getSync(keyOf(i));
+    if (value?.[VALUE_BYTES - 1] !== (isGone(i) ? undefined : (i + Number(i % 3 === 0)) & 0xff)) assert.fail(`key ${i}, read ${n}`);
+  }
+  const { blockCacheBytes, rowCacheBytes } = engine.stats();
+  const dataBytes = KEYS * VALUE_BYTES;
+  const cachedBytes = blockCacheBytes + rowCacheBytes;
+  assert.ok(cachedBytes > dataBytes && cachedBytes < 1.8 * dataBytes, `${cachedBytes} bytes for ${dataBytes}`);
+});
+
+test('rows of a burst of reads go at rest, though few blocks were kept', async (t) => {
+  const { engine, time } = await open(t);
+  const rest = (): void => {
+    for (let { look } = time; look !== undefined; { look } = time) {
+      time.look = undefined;
+      look();
+    }
+  };
+  await write(engine, 0, 2);
+  await engine.settle();
+  rest();
+  const kv = engine.keyspace('kv');
+  for (let i = 0; i < KEYS; i += 2) kv.getSync(keyOf(i));
+  assert.ok(engine.stats().rowCacheBytes > 4 * MIB);
+  rest();
+  assert.equal(engine.stats().rowCacheBytes, 0);
+});
+
+test('the thread ends when nobody writes, and comes back', async (t) => {
+  const { engine, time } = await open(t);
+  /** Whether it goes on waiting. */
+  const wait = (): boolean => {
+    const { endOfWait } = time;
+    time.endOfWait = undefined;
+    assert.ok(endOfWait, 'there is a thread');
+    endOfWait();
+    return time.endOfWait !== undefined;
+  };
+  for (let round = 0; round < 2; round++) {
+    await write(engine, round, 10);
+    await write(engine, round, 1000);
+    await engine.settle();
+    assert.equal(wait(), true, 'something was written meanwhile');
+    assert.equal(wait(), false);
+  }
+  assert.equal(engine.keyspace('kv').count(), KEYS / 10);
+});
