@@ -77,6 +77,13 @@ export class Leader {
     return new Map([...this.#followers].map(([id, progress]) => [id, progress.match]));
   }
 
+  /** How far the logs of all followers are known to match, `most` at most. */
+  matchedByAll(most: LogIndex): LogIndex {
+    let least = most;
+    for (const { match } of this.#followers.values()) if (match < least) least = match;
+    return least;
+  }
+
   tick(): void {
     this.#ticks++;
     if (this.#transfer !== undefined && this.#ticks >= this.#transfer.endsAtTick) this.#leadOn();

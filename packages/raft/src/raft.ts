@@ -305,6 +305,12 @@ export class Raft {
     return configurationIndex > firstIndex ? configurationIndex : firstIndex;
   }
 
+  /** Entries up to here are applied, and need not be sent to anybody, as long as leader and members stay who they are. */
+  get doneWith(): LogIndex {
+    const { applied } = this.#member.log;
+    return this.#role.role === 'leader' ? this.#role.matchedByAll(applied) : applied;
+  }
+
   /** Entries that are committed and not applied. */
   get backlog(): number {
     return this.#member.log.commit - this.#member.log.applied;

@@ -8,13 +8,13 @@ import { TermRuns } from './terms.ts';
 
 export class LogImage {
   readonly #segments: Segment[] = [];
-  readonly #recent: RecentEntries;
+  readonly recent: RecentEntries;
   #terms: TermRuns = new TermRuns(logIndex(0), term(0));
   #hardState: HardState = { term: term(0), vote: undefined, commit: logIndex(0) };
   #last: LogIndex = logIndex(0);
 
   constructor(recentBytes: number) {
-    this.#recent = new RecentEntries(recentBytes);
+    this.recent = new RecentEntries(recentBytes);
   }
 
   get segments(): readonly Segment[] {
@@ -71,7 +71,7 @@ export class LogImage {
     );
     this.current.addBatch({ first: first.index, offset: at.offset, length: at.length });
     for (const entry of batch.entries) this.#terms.set(entry.index, entry.term);
-    this.#recent.append(batch.entries);
+    this.recent.append(batch.entries);
     this.#last = logIndex(first.index + batch.entries.length - 1);
   }
 
@@ -83,7 +83,7 @@ export class LogImage {
   entries(from: LogIndex, to: LogIndex, maxBytes: number): readonly Entry[] {
     assert(from >= this.firstIndex && to <= this.#last + 1, `entries [${from}, ${to}) are in the log [${this.firstIndex}, ${this.#last}]`);
     if (from >= to) return [];
-    if (from >= this.#recent.first) return this.#recent.read(from, to, maxBytes);
+    if (from >= this.recent.first) return this.recent.read(from, to, maxBytes);
     const at = this.#segments.findLastIndex((s) => s.header.previousIndex < from);
     const segment = defined(this.#segments[at], `the segment of entry ${from}`);
     const end = Math.min(to, this.#hiddenFrom(at));

@@ -180,6 +180,16 @@ export class RaftLog implements LogStorage {
     return this.#image.entries(from, to, maxBytes);
   }
 
+  /** The entries up to `index` are applied, and every follower has them: from now on the files alone keep them. */
+  release(index: LogIndex): void {
+    this.#image.recent.release(index);
+  }
+
+  /** What the last entries take in memory. */
+  get recentBytes(): number {
+    return this.#image.recent.byteLength;
+  }
+
   /** Queues a write. Writes become durable in the order of the calls; those that wait together share one sync. */
   write(write: LogWrite): void {
     if (this.#stopped) return;

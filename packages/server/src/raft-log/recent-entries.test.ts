@@ -39,3 +39,18 @@ test('what nobody has read stays for a while beyond the bound, and no longer', (
   for (let i = 8; i < 20; i++) append(i);
   assert.equal(recent.first, 13, 'of what was not, four times as much may stay');
 });
+
+test('what nobody needs goes though there is room, but for the last entry', () => {
+  const recent = new RecentEntries(1 << 20);
+  const append = (index: number): void =>
+    recent.append([{ index: logIndex(index), term: term(1), kind: 'command', data: new Uint8Array(5000) }]);
+  for (let i = 1; i <= 5; i++) append(i);
+  const each = recent.byteLength / 5;
+  recent.release(logIndex(2));
+  assert.deepEqual([recent.first, recent.byteLength], [3, 3 * each]);
+  recent.release(logIndex(5));
+  assert.deepEqual([recent.first, recent.byteLength], [5, each]);
+  // A new leader overwrites what is not held any more.
+  append(4);
+  assert.deepEqual([recent.first, recent.byteLength], [4, each]);
+});

@@ -20,6 +20,10 @@ export class RecentEntries {
     this.#maxBytes = maxBytes;
   }
 
+  get byteLength(): number {
+    return this.#bytes;
+  }
+
   /** The first index held, or Infinity if none is. */
   get first(): number {
     return this.#entries[this.#dropped]?.index ?? Infinity;
@@ -63,10 +67,18 @@ export class RecentEntries {
     return read;
   }
 
-  #evict(): void {
-    while (this.#bytes > this.#maxBytes && this.#dropped < this.#entries.length - 1) {
+  /**
+   * Nobody is expected to ask for the entries up to `index`. Kept until the bound is reached, each would live long enough for V8 to free it only with a
+   * full collection, and take its memory several times as long as it is held.
+   */
+  release(index: LogIndex): void {
+    this.#evict(index);
+  }
+
+  #evict(releasedTo = 0): void {
+    while (this.#dropped < this.#entries.length - 1) {
       const { index, data } = this.#entries[this.#dropped] as Entry;
-      if (index > this.#readTo && this.#bytes <= UNREAD_FACTOR * this.#maxBytes) break;
+      if (index > releasedTo && this.#bytes <= (index > this.#readTo ? UNREAD_FACTOR : 1) * this.#maxBytes) break;
       this.#bytes -= data.length + ENTRY_OVERHEAD_BYTES;
       // The array is made anew now and then only, and would hold up to a thousand entries until then.
       this.#entries[this.#dropped++] = undefined;

@@ -90,6 +90,11 @@ export class Proposals {
     return this.#gatheredBytes;
   }
 
+  /** Of the commands whose clients wait. */
+  get waitingBytes(): number {
+    return this.#waitingBytes;
+  }
+
   /** Commands whose clients wait. */
   get waiting(): number {
     let count = this.#gathered?.waiters.length ?? 0;

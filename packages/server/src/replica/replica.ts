@@ -411,6 +411,11 @@ export class Replica {
     return { pending: this.#proposals.waiting, failed: this.#proposals.failed };
   }
 
+  /** What the log's last entries take, and the commands of this member's clients that are not applied yet. */
+  get memory(): { readonly recentBytes: number; readonly waitingBytes: number } {
+    return { recentBytes: this.#options.log.recentBytes, waitingBytes: this.#proposals.waitingBytes };
+  }
+
   /** How long it took to apply what is committed. */
   get applyTimes(): ApplyTimes {
     return this.#applier.times;
@@ -516,6 +521,7 @@ export class Replica {
 
   #applied(index: LogIndex): void {
     this.#raft.applied(index);
+    this.#options.log.release(this.#raft.doneWith);
     this.#reads.applied(index);
     this.#work();
   }

@@ -1,0 +1,16 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Solo } from './testing/solo.ts';
+
+test('a leader is done with an entry when it has applied it, and the last follower has it', () => {
+  const solo = new Solo({ size: 3 });
+  solo.elect();
+  solo.drain();
+  solo.accept(2, 1);
+  solo.drain();
+  assert.deepEqual([solo.status.commit, solo.raft.doneWith], [1, 0]);
+  solo.raft.applied(solo.status.commit);
+  assert.equal(solo.raft.doneWith, 0, 'member 3 lacks it');
+  solo.accept(3, 1);
+  assert.equal(solo.raft.doneWith, 1);
+});
