@@ -8,7 +8,7 @@ import { StoreLimitError } from './errors.ts';
 import type { Change, History } from './history.ts';
 import { isEmptyRange, keyRange } from './key-range.ts';
 import type { StoreKeyspaces } from './keyspaces.ts';
-import { KnownHeads, UNKNOWN } from './known-heads.ts';
+import { type KnownHeads, UNKNOWN } from './known-heads.ts';
 import type { Leases } from './leases.ts';
 import type { PlainPut } from './plain-put.ts';
 import { MAX_RANGE_BYTES, keyValue } from './range.ts';
@@ -45,7 +45,7 @@ export class CommandWrites {
   readonly #spaces: StoreKeyspaces;
   readonly #leases: Leases;
   readonly #history: History;
-  readonly #known = new KnownHeads();
+  readonly #known: KnownHeads;
   readonly #counts: StoreCounts;
   /** The revision before the command. */
   #before: Revision = revision(0);
@@ -73,7 +73,15 @@ export class CommandWrites {
   };
   readonly #anybodyWatches: () => boolean;
 
-  constructor(spaces: StoreKeyspaces, leases: Leases, history: History, counts: StoreCounts, anybodyWatches: () => boolean) {
+  constructor(
+    spaces: StoreKeyspaces,
+    leases: Leases,
+    history: History,
+    known: KnownHeads,
+    counts: StoreCounts,
+    anybodyWatches: () => boolean,
+  ) {
+    this.#known = known;
     this.#counts = counts;
     this.#spaces = spaces;
     this.#leases = leases;

@@ -93,3 +93,18 @@ test('as many short keys as it is made for are known, and the oldest go first', 
   assert.equal(count(0, 18_000), 0);
   assert.ok(count(20_000, 40_000) > 18_000, `${count(20_000, 40_000)} of 20,000`);
 });
+
+test('what is known stays known while the ring grows, also where an entry ends with its last word', () => {
+  // Entries of 4, 5, 6 and 7 words: of 5 the first ring takes 51, behind its first word, and is full.
+  for (const length of [4, 12, 20, 28]) {
+    const known = new KnownHeads(1 << 20, 2048);
+    const keyAt = (i: number): Uint8Array => Buffer.from(i.toString(36).padStart(length, '-'));
+    const plainAt = (i: number): Plain => ({ createRevision: i, version: i + 1, lease: BigInt(i % 3) });
+    for (let i = 0; i < 10_000; i++) known.add(keyAt(i), 0, length, headOf(plainAt(i)));
+    const found = Array.from({ length: 10_000 }, (_, i) => recall(known, keyAt(i)));
+    for (const [i, one] of found.entries()) if (one !== undefined) assert.deepEqual(one, plainAt(i));
+    const count = found.filter((one) => one !== undefined).length;
+    // Some find their bucket full.
+    assert.ok(count > 7500, `${count} of 10,000 keys of ${length} bytes`);
+  }
+});

@@ -8,7 +8,7 @@
 //
 // The *buckets* have four places each, in one line of the processor's cache: the hash of a key, and its *position*, which counts the words of
 // all entries so far; so it tells whether the ring has come round since. An entry that finds its bucket full takes the place of the oldest
-// there. Before positions outgrow 30 bits everything is forgotten. Both begin small; a ring that is full is replaced by an empty one twice as
+// there. Before positions outgrow 30 bits everything is forgotten. Both begin small; a ring that is full moves into one twice as
 // large, until it has all that it may have: a store of few keys, or one that ends soon, costs little.
 import { assert, revision } from '@distrokv/base';
 import type { RecordHead } from './record.ts';
@@ -54,6 +54,11 @@ export class KnownHeads {
     this.#begin(firstBytes);
   }
 
+  /** Of the ring. */
+  get byteLength(): number {
+    return this.#bytes.length;
+  }
+
   /** An empty ring, in which nothing is known. */
   #begin(bytes: number): void {
     const ring = new ArrayBuffer(bytes);
@@ -65,6 +70,22 @@ export class KnownHeads {
     this.#places = new Int32Array((bytes / BYTES_PER_PLACE) * PLACE_NUMBERS);
     this.#bucketMask = bytes / BYTES_PER_PLACE / PLACES - 1;
     this.#end = 1;
+  }
+
+  /** The ring has not come round yet, so its entries keep their positions. It takes about a millisecond for the largest. */
+  #double(): void {
+    const [bytes, places, end] = [this.#bytes, this.#places, this.#end];
+    this.#begin(2 * bytes.length);
+    this.#bytes.set(bytes);
+    this.#end = end;
+    for (let at = 0; at < places.length; at += PLACE_NUMBERS)
+      if (places[at + 1] !== 0) this.#note(places[at] as number, places[at + 1] as number);
+  }
+
+  #note(hash: number, position: number): void {
+    const at = this.#oldestOf(this.#bucketOf(hash));
+    this.#places[at] = hash;
+    this.#places[at + 1] = position;
   }
 
   /** Where the entry of the key `bytes[start, end)` lies, good until the next `add`; or UNKNOWN. */
@@ -113,10 +134,7 @@ export class KnownHeads {
     this.#halves[(word + KEY) * 2] = length;
     const keyAt = word * WORD_BYTES + HEADER_BYTES;
     for (let i = 0; i < length; i++) this.#bytes[keyAt + i] = bytes[start + i] as number;
-    const hash = hashOf(bytes, start, end);
-    const at = this.#oldestOf(this.#bucketOf(hash));
-    this.#places[at] = hash;
-    this.#places[at + 1] = position;
+    this.#note(hashOf(bytes, start, end), position);
   }
 
   /** The key was deleted. */
@@ -128,10 +146,9 @@ export class KnownHeads {
   /** The position of so many words in a row; what was in them is gone. */
   #room(words: number): number {
     const left = this.#words - (this.#end & (this.#words - 1));
-    if (left < words) {
-      if (this.#bytes.length < this.#maxBytes) this.#begin(2 * this.#bytes.length);
-      else this.#end += left;
-    }
+    // One that is filled to its last word would come round unseen.
+    if (left <= words && this.#bytes.length < this.#maxBytes) this.#double();
+    else if (left < words) this.#end += left;
     if (this.#end + words > MAX_ROUNDS * this.#words) {
       this.#places.fill(0);
       this.#end = 1;

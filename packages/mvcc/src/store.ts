@@ -24,6 +24,7 @@ import { StoreCounts } from './counts.ts';
 import type { StoreLimitError } from './errors.ts';
 import { History } from './history.ts';
 import { type StoreKeyspaces, keyspacesOf } from './keyspaces.ts';
+import { KnownHeads } from './known-heads.ts';
 import { commandLevels, readLevel, writeLevel } from './levels.ts';
 import { type LogPlace, fromLog } from './log-command.ts';
 import type { LeaseEnd, LeaseTick } from './lease-commands.ts';
@@ -88,6 +89,7 @@ export class Store {
   readonly counts: StoreCounts = new StoreCounts();
   readonly unversioned: UnversionedHashes;
   readonly #engine: Engine;
+  readonly #heads: KnownHeads;
   readonly #rights: DurableRights;
   readonly #spaces: StoreKeyspaces;
   readonly #history: History;
@@ -111,7 +113,9 @@ export class Store {
     if (op.case === 'requestPut') this.#checkPut(op.value);
   };
 
-  constructor(engine: Engine) {
+  /** `headsBytes`: for what is known of the keys that were written lately; a power of two from 64 KiB to 8 MiB, which is the default. */
+  constructor(engine: Engine, { headsBytes }: { readonly headsBytes?: number } = {}) {
+    this.#heads = new KnownHeads(headsBytes);
     this.#engine = engine;
     this.#rights = new DurableRights(engine);
     this.#spaces = keyspacesOf(engine);
@@ -126,7 +130,7 @@ export class Store {
     this.auth = new Auth(this.#spaces);
     this.unversioned = new UnversionedHashes(this.leases, this.auth);
     this.#history = new History(this.#spaces);
-    this.#writes = new CommandWrites(this.#spaces, this.leases, this.#history, this.counts, () => this.watches.isWatched);
+    this.#writes = new CommandWrites(this.#spaces, this.leases, this.#history, this.#heads, this.counts, () => this.watches.isWatched);
     this.watches = new WatchHub({
       history: this.#history,
       revision: this.#state.revision,
@@ -185,6 +189,11 @@ export class Store {
   /** False for an engine that `bootstrap` has not filled yet. */
   get isBootstrapped(): boolean {
     return this.#members.length > 0;
+  }
+
+  /** What it takes of the constructor's `headsBytes`. */
+  get headsBytes(): number {
+    return this.#heads.byteLength;
   }
 
   /** Bytes that the store takes, in memory and on disk: what the quota is held against. */
