@@ -2,7 +2,7 @@
 // and between two of them commands may be applied: what it reads stays as of its revision, until a compaction takes that away.
 import { EMPTY, type Revision, revision } from '@distrokv/base';
 import { type Keyspace, LsmError } from '@distrokv/lsm';
-import { etcdserverpb as pb } from '@distrokv/proto';
+import type { etcdserverpb as pb } from '@distrokv/proto';
 import { ApiError } from './api-errors.ts';
 import { type StoreHash, hashStore } from './hash.ts';
 import type { History } from './history.ts';
@@ -91,8 +91,8 @@ export class Reads {
     const steps = rangeSteps(this.#kv, request, { at, known: this.#counts, patient: true });
     // The header names the revision that was current at the call, whatever the read was as of: not a later one, or a client that goes on to watch
     // from there would miss what came between.
-    const header = revisionHeader(this.#state.revision);
-    return { steps, toResponse: (result) => pb.RangeResponse.create({ header, ...result }) };
+    const seen = this.#state.revision;
+    return { steps, toResponse: (result) => responseOf(seen, result) };
   }
 
   /** As `rangeSteps`, with the keys in chunks of at most `maxBytes`; the result has the last keys. For ranges in key order, without filters. */

@@ -22,11 +22,14 @@ import { type ServiceContext, answer, header, visitorOf, withHeader } from './co
 import type { Compactor } from './compactor.ts';
 import { encodedDeletion, encodedRange, encodedTxn, isLong, workOf, workOfTxn } from './encoded.ts';
 import type { Quota } from './quota.ts';
-import { SLICE_MS, type Waiting, inSlices, roomFor } from './slices.ts';
+import { SLICE_MS, type Waiting, inSlices, roomFor, soonest } from './slices.ts';
 
 /** What a put takes beside its key and value: etcd's estimate, for the quota. */
 const PUT_OVERHEAD_BYTES = 256;
 const RANGE_BOUNDS = exponentialBounds(0.0001, 2, 20);
+
+/** To a range. */
+type Answer = pb.RangeResponse | Encoded;
 
 export class KvService {
   /** Seconds that the store took for ranges, those that it refused apart. */
@@ -53,7 +56,7 @@ export class KvService {
   get handlers(): Handlers<typeof pb.KV> {
     return {
       range: (request, call) =>
-        answer(this.#context, call, () => this.#encodedRange(request, call), request.serializable ? 'from-learners-too' : 'from-voters'),
+        answer(this.#context, call, () => this.#answerRange(request, call), request.serializable ? 'from-learners-too' : 'from-voters'),
       // A put is taken as it comes off the wire, and goes into the log like that.
       put: Object.assign((request: pb.PutRequest, call: ServerCall) => this.#answerPut(request, call), { read: readPut }),
       deleteRange: (request, call) => answer(this.#context, call, () => this.#encodedDeletion(request, call)),
@@ -80,27 +83,58 @@ export class KvService {
   }
 
   /** `by`: the call that it is done for. */
-  async range(request: pb.RangeRequest, by: Credentials, waiting?: Waiting): Promise<pb.RangeResponse> {
-    const { env, replica, store } = this.#context;
+  async range(request: pb.RangeRequest, by: Credentials): Promise<pb.RangeResponse> {
     checkRange(request);
-    if (!request.serializable) await replica.linearize();
+    if (!request.serializable) await this.#context.replica.linearize();
+    return this.#read(request, by, undefined);
+  }
+
+  /** No async functions on this way: for a single key they would cost a fifth of all. */
+  #answerRange(request: pb.RangeRequest, call: ServerCall): Answer | Promise<Answer> {
+    const { replica } = this.#context;
+    checkRange(request);
+    if (request.serializable || replica.isCurrent) return this.#encodedRead(request, call);
+    return replica.linearize().then(() => this.#encodedRead(request, call));
+  }
+
+  #encodedRead(request: pb.RangeRequest, call: ServerCall): Answer | Promise<Answer> {
+    const read = this.#read(request, call, call);
+    return read instanceof Promise ? read.then((response) => this.#encodedRange(response, call)) : this.#encodedRange(read, call);
+  }
+
+  /** Of what is applied now. */
+  #read(request: pb.RangeRequest, by: Credentials, waiting: Waiting | undefined): pb.RangeResponse | Promise<pb.RangeResponse> {
+    const { env, store } = this.#context;
     visitorOf(this.#context, by)?.rights.checkRead(request);
     const beganMs = env.clock.monotonicMs();
-    let times = this.rangeTimes.refused;
     try {
       const { steps, toResponse } = store.reads.rangeSteps(request);
-      const response = toResponse(await inSlices(env, steps, waiting));
-      times = this.rangeTimes.done;
-      return withHeader(this.#context, response);
-    } finally {
-      times.observe((env.clock.monotonicMs() - beganMs) / 1000);
+      const result = soonest(env, steps, waiting);
+      if (!(result instanceof Promise)) return this.#done(toResponse(result), beganMs);
+      return result.then(
+        (found) => this.#done(toResponse(found), beganMs),
+        (error: unknown) => this.#refused(error, beganMs),
+      );
+    } catch (error) {
+      return this.#refused(error, beganMs);
     }
   }
 
-  async #encodedRange(request: pb.RangeRequest, waiting: ServerCall): Promise<pb.RangeResponse | Encoded> {
-    const response = await this.range(request, waiting, waiting);
-    const encoded = response.kvs.length < 2 ? response : await inSlices(this.#context.env, encodedRange(response), waiting);
-    return encoded === response ? this.#whenThereIsRoom(response, workOf(response.kvs)) : encoded;
+  #done({ header: told, kvs, more, count }: pb.RangeResponse, beganMs: number): pb.RangeResponse {
+    this.rangeTimes.done.observe((this.#context.env.clock.monotonicMs() - beganMs) / 1000);
+    return { header: header(this.#context, told?.revision ?? 0), kvs, more, count };
+  }
+
+  #refused(error: unknown, beganMs: number): never {
+    this.rangeTimes.refused.observe((this.#context.env.clock.monotonicMs() - beganMs) / 1000);
+    throw error;
+  }
+
+  #encodedRange(response: pb.RangeResponse, waiting: Waiting): Answer | Promise<Answer> {
+    if (response.kvs.length < 2) return this.#whenThereIsRoom(response, workOf(response.kvs));
+    return inSlices(this.#context.env, encodedRange(response), waiting).then((encoded) =>
+      encoded === response ? this.#whenThereIsRoom<Answer>(response, workOf(response.kvs)) : encoded,
+    );
   }
 
   async #encodedDeletion(request: pb.DeleteRangeRequest, waiting: ServerCall): Promise<pb.DeleteRangeResponse | Encoded> {

@@ -18,6 +18,15 @@ export interface Waiting {
 
 /** Runs work that comes in steps. Stops when nobody waits for the result any more. */
 export function inSlices<T>(env: Env, steps: Steps<T>, waiting: Waiting | undefined): Promise<T> {
+  try {
+    return Promise.resolve(soonest(env, steps, waiting));
+  } catch (error) {
+    return Promise.reject(error as Error);
+  }
+}
+
+/** As `inSlices`; but what comes of work that needs one step only is returned, or thrown, at once. */
+export function soonest<T>(env: Env, steps: Steps<T>, waiting: Waiting | undefined): T | Promise<T> {
   return slicesOf(env).run(steps, waiting);
 }
 
@@ -48,14 +57,10 @@ class Slices {
     this.#env = env;
   }
 
-  run<T>(steps: Steps<T>, waiting: Waiting | undefined): Promise<T> {
+  run<T>(steps: Steps<T>, waiting: Waiting | undefined): T | Promise<T> {
     if (this.#isOver) return this.#runLong(steps, waiting, undefined);
-    try {
-      const first = steps.next();
-      return first.done === true ? Promise.resolve(first.value) : this.#runLong(steps, waiting, first);
-    } catch (error) {
-      return Promise.reject(error as Error);
-    }
+    const first = steps.next();
+    return first.done === true ? first.value : this.#runLong(steps, waiting, first);
   }
 
   pass(bytes: number): Promise<void> | undefined {

@@ -282,8 +282,8 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a range names a revision later than the one it was read at',
     file: 'mvcc/dist/reads.js',
-    find: 'pb.RangeResponse.create({ header, ...result })',
-    replace: 'pb.RangeResponse.create({ header: revisionHeader(this.#state.revision), ...result })',
+    find: 'responseOf(seen, result)',
+    replace: 'responseOf(this.#state.revision, result)',
     also: [ONE_KEY_PER_STEP],
   },
   // --- The engine ---
