@@ -31,8 +31,8 @@ export interface Host {
   readonly pid: number;
   /** Runs for hours from here on: a reader of its output that goes away no longer ends it, and a thrown error that nobody caught goes to `onCrash`, once, before exit code 1. */
   becomeServer(onCrash: (error: unknown) => void, memoryLimitBytes?: number): void;
-  /** Collects less often from here on. For a server that has started: whatever of Node is loaded later has to be compiled. */
-  letHeapGrow(memoryLimitBytes?: number): void;
+  /** Sets how garbage is collected from here on. For a server that has started: whatever of Node is loaded later has to be compiled. */
+  tuneCollector(): void;
   /**
    * Calls `listener` for the first SIGINT or SIGTERM, when the terminal is closed that this process is on, or when the parent that holds the other end of
    * the ipc channel is gone; a second signal ends the process at once.

@@ -11,7 +11,7 @@ test('an idle server collects once after a burst, a busy one or one with a large
     collected++;
     now.rss = 150 * MIB; // of which 50 are in use now
   };
-  const look = idleCollector({ cpuMicros: () => now.cpu, memory: () => now, collect }, 1000);
+  const look = idleCollector({ cpuMicros: () => now.cpu, memory: () => now, collectYoung: () => {}, collect }, 1000);
   const lookAfter = (cpuMs: number, rss: number, heapUsed = 20): number => {
     now.cpu += cpuMs * 1000;
     now.rss = rss * MIB;
@@ -34,7 +34,7 @@ test('a server that stays quiet collects what was let go of meanwhile, ever more
     collected++;
     now.cpu += 500_000;
   };
-  const look = idleCollector({ cpuMicros: () => now.cpu, memory: () => now, collect }, 1000);
+  const look = idleCollector({ cpuMicros: () => now.cpu, memory: () => now, collectYoung: () => {}, collect }, 1000);
   const collectionsAfter = (cpuMs: number): number => {
     now.cpu += cpuMs * 1000;
     look();
@@ -54,7 +54,7 @@ test('near its limit a server collects what came since the last time', () => {
     collected++;
     now.external = 60 * MIB; // of which all are in use
   };
-  const look = limitKeeper({ cpuMicros: () => 0, memory: () => now, collect }, 160 * MIB);
+  const look = limitKeeper({ cpuMicros: () => 0, memory: () => now, collectYoung: () => {}, collect }, 160 * MIB);
   const lookAt = (rss: number, external: number): number => {
     now.rss = rss * MIB;
     now.external = external * MIB;
@@ -71,7 +71,7 @@ test('near its limit a server collects what came since the last time', () => {
 test('what is swept after the collection is not taken for what is in use', () => {
   const now = { rss: 160 * MIB, heapUsed: 20 * MIB, external: 60 * MIB };
   let collected = 0;
-  const look = limitKeeper({ cpuMicros: () => 0, memory: () => now, collect: () => void collected++ }, 160 * MIB);
+  const look = limitKeeper({ cpuMicros: () => 0, memory: () => now, collectYoung: () => {}, collect: () => void collected++ }, 160 * MIB);
   const lookAt = (external: number): number => {
     now.external = external * MIB;
     look();
@@ -86,4 +86,24 @@ test('a process without a free handle, which cannot be told its memory, goes on'
   };
   for (const code of ['EMFILE', 'ENFILE']) whereTold(failing(code));
   assert.throws(() => whereTold(failing('EIO')), /EIO/);
+});
+
+test('near its limit a server does not collect everything for what is young', () => {
+  const now = { rss: 160 * MIB, heapUsed: 20 * MIB, external: 0 };
+  let [old, young, whole] = [0, 0, 0];
+  const collectYoung = (): void => {
+    young++;
+    now.external = old * MIB;
+  };
+  const look = limitKeeper({ cpuMicros: () => 0, memory: () => now, collectYoung, collect: () => void whole++ }, 160 * MIB);
+  const lookAt = (oldMiB: number, youngMiB: number): number[] => {
+    old = oldMiB;
+    now.external = (oldMiB + youngMiB) * MIB;
+    look();
+    return [young, whole];
+  };
+  assert.deepEqual(lookAt(0, 0), [1, 1], 'what lives is not known yet');
+  assert.deepEqual(lookAt(1, 10), [2, 1]);
+  assert.deepEqual(lookAt(2, 1), [2, 1]);
+  assert.deepEqual(lookAt(6, 1), [3, 2]);
 });

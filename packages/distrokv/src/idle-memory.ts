@@ -36,6 +36,8 @@ export interface MemoryHost {
   memory(): { readonly rss: number; readonly heapUsed: number; readonly external: number };
   /** `thoroughly`: gives the system back all that the heap does not need, too, see SMALL_HEAP_BYTES. */
   collect(thoroughly: boolean): void;
+  /** Of the young generation alone, which takes a twentieth of the time. */
+  collectYoung(): void;
 }
 
 /** To be called about every `periodMs`. */
@@ -71,12 +73,17 @@ export function idleCollector(host: MemoryHost, periodMs: number): () => void {
  */
 export function limitKeeper(host: MemoryHost, limitBytes: number): () => void {
   let left = 0;
-  return () => {
+  const isWorthIt = (): boolean => {
     const { rss, heapUsed, external } = host.memory();
     // Buffers count until they are swept, some time after the collection that found them.
     left = Math.min(left, heapUsed + external);
-    const added = heapUsed + external - left;
-    if (rss < limitBytes * NEAR || added < limitBytes * WORTH_SHARE || heapUsed > MOST_HEAP_BYTES) return;
+    return rss >= limitBytes * NEAR && heapUsed + external - left >= limitBytes * WORTH_SHARE && heapUsed <= MOST_HEAP_BYTES;
+  };
+  return () => {
+    if (!isWorthIt()) return;
+    // Most of it is what requests have just left.
+    host.collectYoung();
+    if (!isWorthIt()) return;
     host.collect(false);
     const after = host.memory();
     left = after.heapUsed + after.external;
@@ -109,7 +116,12 @@ function repeat(periodMs: number, lookerOf: (host: MemoryHost) => () => void): v
     gc();
     if (thoroughly) gc(most);
   };
-  const look = lookerOf({ cpuMicros, memory: () => process.memoryUsage(), collect });
+  const collectYoung = (): void => {
+    gc ??= collector();
+    // The second waits until the buffers that the first has found are swept.
+    for (let i = 0; i < 2; i++) gc({ type: 'minor' });
+  };
+  const look = lookerOf({ cpuMicros, memory: () => process.memoryUsage(), collect, collectYoung });
   setInterval(() => whereTold(look), periodMs).unref();
 }
 

@@ -48,7 +48,7 @@ test('V8 knows the flags that a server sets', async () => {
       `import { createProcessHost } from ${JSON.stringify(host)};
        const host = createProcessHost();
        host.becomeServer(() => {});
-       host.letHeapGrow();`,
+       host.tuneCollector();`,
     ],
     { stdio: ['ignore', 'pipe', 'pipe'] },
   );

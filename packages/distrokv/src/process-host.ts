@@ -6,6 +6,7 @@ import { performance } from 'node:perf_hooks';
 import { setImmediate as turn } from 'node:timers/promises';
 import { isatty } from 'node:tty';
 import { setFlagsFromString } from 'node:v8';
+import { laterFlags } from './later-flags.ts';
 import { CommandError, usage } from './errors.ts';
 import { collectAbove, collectWhenIdle } from './idle-memory.ts';
 import type { Host, Input, Output, StopListener } from './host.ts';
@@ -14,16 +15,8 @@ import { linesOf } from './lines.ts';
 /** One Ctrl-C reaches a child of npm twice, from the terminal and from npm: signals this close together are one. */
 const sameSignalMs = 500;
 
-/**
- * How much more than what was alive after a full collection may be there before the next one. The buffers that a server holds count too: what the heap
- * itself keeps is small beside the log's entries and the requests that pass through, and V8's own choice then lets it collect once or twice a second.
- * 300% is the most that V8 would choose by itself.
- */
-const heapGrowth = '--heap-growing-percent=300';
 /** The flags of runtime-flags.ts count before the limits that a thread is started with. This one has what it needs: from here on the limits hold. */
 const threadsAsLimited = ['--min-semi-space-size=0', '--max-semi-space-size=0'];
-/** A server that may take less is left to V8's own choice. */
-const AMPLE_BYTES = 512 << 20;
 
 export function createProcessHost(): Host {
   if (outlivesTerminal()) process.on('SIGHUP', () => {});
@@ -58,8 +51,8 @@ export function createProcessHost(): Host {
       process.on('uncaughtException', crash);
       process.on('unhandledRejection', crash);
     },
-    letHeapGrow(memoryLimitBytes = Infinity) {
-      if (memoryLimitBytes >= AMPLE_BYTES) setFlagsFromString(heapGrowth);
+    tuneCollector() {
+      for (const flag of laterFlags(process.versions.v8)) setFlagsFromString(flag);
     },
     onStopRequest,
     run: runProgram,

@@ -8,17 +8,17 @@ export const SERVER_FLAGS: readonly string[] = [
   // One thread for the compiler and the collector beside the loop, not four: the work is the same, but it does not take the processors from other members, clients, and the disk's threads.
   '--v8-pool-size=1',
   // MiB that the heap may grow to before V8 begins to adapt its limit to what lives: buffers that pass through count, too, and a young server collects for them all the time.
-  '--initial-old-space-size=128',
+  '--initial-old-space-size=32',
   // MiB of the young generation from the start: what a request needs is dead before it is full. V8 begins with one, and doubles.
-  '--min-semi-space-size=16',
-  // It would grow to 32 under load, of which it has three.
-  '--max-semi-space-size=16',
+  '--min-semi-space-size=8',
+  // It would grow to 32 under load, and takes twice as much.
+  '--max-semi-space-size=8',
 ];
 
 /** Of glibc, whose own values grow with what was allocated: a large buffer that is free goes back to the system. */
 export const SERVER_VARIABLES: Readonly<Record<string, string>> = {
-  MALLOC_MMAP_THRESHOLD_: String(1 << 20),
-  MALLOC_TRIM_THRESHOLD_: String(16 << 20),
+  MALLOC_MMAP_THRESHOLD_: String(256 << 10),
+  MALLOC_TRIM_THRESHOLD_: String(2 << 20),
   // Two heaps for all threads: each would have its own, and keep what its busiest moment took.
   MALLOC_ARENA_MAX: '2',
 };

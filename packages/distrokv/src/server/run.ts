@@ -93,7 +93,7 @@ async function serve(host: Host, options: StartOptions, { announcer, manager }: 
   host.becomeServer((error) => logger.fatal('the server crashed', { error }), config.memoryLimitBytes);
   const stopRequested = new Promise<string>((resolve) => host.onStopRequest(resolve));
   const running = await start(options);
-  host.letHeapGrow(config.memoryLimitBytes);
+  host.tuneCollector();
   announcer.started(config, running);
   const became = running.ready.then(() => {
     announcer.ready(config, running);

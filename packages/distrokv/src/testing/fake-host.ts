@@ -51,7 +51,7 @@ export class FakeHost implements Host {
 
   becomeServer(): void {}
 
-  letHeapGrow(): void {}
+  tuneCollector(): void {}
 
   onStopRequest(listener: StopListener): void {
     this.requestStop = listener;
