@@ -13,4 +13,5 @@ export type { CallOptions, PoolOptions, TlsOptions } from './pool.ts';
 export type { WatchOptions } from './watch.ts';
 export { type SnapshotOptions, snapshot } from './snapshot.ts';
 export { type BytesLike, type KeySelection, keyRange } from './ranges.ts';
+export { memoryOf } from './memory.ts';
 export { authpb, browse, etcdserverpb, mvccpb } from '@distrokv/proto';

@@ -102,6 +102,10 @@ class Http2Connection<Context> implements ClientConnection<Context> {
     return this.#core.takeOutput();
   }
 
+  get queuedBytes(): number {
+    return this.#core.sender.queuedBytes;
+  }
+
   get outputBytes(): number {
     return this.#core.sender.output.length;
   }

@@ -135,6 +135,8 @@ export interface Connection {
   takeOutput(): readonly Uint8Array[];
   /** Bytes that `takeOutput` would give now. */
   readonly outputBytes: number;
+  /** Bytes of data that wait behind those, for room in the output or in a window. */
+  readonly queuedBytes: number;
   /**
    * More output than `options.outputBytes` waits to be taken: stop reading from the socket until it is false again (only
    * servers ever say so, so two peers cannot wait for each other).

@@ -23,6 +23,7 @@ const groups = [
   proto.mvccpb,
   proto.peer,
   proto.reflection,
+  proto.usage,
 ];
 const items = groups.flatMap((group) => Object.values(group) as unknown[]).filter((item) => typeof item === 'object' && item !== null);
 

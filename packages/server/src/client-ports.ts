@@ -7,6 +7,7 @@ import { Gateway } from './gateway/gateway.ts';
 import { Access } from './http/access.ts';
 import { HttpSide } from './http/http-side.ts';
 import { root } from './http/root.ts';
+import { budgetOf } from './memory-budget.ts';
 import { OVERHEAD_BYTES, type Ports, type PortsOptions, listenOn, serverOf } from './ports.ts';
 import { ETCD_API_VERSION } from './services/maintenance.ts';
 import { TlsFiles } from './tls-files.ts';
@@ -32,7 +33,7 @@ export function clientPorts({ config, env, logger }: PortsOptions): ClientTransp
             tracer.note(call);
           },
     ...(!hasHttpPorts && passingTo(http)),
-    http2: connectionOptionsOf(config),
+    http2: { ...connectionOptionsOf(config), connectionQueueBytes: budgetOf(config.memoryLimitBytes).answerBytes },
   });
   addReflection(server);
   const { name, grpcGateway: hasGateway = true } = config;
@@ -48,6 +49,7 @@ export function clientPorts({ config, env, logger }: PortsOptions): ClientTransp
   return {
     counts: server.counts,
     callTimes: times,
+    unsentBytes: () => server.unsentBytes,
     gateway: gateway.handler,
     addService: (service, handlers) => server.addService(service, handlers),
     connectLocally: (target) => server.connectLocally(target),

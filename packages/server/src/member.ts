@@ -126,7 +126,7 @@ export class Member {
       requestTimeoutMs: config.requestTimeoutMs,
       slowApplyMs: config.slowApplyMs,
       maxCommandBytes: config.maxRequestBytes,
-      maxWaitingBytes: config.memoryLimitBytes === undefined ? undefined : budgetOf(config.memoryLimitBytes).waitingBytes,
+      maxWaitingBytes: budgetOf(config.memoryLimitBytes).waitingBytes,
       onLevel: (level) => this.#markLevel(level),
       onFatal,
       onClusterUuid: () => this.#introductions.uuidKnown(),

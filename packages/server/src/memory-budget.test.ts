@@ -8,13 +8,22 @@ test('the parts of a budget stay within it, and grow with it', () => {
   let before = budgetOf(0);
   assert.deepEqual(before, budgetOf(LEAST_MEMORY_BYTES));
   for (let limit = LEAST_MEMORY_BYTES; limit < 64 * 1024 * MIB; limit *= 1.5) {
-    const { engineBytes, recentBytes, waitingBytes } = budgetOf(limit);
-    assert.ok(engineBytes + recentBytes + waitingBytes < limit - 64 * MIB, String(limit));
-    assert.ok(engineBytes >= before.engineBytes && recentBytes >= before.recentBytes && waitingBytes >= before.waitingBytes);
-    before = { engineBytes, recentBytes, waitingBytes };
+    const budget = budgetOf(limit);
+    const { engineBytes, headsBytes, recentBytes, waitingBytes } = budget;
+    assert.ok(engineBytes + headsBytes + recentBytes + waitingBytes < limit - 64 * MIB, String(limit));
+    assert.ok(Number.isInteger(Math.log2(headsBytes)));
+    for (const part of Object.keys(budget) as (keyof typeof budget)[]) assert.ok(budget[part] >= before[part], part);
+    before = budget;
   }
 });
 
 test('by default the engine has 256 MiB', () => {
-  assert.deepEqual(budgetOf(DEFAULT_MEMORY_BYTES), { engineBytes: 256 * MIB, recentBytes: 8 * MIB, waitingBytes: 64 * MIB });
+  assert.deepEqual(budgetOf(DEFAULT_MEMORY_BYTES), {
+    engineBytes: 256 * MIB,
+    headsBytes: 8 * MIB,
+    recentBytes: 8 * MIB,
+    waitingBytes: 64 * MIB,
+    peerBytes: 32 * MIB,
+    answerBytes: 64 * MIB,
+  });
 });

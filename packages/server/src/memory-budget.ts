@@ -1,28 +1,41 @@
 // How a member shares the memory that it may take among all that grows with use. The rest is for the garbage collector to keep (the command line does that).
+// These are bounds: the engine takes of its part what store and load need, and the queues are empty but for a moment, or while somebody is slow.
 
 /** What Node, the program and its threads take in any case. */
 const RUNTIME_BYTES = 96 << 20;
 /** Less than this would not hold a few requests. */
 export const LEAST_MEMORY_BYTES: number = 128 << 20;
-/** With these, `DEFAULT_MEMORY_BYTES` gives the storage engine and the log what they have by themselves. */
+/** With these, `DEFAULT_MEMORY_BYTES` gives each part what it has by itself. */
+const MOST_HEADS_BYTES = 8 << 20;
 const MOST_RECENT_BYTES = 8 << 20;
 const MOST_WAITING_BYTES = 64 << 20;
+const MOST_PEER_BYTES = 32 << 20;
 export const DEFAULT_MEMORY_BYTES: number = RUNTIME_BYTES + 2 * (256 << 20);
 
 export interface MemoryBudget {
   /** Of the storage engine: memtables, blocks, indexes and rows. */
   readonly engineBytes: number;
+  /** Of what is known of the keys that were written lately; a power of two. Their hash table takes a quarter more. */
+  readonly headsBytes: number;
   /** Of the log's last entries, for followers that are close behind. */
   readonly recentBytes: number;
   /** Of commands that wait to be proposed; more are refused. */
   readonly waitingBytes: number;
+  /** Of messages that wait for one slow peer; more are dropped. */
+  readonly peerBytes: number;
+  /** Of answers that wait for one slow connection of a client; with more, its new calls are refused. */
+  readonly answerBytes: number;
 }
 
-export function budgetOf(limitBytes: number): MemoryBudget {
+export function budgetOf(limitBytes: number = DEFAULT_MEMORY_BYTES): MemoryBudget {
   const rest = Math.max(limitBytes, LEAST_MEMORY_BYTES) - RUNTIME_BYTES;
+  const waitingBytes = Math.min(MOST_WAITING_BYTES, Math.floor(rest / 2));
   return {
     engineBytes: Math.floor(rest / 2),
+    headsBytes: Math.min(MOST_HEADS_BYTES, 2 ** Math.floor(Math.log2(rest / 16))),
     recentBytes: Math.min(MOST_RECENT_BYTES, Math.floor(rest / 16)),
-    waitingBytes: Math.min(MOST_WAITING_BYTES, Math.floor(rest / 2)),
+    waitingBytes,
+    peerBytes: Math.min(MOST_PEER_BYTES, waitingBytes),
+    answerBytes: waitingBytes,
   };
 }

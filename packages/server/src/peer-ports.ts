@@ -1,4 +1,5 @@
 // Where the others reach a member, and from where it reaches them.
+import { budgetOf } from './memory-budget.ts';
 import { Peers } from './peers/peers.ts';
 import { type PortsOptions, listenOn, serverOf } from './ports.ts';
 import { TlsFiles } from './tls-files.ts';
@@ -10,7 +11,8 @@ const PEER_BATCH_BYTES = 16 << 20;
 export function peerPorts(options: PeerOptions, { config, env, logger }: PortsOptions): PeerTransport {
   const maxReceiveBytes = PEER_BATCH_BYTES + 2 * config.maxRequestBytes;
   let tls: TlsFiles | undefined;
-  const peers = new Peers({ ...options, env, logger, maxReceiveBytes, tls: () => tls?.client });
+  const maxQueuedBytes = budgetOf(config.memoryLimitBytes).peerBytes;
+  const peers = new Peers({ ...options, env, logger, maxReceiveBytes, maxQueuedBytes, tls: () => tls?.client });
   const server = serverOf({ env, logger }, 'peers', { maxReceiveBytes });
   peers.serve(server);
   return {

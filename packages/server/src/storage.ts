@@ -169,12 +169,12 @@ async function openStore(
     keyspaces: storeKeyspaces,
     wal: 'none',
     logger,
-    ...(config.memoryLimitBytes !== undefined && { memoryLimitBytes: budgetOf(config.memoryLimitBytes).engineBytes }),
+    ...(config.memoryLimitBytes !== undefined && { memoryLimitBytes: budgetOf(config.memoryLimitBytes).engineBytes, sparesMemory: true }),
     ...(memtableBytes !== undefined && { memtableBytes }),
     onFatal,
   });
   opened.engine = engine;
-  const store = new Store(engine);
+  const store = new Store(engine, { headsBytes: budgetOf(config.memoryLimitBytes).headsBytes });
   if (first !== undefined && !store.isBootstrapped) await store.bootstrap(first);
   return { engine, store };
 }
@@ -190,7 +190,7 @@ async function openLog(
     logger,
     directory: raft,
     identity,
-    ...(config.memoryLimitBytes !== undefined && { recentBytes: budgetOf(config.memoryLimitBytes).recentBytes }),
+    recentBytes: budgetOf(config.memoryLimitBytes).recentBytes,
     ...sizes,
     onFatal,
   }));

@@ -126,6 +126,8 @@ export interface PeerTraffic {
   /** Of Raft messages, about. */
   readonly sentBytes: number;
   readonly receivedBytes: number;
+  /** Of those that wait to be sent. */
+  readonly queuedBytes: number;
   /** Messages that could not be sent: the other is not reached, or reads too slowly. */
   readonly lostMessages: number;
   /** Seconds. */
@@ -173,6 +175,8 @@ export interface ClientTransport extends Pick<Server, 'addService'> {
   /** What clients have called. */
   readonly counts?: ServerCounts;
   readonly callTimes?: CallTimes;
+  /** Of answers that wait until their clients read them. */
+  unsentBytes?(): number;
   /** The API as JSON, under /v3/, for the dashboard; clients may have it or not. */
   readonly gateway?: HttpHandler;
   /** A channel for the process that the member runs in; a transport that is not for one does not have it. */

@@ -3,7 +3,6 @@
 import { type Command, Option } from 'commander';
 import type { Host } from '../host.ts';
 import { addAuthCommands } from './auth-commands.ts';
-import type * as endpoints from './endpoints.ts';
 import type { Globals } from './globals.ts';
 import type { DeleteFlags, GetFlags, PutFlags } from './kv.ts';
 import type * as lease from './lease.ts';
@@ -154,22 +153,28 @@ function addDelete(program: Command, host: Host): void {
 }
 
 function addEndpointCommands(program: Command, host: Host): void {
-  type Runner = (host: Host, globals: Globals) => Promise<void>;
-  const add = (parent: Command, name: string, description: string, pick: (all: typeof endpoints) => Runner): Command => {
-    const command = parent.command(name).description(description);
-    return command.action(async () => pick(await import('./endpoints.ts'))(host, await endpointsFor(command, host)));
-  };
   const status = 'version, size, leader and log position of each endpoint';
-  add(program, 'status', `${status} (as "endpoint status")`, (all) => all.runEndpointStatus).option(...wholeCluster);
+  const addStatus = (parent: Command, description: string): Command => {
+    const command = parent
+      .command('status')
+      .description(description)
+      .option('--memory', 'instead: what the memory of each holds, and may hold');
+    return command.action(async ({ memory }: { memory?: true }) => {
+      const run = memory ? (await import('./memory.ts')).runMemory : (await import('./endpoints.ts')).runEndpointStatus;
+      await run(host, await endpointsFor(command, host));
+    });
+  };
+  addStatus(program, `${status} (as "endpoint status")`).option(...wholeCluster);
   const endpoint = program.command('endpoint').description('ask each of --endpoints about itself');
   endpoint.option(...wholeCluster);
-  add(endpoint, 'status', status, (all) => all.runEndpointStatus);
+  addStatus(endpoint, status);
   const hashkv = endpoint.command('hashkv').description('a checksum of the keys and their history, equal on members that are equal');
   hashkv.option('--rev <n>', 'as of this revision (default: 0, as it is)');
   hashkv.action(async (flags: { rev?: string }) =>
     (await import('./maintenance.ts')).runHashKv(host, await endpointsFor(hashkv, host), flags),
   );
-  add(endpoint, 'health', 'whether each endpoint serves linearizable reads', (all) => all.runEndpointHealth);
+  const health = endpoint.command('health').description('whether each endpoint serves linearizable reads');
+  health.action(async () => (await import('./endpoints.ts')).runEndpointHealth(host, await endpointsFor(health, host)));
   const member = program.command('member').description('the members of the cluster');
   const list = member.command('list').description('names, addresses and state of all members');
   list.option('--consistency <l|s>', 'l: linearizable; s: as the endpoint knows them (default: l)');

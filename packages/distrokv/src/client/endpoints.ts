@@ -10,7 +10,7 @@ import { isSerializable } from './kv.ts';
 import { alarmName } from './maintenance.ts';
 
 /** For people a table, for programs etcdctl's lines. */
-function defaultFormat(host: Host): FormatName {
+export function defaultFormat(host: Host): FormatName {
   return host.stdout.isTerminal ? 'table' : 'simple';
 }
 
@@ -85,7 +85,7 @@ export async function runMemberList(host: Host, globals: Globals, flags: { reado
 }
 
 /** The failure without the endpoint's name in front, which the caller shows anyway. Anything but a failed call is a bug and goes on. */
-function failureOf(error: unknown, endpoint: string): Error {
+export function failureOf(error: unknown, endpoint: string): Error {
   if (!(error instanceof ClientError)) throw error;
   const [text, name] = [explain(error), `${endpoint.replace(/^https?:\/\//, '')}: `];
   return new Error(text.startsWith(name) ? text.slice(name.length) : text, { cause: error });

@@ -190,6 +190,10 @@ export class ServerConnection implements ConnectionHandler<Served>, CallHost {
     this.#host.gone();
   }
 
+  get unsentBytes(): number {
+    return this.#link.unsentBytes;
+  }
+
   tick(nowMs: number): void {
     this.#link.tick(nowMs);
   }

@@ -113,6 +113,12 @@ class GrpcServer implements Server, LocalServer {
     return this.#host.router.counts;
   }
 
+  get unsentBytes(): number {
+    let sum = 0;
+    for (const { unsentBytes } of this.#host.connections) sum += unsentBytes;
+    return sum;
+  }
+
   get maxReceiveBytes(): number {
     return this.#host.maxReceiveBytes;
   }

@@ -57,6 +57,11 @@ export class Link implements SocketEvents {
     this.#pace = pace;
   }
 
+  /** All that is to be sent and has not reached the host. */
+  get unsentBytes(): number {
+    return this.connection.queuedBytes + this.connection.outputBytes + this.socket.waitingBytes;
+  }
+
   onData(bytes: Uint8Array): void {
     if (this.#ending) {
       this.#unheard += bytes.length;

@@ -6,7 +6,15 @@ import type { Random } from '@distrokv/base';
 
 const folder = fileURLToPath(new URL('../../proto/', import.meta.url));
 
-export const FILES = ['rpc.proto', 'kvservice.proto', 'health.proto', 'peer.proto', 'reflection.proto', 'browse.proto'] as const;
+export const FILES = [
+  'rpc.proto',
+  'kvservice.proto',
+  'health.proto',
+  'peer.proto',
+  'reflection.proto',
+  'browse.proto',
+  'usage.proto',
+] as const;
 
 export function loadRoot(): protobuf.Root {
   const root = new protobuf.Root();

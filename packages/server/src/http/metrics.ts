@@ -4,13 +4,14 @@ import { KeyCount } from '../metrics/key-count.ts';
 import { engineMetrics } from '../metrics/engine-metrics.ts';
 import { etcdOnlyMetrics } from '../metrics/etcd-only.ts';
 import { type Metric, counter, gauge, textOf } from '../metrics/format.ts';
-import { processMetrics } from '../metrics/process-metrics.ts';
+import { budgetMetrics, processMetrics } from '../metrics/process-metrics.ts';
 import { type ServerEvents, serverMetrics } from '../metrics/server-metrics.ts';
 import { storeMetrics } from '../metrics/store-metrics.ts';
 import { clientMetrics, peerMetrics } from '../metrics/traffic-metrics.ts';
 import type { Upkeep } from '../metrics/upkeep.ts';
 import type { Compactor } from '../services/compactor.ts';
 import type { ServiceContext } from '../services/context.ts';
+import { budgetParts } from '../services/usage.ts';
 import type { KvService } from '../services/kv.ts';
 import type { WatchService } from '../services/watch.ts';
 import type { ClientTransport } from '../transport.ts';
@@ -22,7 +23,7 @@ export interface MetricsSources {
   readonly kv: Pick<KvService, 'rangeTimes'>;
   readonly watch: WatchService;
   readonly compactor: Pick<Compactor, 'lastMs' | 'times'>;
-  readonly clients: Pick<ClientTransport, 'callTimes' | 'counts'>;
+  readonly clients: Pick<ClientTransport, 'callTimes' | 'counts' | 'unsentBytes'>;
   readonly events: ServerEvents;
   readonly upkeep: Upkeep;
 }
@@ -60,6 +61,7 @@ async function gather(
     ...storeMetrics({ store, kv, watch, compactor }, keyCount),
     ...etcdOnlyMetrics(),
     ...engineMetrics(engine.stats()),
+    ...budgetMetrics(budgetParts(context, clients)),
     ...(clients.counts ? clientMetrics(clients.counts) : []),
     ...(clients.callTimes ? [clients.callTimes.metrics()] : []),
     ...peerMetrics(memberId, peers.traffic?.() ?? []),

@@ -1,5 +1,6 @@
 // What the process takes of its machine, under the names that all exporters of Prometheus have.
 import type { ProcessUsage } from '@distrokv/env';
+import type { usage as pb } from '@distrokv/proto';
 import { type Metric, type Sample, counter, gauge } from './format.ts';
 
 export function* processMetrics(usage: ProcessUsage): Iterable<Metric> {
@@ -23,6 +24,13 @@ export function* processMetrics(usage: ProcessUsage): Iterable<Metric> {
   yield gauge('os_fd_used', 'Open files and connections.', known(openFiles));
   yield gauge('os_fd_limit', 'How many there may be.', known(mostFiles));
   yield* runtimeMetrics(usage);
+}
+
+export function* budgetMetrics(parts: readonly pb.MemoryPart[]): Iterable<Metric> {
+  const samples = (figure: 'bytes' | 'limitBytes'): Sample[] => parts.map((part) => [part[figure], { part: part.name }]);
+  yield gauge('distrokv_memory_part_bytes', 'Memory of all that grows with use.', samples('bytes'));
+  const help = 'What each part may take: "peers" for each of them, "answers" for each connection.';
+  yield gauge('distrokv_memory_part_limit_bytes', help, samples('limitBytes'));
 }
 
 /** Under the names of Go's runtime, as far as they have a meaning in this one. */

@@ -15,12 +15,14 @@ import { type LinkEvents, type LinkOptions, PeerLink, type PeerStream } from './
 
 /** The most that one batch carries, but for a single larger message. */
 const BATCH_BYTES = 1 << 20;
-/** Most bytes that wait for a slow peer. */
+/** Most bytes that wait for a slow peer, if nothing else is said. */
 const MAX_QUEUED_BYTES = 32 << 20;
 /** Messages keep their order from one connection to the next, unless the old one takes longer than this to deliver what it has. */
 const TAKEOVER_MS = 500;
 
-export interface OutboundOptions extends LinkOptions, Pick<PeerOptions, 'onUnsent'> {}
+export interface OutboundOptions extends LinkOptions, Pick<PeerOptions, 'onUnsent'> {
+  readonly maxQueuedBytes?: number | undefined;
+}
 
 export class Outbound implements LinkEvents {
   readonly traffic: TrafficCounts = new TrafficCounts();
@@ -58,6 +60,10 @@ export class Outbound implements LinkEvents {
   /** Since when the peer has been reached without a gap. */
   get connectedSinceMs(): number | undefined {
     return this.#connectedSinceMs;
+  }
+
+  get queuedBytes(): number {
+    return this.#queuedBytes;
   }
 
   /** What the peer has told, while it is reached. */
@@ -113,8 +119,9 @@ export class Outbound implements LinkEvents {
 
   send(message: Message): void {
     const bytes = sizeOf(message);
-    // Nobody listens, or not fast enough.
-    if (!this.#current || this.#queuedBytes + bytes > MAX_QUEUED_BYTES) {
+    const { maxQueuedBytes = MAX_QUEUED_BYTES } = this.#options;
+    // Nobody listens, or not fast enough. One message may wait however large it is, or it would never get there.
+    if (!this.#current || (this.#queuedBytes > 0 && this.#queuedBytes + bytes > maxQueuedBytes)) {
       this.#drop([message]);
       return;
     }

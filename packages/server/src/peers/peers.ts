@@ -36,6 +36,8 @@ export interface PeersOptions extends PeerOptions {
   readonly logger: Logger;
   /** Largest batch that a peer may send. */
   readonly maxReceiveBytes: number;
+  /** Most bytes that wait for a slow peer (default 32 MiB). */
+  readonly maxQueuedBytes?: number | undefined;
   /** What this member shows to the others whose URLs say https. */
   readonly tls: () => Omit<ClientTls, 'protocols'> | undefined;
 }
@@ -111,7 +113,7 @@ export class Peers implements PeerSender {
   }
 
   #open(address: PeerAddress): Outbound {
-    const { env, logger, maxReceiveBytes, onUnsent, tls } = this.#options;
+    const { env, logger, maxReceiveBytes, maxQueuedBytes, onUnsent, tls } = this.#options;
     const peerId = address.id;
     return new Outbound(address, {
       env,
@@ -119,6 +121,7 @@ export class Peers implements PeerSender {
       hello: () => this.#hello(),
       peerId,
       maxReceiveBytes,
+      maxQueuedBytes,
       refusalOf: async (hello) => this.#tooOld(hello) ?? (await this.#disowned(peerId, hello)),
       onRefused: (why) => this.#refused(peerId, why),
       onUnsent,
@@ -166,9 +169,9 @@ export class Peers implements PeerSender {
   }
 
   get traffic(): PeerTraffic[] {
-    return [...this.#outbound].map(([member, { connectedSinceMs, traffic }]) => {
+    return [...this.#outbound].map(([member, { connectedSinceMs, queuedBytes, traffic }]) => {
       const { sentBytes, receivedBytes, lostMessages, roundTrips, disconnects, snapshotsUnderWay, snapshotFailures, snapshots } = traffic;
-      const messages = { sentBytes, receivedBytes, lostMessages, roundTrips };
+      const messages = { sentBytes, receivedBytes, queuedBytes, lostMessages, roundTrips };
       return {
         member,
         isConnected: connectedSinceMs !== undefined,

@@ -1,5 +1,5 @@
 // All services of a member: made together, served on the client port, started and stopped with the member.
-import { browse, etcdserverpb as pb, health, kvservice, v3electionpb, v3lockpb } from '@distrokv/proto';
+import { browse, etcdserverpb as pb, health, kvservice, usage, v3electionpb, v3lockpb } from '@distrokv/proto';
 import type { Dashboard } from '../dashboard/dashboard.ts';
 import { Vitals } from '../dashboard/vitals.ts';
 import { serverStopped } from '../replica/errors.ts';
@@ -21,6 +21,7 @@ import { lockHandlers } from './lock.ts';
 import { maintenanceHandlers } from './maintenance.ts';
 import { NospaceAlarm } from './nospace.ts';
 import { Quota } from './quota.ts';
+import { usageHandlers } from './usage.ts';
 import { WatchService } from './watch.ts';
 
 export class Services {
@@ -63,6 +64,7 @@ export class Services {
     server.addService(pb.Auth, authHandlers(context));
     server.addService(kvservice.KVService, ancestorHandlers(context, this.#kv));
     server.addService(browse.Browse, browseHandlers(context));
+    server.addService(usage.Usage, usageHandlers(context, server));
     const served = [
       pb.KV,
       pb.Watch,
@@ -74,6 +76,7 @@ export class Services {
       v3electionpb.Election,
       kvservice.KVService,
       browse.Browse,
+      usage.Usage,
     ];
     server.addService(
       health.Health,

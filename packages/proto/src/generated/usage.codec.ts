@@ -1,0 +1,89 @@
+// Generated from proto/usage.proto by generator/main.mjs: change that and run `npm run generate`.
+// Fields are read front to back onto `before`, and written back to front: reader.ts and writer.ts say why.
+import { noItems } from '../codec.ts';
+import { append, type Reader } from '../reader.ts';
+import type { Writer } from '../writer.ts';
+import type { MemoryPart, MemoryRequest, MemoryResponse } from './usage.ts';
+import { emptyResponseHeader, readResponseHeader, writeResponseHeader } from './rpc.codec.ts';
+
+export function createMemoryRequest(_fields: Partial<MemoryRequest>): MemoryRequest {
+  return {};
+}
+
+export function readMemoryRequest(r: Reader, end: number, _before: MemoryRequest): MemoryRequest {
+  while (r.at < end) r.unknown(r.tag(), []);
+  r.leave(end);
+  return {};
+}
+
+export function writeMemoryRequest(_w: Writer, _m: MemoryRequest): void {}
+
+export function createMemoryResponse(fields: Partial<MemoryResponse>): MemoryResponse {
+  return { header: fields.header, parts: fields.parts ?? noItems };
+}
+
+export function readMemoryResponse(r: Reader, end: number, before: MemoryResponse): MemoryResponse {
+  let { header, parts } = before;
+  while (r.at < end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10:
+        header = readResponseHeader(r, r.enter(), header ?? emptyResponseHeader);
+        break;
+      case 18:
+        parts = append(parts, readMemoryPart(r, r.enter(), emptyMemoryPart));
+        break;
+      default:
+        r.unknown(tag, [1, 2]);
+    }
+  }
+  r.leave(end);
+  return { header, parts };
+}
+
+export function writeMemoryResponse(w: Writer, m: MemoryResponse): void {
+  for (let i = m.parts.length - 1; i >= 0; i--) {
+    const end = w.mark();
+    writeMemoryPart(w, m.parts[i] as MemoryPart);
+    w.close(18, end);
+  }
+  if (m.header !== undefined) {
+    const end = w.mark();
+    writeResponseHeader(w, m.header);
+    w.close(10, end);
+  }
+}
+
+export function createMemoryPart(fields: Partial<MemoryPart>): MemoryPart {
+  return { name: fields.name ?? '', bytes: fields.bytes ?? 0, limitBytes: fields.limitBytes ?? 0 };
+}
+
+export const emptyMemoryPart: MemoryPart = createMemoryPart({});
+
+export function readMemoryPart(r: Reader, end: number, before: MemoryPart): MemoryPart {
+  let { name, bytes, limitBytes } = before;
+  while (r.at < end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10:
+        name = r.string();
+        break;
+      case 16:
+        bytes = r.int64Number();
+        break;
+      case 24:
+        limitBytes = r.int64Number();
+        break;
+      default:
+        r.unknown(tag, [1, 2, 3]);
+    }
+  }
+  r.leave(end);
+  return { name, bytes, limitBytes };
+}
+
+export function writeMemoryPart(w: Writer, m: MemoryPart): void {
+  if (m.limitBytes !== 0) w.int64Number(24, m.limitBytes);
+  if (m.bytes !== 0) w.int64Number(16, m.bytes);
+  if (m.name !== '') w.string(10, m.name);
+}

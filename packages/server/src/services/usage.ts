@@ -1,0 +1,53 @@
+// distrokv.Usage: what the parts of this member take of its memory, beside what its budget gives them.
+import type { ProcessUsage } from '@distrokv/env';
+import type { Handlers } from '@distrokv/grpc';
+import type { usage as pb } from '@distrokv/proto';
+import { budgetOf } from '../memory-budget.ts';
+import type { ClientTransport } from '../transport.ts';
+import { type ServiceContext, answer, forKnown, header } from './context.ts';
+
+type Clients = Pick<ClientTransport, 'unsentBytes'>;
+
+export function usageHandlers(context: ServiceContext, clients: Clients): Handlers<typeof pb.Usage> {
+  const memory = async (): Promise<pb.MemoryResponse> => {
+    const usage = await context.env.usage?.();
+    const parts = [...(usage ? processParts(context, usage) : []), ...budgetParts(context, clients), ...engineParts(context)];
+    return { header: header(context, context.store.state.revision), parts };
+  };
+  return { memory: (_request, call) => answer(context, call, forKnown(context, call, memory), 'from-learners-too') };
+}
+
+/** The parts of memory-budget.ts. The limit of `peers` is for each of them, and that of `answers` for each connection. */
+export function budgetParts({ config, engine, store, replica, peers }: ServiceContext, clients: Clients): pb.MemoryPart[] {
+  const budget = budgetOf(config.memoryLimitBytes);
+  const { memoryBytes, memoryLimitBytes } = engine.stats();
+  const { recentBytes, waitingBytes } = replica.memory;
+  const queuedBytes = (peers.traffic?.() ?? []).reduce((sum, peer) => sum + peer.queuedBytes, 0);
+  return [
+    part('heads', store.headsBytes, budget.headsBytes),
+    part('log', recentBytes, budget.recentBytes),
+    part('proposals', waitingBytes, budget.waitingBytes),
+    part('peers', queuedBytes, budget.peerBytes),
+    part('answers', clients.unsentBytes?.() ?? 0, budget.answerBytes),
+    part('engine', memoryBytes, memoryLimitBytes),
+  ];
+}
+
+function processParts({ config }: ServiceContext, { residentBytes, heapBytes = 0 }: ProcessUsage): pb.MemoryPart[] {
+  return [part('process', residentBytes, config.memoryLimitBytes), part('heap', heapBytes)];
+}
+
+function engineParts({ engine }: ServiceContext): pb.MemoryPart[] {
+  const stats = engine.stats();
+  return [
+    part('engine/memtables', stats.memtableBytes),
+    part('engine/blocks', stats.blockCacheBytes),
+    part('engine/indexes', stats.tableIndexBytes),
+    part('engine/rows', stats.rowCacheBytes),
+    part('engine/held_by_readers', stats.heldMemtableBytes + stats.heldBlockBytes),
+  ];
+}
+
+function part(name: string, bytes: number, limitBytes = 0): pb.MemoryPart {
+  return { name, bytes, limitBytes };
+}
