@@ -2,9 +2,9 @@
 // A week of a small cluster in short: a member does as many requests as some controllers send in that time, and its memory must not grow. They put values of
 // 1 to 10 KiB on a thousand keys, renew leases, list, and watch; every five minutes of their time the history is compacted.
 //
-//   node bench/steady.mjs [--requests 3_000_000] [--minutes 60] [--command 'node … server --memory-limit 128MiB'] [--dir DIRECTORY]
+//   node bench/steady.mjs [--requests 3_000_000] [--minutes 60] [--rate 500] [--command 'node … server --memory-limit 128MiB'] [--dir DIRECTORY]
 //
-// Ends with the first of the two, and prints the resident memory as a curve. Needs `npm run build` at the root, and Linux.
+// `--rate`: requests a second (default: as many as it takes). Ends with the first of requests and minutes, and prints the resident memory as a curve. Needs `npm run build` at the root, and Linux.
 import fs from 'node:fs';
 import os from 'node:os';
 import { join } from 'node:path';
@@ -29,6 +29,7 @@ const member = fileURLToPath(new URL('../packages/distrokv/bin/distrokv.mjs', im
 const { values } = parseArgs({
   options: {
     requests: { type: 'string', default: '3_000_000' },
+    rate: { type: 'string', default: 'Infinity' },
     minutes: { type: 'string', default: '60' },
     command: { type: 'string', default: `${process.execPath} ${member} server --memory-limit 128MiB` },
     dir: { type: 'string', default: os.tmpdir() },
@@ -51,9 +52,15 @@ async function request(channel, renewals, i) {
     const value = bytes.subarray(0, 1024 + ((i * 104729) % (9 << 10)));
     return channel.unary(put, pb.PutRequest.create({ key, value, lease: kind < 10 ? BigInt(1 + (i % LEASES)) : 0n }));
   }
-  if (kind < 80) return renewals.renew(BigInt(1 + (i % LEASES)));
+  // Each in its turn: one that is left out ends after an hour.
+  if (kind < 80) return renewals.renew(BigInt(1 + ((i + Math.floor(i / 100)) % LEASES)));
   if (kind < 98) return channel.unary(range, pb.RangeRequest.create({ key }));
   return channel.unary(range, pb.RangeRequest.create(allOf(Math.floor(i / 100))));
+}
+
+/** Two compactions may overtake each other. */
+function unlessDone(error) {
+  if (error.code !== 'out-of-range') throw error;
 }
 
 /** One stream of renewals, as a client has it. */
@@ -89,10 +96,12 @@ try {
     const renewals = renewalsOn(channel);
     while (next < requests && performance.now() < endMs) {
       const i = next++;
+      const earlyMs = began + (1000 * i) / Number(values.rate) - performance.now();
+      if (earlyMs > 0) await sleep(earlyMs);
       await request(channel, renewals, i);
       if (++done % perCompaction > 0) continue;
       const { header } = await admin.unary(range, pb.RangeRequest.create({ key: keyAt(0) }));
-      await admin.unary(compact, pb.CompactionRequest.create({ revision: header.revision }));
+      await admin.unary(compact, pb.CompactionRequest.create({ revision: header.revision })).catch(unlessDone);
     }
     renewals.end();
   };
