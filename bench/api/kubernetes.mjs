@@ -48,13 +48,14 @@ export async function startApiServer(program, targets, dir) {
     return JSON.parse(text);
   };
   let object;
+  let refusal = 'it does not listen';
   for (const endMs = performance.now() + READY_MS; object === undefined; await sleep(200)) {
     // It says when it listens; the namespace comes a moment later.
     if (fs.readFileSync(logFile, 'utf8').includes('Serving securely'))
-      object = await call('POST', OBJECTS, { metadata: { name: 'bench' } }).catch(() => undefined);
+      object = await call('POST', OBJECTS, { metadata: { name: 'bench' } }).catch(({ message }) => void (refusal = message));
     if (object !== undefined || (child.exitCode === null && performance.now() < endMs)) continue;
     await stop();
-    throw new Error(`not ready: ${program}\n${fs.readFileSync(logFile, 'utf8').slice(-2000)}`);
+    throw new Error(`not ready: ${program}: ${refusal}\n${fs.readFileSync(logFile, 'utf8').slice(-2000)}`);
   }
   const update = async () => (object = await call('PUT', `${OBJECTS}/bench`, { ...object, data: { text: randomUUID().repeat(8) } }));
   return { update, stop };
