@@ -3,7 +3,7 @@ import { type LogIndex, type Term, assert, defined, logIndex, term } from '@dist
 import type { Entry, HardState } from '@distrokv/raft';
 import type { Batch } from './codec.ts';
 import { RecentEntries } from './recent-entries.ts';
-import type { Segment } from './segment.ts';
+import type { Place, Segment } from './segment.ts';
 import { TermRuns } from './terms.ts';
 
 export class LogImage {
@@ -61,7 +61,7 @@ export class LogImage {
   }
 
   /** A batch that lies in the current segment: where, and how long its record is. */
-  addBatch(batch: Batch, at: { readonly offset: number; readonly length: number }): void {
+  addBatch(batch: Batch, place: Place): void {
     if (batch.hardState) this.#hardState = batch.hardState;
     const first = batch.entries[0];
     if (!first) return;
@@ -69,7 +69,7 @@ export class LogImage {
       first.index > this.current.header.previousIndex && first.index <= this.#last + 1,
       'a batch starts within its segment and leaves no gap',
     );
-    this.current.addBatch({ first: first.index, offset: at.offset, length: at.length });
+    this.current.addBatch(first.index, batch.entries.length, place);
     for (const entry of batch.entries) this.#terms.set(entry.index, entry.term);
     this.recent.append(batch.entries);
     this.#last = logIndex(first.index + batch.entries.length - 1);

@@ -1,6 +1,8 @@
 // The log under random writes that overwrite each other, with tiny segments, a tiny memory, and a crash after every operation.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { type Random, clusterId, logIndex, memberId, seededRandom, term, utf8 } from '@distrokv/base';
 import { type CrashMode, type MemoryEnv, type MemoryFileSystem, createMemoryEnv, silentLogger } from '@distrokv/env';
 import type { Entry, HardState } from '@distrokv/raft';
@@ -103,6 +105,69 @@ test('random writes read back, from memory and from disk, and after a clean rest
     assert.deepEqual(plain(contents(again)), plain(expected(writes)), `seed ${seed}, opened again`);
     assert.deepEqual(again.identity, identity);
   }
+});
+
+test('in a long segment that was closed and opened on the way, every entry is found from wherever one begins', async () => {
+  const random = seededRandom(1);
+  const writes = randomWrites(random, 1500);
+  const env = createMemoryEnv({ seed: 1 });
+  const open = (): Promise<RaftLog> =>
+    RaftLog.open({
+      env,
+      logger: silentLogger,
+      directory: '/raft',
+      identity,
+      segmentBytes: 1 << 20,
+      recentBytes: 400,
+      onFatal: assert.ifError,
+    });
+  // Without overwrites batches are remembered together.
+  const last = expected(writes).entries.at(-1) as Entry;
+  for (let i = 1; i <= 600; i++)
+    writes.push({
+      hardState: undefined,
+      entries: [{ ...last, index: logIndex(last.index + i), kind: 'command', data: utf8(`${i} `.repeat(20)) }],
+    });
+  let log = await open();
+  for (let from = 0; from < writes.length; from += 100) {
+    await run(log, writes.slice(from, from + 100), random, () => {});
+    await log.close();
+    log = await open();
+  }
+  const { entries, hardState } = expected(writes);
+  for (const { index } of entries) {
+    const read = [...log.entries(index, logIndex(Math.min(index + 300, entries.length + 1)), random.chance(0.5) ? 1000 : 1 << 20)];
+    assert.ok(read.length > 0);
+    assert.deepEqual(
+      plain({ entries: read.slice(-3), hardState }),
+      plain({ entries: entries.slice(index - 1, index - 1 + read.length).slice(-3), hardState }),
+    );
+  }
+  assert.deepEqual(plain(contents(log)), plain({ entries, hardState }));
+});
+
+test('many small writes leave next to nothing in memory', async () => {
+  setFlagsFromString('--expose-gc');
+  const collect = runInNewContext('gc') as () => void;
+  const heapBytes = (): number => (collect(), process.memoryUsage().heapUsed);
+  const env = createMemoryEnv({ seed: 1 });
+  const log = await RaftLog.open({ env, logger: silentLogger, directory: '/raft', identity, recentBytes: 400, onFatal: assert.ifError });
+  const data = utf8('a renewal');
+  const write = async (count: number): Promise<void> => {
+    for (let left = count; left > 0; left -= 1000) {
+      const first = log.lastIndex() + 1;
+      const writes = Array.from({ length: 1000 }, (_, i) => [
+        { index: logIndex(first + i), term: term(1), kind: 'command', data } as const,
+      ]);
+      await Promise.all(writes.map((entries) => new Promise<void>((onDurable) => log.write({ hardState: undefined, entries, onDurable }))));
+    }
+  };
+  await write(10_000);
+  const before = heapBytes();
+  await write(100_000);
+  const grown = heapBytes() - before;
+  assert.ok(grown < 1 << 20, `${grown} bytes`);
+  await log.close();
 });
 
 test('a crash after any operation loses nothing that was reported durable, and shows nothing that was not written', async () => {

@@ -15,6 +15,7 @@ import { type BatchRecord, type LogIdentity, type SegmentHeader, encodeBatch } f
 import { LogImage } from './image.ts';
 import { createSegment, hasSegment, recoverSegments, removeSegments } from './recovery.ts';
 import { Room, isFullDisk } from './room.ts';
+import type { Place } from './segment.ts';
 
 export interface LogWrite {
   readonly hardState: HardState | undefined;
@@ -31,7 +32,7 @@ interface SegmentEnd {
 interface PlacedWrite {
   readonly write: LogWrite;
   /** Where its batch lies; undefined for an empty write, which only holds its place in the order. */
-  readonly place: { readonly offset: number; readonly length: number } | undefined;
+  readonly place: Place | undefined;
 }
 
 export interface RaftLogOptions {

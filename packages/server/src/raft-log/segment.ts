@@ -1,19 +1,28 @@
-// One file of the Raft log: a header record and batches, in the record format that the engine's logs have. It remembers where each batch
-// lies, so that entries which are no longer in memory can be read again.
+// One file of the Raft log: a header record and batches, in the record format that the engine's logs have. It remembers where runs of batches
+// lie, so that entries which are no longer in memory can be read again.
 import { type LogIndex, defined } from '@distrokv/base';
 import type { File } from '@distrokv/env';
-import { recordAt } from '@distrokv/log-file';
+import { RECORD_HEADER_BYTES, recordAt } from '@distrokv/log-file';
 import type { Entry } from '@distrokv/raft';
 import { DamageError } from '../errors.ts';
 import { type SegmentHeader, decodeRecord } from './codec.ts';
 
+/** A segment of single small writes has a million batches: a place for each would take more memory than the file has bytes. */
+const RUN_BYTES = 16 << 10;
+
 /** Where a batch lies in its file. */
-interface Place {
-  /** The index of its first entry. */
-  readonly first: LogIndex;
+export interface Place {
   readonly offset: number;
   /** With the record's header. */
   readonly length: number;
+}
+
+/** Batches of which each goes on where the one before ends: within `RUN_BYTES` of the file, or a single one. */
+interface Run {
+  /** The index of its first entry. */
+  readonly first: LogIndex;
+  readonly offset: number;
+  end: number;
 }
 
 export class Segment {
@@ -24,7 +33,9 @@ export class Segment {
   readonly header: SegmentHeader;
   readonly #salt: number;
   /** Ascending by first index and by offset. */
-  readonly #batches: Place[] = [];
+  readonly #runs: Run[] = [];
+  /** The index behind the last batch. */
+  #next = 0;
 
   constructor(options: {
     readonly sequence: number;
@@ -42,51 +53,63 @@ export class Segment {
 
   /** Up to the end of its last batch. */
   get byteLength(): number {
-    const last = this.#batches.at(-1);
-    return last ? endOf(last) : 0;
+    return this.#runs.at(-1)?.end ?? 0;
   }
 
-  /** A batch was written or found; it hides what earlier batches have from its first entry on. */
-  addBatch(place: Place): void {
-    while ((this.#batches.at(-1)?.first ?? 0) >= place.first) this.#batches.pop();
-    this.#batches.push(place);
+  /** A batch of `count` entries was written or found; it hides what earlier batches have from its first entry on. */
+  addBatch(first: LogIndex, count: number, { offset, length }: Place): void {
+    const end = offset + length;
+    const last = this.#runs.at(-1);
+    if (last !== undefined && first === this.#next && end - last.offset <= RUN_BYTES) last.end = end;
+    else {
+      while ((this.#runs.at(-1)?.first ?? 0) >= first) this.#runs.pop();
+      this.#runs.push({ first, offset, end });
+    }
+    this.#next = first + count;
   }
 
-  /** Entries from `from`, which is in this segment, before `to`: those of the batches within `budgetBytes` of file, and of one batch at least. */
+  /** Entries from `from`, which is in this segment, before `to`: those of the runs within `budgetBytes` of file, and of one run at least. */
   read(from: LogIndex, to: LogIndex, budgetBytes: number): Entry[] {
-    const start = this.#batchOf(from);
-    const { offset } = defined(this.#batches[start], `the batch of entry ${from}`);
+    const start = this.#runOf(from);
+    const { offset } = defined(this.#runs[start], `the batch of entry ${from}`);
     let end = start;
     do end++;
-    while (this.#batches[end] && endOf(this.#batches[end] as Place) - offset <= budgetBytes && (this.#batches[end] as Place).first < to);
-    const bytes = Buffer.allocUnsafe(endOf(this.#batches[end - 1] as Place) - offset);
-    const whole = this.file.readSync(bytes, offset) === bytes.length;
+    while (this.#runs[end] && (this.#runs[end] as Run).end - offset <= budgetBytes && (this.#runs[end] as Run).first < to);
+    const room = Buffer.allocUnsafe((this.#runs[end - 1] as Run).end - offset);
+    const bytes = room.subarray(0, this.file.readSync(room, offset));
     const entries: Entry[] = [];
     for (let i = start; i < end; i++) {
-      const batch = this.#batches[i] as Place;
-      const hiddenFrom = Math.min(this.#batches[i + 1]?.first ?? Infinity, to);
-      const payload = whole ? recordAt(bytes, batch.offset - offset, batch.offset, this.#salt) : undefined;
-      if (!payload)
-        throw new DamageError('raft', `${this.path}: the batch at offset ${batch.offset} was written and is damaged now: replace the disk`);
-      const record = decodeRecord(payload, `${this.path} at offset ${batch.offset}`);
-      if (record.kind === 'batch')
-        for (const entry of record.entries) if (entry.index >= from && entry.index < hiddenFrom) entries.push(entry);
+      const run = this.#runs[i] as Run;
+      const hiddenFrom = Math.min(this.#runs[i + 1]?.first ?? Infinity, to);
+      for (const entry of this.#entriesOf(run, bytes, offset)) {
+        if (entry.index >= from && entry.index < hiddenFrom) entries.push(entry);
+        if (entry.index + 1 >= hiddenFrom) break;
+      }
     }
     return entries;
   }
 
-  #batchOf(index: LogIndex): number {
+  /** `bytes`: of the file, from `position` on. */
+  *#entriesOf({ offset, end }: Run, bytes: Uint8Array, position: number): Iterable<Entry> {
+    for (let at = offset; at < end;) {
+      const payload = recordAt(bytes, at - position, at, this.#salt);
+      if (!payload)
+        throw new DamageError('raft', `${this.path}: the batch at offset ${at} was written and is damaged now: replace the disk`);
+      // A log that was closed has an empty record there.
+      const record = payload.length > 0 ? decodeRecord(payload, `${this.path} at offset ${at}`) : undefined;
+      if (record?.kind === 'batch') yield* record.entries;
+      at += RECORD_HEADER_BYTES + payload.length;
+    }
+  }
+
+  #runOf(index: LogIndex): number {
     let low = 0;
-    let high = this.#batches.length - 1;
+    let high = this.#runs.length - 1;
     while (low < high) {
       const middle = (low + high + 1) >> 1;
-      if ((this.#batches[middle] as Place).first <= index) low = middle;
+      if ((this.#runs[middle] as Run).first <= index) low = middle;
       else high = middle - 1;
     }
     return low;
   }
-}
-
-function endOf(place: Place): number {
-  return place.offset + place.length;
 }
