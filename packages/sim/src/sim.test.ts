@@ -64,7 +64,7 @@ test('a member that lost its disk is never given its old id, not even before it 
 
 test('damage at rest on one of three members ends repaired, whether it is in the store or in the log', async () => {
   const machine = { clockRate: 1, syncMs: [0.5, 1] } as const;
-  const plan: Plan = {
+  const planOf = (seed: number): Plan => ({
     ...drawPlan(1, 9000),
     members: 3,
     membership: 'fixed',
@@ -72,17 +72,18 @@ test('damage at rest on one of three members ends repaired, whether it is in the
     victims: [1],
     weather: { delayMs: [1, 10], loss: 0, duplication: 0, datagram: false },
     faults: [4000, 5000, 6000, 7000].flatMap((atMs, i) => [
-      { kind: 'rot', atMs, machine: 1, what: 'flip', seed: 10 + i },
+      { kind: 'rot', atMs, machine: 1, what: 'flip', seed: seed + i },
       { kind: 'crash', atMs: atMs + 700, machine: 1, mode: 'lost', downMs: 200 },
     ]),
-  };
-  const { violation, lines } = await runPlan(plan, { keepsLines: true });
-  assert.equal(violation, undefined);
-  for (const event of ['lends a snapshot', 'says who it is'])
-    assert.ok(
-      lines.some((line) => JSON.stringify(line).includes(event)),
-      event,
-    );
+  });
+  // Which file a flip hits is a matter of chance: of twelve, some hit the store and some the log.
+  let story = '';
+  for (const seed of [10, 20, 30]) {
+    const { violation, lines } = await runPlan(planOf(seed), { keepsLines: true });
+    assert.equal(violation, undefined);
+    story += JSON.stringify(lines);
+  }
+  for (const event of ['lends a snapshot', 'says who it is']) assert.ok(story.includes(event), event);
 });
 
 test('who is removed while the members heal owes nobody an answer', async () => {

@@ -1,7 +1,7 @@
 // A member and one that runs an older version, which tells no level, over simulated wires.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clusterId, logIndex, memberId } from '@distrokv/base';
+import { clusterId, logIndex, memberId, term } from '@distrokv/base';
 import { type Logger, createMemoryEnv, silentLogger } from '@distrokv/env';
 import { createChannel, createServer } from '@distrokv/grpc';
 import { peer as pb } from '@distrokv/proto';
@@ -113,4 +113,33 @@ test('who was dialled before it took part says who it is when it does', async ()
   channel.close();
   await peers.close();
   await Promise.all([server.close({ graceMs: 0 }), otherServer.close({ graceMs: 0 })]);
+});
+
+test('for a peer that does not read, no more waits than it may have, and who sent the rest is told', async () => {
+  const env = createMemoryEnv({ seed: 1 });
+  const slow = createServer({ env });
+  slow.addService(pb.Peer, {
+    async exchange(stream) {
+      stream.send({ messages: [], hello: older });
+      await new Promise((resolve) => stream.signal.addEventListener('abort', resolve));
+    },
+  });
+  const { port } = await slow.listen({ host: 'localhost', port: 0 });
+  const maxQueuedBytes = 1 << 20;
+  let unsent = 0;
+  const peers = new Peers({ ...options, env, maxQueuedBytes, onUnsent: (messages) => void (unsent += messages.length) });
+  peers.update([{ id: OLDER, targets: [`localhost:${port}`] }]);
+  await env.time.advance(1000);
+
+  const commands = [new Uint8Array(100_000)];
+  for (let i = 0; i < 200; i++) {
+    peers.send([{ kind: 'propose', from: OWN, to: OLDER, term: term(1), commands }]);
+    await env.time.advance(1);
+  }
+  const [{ queuedBytes, lostMessages, isConnected } = assert.fail('no peer')] = peers.traffic;
+  assert.ok(isConnected && queuedBytes > maxQueuedBytes / 2 && queuedBytes <= maxQueuedBytes, `${queuedBytes} bytes wait`);
+  assert.ok(unsent > 0);
+  assert.equal(lostMessages, unsent);
+
+  await Promise.all([peers.close(), slow.close({ graceMs: 0 })]);
 });

@@ -6,6 +6,8 @@ import { GrpcError } from '@distrokv/grpc';
 import type { Message } from '@distrokv/raft';
 import {
   type JoinedAs,
+  DEFAULT_MEMORY_BYTES,
+  LEAST_MEMORY_BYTES,
   type PeerAddress,
   ServerError,
   type LentSnapshot,
@@ -442,6 +444,8 @@ function configOf(initial: readonly string[], name: string, plan: Plan): ServerC
     maxRequestBytes: serverDefaults.maxRequestBytes,
     maxTxnOps: serverDefaults.maxTxnOps,
     corruptCheckMs: 8000,
+    // Members with little memory beside others: what they keep at hand must not change what they hold.
+    memoryLimitBytes: (plan.seed + names.indexOf(name)) % 2 === 0 ? LEAST_MEMORY_BYTES : DEFAULT_MEMORY_BYTES,
     ...plan.api?.limits,
   };
 }
