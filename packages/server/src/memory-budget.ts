@@ -1,5 +1,6 @@
 // How a member shares the memory that it may take among all that grows with use. The rest is for the garbage collector to keep (the command line does that).
 // These are bounds: the engine takes of its part what store and load need, and the queues are empty but for a moment, or while somebody is slow.
+import type { EngineStats } from '@distrokv/lsm';
 
 /** What Node, the program and its threads take in any case. */
 const RUNTIME_BYTES = 96 << 20;
@@ -37,5 +38,16 @@ export function budgetOf(limitBytes: number = DEFAULT_MEMORY_BYTES): MemoryBudge
     waitingBytes,
     peerBytes: Math.min(MOST_PEER_BYTES, waitingBytes),
     answerBytes: waitingBytes,
+  };
+}
+
+/** What the engine holds, in bytes, by the names under which it is shown. */
+export function enginePartsOf(stats: EngineStats): Readonly<Record<string, number>> {
+  return {
+    memtables: stats.memtableBytes,
+    blocks: stats.blockCacheBytes,
+    indexes: stats.tableIndexBytes,
+    rows: stats.rowCacheBytes,
+    held_by_readers: stats.heldMemtableBytes + stats.heldBlockBytes,
   };
 }

@@ -1,17 +1,16 @@
 // How the storage engine is: its tables, its memory, and whether merges keep up with writers.
 import type { EngineStats } from '@distrokv/lsm';
+import { enginePartsOf } from '../memory-budget.ts';
 import { type Metric, counter, gauge } from './format.ts';
 
 export function* engineMetrics(stats: EngineStats): Iterable<Metric> {
   yield gauge('distrokv_engine_tables', 'Sorted tables of the store.', stats.tables);
   yield gauge('distrokv_engine_table_bytes', 'Their size.', stats.tableBytes);
-  yield gauge('distrokv_engine_memory_bytes', 'Memory of the storage engine, by what it holds.', [
-    [stats.memtableBytes, { part: 'memtables' }],
-    [stats.blockCacheBytes, { part: 'blocks' }],
-    [stats.tableIndexBytes, { part: 'indexes' }],
-    [stats.rowCacheBytes, { part: 'rows' }],
-    [stats.heldMemtableBytes + stats.heldBlockBytes, { part: 'held_by_readers' }],
-  ]);
+  yield gauge(
+    'distrokv_engine_memory_bytes',
+    'Memory of the storage engine, by what it holds.',
+    Object.entries(enginePartsOf(stats)).map(([part, bytes]) => [bytes, { part }]),
+  );
   yield gauge('distrokv_engine_memory_limit_bytes', 'What it may take, without what readers hold.', stats.memoryLimitBytes);
   yield counter('distrokv_engine_flushes_total', 'Memtables that were written to tables.', stats.flushes);
   yield counter('distrokv_engine_merges_total', 'Merges of tables.', stats.merges);

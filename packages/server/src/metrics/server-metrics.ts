@@ -32,9 +32,9 @@ export function* serverMetrics(context: ServiceContext, events: ServerEvents): I
   yield gauge('etcd_server_proposals_pending', 'Commands whose clients wait at this member.', pending);
   const about = 'Commands of clients of this member that came to nothing, or to nobody knows what.';
   yield counter('etcd_server_proposals_failed_total', about, failed);
-  // Without a quota there is none to compare with: an alert that divides by 0 would never end.
   if (config.memoryLimitBytes !== undefined)
     yield gauge('distrokv_memory_limit_bytes', 'What the process is to stay within.', config.memoryLimitBytes);
+  // Without a quota there is none to compare with: an alert that divides by 0 would never end.
   if (Number.isFinite(config.quotaBytes))
     yield gauge('etcd_server_quota_backend_bytes', 'Size that the store may have.', config.quotaBytes);
   yield gauge('etcd_server_version', 'The version of etcd whose API is served.', [[1, { server_version: ETCD_API_VERSION }]]);

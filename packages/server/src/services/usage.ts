@@ -2,7 +2,7 @@
 import type { ProcessUsage } from '@distrokv/env';
 import type { Handlers } from '@distrokv/grpc';
 import type { usage as pb } from '@distrokv/proto';
-import { budgetOf } from '../memory-budget.ts';
+import { budgetOf, enginePartsOf } from '../memory-budget.ts';
 import type { ClientTransport } from '../transport.ts';
 import { type ServiceContext, answer, forKnown, header } from './context.ts';
 
@@ -38,14 +38,7 @@ function processParts({ config }: ServiceContext, { residentBytes, heapBytes = 0
 }
 
 function engineParts({ engine }: ServiceContext): pb.MemoryPart[] {
-  const stats = engine.stats();
-  return [
-    part('engine/memtables', stats.memtableBytes),
-    part('engine/blocks', stats.blockCacheBytes),
-    part('engine/indexes', stats.tableIndexBytes),
-    part('engine/rows', stats.rowCacheBytes),
-    part('engine/held_by_readers', stats.heldMemtableBytes + stats.heldBlockBytes),
-  ];
+  return Object.entries(enginePartsOf(engine.stats())).map(([name, bytes]) => part(`engine/${name}`, bytes));
 }
 
 function part(name: string, bytes: number, limitBytes = 0): pb.MemoryPart {
