@@ -20,13 +20,30 @@ process.on('exit', () => {
 
 export const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
+/** Below the ports that the kernel gives to outgoing connections, or one of those may take it before the server does. */
+let nextPort = 10_000 + Math.floor(Math.random() * 15_000);
 const freePort = () =>
   new Promise((resolve) => {
-    const server = createServer().listen(0, '127.0.0.1', () => {
-      const { port } = server.address();
-      server.close(() => resolve(port));
-    });
+    const port = nextPort++;
+    const server = createServer()
+      .on('error', () => resolve(freePort()))
+      .listen(port, '127.0.0.1', () => server.close(() => resolve(port)));
   });
+
+/** Whether it is this process that listens at `127.0.0.1:port`: nobody else is to be asked whether he is ready. */
+function listensAt({ pid }, port) {
+  const address = `0100007F:${port.toString(16).toUpperCase().padStart(4, '0')}`;
+  const [, inode] = new RegExp(` ${address} 0+:0+ 0A(?: +\\S+){5} +(\\d+)`).exec(fs.readFileSync('/proc/net/tcp', 'utf8')) ?? [];
+  try {
+    return (
+      inode !== undefined &&
+      fs.readdirSync(`/proc/${pid}/fd`).some((fd) => fs.readlinkSync(`/proc/${pid}/fd/${fd}`) === `socket:[${inode}]`)
+    );
+  } catch {
+    // The process or one of its files went meanwhile.
+    return false;
+  }
+}
 
 /**
  * Starts `nodes` members of one cluster in `dir`, which may hold their data already, and waits until each answers a linearizable range. The `command` may
@@ -88,7 +105,8 @@ export function startMember(command, { dir, place: { name, client, peer }, clust
   return {
     child,
     target,
-    ready: (deadline, children = [child]) => untilReady(target, children, deadline, join(dir, `${name}.log`)),
+    ready: (deadline, children = [child]) =>
+      untilReady(target, () => listensAt(child, client), children, deadline, join(dir, `${name}.log`)),
     stop: (signal) => stop([child], signal),
   };
 }
@@ -100,12 +118,16 @@ async function stop(children, signal = 'SIGTERM') {
   while (children.some((child) => running.has(child))) await sleep(20);
 }
 
-async function untilReady(target, children, deadline, log) {
+async function untilReady(target, listens, children, deadline, log) {
   const channel = createChannel(target);
   try {
     for (;;) {
       if (children.some((child) => !running.has(child)) || performance.now() > deadline)
         throw new Error(`not ready: ${children[0].spawnargs.join(' ')}\n${fs.readFileSync(log, 'utf8').slice(-2000)}`);
+      if (!listens()) {
+        await sleep(10);
+        continue;
+      }
       try {
         await channel.unary(pb.KV.methods.range, pb.RangeRequest.create({ key: Buffer.from('ready') }), { timeoutMs: 2000 });
         return;
