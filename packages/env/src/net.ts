@@ -132,9 +132,10 @@ export interface Socket {
   open(events: SocketEvents): void;
   /**
    * Sends `bytes`, which must not change before `waitingBytes` is 0. False when more is waiting than a connection should keep (256 KiB): the
-   * caller should write no more until `onDrain`. Dropped when the connection is gone.
+   * caller should write no more until `onDrain`. Dropped when the connection is gone. `isLast`: no more comes of this event, so they need not
+   * wait for what might leave with them.
    */
-  write(bytes: Uint8Array): boolean;
+  write(bytes: Uint8Array, isLast?: boolean): boolean;
   /** Bytes that were written and not handed on yet; while there are some, this end may refer to what it was given. */
   readonly waitingBytes: number;
   /** Stops reading (the other side will have to wait, in the end), and goes on. */

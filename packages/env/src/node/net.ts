@@ -280,10 +280,10 @@ class NodeConnection implements Socket {
     if (socket.closed) setImmediate(() => this.#events?.onClose(failure));
   }
 
-  write(bytes: Uint8Array): boolean {
+  write(bytes: Uint8Array, isLast: boolean = false): boolean {
     const socket = this.#socket;
     if (!socket.writable) return false;
-    if (!this.#corked) {
+    if (!this.#corked && !isLast) {
       this.#corked = true;
       socket.cork();
       nextTick(() => {

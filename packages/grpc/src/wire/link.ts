@@ -118,7 +118,7 @@ export class Link implements SocketEvents {
   wake(): void {
     if (this.#receiving || this.#planned || this.#full) return;
     this.#planned = true;
-    beforeNextEvent(() => this.flush());
+    beforeNextEvent(() => this.flush(true));
   }
 
   /** `bytes` is all in the output. */
@@ -126,7 +126,8 @@ export class Link implements SocketEvents {
     this.#moved.push(bytes);
   }
 
-  flush(): void {
+  /** `isLast`: of this event. */
+  flush(isLast: boolean = false): void {
     this.#planned = false;
     if (this.#taken.length > 0 && this.socket.waitingBytes === 0) this.#recycle();
     while (!this.#full) {
@@ -137,7 +138,7 @@ export class Link implements SocketEvents {
       }
       const output = this.connection.takeOutput();
       if (output.length === 0) break;
-      for (const bytes of output) if (!this.socket.write(bytes)) this.#full = true;
+      for (const bytes of output) if (!this.socket.write(bytes, isLast && output.length === 1)) this.#full = true;
     }
     if (this.#paused && !this.connection.congested) {
       this.#paused = false;
