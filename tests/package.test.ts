@@ -179,6 +179,36 @@ test('the engine works on its thread', () => {
   assert.deepEqual(JSON.parse(run('writer.js', 'store')), { threads: 1, keys: 40, hasFlushed: true });
 });
 
+/** Prints the way to each field that can be seen from what it is handed. */
+const printer = `
+import { open } from 'distrokv';
+import * as lsm from 'distrokv/lsm';
+const engine = await lsm.open('printed');
+const data = engine.keyspace('data');
+const readers = [data.iterator({}), engine.snapshot()];
+const store = await open('printed-store');
+const seen = new Set();
+function show(value, way) {
+  if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value) || seen.has(value)) return;
+  seen.add(value);
+  for (const [name, field] of Object.entries(value instanceof Map || value instanceof Set ? [...value] : value)) {
+    console.log(way + '.' + name);
+    show(field, way + '.' + name);
+  }
+}
+show({ engine, data, batch: engine.batch(), readers, env: lsm.createNodeEnv(), store }, '');
+for (const each of [...readers, engine, store]) await each.close();
+`;
+
+test('classes within have plain members, and nothing that a program holds shows them', () => {
+  const plain = /\w\$[A-Z]\w+/;
+  assert.match(fs.readFileSync(path.join(installed, 'dist/part-raft.js'), 'utf8'), plain);
+  fs.writeFileSync(path.join(user, 'printer.js'), printer);
+  const ways = run('printer.js').split('\n');
+  assert.ok(ways.includes('.data.name'));
+  assert.deepEqual(ways.filter((way) => plain.test(way)).slice(0, 10), []);
+});
+
 /** Makes one file of a program and all that it imports. */
 async function bundle(name: string): Promise<void> {
   const { rolldown } = await import('rolldown');

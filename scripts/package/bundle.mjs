@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { dirname, relative, resolve, sep } from 'node:path';
 import { builtinModules } from 'node:module';
 import { rolldown } from 'rolldown';
+import { plainMembers } from './plain-members.mjs';
 import { thinMap } from './thin-map.mjs';
 
 /** What a member needs only where it has ports for clients: HTTP beside gRPC, and what is told there. */
@@ -47,7 +48,7 @@ export async function bundle(root, folder, entryFiles) {
     cwd: root,
     platform: 'node',
     external: [/^node:/, ...builtinModules, ...Object.keys(peerDependencies)],
-    plugins: [compiledByTypeScript, builtinsByCall, inAscii, thinMaps],
+    plugins: [compiledByTypeScript, plainMembers, builtinsByCall, inAscii, thinMaps],
     experimental: { chunkOptimization: { avoidRedundantChunkLoads: false } },
     // A room is one file, also where a part of it is loaded later on; and a machine may be slow.
     checks: { ineffectiveDynamicImport: false, bundlerTimings: false },

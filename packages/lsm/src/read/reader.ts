@@ -183,7 +183,7 @@ export class Reader {
 
   /** Throws LsmError `invalid` if the snapshot is of another engine. */
   checkOwn(snapshot: Snapshot | undefined): EngineSnapshot | undefined {
-    if (snapshot === undefined || (snapshot instanceof EngineSnapshot && snapshot.owner === this)) return snapshot;
+    if (snapshot === undefined || (snapshot instanceof EngineSnapshot && snapshot.isOf(this))) return snapshot;
     throw new LsmError('invalid', 'the snapshot is of another engine');
   }
 

@@ -31,20 +31,28 @@ export function letGo(filled: readonly Filled[]): void {
 
 export class EngineSnapshot implements Snapshot {
   /** The engine that the snapshot is of. */
-  readonly owner: object;
+  readonly #owner: object;
   readonly #version: Version;
-  /** The memtables, the newest first. */
-  readonly filled: Filled[];
+  readonly #filled: Filled[];
   /** For reads of single keys. */
   readonly #cursors: readonly MemtableCursor[];
   #isClosed = false;
 
   /** Of this moment. */
   constructor(owner: object, memtables: Memtables, version: Version) {
-    this.owner = owner;
+    this.#owner = owner;
     this.#version = version.hold();
-    this.filled = holdFilled(memtables);
-    this.#cursors = this.filled.map(({ memtable, limit }) => new MemtableCursor(memtable, limit));
+    this.#filled = holdFilled(memtables);
+    this.#cursors = this.#filled.map(({ memtable, limit }) => new MemtableCursor(memtable, limit));
+  }
+
+  isOf(owner: object): boolean {
+    return owner === this.#owner;
+  }
+
+  /** The memtables, the newest first. */
+  get filled(): Filled[] {
+    return this.#filled;
   }
 
   get version(): Version {
@@ -54,14 +62,14 @@ export class EngineSnapshot implements Snapshot {
 
   /** A cursor on the key's newest version ≤ `at` in the newest memtable that has one, `hash` being the key's; good until the next call. */
   findInMemtables({ key, keyEnd, at, hash }: Wanted): MemtableCursor | undefined {
-    return this.#cursors.find((cursor, i) => (this.filled[i] as Filled).memtable.mayContain(hash) && cursor.find(key, keyEnd, at));
+    return this.#cursors.find((cursor, i) => (this.#filled[i] as Filled).memtable.mayContain(hash) && cursor.find(key, keyEnd, at));
   }
 
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#version.letGo();
-    letGo(this.filled);
+    letGo(this.#filled);
   }
 
   [Symbol.dispose](): void {
