@@ -12,7 +12,7 @@ import { type RangeChunks, type RangeResult, rangeChunks, rangeSteps, readRange 
 import { RecordHead } from './record.ts';
 import type { StoreState } from './state.ts';
 import { type Steps, type Work, after, isSteps } from './steps.ts';
-import { type TxnPath, choosePath, forEachOp, onlyReads, revisionHeader, runPath } from './txn.ts';
+import { type Compared, type TxnPath, choosePath, forEachOp, onlyReads, revisionHeader, runPath } from './txn.ts';
 
 export type Peeked = Readonly<PeekedValue> | 'absent';
 
@@ -36,6 +36,8 @@ export interface ReadsOptions {
   readonly checkTxn: (request: pb.TxnRequest) => void;
   /** See `CommandWrites`. */
   readonly headOf: (key: Uint8Array) => RecordHead | undefined;
+  /** Whether nothing was written after this revision, not by a command in work either. */
+  readonly isAt: (revision: Revision) => boolean;
 }
 
 export class Reads {
@@ -45,12 +47,13 @@ export class Reads {
   readonly #committedRevision: () => number;
   readonly #checkTxn: (request: pb.TxnRequest) => void;
   readonly #headOf: ReadsOptions['headOf'];
+  readonly #isAt: ReadsOptions['isAt'];
   readonly #counts = new KnownCounts();
   readonly #done: StoreCounts;
   /** What was peeked at last. */
   readonly #peeked = new PeekedValue();
 
-  constructor({ kv, history, state, counts, committedRevision, checkTxn, headOf }: ReadsOptions) {
+  constructor({ kv, history, state, counts, committedRevision, checkTxn, headOf, isAt }: ReadsOptions) {
     this.#done = counts;
     this.#kv = kv;
     this.#history = history;
@@ -58,6 +61,7 @@ export class Reads {
     this.#committedRevision = committedRevision;
     this.#checkTxn = checkTxn;
     this.#headOf = headOf;
+    this.#isAt = isAt;
   }
 
   /** Throws ApiError unless a read at `requested` (0 or less: the latest) can be answered. */
@@ -176,17 +180,16 @@ export class Reads {
   *txnIfItOnlyReads(request: pb.TxnRequest): Steps<pb.TxnResponse | undefined> {
     this.#checkTxn(request);
     const at = this.#state.revision;
-    const work = after(this.#pathOf(request, at), (path) => (onlyReads(path) ? this.#readPath(path, at) : undefined));
+    // If it writes, it is applied in a moment, and the heads that are looked at now are known then.
+    const headOf: Compared['headOf'] = (key) => (this.#isAt(at) ? this.#headOf(key) : undefined);
+    const chosen = choosePath({ kv: this.#kv, at, patient: PATIENTLY, headOf }, request);
+    const work = after(chosen, (path) => (onlyReads(path) ? this.#readPath(path, at) : undefined));
     return isSteps(work) ? yield* unlessCompacted(work) : work;
   }
 
   #readTxn(request: pb.TxnRequest): Work<pb.TxnResponse> {
     const at = this.#state.revision;
-    return after(this.#pathOf(request, at), (path) => this.#readPath(path, at));
-  }
-
-  #pathOf(request: pb.TxnRequest, at: Revision): Work<TxnPath> {
-    return choosePath({ kv: this.#kv, at, patient: PATIENTLY }, request);
+    return after(choosePath({ kv: this.#kv, at, patient: PATIENTLY }, request), (path) => this.#readPath(path, at));
   }
 
   #readPath(path: TxnPath, at: Revision): Work<pb.TxnResponse> {

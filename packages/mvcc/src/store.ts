@@ -144,6 +144,7 @@ export class Store {
       committedRevision: () => this.watches.revision,
       checkTxn: (request) => this.#checkTxnSpace(request),
       headOf: (key) => this.#writes.headOf(key),
+      isAt: (at) => at === this.#state.revision && this.#writes.count === 0,
     });
   }
 

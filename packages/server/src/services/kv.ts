@@ -2,34 +2,22 @@
 import { Histogram, exponentialBounds } from '@distrokv/base';
 import { TimeSlice } from '@distrokv/env';
 import { type Encoded, GrpcError, type Handlers, type ServerCall, type ServerStream } from '@distrokv/grpc';
-import {
-  checkDeleteRange,
-  checkPut,
-  checkRange,
-  checkTxn,
-  isReadOnlyTxn,
-  isSerializableTxn,
-  keptPut,
-  leasesOf,
-  putBytes,
-  putCommand,
-  readPut,
-} from '@distrokv/mvcc';
+import { checkDeleteRange, checkPut, checkRange, keptPut, putBytes, putCommand, readPut } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { Credentials } from '../auth/gate.ts';
 import type { Visitor } from '../auth/visitor.ts';
 import { type ServiceContext, answer, header, visitorOf, withHeader } from './context.ts';
 import type { Compactor } from './compactor.ts';
 import { encodedDeletion, encodedRange, encodedTxn, isLong, workOf, workOfTxn } from './encoded.ts';
-import type { Quota } from './quota.ts';
+import { PUT_OVERHEAD_BYTES, type Quota } from './quota.ts';
 import { SLICE_MS, type Waiting, inSlices, roomFor, soonest } from './slices.ts';
+import { Transactions } from './transactions.ts';
 
-/** What a put takes beside its key and value: etcd's estimate, for the quota. */
-const PUT_OVERHEAD_BYTES = 256;
 const RANGE_BOUNDS = exponentialBounds(0.0001, 2, 20);
 
 /** To a range. */
 type Answer = pb.RangeResponse | Encoded;
+type TxnAnswer = pb.TxnResponse | Encoded;
 
 export class KvService {
   /** Seconds that the store took for ranges, those that it refused apart. */
@@ -40,6 +28,7 @@ export class KvService {
   readonly #context: ServiceContext;
   readonly #quota: Quota;
   readonly #compactor: Compactor;
+  readonly #transactions: Transactions;
 
   /** What comes of a put. One for all. */
   readonly #answerOf = ({ header: told, prevKv }: pb.PutResponse): pb.PutResponse | Promise<pb.PutResponse> => {
@@ -51,6 +40,7 @@ export class KvService {
     this.#context = context;
     this.#quota = quota;
     this.#compactor = compactor;
+    this.#transactions = new Transactions(context, quota);
   }
 
   get handlers(): Handlers<typeof pb.KV> {
@@ -60,7 +50,7 @@ export class KvService {
       // A put is taken as it comes off the wire, and goes into the log like that.
       put: Object.assign((request: pb.PutRequest, call: ServerCall) => this.#answerPut(request, call), { read: readPut }),
       deleteRange: (request, call) => answer(this.#context, call, () => this.#encodedDeletion(request, call)),
-      txn: (request, call) => answer(this.#context, call, () => this.#encodedTxn(request, call)),
+      txn: (request, call) => answer(this.#context, call, () => this.#answerTxn(request, call)),
       compact: (request, call) =>
         answer(this.#context, call, () => {
           visitorOf(this.#context, call)?.checkRoot();
@@ -84,17 +74,21 @@ export class KvService {
 
   /** `by`: the call that it is done for. */
   async range(request: pb.RangeRequest, by: Credentials): Promise<pb.RangeResponse> {
-    checkRange(request);
-    if (!request.serializable) await this.#context.replica.linearize();
+    await this.#untilReadable(request);
     return this.#read(request, by, undefined);
   }
 
   /** No async functions on this way: for a single key they would cost a fifth of all. */
   #answerRange(request: pb.RangeRequest, call: ServerCall): Answer | Promise<Answer> {
+    const readable = this.#untilReadable(request);
+    return readable === undefined ? this.#encodedRead(request, call) : readable.then(() => this.#encodedRead(request, call));
+  }
+
+  /** Checks the request. Undefined if what is applied now will do for it. */
+  #untilReadable(request: pb.RangeRequest): Promise<void> | undefined {
     const { replica } = this.#context;
     checkRange(request);
-    if (request.serializable || replica.isCurrent) return this.#encodedRead(request, call);
-    return replica.linearize().then(() => this.#encodedRead(request, call));
+    return request.serializable || replica.isCurrent ? undefined : replica.linearize();
   }
 
   #encodedRead(request: pb.RangeRequest, call: ServerCall): Answer | Promise<Answer> {
@@ -143,8 +137,13 @@ export class KvService {
     return encoded === response ? this.#whenThereIsRoom(response, workOf(response.prevKvs)) : encoded;
   }
 
-  async #encodedTxn(request: pb.TxnRequest, waiting: ServerCall): Promise<pb.TxnResponse | Encoded> {
-    const response = await this.txn(request, waiting, waiting);
+  #answerTxn(request: pb.TxnRequest, call: ServerCall): TxnAnswer | Promise<TxnAnswer> {
+    const result = this.#transactions.run(request, call, call);
+    return result instanceof Promise ? result.then((response) => this.#encodedTxn(response, call)) : this.#encodedTxn(result, call);
+  }
+
+  #encodedTxn({ header: told, succeeded, responses }: pb.TxnResponse, waiting: Waiting): TxnAnswer | Promise<TxnAnswer> {
+    const response = { header: header(this.#context, told?.revision ?? 0), succeeded, responses };
     if (isLong(response)) return inSlices(this.#context.env, encodedTxn(response), waiting);
     return this.#whenThereIsRoom(response, workOfTxn(response));
   }
@@ -229,34 +228,8 @@ export class KvService {
     return withHeader(this.#context, await this.#context.replica.proposeFor(by, { kind: 'delete-range', request }));
   }
 
-  /**
-   * A transaction that comes to nothing but ranges needs no log, whether it could not have written, or its compares chose the branch that does
-   * not: then it happened at the moment of its read. Which branch that will be is guessed from what is applied here, and asked again once
-   * that is known to be the latest; so a wrong guess costs time and never changes an answer.
-   */
-  async txn(request: pb.TxnRequest, call: Credentials, waiting?: Waiting): Promise<pb.TxnResponse> {
-    const { config, env, replica, store } = this.#context;
-    checkTxn(request, config.maxTxnOps);
-    if (isReadOnlyTxn(request)) {
-      if (!isSerializableTxn(request)) await replica.linearize();
-      visitorOf(this.#context, call)?.rights.checkTxn(request);
-      return withHeader(this.#context, await inSlices(env, store.reads.readOnlyTxn(request), waiting));
-    }
-    const by = visitorOf(this.#context, call);
-    by?.rights.checkTxn(request);
-    const space = this.#quota.check(Math.max(opsBytes(request.success), opsBytes(request.failure)));
-    if (space !== undefined) await space;
-    // Of a lease the log alone knows whether it may be used, though the branch that is chosen may not use it.
-    const usesLease = by !== undefined && !by.isRoot && leasesOf(request).size > 0;
-    // Where nobody else has to be asked, the answer itself is tried: a look at the compares first would cost as much again.
-    const guess = !usesLease && ((replica.isCurrent && isShort(request)) || store.reads.wouldOnlyRead(request));
-    if (guess === true || (guess !== false && (await guess))) {
-      await replica.linearize();
-      visitorOf(this.#context, call)?.rights.checkTxn(request);
-      const response = await inSlices(env, store.reads.txnIfItOnlyReads(request), waiting);
-      if (response) return withHeader(this.#context, response);
-    }
-    return withHeader(this.#context, await replica.proposeFor(by, { kind: 'txn', request }));
+  async txn(request: pb.TxnRequest, call: Credentials): Promise<pb.TxnResponse> {
+    return withHeader(this.#context, await this.#transactions.run(request, call, undefined));
   }
 
   async compact(request: pb.CompactionRequest): Promise<pb.CompactionResponse> {
@@ -264,20 +237,6 @@ export class KvService {
     if (request.physical) await this.#compactor.finished();
     return response;
   }
-}
-
-/** Its compares are of single keys, which is done in a moment. */
-function isShort({ compare }: pb.TxnRequest): boolean {
-  return compare.every(({ rangeEnd }) => rangeEnd.length === 0);
-}
-
-function opsBytes(ops: readonly pb.RequestOp[]): number {
-  let bytes = 0;
-  for (const { request } of ops) {
-    if (request?.case === 'requestPut') bytes += PUT_OVERHEAD_BYTES + putBytes(request.value);
-    if (request?.case === 'requestTxn') bytes += Math.max(opsBytes(request.value.success), opsBytes(request.value.failure));
-  }
-  return bytes;
 }
 
 /** What a stream of pieces in key order cannot do. */

@@ -5,6 +5,9 @@ import { etcdserverpb as pb } from '@distrokv/proto';
 import type { ServiceContext } from './context.ts';
 import type { NospaceAlarm } from './nospace.ts';
 
+/** What a put takes beside its key and value: etcd's estimate. */
+export const PUT_OVERHEAD_BYTES = 256;
+
 export class Quota {
   readonly #context: ServiceContext;
   readonly #alarm: Pick<NospaceAlarm, 'raise'>;

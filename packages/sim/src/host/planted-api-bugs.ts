@@ -30,9 +30,9 @@ export const plantedApiBugs: readonly PlantedBug[] = [
   },
   {
     name: 'a transaction that would only read is answered from what is here',
-    file: 'server/dist/services/kv.js',
-    find: '(guess !== false && (await guess))) {\n            await replica.linearize();',
-    replace: '(guess !== false && (await guess))) {',
+    file: 'server/dist/services/transactions.js',
+    find: 'this.#context.replica.linearize().then(() => this.#readOrPropose(asked))',
+    replace: 'this.#readOrPropose(asked)',
   },
   {
     name: 'a transaction reads what is compacted',
