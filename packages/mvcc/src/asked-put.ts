@@ -40,8 +40,7 @@ export class AskedPut implements pb.PutRequest, LogCommand {
   }
 
   get dataBytes(): number {
-    const { keyStart, keyEnd, valueStart, valueEnd } = this.#put;
-    return keyEnd - keyStart + valueEnd - valueStart;
+    return this.#put.dataBytes;
   }
 
   get byteLength(): number {

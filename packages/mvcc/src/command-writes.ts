@@ -11,6 +11,7 @@ import type { StoreKeyspaces } from './keyspaces.ts';
 import { type KnownHeads, UNKNOWN } from './known-heads.ts';
 import type { Leases } from './leases.ts';
 import type { PlainPut } from './plain-put.ts';
+import type { PlainTxn } from './plain-txn.ts';
 import { MAX_RANGE_BYTES, keyValue } from './range.ts';
 import { RecordHead, decodeRecord } from './record.ts';
 import { StepWork, type Steps } from './steps.ts';
@@ -223,6 +224,19 @@ export class CommandWrites {
       this.#known.add(key, 0, key.length, this.#head);
     }
     return this.#head;
+  }
+
+  /** Whether its compare holds now; undefined if a disk has to be asked, or a command is half done. */
+  holds({ put, target, expected }: PlainTxn): boolean | undefined {
+    if (this.#count > 0) return undefined;
+    const known = this.#known.find(put.bytes, put.keyStart, put.keyEnd);
+    if (known !== UNKNOWN) this.#readKnown(known);
+    else if (this.headOf(put.key()) === undefined) return undefined;
+    const { version, createRevision } = this.#head;
+    if (version === 0 || target === pb.CompareTarget.VERSION) return version === expected;
+    if (target === pb.CompareTarget.CREATE) return createRevision === expected;
+    const found = this.#spaces.kv.peek(put.key());
+    return found === 'unread' ? undefined : found?.version === expected;
   }
 
   /** Reads the head of what the engine has of the key, and finds its value. */

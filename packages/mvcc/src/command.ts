@@ -7,6 +7,7 @@ import { hasPut } from './check.ts';
 import { StoreError } from './errors.ts';
 import { type LeaseEnd, type LeaseTick, decodeEnd, decodeTick, encodeEnd, encodeTick } from './lease-commands.ts';
 import { PUT, PlainPut } from './plain-put.ts';
+import { TXN } from './plain-txn.ts';
 
 export type Command =
   | { readonly kind: 'put'; readonly request: pb.PutRequest }
@@ -46,7 +47,7 @@ export function addsData(command: Command): boolean {
 
 /** Kind bytes; never reused. */
 const DELETE_RANGE = 2;
-const TXN = 3;
+// 3 is TXN.
 const MEMBER_ATTRIBUTES = 4;
 const COMPACT = 5;
 const LEASE_GRANT = 6;

@@ -31,3 +31,4 @@ export { EventBatch, eventBytes } from './watch/event-batch.ts';
 export type { WatchHub } from './watch/watch-hub.ts';
 export type { WatchedRange, WatchedRanges } from './watch/watched-ranges.ts';
 export type { WatchOptions, WatchSink, Watcher } from './watch/watcher.ts';
+export { AskedTxn, readTxn } from './asked-txn.ts';

@@ -1,6 +1,7 @@
 // Commands on their way into the log and out of it.
 import { type Command, type Unguarded, decodeCommand, encodeCommand } from './command.ts';
 import { AskedPut } from './asked-put.ts';
+import { AskedTxn } from './asked-txn.ts';
 
 /** A command that goes into the log: it knows its length, and writes itself to where it will lie. */
 export interface LogCommand {
@@ -11,8 +12,9 @@ export interface LogCommand {
   writeTo(into: Uint8Array, at: number): number;
 }
 
-/** `command` with a put of `readPut` in it is good as long as that is. */
+/** `command` with a request of `readPut` or `readTxn` in it is good as long as that is. */
 export function toLog(command: Command): LogCommand {
+  if (command.kind === 'txn' && command.request instanceof AskedTxn) return command.request;
   const asked = command.kind === 'guarded' ? command.request : command;
   if (asked.kind !== 'put' || !(asked.request instanceof AskedPut)) return new EncodedCommand(command);
   return asked.request.by(command.kind === 'guarded' ? command.by : undefined);

@@ -48,6 +48,11 @@ export class PlainPut {
     return true;
   }
 
+  /** Of its key and value. */
+  get dataBytes(): number {
+    return this.keyEnd - this.keyStart + this.valueEnd - this.valueStart;
+  }
+
   /** A copy. */
   key(): Uint8Array {
     const { bytes, keyStart } = this;

@@ -2,17 +2,18 @@
 // and between two of them commands may be applied: what it reads stays as of its revision, until a compaction takes that away.
 import { EMPTY, type Revision, revision } from '@distrokv/base';
 import { type Keyspace, LsmError } from '@distrokv/lsm';
-import type { etcdserverpb as pb } from '@distrokv/proto';
+import { etcdserverpb as pb } from '@distrokv/proto';
 import { ApiError } from './api-errors.ts';
 import { type StoreHash, hashStore } from './hash.ts';
 import type { History } from './history.ts';
 import type { StoreCounts } from './counts.ts';
 import { KnownCounts } from './known-counts.ts';
+import type { PlainTxn } from './plain-txn.ts';
 import { type RangeChunks, type RangeResult, rangeChunks, rangeSteps, readRange } from './range.ts';
 import { RecordHead } from './record.ts';
 import type { StoreState } from './state.ts';
 import { type Steps, type Work, after, isSteps } from './steps.ts';
-import { type Compared, type TxnPath, choosePath, forEachOp, onlyReads, revisionHeader, runPath } from './txn.ts';
+import { type TxnPath, choosePath, forEachOp, onlyReads, revisionHeader, runPath } from './txn.ts';
 
 export type Peeked = Readonly<PeekedValue> | 'absent';
 
@@ -36,8 +37,8 @@ export interface ReadsOptions {
   readonly checkTxn: (request: pb.TxnRequest) => void;
   /** See `CommandWrites`. */
   readonly headOf: (key: Uint8Array) => RecordHead | undefined;
-  /** Whether nothing was written after this revision, not by a command in work either. */
-  readonly isAt: (revision: Revision) => boolean;
+  /** Throws ApiError when alarms forbid a put. */
+  readonly checkSpace: () => void;
 }
 
 export class Reads {
@@ -47,13 +48,13 @@ export class Reads {
   readonly #committedRevision: () => number;
   readonly #checkTxn: (request: pb.TxnRequest) => void;
   readonly #headOf: ReadsOptions['headOf'];
-  readonly #isAt: ReadsOptions['isAt'];
+  readonly #checkSpace: () => void;
   readonly #counts = new KnownCounts();
   readonly #done: StoreCounts;
   /** What was peeked at last. */
   readonly #peeked = new PeekedValue();
 
-  constructor({ kv, history, state, counts, committedRevision, checkTxn, headOf, isAt }: ReadsOptions) {
+  constructor({ kv, history, state, counts, committedRevision, checkTxn, headOf, checkSpace }: ReadsOptions) {
     this.#done = counts;
     this.#kv = kv;
     this.#history = history;
@@ -61,7 +62,7 @@ export class Reads {
     this.#committedRevision = committedRevision;
     this.#checkTxn = checkTxn;
     this.#headOf = headOf;
-    this.#isAt = isAt;
+    this.#checkSpace = checkSpace;
   }
 
   /** Throws ApiError unless a read at `requested` (0 or less: the latest) can be answered. */
@@ -180,16 +181,26 @@ export class Reads {
   *txnIfItOnlyReads(request: pb.TxnRequest): Steps<pb.TxnResponse | undefined> {
     this.#checkTxn(request);
     const at = this.#state.revision;
-    // If it writes, it is applied in a moment, and the heads that are looked at now are known then.
-    const headOf: Compared['headOf'] = (key) => (this.#isAt(at) ? this.#headOf(key) : undefined);
-    const chosen = choosePath({ kv: this.#kv, at, patient: PATIENTLY, headOf }, request);
-    const work = after(chosen, (path) => (onlyReads(path) ? this.#readPath(path, at) : undefined));
+    const work = after(this.#pathOf(request, at), (path) => (onlyReads(path) ? this.#readPath(path, at) : undefined));
     return isSteps(work) ? yield* unlessCompacted(work) : work;
+  }
+
+  /** As `txnIfItOnlyReads`, of one whose compare was just found not to hold. */
+  failedTxn({ put, readsElse }: PlainTxn): Work<pb.TxnResponse> {
+    this.#checkSpace();
+    const at = this.#state.revision;
+    if (!readsElse) return { header: revisionHeader(at), succeeded: false, responses: [] };
+    const work = after(this.#rangeResponse(pb.RangeRequest.create({ key: put.key() }), at, PATIENTLY), failedWith);
+    return isSteps(work) ? unlessCompacted(work) : work;
   }
 
   #readTxn(request: pb.TxnRequest): Work<pb.TxnResponse> {
     const at = this.#state.revision;
-    return after(choosePath({ kv: this.#kv, at, patient: PATIENTLY }, request), (path) => this.#readPath(path, at));
+    return after(this.#pathOf(request, at), (path) => this.#readPath(path, at));
+  }
+
+  #pathOf(request: pb.TxnRequest, at: Revision): Work<TxnPath> {
+    return choosePath({ kv: this.#kv, at, patient: PATIENTLY }, request);
   }
 
   #readPath(path: TxnPath, at: Revision): Work<pb.TxnResponse> {
@@ -226,6 +237,10 @@ const PATIENTLY = true;
 
 function refuse(): never {
   throw new Error('a transaction of ranges does not write');
+}
+
+function failedWith(value: pb.RangeResponse): pb.TxnResponse {
+  return { header: value.header, succeeded: false, responses: [{ response: { case: 'responseRange', value } }] };
 }
 
 function responseOf(seen: Revision, { kvs, more, count }: RangeResult): pb.RangeResponse {

@@ -40,6 +40,7 @@ import {
   writeMember,
 } from './members.ts';
 import { PlainPut } from './plain-put.ts';
+import { PlainTxn } from './plain-txn.ts';
 import { Reads } from './reads.ts';
 import { STATE_KEY, type StoreState, decodeState, encodeState, freshState } from './state.ts';
 import { type Steps, type Work, after, isSteps, runSteps } from './steps.ts';
@@ -104,6 +105,7 @@ export class Store {
   /** The put that is applied, and who asked for it. */
   readonly #logged = new PlainPut();
   readonly #by = new CallerMark();
+  readonly #swap = new PlainTxn();
   #onTick: () => void = () => {};
   #onCompact: () => void = () => {};
 
@@ -144,7 +146,7 @@ export class Store {
       committedRevision: () => this.watches.revision,
       checkTxn: (request) => this.#checkTxnSpace(request),
       headOf: (key) => this.#writes.headOf(key),
-      isAt: (at) => at === this.#state.revision && this.#writes.count === 0,
+      checkSpace: () => this.#checkSpace(),
     });
   }
 
@@ -230,16 +232,28 @@ export class Store {
   }
 
   /**
-   * As `apply`, for a command that lies in the log. What may take long comes as steps (`applyInSteps`). A put is applied from where it lies: nothing is made for
+   * As `apply`, for a command that lies in the log. What may take long comes as steps (`applyInSteps`). A put, or a compare-and-swap that succeeds, is applied from where it lies: nothing is made for
    * it but its answer, if that `isAwaited`. `known`: as in `fromLog`.
    */
   applyLogged(place: LogPlace, known: Command | undefined, isAwaited: boolean): Work<CommandResult> {
     const { data, start, end } = place;
-    if (!this.#logged.read(data, this.#by.read(data, start, end), end))
-      return this.applyInSteps(fromLog(place, known, isAwaited), { patient: true, isAwaited });
-    if (this.auth.isOn) checkCallerRevision(this.auth, this.#by.revision);
-    this.applyPlain(this.#logged);
-    return isAwaited ? { header: revisionHeader(this.#state.revision), prevKv: undefined } : undefined;
+    if (this.#logged.read(data, this.#by.read(data, start, end), end)) {
+      if (this.auth.isOn) checkCallerRevision(this.auth, this.#by.revision);
+      const at = this.applyPlain(this.#logged);
+      return isAwaited ? { header: revisionHeader(at), prevKv: undefined } : undefined;
+    }
+    if (!this.auth.isOn && this.#swap.read(data, start, end) && this.holds(this.#swap) === true) {
+      const header = revisionHeader(this.applyPlain(this.#swap.put));
+      this.counts.txns++;
+      if (!isAwaited) return undefined;
+      return { header, succeeded: true, responses: [{ response: { case: 'responsePut', value: { header, prevKv: undefined } } }] };
+    }
+    return this.applyInSteps(fromLog(place, known, isAwaited), { patient: true, isAwaited });
+  }
+
+  /** Whether its compare holds by what is applied; undefined if that cannot be said at once. */
+  holds(txn: PlainTxn): boolean | undefined {
+    return this.#writes.holds(txn);
   }
 
   /** As `apply`, for a put that lies inside of something larger. */

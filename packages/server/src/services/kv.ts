@@ -1,8 +1,8 @@
 // etcdserverpb.KV: the keys. Every request is checked, then either proposed or answered from the store.
-import { Histogram, exponentialBounds } from '@distrokv/base';
+import { Histogram, defined, exponentialBounds } from '@distrokv/base';
 import { TimeSlice } from '@distrokv/env';
 import { type Encoded, GrpcError, type Handlers, type ServerCall, type ServerStream } from '@distrokv/grpc';
-import { checkDeleteRange, checkPut, checkRange, keptPut, putBytes, putCommand, readPut } from '@distrokv/mvcc';
+import { AskedTxn, checkDeleteRange, checkPut, checkRange, keptPut, putBytes, putCommand, readPut, readTxn } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { Credentials } from '../auth/gate.ts';
 import type { Visitor } from '../auth/visitor.ts';
@@ -50,7 +50,7 @@ export class KvService {
       // A put is taken as it comes off the wire, and goes into the log like that.
       put: Object.assign((request: pb.PutRequest, call: ServerCall) => this.#answerPut(request, call), { read: readPut }),
       deleteRange: (request, call) => answer(this.#context, call, () => this.#encodedDeletion(request, call)),
-      txn: (request, call) => answer(this.#context, call, () => this.#answerTxn(request, call)),
+      txn: Object.assign((request: pb.TxnRequest, call: ServerCall) => this.#answerTxn(request, call), { read: readTxn }),
       compact: (request, call) =>
         answer(this.#context, call, () => {
           visitorOf(this.#context, call)?.checkRoot();
@@ -137,9 +137,19 @@ export class KvService {
     return encoded === response ? this.#whenThereIsRoom(response, workOf(response.prevKvs)) : encoded;
   }
 
-  #answerTxn(request: pb.TxnRequest, call: ServerCall): TxnAnswer | Promise<TxnAnswer> {
-    const result = this.#transactions.run(request, call, call);
-    return result instanceof Promise ? result.then((response) => this.#encodedTxn(response, call)) : this.#encodedTxn(result, call);
+  #answerTxn(request: pb.TxnRequest, call: ServerCall): Promise<TxnAnswer> {
+    const transactions = this.#transactions;
+    let own: pb.TxnRequest | undefined = request;
+    return answer(this.#context, call, () => {
+      const asked = defined(own, 'a transaction that is tried once more');
+      // One of `readTxn` is somebody else's in a moment.
+      if (asked instanceof AskedTxn) own = undefined;
+      const result =
+        asked instanceof AskedTxn
+          ? (transactions.runPlain(asked, call) ?? transactions.run((own = asked.kept()), call, call))
+          : transactions.run(asked, call, call);
+      return result instanceof Promise ? result.then((response) => this.#encodedTxn(response, call)) : this.#encodedTxn(result, call);
+    });
   }
 
   #encodedTxn({ header: told, succeeded, responses }: pb.TxnResponse, waiting: Waiting): TxnAnswer | Promise<TxnAnswer> {

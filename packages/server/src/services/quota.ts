@@ -22,13 +22,17 @@ export class Quota {
    * alarm is on that may be over elsewhere, returns a promise that says so.
    */
   check(bytes: number): Promise<void> | undefined {
-    const { config, space, store } = this.#context;
     if (bytes === 0) return undefined;
-    if (space.isFull || store.sizeBytes + bytes >= config.quotaBytes) {
-      this.#alarm.raise();
-      throw new ApiError('no-space');
-    }
-    return store.alarms.has(pb.AlarmType.NOSPACE) ? this.#confirmSpace() : undefined;
+    this.checkHere(bytes);
+    return this.#context.store.alarms.has(pb.AlarmType.NOSPACE) ? this.#confirmSpace() : undefined;
+  }
+
+  /** As `check`, for who knows that there is no alarm. */
+  checkHere(bytes: number): void {
+    const { config, space, store } = this.#context;
+    if (!space.isFull && store.sizeBytes + bytes < config.quotaBytes) return;
+    this.#alarm.raise();
+    throw new ApiError('no-space');
   }
 
   async #confirmSpace(): Promise<void> {

@@ -1,8 +1,8 @@
 // Which way a transaction takes. One that comes to nothing but ranges needs no log, whether it could not have written, or its compares chose the branch that
 // does not: then it happened at the moment of its read. Which branch that will be is guessed from what is applied here, and asked again once that is known to
 // be the latest; so a wrong guess costs time and never changes an answer. The usual ways have no async functions, which would cost a tenth of all.
-import { checkTxn, isReadOnlyTxn, isSerializableTxn, leasesOf, putBytes } from '@distrokv/mvcc';
-import type { etcdserverpb as pb } from '@distrokv/proto';
+import { type AskedTxn, checkTxn, isReadOnlyTxn, isSerializableTxn, isSteps, leasesOf, putBytes } from '@distrokv/mvcc';
+import { etcdserverpb as pb } from '@distrokv/proto';
 import type { Credentials } from '../auth/gate.ts';
 import type { Visitor } from '../auth/visitor.ts';
 import { type ServiceContext, visitorOf } from './context.ts';
@@ -36,6 +36,18 @@ export class Transactions {
     asked.by?.rights.checkTxn(request);
     const space = this.#quota.check(Math.max(opsBytes(request.success), opsBytes(request.failure)));
     return space === undefined ? this.#guess(asked) : space.then(() => this.#guess(asked));
+  }
+
+  /** As `run`, without decoding it; undefined where that cannot be done at once, and then nothing has happened. */
+  runPlain({ plain, whole }: AskedTxn, waiting: Waiting): Answer | undefined {
+    const { config, env, replica, store } = this.#context;
+    if (!replica.isInformed || store.auth.isOn || config.maxTxnOps < 1 || store.alarms.has(pb.AlarmType.NOSPACE)) return undefined;
+    const holds = store.holds(plain);
+    if (holds === undefined || (!holds && !replica.isCurrent)) return undefined;
+    this.#quota.checkHere(PUT_OVERHEAD_BYTES + plain.put.dataBytes);
+    if (holds) return replica.propose(whole);
+    const read = store.reads.failedTxn(plain);
+    return isSteps(read) ? soonest(env, read, waiting) : read;
   }
 
   async #read(request: pb.TxnRequest, call: Credentials, waiting: Waiting | undefined): Promise<pb.TxnResponse> {

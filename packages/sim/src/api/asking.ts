@@ -1,12 +1,12 @@
 // Calls a member's real handlers, as its gRPC server would.
 import type { Handler, Metadata, Reading, ServerCall, ServerStream } from '@distrokv/grpc';
-import { etcdserverpb as pb } from '@distrokv/proto';
+import { type MessageType, etcdserverpb as pb } from '@distrokv/proto';
 import { Violation } from '../violation.ts';
 import { type Call, type Response, show } from './calls.ts';
 
 /** As a client has them: answers that are encoded already are long ones, and nobody gets those here. */
 export type HandlersOf<S extends { readonly methods: object }> = { readonly [K in keyof S['methods']]?: Handler<S['methods'][K]> };
-export type KvHandlers = HandlersOf<typeof pb.KV> & { readonly put?: Reading<pb.PutRequest> };
+export type KvHandlers = HandlersOf<typeof pb.KV> & { readonly put?: Reading<pb.PutRequest>; readonly txn?: Reading<pb.TxnRequest> };
 export type LeaseHandlers = HandlersOf<typeof pb.Lease>;
 
 export interface ApiHandlers {
@@ -43,11 +43,11 @@ export async function ask({ kv, lease, read }: ApiHandlers, call: Call, signal: 
         ? await rangeStream(there(kv.rangeStream), call.request, { ...context, read })
         : await there(kv.range)(call.request, context);
     case 'put':
-      return await there(kv.put)(received(kv.put, call.request), context);
+      return await there(kv.put)(received(kv.put, pb.PutRequest, call.request), context);
     case 'delete-range':
       return await there(kv.deleteRange)(call.request, context);
     case 'txn':
-      return await there(kv.txn)(call.request, context);
+      return await there(kv.txn)(received(kv.txn, pb.TxnRequest, call.request), context);
     case 'compact':
       return await there(kv.compact)(call.request, context);
     case 'lease-grant':
@@ -64,8 +64,8 @@ export async function ask({ kv, lease, read }: ApiHandlers, call: Call, signal: 
 }
 
 /** The request as the handler has it off the wire. */
-function received(handler: Partial<Reading<pb.PutRequest>> | undefined, request: pb.PutRequest): pb.PutRequest {
-  return handler?.read?.(pb.PutRequest.encode(request)) ?? request;
+function received<T>(handler: Partial<Reading<T>> | undefined, type: MessageType<T>, request: T): T {
+  return handler?.read?.(type.encode(request)) ?? request;
 }
 
 const unexpected = (): never => {

@@ -122,11 +122,22 @@ function drawDelete(drawing: Drawing): pb.DeleteRangeRequest {
 
 function drawTxn(drawing: Drawing, depth: number): pb.TxnRequest {
   const { random } = drawing;
+  if (random.chance(0.25)) return drawSwap(drawing);
   const some = <T>(most: number, draw: () => T): T[] => Array.from({ length: random.below(most + 1) }, draw);
   return {
     compare: some(2, () => drawCompare(drawing)),
     success: some(3, () => drawOp(drawing, depth)),
     failure: some(3, () => drawOp(drawing, depth)),
+  };
+}
+
+/** A compare-and-swap of one key, which members do not decode if it compares for equality with a version or a revision. */
+function drawSwap(drawing: Drawing): pb.TxnRequest {
+  const key = bytesOf(drawKey(drawing));
+  return {
+    compare: [{ ...drawCompare(drawing), key, rangeEnd: bytesOf(''), result: pb.CompareResult.EQUAL }],
+    success: [{ request: { case: 'requestPut', value: pb.PutRequest.create({ key, value: utf8(drawing.value()) }) } }],
+    failure: drawing.random.chance(0.7) ? [{ request: { case: 'requestRange', value: pb.RangeRequest.create({ key }) } }] : [],
   };
 }
 

@@ -35,6 +35,12 @@ export const plantedApiBugs: readonly PlantedBug[] = [
     replace: 'this.#readOrPropose(asked)',
   },
   {
+    name: 'a compare-and-swap that would fail is answered from what is here',
+    file: 'server/dist/services/transactions.js',
+    find: '(!holds && !replica.isCurrent)',
+    replace: 'false',
+  },
+  {
     name: 'a transaction reads what is compacted',
     file: 'mvcc/dist/store.js',
     find: 'this.reads.checkRevision(op.value.revision);',

@@ -1,0 +1,90 @@
+// Compare-and-swaps as they come off the wire, where they are not decoded.
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { fromUtf8, utf8 } from '@distrokv/base';
+import type { Channel } from '@distrokv/grpc';
+import { etcdserverpb as pb } from '@distrokv/proto';
+import type { ServerConfig } from '../config.ts';
+import { Members } from '../testing/members.ts';
+
+async function start(
+  t: TestContext,
+  size: number,
+  settings: Partial<ServerConfig> = {},
+): Promise<{ members: Members; channels: Channel[] }> {
+  const members = new Members(1);
+  const names = ['n1', 'n2', 'n3'].slice(0, size);
+  const cluster = names.map((name) => `${name}=http://${name}:2380`).join();
+  const servers = await members.when(Promise.all(names.map((name) => members.start(name, `http://${name}:2380`, cluster, settings))));
+  await members.when(Promise.all(servers.map(({ ready }) => ready)));
+  const channels = names.map((name) => members.channel(name));
+  t.after(async () => {
+    for (const channel of channels) channel.close();
+    await members.stop(...servers);
+  });
+  return { members, channels };
+}
+
+/** Creates the key, or reads it. */
+function create(channel: Channel | undefined, name: string, value: string): Promise<pb.TxnResponse> {
+  const key = utf8(name);
+  return (channel as Channel).unary(pb.KV.methods.txn, {
+    compare: [pb.Compare.create({ key, target: pb.CompareTarget.MOD, targetUnion: { case: 'modRevision', value: 0 } })],
+    success: [{ request: { case: 'requestPut', value: pb.PutRequest.create({ key, value: utf8(value) }) } }],
+    failure: [{ request: { case: 'requestRange', value: pb.RangeRequest.create({ key }) } }],
+  });
+}
+
+function found({ responses: [first] }: pb.TxnResponse): string | undefined {
+  const [pair] = first?.response?.case === 'responseRange' ? first.response.value.kvs : [];
+  return pair && fromUtf8(pair.value);
+}
+
+for (const size of [1, 3])
+  test(`of many that create a key at the same time on ${size}, one does, and the others read what it wrote`, async (t) => {
+    const { members, channels } = await start(t, size);
+    const keys = Array.from({ length: 10 }, (_, i) => `key ${i}`);
+    const round = (first: number): Promise<pb.TxnResponse[][]> =>
+      members.when(
+        Promise.all(keys.map((key) => Promise.all([0, 1, 2].map((i) => create(channels[i % size], key, `${key} of ${first + i}`))))),
+      );
+    const [together, later] = [await round(0), await round(3)];
+    for (const [i, key] of keys.entries()) {
+      const answers = [...(together[i] ?? []), ...(later[i] ?? [])];
+      const winner = answers.findIndex(({ succeeded }) => succeeded);
+      assert.deepEqual(
+        answers.map(found),
+        answers.map((_, n) => (n === winner ? undefined : `${key} of ${winner}`)),
+      );
+    }
+  });
+
+test('one that would fail is refused as one that would succeed: by alarms, and to nobody where users are', async (t) => {
+  const { members, channels } = await start(t, 1);
+  const [channel = assert.fail('no member')] = channels;
+  const { header } = await members.when(create(channel, 'there', 'v'));
+  const areRefused = async (message: RegExp): Promise<void> => {
+    for (const key of ['there', 'missing']) await assert.rejects(members.when(create(channel, key, 'v')), { message });
+  };
+  for (const [alarm, message] of [
+    [pb.AlarmType.NOSPACE, /space exceeded/],
+    [pb.AlarmType.CORRUPT, /corrupt/],
+  ] as const) {
+    const tell = (action: pb.AlarmRequest['action']): Promise<unknown> =>
+      members.when(channel.unary(pb.Maintenance.methods.alarm, { action, memberID: header?.memberId ?? 0n, alarm }));
+    await tell(pb.AlarmAction.ACTIVATE);
+    await areRefused(message);
+    await tell(pb.AlarmAction.DEACTIVATE);
+  }
+  const { userAdd, roleAdd, userGrantRole, authEnable } = pb.Auth.methods;
+  await members.when(channel.unary(userAdd, pb.AuthUserAddRequest.create({ name: 'root', options: { noPassword: true } })));
+  await members.when(channel.unary(roleAdd, { name: 'root' }));
+  await members.when(channel.unary(userGrantRole, { user: 'root', role: 'root' }));
+  await members.when(channel.unary(authEnable, {}));
+  await areRefused(/user name is empty/);
+});
+
+test('it counts for the quota', async (t) => {
+  const { members, channels } = await start(t, 1, { quotaBytes: 100_000 });
+  await assert.rejects(members.when(create(channels[0], 'key', 'v'.repeat(100_000))), { message: /space exceeded/ });
+});
