@@ -2,9 +2,9 @@
 // A week of a small cluster in short: a member does as many requests as some controllers send in that time, and its memory must not grow. They put values of
 // 1 to 10 KiB on a thousand keys, renew leases, list, and watch; every five minutes of their time the history is compacted.
 //
-//   node bench/steady.mjs [--requests 3_000_000] [--minutes 60] [--rate 500] [--command 'node … server --memory-limit 128MiB'] [--dir DIRECTORY]
+//   node bench/steady.mjs [--requests 3_000_000] [--minutes 60] [--rate 500] [--nodes 3] [--command 'node … server --memory-limit 128MiB'] [--dir DIRECTORY]
 //
-// `--rate`: requests a second (default: as many as it takes). Ends with the first of requests and minutes, and prints the resident memory as a curve. Needs `npm run build` at the root, and Linux.
+// `--rate`: requests a second (default: as many as it takes). Ends with the first of requests and minutes, and prints the resident memory of a member as a curve. Needs `npm run build` at the root, and Linux.
 import fs from 'node:fs';
 import os from 'node:os';
 import { join } from 'node:path';
@@ -30,12 +30,14 @@ const { values } = parseArgs({
   options: {
     requests: { type: 'string', default: '3_000_000' },
     rate: { type: 'string', default: 'Infinity' },
+    nodes: { type: 'string', default: '1' },
     minutes: { type: 'string', default: '60' },
     command: { type: 'string', default: `${process.execPath} ${member} server --memory-limit 128MiB` },
     dir: { type: 'string', default: os.tmpdir() },
   },
 });
 const requests = Number(values.requests.replaceAll('_', ''));
+const nodes = Number(values.nodes);
 const perCompaction = Math.ceil((requests * COMPACTION_SECONDS) / WEEK_SECONDS);
 
 const { put, range, compact } = pb.KV.methods;
@@ -77,7 +79,7 @@ function renewalsOn(channel) {
 }
 
 const dir = fs.mkdtempSync(join(values.dir, 'distrokv-steady-'));
-const server = await start(values.command, { dir });
+const server = await start(values.command, { dir, nodes });
 const curve = [];
 let watchers;
 try {
@@ -105,9 +107,9 @@ try {
     }
     renewals.end();
   };
-  const sample = () => curve.push({ done, rss: server.rssMiB(), anon: server.anonMiB() });
+  const sample = () => curve.push({ done, rss: server.rssMiB() / nodes, anon: server.anonMiB() / nodes });
   const sampling = setInterval(sample, SAMPLE_MS);
-  const channels = Array.from({ length: CLIENTS }, () => createChannel(target));
+  const channels = Array.from({ length: CLIENTS }, (_, i) => createChannel(server.targets[i % nodes]));
   await Promise.all(channels.flatMap((channel) => Array.from({ length: AT_ONCE }, () => work(channel))));
   clearInterval(sampling);
   sample();
@@ -116,7 +118,7 @@ try {
   for (const channel of [admin, ...channels]) channel.close();
   await sleep(30_000);
   process.stdout.write(`${done.toLocaleString('en')} requests in ${minutes.toFixed(1)} minutes, ${watchers.state.events} events\n`);
-  show(server.rssMiB());
+  show(server.rssMiB() / nodes);
 } finally {
   // Or the end of their server would be told, and not what went wrong before.
   watchers?.close();
@@ -131,7 +133,7 @@ function show(restMiB) {
   process.stdout.write('   requests  resident, without pages of files (MiB)\n');
   for (let at = 0; at < curve.length - 0.5; at += step) {
     const part = curve.slice(Math.floor(at), Math.floor(at + step));
-    const { done, rss, anon } = part.reduce((high, one) => (one.rss > high.rss ? one : high));
+    const [done, rss, anon] = ['done', 'rss', 'anon'].map((field) => Math.max(...part.map((one) => one[field])));
     const bar = '█'.repeat(Math.round((40 * rss) / most));
     process.stdout.write(`${String(done).padStart(11)}  ${rss.toFixed(0).padStart(5)} ${anon.toFixed(0).padStart(5)}  ${bar}\n`);
   }
