@@ -1,6 +1,6 @@
 // V8 treats a `#private` member as a key that is computed: until its last compiler has been at the code, each use is a look into a table, and a private getter
-// is always a call into the runtime. So in the bundle, classes that no program gets hold of have plain members: `#turn` of `Replica` is `turn$Replica`, a name
-// that no subclass has. A member that has just started answers a tenth more. What programs do hold stays private, and shows nothing when it is printed.
+// is always a call into the runtime. So in the bundle, classes that are no part of the interface have plain members: `#turn` of `Replica` is `turn$Replica`, a name
+// that no subclass has. A member that has just started answers a tenth more. What programs hold stays private, so that printing it shows no insides.
 
 /** Files of the packages whose classes stay inside. */
 const inner = [
@@ -24,7 +24,7 @@ export const plainMembers = {
 };
 
 /** `program`: the syntax tree of `code`. */
-export function withPlainMembers(code, program) {
+function withPlainMembers(code, program) {
   const uses = [...usesIn(program, new Map())].toSorted((a, b) => a.start - b.start);
   let [text, at] = ['', 0];
   for (const { start, end, plain } of uses) [text, at] = [text + code.slice(at, start) + plain, end];

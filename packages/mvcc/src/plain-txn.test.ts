@@ -83,8 +83,11 @@ test('it answers, counts and leaves the same as a transaction that says its comp
     const asked = plainOf(pb.TxnRequest.encode(request)) ?? assert.fail('it is of this form');
     const holds = plain.store.holds(asked);
     const read = holds === false ? runSteps(plain.store.reads.failedTxn(asked)) : undefined;
-    const answer = await general.txn({ ...request, compare: [...request.compare, ...request.compare] });
-    assert.deepEqual(await plain.txn(request), answer);
+    const twice = { ...request, compare: [...request.compare, ...request.compare] };
+    // The second in an entry sees what the first has done.
+    const answers = await general.apply({ kind: 'txn', request: twice }, { kind: 'txn', request: twice });
+    assert.deepEqual(await plain.apply({ kind: 'txn', request }, { kind: 'txn', request }), answers);
+    const answer = answers[0] as pb.TxnResponse;
     if (holds !== undefined) assert.equal(holds, answer.succeeded);
     if (read) assert.deepEqual(read, answer);
     outcomes[answer.succeeded ? 'swapped' : 'failed']++;

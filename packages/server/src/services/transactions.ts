@@ -1,6 +1,6 @@
 // Which way a transaction takes. One that comes to nothing but ranges needs no log, whether it could not have written, or its compares chose the branch that
 // does not: then it happened at the moment of its read. Which branch that will be is guessed from what is applied here, and asked again once that is known to
-// be the latest; so a wrong guess costs time and never changes an answer. The usual ways have no async functions, which would cost a tenth of all.
+// be the latest; so a wrong guess costs time and never changes an answer.
 import { type AskedTxn, checkTxn, isReadOnlyTxn, isSerializableTxn, isSteps, leasesOf, putBytes } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { Credentials } from '../auth/gate.ts';
