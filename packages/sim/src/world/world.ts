@@ -427,6 +427,8 @@ function configOf(initial: readonly string[], name: string, plan: Plan): ServerC
   const members = names.map((each) => ({ name: each, peerUrls: [parseEndpointUrl(`http://${each}:2380`, 'peer')] }));
   const client = parseEndpointUrl(`http://${name}:2379`, 'client');
   const peerUrls = members.find((member) => member.name === name)?.peerUrls ?? [];
+  // Members with little memory beside others, where their memtables fit: what they keep at hand must not change what they hold.
+  const hasLittle = (plan.seed + names.indexOf(name)) % 2 === 0 && (plan.sizes.memtableBytes ?? 0) <= 1 << 20;
   return {
     name,
     dataDirectory: '/data',
@@ -444,8 +446,7 @@ function configOf(initial: readonly string[], name: string, plan: Plan): ServerC
     maxRequestBytes: serverDefaults.maxRequestBytes,
     maxTxnOps: serverDefaults.maxTxnOps,
     corruptCheckMs: 8000,
-    // Members with little memory beside others: what they keep at hand must not change what they hold.
-    memoryLimitBytes: (plan.seed + names.indexOf(name)) % 2 === 0 ? LEAST_MEMORY_BYTES : DEFAULT_MEMORY_BYTES,
+    memoryLimitBytes: hasLittle ? LEAST_MEMORY_BYTES : DEFAULT_MEMORY_BYTES,
     ...plan.api?.limits,
   };
 }
