@@ -131,6 +131,19 @@ test('whoever waits goes on waiting when the past that it would hear of is compa
   assert.equal((await line.finish(line.wait(third, []))) === undefined, false, 'the delete itself was compacted');
 });
 
+test('the header is never of a moment at which another was first, though that one leaves before it is looked for', async () => {
+  const line = await Line.open();
+  await line.grant(1n, 2n, 3n);
+  const revisionOf = async (place: Place): Promise<number | undefined> => (await line.finish(line.wait(place, [])))?.revision;
+  const [first, second, third] = [await line.takes(1n), await line.takes(2n), await line.takes(3n)];
+  assert.equal(await revisionOf(first), first.revision, 'nobody was before it, whatever has happened since');
+  const firstGone = await line.finish(line.delete(first.key));
+  assert.equal(await revisionOf(second), firstGone.header?.revision);
+  const secondGone = await line.finish(line.delete(second.key));
+  await line.finish(line.compact());
+  assert.equal(await revisionOf(third), secondGone.header?.revision, 'who was before it is forgotten');
+});
+
 test('who observes is told every value of every leader, in order, however late it comes to read them', async () => {
   const line = await Line.open();
   await line.grant(1n, 2n, 3n);

@@ -87,7 +87,17 @@ export class WaitingLine {
     }
     const { kvs, header: seen } = await this.#kv.range(pb.RangeRequest.create({ key: place.key }), this.#by);
     if (kvs[0]?.createRevision !== place.revision) return undefined;
-    return hasWaited ? seen : place.header;
+    return !hasWaited && (await this.#wasFirst(place)) ? place.header : seen;
+  }
+
+  /** Who was before it may have left before anybody looked. False where that moment is compacted. */
+  async #wasFirst(place: Place): Promise<boolean> {
+    try {
+      return (await this.first(place.header.revision)).kv?.createRevision === place.revision;
+    } catch (error) {
+      if (isCompacted(error)) return false;
+      throw error;
+    }
   }
 
   /** Leaves the line, whatever happens to the caller meanwhile. */
