@@ -1,6 +1,6 @@
 // A compare-and-swap as it lies in a request, or in the log: "if the version or a revision of this key is that number, put it; else, perhaps, read it".
 // Kubernetes writes in this form, and so does most else that uses transactions. Like a plain put it is not decoded, but found by where its parts lie.
-// Whatever is done with it must be what the decoded request would have done: any other form, and any case that cannot be told at once, goes that way.
+// Whatever is done with it must be what the decoded request would have done. Every other form, and every case that cannot be told at once, goes that way.
 import { EMPTY } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { PlainPut } from './plain-put.ts';
