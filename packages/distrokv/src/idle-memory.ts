@@ -121,7 +121,12 @@ function repeat(periodMs: number, lookerOf: (host: MemoryHost) => () => void): v
     // The second waits until the buffers that the first has found are swept.
     for (let i = 0; i < 2; i++) gc({ type: 'minor' });
   };
-  const look = lookerOf({ cpuMicros, memory: () => process.memoryUsage(), collect, collectYoung });
+  const memory = (): ReturnType<MemoryHost['memory']> => {
+    const { rss, heapUsed, external, arrayBuffers } = process.memoryUsage();
+    // Only the second knows of shared memory, as that of a memtable which has outgrown it.
+    return { rss, heapUsed, external: Math.max(external, arrayBuffers) };
+  };
+  const look = lookerOf({ cpuMicros, memory, collect, collectYoung });
   setInterval(() => whereTold(look), periodMs).unref();
 }
 

@@ -6,6 +6,8 @@ const FOR_ALL = [
   '--no-allocation-site-pretenuring',
   // How much more than what a full collection left may be there before the next one. V8 would choose up to 300.
   '--heap-growing-percent=50',
+  // Threads collect the buffers that they drop where they can (`collectingGarbage`).
+  '--expose-gc',
 ];
 
 /** Buffers count for that, too. Else 64 MiB of them become garbage before V8 looks, and glibc keeps the room for good. */

@@ -19,4 +19,5 @@ export { createNodeEnv, type NodeEnvOptions } from './node/env.ts';
 export { forMany } from './node/listeners.ts';
 export { sha256 } from './node/sha256.ts';
 export { entryBeside } from './node/thread-entry.ts';
+export { collectingGarbage } from './node/thread-garbage.ts';
 export { beforeNextEvent } from './node/turn.ts';

@@ -2,10 +2,13 @@
 import os from 'node:os';
 import { getBuiltinModule } from 'node:process';
 import { assert, messageOf } from '@distrokv/base';
+import { collectingGarbage } from '@distrokv/env';
 
 /** How far work stands back that nobody waits for at once: where the processors are few, the event loop gets nine times its share. */
 const NICENESS = 10;
 const MAX_NICENESS = 19;
+/** V8 would take up to 48, and touch them all. */
+const YOUNG_MIB = 4;
 
 /** What became of a piece of work; of an error its message. */
 export type Outcome<Result> = { readonly result: Result } | { readonly failure: string };
@@ -25,7 +28,7 @@ export interface Thread<Request> {
 /** The process does not stay alive for its sake. */
 export function startThread<Request, Result>(entry: URL, listener: ThreadListener<Result>): Thread<Request> {
   const { Worker } = getBuiltinModule('node:worker_threads'); // Most stores never start one.
-  const worker = new Worker(entry, { stdout: true, stderr: true });
+  const worker = new Worker(entry, { resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MIB }, stdout: true, stderr: true });
   let isOver = false;
   const crash = (why: string): void => {
     if (isOver) return;
@@ -76,7 +79,7 @@ export function serveThread<Request, Result>(work: (request: Request) => Result 
   assert(port !== null, 'an entry of a thread runs in one');
   const outcomeOf = async (request: Request): Promise<Outcome<Result>> => {
     try {
-      return { result: await work(request) };
+      return { result: await collectingGarbage(() => work(request)) };
     } catch (error) {
       return { failure: messageOf(error) };
     }

@@ -1,0 +1,43 @@
+// What the work of a thread leaves lying. Buffers are outside of V8's heap, and the collector of a thread that makes little else lets 64 MiB of them become
+// garbage before it looks: half of what a small member may have.
+import { clearInterval, setInterval } from 'node:timers';
+
+const LOOK_MS = 10;
+/** Less is not worth a collection. */
+const WORTH_BYTES = 4 << 20;
+
+/** What this thread's buffers took when they were fewest since the last collection. */
+let leftBytes = Infinity;
+
+/** Does work on a thread of its own, and collects the buffers that it drops: in a process that has exposed `gc`, as `distrokv server` has. */
+export async function collectingGarbage<T>(work: () => T | Promise<T>): Promise<T> {
+  const { gc } = globalThis;
+  if (gc === undefined) return work();
+  const looks = setInterval(() => look(gc), LOOK_MS);
+  look(gc);
+  try {
+    return await work();
+  } finally {
+    clearInterval(looks);
+  }
+}
+
+function look(gc: NonNullable<typeof globalThis.gc>): void {
+  if (!isWorthIt()) return;
+  // The second waits until the buffers that the first has found are swept.
+  for (let i = 0; i < 2; i++) gc({ type: 'minor' });
+  if (!isWorthIt()) return;
+  gc();
+  gc({ type: 'minor' });
+  leftBytes = bufferBytes();
+}
+
+function isWorthIt(): boolean {
+  const bytes = bufferBytes();
+  leftBytes = Math.min(leftBytes, bytes);
+  return bytes - leftBytes >= WORTH_BYTES;
+}
+
+function bufferBytes(): number {
+  return process.getBuiltinModule('node:v8').getHeapStatistics().external_memory;
+}
