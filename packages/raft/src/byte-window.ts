@@ -1,5 +1,5 @@
 // Bytes under way: pieces are added in the order of the log and released in the same order. It bounds what a leader has
-// proposed and not committed, and what a member has handed out and not heard to be applied.
+// proposed and not committed, what it has sent to a follower without an answer, and what a member has handed out and not heard to be applied.
 import { assert } from '@distrokv/base';
 import type { LogIndex } from '@distrokv/base';
 
@@ -31,6 +31,10 @@ export class ByteWindow {
     return this.#pieces.length === 0;
   }
 
+  get count(): number {
+    return this.#pieces.length;
+  }
+
   add(lastIndex: LogIndex, bytes: number): void {
     const before = this.#pieces.at(-1);
     assert(before === undefined || before.lastIndex < lastIndex, 'byte window 1: pieces come in the order of the log');
@@ -39,7 +43,7 @@ export class ByteWindow {
   }
 
   /** Forgets every piece that ends at or before `index`. */
-  release(index: LogIndex): void {
+  release(index: number): void {
     let count = 0;
     for (const piece of this.#pieces) {
       if (piece.lastIndex > index) break;

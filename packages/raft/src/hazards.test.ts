@@ -142,6 +142,23 @@ test('committed entries come in pages of maxApplyBytes; past that many unapplied
   assert.equal(solo.raft.hasReady(), false);
 });
 
+test('no append goes out while those under way have maxInflightBytes; one of any size does when none is', () => {
+  const solo = Solo.as('leader', { maxInflightBytes: 10, maxAppendBytes: 1 });
+  solo.drain();
+  solo.accept(2, 1);
+  solo.drain();
+  solo.raft.propose([50, 4, 4, 4, 4].map((length) => new Uint8Array(length)));
+  const sent = (): number[] =>
+    only(solo.drain(), 'append-entries')
+      .filter(({ to }) => to === 2n)
+      .flatMap(({ entries }) => entries.map(({ index }) => index));
+  assert.deepEqual(sent(), [2]);
+  solo.accept(2, 2);
+  assert.deepEqual(sent(), [3, 4, 5]);
+  solo.accept(2, 3);
+  assert.deepEqual(sent(), [6]);
+});
+
 test('appends are pipelined up to maxInflightAppends of maxAppendBytes each, one a Ready', () => {
   const solo = Solo.as('leader', { maxInflightAppends: 3, maxAppendBytes: 10 });
   solo.drain();

@@ -9,6 +9,7 @@ import { ByteWindow } from './byte-window.ts';
 import { encodeConfiguration } from './configuration-codec.ts';
 import { admit, isJoint, leaveJoint, stepTowards, votesIn } from './configuration.ts';
 import type { Configuration } from './configuration.ts';
+import { dataBytes } from './entry.ts';
 import { Lease } from './lease.ts';
 import type { MemberState } from './member-state.ts';
 import type { AppendEntriesResponse, Entry, EntryKind, HeartbeatResponse, Message } from './messages.ts';
@@ -68,7 +69,7 @@ export class Leader {
     for (const follower of this.#followers.keys()) if (!peers.includes(follower)) this.#followers.delete(follower);
     for (const peer of peers) {
       if (this.#followers.has(peer)) continue;
-      this.#followers.set(peer, new Progress(0 as LogIndex, (log.lastIndex + 1) as LogIndex, limits.maxInflightAppends, this.#ticks));
+      this.#followers.set(peer, new Progress(0 as LogIndex, (log.lastIndex + 1) as LogIndex, limits, this.#ticks));
     }
   }
 
@@ -379,7 +380,7 @@ export class Leader {
     const entries = progress.hasRoom ? log.entriesFrom(progress.next, limits.maxAppendBytes) : [];
     const needsNoAnswer = entries.length === 0 && !progress.asks;
     outbox.send({ kind: 'append-entries', from, to, term, prevLogIndex, prevLogTerm, entries, leaderCommit: log.commit, needsNoAnswer });
-    progress.sent((prevLogIndex + entries.length) as LogIndex, log.commit);
+    progress.sent((prevLogIndex + entries.length) as LogIndex, dataBytes(entries), log.commit);
   }
 
   /** As often as this a lease is renewed. */

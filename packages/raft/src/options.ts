@@ -14,6 +14,7 @@ export interface Limits {
   readonly heartbeatTicks: number;
   readonly maxAppendBytes: number;
   readonly maxInflightAppends: number;
+  readonly maxInflightBytes: number;
   readonly maxApplyBytes: number;
   readonly maxUncommittedBytes: number;
   readonly firstEntryData: Uint8Array;
@@ -28,6 +29,7 @@ export function limitsOf(options: RaftOptions): Limits {
     heartbeatTicks: options.heartbeatTicks,
     maxAppendBytes: options.maxAppendBytes ?? MIB,
     maxInflightAppends: options.maxInflightAppends ?? 64,
+    maxInflightBytes: options.maxInflightBytes ?? Number.MAX_SAFE_INTEGER,
     maxApplyBytes: options.maxApplyBytes ?? MIB,
     maxUncommittedBytes: options.maxUncommittedBytes ?? 64 * MIB,
   };

@@ -2,10 +2,12 @@
 //
 // `probe`: the leader doesn't know where the logs agree; it sends one append at a time and waits for the answer.
 // `replicate`: it knows; it sends append after append without waiting (pipelining), counting on each to succeed, up to a
-// number under way. A refusal leads back to `probe`. A message may be lost without a trace, so heartbeats wake both up.
+// number of appends, and of bytes, under way. A refusal leads back to `probe`. A message may be lost without a trace, so heartbeats wake both up.
 // `snapshot`: it needs what the leader's log no longer has; nothing is sent until the driver says what came of the snapshot.
 import { assert } from '@distrokv/base';
 import type { LogIndex } from '@distrokv/base';
+import { ByteWindow } from './byte-window.ts';
+import type { Limits } from './options.ts';
 
 /**
  * Invariants:
@@ -20,8 +22,8 @@ export class Progress {
   #next: LogIndex;
   /** In `probe`: an append is under way. */
   #probing = false;
-  /** In `replicate`: the last index of each append under way. */
-  #inflight: LogIndex[] = [];
+  /** In `replicate`: the appends under way. */
+  readonly #inflight: ByteWindow;
   /** The highest commit index sent. */
   #commitSent = 0 as LogIndex;
   /** The leader's tick in which the follower answered last. */
@@ -32,12 +34,13 @@ export class Progress {
   #nudged = false;
 
   /** `match` is what the follower is known to have in any case; the first try goes at the end of the leader's log. */
-  constructor(match: LogIndex, next: LogIndex, maxInflight: number, tick: number) {
+  constructor(match: LogIndex, next: LogIndex, limits: Pick<Limits, 'maxInflightAppends' | 'maxInflightBytes'>, tick: number) {
     assert(match < next, 'progress 1: match < next');
     this.#heardAtTick = tick;
     this.#match = match;
     this.#next = next;
-    this.#maxInflight = maxInflight;
+    this.#maxInflight = limits.maxInflightAppends;
+    this.#inflight = new ByteWindow(limits.maxInflightBytes);
   }
 
   /** The follower's log equals the leader's up to here, durably. */
@@ -74,18 +77,18 @@ export class Progress {
 
   /** Whether that append may carry entries. */
   get hasRoom(): boolean {
-    return this.#mode === 'probe' || this.#inflight.length < this.#maxInflight;
+    return this.#mode === 'probe' || (this.#inflight.count < this.#maxInflight && this.#inflight.room > 0);
   }
 
-  /** An append went out with entries up to `lastIndex`; `next - 1` when it was empty. */
-  sent(lastIndex: LogIndex, commit: LogIndex): void {
+  /** An append went out with entries of so many bytes up to `lastIndex`; `next - 1` when it was empty. */
+  sent(lastIndex: LogIndex, bytes: number, commit: LogIndex): void {
     this.#nudged = false;
     if (commit > this.#commitSent) this.#commitSent = commit;
     if (this.#mode === 'probe') {
       this.#probing = true;
     } else if (lastIndex >= this.#next) {
-      assert(this.#inflight.length < this.#maxInflight, 'progress 3: at most so many appends are under way');
-      this.#inflight.push(lastIndex);
+      assert(this.hasRoom, 'progress 3: at most so many appends are under way');
+      this.#inflight.add(lastIndex, bytes);
       this.#next = (lastIndex + 1) as LogIndex;
     }
   }
@@ -98,13 +101,11 @@ export class Progress {
     if (this.#mode !== 'replicate') {
       this.#mode = 'replicate';
       this.#next = (matchIndex + 1) as LogIndex;
-      this.#inflight = [];
+      this.#inflight.release(Infinity);
       return;
     }
     if (this.#next <= matchIndex) this.#next = (matchIndex + 1) as LogIndex;
-    let done = 0;
-    while (done < this.#inflight.length && (this.#inflight[done] as LogIndex) <= matchIndex) done++;
-    if (done > 0) this.#inflight.splice(0, done);
+    this.#inflight.release(matchIndex);
   }
 
   /** Whether a refusal of `prevLogIndex` can answer an append that still counts; an old one that came late does not. */
@@ -120,14 +121,14 @@ export class Progress {
     this.#silent = false;
     this.#mode = 'probe';
     this.#probing = false;
-    this.#inflight = [];
+    this.#inflight.release(Infinity);
     this.#next = (prevLogIndex + 1) as LogIndex;
   }
 
   /** What it needs next is not in the leader's log any more, or it has nothing that entries could follow. */
   needsSnapshot(): void {
     this.#mode = 'snapshot';
-    this.#inflight = [];
+    this.#inflight.release(Infinity);
   }
 
   /**

@@ -63,6 +63,8 @@ export interface RaftOptions {
   readonly maxAppendBytes?: number;
   /** Most AppendEntries under way to one follower (default 64). */
   readonly maxInflightAppends?: number;
+  /** No further one goes out while those have so many bytes of entries, which the follower holds until they are durable (default: no bound). */
+  readonly maxInflightBytes?: number;
   /** Most bytes of committed entries in one Ready (default 1 MiB, at least one entry). */
   readonly maxApplyBytes?: number;
   /** Most bytes of entries proposed and not yet committed; past it a leader refuses (default 64 MiB). */

@@ -108,6 +108,7 @@ class Chaos {
       limits: {
         maxAppendBytes: 1 + this.#random.below(40),
         maxInflightAppends: 1 + this.#random.below(4),
+        ...(seed % 3 === 0 && { maxInflightBytes: 1 + (seed % 50) }),
         maxApplyBytes: 1 + this.#random.below(30),
       },
       onReady: (node, ready) => {

@@ -18,7 +18,9 @@ export interface ClusterOptions {
   readonly spares?: number;
   readonly random: Random;
   readonly showsEarly?: boolean;
-  readonly limits?: Partial<Pick<RaftOptions, 'maxAppendBytes' | 'maxInflightAppends' | 'maxApplyBytes' | 'maxUncommittedBytes'>>;
+  readonly limits?: Partial<
+    Pick<RaftOptions, 'maxAppendBytes' | 'maxInflightAppends' | 'maxInflightBytes' | 'maxApplyBytes' | 'maxUncommittedBytes'>
+  >;
   /** The terms of the entries that each member has on disk from the start, member 1 first. */
   readonly logs?: readonly (readonly number[])[];
   /** Sees every message that arrives, just before. */
