@@ -9,6 +9,8 @@ export async function grpcTransport(options: PortsOptions): Promise<Transport> {
   const { config } = options;
   const clients = isServed(config) ? (await import('./client-ports.ts')).clientPorts : ownCalls;
   const peers = config.listenPeerUrls.length > 0 ? (await import('./peer-ports.ts')).peerPorts : noPeers;
+  // The member asks for it before it listens.
+  if (isServed(config)) await import('./services/http.ts');
   return { peers: (peerOptions) => peers(peerOptions, options), clients: () => clients(options) };
 }
 

@@ -14,7 +14,7 @@ import { OwnChannel } from './own-channel.ts';
 import type { OwnServer, StartOptions } from './running.ts';
 import type { ReceivedSnapshot } from './snapshot/receiver.ts';
 import type { Storage } from './storage.ts';
-import type { Borrow } from './transport.ts';
+import type { Borrow, Transport } from './transport.ts';
 
 const DEFAULT_GRACE_MS = 2000;
 
@@ -36,6 +36,18 @@ export async function startServer(options: StartOptions): Promise<OwnServer> {
 /** With the keys that sign them, if they are to be signed. */
 async function tokensOf({ env, config }: StartOptions): Promise<MemberOptions['tokens']> {
   return config.jwt && (await import('./auth/jwt.ts')).openTokens(env, config.jwt);
+}
+
+/** The ports are made ready while the store waits for its disk. Where that fails, the store is closed again. */
+async function sideBySide(opening: Promise<Storage>, preparing: Promise<Transport>): Promise<{ storage: Storage; transport: Transport }> {
+  preparing.catch(() => {}); // It is told below, unless the store has worse to tell.
+  const storage = await opening;
+  try {
+    return { storage, transport: await preparing };
+  } catch (error) {
+    await storage.close({ flush: false });
+    throw error;
+  }
 }
 
 interface Parts {
@@ -103,8 +115,7 @@ class Life {
     const tokens = await tokensOf(options);
     const borrow: Borrow = async (...asked) => (await import('./repair/borrow.ts')).borrower(options)(...asked);
     const join: MendingOptions['join'] = async (config) => (await import('./join.ts')).joinCluster({ ...options, config });
-    const transport = await grpcTransport(options);
-    const storage = await openMended({ ...options, join, borrow, onFatal });
+    const { storage, transport } = await sideBySide(openMended({ ...options, join, borrow, onFatal }), grpcTransport(options));
     const member = new Member({
       ...options,
       storage,
