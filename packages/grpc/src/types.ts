@@ -3,6 +3,7 @@ import type { ClientTls, Env, ServerTls, Socket } from '@distrokv/env';
 import type { ConnectionOptions, HeaderList } from '@distrokv/http2';
 import type { MessageType, Method } from '@distrokv/proto';
 import type { Encoded } from './encoded.ts';
+import type { LongAnswer } from './server/long-answer.ts';
 import type { ServerCounts } from './server/counts.ts';
 import type { GrpcError } from './status.ts';
 
@@ -26,6 +27,8 @@ export interface ServerCall {
   readonly peerCommonName: string | undefined;
   /** The caller is the process that the server runs in (`LocalServer.connectLocally`). */
   readonly isOwnProcess?: boolean;
+  /** The answer leaves on a connection of HTTP/2. Every other caller has it whole, in the memory of this process. */
+  readonly isOnConnection?: boolean;
   /** Milliseconds that the caller had set for the whole call, if it had. */
   readonly timeoutMs: number | undefined;
   /** Aborted when the caller cancels, its deadline passes, or its connection ends; never after the handler has answered. Made when it is asked for. */
@@ -79,12 +82,12 @@ export type Handler<M> =
           : BidiStreamHandler<Request, Response>
     : never;
 
-/** Handlers by method name; a method without one answers `unimplemented`. What they answer or send may be `Encoded`. */
+/** Handlers by method name; a method without one answers `unimplemented`. What they answer or send may be `Encoded`, and a single answer a `LongAnswer`. */
 export type Handlers<S extends { readonly methods: object }> = { readonly [K in keyof S['methods']]?: ServingHandler<S['methods'][K]> };
 
 type ServingHandler<M> =
   M extends Method<infer Request, infer Response, infer Kind>
-    ? Handler<Method<Request, Response | Encoded, Kind>> & Reading<Request>
+    ? Handler<Method<Request, Response | Encoded | (Kind extends 'unary' ? LongAnswer : never), Kind>> & Reading<Request>
     : never;
 
 export interface Reading<Request> {
@@ -108,6 +111,8 @@ export interface ServerOptions {
   readonly env?: Env;
   /** Larger request messages end with `resource-exhausted` (default 4 MiB). */
   readonly maxReceiveBytes?: number;
+  /** So do large unary requests while all that have come in part, on whichever connection, have more than this (default: no bound). */
+  readonly maxArrivingBytes?: number;
   /**
    * Called with what a handler threw that was no GrpcError; the caller sees `unknown` with its message. And with an Http2Error `bad-headers`, once for a
    * connection, when the caller takes no headers as long as ours.

@@ -10,6 +10,7 @@ import type { Deadlines, Due } from '../wire/deadlines.ts';
 import { frame } from '../wire/framing.ts';
 import { metadataHeaders } from '../wire/metadata.ts';
 import { errorTrailers, okTrailers } from '../wire/trailers.ts';
+import type { Arriving } from './arriving.ts';
 import type { MethodCounts } from './counts.ts';
 import { type CallRequest, refusalHeaders, responseHeaders } from './request.ts';
 
@@ -18,9 +19,12 @@ export interface CallHost {
   readonly peer: string;
   readonly peerCommonName: string | undefined;
   readonly isOwnProcess?: boolean;
+  readonly isOnConnection?: boolean;
   readonly deadlines: Deadlines;
   readonly maxReceiveBytes: number;
   readonly memory: Buffers;
+  /** None where requests come whole. */
+  readonly arriving?: Arriving;
   onUnexpectedError(error: unknown, path: string): void;
 }
 
@@ -56,9 +60,7 @@ export abstract class Call implements ServerCall, Due {
   /** A part of the body, valid during the call only. */
   abstract onData(bytes: Uint8Array, endStream: boolean): void;
   /** The stream has room again. */
-  onWritable(): void {
-    // Who sends one answer does not wait for room.
-  }
+  abstract onWritable(): void;
 
   get path(): string {
     return this.request.path;
@@ -78,6 +80,10 @@ export abstract class Call implements ServerCall, Due {
 
   get isOwnProcess(): boolean {
     return this.host.isOwnProcess === true;
+  }
+
+  get isOnConnection(): boolean {
+    return this.host.isOnConnection === true;
   }
 
   get timeoutMs(): number | undefined {
@@ -117,9 +123,7 @@ export abstract class Call implements ServerCall, Due {
     this.onCancelled(CANCELLED);
   }
 
-  protected onCancelled(_why: GrpcError): void {
-    // Unary handlers hear of it by their signal.
-  }
+  protected abstract onCancelled(why: GrpcError): void;
 
   /** Ends the call with the status of what was thrown, after what was sent. */
   protected fail(thrown: unknown): void {

@@ -16,6 +16,7 @@ import type { Buffers } from '../wire/buffers.ts';
 import type { Deadlines } from '../wire/deadlines.ts';
 import { Link } from '../wire/link.ts';
 import { errorTrailers } from '../wire/trailers.ts';
+import type { Arriving } from './arriving.ts';
 import type { Call, CallHost } from './call.ts';
 import { Http2Exchange } from './http-exchange.ts';
 import { type CallRequest, readRequest, refusalHeaders } from './request.ts';
@@ -99,6 +100,8 @@ export class ServerConnection implements ConnectionHandler<Served>, CallHost {
   readonly deadlines: Deadlines;
   readonly maxReceiveBytes: number;
   readonly memory: Buffers;
+  readonly arriving: Arriving;
+  readonly isOnConnection = true;
   readonly #host: ConnectionHost;
   readonly #address: Address;
   readonly #connection: Connection;
@@ -116,6 +119,7 @@ export class ServerConnection implements ConnectionHandler<Served>, CallHost {
     this.deadlines = host.deadlines;
     this.maxReceiveBytes = host.maxReceiveBytes;
     this.memory = host.buffers;
+    this.arriving = host.arriving;
     this.#connection = createServerConnection<Served>(this, host.http2, address);
     this.#connection.tick(host.env.clock.monotonicMs());
     this.#link = new Link(socket, this.#connection, host, () => this.#gone(), address);

@@ -21,6 +21,7 @@ import { Buffers } from '../wire/buffers.ts';
 import { SharedFrames } from '../wire/shared-frames.ts';
 import { Deadlines } from '../wire/deadlines.ts';
 import type { LinkHost } from '../wire/link.ts';
+import { Arriving } from './arriving.ts';
 import { NewConnection, type ServerConnection } from './connection.ts';
 import type { ServerCounts } from './counts.ts';
 import { callLocally } from './local-call.ts';
@@ -46,6 +47,7 @@ export interface ConnectionHost extends LinkHost {
   readonly options: ServerOptions;
   readonly http2: ConnectionOptions;
   readonly maxReceiveBytes: number;
+  readonly arriving: Arriving;
   readonly router: Router;
   readonly deadlines: Deadlines;
   readonly sharedFrames: SharedFrames;
@@ -83,6 +85,7 @@ class GrpcServer implements Server, LocalServer {
       options,
       http2: { ...keepalive, ...options.http2 },
       maxReceiveBytes: options.maxReceiveBytes ?? DEFAULT_MAX_RECEIVE_BYTES,
+      arriving: new Arriving(options.maxArrivingBytes ?? Infinity),
       router: new Router(options),
       deadlines: new Deadlines(env.clock, env.timers),
       buffers,

@@ -1,8 +1,10 @@
 // One request, one answer: the path that most calls take, and so the one that is short.
+import { assert } from '@distrokv/base';
 import type { Stream } from '@distrokv/http2';
 import { GrpcError } from '../status.ts';
 import { MessageBuffer, PREFIX_BYTES, decodeRequest, isOneMessage, tooLarge } from '../wire/framing.ts';
 import { Call, type CallHost } from './call.ts';
+import { LongAnswer, StreamOutput } from './long-answer.ts';
 import type { CallRequest } from './request.ts';
 import type { Route } from './router.ts';
 
@@ -12,6 +14,10 @@ export class UnaryCall extends Call {
   readonly #route: UnaryRoute;
   /** Only for a request that did not come in one piece. */
   #buffer: MessageBuffer | undefined;
+  /** Of that, as `Arriving` knows it. */
+  #arrivedBytes = 0;
+  /** Only for an answer that leaves in pieces. */
+  #output: StreamOutput | undefined;
 
   constructor(host: CallHost, request: CallRequest, stream: Stream, route: UnaryRoute) {
     super(host, request, stream, route.counts);
@@ -35,20 +41,40 @@ export class UnaryCall extends Call {
     }
   }
 
+  override onWritable(): void {
+    this.#output?.outbox.drained();
+  }
+
+  protected override onCancelled(why: GrpcError): void {
+    this.#output?.outbox.close(why);
+  }
+
   #gather(bytes: Uint8Array, endStream: boolean): void {
     const buffer = (this.#buffer ??= new MessageBuffer(this.host.maxReceiveBytes, this.request));
     buffer.push(bytes);
     if (!endStream) {
       // What can never be a request is refused before the rest of it has come.
       if (buffer.hasMessage && buffer.bytes > this.host.maxReceiveBytes + PREFIX_BYTES) throw notOne(this.path, 'more than one');
+      const before = this.#arrivedBytes;
+      this.host.arriving?.grown(before, (this.#arrivedBytes = buffer.bytes));
       return;
     }
     const message = buffer.next();
     if (message === undefined)
       throw buffer.isWithinMessage ? new GrpcError('internal', 'the request is cut off') : notOne(this.path, 'none');
     if (buffer.isWithinMessage) throw notOne(this.path, 'more than one');
-    this.#buffer = undefined;
+    this.#letGo();
     this.#serve(message, true);
+  }
+
+  protected override finished(status: number): void {
+    if (this.#buffer !== undefined) this.#letGo();
+    super.finished(status);
+  }
+
+  #letGo(): void {
+    this.host.arriving?.gone(this.#arrivedBytes);
+    this.#buffer = undefined;
   }
 
   #serve(message: Uint8Array, given: boolean): void {
@@ -67,17 +93,33 @@ export class UnaryCall extends Call {
 
   #answer(response: unknown): void {
     if (this.over) return;
+    if (response instanceof LongAnswer) return void this.#answerInPieces(response);
     try {
       const bytes = this.encode(this.#route.method.response, response);
-      this.start();
-      this.counts.sent++;
-      this.counts.sentBytes += bytes.length - PREFIX_BYTES;
+      this.#begin(bytes.length - PREFIX_BYTES);
       this.stream.sendData(bytes);
     } catch (error) {
       this.fail(error); // it cannot be encoded, or the caller does not take our headers
       return;
     }
     this.succeed();
+  }
+
+  async #answerInPieces({ write }: LongAnswer): Promise<void> {
+    const output = (this.#output = new StreamOutput(this.stream, this.host.memory, (byteLength) => this.#begin(byteLength)));
+    try {
+      await write(output);
+      assert(output.isWhole, 'an answer is as long as it has said');
+      this.succeed();
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
+  #begin(byteLength: number): void {
+    this.start();
+    this.counts.sent++;
+    this.counts.sentBytes += byteLength;
   }
 }
 

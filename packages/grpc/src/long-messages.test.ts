@@ -1,0 +1,74 @@
+// Messages that must not be in memory whole: an answer that leaves in pieces, and large requests that arrive at the same time.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { etcdserverpb as pb, mvccpb } from '@distrokv/proto';
+import { GrpcError, LongAnswer } from './index.ts';
+import { createPair, signalled } from './testing/pair.ts';
+import { Echo, answer, ask } from './testing/services.ts';
+
+const { unary } = Echo.methods;
+const piece = pb.RangeResponse.encode(pb.RangeResponse.create({ kvs: [mvccpb.KeyValue.create({ value: Buffer.alloc(100_000, 'v') })] }));
+
+for (const isLocal of [false, true]) {
+  test(`a long answer comes as one message, ${isLocal ? 'within the process' : 'over a connection'}`, async (t) => {
+    const write: LongAnswer['write'] = async (output) => {
+      output.begin(100 * piece.length);
+      for (let i = 0; i < 100; i++) await output.add(piece);
+    };
+    const { channel, unexpected } = await createPair(t, { unary: () => new LongAnswer(write) }, { isLocal });
+    const { kvs } = await channel.unary(unary, ask(1));
+    assert.deepEqual([kvs.length, kvs.at(-1)?.value.length, unexpected], [100, 100_000, []]);
+  });
+}
+
+test('who writes a long answer waits for its caller, and hears when that has gone', async (t) => {
+  const [lags, ended] = [signalled<number>(), signalled<unknown>()];
+  const write: LongAnswer['write'] = async (output) => {
+    output.begin(10_000 * piece.length);
+    try {
+      for (let i = 0; i < 10_000; i++) {
+        const room = output.add(piece);
+        if (room !== undefined) lags.resolve(i);
+        await room;
+      }
+    } catch (error) {
+      ended.resolve(error);
+    }
+  };
+  const { channel } = await createPair(t, { unary: () => new LongAnswer(write) });
+  const caller = new AbortController();
+  const call = channel.unary(unary, ask(1), { signal: caller.signal });
+  assert.ok((await lags.promise) < 100);
+  caller.abort();
+  await assert.rejects(call, { code: 'cancelled' });
+  assert.equal(((await ended.promise) as GrpcError).code, 'cancelled');
+});
+
+test('a long answer that fails, or is not as long as it has said, is no answer', async (t) => {
+  const writes: LongAnswer['write'][] = [
+    () => Promise.reject(new GrpcError('out-of-range', 'before it began')),
+    async (output) => (output.begin(2 * piece.length), output.add(piece)),
+    async (output) => (output.begin(piece.length - 1), output.add(piece)),
+  ];
+  const { channel, unexpected } = await createPair(t, { unary: ({ limit }) => new LongAnswer(writes[limit] as LongAnswer['write']) });
+  await assert.rejects(channel.unary(unary, ask(0)), { code: 'out-of-range' });
+  for (const which of [1, 2]) await assert.rejects(channel.unary(unary, ask(which)), GrpcError);
+  assert.equal(unexpected.length, 2);
+});
+
+test('of large requests that arrive together some are refused, small ones never; then there is room again', async (t) => {
+  const { channel } = await createPair(t, { unary: ({ key }) => answer(key.length) }, { server: { maxArrivingBytes: 1 << 20 } });
+  const send = (bytes: number): Promise<number | string> =>
+    channel.unary(unary, pb.RangeRequest.create({ key: Buffer.alloc(bytes) })).then(
+      ({ count }) => count,
+      (error: GrpcError) => error.code,
+    );
+  for (let round = 0; round < 3; round++) {
+    const [large, small] = [Array.from({ length: 20 }, () => send(900_000)), Array.from({ length: 20 }, () => send(40_000))];
+    const outcomes = new Set(await Promise.all(large));
+    outcomes.delete(900_000);
+    assert.deepEqual(outcomes, new Set(['resource-exhausted']));
+    assert.deepEqual(new Set(await Promise.all(small)), new Set([40_000]));
+    assert.equal(await send(3 << 20), 3 << 20, 'one alone always has room');
+  }
+});
