@@ -20,6 +20,8 @@ export interface CopyMakerOptions {
   readonly store: Store;
   /** On the file system of the engine; whoever starts a member removes what an earlier run left. */
   readonly directory: string;
+  /** As in `WriteCopyOptions`. */
+  readonly sortBytes?: number;
 }
 
 export interface Copy {
@@ -55,10 +57,10 @@ export class CopyMaker {
   }
 
   async #make(signal: AbortSignal): Promise<Copy> {
-    const { env, store, logger } = this.#options;
+    const { env, store, logger, sortBytes } = this.#options;
     const startMs = env.clock.monotonicMs();
     const directory = `${this.#options.directory}/copy-${++this.#count}`;
-    const places = { checkpoint: `${directory}/db`, path: `${directory}/copy` };
+    const places = { checkpoint: `${directory}/db`, path: `${directory}/copy`, sortBytes };
     const remove = (): Promise<void> => removeTree(env.fs, directory);
     try {
       await env.fs.makeDirectory(directory);

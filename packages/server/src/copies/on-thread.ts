@@ -5,6 +5,7 @@ import { askThread } from '../threads.ts';
 export interface CopyPlaces {
   readonly checkpoint: string;
   readonly path: string;
+  readonly sortBytes?: number | undefined;
 }
 
 /**

@@ -33,3 +33,20 @@ test('rows come out by key or by number, however many runs they make, and nothin
     assert.deepEqual(await env.fs.readDirectory('/'), []);
   }
 });
+
+test('runs that wait for their turn have not read their large values', async () => {
+  const env = createMemoryEnv({ seed: 1 });
+  let readBytes = 0;
+  const open = env.fs.open.bind(env.fs);
+  env.fs.open = async (...asked) => {
+    const file = await open(...asked);
+    const readSync = file.readSync.bind(file);
+    return Object.assign(file, { readSync: (into: Uint8Array, at: number) => ((readBytes += into.length), readSync(into, at)) });
+  };
+  const sorter = new Sorter({ env, path: '/rows', by: 'numbers', runBytes: 150_000 });
+  for (let i = 0; i < 50; i++) await sorter.add(Uint8Array.of(i), i, Buffer.alloc(100_000, i));
+  const [first] = sorter.sorted();
+  assert.deepEqual(first?.value, Buffer.alloc(100_000, 0));
+  assert.ok(readBytes > 100_000 && readBytes < 400_000, `${readBytes} bytes`);
+  await sorter.close();
+});

@@ -7,8 +7,9 @@ import { append, removeInSteps } from '../files.ts';
 /** What gathers in memory at most, and at first. */
 const RUN_BYTES = 32 << 20;
 const FIRST_BYTES = 64 << 10;
-/** Of each run so much is in memory while they are merged. */
-const WINDOW_BYTES = 256 << 10;
+/** While the runs are merged, their windows share as much as one of them has; within these bounds for each. */
+const LEAST_WINDOW_BYTES = 4 << 10;
+const MOST_WINDOW_BYTES = 256 << 10;
 /** A run is written in pieces of this size. */
 const PIECE_BYTES = 1 << 20;
 /** Key size 4 | value size 4 | number 8. */
@@ -26,7 +27,13 @@ export interface SorterOptions {
   readonly path: string;
   /** By keys, and those of a key by their numbers; or by numbers alone, which takes far less time. Numbers are whole. */
   readonly by: 'keys' | 'numbers';
-  readonly runBytes?: number;
+  readonly runBytes?: number | undefined;
+}
+
+/** Where a run lies in the file. */
+interface Span {
+  readonly start: number;
+  readonly end: number;
 }
 
 export class Sorter {
@@ -37,7 +44,7 @@ export class Sorter {
   /** Where each row begins. */
   #rows: number[] = [];
   #file: File | undefined;
-  readonly #runs: { readonly start: number; readonly end: number }[] = [];
+  readonly #runs: Span[] = [];
 
   constructor(options: SorterOptions) {
     this.#options = options;
@@ -67,15 +74,19 @@ export class Sorter {
 
   /** All rows in order, once; they stay good. Blocks where it reads the file. */
   *sorted(): Generator<SortedRow, void, undefined> {
-    const runs: Run[] = this.#runs.map(({ start, end }, i) => new Run(new Window(this.#file as File, start, end), i));
-    runs.push(new Run(new InMemory(this.#bytes, this.#sortedRows()), runs.length));
+    const windowBytes = Math.max(LEAST_WINDOW_BYTES, Math.min(MOST_WINDOW_BYTES, Math.floor(this.#runBytes / this.#runs.length)));
     // The next row comes first. There are some hundred runs at most, so a sorted list is as good as a heap.
     const queue: Run[] = [];
     const compare = this.#options.by === 'keys' ? compareByKeys : compareByNumbers;
-    for (const run of runs) if (run.next()) enter(queue, run, compare);
-    for (let run = queue.pop(); run !== undefined; run = queue.pop()) {
-      yield run.row;
+    const goOn = (run: Run): void => {
       if (run.next()) enter(queue, run, compare);
+    };
+    // Only the queue holds a run: one that has ended goes, with its last row.
+    for (const [i, span] of this.#runs.entries()) goOn(new Run(new Window(this.#file as File, span, windowBytes), i));
+    goOn(new Run(new InMemory(this.#bytes, this.#sortedRows()), this.#runs.length));
+    for (let run = queue.pop(); run !== undefined; run = queue.pop()) {
+      yield run.whole();
+      goOn(run);
     }
   }
 
@@ -214,7 +225,10 @@ function numberOf(bytes: Buffer, row: number): number {
 
 /** The rows of a run, one after the other; undefined at the end. */
 interface RowSource {
+  /** Its value may be cut off: a run waits with it until its turn has come, and there may be hundreds of them. */
   next(): SortedRow | undefined;
+  /** That row with all of its value; once for each. */
+  whole(row: SortedRow): SortedRow;
 }
 
 function rowAt(bytes: Buffer, at: number): SortedRow {
@@ -241,19 +255,25 @@ class InMemory implements RowSource {
     const row = this.#rows[this.#at++];
     return row === undefined ? undefined : rowAt(this.#bytes, row);
   }
+
+  whole(row: SortedRow): SortedRow {
+    return row;
+  }
 }
 
 /** A run in the file, read a piece at a time. */
 class Window implements RowSource {
   readonly #file: File;
   readonly #end: number;
+  readonly #windowBytes: number;
   /** Where the next piece begins. */
   #fileAt: number;
   #bytes: Buffer = Buffer.alloc(0);
   #at = 0;
 
-  constructor(file: File, start: number, end: number) {
+  constructor(file: File, { start, end }: Span, windowBytes: number) {
     this.#file = file;
+    this.#windowBytes = windowBytes;
     this.#fileAt = start;
     this.#end = end;
   }
@@ -261,17 +281,23 @@ class Window implements RowSource {
   next(): SortedRow | undefined {
     if (this.#at === this.#bytes.length && this.#fileAt === this.#end) return undefined;
     this.#need(HEAD_BYTES);
-    const size = HEAD_BYTES + this.#bytes.readUInt32LE(this.#at) + this.#bytes.readUInt32LE(this.#at + 4);
+    this.#need(HEAD_BYTES + this.#bytes.readUInt32LE(this.#at));
+    return rowAt(this.#bytes, this.#at);
+  }
+
+  whole(row: SortedRow): SortedRow {
+    const size = HEAD_BYTES + row.key.length + this.#bytes.readUInt32LE(this.#at + 4);
+    const isThere = this.#at + size <= this.#bytes.length;
     this.#need(size);
     this.#at += size;
-    return rowAt(this.#bytes, this.#at - size);
+    return isThere ? row : rowAt(this.#bytes, this.#at - size);
   }
 
   /** Has so many bytes in memory from the current place on. The row before may still be in use, so its memory is left alone. */
   #need(count: number): void {
     const rest = this.#bytes.subarray(this.#at);
     if (rest.length >= count) return;
-    const length = Math.min(Math.max(WINDOW_BYTES, count) - rest.length, this.#end - this.#fileAt);
+    const length = Math.min(Math.max(this.#windowBytes, count) - rest.length, this.#end - this.#fileAt);
     const bytes = Buffer.allocUnsafe(rest.length + length);
     rest.copy(bytes);
     const read = this.#file.readSync(bytes.subarray(rest.length), this.#fileAt);
@@ -296,6 +322,10 @@ class Run {
     const row = this.#source.next();
     if (row !== undefined) this.row = row;
     return row !== undefined;
+  }
+
+  whole(): SortedRow {
+    return this.#source.whole(this.row);
   }
 }
 

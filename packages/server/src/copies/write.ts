@@ -22,7 +22,7 @@ import {
 import { rowsInTime } from './in-time.ts';
 import { Sorter } from './sorter.ts';
 
-/** Memory for tables, which are read once. */
+/** Most memory for tables, which are read once. */
 const TABLE_MEMORY_BYTES = 8 << 20;
 /** Nothing is written. */
 const MEMTABLE_BYTES = 64 << 10;
@@ -34,12 +34,14 @@ export interface WriteCopyOptions {
   readonly checkpoint: string;
   /** The file to be made, which is not there; what is sorted goes beside it. */
   readonly path: string;
+  /** Of the rows that are sorted at a time (default 32 MiB). */
+  readonly sortBytes?: number | undefined;
   /** Awaited every now and then: lets others run, and throws to break off. */
   readonly pause: () => Promise<void> | undefined;
 }
 
 /** Returns the size of the copy in bytes. Throws FsError, LsmError, StoreError, and what `pause` does; then no file is left. */
-export async function writeCopy({ env, checkpoint, path, pause }: WriteCopyOptions): Promise<number> {
+export async function writeCopy({ env, checkpoint, path, sortBytes, pause }: WriteCopyOptions): Promise<number> {
   const engine = await openEngine({
     env,
     directory: checkpoint,
@@ -47,7 +49,7 @@ export async function writeCopy({ env, checkpoint, path, pause }: WriteCopyOptio
     keyspaces: [],
     wal: 'none',
     memtableBytes: MEMTABLE_BYTES,
-    blockCacheBytes: TABLE_MEMORY_BYTES,
+    blockCacheBytes: Math.min(TABLE_MEMORY_BYTES, sortBytes ?? Infinity),
     background: 'inline',
     mergeFanIn: 64,
   });
@@ -61,7 +63,7 @@ export async function writeCopy({ env, checkpoint, path, pause }: WriteCopyOptio
       auth: () => writeRows(auth, writer),
       authRoles: () => writeRows(roles, writer),
       authUsers: () => writeRows(users, writer),
-      key: () => writeKeys(contents, writer, { env, path: `${path}.sort`, pause }),
+      key: () => writeKeys(contents, writer, { env, path: `${path}.sort`, sortBytes, pause }),
       lease: () => writeRows(leaseRows(contents.leases(), contents.state.leaseClockMs), writer),
       meta: () => writeRows(metaRows(contents.state.compactRevision), writer),
     };
@@ -86,9 +88,9 @@ export async function writeCopy({ env, checkpoint, path, pause }: WriteCopyOptio
 async function writeKeys(
   contents: StoreContents,
   writer: BoltWriter,
-  { env, path, pause }: Pick<WriteCopyOptions, 'env' | 'path' | 'pause'>,
+  { env, path, sortBytes, pause }: Omit<WriteCopyOptions, 'checkpoint'>,
 ): Promise<void> {
-  const sorter = new Sorter({ env, path, by: 'numbers' });
+  const sorter = new Sorter({ env, path, by: 'numbers', runBytes: sortBytes });
   try {
     for (const kv of contents.puts()) {
       const wait = sorter.add(kv.key, kv.modRevision, mvccpb.KeyValue.encode(kv)) ?? pause();
