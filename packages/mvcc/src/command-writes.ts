@@ -6,13 +6,13 @@ import { type mvccpb, etcdserverpb as pb } from '@distrokv/proto';
 import type { StoreCounts } from './counts.ts';
 import { StoreLimitError } from './errors.ts';
 import type { Change, History } from './history.ts';
-import { isEmptyRange, keyRange } from './key-range.ts';
+import { type KeyRange, isEmptyRange, keyRange } from './key-range.ts';
 import type { StoreKeyspaces } from './keyspaces.ts';
 import { type KnownHeads, UNKNOWN } from './known-heads.ts';
 import type { Leases } from './leases.ts';
 import type { PlainPut } from './plain-put.ts';
 import type { PlainTxn } from './plain-txn.ts';
-import { MAX_RANGE_BYTES, keyValue } from './range.ts';
+import { keyValue } from './range.ts';
 import { RecordHead, decodeRecord } from './record.ts';
 import { StepWork, type Steps } from './steps.ts';
 import { revisionHeader } from './txn.ts';
@@ -20,7 +20,8 @@ import { revisionHeader } from './txn.ts';
 /** Keys deleted between two steps. */
 const KEYS_PER_STEP = 256;
 
-const TOO_LARGE = `the keys are deleted, but they are more than ${MAX_RANGE_BYTES} bytes to answer with: delete fewer at a time, or without prev_kv`;
+const tooLarge = (mostBytes: number): string =>
+  `the keys are deleted, but they are more than ${mostBytes} bytes to answer with: delete fewer at a time, or without prev_kv`;
 /** Changes of one entry that are kept for those who watch; what is beyond is found again in the history. */
 const MOST_KEPT = 10_000;
 
@@ -36,11 +37,6 @@ export const NO_CHANGES: Changes = { list: [], missedFrom: Infinity };
 type Wanted = Pick<pb.PutRequest, 'key' | 'prevKv' | 'ignoreValue'>;
 
 type Changing<T> = { -readonly [K in keyof T]: T[K] };
-
-interface Doomed {
-  readonly key: Uint8Array;
-  readonly lease: bigint;
-}
 
 export class CommandWrites {
   readonly #spaces: StoreKeyspaces;
@@ -73,6 +69,7 @@ export class CommandWrites {
     restEnd: 0,
   };
   readonly #anybodyWatches: () => boolean;
+  readonly #answerBytes: number;
 
   constructor(
     spaces: StoreKeyspaces,
@@ -81,7 +78,9 @@ export class CommandWrites {
     known: KnownHeads,
     counts: StoreCounts,
     anybodyWatches: () => boolean,
+    answerBytes: number,
   ) {
+    this.#answerBytes = answerBytes;
     this.#known = known;
     this.#counts = counts;
     this.#spaces = spaces;
@@ -264,15 +263,14 @@ export class CommandWrites {
     onTooLarge: (error: StoreLimitError) => void,
   ): Steps<pb.DeleteRangeResponse> {
     this.#counts.deletes++;
+    const range = keyRange(request.key, request.rangeEnd);
     const prevKvs: mvccpb.KeyValue[] = [];
-    const doomed = yield* this.#keysOf(request, patient, prevKvs);
-    if (request.prevKv && prevKvs.length < doomed.length) onTooLarge(new StoreLimitError(TOO_LARGE));
-    const at = this.#next;
-    for (const { key, lease } of doomed) {
-      this.#delete(at, key, lease);
-      if (this.#count % KEYS_PER_STEP === 0) yield;
-    }
-    return pb.DeleteRangeResponse.create({ header: revisionHeader(this.revisionSeen), deleted: doomed.length, prevKvs });
+    const before = this.#count;
+    if (range.single) this.#deleteOne(request, prevKvs);
+    else if (!isEmptyRange(range)) yield* this.#deleteAll(range, patient, request.prevKv ? prevKvs : undefined);
+    const deleted = this.#count - before;
+    if (request.prevKv && prevKvs.length < deleted) onTooLarge(new StoreLimitError(tooLarge(this.#answerBytes)));
+    return pb.DeleteRangeResponse.create({ header: revisionHeader(this.revisionSeen), deleted, prevKvs });
   }
 
   /** The keys of a lease that ends, in order. */
@@ -292,37 +290,40 @@ export class CommandWrites {
     this.#changed(at, key, 0, key.length);
   }
 
-  *#keysOf(request: pb.DeleteRangeRequest, patient: boolean, prevKvs: mvccpb.KeyValue[]): Steps<Doomed[]> {
-    const range = keyRange(request.key, request.rangeEnd);
-    const doomed: Doomed[] = [];
-    if (isEmptyRange(range)) return doomed;
-    if (range.single) {
-      const { key, prevKv } = request;
-      const previous = this.#previousOf({ key, prevKv, ignoreValue: false }, this.#known.find(key, 0, key.length));
-      if (previous) prevKvs.push(previous);
-      return this.#head.version > 0 ? [{ key, lease: this.#head.lease }] : doomed;
-    }
+  #deleteOne({ key, prevKv }: pb.DeleteRangeRequest, prevKvs: mvccpb.KeyValue[]): void {
+    const previous = this.#previousOf({ key, prevKv, ignoreValue: false }, this.#known.find(key, 0, key.length));
+    if (previous) prevKvs.push(previous);
+    if (this.#head.version > 0) this.#delete(this.#next, key, this.#head.lease);
+  }
+
+  /** Each key as it is found, by an iterator that sees none of the deletes: a list of them would take several times the memory of their tombstones. */
+  *#deleteAll(range: KeyRange, patient: boolean, prevKvs: mvccpb.KeyValue[] | undefined): Steps<void> {
+    const at = this.#next;
     let bytesToAnswer = 0;
-    const add = (key: Uint8Array, version: number, bytes: Uint8Array): void => {
+    const take = (key: Uint8Array, version: number, bytes: Uint8Array): void => {
       const record = decodeRecord(bytes);
-      doomed.push({ key, lease: record.lease });
-      if (!request.prevKv) return;
-      bytesToAnswer += key.length + bytes.length;
-      if (bytesToAnswer > MAX_RANGE_BYTES) prevKvs.length = 0;
-      else prevKvs.push(keyValue(key, version, { ...record, value: Buffer.from(record.value) }));
+      if (prevKvs !== undefined) {
+        bytesToAnswer += key.length + bytes.length;
+        if (bytesToAnswer > this.#answerBytes) prevKvs.length = 0;
+        else prevKvs.push(keyValue(key, version, { ...record, value: Buffer.from(record.value) }));
+      }
+      this.#delete(at, key, record.lease);
     };
     const work = new StepWork();
     const found = this.#spaces.kv.iterator({ gte: range.from, ...(range.to && { lt: range.to }), patient });
     try {
       for (let has = found.advance(); has !== false; has = found.advance()) {
-        if (has === true) add(Buffer.from(found.key), found.version, found.value);
-        if (has !== true) yield has;
-        else if (work.add(found.value.length)) yield;
+        if (has !== true) {
+          yield has;
+          continue;
+        }
+        const { value } = found;
+        take(Buffer.from(found.key), found.version, value);
+        if (work.add(value.length)) yield;
       }
     } finally {
       found.close();
     }
-    return doomed;
   }
 
   #moveLease(key: Uint8Array, from: bigint, to: bigint): void {

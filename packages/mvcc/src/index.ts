@@ -14,7 +14,7 @@ export { StoreContents } from './contents.ts';
 export * from './errors.ts';
 export { LEVELS, OWN_LEVEL, commandLevels } from './levels.ts';
 export { type LogCommand, type LogPlace, toLog } from './log-command.ts';
-export { MAX_RANGE_BYTES, type RangeResult } from './range.ts';
+export { MAX_RANGE_BYTES, type RangeChunks, type RangeResult, isInKeyOrder, pairBytes, tooLargeAnswer } from './range.ts';
 export type { Membership } from './members.ts';
 export * from './state.ts';
 export type { Peeked, Reads } from './reads.ts';

@@ -111,7 +111,7 @@ test('nothing is said of its compare while a command is half done', async () => 
   const isGone = plainOf(pb.TxnRequest.encode(txn([compare('key 0', 'version', '=', 0)], [put('key 0', 'v')]))) as PlainTxn;
   const deletion = store.applyInSteps({ kind: 'delete-range', request: del('key', { end: 'kez' }) });
   assert.ok(isSteps(deletion));
-  const told = new Set<boolean | undefined>();
+  const told = new Set([store.holds(isGone)]);
   while (deletion.next().done !== true) told.add(store.holds(isGone));
   assert.deepEqual([...told, store.holds(isGone)], [false, undefined, true]);
 });

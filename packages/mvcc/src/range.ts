@@ -13,7 +13,18 @@ import { StepWork, type Steps, type Work, after, isSteps } from './steps.ts';
 /** Most bytes of keys and values that one answer gathers, and `PAIR_BYTES` for each pair of them: a little of what it takes in memory. */
 export const MAX_RANGE_BYTES: number = 512 * 1024 * 1024;
 const PAIR_BYTES = 64;
-const TOO_LARGE = `the answer would be larger than ${MAX_RANGE_BYTES} bytes: ask for less with limit, keys_only or count_only`;
+/** Each time that an answer has grown by so much, it is seen whether there is room for more. */
+const LOOK_BYTES = 256 << 10;
+
+/** What a pair counts for in an answer. */
+export function pairBytes({ key, value }: mvccpb.KeyValue): number {
+  return PAIR_BYTES + key.length + value.length;
+}
+
+export function tooLargeAnswer(mostBytes: number): StoreLimitError {
+  const why = mostBytes < MAX_RANGE_BYTES ? ', which is what the memory-limit of this member allows' : '';
+  return new StoreLimitError(`the answer would be larger than ${mostBytes} bytes${why}: ask for less with limit, keys_only or count_only`);
+}
 
 /** To read such a value is a step of its own. */
 export const LARGE_VALUE_BYTES: number = 64 << 10;
@@ -33,14 +44,21 @@ export interface RangeReading {
   readonly patient: boolean;
 }
 
+/** What a range may gather. Beyond it the read ends with StoreLimitError. */
+export interface RangeRoom {
+  readonly mostBytes: number;
+  /** Asked as it grows. */
+  readonly hasRoom?: ((bytes: number) => boolean) | undefined;
+}
+
 /** Yields between slices of work; the result is as of revision `at`, whatever is written or compacted once the first step is done. */
-export function* rangeSteps(kv: Keyspace, request: pb.RangeRequest, reading: RangeReading): Steps<RangeResult> {
+export function* rangeSteps(kv: Keyspace, request: pb.RangeRequest, reading: RangeReading & RangeRoom): Steps<RangeResult> {
   const work = readRange(kv, request, reading);
   return isSteps(work) ? yield* work : work;
 }
 
 /** As `rangeSteps`; but a single key is read at once, if memory has it. */
-export function readRange(kv: Keyspace, request: pb.RangeRequest, reading: RangeReading): Work<RangeResult> {
+export function readRange(kv: Keyspace, request: pb.RangeRequest, reading: RangeReading & RangeRoom): Work<RangeResult> {
   const range = keyRange(request.key, request.rangeEnd);
   if (isEmptyRange(range)) return { kvs: [], more: false, count: 0 };
   if (!range.single) return walkRange(kv, request, range, reading);
@@ -48,15 +66,17 @@ export function readRange(kv: Keyspace, request: pb.RangeRequest, reading: Range
   return after(found, (entry) => resultOf(request, entry));
 }
 
-function* walkRange(kv: Keyspace, request: pb.RangeRequest, range: KeyRange, { at, known, patient }: RangeReading): Steps<RangeResult> {
+function* walkRange(kv: Keyspace, request: pb.RangeRequest, range: KeyRange, reading: RangeReading & RangeRoom): Steps<RangeResult> {
+  const { at, known, patient, mostBytes, hasRoom } = reading;
   const filtered = hasFilters(request);
   const fetchAll = filtered || request.sortOrder !== pb.SortOrder.NONE;
   const wanted = request.countOnly ? 0 : fetchAll || request.limit <= 0 ? Infinity : request.limit + 1;
-  const kvs: mvccpb.KeyValue[] = [];
+  let kvs: mvccpb.KeyValue[] = [];
   const total = known?.get(range, at);
   if (total !== undefined && wanted === 0) return { kvs, more: false, count: total };
   let count = 0;
   let bytes = 0;
+  let lookAt = LOOK_BYTES;
   const work = new StepWork();
   const keys = kv.iterator({ gte: range.from, ...(range.to && { lt: range.to }), at, keysOnly: request.countOnly, patient });
   try {
@@ -73,11 +93,19 @@ function* walkRange(kv: Keyspace, request: pb.RangeRequest, range: KeyRange, { a
         if (!filtered || passesFilters(request, record, keys.version)) {
           const found = toKeyValue(request, keys, record);
           valueBytes = found.value.length;
-          bytes += PAIR_BYTES + found.key.length + valueBytes;
-          if (bytes > MAX_RANGE_BYTES) throw new StoreLimitError(TOO_LARGE);
+          bytes += pairBytes(found);
           kvs.push(found);
         }
       }
+      if (bytes >= lookAt) {
+        if (request.limit > 0 && kvs.length > 2 * (request.limit + 1)) {
+          kvs = yield* thoseThatMayStay(request, kvs);
+          bytes = kvs.reduce((sum, kept) => sum + pairBytes(kept), 0);
+        }
+        if (hasRoom?.(bytes) === false) throw tooLargeAnswer(bytes);
+        lookAt = bytes + LOOK_BYTES;
+      }
+      if (bytes > mostBytes) throw tooLargeAnswer(mostBytes);
       if (work.add(valueBytes)) yield;
     }
   } finally {
@@ -88,6 +116,13 @@ function* walkRange(kv: Keyspace, request: pb.RangeRequest, range: KeyRange, { a
   const cut = yield* sortAndCut(request, kvs);
   if (!fetchAll && cut.more) noteRest(known, range, at, cut.kvs.at(-1)?.key, count - cut.kvs.length);
   return { ...cut, count };
+}
+
+/** Of more pairs than the limit takes: those that it may take whatever follows, and one to tell that there are more. What compares alike keeps its order. */
+function* thoseThatMayStay({ sortTarget, sortOrder, limit }: pb.RangeRequest, kvs: mvccpb.KeyValue[]): Steps<mvccpb.KeyValue[]> {
+  const isDescending = sortOrder === pb.SortOrder.DESCEND;
+  if (sortTarget !== pb.SortTarget.KEY) return (yield* sortSteps(kvs, orderOf(sortTarget, isDescending))).slice(0, limit + 1);
+  return isDescending ? kvs.slice(-limit - 1) : kvs.slice(0, limit + 1);
 }
 
 /** Whoever reads on does so behind the last key. */
@@ -101,11 +136,16 @@ const FIRST_CHUNK_KEYS = 10;
 /** Yields chunks of keys, and between slices of work without one what a step yields. */
 export type RangeChunks = Generator<mvccpb.KeyValue[] | Promise<unknown> | undefined, RangeResult, undefined>;
 
+/** Whether `rangeChunks` can read it. */
+export function isInKeyOrder(request: pb.RangeRequest): boolean {
+  return request.sortTarget === pb.SortTarget.KEY && request.sortOrder !== pb.SortOrder.DESCEND && !hasFilters(request);
+}
+
 /** A range in key order without filters, in chunks of at most `maxBytes` or one key. The result has the last of them. */
 export function* rangeChunks(kv: Keyspace, request: pb.RangeRequest, at: Revision, maxBytes: number, known: KnownCounts): RangeChunks {
   const range = keyRange(request.key, request.rangeEnd);
   if (isEmptyRange(range)) return { kvs: [], more: false, count: 0 };
-  if (range.single) return yield* rangeSteps(kv, request, { at, patient: true });
+  if (range.single) return yield* rangeSteps(kv, request, { at, patient: true, mostBytes: MAX_RANGE_BYTES });
   const wanted = request.countOnly ? 0 : request.limit > 0 ? request.limit : Infinity;
   let chunk: mvccpb.KeyValue[] = [];
   let chunkBytes = 0;
@@ -115,6 +155,7 @@ export function* rangeChunks(kv: Keyspace, request: pb.RangeRequest, at: Revisio
   const work = new StepWork();
   const keys = kv.iterator({ gte: range.from, ...(range.to && { lt: range.to }), at, keysOnly: request.countOnly, patient: true });
   try {
+    yield undefined;
     for (let has = keys.advance(); has !== false; has = keys.advance()) {
       if (has !== true) {
         yield has;

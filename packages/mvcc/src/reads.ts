@@ -9,7 +9,7 @@ import type { History } from './history.ts';
 import type { StoreCounts } from './counts.ts';
 import { KnownCounts } from './known-counts.ts';
 import type { PlainTxn } from './plain-txn.ts';
-import { type RangeChunks, type RangeResult, rangeChunks, rangeSteps, readRange } from './range.ts';
+import { type RangeChunks, type RangeResult, type RangeRoom, rangeChunks, rangeSteps, readRange } from './range.ts';
 import { RecordHead } from './record.ts';
 import type { StoreState } from './state.ts';
 import { type Steps, type Work, after, isSteps } from './steps.ts';
@@ -39,6 +39,16 @@ export interface ReadsOptions {
   readonly headOf: (key: Uint8Array) => RecordHead | undefined;
   /** Throws ApiError when alarms forbid a put. */
   readonly checkSpace: () => void;
+  /** Most bytes that one range gathers. */
+  readonly answerBytes: number;
+}
+
+export interface TwoReadings {
+  readonly first: RangeChunks;
+  readonly second: RangeChunks;
+  readonly toResponse: (result: RangeResult) => pb.RangeResponse;
+  /** Lets go of what they hold. */
+  readonly close: () => void;
 }
 
 export class Reads {
@@ -49,12 +59,14 @@ export class Reads {
   readonly #checkTxn: (request: pb.TxnRequest) => void;
   readonly #headOf: ReadsOptions['headOf'];
   readonly #checkSpace: () => void;
+  readonly #answerBytes: number;
   readonly #counts = new KnownCounts();
   readonly #done: StoreCounts;
   /** What was peeked at last. */
   readonly #peeked = new PeekedValue();
 
-  constructor({ kv, history, state, counts, committedRevision, checkTxn, headOf, checkSpace }: ReadsOptions) {
+  constructor({ kv, history, state, counts, committedRevision, checkTxn, headOf, checkSpace, answerBytes }: ReadsOptions) {
+    this.#answerBytes = answerBytes;
     this.#done = counts;
     this.#kv = kv;
     this.#history = history;
@@ -86,14 +98,17 @@ export class Reads {
   }
 
   /** A range in steps, pinned to the revision at the call; make the response of the result at once. */
-  rangeSteps(request: pb.RangeRequest): {
+  rangeSteps(
+    request: pb.RangeRequest,
+    hasRoom?: RangeRoom['hasRoom'],
+  ): {
     readonly steps: Steps<RangeResult>;
     readonly toResponse: (result: RangeResult) => pb.RangeResponse;
   } {
     this.checkRevision(request.revision);
     this.#done.ranges++;
     const at = request.revision > 0 ? revision(request.revision) : this.#state.revision;
-    const steps = rangeSteps(this.#kv, request, { at, known: this.#counts, patient: true });
+    const steps = rangeSteps(this.#kv, request, { at, known: this.#counts, patient: true, mostBytes: this.#answerBytes, hasRoom });
     // The header names the revision that was current at the call, whatever the read was as of: not a later one, or a client that goes on to watch
     // from there would miss what came between.
     const seen = this.#state.revision;
@@ -108,6 +123,22 @@ export class Reads {
     const { toResponse } = this.rangeSteps(request);
     const at = request.revision > 0 ? revision(request.revision) : this.#state.revision;
     return { chunks: rangeChunks(this.#kv, request, at, maxBytes, this.#counts), toResponse };
+  }
+
+  /**
+   * As `rangeChunks`, two times over, of a range that was begun by `rangeSteps` and given up. Both have the same keys, whatever is written or compacted
+   * from now on.
+   */
+  rangeTwice(request: pb.RangeRequest, maxBytes: number): TwoReadings {
+    this.checkRevision(request.revision);
+    const seen = this.#state.revision;
+    const at = request.revision > 0 ? revision(request.revision) : seen;
+    const readings = [0, 1].map(() => rangeChunks(this.#kv, request, at, maxBytes, this.#counts));
+    const close = (): void => readings.forEach((chunks) => chunks.return(undefined as never));
+    // The first step takes hold of the store as it is, and does nothing else.
+    for (const chunks of readings) chunks.next();
+    const [first, second] = readings as [RangeChunks, RangeChunks];
+    return { first, second, toResponse: (result) => responseOf(seen, result), close };
   }
 
   /** Steps that walk over keys, as of `requested` (0: now); they end with `compacted` if that is taken away meanwhile. */
@@ -228,7 +259,7 @@ export class Reads {
   #rangeResponse(request: pb.RangeRequest, seen: Revision, patient: boolean): Work<pb.RangeResponse> {
     this.#done.ranges++;
     const at = request.revision > 0 ? revision(request.revision) : seen;
-    const result = readRange(this.#kv, request, { at, patient });
+    const result = readRange(this.#kv, request, { at, patient, mostBytes: this.#answerBytes });
     return after(result, (found) => responseOf(seen, found));
   }
 }

@@ -41,6 +41,7 @@ import {
 } from './members.ts';
 import { PlainPut } from './plain-put.ts';
 import { PlainTxn } from './plain-txn.ts';
+import { MAX_RANGE_BYTES } from './range.ts';
 import { Reads } from './reads.ts';
 import { STATE_KEY, type StoreState, decodeState, encodeState, freshState } from './state.ts';
 import { type Steps, type Work, after, isSteps, runSteps } from './steps.ts';
@@ -79,6 +80,13 @@ type Changing<T> = { -readonly [K in keyof T]: T[K] };
 
 export type CommandResult = CommandResults[keyof CommandResults];
 
+export interface StoreMemory {
+  /** For what is known of the keys that were written lately; a power of two from 64 KiB to 8 MiB, which is the default. */
+  readonly headsBytes?: number;
+  /** Most bytes that are gathered for one answer. Members may differ in it: it changes what a client is told, never what is done. */
+  readonly answerBytes?: number;
+}
+
 export class Store {
   /** Who watches what is applied here. */
   readonly watches: WatchHub;
@@ -115,8 +123,7 @@ export class Store {
     if (op.case === 'requestPut') this.#checkPut(op.value);
   };
 
-  /** `headsBytes`: for what is known of the keys that were written lately; a power of two from 64 KiB to 8 MiB, which is the default. */
-  constructor(engine: Engine, { headsBytes }: { readonly headsBytes?: number } = {}) {
+  constructor(engine: Engine, { headsBytes, answerBytes = MAX_RANGE_BYTES }: StoreMemory = {}) {
     this.#heads = new KnownHeads(headsBytes);
     this.#engine = engine;
     this.#rights = new DurableRights(engine);
@@ -132,7 +139,15 @@ export class Store {
     this.auth = new Auth(this.#spaces);
     this.unversioned = new UnversionedHashes(this.leases, this.auth);
     this.#history = new History(this.#spaces);
-    this.#writes = new CommandWrites(this.#spaces, this.leases, this.#history, this.#heads, this.counts, () => this.watches.isWatched);
+    this.#writes = new CommandWrites(
+      this.#spaces,
+      this.leases,
+      this.#history,
+      this.#heads,
+      this.counts,
+      () => this.watches.isWatched,
+      answerBytes,
+    );
     this.watches = new WatchHub({
       history: this.#history,
       revision: this.#state.revision,
@@ -147,6 +162,7 @@ export class Store {
       checkTxn: (request) => this.#checkTxnSpace(request),
       headOf: (key) => this.#writes.headOf(key),
       checkSpace: () => this.#checkSpace(),
+      answerBytes,
     });
   }
 

@@ -24,6 +24,7 @@ export function clientPorts({ config, env, logger }: PortsOptions): ClientTransp
   const times = new CallTimes({ env, logger, slowMs: slowRequestMs });
   const server = serverOf({ env, logger }, 'clients', {
     maxReceiveBytes: config.maxRequestBytes + OVERHEAD_BYTES,
+    maxArrivingBytes: budgetOf(config.memoryLimitBytes).arrivingBytes,
     timeCalls: isMeasured,
     onUnaryEnd:
       tracer === undefined

@@ -25,5 +25,10 @@ test('by default the engine has 256 MiB', () => {
     waitingBytes: 64 * MIB,
     peerBytes: 32 * MIB,
     answerBytes: 64 * MIB,
+    flightBytes: 64 * MIB,
+    arrivingBytes: 128 * MIB,
+    listBytes: 64 * MIB,
+    wholeAnswerBytes: 512 * MIB,
+    copyBytes: 32 * MIB,
   });
 });

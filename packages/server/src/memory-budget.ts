@@ -1,6 +1,7 @@
 // How a member shares the memory that it may take among all that grows with use. The rest is for the garbage collector to keep (the command line does that).
 // These are bounds: the engine takes of its part what store and load need, and the queues are empty but for a moment, or while somebody is slow.
 import type { EngineStats } from '@distrokv/lsm';
+import { MAX_RANGE_BYTES } from '@distrokv/mvcc';
 
 /** What Node, the program and its threads take in any case. */
 const RUNTIME_BYTES = 96 << 20;
@@ -11,6 +12,7 @@ const MOST_HEADS_BYTES = 8 << 20;
 const MOST_RECENT_BYTES = 8 << 20;
 const MOST_WAITING_BYTES = 64 << 20;
 const MOST_PEER_BYTES = 32 << 20;
+const MOST_COPY_BYTES = 32 << 20;
 export const DEFAULT_MEMORY_BYTES: number = RUNTIME_BYTES + 2 * (256 << 20);
 
 export interface MemoryBudget {
@@ -22,10 +24,20 @@ export interface MemoryBudget {
   readonly recentBytes: number;
   /** Of commands that wait to be proposed; more are refused. */
   readonly waitingBytes: number;
+  /** Of entries that are under way to one follower, and of this member's proposals that are under way to the log; more wait. */
+  readonly flightBytes: number;
+  /** Of large requests that have come in part; more are refused. */
+  readonly arrivingBytes: number;
   /** Of messages that wait for one slow peer; more are dropped. */
   readonly peerBytes: number;
   /** Of answers that wait for one slow connection of a client; with more, its new calls are refused. */
   readonly answerBytes: number;
+  /** Of all lists that are gathered whole, and all answers that wait; with more, lists leave in pieces. Encoding takes twice as much again. */
+  readonly listBytes: number;
+  /** Of one answer that cannot leave in pieces; a longer one is refused. */
+  readonly wholeAnswerBytes: number;
+  /** Of the rows that a copy in etcd's form sorts at a time. */
+  readonly copyBytes: number;
 }
 
 export function budgetOf(limitBytes: number = DEFAULT_MEMORY_BYTES): MemoryBudget {
@@ -36,8 +48,14 @@ export function budgetOf(limitBytes: number = DEFAULT_MEMORY_BYTES): MemoryBudge
     headsBytes: Math.min(MOST_HEADS_BYTES, 2 ** Math.floor(Math.log2(rest / 16))),
     recentBytes: Math.min(MOST_RECENT_BYTES, Math.floor(rest / 16)),
     waitingBytes,
+    flightBytes: Math.floor(rest / 8),
+    arrivingBytes: Math.floor(rest / 4),
     peerBytes: Math.min(MOST_PEER_BYTES, waitingBytes),
     answerBytes: waitingBytes,
+    listBytes: Math.floor(rest / 8),
+    // Where nobody has asked for less, a member answers all that its store does.
+    wholeAnswerBytes: limitBytes < DEFAULT_MEMORY_BYTES ? Math.floor(rest / 3) : MAX_RANGE_BYTES,
+    copyBytes: Math.min(MOST_COPY_BYTES, Math.floor(rest / 8)),
   };
 }
 

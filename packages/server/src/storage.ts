@@ -174,7 +174,8 @@ async function openStore(
     onFatal,
   });
   opened.engine = engine;
-  const store = new Store(engine, { headsBytes: budgetOf(config.memoryLimitBytes).headsBytes });
+  const { headsBytes, wholeAnswerBytes: answerBytes } = budgetOf(config.memoryLimitBytes);
+  const store = new Store(engine, { headsBytes, answerBytes });
   if (first !== undefined && !store.isBootstrapped) await store.bootstrap(first);
   return { engine, store };
 }

@@ -23,7 +23,7 @@ export interface MetricsSources {
   readonly kv: Pick<KvService, 'rangeTimes'>;
   readonly watch: WatchService;
   readonly compactor: Pick<Compactor, 'lastMs' | 'times'>;
-  readonly clients: Pick<ClientTransport, 'callTimes' | 'counts' | 'unsentBytes'>;
+  readonly clients: Pick<ClientTransport, 'callTimes' | 'counts'>;
   readonly events: ServerEvents;
   readonly upkeep: Upkeep;
 }
@@ -61,7 +61,7 @@ async function gather(
     ...storeMetrics({ store, kv, watch, compactor }, keyCount),
     ...etcdOnlyMetrics(),
     ...engineMetrics(engine.stats()),
-    ...budgetMetrics(budgetParts(context, clients)),
+    ...budgetMetrics(budgetParts(context)),
     ...(clients.counts ? clientMetrics(clients.counts) : []),
     ...(clients.callTimes ? [clients.callTimes.metrics()] : []),
     ...peerMetrics(memberId, peers.traffic?.() ?? []),

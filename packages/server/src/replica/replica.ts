@@ -77,6 +77,8 @@ export interface ReplicaOptions {
   readonly maxCommandBytes: number;
   /** Past so many bytes that wait to be proposed, new commands are refused. */
   readonly maxWaitingBytes?: number | undefined;
+  /** So many bytes of entries are under way to a follower, and of this member's proposals to the log (default: no bound). */
+  readonly flightBytes?: number | undefined;
   /** The store is about to hold what versions below this level cannot read: resolves when the data directory says so, durably. */
   readonly onLevel: (level: number) => Promise<void>;
   /** Something broke that a member must not survive; called once. */
@@ -123,7 +125,7 @@ export class Replica {
   readonly #leaderListeners: ((leader: MemberId | undefined) => void)[] = [];
 
   constructor(options: ReplicaOptions) {
-    const { env, log, store, heartbeatMs, electionMs, leaseReads } = options;
+    const { env, log, store, heartbeatMs, electionMs, leaseReads, flightBytes = Number.MAX_SAFE_INTEGER } = options;
     const now = (): number => env.clock.monotonicMs();
     this.#options = options;
     this.id = log.identity.memberId;
@@ -139,6 +141,7 @@ export class Replica {
       random: env.random,
       electionTicks: Math.max(2, Math.round(electionMs / heartbeatMs)),
       heartbeatTicks: 1,
+      maxInflightBytes: flightBytes,
       ...(leaseReads && { lease: { now, tickMs: heartbeatMs, maxDrift: leaseReads.maxDrift } }),
     });
     this.#soft = this.#raft.status();
@@ -152,7 +155,7 @@ export class Replica {
       session: env.random.uint32(),
       timeoutMs,
       now,
-      windowBytes: () => (this.#room === 'ample' ? Infinity : SHORT_WINDOW_BYTES),
+      windowBytes: () => (this.#room === 'ample' ? flightBytes : SHORT_WINDOW_BYTES),
       propose: (payloads) => this.#raft.propose(payloads),
     });
     this.#reads = new ReadBarrier(

@@ -32,6 +32,8 @@ export interface ServiceContext {
   readonly space: Pick<DiskSpace, 'freeBytes' | 'isFull' | 'onChange' | 'reserve' | 'trouble'>;
   /** Of the process; none where several members share one, as in a simulated world. */
   readonly stalls: Pick<LoopStalls, 'count' | 'maxMs'> | undefined;
+  /** Of answers that their clients have not taken yet. */
+  readonly unsentBytes: () => number;
   /** None where nothing is backed up. */
   readonly backups: () => Pick<Backups, 'ages' | 'failures'> | undefined;
   /** What is wrong with other members, a line for each. */

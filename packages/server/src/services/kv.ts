@@ -1,14 +1,26 @@
 // etcdserverpb.KV: the keys. Every request is checked, then either proposed or answered from the store.
 import { Histogram, defined, exponentialBounds } from '@distrokv/base';
 import { TimeSlice } from '@distrokv/env';
-import { type Encoded, GrpcError, type Handlers, type ServerCall, type ServerStream } from '@distrokv/grpc';
-import { AskedTxn, checkDeleteRange, checkPut, checkRange, keptPut, putBytes, putCommand, readPut, readTxn } from '@distrokv/mvcc';
+import { type Encoded, GrpcError, type Handlers, type LongAnswer, type ServerCall, type ServerStream } from '@distrokv/grpc';
+import {
+  AskedTxn,
+  StoreLimitError,
+  checkDeleteRange,
+  checkPut,
+  checkRange,
+  keptPut,
+  putBytes,
+  putCommand,
+  readPut,
+  readTxn,
+} from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { Credentials } from '../auth/gate.ts';
 import type { Visitor } from '../auth/visitor.ts';
 import { type ServiceContext, answer, header, visitorOf, withHeader } from './context.ts';
 import type { Compactor } from './compactor.ts';
 import { encodedDeletion, encodedRange, encodedTxn, isLong, workOf, workOfTxn } from './encoded.ts';
+import { LongRanges, type Share } from './long-ranges.ts';
 import { PUT_OVERHEAD_BYTES, type Quota } from './quota.ts';
 import { SLICE_MS, type Waiting, inSlices, roomFor, soonest } from './slices.ts';
 import { Transactions } from './transactions.ts';
@@ -16,7 +28,7 @@ import { Transactions } from './transactions.ts';
 const RANGE_BOUNDS = exponentialBounds(0.0001, 2, 20);
 
 /** To a range. */
-type Answer = pb.RangeResponse | Encoded;
+type Answer = pb.RangeResponse | Encoded | LongAnswer;
 type TxnAnswer = pb.TxnResponse | Encoded;
 
 export class KvService {
@@ -29,6 +41,7 @@ export class KvService {
   readonly #quota: Quota;
   readonly #compactor: Compactor;
   readonly #transactions: Transactions;
+  readonly #longRanges: LongRanges;
 
   /** What comes of a put. One for all. */
   readonly #answerOf = ({ header: told, prevKv }: pb.PutResponse): pb.PutResponse | Promise<pb.PutResponse> => {
@@ -41,6 +54,7 @@ export class KvService {
     this.#quota = quota;
     this.#compactor = compactor;
     this.#transactions = new Transactions(context, quota);
+    this.#longRanges = new LongRanges(context);
   }
 
   get handlers(): Handlers<typeof pb.KV> {
@@ -92,25 +106,43 @@ export class KvService {
   }
 
   #encodedRead(request: pb.RangeRequest, call: ServerCall): Answer | Promise<Answer> {
+    const share = this.#longRanges.shareFor(request, call);
+    if (share !== undefined) return this.#wholeOrInPieces(request, call, share);
     const read = this.#read(request, call, call);
     return read instanceof Promise ? read.then((response) => this.#encodedRange(response, call)) : this.#encodedRange(read, call);
   }
 
+  async #wholeOrInPieces(request: pb.RangeRequest, call: ServerCall, share: Share): Promise<Answer> {
+    try {
+      return await this.#encodedRange(await this.#read(request, call, call, share), call);
+    } catch (error) {
+      if (!(error instanceof StoreLimitError)) throw error;
+      return this.#longRanges.inPieces(request, call);
+    } finally {
+      share.close();
+    }
+  }
+
   /** Of what is applied now. */
-  #read(request: pb.RangeRequest, by: Credentials, waiting: Waiting | undefined): pb.RangeResponse | Promise<pb.RangeResponse> {
+  #read(
+    request: pb.RangeRequest,
+    by: Credentials,
+    waiting: Waiting | undefined,
+    share?: Share,
+  ): pb.RangeResponse | Promise<pb.RangeResponse> {
     const { env, store } = this.#context;
     visitorOf(this.#context, by)?.rights.checkRead(request);
     const beganMs = env.clock.monotonicMs();
     try {
-      const { steps, toResponse } = store.reads.rangeSteps(request);
+      const { steps, toResponse } = store.reads.rangeSteps(request, share?.hasRoom);
       const result = soonest(env, steps, waiting);
       if (!(result instanceof Promise)) return this.#done(toResponse(result), beganMs);
       return result.then(
         (found) => this.#done(toResponse(found), beganMs),
-        (error: unknown) => this.#refused(error, beganMs),
+        (error: unknown) => this.#refused(error, beganMs, share),
       );
     } catch (error) {
-      return this.#refused(error, beganMs);
+      return this.#refused(error, beganMs, share);
     }
   }
 
@@ -119,8 +151,9 @@ export class KvService {
     return { header: header(this.#context, told?.revision ?? 0), kvs, more, count };
   }
 
-  #refused(error: unknown, beganMs: number): never {
-    this.rangeTimes.refused.observe((this.#context.env.clock.monotonicMs() - beganMs) / 1000);
+  #refused(error: unknown, beganMs: number, share: Share | undefined): never {
+    const goesOnInPieces = share !== undefined && error instanceof StoreLimitError;
+    this.rangeTimes[goesOnInPieces ? 'done' : 'refused'].observe((this.#context.env.clock.monotonicMs() - beganMs) / 1000);
     throw error;
   }
 

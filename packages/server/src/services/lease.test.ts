@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { clusterId, memberId } from '@distrokv/base';
 import { silentLogger } from '@distrokv/env';
-import { Encoded, type ServerCall } from '@distrokv/grpc';
+import { Encoded, LongAnswer, type ServerCall } from '@distrokv/grpc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { ServerConfig } from '../config.ts';
 import { Replicas } from '../testing/replicas.ts';
@@ -44,13 +44,13 @@ class Leasing {
   async granted(id: bigint): Promise<number> {
     const { leaseTimeToLive } = this.service.handlers;
     const answer = await this.finish(leaseTimeToLive?.({ id, keys: false }, CALL));
-    assert.ok(!(answer instanceof Encoded));
+    assert.ok(!(answer instanceof Encoded || answer instanceof LongAnswer));
     return answer.grantedTTL;
   }
 
   async list(): Promise<bigint[]> {
     const answer = await this.finish(this.service.handlers.leaseLeases?.({}, CALL));
-    assert.ok(!(answer instanceof Encoded));
+    assert.ok(!(answer instanceof Encoded || answer instanceof LongAnswer));
     return answer.leases.map(({ id }) => id);
   }
 }

@@ -6,6 +6,7 @@ import { etcdserverpb as pb } from '@distrokv/proto';
 import type { CopyMaker } from '../copies/maker.ts';
 import type { Upkeep } from '../metrics/upkeep.ts';
 import { alarmsOf, nameOf } from './alarms.ts';
+import { budgetOf } from '../memory-budget.ts';
 import { type ServiceContext, answer, forKnown, forRoot, header, withHeader } from './context.ts';
 import { downgrade } from './downgrade.ts';
 import { type Waiting, inSlices } from './slices.ts';
@@ -22,7 +23,13 @@ const HASH_BYTES = 32;
 
 export function maintenanceHandlers(context: ServiceContext, upkeep: Upkeep): Handlers<typeof pb.Maintenance> {
   const { env, logger, store, config } = context;
-  const copying = { env, logger, store, directory: `${config.dataDirectory}/snapshot.out` };
+  const copying = {
+    env,
+    logger,
+    store,
+    directory: `${config.dataDirectory}/snapshot.out`,
+    sortBytes: budgetOf(config.memoryLimitBytes).copyBytes,
+  };
   /** Most members are never asked for one. */
   let copies: Promise<CopyMaker> | undefined;
   const loadCopies = async (): Promise<CopyMaker> => new (await import('../copies/maker.ts')).CopyMaker(copying);

@@ -64,7 +64,7 @@ export class Services {
     server.addService(pb.Auth, authHandlers(context));
     server.addService(kvservice.KVService, ancestorHandlers(context, this.#kv));
     server.addService(browse.Browse, browseHandlers(context));
-    server.addService(usage.Usage, usageHandlers(context, server));
+    server.addService(usage.Usage, usageHandlers(context));
     const served = [
       pb.KV,
       pb.Watch,

@@ -3,22 +3,19 @@ import type { ProcessUsage } from '@distrokv/env';
 import type { Handlers } from '@distrokv/grpc';
 import type { usage as pb } from '@distrokv/proto';
 import { budgetOf, enginePartsOf } from '../memory-budget.ts';
-import type { ClientTransport } from '../transport.ts';
 import { type ServiceContext, answer, forKnown, header } from './context.ts';
 
-type Clients = Pick<ClientTransport, 'unsentBytes'>;
-
-export function usageHandlers(context: ServiceContext, clients: Clients): Handlers<typeof pb.Usage> {
+export function usageHandlers(context: ServiceContext): Handlers<typeof pb.Usage> {
   const memory = async (): Promise<pb.MemoryResponse> => {
     const usage = await context.env.usage?.();
-    const parts = [...(usage ? processParts(context, usage) : []), ...budgetParts(context, clients), ...engineParts(context)];
+    const parts = [...(usage ? processParts(context, usage) : []), ...budgetParts(context), ...engineParts(context)];
     return { header: header(context, context.store.state.revision), parts };
   };
   return { memory: (_request, call) => answer(context, call, forKnown(context, call, memory), 'from-learners-too') };
 }
 
 /** The parts of memory-budget.ts. The limit of `peers` is for each of them, and that of `answers` for each connection. */
-export function budgetParts({ config, engine, store, replica, peers }: ServiceContext, clients: Clients): pb.MemoryPart[] {
+export function budgetParts({ config, engine, store, replica, peers, unsentBytes }: ServiceContext): pb.MemoryPart[] {
   const budget = budgetOf(config.memoryLimitBytes);
   const { memoryBytes, memoryLimitBytes } = engine.stats();
   const { recentBytes, waitingBytes } = replica.memory;
@@ -28,7 +25,7 @@ export function budgetParts({ config, engine, store, replica, peers }: ServiceCo
     part('log', recentBytes, budget.recentBytes),
     part('proposals', waitingBytes, budget.waitingBytes),
     part('peers', queuedBytes, budget.peerBytes),
-    part('answers', clients.unsentBytes?.() ?? 0, budget.answerBytes),
+    part('answers', unsentBytes(), budget.answerBytes),
     part('engine', memoryBytes, memoryLimitBytes),
   ];
 }
