@@ -60,12 +60,14 @@ export async function start(command, { dir, nodes = 1, readyTimeoutMs = 600_000 
   const ofEach = (measure) => children.reduce((sum, { pid }) => sum + measure(pid), 0);
   return {
     targets,
+    pids: children.map(({ pid }) => pid),
     readyMs: performance.now() - startedAt,
     /** Processor time of all members' threads so far. */
     cpuSeconds: () => ofEach(cpuSeconds),
     /** Resident memory: all of it (`VmRSS`), and what of it is no page of a file (`RssAnon`). */
     rssMiB: () => ofEach((pid) => statusMiB(pid, 'VmRSS')),
     anonMiB: () => ofEach((pid) => statusMiB(pid, 'RssAnon')),
+    mostAnonMiB: () => Math.max(...children.map(({ pid }) => statusMiB(pid, 'RssAnon'))),
     stop: (signal) => stop(children, signal),
   };
 }

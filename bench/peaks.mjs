@@ -1,0 +1,116 @@
+#!/usr/bin/env node
+// What presses a member's memory for a moment: large values, long lists, a copy, a follower that catches up. Each case has fresh members, and prints the most
+// that one of them had resident without pages of files, which is what a container ends a process for.
+//
+//   node bench/peaks.mjs [--command 'node … server --memory-limit 128MiB'] [TEXT …]
+//
+// TEXT chooses cases by a part of their names. To have the limit enforced, begin the command with `systemd-run --user --scope -p MemoryMax=128M`. Needs
+// `npm run build` at the root, and Linux.
+import { randomBytes } from 'node:crypto';
+import fs from 'node:fs';
+import os from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
+import { createChannel } from '@distrokv/grpc';
+import { etcdserverpb as pb } from '@distrokv/proto';
+import { sleep, start } from './api/servers.mjs';
+
+const MIB = 1 << 20;
+const SAMPLE_MS = 10;
+const member = fileURLToPath(new URL('../packages/distrokv/bin/distrokv.mjs', import.meta.url));
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: { command: { type: 'string', default: `${process.execPath} ${member} server --memory-limit 128MiB` } },
+});
+
+const ALL = { key: Buffer.from('k/'), rangeEnd: Buffer.from('k0') };
+const noise = randomBytes(MIB);
+const range = (channel, fields) => channel.unary(pb.KV.methods.range, pb.RangeRequest.create(fields));
+
+/** What is refused for want of room is sent again, as clients do. */
+async function fill(channels, { keys, bytes, atOnce }) {
+  let next = 0;
+  const work = async (channel) => {
+    while (next < keys) {
+      const request = pb.PutRequest.create({ key: Buffer.from(`k/${next++}`), value: noise.subarray(0, bytes) });
+      while ((await channel.unary(pb.KV.methods.put, request).catch(unlessFull)) === undefined) await sleep(Math.random() * 20 * atOnce);
+    }
+  };
+  await Promise.all(Array.from({ length: atOnce }, (_, i) => work(channels[i % channels.length])));
+}
+
+function unlessFull(error) {
+  if (error.code !== 'resource-exhausted') throw error;
+}
+
+async function copy(channel) {
+  const stream = channel.stream(pb.Maintenance.methods.snapshot);
+  stream.send({});
+  stream.finish();
+  for await (const { remainingBytes } of stream.responses) if (remainingBytes === 0) break;
+}
+
+async function catchUp(channels, server) {
+  const states = await Promise.all(channels.map((channel) => channel.unary(pb.Maintenance.methods.status, {})));
+  const leads = states.map(({ header, leader }) => header.memberId === leader);
+  const behind = leads.indexOf(false);
+  process.kill(server.pids[behind], 'SIGSTOP');
+  try {
+    await fill([channels[leads.indexOf(true)]], { keys: 15_000, bytes: 10_000, atOnce: 20 });
+  } finally {
+    process.kill(server.pids[behind], 'SIGCONT');
+  }
+  const applied = async () => (await channels[behind].unary(pb.Maintenance.methods.status, {})).header.revision;
+  while ((await applied()) <= 15_000) await sleep(200);
+}
+
+const cases = [
+  { name: '200 values of 1 MiB, 4 at a time', keys: 200, bytes: MIB, atOnce: 4 },
+  { name: '200 values of 1 MiB, all at once', keys: 200, bytes: MIB, atOnce: 200 },
+  { name: 'a list of 150 MB', keys: 30_000, bytes: 5000, atOnce: 20, next: ([channel]) => range(channel, ALL) },
+  {
+    name: '6 lists of 10 MB at a time',
+    ...{ keys: 2000, bytes: 5000, atOnce: 20 },
+    next: ([channel]) => Promise.all(Array.from({ length: 6 }, () => range(channel, ALL))),
+  },
+  { name: 'a copy of 100 MB', keys: 20_000, bytes: 5000, atOnce: 20, next: ([channel]) => copy(channel) },
+  {
+    name: 'a delete of 400,000 keys',
+    ...{ keys: 400_000, bytes: 10, atOnce: 400 },
+    next: ([channel]) => channel.unary(pb.KV.methods.deleteRange, pb.DeleteRangeRequest.create(ALL)),
+  },
+  { name: 'three members: 200 values of 1 MiB, 32 at a time', nodes: 3, keys: 200, bytes: MIB, atOnce: 32 },
+  { name: 'three members: one catches up with 150 MB', nodes: 3, keys: 0, bytes: 0, atOnce: 1, next: catchUp },
+];
+
+for (const one of cases.filter(({ name }) => positionals.length === 0 || positionals.some((text) => name.includes(text)))) {
+  const dir = fs.mkdtempSync(join(os.tmpdir(), 'distrokv-peaks-'));
+  const server = await start(values.command, { dir, nodes: one.nodes });
+  const channels = server.targets.map((target) => createChannel(target));
+  let mostMiB = 0;
+  let sampling;
+  const ended = new Promise((_, reject) => {
+    const sample = () => {
+      try {
+        mostMiB = Math.max(mostMiB, server.mostAnonMiB());
+      } catch {
+        reject(new Error('a member has ended'));
+      }
+    };
+    sampling = setInterval(sample, SAMPLE_MS);
+  });
+  let outcome = '';
+  try {
+    await Promise.race([ended, fill(channels, one).then(() => one.next?.(channels, server))]);
+  } catch (error) {
+    outcome = `  failed: ${error.message}`;
+    process.exitCode = 1;
+  } finally {
+    clearInterval(sampling);
+    for (const channel of channels) channel.close();
+    await server.stop('SIGKILL');
+    fs.rmSync(dir, { recursive: true, force: true });
+  }
+  process.stdout.write(`${one.name.padEnd(52)}${mostMiB.toFixed(0).padStart(4)} MiB${outcome}\n`);
+}
