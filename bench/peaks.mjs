@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// What presses a member's memory for a moment: large values, long lists, a copy, a follower that catches up. Each case has fresh members, and prints the most
+// What presses a member's memory for a moment: large values, long lists, a copy, a start after `kill -9`, a follower that catches up. Each case has fresh members, and prints the most
 // that one of them had resident without pages of files, which is what a container ends a process for.
 //
 //   node bench/peaks.mjs [--command 'node … server --memory-limit 128MiB'] [TEXT …]
@@ -14,7 +14,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { createChannel } from '@distrokv/grpc';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import { sleep, start } from './api/servers.mjs';
+import { sleep, start, statusMiB } from './api/servers.mjs';
 
 const MIB = 1 << 20;
 const SAMPLE_MS = 10;
@@ -51,15 +51,15 @@ async function copy(channel) {
   for await (const { remainingBytes } of stream.responses) if (remainingBytes === 0) break;
 }
 
-async function catchUp(channels, server) {
+async function catchUp({ channels, pids }) {
   const states = await Promise.all(channels.map((channel) => channel.unary(pb.Maintenance.methods.status, {})));
   const leads = states.map(({ header, leader }) => header.memberId === leader);
   const behind = leads.indexOf(false);
-  process.kill(server.pids[behind], 'SIGSTOP');
+  process.kill(pids[behind], 'SIGSTOP');
   try {
     await fill([channels[leads.indexOf(true)]], { keys: 15_000, bytes: 10_000, atOnce: 20 });
   } finally {
-    process.kill(server.pids[behind], 'SIGCONT');
+    process.kill(pids[behind], 'SIGCONT');
   }
   const applied = async () => (await channels[behind].unary(pb.Maintenance.methods.status, {})).header.revision;
   while ((await applied()) <= 15_000) await sleep(200);
@@ -68,49 +68,72 @@ async function catchUp(channels, server) {
 const cases = [
   { name: '200 values of 1 MiB, 4 at a time', keys: 200, bytes: MIB, atOnce: 4 },
   { name: '200 values of 1 MiB, all at once', keys: 200, bytes: MIB, atOnce: 200 },
-  { name: 'a list of 150 MB', keys: 30_000, bytes: 5000, atOnce: 20, next: ([channel]) => range(channel, ALL) },
+  { name: 'a list of 150 MB', keys: 30_000, bytes: 5000, atOnce: 20, next: ({ channels: [channel] }) => range(channel, ALL) },
   {
     name: '6 lists of 10 MB at a time',
     ...{ keys: 2000, bytes: 5000, atOnce: 20 },
-    next: ([channel]) => Promise.all(Array.from({ length: 6 }, () => range(channel, ALL))),
+    next: ({ channels: [channel] }) => Promise.all(Array.from({ length: 6 }, () => range(channel, ALL))),
   },
-  { name: 'a copy of 100 MB', keys: 20_000, bytes: 5000, atOnce: 20, next: ([channel]) => copy(channel) },
+  { name: 'a copy of 100 MB', keys: 20_000, bytes: 5000, atOnce: 20, next: ({ channels: [channel] }) => copy(channel) },
   {
     name: 'a delete of 400,000 keys',
     ...{ keys: 400_000, bytes: 10, atOnce: 400 },
-    next: ([channel]) => channel.unary(pb.KV.methods.deleteRange, pb.DeleteRangeRequest.create(ALL)),
+    next: ({ channels: [channel] }) => channel.unary(pb.KV.methods.deleteRange, pb.DeleteRangeRequest.create(ALL)),
   },
-  { name: 'three members: 200 values of 1 MiB, 32 at a time', nodes: 3, keys: 200, bytes: MIB, atOnce: 32 },
+  { name: 'a start after kill -9, with 125 MB of log', keys: 25_000, bytes: 5000, atOnce: 20, next: (cluster) => cluster.restart() },
+  { name: 'three members: 200 values of 1 MiB, 16 at a time', nodes: 3, keys: 200, bytes: MIB, atOnce: 16 },
   { name: 'three members: one catches up with 150 MB', nodes: 3, keys: 0, bytes: 0, atOnce: 1, next: catchUp },
 ];
 
+class Cluster {
+  dir = fs.mkdtempSync(join(os.tmpdir(), 'distrokv-peaks-'));
+  pids = [];
+  channels = [];
+  server;
+
+  constructor(nodes) {
+    this.nodes = nodes;
+  }
+
+  async restart() {
+    await this.kill();
+    this.server = await start(values.command, { dir: this.dir, nodes: this.nodes, onSpawn: (pids) => (this.pids = pids) });
+    this.channels = this.server.targets.map((target) => createChannel(target));
+  }
+
+  async kill() {
+    this.pids = [];
+    for (const channel of this.channels) channel.close();
+    await this.server?.stop('SIGKILL');
+  }
+}
+
 for (const one of cases.filter(({ name }) => positionals.length === 0 || positionals.some((text) => name.includes(text)))) {
-  const dir = fs.mkdtempSync(join(os.tmpdir(), 'distrokv-peaks-'));
-  const server = await start(values.command, { dir, nodes: one.nodes });
-  const channels = server.targets.map((target) => createChannel(target));
+  const cluster = new Cluster(one.nodes);
+  const ended = Promise.withResolvers();
   let mostMiB = 0;
-  let sampling;
-  const ended = new Promise((_, reject) => {
-    const sample = () => {
-      try {
-        mostMiB = Math.max(mostMiB, server.mostAnonMiB());
-      } catch {
-        reject(new Error('a member has ended'));
-      }
-    };
-    sampling = setInterval(sample, SAMPLE_MS);
-  });
+  const sampling = setInterval(() => {
+    try {
+      mostMiB = Math.max(mostMiB, ...cluster.pids.map((pid) => statusMiB(pid, 'RssAnon')));
+    } catch {
+      ended.reject(new Error('a member has ended'));
+    }
+  }, SAMPLE_MS);
+  const run = async () => {
+    await cluster.restart();
+    await fill(cluster.channels, one);
+    await one.next?.(cluster);
+  };
   let outcome = '';
   try {
-    await Promise.race([ended, fill(channels, one).then(() => one.next?.(channels, server))]);
+    await Promise.race([ended.promise, run()]);
   } catch (error) {
     outcome = `  failed: ${error.message}`;
     process.exitCode = 1;
   } finally {
     clearInterval(sampling);
-    for (const channel of channels) channel.close();
-    await server.stop('SIGKILL');
-    fs.rmSync(dir, { recursive: true, force: true });
+    await cluster.kill();
+    fs.rmSync(cluster.dir, { recursive: true, force: true });
   }
   process.stdout.write(`${one.name.padEnd(52)}${mostMiB.toFixed(0).padStart(4)} MiB${outcome}\n`);
 }

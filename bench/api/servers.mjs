@@ -47,27 +47,26 @@ function listensAt({ pid }, port) {
 
 /**
  * Starts `nodes` members of one cluster in `dir`, which may hold their data already, and waits until each answers a linearizable range. The `command` may
- * have flags of its own.
+ * have flags of its own. `onSpawn` is told the ids of their processes at once.
  */
-export async function start(command, { dir, nodes = 1, readyTimeoutMs = 600_000 }) {
+export async function start(command, { dir, nodes = 1, readyTimeoutMs = 600_000, onSpawn = () => {} }) {
   const places = await findPlaces(nodes);
   const cluster = places.map(({ name, peer }) => `${name}=${urlOf(peer)}`).join(',');
   const startedAt = performance.now();
   const members = places.map((place) => startMember(command, { dir, place, cluster }));
   const children = members.map(({ child }) => child);
+  onSpawn(children.map(({ pid }) => pid));
   const targets = members.map(({ target }) => target);
   for (const { ready } of members) await ready(startedAt + readyTimeoutMs, children);
   const ofEach = (measure) => children.reduce((sum, { pid }) => sum + measure(pid), 0);
   return {
     targets,
-    pids: children.map(({ pid }) => pid),
     readyMs: performance.now() - startedAt,
     /** Processor time of all members' threads so far. */
     cpuSeconds: () => ofEach(cpuSeconds),
     /** Resident memory: all of it (`VmRSS`), and what of it is no page of a file (`RssAnon`). */
     rssMiB: () => ofEach((pid) => statusMiB(pid, 'VmRSS')),
     anonMiB: () => ofEach((pid) => statusMiB(pid, 'RssAnon')),
-    mostAnonMiB: () => Math.max(...children.map(({ pid }) => statusMiB(pid, 'RssAnon'))),
     stop: (signal) => stop(children, signal),
   };
 }
@@ -150,6 +149,6 @@ function cpuSeconds(pid) {
   return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND;
 }
 
-function statusMiB(pid, field) {
+export function statusMiB(pid, field) {
   return Number(new RegExp(`${field}:\\s+(\\d+)`).exec(fs.readFileSync(`/proc/${pid}/status`, 'utf8'))[1]) / 1024;
 }

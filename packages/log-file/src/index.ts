@@ -11,5 +11,6 @@ export {
   salvageHeadless,
   salvageLog,
 } from './log-file.ts';
+export * from './log-scan.ts';
 export * from './log-writer.ts';
 export * from './syncs.ts';

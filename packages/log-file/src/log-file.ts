@@ -53,9 +53,12 @@ export function readLog(bytes: Uint8Array, kind: LogKind, path: string): LogCont
   const contents = salvageLog(bytes, kind, path);
   if (contents === undefined) return undefined;
   const { end, proof } = contents;
-  if (proof !== undefined)
-    throw corrupt(path, end, `a record cannot be read, though it was synced before the one at byte ${proof} was written`);
+  if (proof !== undefined) throw provenDamage(path, end, proof);
   return contents;
+}
+
+export function provenDamage(path: string, end: number, proof: number): LsmError {
+  return corrupt(path, end, `a record cannot be read, though it was synced before the one at byte ${proof} was written`);
 }
 
 /** As `readLog`, but takes whatever ends the sound records for their end: for a repair, which saves what is there. */
@@ -94,7 +97,7 @@ function contentsOf(bytes: Uint8Array, salt: number, extra: Uint8Array): LogCont
     at += RECORD_HEADER_BYTES + length;
   }
   const unproven = bytes.subarray(Math.max(HEADER_BYTES, synced), at);
-  return { salt, extra, records, synced, end: at, unproven, proof: findProof(bytes, at, salt) };
+  return { salt, extra, records, synced, end: at, unproven, proof: findProof(bytes.subarray(at), at, at, salt) };
 }
 
 function isHeader(bytes: Uint8Array, kind: LogKind): boolean {
@@ -112,7 +115,7 @@ function recordLength(bytes: Uint8Array, at: number, position: number, salt: num
   return crc32(bytes, salt, start, start + length) === readUint32(bytes, at + 16) ? length : undefined;
 }
 
-function isRecordHeader(bytes: Uint8Array, at: number, position: number, salt: number): boolean {
+export function isRecordHeader(bytes: Uint8Array, at: number, position: number, salt: number): boolean {
   return (
     at + RECORD_HEADER_BYTES <= bytes.length &&
     readUint32(bytes, at + 4) === position &&
@@ -120,15 +123,16 @@ function isRecordHeader(bytes: Uint8Array, at: number, position: number, salt: n
   );
 }
 
-/** Where a record header lies behind `from` that says that the file was synced beyond `from`. */
-function findProof(bytes: Uint8Array, from: number, salt: number): number | undefined {
+/** Where a record header lies that says that the file was synced beyond `end`. `bytes`: of the file behind that, from `start` on. */
+export function findProof(bytes: Uint8Array, start: number, end: number, salt: number): number | undefined {
   // Mostly there are megabytes of zeros, and no header begins in them.
   let last = bytes.length - 1;
-  while (last >= from && bytes[last] === 0) last--;
-  for (let at = from; at <= last && at + RECORD_HEADER_BYTES <= bytes.length; at++) {
-    if (!isRecordHeader(bytes, at, at, salt)) continue;
+  while (last >= 0 && bytes[last] === 0) last--;
+  for (let at = 0; at <= last && at + RECORD_HEADER_BYTES <= bytes.length; at++) {
+    const position = start + at;
+    if (!isRecordHeader(bytes, at, position, salt)) continue;
     const synced = readUint32(bytes, at + 12);
-    if (synced > from && synced <= at) return at;
+    if (synced > end && synced <= position) return position;
   }
   return undefined;
 }

@@ -475,3 +475,21 @@ test('power that is lost as a segment has just ended leaves a log that opens, wh
     assert.deepEqual(plain(contents(again)), plain(expected(writes)), `seed ${seed}`);
   }
 });
+
+test('a long segment is found again a window at a time; a read that ends too early cuts nothing off', async () => {
+  const env = createMemoryEnv({ seed: 1 });
+  const open = (): Promise<RaftLog> => RaftLog.open({ env, logger: silentLogger, directory: '/raft', identity, onFatal: () => {} });
+  const written = await open();
+  for (let index = 1; index <= 40; index++) {
+    const entries: Entry[] = [{ index: logIndex(index), term: term(1), kind: 'command', data: new Uint8Array(100_000).fill(index) }];
+    await new Promise<void>((onDurable) => written.write({ hardState: undefined, entries, onDurable }));
+  }
+  await written.close();
+
+  let reads = 0;
+  env.fs.onOperation = ({ kind }) => (kind === 'read' && ++reads === 3 ? 'short' : undefined);
+  await assert.rejects(open(), { code: 'io', message: /raftlog: it ends at byte/ });
+  const found = await open();
+  assert.equal(found.lastIndex(), 40);
+  await found.close();
+});

@@ -2,13 +2,13 @@
 import { messageOf } from '@distrokv/base';
 import type { Env, File, FileSystem } from '@distrokv/env';
 import {
-  type LogContents,
   type LogKind,
   LogWriter,
-  MAX_LOG_BYTES,
   RECORD_HEADER_BYTES,
   LsmError,
-  readLog,
+  type OnRecord,
+  type ScannedLog,
+  scanLog,
   syncDirectoryOrFail,
 } from '@distrokv/log-file';
 import { DamageError, REJOIN_FLAGS, ServerError } from '../errors.ts';
@@ -91,16 +91,16 @@ async function recoverInto(
   const newest = sequences.at(-1);
   for (const sequence of sequences) {
     const path = segmentPath(directory, sequence);
-    const bytes = await env.fs.readFile(path, MAX_LOG_BYTES);
-    const contents = read(bytes, path);
-    if (sequence !== newest && !isRoom(bytes, contents.end))
+    const file = await env.fs.open(path, 'write');
+    opened.push(file);
+    const { contents, leftovers } = await addToImage(image, sequence, file);
+    if (sequence !== newest && !contents.endsInRoom)
       throw new ServerError(
         'corrupt',
         `${path}: ends in a torn record at offset ${contents.end}, but newer segments follow: nothing was changed`,
       );
-    const file = await env.fs.open(path, 'write');
-    opened.push(file);
-    const leftovers = addToImage(image, sequence, file, contents, bytes.byteOffset);
+    if (image.segments.at(-1)?.sequence !== sequence)
+      throw new ServerError('corrupt', `${path}: has no header record: nothing was changed`);
     await removeSegments(env.fs, directory, leftovers);
     if (sequence !== newest) continue;
     // A process that was killed may not have synced the name of its last segment; from here on that counts, too.
@@ -110,22 +110,16 @@ async function recoverInto(
   return undefined;
 }
 
-/** Is there nothing from `from` on but the zeros that a writer puts in front of its records? */
-export function isRoom(bytes: Uint8Array, from: number): boolean {
-  for (let i = from; i < bytes.length; i++) if (bytes[i] !== 0) return false;
-  return true;
-}
-
-function read(bytes: Uint8Array, path: string): LogContents {
+async function scan(file: File, onRecord: OnRecord): Promise<ScannedLog> {
   try {
-    const contents = readLog(bytes, RAFT_LOG, path);
+    const contents = await scanLog(file, RAFT_LOG, onRecord);
     if (contents) return contents;
   } catch (error) {
-    if (error instanceof LsmError && error.code === 'newer-format')
-      throw new ServerError('newer-format', messageOf(error), { cause: error });
+    if (!(error instanceof LsmError)) throw error;
+    if (error.code === 'newer-format') throw new ServerError('newer-format', messageOf(error), { cause: error });
     throw new ServerError('corrupt', `${messageOf(error)}: nothing was changed`, { cause: error });
   }
-  throw new ServerError('corrupt', `${path}: has no header: nothing was changed`);
+  throw new ServerError('corrupt', `${file.path}: has no header: nothing was changed`);
 }
 
 /** Removes files of a log from its front, one by one: a crash may keep any of the removals that are not synced, and a gap in the log is damage. */
@@ -137,12 +131,11 @@ export async function removeSegments(fs: FileSystem, directory: string, segments
   }
 }
 
-/** Returns the segments before this one that it shows to be leftovers. */
-function addToImage(image: LogImage, sequence: number, file: File, contents: LogContents, base: number): readonly Segment[] {
+/** `leftovers`: the segments before this one that it shows to be such. */
+async function addToImage(image: LogImage, sequence: number, file: File): Promise<{ contents: ScannedLog; leftovers: readonly Segment[] }> {
   let segment: Segment | undefined;
   let leftovers: readonly Segment[] = [];
-  for (const payload of contents.records) {
-    const offset = payload.byteOffset - base - RECORD_HEADER_BYTES;
+  const contents = await scan(file, (payload, offset, salt) => {
     const record = decodeRecord(payload, `${file.path} at offset ${offset}`);
     const refuse = (why: string): ServerError =>
       new ServerError('corrupt', `${file.path}: ${why}, at offset ${offset}: nothing was changed`);
@@ -151,14 +144,13 @@ function addToImage(image: LogImage, sequence: number, file: File, contents: Log
     const fault = faultOf(image, record);
     if (fault !== undefined) throw refuse(fault);
     if (record.kind === 'header') {
-      segment = new Segment({ sequence, path: file.path, file, salt: contents.salt, header: record });
+      segment = new Segment({ sequence, path: file.path, file, salt, header: record });
       image.addSegment(segment);
     } else {
       image.addBatch(record, { offset, length: RECORD_HEADER_BYTES + payload.length });
     }
-  }
-  if (!segment) throw new ServerError('corrupt', `${file.path}: has no header record: nothing was changed`);
-  return leftovers;
+  });
+  return { contents, leftovers };
 }
 
 /** Why this record cannot follow what the image has; each passed its checksum, so this is a file that was swapped or a bug. */

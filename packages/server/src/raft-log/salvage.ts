@@ -1,11 +1,11 @@
 // What can still be read of a damaged Raft log, for a repair: every sound record, behind the damage too. Nothing is changed.
 import { type LogIndex, logIndex, messageOf, term } from '@distrokv/base';
 import type { FileSystem } from '@distrokv/env';
-import { MAX_LOG_BYTES, RECORD_HEADER_BYTES, LsmError, recordAt, salvageHeadless, salvageLog } from '@distrokv/log-file';
+import { MAX_LOG_BYTES, RECORD_HEADER_BYTES, LsmError, recordAt, salvageHeadless, salvageLog, areZeros } from '@distrokv/log-file';
 import type { Entry, HardState } from '@distrokv/raft';
 import { ServerError } from '../errors.ts';
 import { type LogIdentity, type LogRecord, decodeRecord } from './codec.ts';
-import { RAFT_LOG, isRoom, segmentPath, sequencesIn } from './recovery.ts';
+import { RAFT_LOG, segmentPath, sequencesIn } from './recovery.ts';
 
 export interface LogSalvage {
   /** What is damaged, each in one line; none: the log is sound. */
@@ -50,7 +50,7 @@ class Salvage implements LogSalvage {
     if (!found) return;
     const { salt, end, proof } = found;
     // What nothing proves to have been synced is what a crash cut short, in the last segment.
-    const isDamaged = proof !== undefined || (!isLast && !isRoom(bytes, end));
+    const isDamaged = proof !== undefined || (!isLast && !areZeros(bytes.subarray(end)));
     if (isDamaged) this.faults.push(`${path}: a record cannot be read, at offset ${end}`);
     const readTo = isDamaged ? bytes.length : end;
     for (let at = 0; at + RECORD_HEADER_BYTES <= readTo;) {
