@@ -138,7 +138,7 @@ export class Reads {
     // The first step takes hold of the store as it is, and does nothing else.
     for (const chunks of readings) chunks.next();
     const [first, second] = readings as [RangeChunks, RangeChunks];
-    return { first, second, toResponse: (result) => responseOf(seen, result), close };
+    return { first, second, toResponse: (last) => responseOf(seen, last), close };
   }
 
   /** Steps that walk over keys, as of `requested` (0: now); they end with `compacted` if that is taken away meanwhile. */
