@@ -75,12 +75,12 @@ export class CommittedLog {
     }
   }
 
-  /** A member says how far it has come. */
-  observe({ applied: reported }: RaftStatus, { log, store }: Storage): void {
+  /** A member says how far it has come. `leadMs`: of its process (`Machine`), for which it is so much later, as it is for all that it sends. */
+  observe({ applied: reported }: RaftStatus, { log, store }: Storage, leadMs: number = 0): void {
     const { order, nowMs } = this.#options;
     // The store is ahead of what Raft has been told by the entries of a turn, and by the one in work, whose first revisions are read already.
     const applied = Math.max(reported, store.state.appliedIndex + (store.isMidEntry ? 1 : 0));
-    for (; this.#applied < applied; this.#applied++) this.#seen.set(this.#applied + 1, { order: order(), ms: nowMs() });
+    for (; this.#applied < applied; this.#applied++) this.#seen.set(this.#applied + 1, { order: order(), ms: nowMs() + leadMs });
     while (this.#last < applied) {
       const index = (this.#last + 1) as Entry['index'];
       const term = log.termAt(index);

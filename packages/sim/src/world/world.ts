@@ -203,7 +203,7 @@ export class World {
     const running = machine.process?.running;
     if (!running) return;
     if (running.member.raft.term > 0) this.#begun.add(machine.index);
-    this.#committed.observe(running.member.raft, running.storage);
+    this.#committed.observe(running.member.raft, running.storage, machine.leadMs);
     this.guard(() => this.#judge.observe(machine.index, running.member.raft, running.storage));
   }
 
