@@ -57,7 +57,17 @@ test('status --memory and /metrics show the parts, and the log keeps entries onl
   for (let i = 0; i < 5; i++) await own.put('small', 'value');
   const parts = await partsNow();
   const limits = [...parts].flatMap(([name, { limit_bytes: limit }]) => (limit === undefined ? [] : [`${name} ${limit / MIB}`]));
-  assert.deepEqual(limits, ['process 192', 'heads 4', 'log 6', 'proposals 48', 'peers 32', 'answers 48', 'engine 48']);
+  assert.deepEqual(limits, [
+    'process 192',
+    'heads 4',
+    'log 6',
+    'proposals 48',
+    'peers 32',
+    'requests 24',
+    'lists 12',
+    'answers 48',
+    'engine 48',
+  ]);
   assert.ok((parts.get('engine/memtables')?.bytes ?? 0) >= 2_000_000);
   assert.ok((parts.get('log')?.bytes ?? 0) < 1_000_000);
 

@@ -57,7 +57,7 @@ test('a long answer that fails, or is not as long as it has said, is no answer',
 });
 
 test('of large requests that arrive together some are refused, small ones never; then there is room again', async (t) => {
-  const { channel } = await createPair(t, { unary: ({ key }) => answer(key.length) }, { server: { maxArrivingBytes: 1 << 20 } });
+  const { channel, server } = await createPair(t, { unary: ({ key }) => answer(key.length) }, { server: { maxArrivingBytes: 1 << 20 } });
   const send = (bytes: number): Promise<number | string> =>
     channel.unary(unary, pb.RangeRequest.create({ key: Buffer.alloc(bytes) })).then(
       ({ count }) => count,
@@ -70,5 +70,6 @@ test('of large requests that arrive together some are refused, small ones never;
     assert.deepEqual(outcomes, new Set(['resource-exhausted']));
     assert.deepEqual(new Set(await Promise.all(small)), new Set([40_000]));
     assert.equal(await send(3 << 20), 3 << 20, 'one alone always has room');
+    assert.equal(server.arrivingBytes, 0);
   }
 });

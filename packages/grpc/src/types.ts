@@ -232,6 +232,8 @@ export interface LocalServer {
   readonly counts: ServerCounts;
   /** Of answers that wait until their callers read them, on all connections. */
   readonly unsentBytes: number;
+  /** Of unary requests that have come in part (`maxArrivingBytes`). */
+  readonly arrivingBytes: number;
   /** Begins a call for `peer`, an address as "127.0.0.1:53124". Throws GrpcError: `unimplemented` if nothing serves `path`. */
   callLocally(path: string, peer: string, caller: LocalCaller): LocalCall;
   /** A channel for this process, without a connection; it ends with the server. `target` is what it is called in errors. */

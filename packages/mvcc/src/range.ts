@@ -155,7 +155,7 @@ export function* rangeChunks(kv: Keyspace, request: pb.RangeRequest, at: Revisio
   const work = new StepWork();
   const keys = kv.iterator({ gte: range.from, ...(range.to && { lt: range.to }), at, keysOnly: request.countOnly, patient: true });
   try {
-    yield undefined;
+    yield undefined; // Whoever has made this step holds the store as it is now.
     for (let has = keys.advance(); has !== false; has = keys.advance()) {
       if (has !== true) {
         yield has;

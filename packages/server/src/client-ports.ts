@@ -51,6 +51,7 @@ export function clientPorts({ config, env, logger }: PortsOptions): ClientTransp
     counts: server.counts,
     callTimes: times,
     unsentBytes: () => server.unsentBytes,
+    arrivingBytes: () => server.arrivingBytes,
     gateway: gateway.handler,
     addService: (service, handlers) => server.addService(service, handlers),
     connectLocally: (target) => server.connectLocally(target),

@@ -203,7 +203,11 @@ export class Member {
       space: this.#space,
       stalls: options.stalls,
       problems,
-      unsentBytes: () => this.#clients.unsentBytes?.() ?? 0,
+      traffic: {
+        arrivingBytes: () => this.#clients.arrivingBytes?.() ?? 0,
+        gatheredBytes: 0,
+        unsentBytes: () => this.#clients.unsentBytes?.() ?? 0,
+      },
       backups: () => this.#backups,
       onFatal,
       care: this.#care,

@@ -177,6 +177,8 @@ export interface ClientTransport extends Pick<Server, 'addService'> {
   readonly callTimes?: CallTimes;
   /** Of answers that wait until their clients read them. */
   unsentBytes?(): number;
+  /** Of requests that have come in part. */
+  arrivingBytes?(): number;
   /** The API as JSON, under /v3/, for the dashboard; clients may have it or not. */
   readonly gateway?: HttpHandler;
   /** A channel for the process that the member runs in; a transport that is not for one does not have it. */

@@ -12,6 +12,10 @@ export class Arriving {
     this.#mostBytes = mostBytes;
   }
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   /** One of them has `bytes` now, and had `before`. Throws GrpcError if there is no room for that; it counts all the same, until it is `gone`. */
   grown(before: number, bytes: number): void {
     this.#bytes += bytes - before;

@@ -122,6 +122,10 @@ class GrpcServer implements Server, LocalServer {
     return sum;
   }
 
+  get arrivingBytes(): number {
+    return this.#host.arriving.bytes;
+  }
+
   get maxReceiveBytes(): number {
     return this.#host.maxReceiveBytes;
   }

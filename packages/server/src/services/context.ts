@@ -18,6 +18,16 @@ import { damagedPart } from '../repair/damage.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { PeerTransport } from '../transport.ts';
 
+/** What the calls of clients take of memory, in bytes. */
+export interface ClientTraffic {
+  /** Requests that have come in part. */
+  readonly arrivingBytes: () => number;
+  /** Lists that are being gathered; kept by `LongRanges`. */
+  gatheredBytes: number;
+  /** Answers that their clients have not taken yet. */
+  readonly unsentBytes: () => number;
+}
+
 export interface ServiceContext {
   readonly env: Env;
   readonly logger: Logger;
@@ -32,8 +42,7 @@ export interface ServiceContext {
   readonly space: Pick<DiskSpace, 'freeBytes' | 'isFull' | 'onChange' | 'reserve' | 'trouble'>;
   /** Of the process; none where several members share one, as in a simulated world. */
   readonly stalls: Pick<LoopStalls, 'count' | 'maxMs'> | undefined;
-  /** Of answers that their clients have not taken yet. */
-  readonly unsentBytes: () => number;
+  readonly traffic: ClientTraffic;
   /** None where nothing is backed up. */
   readonly backups: () => Pick<Backups, 'ages' | 'failures'> | undefined;
   /** What is wrong with other members, a line for each. */

@@ -59,15 +59,15 @@ test('while a list leaves in pieces little of it waits, and a delete and a compa
   const before = await list();
   const other = members.channel('a');
   t.after(() => other.close());
-  const waitingBytes = async (): Promise<number> => {
+  const bytesOf = async (part: string): Promise<number | undefined> => {
     const { parts } = await other.unary(usage.Usage.methods.memory, {});
-    return parts.find(({ name }) => name === 'answers')?.bytes ?? 0;
+    return parts.find(({ name }) => name === part)?.bytes;
   };
   let isThere = false;
   const listed = channel.unary(range, pb.RangeRequest.create(ALL)).finally(() => (isThere = true));
   const meanwhile = async (): Promise<void> => {
     let bytes = 0;
-    while (bytes === 0 && !isThere) bytes = await waitingBytes();
+    while (bytes === 0 && !isThere) bytes = (await bytesOf('answers')) ?? 0;
     assert.ok(bytes > 0 && bytes < 2 << 20, `${bytes} bytes wait`);
     const { header } = await other.unary(deleteRange, pb.DeleteRangeRequest.create(ALL));
     await other.unary(compact, pb.CompactionRequest.create({ revision: header?.revision ?? 0 }));
@@ -75,4 +75,5 @@ test('while a list leaves in pieces little of it waits, and a delete and a compa
   };
   await members.when(meanwhile());
   assert.deepEqual(await members.when(listed), before);
+  assert.equal(await members.when(bytesOf('lists')), 0);
 });

@@ -21,7 +21,6 @@ export interface Share {
 export class LongRanges {
   readonly #context: ServiceContext;
   readonly #roomBytes: number;
-  #gatheredBytes = 0;
 
   constructor(context: ServiceContext) {
     this.#context = context;
@@ -31,15 +30,16 @@ export class LongRanges {
   /** Undefined for a range that cannot leave in pieces, or would gain nothing by it. */
   shareFor(request: pb.RangeRequest, call: ServerCall): Share | undefined {
     if (request.rangeEnd.length === 0 || call.isOnConnection !== true || !isInKeyOrder(request)) return undefined;
+    const { traffic } = this.#context;
     let ownBytes = 0;
     const resize = (bytes: number): void => {
-      this.#gatheredBytes += bytes - ownBytes;
+      traffic.gatheredBytes += bytes - ownBytes;
       ownBytes = bytes;
     };
     return {
       hasRoom: (bytes) => {
         resize(bytes);
-        return this.#gatheredBytes + this.#context.unsentBytes() <= this.#roomBytes;
+        return traffic.gatheredBytes + traffic.unsentBytes() <= this.#roomBytes;
       },
       close: () => resize(0),
     };

@@ -15,7 +15,7 @@ export function usageHandlers(context: ServiceContext): Handlers<typeof pb.Usage
 }
 
 /** The parts of memory-budget.ts. The limit of `peers` is for each of them, and that of `answers` for each connection. */
-export function budgetParts({ config, engine, store, replica, peers, unsentBytes }: ServiceContext): pb.MemoryPart[] {
+export function budgetParts({ config, engine, store, replica, peers, traffic }: ServiceContext): pb.MemoryPart[] {
   const budget = budgetOf(config.memoryLimitBytes);
   const { memoryBytes, memoryLimitBytes } = engine.stats();
   const { recentBytes, waitingBytes } = replica.memory;
@@ -25,7 +25,9 @@ export function budgetParts({ config, engine, store, replica, peers, unsentBytes
     part('log', recentBytes, budget.recentBytes),
     part('proposals', waitingBytes, budget.waitingBytes),
     part('peers', queuedBytes, budget.peerBytes),
-    part('answers', unsentBytes(), budget.answerBytes),
+    part('requests', traffic.arrivingBytes(), budget.arrivingBytes),
+    part('lists', traffic.gatheredBytes, budget.listBytes),
+    part('answers', traffic.unsentBytes(), budget.answerBytes),
     part('engine', memoryBytes, memoryLimitBytes),
   ];
 }
