@@ -26,7 +26,7 @@ test('by default the engine has 256 MiB', () => {
     peerBytes: 32 * MIB,
     answerBytes: 64 * MIB,
     flightBytes: 64 * MIB,
-    arrivingBytes: 128 * MIB,
+    arrivingBytes: Infinity,
     listBytes: 64 * MIB,
     wholeAnswerBytes: 512 * MIB,
     copyBytes: 32 * MIB,

@@ -42,6 +42,8 @@ export interface MemoryBudget {
 
 export function budgetOf(limitBytes: number = DEFAULT_MEMORY_BYTES): MemoryBudget {
   const rest = Math.max(limitBytes, LEAST_MEMORY_BYTES) - RUNTIME_BYTES;
+  // Where nobody has asked for less, nothing is refused that a member without a budget takes.
+  const isLowered = limitBytes < DEFAULT_MEMORY_BYTES;
   const waitingBytes = Math.min(MOST_WAITING_BYTES, Math.floor(rest / 2));
   return {
     engineBytes: Math.floor(rest / 2),
@@ -49,12 +51,11 @@ export function budgetOf(limitBytes: number = DEFAULT_MEMORY_BYTES): MemoryBudge
     recentBytes: Math.min(MOST_RECENT_BYTES, Math.floor(rest / 16)),
     waitingBytes,
     flightBytes: Math.floor(rest / 8),
-    arrivingBytes: Math.floor(rest / 4),
+    arrivingBytes: isLowered ? Math.floor(rest / 4) : Infinity,
     peerBytes: Math.min(MOST_PEER_BYTES, waitingBytes),
     answerBytes: waitingBytes,
     listBytes: Math.floor(rest / 8),
-    // Where nobody has asked for less, a member answers all that its store does.
-    wholeAnswerBytes: limitBytes < DEFAULT_MEMORY_BYTES ? Math.floor(rest / 3) : MAX_RANGE_BYTES,
+    wholeAnswerBytes: isLowered ? Math.floor(rest / 3) : MAX_RANGE_BYTES,
     copyBytes: Math.min(MOST_COPY_BYTES, Math.floor(rest / 8)),
   };
 }

@@ -40,6 +40,7 @@ function engineParts({ engine }: ServiceContext): pb.MemoryPart[] {
   return Object.entries(enginePartsOf(engine.stats())).map(([name, bytes]) => part(`engine/${name}`, bytes));
 }
 
-function part(name: string, bytes: number, limitBytes = 0): pb.MemoryPart {
-  return { name, bytes, limitBytes };
+/** On the wire no limit is 0. */
+function part(name: string, bytes: number, limitBytes = Infinity): pb.MemoryPart {
+  return { name, bytes, limitBytes: limitBytes === Infinity ? 0 : limitBytes };
 }
