@@ -1,6 +1,7 @@
 // The log under random writes that overwrite each other, with tiny segments, a tiny memory, and a crash after every operation.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { setImmediate as turn } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { type Random, clusterId, logIndex, memberId, seededRandom, term, utf8 } from '@distrokv/base';
@@ -149,7 +150,14 @@ test('in a long segment that was closed and opened on the way, every entry is fo
 test('many small writes leave next to nothing in memory', async () => {
   setFlagsFromString('--expose-gc');
   const collect = runInNewContext('gc') as () => void;
-  const heapBytes = (): number => (collect(), process.memoryUsage().heapUsed);
+  const heapBytes = async (): Promise<number> => {
+    collect();
+    // The test runner has a table of all promises, of up to 3 MB here. It forgets those that were collected in the turn that follows.
+    await turn();
+    await turn();
+    collect();
+    return process.memoryUsage().heapUsed;
+  };
   const env = createMemoryEnv({ seed: 1 });
   const log = await RaftLog.open({ env, logger: silentLogger, directory: '/raft', identity, recentBytes: 400, onFatal: assert.ifError });
   const data = utf8('a renewal');
@@ -163,9 +171,9 @@ test('many small writes leave next to nothing in memory', async () => {
     }
   };
   await write(10_000);
-  const before = heapBytes();
+  const before = await heapBytes();
   await write(100_000);
-  const grown = heapBytes() - before;
+  const grown = (await heapBytes()) - before;
   assert.ok(grown < 1 << 20, `${grown} bytes`);
   await log.close();
 });
