@@ -29,11 +29,12 @@ const noise = randomBytes(MIB);
 const range = (channel, fields) => channel.unary(pb.KV.methods.range, pb.RangeRequest.create(fields));
 
 /** What is refused for want of room is sent again, as clients do. */
-async function fill(channels, { keys, bytes, atOnce }) {
+async function fill(channels, { keys, bytes, atOnce, lease = 0n }) {
+  if (lease) await channels[0].unary(pb.Lease.methods.leaseGrant, pb.LeaseGrantRequest.create({ id: lease, ttl: 3600 }));
   let next = 0;
   const work = async (channel) => {
     while (next < keys) {
-      const request = pb.PutRequest.create({ key: Buffer.from(`k/${next++}`), value: noise.subarray(0, bytes) });
+      const request = pb.PutRequest.create({ key: Buffer.from(`k/${next++}`), value: noise.subarray(0, bytes), lease });
       while ((await channel.unary(pb.KV.methods.put, request).catch(unlessFull)) === undefined) await sleep(Math.random() * 20 * atOnce);
     }
   };
@@ -79,6 +80,11 @@ const cases = [
     name: 'a delete of 400,000 keys',
     ...{ keys: 400_000, bytes: 10, atOnce: 400 },
     next: ({ channels: [channel] }) => channel.unary(pb.KV.methods.deleteRange, pb.DeleteRangeRequest.create(ALL)),
+  },
+  {
+    name: 'the end of a lease with 200,000 keys',
+    ...{ keys: 200_000, bytes: 10, atOnce: 400, lease: 1n },
+    next: ({ channels: [channel] }) => channel.unary(pb.Lease.methods.leaseRevoke, { id: 1n }),
   },
   { name: 'a start after kill -9, with 125 MB of log', keys: 25_000, bytes: 5000, atOnce: 20, next: (cluster) => cluster.restart() },
   { name: 'three members: 200 values of 1 MiB, 16 at a time', nodes: 3, keys: 200, bytes: MIB, atOnce: 16 },

@@ -1,12 +1,12 @@
 // The operations of a transaction that is applied: they write, and see what was written before them.
-import type { Revision } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
+import { type AnswerRoom, pairBytes } from './answer-room.ts';
 import type { CommandWrites } from './command-writes.ts';
 import { StoreLimitError } from './errors.ts';
 import { withoutPrevious } from './log-command.ts';
 import type { Reads } from './reads.ts';
 import { type Steps, type Work, isSteps } from './steps.ts';
-import { type TxnView, revisionHeader } from './txn.ts';
+import type { TxnView } from './txn.ts';
 
 export interface Applying {
   /** A step may give a promise to wait for, as the event loop is not to wait for a disk. */
@@ -15,45 +15,57 @@ export interface Applying {
   readonly isAwaited: boolean;
 }
 
-/** In the place of a range that nobody waits for. */
+/** In the place of a range that nobody is told. */
 const NOT_READ = pb.RangeResponse.create();
 
 export class AppliedTxn implements TxnView {
-  /** Of what was asked for, some was too large to be answered with. That must not end a transaction halfway: it is thrown at its end. */
-  tooLarge: StoreLimitError | undefined;
+  /** An answer that outgrows it must not end a transaction halfway: nothing more is read for it, and that is told at the end. */
+  readonly room: AnswerRoom;
   readonly #reads: Reads;
   readonly #writes: CommandWrites;
   readonly #way: Applying;
 
   constructor(reads: Reads, writes: CommandWrites, way: Applying) {
+    this.room = reads.newRoom();
     this.#reads = reads;
     this.#writes = writes;
     this.#way = way;
   }
 
-  range(request: pb.RangeRequest): Work<pb.RangeResponse> {
-    if (!this.#way.isAwaited) return NOT_READ;
-    const seen = this.#writes.revisionSeen;
-    const response = this.#reads.rangeToApply(request, seen, this.#way.patient);
-    return isSteps(response) ? this.#unlessTooLarge(response, seen) : response;
+  get #isAnswered(): boolean {
+    return this.#way.isAwaited && !this.room.isOver;
   }
 
-  *#unlessTooLarge(range: Steps<pb.RangeResponse>, seen: Revision): Steps<pb.RangeResponse> {
+  range(request: pb.RangeRequest): Work<pb.RangeResponse> {
+    if (!this.#isAnswered) return NOT_READ;
     try {
-      return yield* range;
+      const response = this.#reads.rangeToApply(request, this.#writes.revisionSeen, this.#way.patient, this.room);
+      return isSteps(response) ? unlessTooLarge(response) : response;
     } catch (error) {
-      if (!(error instanceof StoreLimitError)) throw error;
-      this.tooLarge = error;
-      return pb.RangeResponse.create({ header: revisionHeader(seen) });
+      return givenUp(error);
     }
   }
 
   put(request: pb.PutRequest): pb.PutResponse {
-    return this.#writes.put(this.#way.isAwaited ? request : withoutPrevious(request));
+    const response = this.#writes.put(this.#isAnswered ? request : withoutPrevious(request));
+    if (response.prevKv) this.room.add(pairBytes(response.prevKv));
+    return response;
   }
 
   deleteRange(request: pb.DeleteRangeRequest): Steps<pb.DeleteRangeResponse> {
-    const { isAwaited, patient } = this.#way;
-    return this.#writes.deleteRange(isAwaited ? request : withoutPrevious(request), patient, (error) => (this.tooLarge = error));
+    return this.#writes.deleteRange(this.#isAnswered ? request : withoutPrevious(request), this.#way.patient, this.room);
   }
+}
+
+function* unlessTooLarge(range: Steps<pb.RangeResponse>): Steps<pb.RangeResponse> {
+  try {
+    return yield* range;
+  } catch (error) {
+    return givenUp(error);
+  }
+}
+
+function givenUp(error: unknown): pb.RangeResponse {
+  if (!(error instanceof StoreLimitError)) throw error;
+  return NOT_READ;
 }

@@ -3,8 +3,8 @@
 import { EMPTY, type Revision, revision } from '@distrokv/base';
 import type { Peek, PutParts } from '@distrokv/lsm';
 import { type mvccpb, etcdserverpb as pb } from '@distrokv/proto';
+import { type AnswerRoom, pairBytes } from './answer-room.ts';
 import type { StoreCounts } from './counts.ts';
-import { StoreLimitError } from './errors.ts';
 import type { Change, History } from './history.ts';
 import { type KeyRange, isEmptyRange, keyRange } from './key-range.ts';
 import type { StoreKeyspaces } from './keyspaces.ts';
@@ -18,10 +18,10 @@ import { StepWork, type Steps } from './steps.ts';
 import { revisionHeader } from './txn.ts';
 
 /** Keys deleted between two steps. */
-const KEYS_PER_STEP = 256;
 
-const tooLarge = (mostBytes: number): string =>
-  `the keys are deleted, but they are more than ${mostBytes} bytes to answer with: delete fewer at a time, or without prev_kv`;
+/** Takes what a key had before it was deleted. */
+type Keep = (previous: mvccpb.KeyValue) => void;
+
 /** Changes of one entry that are kept for those who watch; what is beyond is found again in the history. */
 const MOST_KEPT = 10_000;
 
@@ -69,7 +69,6 @@ export class CommandWrites {
     restEnd: 0,
   };
   readonly #anybodyWatches: () => boolean;
-  readonly #answerBytes: number;
 
   constructor(
     spaces: StoreKeyspaces,
@@ -78,9 +77,7 @@ export class CommandWrites {
     known: KnownHeads,
     counts: StoreCounts,
     anybodyWatches: () => boolean,
-    answerBytes: number,
   ) {
-    this.#answerBytes = answerBytes;
     this.#known = known;
     this.#counts = counts;
     this.#spaces = spaces;
@@ -256,30 +253,26 @@ export class CommandWrites {
     if (head.version === 0) head.clear();
   }
 
-  /** `patient`: a step may wait for the disk. `onTooLarge` is called when the keys are deleted, but are too much to be answered with. */
-  *deleteRange(
-    request: pb.DeleteRangeRequest,
-    patient: boolean,
-    onTooLarge: (error: StoreLimitError) => void,
-  ): Steps<pb.DeleteRangeResponse> {
+  /** `patient`: a step may wait for the disk. Where the previous values do not fit `room`, the keys are deleted all the same, and the answer has none. */
+  *deleteRange(request: pb.DeleteRangeRequest, patient: boolean, room: AnswerRoom): Steps<pb.DeleteRangeResponse> {
     this.#counts.deletes++;
     const range = keyRange(request.key, request.rangeEnd);
     const prevKvs: mvccpb.KeyValue[] = [];
+    const keep = (previous: mvccpb.KeyValue): void => {
+      room.add(pairBytes(previous));
+      if (room.isOver) prevKvs.length = 0;
+      else prevKvs.push(previous);
+    };
     const before = this.#count;
-    if (range.single) this.#deleteOne(request, prevKvs);
-    else if (!isEmptyRange(range)) yield* this.#deleteAll(range, patient, request.prevKv ? prevKvs : undefined);
-    const deleted = this.#count - before;
-    if (request.prevKv && prevKvs.length < deleted) onTooLarge(new StoreLimitError(tooLarge(this.#answerBytes)));
-    return pb.DeleteRangeResponse.create({ header: revisionHeader(this.revisionSeen), deleted, prevKvs });
+    if (range.single) this.#deleteOne(request, keep);
+    else if (!isEmptyRange(range)) yield* this.#deleteAll(range, patient, request.prevKv ? keep : undefined);
+    return pb.DeleteRangeResponse.create({ header: revisionHeader(this.revisionSeen), deleted: this.#count - before, prevKvs });
   }
 
   /** The keys of a lease that ends, in order. */
   *deleteLeased(lease: bigint): Steps<void> {
     const at = this.#next;
-    for (const key of yield* this.#leases.keysOf(lease)) {
-      this.#delete(at, key, lease);
-      if (this.#count % KEYS_PER_STEP === 0) yield;
-    }
+    yield* this.#leases.eachKeyOf(lease, (key) => this.#delete(at, key, lease));
   }
 
   #delete(at: Revision, key: Uint8Array, lease: bigint): void {
@@ -290,23 +283,18 @@ export class CommandWrites {
     this.#changed(at, key, 0, key.length);
   }
 
-  #deleteOne({ key, prevKv }: pb.DeleteRangeRequest, prevKvs: mvccpb.KeyValue[]): void {
+  #deleteOne({ key, prevKv }: pb.DeleteRangeRequest, keep: Keep): void {
     const previous = this.#previousOf({ key, prevKv, ignoreValue: false }, this.#known.find(key, 0, key.length));
-    if (previous) prevKvs.push(previous);
+    if (previous) keep(previous);
     if (this.#head.version > 0) this.#delete(this.#next, key, this.#head.lease);
   }
 
   /** Each key as it is found, by an iterator that sees none of the deletes: a list of them would take several times the memory of their tombstones. */
-  *#deleteAll(range: KeyRange, patient: boolean, prevKvs: mvccpb.KeyValue[] | undefined): Steps<void> {
+  *#deleteAll(range: KeyRange, patient: boolean, keep: Keep | undefined): Steps<void> {
     const at = this.#next;
-    let bytesToAnswer = 0;
     const take = (key: Uint8Array, version: number, bytes: Uint8Array): void => {
       const record = decodeRecord(bytes);
-      if (prevKvs !== undefined) {
-        bytesToAnswer += key.length + bytes.length;
-        if (bytesToAnswer > this.#answerBytes) prevKvs.length = 0;
-        else prevKvs.push(keyValue(key, version, { ...record, value: Buffer.from(record.value) }));
-      }
+      keep?.(keyValue(key, version, { ...record, value: Buffer.from(record.value) }));
       this.#delete(at, key, record.lease);
     };
     const work = new StepWork();

@@ -12,6 +12,7 @@
 // lease stays. The clock ends what a leader leaves that falls, and all leases while members of an older version are there.
 // While nobody leads, the clock stands still, and a new leader goes on where the old one stopped: it takes nothing from a lease, and gives nothing back.
 import { Heap, type HeapItem, VarintReader, assert, crc32Pure, varintLength, writeVarint } from '@distrokv/base';
+import { AnswerRoom, tooLargeAnswer } from './answer-room.ts';
 import { ApiError } from './api-errors.ts';
 import type { Span } from './auth/allowed-keys.ts';
 import { StoreError } from './errors.ts';
@@ -136,21 +137,31 @@ export class Leases {
     this.#spaces.writer.delete(this.#spaces.leaseKeys, attachment(id, key));
   }
 
-  /** The keys that go with a lease, in order; however many have gone with it before. `patient`: a step may wait for the disk. */
-  *keysOf(id: bigint, patient = false): Steps<Uint8Array[]> {
+  /** The keys that go with a lease, in order; however many have gone with it before. `patient`: a step may wait for the disk. Throws StoreLimitError beyond `room`. */
+  *keysOf(id: bigint, patient = false, room: AnswerRoom = new AnswerRoom(Infinity)): Steps<Uint8Array[]> {
     const keys: Uint8Array[] = [];
-    const work = new StepWork();
+    const take = (key: Uint8Array): void => {
+      room.add(key.length);
+      if (room.isOver) throw tooLargeAnswer(room.mostBytes, 'ask for the time to live without the keys');
+      keys.push(key);
+    };
+    yield* this.eachKeyOf(id, take, patient);
+    return keys;
+  }
+
+  /** The same one by one, as they were at the first step: `take` may detach them. */
+  *eachKeyOf(id: bigint, take: (key: Uint8Array) => void, patient = false): Steps<void> {
+    const work = new StepWork(2);
     const attached = this.#spaces.leaseKeys.iterator({ prefix: idBytes(id), patient });
     try {
       for (let has = attached.advance(); has !== false; has = attached.advance()) {
-        if (has === true) keys.push(Buffer.from(attached.key.subarray(ID_BYTES)));
+        if (has === true) take(Buffer.from(attached.key.subarray(ID_BYTES)));
         if (has !== true) yield has;
         else if (work.add(0)) yield;
       }
     } finally {
       attached.close();
     }
-    return keys;
   }
 
   /** Whether one of its keys lies in one of the spans, however many it has. `patient`: a step may wait for the disk. */

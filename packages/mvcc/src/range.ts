@@ -3,28 +3,15 @@
 import { EMPTY, type Revision, revision } from '@distrokv/base';
 import type { KeyIterator, KeyValue as Entry, Keyspace } from '@distrokv/lsm';
 import { etcdserverpb as pb, type mvccpb } from '@distrokv/proto';
+import { AnswerRoom, MAX_RANGE_BYTES, pairBytes, tooLargeAnswer } from './answer-room.ts';
 import { type KeyRange, isEmptyRange, keyRange } from './key-range.ts';
 import type { KnownCounts } from './known-counts.ts';
 import { type KeyRecord, decodeRecord } from './record.ts';
-import { StoreLimitError } from './errors.ts';
 import { type Order, sortSteps } from './sort.ts';
 import { StepWork, type Steps, type Work, after, isSteps } from './steps.ts';
 
-/** Most bytes of keys and values that one answer gathers, and `PAIR_BYTES` for each pair of them: a little of what it takes in memory. */
-export const MAX_RANGE_BYTES: number = 512 * 1024 * 1024;
-const PAIR_BYTES = 64;
 /** Each time that an answer has grown by so much, it is seen whether there is room for more. */
 const LOOK_BYTES = 256 << 10;
-
-/** What a pair counts for in an answer. */
-export function pairBytes({ key, value }: mvccpb.KeyValue): number {
-  return PAIR_BYTES + key.length + value.length;
-}
-
-export function tooLargeAnswer(mostBytes: number): StoreLimitError {
-  const why = mostBytes < MAX_RANGE_BYTES ? ', which is what the memory-limit of this member allows' : '';
-  return new StoreLimitError(`the answer would be larger than ${mostBytes} bytes${why}: ask for less with limit, keys_only or count_only`);
-}
 
 /** To read such a value is a step of its own. */
 export const LARGE_VALUE_BYTES: number = 64 << 10;
@@ -46,7 +33,7 @@ export interface RangeReading {
 
 /** What a range may gather. Beyond it the read ends with StoreLimitError. */
 export interface RangeRoom {
-  readonly mostBytes: number;
+  readonly room: AnswerRoom;
   /** Asked as it grows. */
   readonly hasRoom?: ((bytes: number) => boolean) | undefined;
 }
@@ -63,11 +50,17 @@ export function readRange(kv: Keyspace, request: pb.RangeRequest, reading: Range
   if (isEmptyRange(range)) return { kvs: [], more: false, count: 0 };
   if (!range.single) return walkRange(kv, request, range, reading);
   const found = entryOf(kv, request.key, reading);
-  return after(found, (entry) => resultOf(request, entry));
+  return after(found, (entry) => counted(resultOf(request, entry), reading.room));
+}
+
+function counted(result: RangeResult, room: AnswerRoom): RangeResult {
+  for (const found of result.kvs) room.add(pairBytes(found));
+  if (room.isOver) throw tooLargeAnswer(room.mostBytes);
+  return result;
 }
 
 function* walkRange(kv: Keyspace, request: pb.RangeRequest, range: KeyRange, reading: RangeReading & RangeRoom): Steps<RangeResult> {
-  const { at, known, patient, mostBytes, hasRoom } = reading;
+  const { at, known, patient, room, hasRoom } = reading;
   const filtered = hasFilters(request);
   const fetchAll = filtered || request.sortOrder !== pb.SortOrder.NONE;
   const wanted = request.countOnly ? 0 : fetchAll || request.limit <= 0 ? Infinity : request.limit + 1;
@@ -75,8 +68,13 @@ function* walkRange(kv: Keyspace, request: pb.RangeRequest, range: KeyRange, rea
   const total = known?.get(range, at);
   if (total !== undefined && wanted === 0) return { kvs, more: false, count: total };
   let count = 0;
-  let bytes = 0;
-  let lookAt = LOOK_BYTES;
+  const { bytes: bytesBefore, count: countBefore } = room;
+  const keepOnly = (kept: mvccpb.KeyValue[]): void => {
+    kvs = kept;
+    room.goBack(bytesBefore, countBefore);
+    for (const found of kept) room.add(pairBytes(found));
+  };
+  let lookAt = bytesBefore + LOOK_BYTES;
   const work = new StepWork();
   const keys = kv.iterator({ gte: range.from, ...(range.to && { lt: range.to }), at, keysOnly: request.countOnly, patient });
   try {
@@ -93,19 +91,16 @@ function* walkRange(kv: Keyspace, request: pb.RangeRequest, range: KeyRange, rea
         if (!filtered || passesFilters(request, record, keys.version)) {
           const found = toKeyValue(request, keys, record);
           valueBytes = found.value.length;
-          bytes += pairBytes(found);
+          room.add(pairBytes(found));
           kvs.push(found);
         }
       }
-      if (bytes >= lookAt) {
-        if (request.limit > 0 && kvs.length > 2 * (request.limit + 1)) {
-          kvs = yield* thoseThatMayStay(request, kvs);
-          bytes = kvs.reduce((sum, kept) => sum + pairBytes(kept), 0);
-        }
-        if (hasRoom?.(bytes) === false) throw tooLargeAnswer(bytes);
-        lookAt = bytes + LOOK_BYTES;
+      if (room.bytes >= lookAt) {
+        if (request.limit > 0 && kvs.length > 2 * (request.limit + 1)) keepOnly(yield* thoseThatMayStay(request, kvs));
+        if (hasRoom?.(room.bytes) === false) throw tooLargeAnswer(room.bytes);
+        lookAt = room.bytes + LOOK_BYTES;
       }
-      if (bytes > mostBytes) throw tooLargeAnswer(mostBytes);
+      if (room.isOver) throw tooLargeAnswer(room.mostBytes);
       if (work.add(valueBytes)) yield;
     }
   } finally {
@@ -114,6 +109,7 @@ function* walkRange(kv: Keyspace, request: pb.RangeRequest, range: KeyRange, rea
   count = total ?? count;
   known?.note(range, at, count);
   const cut = yield* sortAndCut(request, kvs);
+  if (cut.more) keepOnly(cut.kvs);
   if (!fetchAll && cut.more) noteRest(known, range, at, cut.kvs.at(-1)?.key, count - cut.kvs.length);
   return { ...cut, count };
 }
@@ -145,7 +141,7 @@ export function isInKeyOrder(request: pb.RangeRequest): boolean {
 export function* rangeChunks(kv: Keyspace, request: pb.RangeRequest, at: Revision, maxBytes: number, known: KnownCounts): RangeChunks {
   const range = keyRange(request.key, request.rangeEnd);
   if (isEmptyRange(range)) return { kvs: [], more: false, count: 0 };
-  if (range.single) return yield* rangeSteps(kv, request, { at, patient: true, mostBytes: MAX_RANGE_BYTES });
+  if (range.single) return yield* rangeSteps(kv, request, { at, patient: true, room: new AnswerRoom(MAX_RANGE_BYTES) });
   const wanted = request.countOnly ? 0 : request.limit > 0 ? request.limit : Infinity;
   let chunk: mvccpb.KeyValue[] = [];
   let chunkBytes = 0;

@@ -3,6 +3,7 @@
 import { EMPTY, type Revision, revision } from '@distrokv/base';
 import { type Keyspace, LsmError } from '@distrokv/lsm';
 import { etcdserverpb as pb } from '@distrokv/proto';
+import { AnswerRoom } from './answer-room.ts';
 import { ApiError } from './api-errors.ts';
 import { type StoreHash, hashStore } from './hash.ts';
 import type { History } from './history.ts';
@@ -97,6 +98,11 @@ export class Reads {
     return peeked;
   }
 
+  /** For one answer. */
+  newRoom(): AnswerRoom {
+    return new AnswerRoom(this.#answerBytes);
+  }
+
   /** A range in steps, pinned to the revision at the call; make the response of the result at once. */
   rangeSteps(
     request: pb.RangeRequest,
@@ -108,7 +114,7 @@ export class Reads {
     this.checkRevision(request.revision);
     this.#done.ranges++;
     const at = request.revision > 0 ? revision(request.revision) : this.#state.revision;
-    const steps = rangeSteps(this.#kv, request, { at, known: this.#counts, patient: true, mostBytes: this.#answerBytes, hasRoom });
+    const steps = rangeSteps(this.#kv, request, { at, known: this.#counts, patient: true, room: this.newRoom(), hasRoom });
     // The header names the revision that was current at the call, whatever the read was as of: not a later one, or a client that goes on to watch
     // from there would miss what came between.
     const seen = this.#state.revision;
@@ -221,7 +227,7 @@ export class Reads {
     this.#checkSpace();
     const at = this.#state.revision;
     if (!readsElse) return { header: revisionHeader(at), succeeded: false, responses: [] };
-    const work = after(this.#rangeResponse(pb.RangeRequest.create({ key: put.key() }), at, PATIENTLY), failedWith);
+    const work = after(this.#rangeResponse(pb.RangeRequest.create({ key: put.key() }), at, PATIENTLY, this.newRoom()), failedWith);
     return isSteps(work) ? unlessCompacted(work) : work;
   }
 
@@ -238,8 +244,9 @@ export class Reads {
     forEachOp(path, (op) => {
       if (op.case === 'requestRange') this.checkRevision(op.value.revision);
     });
+    const room = this.newRoom();
     const responses = runPath(path, {
-      range: (range) => this.#rangeResponse(range, at, PATIENTLY),
+      range: (range) => this.#rangeResponse(range, at, PATIENTLY, room),
       put: refuse,
       deleteRange: refuse,
     });
@@ -247,8 +254,8 @@ export class Reads {
   }
 
   /** A range of a transaction in work, as of what it has done: nothing else may happen to the store meanwhile. */
-  rangeToApply(request: pb.RangeRequest, seen: Revision, patient: boolean): Work<pb.RangeResponse> {
-    return this.#rangeResponse(request, seen, patient);
+  rangeToApply(request: pb.RangeRequest, seen: Revision, patient: boolean, room: AnswerRoom): Work<pb.RangeResponse> {
+    return this.#rangeResponse(request, seen, patient, room);
   }
 
   /** What a transaction that is applied will do. */
@@ -256,10 +263,10 @@ export class Reads {
     return choosePath({ kv: this.#kv, at: this.#state.revision, patient, headOf: this.#headOf }, request);
   }
 
-  #rangeResponse(request: pb.RangeRequest, seen: Revision, patient: boolean): Work<pb.RangeResponse> {
+  #rangeResponse(request: pb.RangeRequest, seen: Revision, patient: boolean, room: AnswerRoom): Work<pb.RangeResponse> {
     this.#done.ranges++;
     const at = request.revision > 0 ? revision(request.revision) : seen;
-    const result = readRange(this.#kv, request, { at, patient, mostBytes: this.#answerBytes });
+    const result = readRange(this.#kv, request, { at, patient, room });
     return after(result, (found) => responseOf(seen, found));
   }
 }

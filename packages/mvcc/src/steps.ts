@@ -27,11 +27,17 @@ const WORK_PER_STEP = 256;
 
 /** Counts the work of a step. */
 export class StepWork {
+  readonly #perKey: number;
   #done = 0;
+
+  /** `perKey`: more than 1 where more is done with a key than looking at it. */
+  constructor(perKey = 1) {
+    this.#perKey = perKey;
+  }
 
   /** A key with so many bytes of value was looked at; whether the step has done enough. */
   add(valueBytes: number): boolean {
-    this.#done += 1 + (valueBytes >>> 12);
+    this.#done += this.#perKey + (valueBytes >>> 12);
     if (this.#done < WORK_PER_STEP) return false;
     this.#done = 0;
     return true;

@@ -11,6 +11,7 @@ import { type LogIndex, type Revision, type Term, assert, revision } from '@dist
 import { type Engine, isShortage } from '@distrokv/lsm';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { Alarms } from './alarms.ts';
+import { MAX_RANGE_BYTES, tooLargeAnswer } from './answer-room.ts';
 import { ApiError } from './api-errors.ts';
 import { AppliedTxn, type Applying } from './applied-txn.ts';
 import { Auth } from './auth/auth.ts';
@@ -21,7 +22,6 @@ import { hasPut } from './check.ts';
 import { CommandWrites } from './command-writes.ts';
 import type { Command, TokenRequest, Unguarded } from './command.ts';
 import { StoreCounts } from './counts.ts';
-import type { StoreLimitError } from './errors.ts';
 import { History } from './history.ts';
 import { type StoreKeyspaces, keyspacesOf } from './keyspaces.ts';
 import { KnownHeads } from './known-heads.ts';
@@ -41,7 +41,6 @@ import {
 } from './members.ts';
 import { PlainPut } from './plain-put.ts';
 import { PlainTxn } from './plain-txn.ts';
-import { MAX_RANGE_BYTES } from './range.ts';
 import { Reads } from './reads.ts';
 import { STATE_KEY, type StoreState, decodeState, encodeState, freshState } from './state.ts';
 import { type Steps, type Work, after, isSteps, runSteps } from './steps.ts';
@@ -83,7 +82,7 @@ export type CommandResult = CommandResults[keyof CommandResults];
 export interface StoreMemory {
   /** For what is known of the keys that were written lately; a power of two from 64 KiB to 8 MiB, which is the default. */
   readonly headsBytes?: number;
-  /** Most bytes that are gathered for one answer. Members may differ in it: it changes what a client is told, never what is done. */
+  /** Most bytes that are gathered for one answer, and for those who watch one revision. */
   readonly answerBytes?: number;
 }
 
@@ -139,19 +138,12 @@ export class Store {
     this.auth = new Auth(this.#spaces);
     this.unversioned = new UnversionedHashes(this.leases, this.auth);
     this.#history = new History(this.#spaces);
-    this.#writes = new CommandWrites(
-      this.#spaces,
-      this.leases,
-      this.#history,
-      this.#heads,
-      this.counts,
-      () => this.watches.isWatched,
-      answerBytes,
-    );
+    this.#writes = new CommandWrites(this.#spaces, this.leases, this.#history, this.#heads, this.counts, () => this.watches.isWatched);
     this.watches = new WatchHub({
       history: this.#history,
       revision: this.#state.revision,
       compactRevision: () => this.#state.compactRevision,
+      revisionBytes: answerBytes,
     });
     this.reads = new Reads({
       kv: this.#spaces.kv,
@@ -423,9 +415,9 @@ export class Store {
 
   *#deleteRange(request: pb.DeleteRangeRequest, patient: boolean): Steps<pb.DeleteRangeResponse> {
     this.#checkSound();
-    let tooLarge: StoreLimitError | undefined;
-    const response = yield* this.#asOneRevision(this.#writes.deleteRange(request, patient, (error) => (tooLarge = error)));
-    if (tooLarge !== undefined) throw tooLarge;
+    const room = this.reads.newRoom();
+    const response = yield* this.#asOneRevision(this.#writes.deleteRange(request, patient, room));
+    if (room.isOver) throw tooLargeAnswer(room.mostBytes, 'the keys are deleted all the same; delete fewer at a time, or without prev_kv');
     return response;
   }
 
@@ -441,7 +433,7 @@ export class Store {
     this.#writes.begin(this.#state.revision);
     return after(runPath(path, txn), (responses) => {
       this.#endRevision();
-      if (txn.tooLarge !== undefined) throw txn.tooLarge;
+      if (txn.room.isOver) throw tooLargeAnswer(txn.room.mostBytes, 'the transaction is applied all the same; have it read less');
       return { header: revisionHeader(this.#state.revision), succeeded: path.succeeded, responses };
     });
   }

@@ -8,24 +8,26 @@ import { ApiError } from '../api-errors.ts';
 import { type Command, encodeCommand } from '../command.ts';
 import { storeKeyspaces } from '../keyspaces.ts';
 import { type Steps, isSteps, runSteps } from '../steps.ts';
-import { type CommandResult, Store } from '../store.ts';
+import { type CommandResult, Store, type StoreMemory } from '../store.ts';
 
 export class StoreFixture {
   #env: MemoryEnv;
   #engine: Engine;
   #store: Store;
+  readonly #memory: StoreMemory;
   /** Every command so far, by its index - 1: what the Raft log would hold. */
   readonly log: Uint8Array[][] = [];
 
-  private constructor(env: MemoryEnv, engine: Engine) {
+  private constructor(env: MemoryEnv, engine: Engine, memory: StoreMemory) {
+    this.#memory = memory;
     this.#env = env;
     this.#engine = engine;
-    this.#store = new Store(engine);
+    this.#store = new Store(engine, memory);
   }
 
-  static async open(seed = 1): Promise<StoreFixture> {
+  static async open(seed = 1, memory: StoreMemory = {}): Promise<StoreFixture> {
     const env = createMemoryEnv({ seed });
-    const fixture = new StoreFixture(env, await openAt(env));
+    const fixture = new StoreFixture(env, await openAt(env), memory);
     await fixture.#store.bootstrap([pb.Member.create({ id: 1n, peerURLs: ['http://127.0.0.1:1'] })]);
     return fixture;
   }
@@ -113,7 +115,7 @@ export class StoreFixture {
     const { fs, random } = this.#env;
     this.#env = createMemoryEnv({ seed: random.uint32(), fs: fs.crash('lost', random) });
     this.#engine = await openAt(this.#env);
-    this.#store = new Store(this.#engine);
+    this.#store = new Store(this.#engine, this.#memory);
     for (let index = this.#store.state.appliedIndex + 1; index <= this.log.length; index++) {
       await this.#applyEntry(this.log[index - 1] as Uint8Array[], index);
     }

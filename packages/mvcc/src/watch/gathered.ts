@@ -2,18 +2,17 @@
 // clients of gRPC take messages of 4 MiB unless they are told otherwise, and a revision alone may be close to that.
 import { assert } from '@distrokv/base';
 import type { mvccpb } from '@distrokv/proto';
+import { AnswerRoom } from '../answer-room.ts';
 import { type EventBatch, batchOf, eventBytes } from './event-batch.ts';
 
 /** Revisions that are larger together are cut apart. */
 const MOST_SHARED_BYTES = 1 << 20;
-/** A revision with more is given to nobody: it would have to be in memory as a whole. */
-const MOST_REVISION_BYTES = 512 << 20;
 
 export class Gathered {
   readonly batches: EventBatch[] = [];
   /** The first revision of which there may be more than was gathered; Infinity: it is all there. */
   missedFrom: number = Infinity;
-  /** The revision that has more events than anybody is given, which is the last one here; Infinity: there is none. */
+  /** The revision that has more events than anybody is given, and nothing after it is here; Infinity: there is none. */
   tooLargeAt: number = Infinity;
   #events: mvccpb.Event[] = [];
   #bytes = 0;
@@ -21,6 +20,13 @@ export class Gathered {
   #revision = 0;
   #countBefore = 0;
   #bytesBefore = 0;
+  /** Of the last revision. */
+  readonly #room: AnswerRoom;
+
+  /** A revision of more than `revisionBytes` is given to nobody: it would have to be in memory as a whole. */
+  constructor(revisionBytes: number) {
+    this.#room = new AnswerRoom(revisionBytes);
+  }
 
   /** The next event, of the same revision as the last one or of a later one; returns how large it is. */
   add(event: mvccpb.Event): number {
@@ -31,11 +37,13 @@ export class Gathered {
       this.#revision = revision;
       this.#countBefore = this.#events.length;
       this.#bytesBefore = this.#bytes;
+      this.#room.goBack(0, 0);
     }
     this.#events.push(event);
     this.#bytes += bytes;
     if (this.#bytes > MOST_SHARED_BYTES && this.#countBefore > 0) this.#cut();
-    if (this.#bytes > MOST_REVISION_BYTES) {
+    this.#room.add(bytes);
+    if (this.#room.isOver) {
       this.miss(revision);
       this.tooLargeAt = revision;
     }

@@ -33,6 +33,8 @@ export interface WatchHubOptions {
   readonly history: History;
   readonly revision: number;
   readonly compactRevision: () => number;
+  /** A revision whose events take more ends the watches that want them. */
+  readonly revisionBytes: number;
 }
 
 export class WatchHub {
@@ -139,7 +141,7 @@ export class WatchHub {
     const reached: WatchGroup[] = [];
     const gatheredOf = (group: WatchGroup): Gathered => {
       if (group.gathered === undefined) {
-        group.gathered = new Gathered();
+        group.gathered = new Gathered(this.#options.revisionBytes);
         reached.push(group);
       }
       return group.gathered;
@@ -285,7 +287,7 @@ export class WatchHub {
 
   /** What the groups of these watchers see of the next revisions, up to `reachedTo`. */
   *#readGroups(watchers: readonly Watcher[]): Steps<{ readonly groups: Groups; readonly reachedTo: number }> {
-    const groups = new Map(watchers.map(({ group }) => [group, new Gathered()] as const));
+    const groups = new Map(watchers.map(({ group }) => [group, new Gathered(this.#options.revisionBytes)] as const));
     const find = finderOf(groups);
     const from = (watchers[0] as Watcher).next;
     const to = Math.min(this.#revision, from + SLICE_REVISIONS - 1);
@@ -331,7 +333,7 @@ export class WatchHub {
       watcher.sink.tooLarge(watcher, tooLargeAt);
       return;
     }
-    watcher.next = Math.max(watcher.next, reachedTo);
+    watcher.next = Math.max(watcher.next, Math.min(reachedTo, tooLargeAt));
     if (watcher.next > this.#revision) this.#sync(watcher);
     else this.#enqueue(watcher);
   }

@@ -1,6 +1,6 @@
 // Watching from inside the server: the events of a key or a range, one after the other.
 import { type Deferred, deferred } from '@distrokv/base';
-import { ApiError, type EventBatch, type KeyRange, type Store, type WatchSink, type Watcher } from '@distrokv/mvcc';
+import { ApiError, type EventBatch, type KeyRange, type Store, StoreLimitError, type WatchSink, type Watcher } from '@distrokv/mvcc';
 import type { mvccpb } from '@distrokv/proto';
 
 /** Whoever waits in the server waits until one of these is aborted: its client goes, or the server stops. */
@@ -27,7 +27,7 @@ export class EventReader implements WatchSink, Disposable {
     this.#watcher = store.watches.create({ range, startRevision, prevKv: false, noPut: false, noDelete: false }, this);
   }
 
-  /** The next event. Throws the reason of the signal that is aborted, and ApiError `compacted` when the past that is to be read is compacted. */
+  /** The next event. Throws the reason of the signal that is aborted, ApiError `compacted` when the past that is to be read is compacted, and StoreLimitError. */
   async next(): Promise<mvccpb.Event> {
     for (;;) {
       const event = this.#waiting.shift();
@@ -62,13 +62,16 @@ export class EventReader implements WatchSink, Disposable {
     return 1;
   }
 
-  /** It wants no previous values, and all others of a revision came in one request. */
-  tooLarge(): never {
-    throw new Error('a revision is never too large for its new values');
+  tooLarge(_watcher: Watcher, revision: number): void {
+    this.#fail(new StoreLimitError(`the events of revision ${revision} are too large to be read: ask again`));
   }
 
   compacted(): void {
-    this.#failure = new ApiError('compacted');
+    this.#fail(new ApiError('compacted'));
+  }
+
+  #fail(error: Error): void {
+    this.#failure = error;
     this.#wake?.resolve();
   }
 }

@@ -125,7 +125,7 @@ export class LeaseService {
     const told = header(this.#context, store.state.revision);
     if (!lease) return pb.LeaseTimeToLiveResponse.create({ header: told, id, ttl: -1 });
     const ttl = secondsLeft(lease, this.#clock.nowMs);
-    const attached = keys ? await inSlices(env, store.leases.keysOf(id, true), call) : [];
+    const attached = keys ? await inSlices(env, store.leases.keysOf(id, true, store.reads.newRoom()), call) : [];
     return { header: told, id, ttl, grantedTTL: lease.ttl, keys: attached };
   }
 
