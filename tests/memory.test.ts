@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import http2 from 'node:http2';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { createClient, memoryOf } from '@distrokv/client';
 import { Distrokv, TestCluster } from './support/cluster.ts';
 
@@ -81,17 +81,12 @@ test('status --memory and /metrics show the parts, and the log keeps entries onl
   assert.match((await status()).output, new RegExp(`^${endpoint}, log, 2\\d{6}, 6291456$`, 'm'));
 });
 
-test('answers that a client does not read count, and beyond their part its new calls are refused', async (t) => {
-  await using cluster = await TestCluster.start(1, ['--memory-limit=128MiB']);
-  const [endpoint = ''] = cluster.endpoints;
-  const options = { endpoints: [endpoint], requestTimeoutMs: 60_000 };
-  await using client = createClient(options);
-  await client.put('k', new Uint8Array(MIB));
+/** A connection that reads no answer. Returns what asks on it for the key "k", and tells whether the answer has begun. */
+function deafReader(t: TestContext, endpoint: string): () => Promise<boolean> {
   const session = http2.connect(`http://${endpoint}`, { settings: { initialWindowSize: 0 } });
   t.after(() => session.destroy());
   session.on('error', () => {});
-  /** A range of "k"; whether its answer has begun. */
-  const isTaken = (): Promise<boolean> => {
+  return () => {
     const headers = { ':method': 'POST', ':path': '/etcdserverpb.KV/Range', 'content-type': 'application/grpc', te: 'trailers' };
     const stream = session.request(headers).on('error', () => {});
     stream.end(Uint8Array.of(0, 0, 0, 0, 3, 10, 1, 107));
@@ -100,10 +95,33 @@ test('answers that a client does not read count, and beyond their part its new c
       () => false,
     );
   };
+}
+
+test('answers that a client does not read count, and beyond their part its new calls are refused', async (t) => {
+  await using cluster = await TestCluster.start(1, ['--memory-limit=128MiB']);
+  const [endpoint = ''] = cluster.endpoints;
+  const options = { endpoints: [endpoint], requestTimeoutMs: 60_000 };
+  await using client = createClient(options);
+  await client.put('k', new Uint8Array(MIB));
+  const isTaken = deafReader(t, endpoint);
   let taken = 0;
   while (taken < 64 && (await isTaken())) taken++;
   assert.equal(taken, 16);
   const { parts } = await memoryOf(endpoint, options);
   assert.equal(Math.floor((parts.find(({ name }) => name === 'answers')?.bytes ?? 0) / MIB), 16);
   assert.equal((await client.get('k')).count, 1, 'other connections are served');
+});
+
+test('large values that are asked for all at once are read in turns, and who does not take them holds up nobody else', async (t) => {
+  await using cluster = await TestCluster.start(1, ['--memory-limit=128MiB']);
+  const [endpoint = ''] = cluster.endpoints;
+  const options = { endpoints: [endpoint], requestTimeoutMs: 60_000 };
+  await using client = createClient(options);
+  await client.put('k', new Uint8Array(900_000));
+  await Promise.race(Array.from({ length: 100 }, deafReader(t, endpoint)));
+  const answers = await Promise.all(Array.from({ length: 100 }, () => client.get('k')));
+  assert.ok(answers.every(({ kvs }) => kvs[0]?.value.length === 900_000));
+  const { parts } = await memoryOf(endpoint, options);
+  const unread = (parts.find(({ name }) => name === 'answers')?.bytes ?? 0) / MIB;
+  assert.ok(unread > 0 && unread < 24, `${unread} MiB wait`);
 });

@@ -8,6 +8,11 @@ export class Encoded {
   constructor(bytes: Uint8Array) {
     this.bytes = bytes;
   }
+
+  /** Of bytes that are one message: that, without its prefix. */
+  get message(): Uint8Array {
+    return this.bytes.subarray(PREFIX_BYTES);
+  }
 }
 
 /** Puts one message together from pieces. */

@@ -354,6 +354,16 @@ describe('slow readers', () => {
     assert.equal(probe.lines().filter((line) => line.endsWith('REFUSED_STREAM')).length, 483);
   });
 
+  test('a stream with little in its queue has no room either once its connection is half full', () => {
+    const probe = Probe.ready('server', { connectionQueueBytes: 100_000 });
+    probe.send(settings([4, 0]));
+    const hasRoom = [1, 3, 5].map((id) => probe.open(id, END_STREAM).sendData(new Uint8Array(20_000)));
+    assert.deepEqual(hasRoom, [true, true, false]);
+    probe.events();
+    probe.send(windowUpdate(5, 20_000));
+    assert.deepEqual(probe.events(), ['writable 5']);
+  });
+
   test('a socket that is not read: data stays in the queues, and we stop reading', () => {
     const probe = Probe.ready('server', { outputBytes: 50_000 });
     probe.send(windowUpdate(0, 1 << 30), settings([4, 1 << 30]));

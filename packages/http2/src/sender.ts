@@ -72,7 +72,9 @@ export class Sender<Context> {
     }
     this.resume(stream);
     this.pump();
-    if (stream.queuedBytes < this.#limits.streamQueueBytes) return true;
+    // Who waits for room in time keeps a connection from filling up with streams that each have less than their bound.
+    const isCrowded = stream.queuedBytes > 0 && this.queuedBytes * 2 > this.#limits.connectionQueueBytes;
+    if (stream.queuedBytes < this.#limits.streamQueueBytes && !isCrowded) return true;
     stream.mustHearOfRoom = true;
     return false;
   }

@@ -41,8 +41,8 @@ export interface Stream<Context = unknown> {
    */
   sendHeaders(headers: HeaderBlock | HeaderList, endStream?: boolean, extra?: HeaderList): boolean;
   /**
-   * Sends or queues `bytes`, which nobody may change before they are written (`onDataMoved`). Returns false when more than `options.streamQueueBytes` are queued: wait for
-   * `onWritable`. Everything is taken, whatever it returns.
+   * Sends or queues `bytes`, which nobody may change before they are written (`onDataMoved`). Returns false when more than `options.streamQueueBytes` are queued, or some are and the
+   * connection has more than half of `connectionQueueBytes`: wait for `onWritable`. Everything is taken, whatever it returns.
    */
   sendData(bytes: Uint8Array, endStream?: boolean): boolean;
   /**

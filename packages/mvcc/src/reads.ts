@@ -10,7 +10,7 @@ import type { History } from './history.ts';
 import type { StoreCounts } from './counts.ts';
 import { KnownCounts } from './known-counts.ts';
 import type { PlainTxn } from './plain-txn.ts';
-import { type RangeChunks, type RangeResult, type RangeRoom, rangeChunks, rangeSteps, readRange } from './range.ts';
+import { LARGE_VALUE_BYTES, type RangeChunks, type RangeResult, type RangeRoom, rangeChunks, rangeSteps, readRange } from './range.ts';
 import { RecordHead } from './record.ts';
 import type { StoreState } from './state.ts';
 import { type Steps, type Work, after, isSteps } from './steps.ts';
@@ -96,6 +96,13 @@ export class Reads {
     peeked.end = found.end;
     peeked.modRevision = found.version;
     return peeked;
+  }
+
+  /** Whether it is for what a key has now, and that is small and in memory. */
+  isAtHand({ key, rangeEnd, revision: requested }: pb.RangeRequest): boolean {
+    if (rangeEnd.length > 0 || requested > 0) return false;
+    const found = this.#kv.peek(key, this.#state.revision);
+    return found === undefined || (found !== 'unread' && found.end - found.start < LARGE_VALUE_BYTES);
   }
 
   /** For one answer. */

@@ -29,6 +29,7 @@ test('by default the engine has 256 MiB', () => {
     arrivingBytes: Infinity,
     listBytes: 64 * MIB,
     wholeAnswerBytes: 512 * MIB,
+    readingBytes: Infinity,
     copyBytes: 32 * MIB,
   });
 });

@@ -36,6 +36,8 @@ export interface MemoryBudget {
   readonly listBytes: number;
   /** Of one answer that cannot leave in pieces; a longer one is refused. */
   readonly wholeAnswerBytes: number;
+  /** Of ranges that are being read; more wait their turn. */
+  readonly readingBytes: number;
   /** Of the rows that a copy in etcd's form sorts at a time. */
   readonly copyBytes: number;
 }
@@ -56,6 +58,7 @@ export function budgetOf(limitBytes: number = DEFAULT_MEMORY_BYTES): MemoryBudge
     answerBytes: waitingBytes,
     listBytes: Math.floor(rest / 8),
     wholeAnswerBytes: isLowered ? Math.floor(rest / 3) : MAX_RANGE_BYTES,
+    readingBytes: isLowered ? Math.floor(rest / 3) : Infinity,
     copyBytes: Math.min(MOST_COPY_BYTES, Math.floor(rest / 8)),
   };
 }

@@ -1,7 +1,7 @@
 // etcdserverpb.KV: the keys. Every request is checked, then either proposed or answered from the store.
 import { Histogram, defined, exponentialBounds } from '@distrokv/base';
 import { TimeSlice } from '@distrokv/env';
-import { type Encoded, GrpcError, type Handlers, type LongAnswer, type ServerCall, type ServerStream } from '@distrokv/grpc';
+import { type Encoded, GrpcError, type Handlers, type ServerCall, type ServerStream } from '@distrokv/grpc';
 import {
   AskedTxn,
   StoreLimitError,
@@ -17,18 +17,18 @@ import {
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { Credentials } from '../auth/gate.ts';
 import type { Visitor } from '../auth/visitor.ts';
+import { budgetOf } from '../memory-budget.ts';
 import { type ServiceContext, answer, header, visitorOf, withHeader } from './context.ts';
 import type { Compactor } from './compactor.ts';
 import { encodedDeletion, encodedRange, encodedTxn, isLong, workOf, workOfTxn } from './encoded.ts';
 import { LongRanges, type Share } from './long-ranges.ts';
 import { PUT_OVERHEAD_BYTES, type Quota } from './quota.ts';
+import { type RangeAnswer, ReadTurns } from './read-turns.ts';
 import { SLICE_MS, type Waiting, inSlices, roomFor, soonest } from './slices.ts';
 import { Transactions } from './transactions.ts';
 
 const RANGE_BOUNDS = exponentialBounds(0.0001, 2, 20);
 
-/** To a range. */
-type Answer = pb.RangeResponse | Encoded | LongAnswer;
 type TxnAnswer = pb.TxnResponse | Encoded;
 
 export class KvService {
@@ -42,6 +42,8 @@ export class KvService {
   readonly #compactor: Compactor;
   readonly #transactions: Transactions;
   readonly #longRanges: LongRanges;
+  /** None where memory is not short. */
+  readonly #turns: ReadTurns | undefined;
 
   /** What comes of a put. One for all. */
   readonly #answerOf = ({ header: told, prevKv }: pb.PutResponse): pb.PutResponse | Promise<pb.PutResponse> => {
@@ -55,6 +57,8 @@ export class KvService {
     this.#compactor = compactor;
     this.#transactions = new Transactions(context, quota);
     this.#longRanges = new LongRanges(context);
+    const { readingBytes } = budgetOf(context.config.memoryLimitBytes);
+    this.#turns = readingBytes < Infinity ? new ReadTurns(readingBytes) : undefined;
   }
 
   get handlers(): Handlers<typeof pb.KV> {
@@ -93,9 +97,20 @@ export class KvService {
   }
 
   /** No async functions on this way: for a single key they would cost a fifth of all. */
-  #answerRange(request: pb.RangeRequest, call: ServerCall): Answer | Promise<Answer> {
+  #answerRange(request: pb.RangeRequest, call: ServerCall): RangeAnswer | Promise<RangeAnswer> {
     const readable = this.#untilReadable(request);
-    return readable === undefined ? this.#encodedRead(request, call) : readable.then(() => this.#encodedRead(request, call));
+    return readable === undefined ? this.#readInTurn(request, call) : readable.then(() => this.#readInTurn(request, call));
+  }
+
+  #readInTurn(request: pb.RangeRequest, call: ServerCall): RangeAnswer | Promise<RangeAnswer> {
+    const turns = this.#turns;
+    if (turns === undefined || call.isOnConnection !== true) return this.#encodedRead(request, call);
+    if (turns.hasRoomFor(request)) {
+      const read = this.#encodedRead(request, call);
+      return read instanceof Promise ? turns.during(request, read) : read;
+    }
+    if (this.#context.store.reads.isAtHand(request)) return this.#encodedRead(request, call);
+    return turns.later(request, call, () => answer(this.#context, call, () => this.#encodedRead(request, call), 'from-learners-too'));
   }
 
   /** Checks the request. Undefined if what is applied now will do for it. */
@@ -105,14 +120,14 @@ export class KvService {
     return request.serializable || replica.isCurrent ? undefined : replica.linearize();
   }
 
-  #encodedRead(request: pb.RangeRequest, call: ServerCall): Answer | Promise<Answer> {
+  #encodedRead(request: pb.RangeRequest, call: ServerCall): RangeAnswer | Promise<RangeAnswer> {
     const share = this.#longRanges.shareFor(request, call);
     if (share !== undefined) return this.#wholeOrInPieces(request, call, share);
     const read = this.#read(request, call, call);
     return read instanceof Promise ? read.then((response) => this.#encodedRange(response, call)) : this.#encodedRange(read, call);
   }
 
-  async #wholeOrInPieces(request: pb.RangeRequest, call: ServerCall, share: Share): Promise<Answer> {
+  async #wholeOrInPieces(request: pb.RangeRequest, call: ServerCall, share: Share): Promise<RangeAnswer> {
     try {
       return await this.#encodedRange(await this.#read(request, call, call, share), call);
     } catch (error) {
@@ -157,10 +172,10 @@ export class KvService {
     throw error;
   }
 
-  #encodedRange(response: pb.RangeResponse, waiting: Waiting): Answer | Promise<Answer> {
+  #encodedRange(response: pb.RangeResponse, waiting: Waiting): RangeAnswer | Promise<RangeAnswer> {
     if (response.kvs.length < 2) return this.#whenThereIsRoom(response, workOf(response.kvs));
     return inSlices(this.#context.env, encodedRange(response), waiting).then((encoded) =>
-      encoded === response ? this.#whenThereIsRoom<Answer>(response, workOf(response.kvs)) : encoded,
+      encoded === response ? this.#whenThereIsRoom<RangeAnswer>(response, workOf(response.kvs)) : encoded,
     );
   }
 

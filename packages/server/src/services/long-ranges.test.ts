@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { utf8 } from '@distrokv/base';
-import type { Channel } from '@distrokv/grpc';
+import type { Channel, GrpcError } from '@distrokv/grpc';
 import { etcdserverpb as pb, usage } from '@distrokv/proto';
 import { DEFAULT_MEMORY_BYTES, LEAST_MEMORY_BYTES, budgetOf } from '../memory-budget.ts';
 import { Members } from '../testing/members.ts';
@@ -76,4 +76,35 @@ test('while a list leaves in pieces little of it waits, and a delete and a compa
   await members.when(meanwhile());
   assert.deepEqual(await members.when(listed), before);
   assert.equal(await members.when(bytesOf('lists')), 0);
+});
+
+test('reads that take turns have the answers of those that do not, and their errors', async (t) => {
+  const [small, large] = [await filled(t, LEAST_MEMORY_BYTES), await filled(t, DEFAULT_MEMORY_BYTES)];
+  const kinds: Partial<pb.RangeRequest>[] = [
+    { key: utf8('k/007'), rangeEnd: utf8('') },
+    { key: utf8('none'), rangeEnd: utf8('') },
+    { limit: 2 },
+    { limit: 3, sortOrder: pb.SortOrder.DESCEND },
+    { keysOnly: true, sortOrder: pb.SortOrder.DESCEND },
+    { revision: 1000 },
+  ];
+  const asked = [...Array.from({ length: 5 }, () => kinds).flat(), {}, { limit: 50, sortOrder: pb.SortOrder.DESCEND }];
+  const outcomesAt = ({ members, channel }: Filled): Promise<unknown[]> => {
+    const calls = asked.map((fields) => channel.unary(range, pb.RangeRequest.create({ ...ALL, ...fields })));
+    return members.when(Promise.all(calls.map((call) => call.catch((error: GrpcError) => `${error.code}: ${error.message}`))));
+  };
+  assert.deepEqual(await outcomesAt(small), await outcomesAt(large));
+});
+
+test('a learner gives serializable lists in pieces and in turns, too', async (t) => {
+  const { members, channel } = await filled(t, LEAST_MEMORY_BYTES);
+  const add = pb.MemberAddRequest.create({ peerURLs: ['http://b:2380'], isLearner: true });
+  await members.when(channel.unary(pb.Cluster.methods.memberAdd, add));
+  const config = { memoryLimitBytes: LEAST_MEMORY_BYTES, initialClusterState: 'existing' } as const;
+  const learner = await members.when(members.start('b', 'http://b:2380', 'a=http://a:2380,b=http://b:2380', config));
+  const other = members.channel('b');
+  t.after(() => (other.close(), members.stop(learner)));
+  await members.when(learner.ready);
+  const lists = Array.from({ length: 7 }, () => other.unary(range, pb.RangeRequest.create({ ...ALL, serializable: true })));
+  for (const { kvs } of await members.when(Promise.all(lists))) assert.equal(kvs.length, KEYS);
 });

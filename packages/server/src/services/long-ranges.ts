@@ -48,7 +48,9 @@ export class LongRanges {
   /** Of what is applied when it begins. */
   inPieces(request: pb.RangeRequest, call: ServerCall): LongAnswer {
     const context = this.#context;
-    return new LongAnswer((output) => answer(context, call, () => inSlices(context.env, this.#write(request, call, output), call)));
+    return new LongAnswer((output) =>
+      answer(context, call, () => inSlices(context.env, this.#write(request, call, output), call), 'from-learners-too'),
+    );
   }
 
   *#write(request: pb.RangeRequest, call: ServerCall, output: AnswerOutput): Steps<void> {
