@@ -52,6 +52,16 @@ async function copy(channel) {
   for await (const { remainingBytes } of stream.responses) if (remainingBytes === 0) break;
 }
 
+/** The watch is given the revision, or ended with a reason. */
+async function deleteWatched({ channels: [channel] }) {
+  const stream = channel.stream(pb.Watch.methods.watch);
+  stream.send({ requestUnion: { case: 'createRequest', value: pb.WatchCreateRequest.create({ ...ALL, prevKv: true }) } });
+  for await (const { created } of stream.responses) {
+    if (!created) break;
+    await channel.unary(pb.KV.methods.deleteRange, pb.DeleteRangeRequest.create(ALL));
+  }
+}
+
 async function catchUp({ channels, pids }) {
   const states = await Promise.all(channels.map((channel) => channel.unary(pb.Maintenance.methods.status, {})));
   const leads = states.map(({ header, leader }) => header.memberId === leader);
@@ -75,6 +85,18 @@ const cases = [
     ...{ keys: 2000, bytes: 5000, atOnce: 20 },
     next: ({ channels: [channel] }) => Promise.all(Array.from({ length: 6 }, () => range(channel, ALL))),
   },
+  {
+    name: '6 lists of 9 MB at a time, in descending order',
+    ...{ keys: 1800, bytes: 5000, atOnce: 20 },
+    next: ({ channels: [channel] }) =>
+      Promise.all(Array.from({ length: 6 }, () => range(channel, { ...ALL, sortOrder: pb.SortOrder.DESCEND }))),
+  },
+  {
+    name: '200 values of 1 MiB, read all at once',
+    ...{ keys: 200, bytes: MIB, atOnce: 4 },
+    next: ({ channels: [channel] }) => Promise.all(Array.from({ length: 200 }, (_, i) => range(channel, { key: Buffer.from(`k/${i}`) }))),
+  },
+  { name: 'a delete of 100 MB under a watcher with prev_kv', keys: 20_000, bytes: 5000, atOnce: 20, next: deleteWatched },
   { name: 'a copy of 100 MB', keys: 20_000, bytes: 5000, atOnce: 20, next: ({ channels: [channel] }) => copy(channel) },
   {
     name: 'a delete of 400,000 keys',
