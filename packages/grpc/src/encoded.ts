@@ -8,11 +8,6 @@ export class Encoded {
   constructor(bytes: Uint8Array) {
     this.bytes = bytes;
   }
-
-  /** Of bytes that are one message: that, without its prefix. */
-  get message(): Uint8Array {
-    return this.bytes.subarray(PREFIX_BYTES);
-  }
 }
 
 /** Puts one message together from pieces. */
@@ -23,6 +18,11 @@ export class EncodedMessage extends Encoded {
   constructor(byteLength: number) {
     super(Buffer.allocUnsafeSlow(PREFIX_BYTES + byteLength));
     writePrefix(this.bytes, 0, byteLength);
+  }
+
+  /** Without its prefix. */
+  get message(): Uint8Array {
+    return this.bytes.subarray(PREFIX_BYTES);
   }
 
   add(piece: Uint8Array): void {

@@ -10,7 +10,7 @@ const PART = { items: 512, bytes: 1 << 20 } as const;
 /** A pair of a range, or one that was deleted: an answer that may be long consists of them. */
 type Pairs = readonly mvccpb.KeyValue[];
 
-export function* encodedRange(response: pb.RangeResponse): Steps<pb.RangeResponse | Encoded> {
+export function* encodedRange(response: pb.RangeResponse): Steps<pb.RangeResponse | EncodedMessage> {
   return isSmall(response.kvs) ? response : yield* joined(yield* partsOfRange(response));
 }
 
@@ -75,7 +75,7 @@ function* inPieces(kvs: Pairs, add: (some: mvccpb.KeyValue[]) => void): Steps<vo
   }
 }
 
-function* joined({ pieces, byteLength }: Pick<MessageParts<unknown>, 'pieces' | 'byteLength'>): Steps<Encoded> {
+function* joined({ pieces, byteLength }: Pick<MessageParts<unknown>, 'pieces' | 'byteLength'>): Steps<EncodedMessage> {
   const message = new EncodedMessage(byteLength);
   for (const piece of pieces) {
     message.add(piece);

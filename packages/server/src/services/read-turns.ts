@@ -1,14 +1,14 @@
 // Where memory is short, reads that take a while take turns: two hundred large values that are asked for at once would all be in memory before the first has
 // left. A turn lasts until the answer is encoded, so it never depends on a client. Of the reads that had to wait, a connection has one under way at a time,
 // until there is room behind its answer: a client that does not read holds up nobody but itself.
-import { type AnswerOutput, Encoded, LongAnswer, type ServerCall } from '@distrokv/grpc';
+import { type AnswerOutput, EncodedMessage, LongAnswer, type ServerCall } from '@distrokv/grpc';
 import { isInKeyOrder } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 
 /** What a read may hold for each pair that it cannot give away yet: the largest usual value. */
-const PAIR_BYTES = 2 << 20;
+const VALUE_BYTES = 2 << 20;
 
-export type RangeAnswer = pb.RangeResponse | Encoded | LongAnswer;
+export type RangeAnswer = pb.RangeResponse | EncodedMessage | LongAnswer;
 type Read = () => RangeAnswer | Promise<RangeAnswer>;
 
 export class ReadTurns {
@@ -55,7 +55,7 @@ export class ReadTurns {
     const bytes = this.#bytesFor(request);
     await new Promise<void>((begin) => {
       this.#waiting.push({ bytes, begin });
-      this.#giveBack(0);
+      this.#admit();
     });
     try {
       signal.throwIfAborted();
@@ -67,6 +67,11 @@ export class ReadTurns {
 
   #giveBack(bytes: number): void {
     this.#freeBytes += bytes;
+    this.#admit();
+  }
+
+  /** Those that wait, in order, as far as there is room. */
+  #admit(): void {
     for (let next = this.#waiting[0]; next !== undefined && next.bytes <= this.#freeBytes; next = this.#waiting[0]) {
       this.#waiting.shift();
       this.#freeBytes -= next.bytes;
@@ -77,14 +82,15 @@ export class ReadTurns {
   /** A list in the order of its keys can leave in pieces; any other is gathered whole. */
   #bytesFor(request: pb.RangeRequest): number {
     const pairs = request.rangeEnd.length === 0 || isInKeyOrder(request) ? 1 : request.limit > 0 ? request.limit : Infinity;
-    return Math.min(this.#allBytes, pairs * PAIR_BYTES);
+    return Math.min(this.#allBytes, pairs * VALUE_BYTES);
   }
 }
 
 /** Resolves when its connection has room again. */
 async function send(answer: RangeAnswer, output: AnswerOutput): Promise<void> {
   if (answer instanceof LongAnswer) return answer.write(output);
-  const message = answer instanceof Encoded ? answer.message : pb.RangeResponse.encode(answer, 0, (bytes) => output.memory.allocate(bytes));
+  const message =
+    answer instanceof EncodedMessage ? answer.message : pb.RangeResponse.encode(answer, 0, (bytes) => output.memory.allocate(bytes));
   output.begin(message.length);
   await output.add(message);
 }
