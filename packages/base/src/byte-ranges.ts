@@ -59,9 +59,18 @@ function copyView(this: Uint8Array, into: Uint8Array, at: number, start: number,
  * @internal
  */
 export function copyRange(from: Uint8Array, start: number, end: number, into: Uint8Array, at: number): number {
-  if (end - start <= LOOP_BYTES) for (let i = start, to = at; i < end; i++, to++) into[to] = from[i] as number;
-  else if (nativeCopy.call(from, into, at, start, end) !== end - start) throw new RangeError('byte range is out of bounds');
-  return at + end - start;
+  const next = at + end - start;
+  if (end - start <= LOOP_BYTES) {
+    for (let i = start, to = at; i < end; i++, to++) into[to] = from[i] as number;
+    return next;
+  }
+  if (end > from.length || next > into.length) throw new RangeError('byte range is out of bounds');
+  // Node passes a copy of a whole array on to `set`, which is ten times slower if either side is shared memory. Leaving
+  // out the last byte avoids that.
+  const last = from[end - 1] as number;
+  nativeCopy.call(from, into, at, start, end - 1);
+  into[next - 1] = last;
+  return next;
 }
 
 /**
