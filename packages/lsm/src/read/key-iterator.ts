@@ -319,17 +319,26 @@ export class RangeIterator implements KeyIterator {
         }
         olderSkipsLeft = MAX_SEQUENTIAL_VERSIONS;
       } else if (--olderSkipsLeft === 0) {
-        this.#saveProgress();
-        return undefined;
+        this.#seekPastVersions();
+        if ((skipsLeft -= MAX_SEQUENTIAL_VERSIONS) <= 0) return undefined;
+        continue;
       }
       if (isTooNew) newerSkipsLeft--;
       entries.step();
-      if (--skipsLeft === 0 || newerSkipsLeft === 0) {
+      if (--skipsLeft <= 0 || newerSkipsLeft === 0) {
         this.#saveProgress();
         return undefined;
       }
     }
     return false;
+  }
+
+  /** Moves to the key after the saved one. It does not end the step, because keys with many versions are common. */
+  #seekPastVersions(): void {
+    this.#saveProgress();
+    this.#nonBlocking?.recordProgress();
+    this.#entries.seek(this.#seekTarget, this.#range.at);
+    this.#state = 'positioned';
   }
 
   /**

@@ -69,6 +69,17 @@ function stepsOf(f: StoreFixture, request: pb.RangeRequest): number {
   return count;
 }
 
+test('a key with many versions does not end the step of a scan', async () => {
+  const f = await StoreFixture.open();
+  for (let version = 0; version < 40; version++) await f.apply(...putEach(200, String(version)));
+  const steps = stepsOf(f, all());
+  assert.ok(steps <= 10, `${steps} steps`);
+  assert.deepEqual(
+    f.range(all()).kvs.map(({ value }) => fromUtf8(value)),
+    Array(200).fill('39'),
+  );
+});
+
 test('deleted keys are scanned once, wherever they lie and whichever range crosses them next', async () => {
   const f = await StoreFixture.open();
   await f.apply(...putEach(30_000, 'v'));
