@@ -51,7 +51,7 @@ export class FakeHost implements Host {
 
   enterServerMode(): void {}
 
-  tuneGc(): void {}
+  tuneV8(): void {}
 
   onStopRequest(listener: StopListener): void {
     this.requestStop = listener;
