@@ -27,7 +27,7 @@ const peerBasics = within('server/peers', ['address', 'handshake', 'transport'])
 const chunks = {
   client: ['base', 'env/node', 'http2', 'grpc/client', 'proto', 'client', 'distrokv/open', 'distrokv/version'],
   commands: [
-    ...within('distrokv/cli', ['program', 'process-host', 'runtime/v8-flags', 'runtime/gc-scheduler', 'kv/kv', 'kv/lease-id']),
+    ...within('distrokv/cli', ['program', 'process-host', 'runtime/gc-flags', 'runtime/gc-scheduler', 'kv/kv', 'kv/lease-id']),
     ...within('distrokv/cli', ['host', 'integer', 'ports', 'dns-search', 'client/variables', 'output/record', 'output/simple']),
     'distrokv/program-file',
   ],

@@ -42,10 +42,10 @@ export interface Host {
    */
   enterServerMode(onCrash: (error: unknown) => void, memoryLimitBytes?: number): void;
   /**
-   * Sets the garbage collector and compiler flags. Call it after the server has started, because any Node module that is
+   * Applies the garbage collector settings. Call it after the server has started, because any Node module that is
    * loaded afterwards has to be compiled from source.
    */
-  tuneV8(): void;
+  tuneGc(): void;
   /**
    * Calls `listener` once: on the first SIGINT or SIGTERM, when the controlling terminal closes, or when the parent
    * process closes the IPC channel. A second signal ends the process immediately.

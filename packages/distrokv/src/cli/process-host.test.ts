@@ -59,7 +59,7 @@ test('V8 recognizes the flags that a server sets', async () => {
       `import { createProcessHost } from ${JSON.stringify(host)};
        const host = createProcessHost();
        host.enterServerMode(() => {});
-       host.tuneV8();`,
+       host.tuneGc();`,
     ],
     { stdio: ['ignore', 'pipe', 'pipe'] },
   );

@@ -6,7 +6,7 @@ import { performance } from 'node:perf_hooks';
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { isatty } from 'node:tty';
 import { setFlagsFromString } from 'node:v8';
-import { v8Flags } from './runtime/v8-flags.ts';
+import { gcFlags } from './runtime/gc-flags.ts';
 import { CommandError, usage } from './errors.ts';
 import { collectAbove, collectWhenIdle } from './runtime/gc-scheduler.ts';
 import type { Host, Input, Output, StopListener } from './host.ts';
@@ -56,8 +56,8 @@ export function createProcessHost(): Host {
       process.on('uncaughtException', crash);
       process.on('unhandledRejection', crash);
     },
-    tuneV8() {
-      for (const flag of v8Flags(process.versions.v8)) setFlagsFromString(flag);
+    tuneGc() {
+      for (const flag of gcFlags(process.versions.v8)) setFlagsFromString(flag);
     },
     onStopRequest,
     run: runProgram,

@@ -51,7 +51,7 @@ export class FakeHost implements Host {
 
   enterServerMode(): void {}
 
-  tuneV8(): void {}
+  tuneGc(): void {}
 
   onStopRequest(listener: StopListener): void {
     this.requestStop = listener;

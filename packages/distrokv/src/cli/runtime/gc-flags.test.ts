@@ -1,10 +1,10 @@
-// Tests the selection of flags by V8 version.
+// Tests the selection of garbage collector flags by V8 version.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { v8Flags } from './v8-flags.ts';
+import { gcFlags } from './gc-flags.ts';
 
 test('external memory accounting is enabled only on V8 versions known to support it', () => {
-  const counts = (version: string): boolean => v8Flags(version).includes('--external-memory-accounted-in-global-limit');
+  const counts = (version: string): boolean => gcFlags(version).includes('--external-memory-accounted-in-global-limit');
   assert.deepEqual(['13.6.233.17-node.53', '14.1.146.11', '14.6.202.34-node.59'].map(counts), [true, true, true]);
   assert.deepEqual(['11.3.244.8-node.38', '12.4.254.21', '14.10.1.1', '15.0.1', ''].map(counts), [false, false, false, false, false]);
 });
