@@ -57,6 +57,11 @@ class World {
     return () => stall.resolve();
   }
 
+  /** Makes every sync of the embedded store take `delayMs`. */
+  slowDisk(delayMs: number): void {
+    this.#disk.fs.delayBy((kind) => (kind === 'sync' ? this.time.timers.sleep(delayMs) : undefined));
+  }
+
   /** Opens the embedded store, runs `use`, and closes the store. With `crashes`, the power fails first. */
   async run<T>(
     use: (kv: Store, server: OwnServer) => Promise<T>,
@@ -237,6 +242,44 @@ test('no call sees an overdue key, even if thousands expire while the process st
       world.stallMs += 6000;
       assert.equal(await world.until(seesKey(kv)), false, name);
     }
+  });
+});
+
+test('a mass expiry delays only the calls that could observe its keys', async () => {
+  const world = new World();
+  await world.run(async (kv, server) => {
+    const channel = server.connect('member');
+    const call = <Q, R>(method: Method<Q, R, 'unary'>, request: Partial<Q>): Promise<R> =>
+      channel.unary(method, method.request.create(request));
+    const { range, deleteRange, txn } = pb.KV.methods;
+    const prefixed = (name: string) => ({ key: utf8(`${name}/`), rangeEnd: utf8(`${name}0`) });
+    const staleCount = async (name: string): Promise<number> =>
+      (await call(range, { ...prefixed(name), countOnly: true, serializable: true })).count;
+    const list: pb.RequestOp = { request: { case: 'requestRange', value: pb.RangeRequest.create(prefixed('txn')) } };
+    const nested: pb.RequestOp = { request: { case: 'requestTxn', value: pb.TxnRequest.create({ success: [list] }) } };
+    /** Each has keys under its name, which sort after those of the mass expiry, and resolves to how many it has seen. */
+    const doors: Record<string, () => Promise<number>> = {
+      range: async () => (await call(range, prefixed('range'))).count,
+      get: async () => (await call(range, { key: utf8('get/1') })).count,
+      delete: async () => (await call(deleteRange, prefixed('delete'))).deleted,
+      txn: async () =>
+        Number(JSON.stringify(await call(txn, { success: [nested] }), ['responses', 'response', 'value', 'count']).match(/\d+/)),
+      write: async () => (await kv.increment('write/1')) - 1,
+      browse: async () => (await call(browse.Browse.methods.count, { prefix: utf8('browse/') })).count,
+    };
+    const ttl = new Date(world.nowMs + 5000);
+    for (const [name, count] of [['a', 4000], ['b', 4000], ...Object.keys(doors).map((door) => [door, 150] as const)] as const)
+      await world.until(kv.setMany(Array.from({ length: count }, (_, i): Pair<string, string> => [`${name}/${i}`, '1', { ttl }])));
+    await world.until(kv.set('later/1', '1', { ttl: new Date(Number(ttl) + 1050) }));
+    world.slowDisk(5);
+    world.stallMs += Number(ttl) + 1000 - world.nowMs;
+
+    const all = call(range, { key: utf8('a'), rangeEnd: utf8('c'), countOnly: true });
+    const seen = await world.until(Promise.all(Object.values(doors).map((sees) => sees())));
+    assert.deepEqual(seen, [0, 0, 0, 0, 0, 0]);
+    while ((await world.until(staleCount('later'))) > 0) await world.time.advance(5);
+    assert.ok((await world.until(staleCount('b'))) > 0, 'neither the calls nor a later expiry waited for the mass expiry');
+    assert.equal((await world.until(all)).count, 0);
   });
 });
 

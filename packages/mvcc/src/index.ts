@@ -32,7 +32,7 @@ export { MAX_QUOTAS, type Quotas } from './quotas/quotas.ts';
 export type { RateLimits } from './quotas/rate-limits.ts';
 export { Store } from './store.ts';
 export { storeKeyspaces } from './storage/keyspaces.ts';
-export { type KeyRange, isEmptyRange, keyRange } from './key-range.ts';
+export { type KeyRange, isEmptyRange, keyRange, latin1 } from './key-range.ts';
 export type { LeaseEnd, LeaseTick } from './leases/commands.ts';
 export { type ClockReadings, type Deadline, type Expiries, msUntil } from './leases/expiries.ts';
 export { LEASES_PER_TICK, type Lease, type Leases, MAX_LEASE_TTL, MAX_TICK_MS, secondsLeft } from './leases/leases.ts';

@@ -18,9 +18,10 @@
 //
 // Invariant: a key has a deadline here exactly if its latest record has the lease `KEY_EXPIRY_LEASE`.
 import { EMPTY, VarintReader, crc32Pure, equalBytes } from '@distrokv/base';
-import type { PointReads } from '@distrokv/lsm';
+import type { KeyIterator, PointReads } from '@distrokv/lsm';
 import { KEY_EXPIRY_LEASE, type keyspb } from '@distrokv/proto';
 import { StoreError } from '../errors.ts';
+import type { KeyRange } from '../key-range.ts';
 import { StepWork, type Steps } from '../steps.ts';
 import type { StoreKeyspaces } from '../storage/keyspaces.ts';
 import { decodeRecord, varints } from '../storage/record.ts';
@@ -46,9 +47,9 @@ export interface DueKeys {
 
 /** Deadlines are stored in six bytes, which lasts until the year 10889. */
 export const MAX_DEADLINE_MS: number = 2 ** 48 - 2;
-/** `due` stops at this many keys, or at this many bytes of keys, which bounds the delay for other writes. */
-const MAX_DUE_KEYS = 1000;
-const MAX_DUE_BYTES = 256 << 10;
+/** A batch stops at this many keys, or at this many bytes of keys, which bounds the delay for other writes. */
+const MAX_DUE_KEYS = 250;
+const MAX_DUE_BYTES = 128 << 10;
 
 // The first byte of a key in the keyspace. An encoded deadline is its clock's byte followed by the time.
 const STATE_KEY = Uint8Array.of(0);
@@ -56,6 +57,8 @@ const BY_KEY = 1;
 const RUNNING_CLOCK = 2;
 const WALL_CLOCK = 3;
 const DEADLINE_BYTES = 7;
+
+const NONE_DUE: DueKeys = { keys: [], isComplete: true };
 
 /** The deadlines on one clock. */
 class Schedule {
@@ -182,14 +185,46 @@ export class Expiries {
   }
 
   *#dueOn(schedule: Schedule, nowMs: number): Steps<DueKeys> {
-    const due: keyspb.DueKey[] = [];
     const start = schedule.lowerBound;
-    const end = indexKey({ wallClock: schedule.wallClock, atMs: Math.max(0, Math.min(nowMs, MAX_DEADLINE_MS)) + 1 }, EMPTY);
-    if (schedule.size === 0 || start.compare(end) >= 0) return { keys: due, isComplete: true };
-    const entries = this.#spaces.expiries.iterator({ gte: start, lt: end, patient: true });
+    const end = indexKeyAfter(schedule, nowMs);
+    if (schedule.size === 0 || start.compare(end) >= 0) return NONE_DUE;
     // The bound is raised before the first step, so that a deadline that is added between steps lowers it again.
     schedule.lowerBound = end;
     let nextStart = start;
+    try {
+      const due = yield* this.#collect(start, end, MAX_DUE_KEYS, copyKey);
+      const [first] = due.keys;
+      nextStart = first === undefined ? end : indexKey(first, first.key);
+      return due;
+    } finally {
+      schedule.lowerTo(nextStart);
+    }
+  }
+
+  /** Returns up to `limit` keys per clock that have become due after `since`, however many were due before. */
+  *dueSince(since: ClockReadings, now: ClockReadings, limit: number): Steps<readonly keyspb.DueKey[]> {
+    const between = (schedule: Schedule, fromMs: number, toMs: number): Steps<DueKeys> =>
+      this.#collect(indexKeyAfter(schedule, Math.min(fromMs, toMs)), indexKeyAfter(schedule, toMs), limit, copyKey);
+    const running = yield* between(this.#running, since.runningMs, now.runningMs);
+    const wall = yield* between(this.#wall, since.wallMs, now.wallMs);
+    return running.keys.concat(wall.keys);
+  }
+
+  /** Returns the first `limit` due keys of a range, in key order. It visits only the deadlines of that range. */
+  dueIn({ single, from, to }: KeyRange, now: ClockReadings, limit: number): Steps<DueKeys> {
+    const start = lookupKey(from);
+    const end = single ? Buffer.concat([start, Uint8Array.of(0)]) : to === undefined ? Uint8Array.of(BY_KEY + 1) : lookupKey(to);
+    return this.#collect(start, end, limit, ({ key, value }) => {
+      const deadline = decodeDeadline(value);
+      return msUntil(deadline, now) > 0 ? undefined : indexKey(deadline, key.subarray(1));
+    });
+  }
+
+  /** Scans `[start, end)` of the keyspace. `entryOf` returns the index entry of a due key, or undefined to skip one. */
+  *#collect(start: Uint8Array, end: Uint8Array, limit: number, entryOf: (at: KeyIterator) => Buffer | undefined): Steps<DueKeys> {
+    if (Buffer.compare(start, end) >= 0) return NONE_DUE;
+    const keys: keyspb.DueKey[] = [];
+    const entries = this.#spaces.expiries.iterator({ gte: start, lt: end, patient: true });
     try {
       const work = new StepWork();
       let bytes = 0;
@@ -198,19 +233,16 @@ export class Expiries {
           yield has;
           continue;
         }
-        const entry = Buffer.from(entries.key);
-        if (yield* this.#isInForce(entry)) {
-          if (due.length === 0) nextStart = entry;
-          due.push({ key: entry.subarray(DEADLINE_BYTES), ...decodeDeadline(entry) });
+        const entry = entryOf(entries);
+        if (entry !== undefined && (yield* this.#isInForce(entry))) {
+          keys.push({ key: entry.subarray(DEADLINE_BYTES), ...decodeDeadline(entry) });
           bytes += entry.length;
         }
-        if (due.length === MAX_DUE_KEYS || bytes >= MAX_DUE_BYTES) return { keys: due, isComplete: false };
-        if (work.add(entry.length)) yield;
+        if (keys.length === limit || bytes >= MAX_DUE_BYTES) return { keys, isComplete: false };
+        if (work.add(entry?.length ?? 0)) yield;
       }
-      if (due.length === 0) nextStart = end;
-      return { keys: due, isComplete: true };
+      return { keys, isComplete: true };
     } finally {
-      schedule.lowerTo(nextStart);
       entries.close();
     }
   }
@@ -286,6 +318,15 @@ function indexKey({ wallClock, atMs }: Deadline, key: Uint8Array): Buffer {
   bytes.writeUIntBE(atMs, 1, DEADLINE_BYTES - 1);
   bytes.set(key, DEADLINE_BYTES);
   return bytes;
+}
+
+/** Returns the bound between the index entries that are due at `nowMs` and the later ones. */
+function indexKeyAfter({ wallClock }: Schedule, nowMs: number): Buffer {
+  return indexKey({ wallClock, atMs: Math.max(0, Math.min(nowMs, MAX_DEADLINE_MS)) + 1 }, EMPTY);
+}
+
+function copyKey({ key }: KeyIterator): Buffer {
+  return Buffer.from(key);
 }
 
 /** Decodes the deadline at the start of `bytes`. */

@@ -113,7 +113,7 @@ export class Chain {
       if (cost > 0) this.rateLimiter.take(call, principal);
       cost = 0;
       // The expiry barrier includes the read barrier.
-      const wait = this.#expiryBarrier(endpoint, request) ?? (barrier === 'none' ? undefined : replica.linearize());
+      const wait = this.#expiryBarrier(endpoint, request, call) ?? (barrier === 'none' ? undefined : replica.linearize());
       if (wait === undefined) result = endpoint.handler(request, call, principal);
       else {
         request = owned(request);
@@ -144,9 +144,15 @@ export class Chain {
   }
 
   /** Returns a promise if the leader is behind with deleting an expired key that the request could observe. */
-  #expiryBarrier({ expiry }: Endpoint, request: unknown): Promise<void> | undefined {
-    const keys = expiry !== 'none' && this.#expiry.isBehind() ? valueOf(expiry, request) : 'none';
-    return keys === 'all' || (keys !== 'none' && this.#expiry.isBehind(keys)) ? this.#expiry.catchUp() : undefined;
+  #expiryBarrier(endpoint: Endpoint, request: unknown, call: ServerCall): Promise<void> | undefined {
+    const { expiry } = endpoint;
+    if (expiry === 'none' || !this.#expiry.isBehind() || !this.#expiry.isBehind(expiry(request, undefined))) return undefined;
+    const context = this.#context;
+    const kept = owned(request);
+    return context.replica.linearize().then(() => {
+      const ranges = expiry(kept, authorize(context, endpoint, kept, call));
+      return this.#expiry.catchUp(ranges, call, context.admission.flowOf(call));
+    });
   }
 
   /**
@@ -209,6 +215,6 @@ function takesStream({ kind }: Method<unknown, unknown>): boolean {
   return kind === 'bidi-stream' || kind === 'client-stream';
 }
 
-function valueOf<T extends string | Uint8Array>(column: T | ((request: unknown) => T), request: unknown): T {
+function valueOf<T extends string>(column: T | ((request: unknown) => T), request: unknown): T {
   return typeof column === 'function' ? column(request) : column;
 }

@@ -8,6 +8,7 @@ import type * as proto from '@distrokv/proto';
 import { browse, etcdserverpb as pb, health, keyspb, kvservice, quotapb, usage, v3electionpb, v3lockpb } from '@distrokv/proto';
 import { KEY_EXPIRY_LEASE, type Method, type Service } from '@distrokv/proto';
 import * as audit from '../../audit/rules.ts';
+import * as observed from './observed-keys.ts';
 import { type Policy, currentUser, loggedIn, reads, readsSomeOfPrefix, root, txnAccess, writes } from './policy.ts';
 
 type ServicesIn<Module> = Module extends unknown ? Extract<Module[keyof Module], Service> : never;
@@ -48,7 +49,7 @@ const range: Policy<pb.RangeRequest, unknown> = {
   ...RANGE,
   validate: mvcc.checkRange,
   access: ({ rights }, request) => rights.checkRead(request),
-  expiry: ({ serializable, key, rangeEnd }) => (serializable ? 'none' : rangeEnd.length === 0 ? key : 'all'),
+  expiry: observed.byRange,
   keys: reads(keyOf),
   audit: audit.read(audit.readsRange),
   routes: ['kv/range'],
@@ -72,7 +73,7 @@ export const kvRows: Rows<typeof pb.KV> = {
     borrow: mvcc.readPut,
     validate: mvcc.checkPut,
     access: ({ rights }, request) => rights.checkPut(request),
-    expiry: keyOf,
+    expiry: observed.byKey,
     keys: writes(keyOf),
     audit: audit.put,
     routes: ['kv/put'],
@@ -81,7 +82,7 @@ export const kvRows: Rows<typeof pb.KV> = {
     ...NUMBERED,
     validate: mvcc.checkDeleteRange,
     access: ({ rights }, request) => rights.checkDelete(request),
-    expiry: ({ key, rangeEnd }) => (rangeEnd.length === 0 ? key : 'all'),
+    expiry: observed.byDelete,
     keys: writes(keyOf),
     audit: audit.write(({ key, rangeEnd }, response) => ({ keys: [{ op: 'delete', key, rangeEnd, deleted: response?.deleted }] })),
     routes: ['kv/deleterange'],
@@ -92,7 +93,7 @@ export const kvRows: Rows<typeof pb.KV> = {
     validate: mvcc.checkTxn,
     access: ({ rights }, request) => rights.checkTxn(request),
     barrier: (request) => (mvcc.isReadOnlyTxn(request) && !mvcc.isSerializableTxn(request) ? 'read' : 'none'),
-    expiry: (request) => (mvcc.isSerializableTxn(request) ? 'none' : 'all'),
+    expiry: observed.byTxn,
     keys: { mayRead: true, accessOf: txnAccess },
     audit: audit.write((txn, response) => audit.describeWrite({ txn, changes: [] }, response)),
     routes: ['kv/txn'],
@@ -105,7 +106,7 @@ const keysRows: Rows<typeof keyspb.Keys> = {
     ...NUMBERED,
     validate: mvcc.checkWrite,
     access: ({ rights }, request) => rights.checkChanges(request),
-    expiry: ({ txn, changes }) => (txn === undefined && changes.length === 1 ? changes[0]?.key : undefined) ?? 'all',
+    expiry: observed.byWrite,
     keys: writes(({ changes, txn }) => changes[0]?.key ?? (txn && txnAccess(txn).key)),
     audit: audit.write(audit.describeWrite),
     routes: ['keys/write'],
@@ -114,7 +115,7 @@ const keysRows: Rows<typeof keyspb.Keys> = {
     ...READ,
     validate: ({ keys }) => mvcc.checkKeyCount(keys.length),
     access: (user, { keys }) => (keys.length === 0 ? loggedIn(user) : keys.map((key) => user.rights.checkRead({ key, rangeEnd: EMPTY }))),
-    expiry: ({ keys }) => (keys.length === 1 ? keys[0] : undefined) ?? 'all',
+    expiry: observed.byKeys,
     keys: reads(({ keys }) => keys[0]),
     audit: audit.read(({ keys }) => ({ keys: keys.map((key) => ({ op: 'get', key })) })),
     routes: ['keys/expiries'],
@@ -258,14 +259,14 @@ const legacyRows: Rows<typeof kvservice.KVService> = {
 const BY_PREFIX = { access: readsSomeOfPrefix, keys: reads(prefixOf), audit: audit.read(audit.readsPrefix) } as const;
 
 const browseRows: Rows<typeof browse.Browse> = {
-  list: { ...RANGE, ...BY_PREFIX, expiry: ifSerializable('none', 'all'), routes: ['browse/list'] },
-  count: { ...RANGE, ...BY_PREFIX, expiry: ifSerializable('none', 'all'), routes: ['browse/count'] },
-  search: { ...RANGE, ...BY_PREFIX, expiry: ifSerializable('none', 'all'), routes: ['browse/search'] },
+  list: { ...RANGE, ...BY_PREFIX, expiry: observed.byPrefix, routes: ['browse/list'] },
+  count: { ...RANGE, ...BY_PREFIX, expiry: observed.byPrefix, routes: ['browse/count'] },
+  search: { ...RANGE, ...BY_PREFIX, expiry: observed.byPrefix, routes: ['browse/search'] },
   author: {
     ...READ,
     validate: ({ key }) => mvcc.checkRange(pb.RangeRequest.create({ key })),
     access: ({ rights }, { key }) => rights.checkRead({ key, rangeEnd: EMPTY }),
-    expiry: keyOf,
+    expiry: observed.byKey,
     keys: reads(keyOf),
     audit: audit.read(audit.key('get', keyOf)),
     routes: ['browse/author'],

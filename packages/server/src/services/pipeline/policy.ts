@@ -1,6 +1,6 @@
 // The columns of the method table (`methods.ts`), and the values that its rows share.
 import { prefixEnd } from '@distrokv/base';
-import type { Auth } from '@distrokv/mvcc';
+import type { Auth, KeyRange } from '@distrokv/mvcc';
 import type { MessageType, etcdserverpb as pb } from '@distrokv/proto';
 import type { Rule } from '../../audit/rules.ts';
 import type { Credentials } from '../../auth/authenticator.ts';
@@ -36,8 +36,8 @@ export interface Policy<Request, Response> {
    * because a lagging member may not have applied AuthEnable, or the revocation of a role, yet.
    */
   readonly barrier: ByRequest<Request, 'none' | 'read' | 'recheck'>;
-  /** Which expired keys the leader must delete before it serves the call: all, none, or one. */
-  readonly expiry: ByRequest<Request, 'all' | 'none' | Uint8Array>;
+  /** The keys that the call can observe. The leader deletes those of them that have expired before it serves the call. */
+  readonly expiry: 'none' | ((request: Request, principal: Principal | undefined) => readonly KeyRange[]);
   /** How a request counts in the traffic by key. Administrative calls do not count. */
   readonly keys: Keys<Request> | undefined;
   readonly audit: Rule<Request, Response>;

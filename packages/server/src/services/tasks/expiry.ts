@@ -4,9 +4,14 @@
 // due, and the running clock for the TTLs of keys. Due keys are swept ten times a second. That is not enough after a
 // start, after a stall of the process, or when very many keys are due at once. Requests therefore check `isBehind`, and
 // wait for `catchUp` rather than see a key long after its time.
-import { type ClockReadings, MAX_TICK_MS, msUntil } from '@distrokv/mvcc';
+//
+// One client's mass expiry must not delay the others. One small batch is in the log at a time, so writes pass between
+// batches. Besides the oldest due keys, a batch takes those that requests are waiting for, round-robin by flow, and
+// those that have become due since the previous batch.
+import { FairQueue } from '@distrokv/base';
+import { type ClockReadings, type KeyRange, MAX_TICK_MS, type Steps, latin1, msUntil } from '@distrokv/mvcc';
 import type { keyspb } from '@distrokv/proto';
-import { runInSlices } from '../../common/time-slices.ts';
+import { type Cancellable, runInSlices, schedulerOf } from '../../common/time-slices.ts';
 import { ClockDriver } from './clock-driver.ts';
 import { leaseDeadlines } from './lease-deadlines.ts';
 import { type Sweep, type SweepContext, Sweeper, isLeading } from './sweeper.ts';
@@ -24,6 +29,18 @@ const TICK_PERIOD_MS = 250;
 const MAX_SWEEP_AGE_MS = 400;
 /** The only member of a cluster needs no such limit, so its TTLs are exact even if the process stalls. */
 const MAX_RUNNING_TICK_MS = 700;
+/** How many keys a batch takes out of turn, from requests and again from those that have just become due. */
+const KEYS_OUT_OF_TURN = 100;
+/** A request that can observe more overdue keys than this is part of the mass expiry, and waits for its end. */
+const MAX_KEYS_PER_REQUEST = 5000;
+/** `isBehind` looks up at most this many keys. */
+const MAX_LOOKUPS = 16;
+
+/** Overdue keys that a request is waiting for. */
+interface Wanted {
+  readonly keys: readonly keyspb.DueKey[];
+  isDeleted: boolean;
+}
 
 /** The time as of which no key was due. The wall clock is kept too, because it runs while the machine sleeps. */
 interface Instant {
@@ -36,6 +53,7 @@ export class ExpiryTask {
   readonly #leaseClock: ClockDriver<{ readonly more: boolean }>;
   readonly #runningClock: ClockDriver<unknown>;
   readonly #sweepers: Readonly<Record<'leaseTicks' | 'leases' | 'keys', Sweeper>>;
+  readonly #wanted = new FairQueue<Wanted>();
   #swept: Instant = { monotonicMs: -Infinity, wallMs: -Infinity };
 
   constructor(context: SweepContext & { readonly config: { readonly electionMs: number } }) {
@@ -95,21 +113,66 @@ export class ExpiryTask {
     return { wallMs, runningMs: runningMs + 1, marginMs: this.#context.replica.isCurrent ? 0 : MAX_RUNNING_TICK_MS };
   }
 
-  /** Returns whether a request might see an overdue key. `key` is its only key, if it has just one. */
-  isBehind(key?: Uint8Array): boolean {
+  /** Returns whether a request might see an overdue key in `ranges`, or in the whole store. */
+  isBehind(ranges?: readonly KeyRange[]): boolean {
     const { store, replica } = this.#context;
     if (store.expiries.size === 0 || (replica.leader !== undefined && !isLeading(this.#context)) || this.#isSweptAt(this.#instant))
       return false;
-    if (key === undefined) return true;
-    const deadline = store.expiries.get(key);
-    return deadline !== undefined && msUntil(deadline, this.now) <= 0;
+    if (ranges === undefined || ranges.length > MAX_LOOKUPS) return true;
+    return ranges.some(({ single, from }) => {
+      const deadline = single ? store.expiries.get(from) : undefined;
+      return !single || (deadline !== undefined && msUntil(deadline, this.now) <= 0);
+    });
   }
 
-  /** Resolves when the keys that were overdue at the call are deleted, or if this member cannot delete them. */
-  async catchUp(): Promise<void> {
-    await this.#context.replica.linearize();
+  /**
+   * Resolves when the keys in `ranges` that were overdue at the call are deleted, or if this member cannot delete them.
+   * The caller must have passed the read barrier. The search for those keys runs in the time slices of `flow`.
+   */
+  catchUp(ranges: readonly KeyRange[], caller: Cancellable, flow: string): Promise<void> {
     const instant = this.#instant;
-    while (isLeading(this.#context) && !this.#isSweptAt(instant)) if (!(await this.#sweepers.keys.nextBatch())) return;
+    const steps = this.#deleteOverdue(ranges, flow);
+    const isNeeded = (): boolean => isLeading(this.#context) && !this.#isSweptAt(instant);
+    return schedulerOf(this.#context.env).runAsync(runWhile(isNeeded, steps), caller, () => flow);
+  }
+
+  *#deleteOverdue(ranges: readonly KeyRange[], flow: string): Steps<void> {
+    const { now } = this;
+    let count = 0;
+    for (let range of ranges) {
+      for (let isComplete = false; !isComplete;) {
+        if (count >= MAX_KEYS_PER_REQUEST) return void (yield* this.#sweepUntil(() => false));
+        const due = yield* this.#context.store.expiries.dueIn(range, now, KEYS_OUT_OF_TURN);
+        const last = due.keys.at(-1);
+        if (last === undefined) break;
+        const wanted: Wanted = { keys: due.keys, isDeleted: false };
+        this.#wanted.push(flow, wanted);
+        if (!(yield* this.#sweepUntil(() => wanted.isDeleted))) return;
+        count += due.keys.length;
+        isComplete = due.isComplete || range.single;
+        range = { ...range, from: Buffer.concat([last.key, Uint8Array.of(0)]) };
+      }
+      yield;
+    }
+  }
+
+  /** Returns false if a batch fails or is stuck. */
+  *#sweepUntil(isDone: () => boolean): Steps<boolean> {
+    const batch = { hasSucceeded: true };
+    while (batch.hasSucceeded && !isDone()) yield this.#sweepers.keys.nextBatch().then((result) => (batch.hasSucceeded = result));
+    return batch.hasSucceeded;
+  }
+
+  #takeWanted(): Wanted[] {
+    const taken: Wanted[] = [];
+    for (let count = 0; count < KEYS_OUT_OF_TURN;) {
+      const wanted = this.#wanted.next();
+      if (wanted === undefined) break;
+      taken.push(wanted);
+      // Long keys count as several, which bounds the size of the command.
+      for (const { key } of wanted.keys) count += 1 + (key.length >>> 10);
+    }
+    return taken;
   }
 
   get #instant(): Instant {
@@ -141,6 +204,7 @@ export class ExpiryTask {
   #dueKeys(): Sweep {
     const { env, logger, replica, store } = this.#context;
     const startMs = env.clock.monotonicMs();
+    let previous: ClockReadings | undefined;
     const periodMs = (maxMs: number): number => Math.min(maxMs, (env.clock.monotonicMs() - startMs) / 4);
     return {
       delayMs: () => (store.expiries.size === 0 ? Infinity : Math.max(MIN_PERIOD_MS, periodMs(SWEEP_PERIOD_MS))),
@@ -150,12 +214,35 @@ export class ExpiryTask {
         return isLeader;
       },
       batch: async () => {
-        const instant = this.#instant;
-        const { keys, isComplete } = await runInSlices(env, store.expiries.due(this.now), undefined);
+        const [instant, now] = [this.#instant, this.now];
+        const { keys: oldest, isComplete } = await runInSlices(env, store.expiries.due(now), undefined);
+        const newest = isComplete ? [] : await runInSlices(env, store.expiries.dueSince(previous ?? now, now, KEYS_OUT_OF_TURN), undefined);
+        previous = now;
+        const wanted = this.#takeWanted();
+        const keys = distinct([...oldest, ...newest, ...wanted.flatMap((one) => one.keys)]);
         if (keys.length > 0) await replica.propose({ kind: 'expire', request: { fromMs: 0, toMs: 0, keys } });
+        for (const one of wanted) one.isDeleted = true;
         if (isComplete) this.#swept = instant;
         return isComplete;
       },
     };
+  }
+}
+
+/** Keeps the last of the elements that have the same key and deadline. */
+function distinct(keys: readonly keyspb.DueKey[]): keyspb.DueKey[] {
+  return [...new Map(keys.map((due) => [`${due.atMs}:${latin1(due.key)}`, due])).values()];
+}
+
+/** Runs `steps` until they end or are no longer needed. */
+function* runWhile(isNeeded: () => boolean, steps: Steps<void>): Steps<void> {
+  try {
+    while (isNeeded()) {
+      const step = steps.next();
+      if (step.done === true) return;
+      yield step.value;
+    }
+  } finally {
+    steps.return();
   }
 }
