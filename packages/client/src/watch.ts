@@ -79,8 +79,9 @@ export async function* watch(pool: Pool, key: BytesLike, options: WatchOptions):
     let routed: RoutedStream<pb.WatchRequest, pb.WatchResponse> | undefined;
     /** Set if the server rejected the token. The watch then retries at once with a new one. */
     let tokenExpired = false;
+    let sentMetadata: Readonly<Record<string, string>> | undefined;
     try {
-      const sentMetadata = await pool.tokenSource?.metadata();
+      sentMetadata = await pool.tokenSource?.metadata();
       const metadata = { hasleader: 'true' };
       routed = await pool.openStream(pb.Watch.methods.watch, { metadata, ...(options.signal && { signal: options.signal }) });
       for await (const response of readResponses(pool, routed, createRequest(key, options, nextRevision))) {
@@ -107,7 +108,10 @@ export async function* watch(pool: Pool, key: BytesLike, options: WatchOptions):
       }
     } catch (error) {
       if (isAborted()) return;
-      if (!isTransient(error)) throw routed?.translateError(error) ?? error;
+      // A member fails the stream if authentication is enabled after the watch was created.
+      if (error instanceof GrpcError)
+        tokenExpired = (await pool.tokenSource?.invalidateIfRejected(error.message, sentMetadata ?? {})) === true;
+      if (!tokenExpired && !isTransient(error)) throw routed?.translateError(error) ?? error;
     } finally {
       routed?.end();
     }

@@ -38,6 +38,11 @@ export interface ServerCall {
    */
   readonly signal: AbortSignal;
   /**
+   * Ends the call with `error` without waiting for the handler, for which the call is then canceled. Messages that are
+   * already queued are still sent, and later ones are dropped. It has no effect if the call has ended.
+   */
+  abort(error: GrpcError): void;
+  /**
    * Adds metadata to the response headers. It has no effect once the first message has been sent.
    *
    * @throws GrpcError `invalid-argument` if a name or value is invalid.

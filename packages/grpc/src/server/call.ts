@@ -114,8 +114,12 @@ export abstract class Call implements ServerCall, Expirable {
   }
 
   onDeadline(): void {
+    if (!this.done) this.abort(new GrpcError('deadline-exceeded', 'context deadline exceeded'));
+  }
+
+  abort(error: GrpcError): void {
     if (this.done) return;
-    this.fail(new GrpcError('deadline-exceeded', 'context deadline exceeded'));
+    this.fail(error);
     this.cancel(); // The handler may still be running.
   }
 

@@ -26,12 +26,14 @@ import { roleBytes, userBytes } from './sizes.ts';
 /** The name of both the superuser and the role that grants every permission. */
 const ROOT = 'root';
 
-/** The notifications that a token store needs. */
+/** Notifications of changes. Each is called while its command is being applied, and must not throw. */
 export interface AuthListener {
   /** Called when authentication is enabled or disabled. */
   onSwitch(): void;
   /** Called when a user is deleted or the user's password changes. */
   onUserChanged(name: string): void;
+  /** Called with the users who have been deleted, or whose permissions may have changed. */
+  onRightsChanged(names: readonly string[]): void;
   /** Called on every member when a user has authenticated with one of them, so that the token is valid cluster-wide. */
   onToken(name: string, token: string): void;
 }
@@ -40,7 +42,7 @@ export class Auth {
   readonly #spaces: StoreKeyspaces;
   readonly #users: Map<string, authpb.User>;
   readonly #roles: Map<string, authpb.Role>;
-  /** Caches each user's merged permissions. Cleared whenever the auth revision changes. */
+  /** Caches each user's merged permissions. An entry is dropped when they may have changed. */
   readonly #permissions = new Map<string, UserPermissions>();
   #enabled: boolean;
   #revision: number;
@@ -202,7 +204,7 @@ export class Auth {
     this.#count(this.#requireUser(name), -1);
     this.#users.delete(name);
     deleteUser(this.#spaces.writer, this.#spaces.meta, name);
-    this.#changed();
+    this.#changed([name]);
     for (const listener of this.#listeners) listener.onUserChanged?.(name);
   }
 
@@ -221,7 +223,7 @@ export class Auth {
     if (user.roles.includes(role)) return;
     const roles = [...user.roles, role].sort((a, b) => compareBytes(utf8(a), utf8(b)));
     this.#putUser(name, { ...user, roles });
-    this.#changed();
+    this.#changed([name]);
   }
 
   #revokeRole({ name, role }: pb.AuthUserRevokeRoleRequest): void {
@@ -229,7 +231,7 @@ export class Auth {
     const user = this.#requireUser(name);
     if (!user.roles.includes(role)) throw new ApiError('role-not-granted');
     this.#putUser(name, withoutRole(user, role));
-    this.#changed();
+    this.#changed([name]);
   }
 
   #addRole({ name }: pb.AuthRoleAddRequest): void {
@@ -244,8 +246,9 @@ export class Auth {
     this.#count(this.#requireRole(role), -1);
     this.#roles.delete(role);
     deleteRole(this.#spaces.writer, this.#spaces.meta, role);
-    for (const [name, user] of this.#users) if (user.roles.includes(role)) this.#putUser(name, withoutRole(user, role));
-    this.#changed();
+    const holders = this.#holdersOf(role);
+    for (const name of holders) this.#putUser(name, withoutRole(this.#requireUser(name), role));
+    this.#changed(holders);
   }
 
   #grantPermission({ name, perm }: pb.AuthRoleGrantPermissionRequest): void {
@@ -255,7 +258,7 @@ export class Auth {
     const others = role.keyPermission.filter((existing) => !isSameRange(existing, perm));
     const keyPermission = [...others, perm].sort((a, b) => compareBytes(a.key, b.key) || compareBytes(a.rangeEnd, b.rangeEnd));
     this.#putRole(name, { ...role, keyPermission });
-    this.#changed();
+    this.#changed(this.#holdersOf(name));
   }
 
   #revokePermission({ role: name, ...range }: pb.AuthRoleRevokePermissionRequest): void {
@@ -263,7 +266,11 @@ export class Auth {
     const keyPermission = role.keyPermission.filter((existing) => !isSameRange(existing, range));
     if (keyPermission.length === role.keyPermission.length) throw new ApiError('permission-not-granted');
     this.#putRole(name, { ...role, keyPermission });
-    this.#changed();
+    this.#changed(this.#holdersOf(name));
+  }
+
+  #holdersOf(role: string): string[] {
+    return [...this.#users].filter(([, { roles }]) => roles.includes(role)).map(([name]) => name);
   }
 
   #requireUser(name: string): authpb.User {
@@ -303,10 +310,12 @@ export class Auth {
     this.#recordsSum = (this.#recordsSum + sign * crc32Pure(isUser ? authpb.User.encode(record) : authpb.Role.encode(record))) | 0;
   }
 
-  #changed(): void {
+  /** `affected` are the users whose permissions may have changed. */
+  #changed(affected: readonly string[] = []): void {
     this.#revision++;
-    this.#permissions.clear();
+    for (const name of affected) this.#permissions.delete(name);
     this.#write();
+    if (affected.length > 0) for (const listener of this.#listeners) listener.onRightsChanged?.(affected);
   }
 
   #write(): void {

@@ -30,14 +30,18 @@ export class UserPermissions {
     return this.isRoot || this.#reads.covers(prefix.length === 0 ? ZERO : prefix, prefixEnd(prefix) ?? ZERO);
   }
 
+  reads({ key, rangeEnd }: Range): boolean {
+    return this.isRoot || this.#reads.covers(key, rangeEnd);
+  }
+
   writes(key: Uint8Array): boolean {
     return this.isRoot || this.#writes.has(key);
   }
 
   // Each check throws `ApiError` with code `permission-denied`.
 
-  checkRead({ key, rangeEnd }: Range): void {
-    if (!this.isRoot && !this.#reads.covers(key, rangeEnd)) throw new ApiError('permission-denied');
+  checkRead(range: Range): void {
+    if (!this.reads(range)) throw new ApiError('permission-denied');
   }
 
   checkWrite({ key, rangeEnd }: Range): void {

@@ -10,6 +10,7 @@
 //    auth revision (`authenticator.ts`, `principal.ts`).
 // 4. The handler checks the request against those permissions. A write also carries its principal into the Raft log and
 //    is checked again when it is applied, because a permission may be revoked in between.
+// 5. A stream or a long wait is checked again whenever its user's permissions change (`revocations.ts`).
 //
 // Each member decides from its own copy of the state, which may lag. A member therefore serves nothing until it is
 // ready (`replica/readiness.ts`), and it catches up before it rejects a token that is newer than its state.
@@ -22,8 +23,10 @@ import type { Auth, Store } from '@distrokv/mvcc';
 import { type ServerConfig, serverDefaults } from '../common/config.ts';
 import type { Replica } from '../replica/replica.ts';
 import { Authenticator } from './authenticator.ts';
+import { FailedLoginLog } from './failed-logins.ts';
 import { Passwords } from './passwords.ts';
 import { peerPortWarning } from './peer-port-warning.ts';
+import { Revocations } from './revocations.ts';
 import { RootPassword, type RootPasswordOptions } from './root-password.ts';
 import { SimpleTokens } from './simple-tokens.ts';
 import type { Tokens } from './tokens.ts';
@@ -40,8 +43,10 @@ export interface AuthenticationOptions {
 
 export class Authentication {
   readonly authenticator: Authenticator;
+  readonly revocations: Revocations;
   readonly tokens: Tokens;
   readonly passwords: Passwords;
+  readonly failedLogins: FailedLoginLog;
   /** Undefined without `--root-password-file`. */
   readonly rootPassword: RootPassword | undefined;
   readonly #auth: Auth;
@@ -50,6 +55,7 @@ export class Authentication {
   constructor({ env, logger, config, store, replica, tokens }: AuthenticationOptions) {
     const { tokenTtlMs = serverDefaults.tokenTtlMs, bcryptCost = serverDefaults.bcryptCost } = config;
     this.passwords = new Passwords(env, bcryptCost);
+    this.failedLogins = new FailedLoginLog(env.timers, logger);
     this.tokens = tokens?.(store.auth) ?? new SimpleTokens({ env, store, replica, ttlMs: tokenTtlMs });
     this.authenticator = new Authenticator({
       auth: store.auth,
@@ -57,6 +63,7 @@ export class Authentication {
       acceptsCertificates: config.clientTls?.clientCertAuth === true,
       replica,
     });
+    this.revocations = new Revocations(store.auth, this.authenticator);
     const path = config.rootPasswordFile;
     this.rootPassword =
       path === undefined ? undefined : new RootPassword({ env, logger, path, auth: store.auth, passwords: this.passwords, replica });
@@ -75,6 +82,7 @@ export class Authentication {
   async stop(): Promise<void> {
     this.rootPassword?.stop();
     this.tokens.stop();
+    this.failedLogins.stop();
     await this.passwords.stop();
   }
 }

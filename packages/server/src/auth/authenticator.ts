@@ -6,7 +6,10 @@ import type { TokenOwner, Tokens } from './tokens.ts';
 import { Principal } from './principal.ts';
 
 /** The parts of a call that identify the caller. */
-export type Credentials = Pick<ServerCall, 'isOwnProcess' | 'metadata' | 'peerCommonName'> & Partial<Pick<ServerCall, 'peer'>>;
+export interface Credentials extends Pick<ServerCall, 'isOwnProcess' | 'metadata' | 'peerCommonName'>, Partial<Pick<ServerCall, 'peer'>> {
+  /** Set for a long call that remains its user's after its token has expired. See `revocations.ts`. */
+  tracked?: { readonly user: string | undefined } | undefined;
+}
 
 export interface AuthenticatorOptions {
   readonly auth: Auth;
@@ -33,9 +36,10 @@ export class Authenticator {
 
   /** Returns the principal of a call. Throws ApiError `invalid-auth-token` if the token is unknown or has expired. */
   identify(call: Credentials): Principal {
-    const { isOwnProcess, metadata, peerCommonName } = call;
+    const { isOwnProcess, metadata, peerCommonName, tracked } = call;
     // The process that embeds the member can access the data directory anyway, so it acts as root.
     if (isOwnProcess === true) return this.#principalForName(ROOT);
+    if (tracked?.user !== undefined) return this.#principalForName(tracked.user);
     const token = tokenOf(metadata);
     if (token !== undefined) {
       const owner = this.#options.tokens.ownerOf(token);
@@ -76,10 +80,11 @@ export class Authenticator {
     });
   }
 
-  #principalForToken({ name, revision, isHeard }: TokenOwner): Principal {
+  #principalForToken({ name, revision, isHeard, isRevoked }: TokenOwner): Principal {
     const { auth } = this.#options;
     if (revision !== undefined && revision > auth.revision && isHeard !== true) throw new ApiError('invalid-auth-token');
-    return new Principal(auth, name, revision !== undefined && revision < auth.revision);
+    if (isRevoked?.() === true) throw new ApiError('invalid-auth-token');
+    return new Principal(auth, name, isRevoked === undefined && revision !== undefined && revision < auth.revision);
   }
 
   #principalForName(name: string): Principal {

@@ -43,7 +43,7 @@ interface Fixture {
 
 function setUp(): Fixture {
   const env = createMemoryEnv({ seed: 1 });
-  const auth = { revision: 7 };
+  const auth = { revision: 7, user: () => undefined };
   return {
     env,
     auth,
@@ -55,7 +55,7 @@ function setUp(): Fixture {
         privateKeyFile: keys === 'public' ? undefined : await write(env, '/private', privateKey),
         publicKeyFile: keys === 'private' || publicKey === '' ? undefined : await write(env, '/public', publicKey),
       };
-      return (await loadJwtTokens(env, config))(auth as Auth);
+      return (await loadJwtTokens(env, config))(auth as unknown as Auth);
     },
   };
 }

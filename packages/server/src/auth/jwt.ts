@@ -1,9 +1,21 @@
 // JSON Web Tokens (RFC 7519), with all signing methods that etcd supports.
 //
 // A JWT is self-contained: members need not store it, and any holder of the signing key can issue one. It expires at a
-// fixed time and cannot be revoked. However, it names the auth revision at which it was issued, and a token with an
-// older revision grants no access to keys.
-import { type KeyObject, constants, createHmac, createPrivateKey, createPublicKey, sign, timingSafeEqual, verify } from 'node:crypto';
+// fixed time. It names the auth revision at which it was issued, and in etcd a token with an older revision grants no
+// access to keys, so that any change to any user makes everyone log in again. That rule applies here only to tokens
+// from other issuers. A member adds a `credential` claim, which identifies the user's stored password hash. Such a token
+// has the user's current permissions for as long as that hash is unchanged, like a simple token.
+import {
+  type KeyObject,
+  constants,
+  createHash,
+  createHmac,
+  createPrivateKey,
+  createPublicKey,
+  sign,
+  timingSafeEqual,
+  verify,
+} from 'node:crypto';
 import { promisify } from 'node:util';
 import { messageOf } from '@distrokv/base';
 import { type Clock, type Env, type FileSystem, normalizePem } from '@distrokv/env';
@@ -152,7 +164,8 @@ class JwtTokens implements Tokens {
   async give(name: string): Promise<string> {
     const { auth, clock, config, signer } = this.#options;
     if (signer.sign === undefined) throw new GrpcError('unknown', 'auth: token signing attempted with verify-only key');
-    const claims = { username: name, revision: auth.revision, exp: Math.floor((clock.wallMs() + config.ttlMs) / 1000) };
+    const exp = Math.floor((clock.wallMs() + config.ttlMs) / 1000);
+    const claims = { username: name, revision: auth.revision, exp, credential: credentialOf(auth, name) };
     const signingInput = [{ alg: config.signMethod, typ: 'JWT' }, claims]
       .map((part) => Buffer.from(JSON.stringify(part)).toString('base64url'))
       .join('.');
@@ -166,14 +179,21 @@ class JwtTokens implements Tokens {
   #verify(token: string): CachedToken | undefined {
     const [header, payload, signature, extra] = token.split('.');
     if (header === undefined || payload === undefined || signature === undefined || extra !== undefined) return undefined;
-    const { config, signer, clock } = this.#options;
+    const { auth, config, signer, clock } = this.#options;
     if (decodeSegment(header)?.['alg'] !== config.signMethod) return undefined;
     if (!signer.verify(Buffer.from(`${header}.${payload}`), Buffer.from(signature, 'base64url'))) return undefined;
-    const { username, revision, exp, nbf } = decodeSegment(payload) ?? {};
+    const { username, revision, exp, nbf, credential } = decodeSegment(payload) ?? {};
     if (typeof username !== 'string' || !isRevision(revision) || !isOptionalTime(exp) || !isOptionalTime(nbf)) return undefined;
     if (nbf !== undefined && clock.wallMs() < nbf * 1000) return undefined;
-    return { name: username, revision, visitor: undefined, expiresAtMs: exp === undefined ? Infinity : exp * 1000 };
+    const isRevoked = typeof credential === 'string' ? () => credentialOf(auth, username) !== credential : undefined;
+    return { name: username, revision, isRevoked, visitor: undefined, expiresAtMs: exp === undefined ? Infinity : exp * 1000 };
   }
+}
+
+/** The stored hash contains a random salt, so its digest is of no use for guessing the password. */
+function credentialOf(auth: Auth, name: string): string | undefined {
+  const user = auth.user(name);
+  return user && createHash('sha256').update(user.password).digest().toString('base64url', 0, 16);
 }
 
 function isRevision(claim: unknown): claim is number {

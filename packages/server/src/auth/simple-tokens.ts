@@ -22,7 +22,7 @@ export interface SimpleTokensOptions {
   readonly ttlMs: number;
 }
 
-export class SimpleTokens implements Tokens, AuthListener {
+export class SimpleTokens implements Tokens, Partial<AuthListener> {
   readonly #options: SimpleTokensOptions;
   readonly #tokens = new Map<string, TokenEntry>();
   /** The last clock reading. It is refreshed on every tick for as long as there are tokens. */
@@ -68,7 +68,7 @@ export class SimpleTokens implements Tokens, AuthListener {
     const { env, replica, ttlMs } = this.#options;
     // Replaying the log must not revive tokens from before the restart, which may have expired long ago.
     if (logIndexOf(token) <= replica.inheritedIndex) return;
-    this.#tick();
+    this.#nowMs = env.clock.monotonicMs();
     this.#tokens.set(token, { name, revision: undefined, visitor: undefined, expiresAtMs: this.#nowMs + ttlMs });
     this.#timer ??= env.timers.every(TICK_MS, () => this.#tick());
   }

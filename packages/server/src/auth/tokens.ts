@@ -8,6 +8,11 @@ export interface TokenOwner {
   /** The auth revision at which the token was issued, or undefined if the token is valid at any revision. */
   readonly revision: number | undefined;
   /**
+   * If the token has this, it stays valid at later revisions until the result is true: its user has been deleted or has
+   * another password.
+   */
+  readonly isRevoked?: (() => boolean) | undefined;
+  /**
    * Set once this member has passed a read barrier after seeing the token. If `revision` is still ahead then, it is
    * ahead of the whole cluster, and waiting again would not help.
    */

@@ -14,9 +14,8 @@ const termsIn = (lines: string | undefined): number[] =>
 function start() {
   const env = createMemoryEnv({ seed: 1 });
   const counts = { prepared: 0, statuses: 0 };
-  const view = { prepare: () => void counts.prepared++, status: () => (isAllowed() ? leaderChange(1000 + ++counts.statuses) : undefined) };
-  let isAllowed = (): boolean => true;
-  return { env, counts, audience: new Broadcaster(env, view), forbid: () => (isAllowed = () => false) };
+  const view = { prepare: () => void counts.prepared++, status: () => leaderChange(1000 + ++counts.statuses) };
+  return { env, counts, audience: new Broadcaster(env, view) };
 }
 
 test('the source is not polled while there are no subscribers', async () => {
@@ -41,15 +40,13 @@ test('a slow subscriber skips status updates but receives every other event', as
   assert.deepEqual(termsIn((await subscriber.next()).value as string), [1, 2, 3, 1004]);
 });
 
-test('a subscriber is disconnected if it stops reading or if permissions change', async () => {
-  const { env, audience, forbid } = start();
-  const idle = audience.subscribe([])[Symbol.asyncIterator]();
+test('a subscriber is disconnected if it stops reading', async () => {
+  const { audience } = start();
+  let ends = 0;
+  const idle = audience.subscribe([], () => ends++)[Symbol.asyncIterator]();
   for (let term = 0; term <= 256; term++) audience.publish(leaderChange(term));
   assert.equal((await idle.next()).done, true);
-  const other = audience.subscribe([])[Symbol.asyncIterator]();
-  forbid();
-  await env.time.advance(250);
-  assert.equal((await other.next()).done, true);
+  assert.equal(ends, 1);
 });
 
 test('the number of subscribers is limited', () => {

@@ -13,8 +13,7 @@ const MAX_QUEUED_LINES = 256;
 export interface StatusSource {
   /** Starts collecting the data for the next call of `status`. */
   prepare(): void;
-  /** Returns the current status, or undefined to disconnect all subscribers. */
-  status(): StatusEvent | undefined;
+  status(): StatusEvent;
 }
 
 export class Broadcaster {
@@ -34,10 +33,13 @@ export class Broadcaster {
 
   /**
    * Returns a stream of JSON lines that starts with `initialEvents`. The caller must end it when the client
-   * disconnects.
+   * disconnects. `onEnd` is called once, however the stream ends.
    */
-  subscribe(initialEvents: readonly StatusEvent[]): AsyncIterable<string> & { end(): void } {
-    const subscriber = new Subscriber(() => this.#unsubscribe(subscriber));
+  subscribe(initialEvents: readonly StatusEvent[], onEnd?: () => void): AsyncIterable<string> & { end(): void } {
+    const subscriber = new Subscriber(() => {
+      this.#unsubscribe(subscriber);
+      onEnd?.();
+    });
     for (const event of initialEvents) subscriber.enqueue(encodeLine(event));
     this.#subscribers.add(subscriber);
     if (this.#timer === undefined) {
@@ -58,12 +60,7 @@ export class Broadcaster {
   }
 
   #publishStatus(): void {
-    const status = this.#source.status();
-    if (status === undefined) {
-      this.endAll();
-      return;
-    }
-    const line = encodeLine(status);
+    const line = encodeLine(this.#source.status());
     for (const subscriber of this.#subscribers) subscriber.setStatus(line);
     this.#source.prepare();
   }

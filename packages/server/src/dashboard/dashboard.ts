@@ -3,7 +3,7 @@
 import { hexId, messageOf } from '@distrokv/base';
 import { GrpcError } from '@distrokv/grpc';
 import { ApiError } from '@distrokv/mvcc';
-import type { StatusHistory, ClusterStatus, WriteResponse } from '@distrokv/pictures';
+import type { StatusHistory, WriteResponse } from '@distrokv/pictures';
 import type { Principal } from '../auth/principal.ts';
 import { isReadMethod, json, text } from '../common/http-responses.ts';
 import { credentialsOf } from '../auth/http-credentials.ts';
@@ -63,8 +63,6 @@ export class Dashboard {
   readonly #history: MetricsHistory;
   readonly #poller: ClusterPoller;
   readonly #broadcaster: Broadcaster;
-  /** The authentication state under which the current subscribers were authorized. */
-  #authVersion = '';
 
   constructor({ context, access, statusReporter, clients }: DashboardOptions) {
     const { env, config, replica } = context;
@@ -73,7 +71,7 @@ export class Dashboard {
     const urls = [...config.listenClientUrls, ...(config.listenClientHttpUrls ?? []), ...config.advertiseClientUrls].map((url) => url.text);
     this.#guard = new AccessGuard(access, urls, config.hostWhitelist ?? []);
     this.#poller = new ClusterPoller(context, () => statusReporter.observe({ withPast: false }));
-    this.#broadcaster = new Broadcaster(env, { prepare: () => this.#poller.poll(), status: () => this.#status() });
+    this.#broadcaster = new Broadcaster(env, { prepare: () => this.#poller.poll(), status: () => this.#poller.status() });
     this.#history = new MetricsHistory({
       env,
       totals: () => this.#totals(),
@@ -109,15 +107,18 @@ export class Dashboard {
   };
 
   async #stream(request: HttpRequest): Promise<HttpResponse> {
-    const rejection = await this.#authorize(request, (principal) => principal.checkKnown());
+    const check = (principal: Principal): void => principal.checkKnown();
+    const rejection = await this.#authorize(request, check);
     if (rejection !== undefined) return rejection;
-    const { config, store } = this.#context;
+    const { auth, config, store } = this.#context;
     if (this.#broadcaster.isFull) {
       const others = store.members.filter(({ name }) => name !== config.name).map(({ name }) => name);
       const advice = others.length === 0 ? 'Close one of the open dashboards.' : `Open the dashboard on ${others[0]}.`;
       return json(503, { error: `${config.name} has reached its limit of ${MAX_SUBSCRIBERS} dashboard connections. ${advice}` });
     }
     await this.#poller.fetchHistory();
+    const lateRejection = this.#rejectionOf(request, check);
+    if (lateRejection !== undefined) return lateRejection;
     const readOnly = this.#guard.readOnlyReason(request);
     const samples = this.#history.samples.map((sample) => this.#poller.withPeerActivity(sample));
     const history: StatusHistory = {
@@ -127,8 +128,8 @@ export class Dashboard {
       samples,
       leaders: this.#history.leaders,
     };
-    this.#checkAuthVersion();
-    const body = this.#broadcaster.subscribe([history]);
+    const tracked = auth.revocations.track(credentialsOf(request), { check, onRevoked: () => body.end() });
+    const body = this.#broadcaster.subscribe([history], () => tracked[Symbol.dispose]());
     request.signal.addEventListener('abort', () => body.end());
     return { status: 200, headers: { 'content-type': 'application/x-ndjson', 'cache-control': 'no-store' }, body };
   }
@@ -161,34 +162,23 @@ export class Dashboard {
 
   /** Returns an error response if authentication is enabled and the caller does not pass `check`. */
   async #authorize(request: HttpRequest, check: (principal: Principal) => void): Promise<HttpResponse | undefined> {
-    const credentials = credentialsOf(request);
     try {
-      await this.#context.auth.authenticator.catchUp(credentials);
-      const principal = principalOf(this.#context, credentials);
+      await this.#context.auth.authenticator.catchUp(credentialsOf(request));
+    } catch (error) {
+      return rejectionFor(error);
+    }
+    return this.#rejectionOf(request, check);
+  }
+
+  /** Like `#authorize`, without waiting for the member to catch up. */
+  #rejectionOf(request: HttpRequest, check: (principal: Principal) => void): HttpResponse | undefined {
+    try {
+      const principal = principalOf(this.#context, credentialsOf(request));
       if (principal !== undefined) check(principal);
       return undefined;
     } catch (error) {
-      if (error instanceof GrpcError) return json(503, { error: error.message });
-      if (!(error instanceof ApiError)) throw error;
-      return json(error.code === 'permission-denied' ? 403 : 401, { error: messageOf(error) });
+      return rejectionFor(error);
     }
-  }
-
-  #status(): ClusterStatus | undefined {
-    return this.#checkAuthVersion() ? this.#poller.status() : undefined;
-  }
-
-  /**
-   * Disconnects all subscribers and returns false if users, roles or permissions have changed. The subscribers are
-   * authorized again when they reconnect.
-   */
-  #checkAuthVersion(): boolean {
-    const { isOn, revision } = this.#context.store.auth;
-    const authVersion = `${isOn} ${revision}`;
-    if (authVersion === this.#authVersion) return true;
-    this.#authVersion = authVersion;
-    this.#broadcaster.endAll();
-    return false;
   }
 
   #totals(): Totals {
@@ -202,4 +192,10 @@ export class Dashboard {
       writes: replica.writeLatency,
     };
   }
+}
+
+function rejectionFor(error: unknown): HttpResponse {
+  if (error instanceof GrpcError) return json(503, { error: error.message });
+  if (!(error instanceof ApiError)) throw error;
+  return json(error.code === 'permission-denied' ? 403 : 401, { error: messageOf(error) });
 }

@@ -1,9 +1,10 @@
 // etcdserverpb.Auth: manages users and roles, enables and disables authentication, and issues tokens. Changes go
 // through the Raft log. Queries are linearizable reads of the local store.
-import { fromUtf8 } from '@distrokv/base';
+import { EMPTY, equalBytes, fromUtf8 } from '@distrokv/base';
 import { GrpcError, type ServerCall } from '@distrokv/grpc';
 import { ApiError, type AuthChange } from '@distrokv/mvcc';
 import { authpb, type etcdserverpb as pb } from '@distrokv/proto';
+import { AuthRounds } from './auth-rounds.ts';
 import { type ServiceContext, header, withHeader } from './context.ts';
 import { checkPassword } from './login.ts';
 import type { Principal } from '../auth/principal.ts';
@@ -21,6 +22,7 @@ export function authHandlers(context: ServiceContext): ServiceHandlers<typeof pb
   const headerOnly = (): { readonly header: pb.ResponseHeader } => ({ header: header(context, store.state.revision) });
   /** Bytes that this member's proposed changes will add to users and roles. */
   let pendingBytes = 0;
+  const rounds = new AuthRounds(context.env);
   const change = async (principal: Principal | undefined, request: AuthChange): Promise<pb.AuthUserAddResponse> => {
     if (request.method === 'authDisable' && context.config.rootPasswordFile !== undefined)
       throw new GrpcError('failed-precondition', 'to disable authentication, first restart the members without --root-password-file');
@@ -28,7 +30,9 @@ export function authHandlers(context: ServiceContext): ServiceHandlers<typeof pb
     const addedBytes = store.auth.checkChange(toPropose, pendingBytes);
     pendingBytes += addedBytes;
     try {
-      return withHeader(context, await replica.propose({ kind: 'auth', request: toPropose }, principal));
+      const propose = async (): Promise<pb.AuthUserAddResponse> => replica.propose({ kind: 'auth', request: toPropose }, principal);
+      // Writes depend on the auth revision only while authentication is enabled.
+      return withHeader(context, await (store.auth.isOn ? rounds.run(propose) : propose()));
     } finally {
       pendingBytes -= addedBytes;
     }
@@ -81,12 +85,13 @@ async function authenticate(
   call: ServerCall,
 ): Promise<pb.AuthenticateResponse> {
   const { auth, store } = context;
+  const storedHash = (): Uint8Array => store.auth.user(name)?.password ?? EMPTY;
   for (;;) {
     if (!store.auth.isOn) throw new ApiError('auth-not-enabled');
-    const { revision } = store.auth;
-    await checkPassword(context, name, password, call.signal);
+    const checked = storedHash();
+    await checkPassword(context, name, password, call);
     const token = await auth.tokens.give(name);
-    // If the auth revision has changed, the password may have changed too, so check it again.
-    if (store.auth.revision === revision) return { header: header(context, store.state.revision), token };
+    // If the password has changed in the meantime, check it again.
+    if (equalBytes(storedHash(), checked)) return { header: header(context, store.state.revision), token };
   }
 }

@@ -18,12 +18,14 @@
 // again.
 //
 // A watch is served from the local store, so it can lag behind the leader. Permissions are checked when a watcher is
-// created.
+// created, and again when those of its user change (`auth/revocations.ts`).
 import { type Deferred, Histogram, concatBytes, deferred, exponentialBounds } from '@distrokv/base';
 import { TimeSlice, type Timer } from '@distrokv/env';
 import { type Encoded, FanOut, GrpcError, type ServerStream, SharedCopies } from '@distrokv/grpc';
 import { ApiError, EventBatch, type WatchOptions, type WatchSink, type Watcher, eventBytes, isEmptyRange, keyRange } from '@distrokv/mvcc';
 import { etcdserverpb as pb, type mvccpb } from '@distrokv/proto';
+import type { Principal } from '../auth/principal.ts';
+import type { TrackedCall } from '../auth/revocations.ts';
 import { serverDefaults } from '../common/config.ts';
 import { NotReady, noLeader, serverStopped } from '../replica/errors.ts';
 import { type ServiceContext, header } from './context.ts';
@@ -141,6 +143,9 @@ const goCodes: Readonly<Record<string, string>> = {
   unauthenticated: 'Unauthenticated',
 };
 
+/** As in etcd, the reason for a denial is a gRPC status in Go's format. */
+const reasonOf = ({ status, message }: ApiError): string => `rpc error: code = ${goCodes[status] ?? 'Unknown'} desc = ${message}`;
+
 interface Watch {
   readonly watcher: Watcher;
   readonly request: pb.WatchCreateRequest;
@@ -174,6 +179,8 @@ class WatchStream implements WatchSink {
   #parked: Watcher[] = [];
   #resumeReading: () => void = () => {};
   #progressTimer: Timer | undefined;
+  /** Set from the first watcher on. */
+  #tracked: TrackedCall | undefined;
   #isEnded = false;
 
   constructor(context: ServiceContext, call: Call, service: WatchService) {
@@ -199,6 +206,7 @@ class WatchStream implements WatchSink {
     if (this.#isEnded) return;
     this.#isEnded = true;
     this.#progressTimer?.cancel();
+    this.#tracked?.[Symbol.dispose]();
     for (const { watcher } of this.#watches.values()) this.#context.store.watches.remove(watcher);
     this.#resumeReading();
     this.#flushNow();
@@ -215,6 +223,26 @@ class WatchStream implements WatchSink {
    */
   readinessLost(): void {
     if (this.#watches.size > 0) this.end(new NotReady());
+  }
+
+  /**
+   * Cancels the watchers that the user may no longer have. If that leaves none, it throws and so fails the stream
+   * instead, because etcd's Go client reports the status of a stream but not the reason for a cancellation.
+   */
+  #cancelForbidden({ rights }: Principal): void {
+    const forbidden = [...this.#watches].filter(([, { request }]) => !rights.reads(request));
+    if (forbidden.length === 0) return;
+    const error = new ApiError('permission-denied');
+    if (forbidden.length === this.#watches.size) throw error;
+    const { audit, store } = this.#context;
+    const response = { header: header(this.#context, store.watches.revision), canceled: true, cancelReason: reasonOf(error) };
+    for (const [watchId, { watcher, request }] of forbidden) {
+      store.watches.remove(watcher);
+      this.#watches.delete(watchId);
+      this.#output.add(pb.WatchResponse.create({ ...response, watchId }));
+      audit?.denied(this.#call, request, error);
+    }
+    this.#flushNow();
   }
 
   /**
@@ -236,7 +264,7 @@ class WatchStream implements WatchSink {
   // --- Client requests. ---
 
   #create(request: pb.WatchCreateRequest): void {
-    const { admission, store } = this.#context;
+    const { admission, auth, store } = this.#context;
     const revision = store.watches.revision;
     const key = request.key.length === 0 ? Uint8Array.of(0) : request.key;
     const range = keyRange(key, request.rangeEnd);
@@ -244,7 +272,8 @@ class WatchStream implements WatchSink {
       this.#send({ header: header(this.#context, revision), watchId: NO_WATCHER, created: true, canceled: true, cancelReason });
     };
     if (request.startRevision < 0) return reject('etcdserver: mvcc: required revision has been compacted');
-    const denied = this.#denialReason({ ...request, key });
+    const authorized = key === request.key ? request : { ...request, key };
+    const denied = this.#denialReason(authorized);
     if (denied !== undefined) return reject(denied);
     if (isEmptyRange(range)) return reject('mvcc: watcher range is empty');
     if (request.watchId !== 0 && this.#watches.has(request.watchId)) return reject('mvcc: duplicate watch ID provided on the WatchStream');
@@ -257,16 +286,17 @@ class WatchStream implements WatchSink {
       noDelete: request.filters.includes(pb.FilterType.NODELETE),
     };
     this.flow = admission.flowOf(this.#call);
+    this.#tracked ??= auth.revocations.track(this.#call, {
+      check: (principal) => this.#cancelForbidden(principal),
+      onRevoked: (error) => this.end(error),
+    });
     const watcher = store.watches.create(options, this, id);
-    this.#watches.set(id, { watcher, request, lastDeliveryRevision: watcher.givenAt });
+    this.#watches.set(id, { watcher, request: authorized, lastDeliveryRevision: watcher.givenAt });
     if (request.progressNotify) this.#startProgress();
     this.#send({ header: header(this.#context, revision), watchId: id, created: true });
   }
 
-  /**
-   * Returns why the client may not watch the range, or undefined if it may. As in etcd, the reason is a gRPC status in
-   * Go's format.
-   */
+  /** Returns why the client may not watch the range, or undefined if it may. */
   #denialReason(request: pb.WatchCreateRequest): string | undefined {
     try {
       authorize(this.#context, watchRows.watch, { requestUnion: { case: 'createRequest', value: request } }, this.#call);
@@ -274,7 +304,7 @@ class WatchStream implements WatchSink {
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       this.#context.audit?.denied(this.#call, request, error);
-      return `rpc error: code = ${goCodes[error.status] ?? 'Unknown'} desc = ${error.message}`;
+      return reasonOf(error);
     }
   }
 

@@ -8,6 +8,7 @@ export const anonymousCall: ServerCall = {
   peerCommonName: undefined,
   timeoutMs: undefined,
   signal: new AbortController().signal,
+  abort: () => {},
   sendMetadata: () => {},
   setTrailers: () => {},
 };

@@ -1,6 +1,7 @@
 // An authenticator that accepts no tokens, for tests that call services directly.
 import type { Store } from '@distrokv/mvcc';
 import { Authenticator } from '../auth/authenticator.ts';
+import { Revocations } from '../auth/revocations.ts';
 import type { Tokens } from '../auth/tokens.ts';
 import type { Replica } from '../replica/replica.ts';
 
@@ -13,6 +14,8 @@ const noTokens: Tokens = {
 
 export function stubAuth({ replica, store }: { readonly replica: Replica; readonly store: Store }): {
   readonly authenticator: Authenticator;
+  readonly revocations: Revocations;
 } {
-  return { authenticator: new Authenticator({ auth: store.auth, tokens: noTokens, acceptsCertificates: false, replica }) };
+  const authenticator = new Authenticator({ auth: store.auth, tokens: noTokens, acceptsCertificates: false, replica });
+  return { authenticator, revocations: new Revocations(store.auth, authenticator) };
 }

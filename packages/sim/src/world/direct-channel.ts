@@ -229,6 +229,11 @@ class DirectCall<Q, A> implements ClientStream<Q, A> {
       get signal() {
         return allowManyListeners(abort.signal);
       },
+      abort: (error) => {
+        this.#return(error);
+        abort.abort(status('cancelled', 'context canceled'));
+        this.#wakeServer();
+      },
       sendMetadata: () => {},
       setTrailers: () => {},
       requests: this.#readRequests(),
