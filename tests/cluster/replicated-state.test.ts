@@ -81,7 +81,7 @@ test('members that are restored from one backup', async (t) => {
       }
       for (const member of members) assert.doesNotMatch(cluster.process(member).output, /inconsisten|rejected a peer/);
     }
-    assert.deepEqual((await all.listQuotas()).rateLimits, [{ user: 'ada', requestsPerSecond: 6, burst: 6 }]);
+    assert.deepEqual((await all.listQuotas()).rateLimits, [{ user: 'ada', requestsPerSecond: 6, burst: 6, limits: undefined }]);
   });
 });
 

@@ -13,7 +13,7 @@ export type { Held, HoldOptions, Leadership } from './locks.ts';
 export { raiseAlarm, raiseRevision } from './migration.ts';
 export { moveLeader, type MoveLeaderOptions } from './move-leader.ts';
 export type { CallOptions, PoolOptions, TlsOptions } from './pool.ts';
-export type { QuotaCalls, SetQuotaOptions, SetRateLimitOptions } from './quotas.ts';
+export type { ListQuotasOptions, QuotaCalls, SetQuotaOptions, SetRateLimitOptions } from './quotas.ts';
 export { Backoff, type RetryOptions, retry } from './retry.ts';
 export { type FailureClass, classifyFailure, isTemporaryFailure, isThrottled } from './retry-policy.ts';
 export type { WatchOptions } from './watch.ts';

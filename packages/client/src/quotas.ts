@@ -29,6 +29,23 @@ export interface SetRateLimitOptions extends CallOptions {
    * @defaultValue `requestsPerSecond`
    */
   readonly burst?: number;
+  /**
+   * Replaces the user's limits on leases and watches: `maxLeases`, `maxLeaseTtl` in seconds, and `maxWatches` on each
+   * member. An omitted one means no limit. This needs feature level 6.
+   *
+   * @defaultValue the limits that the user has
+   */
+  readonly limits?: Partial<quotapb.UserLimits>;
+}
+
+/** Options of {@link QuotaCalls.listQuotas}. */
+export interface ListQuotasOptions extends CallOptions {
+  /**
+   * Whether to report the leases, watches and history of each user that has a rate limit.
+   *
+   * @defaultValue false
+   */
+  readonly withUserUsage?: boolean;
 }
 
 /**
@@ -46,13 +63,13 @@ export interface QuotaCalls {
   removeQuota(prefix: BytesLike, options?: CallOptions): Promise<quotapb.QuotaChangeResponse>;
   /** Creates or replaces the rate limit of an existing user. */
   setRateLimit(user: string, options: SetRateLimitOptions): Promise<quotapb.QuotaChangeResponse>;
-  /** Removes the rate limit of a user. It is refused with the status `not-found` if there is none. */
+  /** Removes all limits of a user. It is refused with the status `not-found` if there are none. */
   removeRateLimit(user: string, options?: CallOptions): Promise<quotapb.QuotaChangeResponse>;
   /**
    * Returns the quotas with their current usage, and the rate limits. A user without the root role gets its own rate
    * limit, and the quotas of the prefixes that it may read in full.
    */
-  listQuotas(options?: CallOptions): Promise<quotapb.ListQuotasResponse>;
+  listQuotas(options?: ListQuotasOptions): Promise<quotapb.ListQuotasResponse>;
 }
 
 export function createQuotaCalls(pool: Pool): QuotaCalls {
@@ -61,9 +78,9 @@ export function createQuotaCalls(pool: Pool): QuotaCalls {
     setQuota: (prefix, { maxBytes = 0, maxKeys = 0, ...call }) =>
       pool.call(setQuota, { prefix: toBytes(prefix), maxBytes, maxKeys }, 'write', call),
     removeQuota: (prefix, call = {}) => pool.call(removeQuota, { prefix: toBytes(prefix) }, 'write', call),
-    setRateLimit: (user, { requestsPerSecond, burst = 0, ...call }) =>
-      pool.call(setRateLimit, { user, requestsPerSecond, burst }, 'write', call),
+    setRateLimit: (user, { requestsPerSecond, burst = 0, limits, ...call }) =>
+      pool.call(setRateLimit, { user, requestsPerSecond, burst, limits: limits && quotapb.UserLimits.create(limits) }, 'write', call),
     removeRateLimit: (user, call = {}) => pool.call(removeRateLimit, { user }, 'write', call),
-    listQuotas: (call = {}) => pool.call(listQuotas, {}, 'read', call),
+    listQuotas: ({ withUserUsage = false, ...call } = {}) => pool.call(listQuotas, { withUserUsage }, 'read', call),
   };
 }

@@ -16,6 +16,7 @@ export const LEVELS: readonly string[] = [
   'backup timelines',
   'SSTables with separate and compressed values; counters and exact expiry; quotas and rate limits',
   'touching keys while the store is out of space; raising the revision; the digest of all replicated state; write sessions',
+  'limits on the leases and watches of a user',
 ];
 
 /**
@@ -39,6 +40,7 @@ export const LEVEL = {
   touch: 5,
   raisedRevision: 5,
   sessions: 5,
+  userLimits: 6,
 } as const;
 
 const LEVEL_KEY = utf8('level');

@@ -112,6 +112,9 @@ export function checkQuotaChange(change: NonNullable<quotapb.QuotaCommand['chang
   } else if (change.case === 'setRateLimit') {
     check('requests_per_second', change.value.requestsPerSecond, 1);
     check('burst', change.value.burst, 0);
+    check('max_leases', change.value.limits?.maxLeases ?? 0, 0);
+    check('max_lease_ttl', change.value.limits?.maxLeaseTtl ?? 0, 0);
+    check('max_watches', change.value.limits?.maxWatches ?? 0, 0);
   }
 }
 

@@ -1,6 +1,7 @@
 // Counters of what a store has done since it was opened. They feed metrics and are not replicated state, so they may
 // differ between members.
 import { Histogram, exponentialBounds } from '@distrokv/base';
+import { type PrefixLimit, Rejections, type UserLimit } from './quotas/rejections.ts';
 
 export class StoreCounts {
   /** The TTLs of granted leases, in seconds. */
@@ -16,6 +17,10 @@ export class StoreCounts {
   newKeys = 0;
   /** Commands that the quota of a prefix rejected. */
   quotaRejections = 0;
+  /** The same by prefix, whose bytes are read as Latin-1. */
+  readonly prefixRejections: Rejections<PrefixLimit> = new Rejections();
+  /** Requests that a limit of their user rejected, here or on arrival. */
+  readonly userRejections: Rejections<UserLimit> = new Rejections();
   leasesGranted = 0;
   leasesRenewed = 0;
   leasesRevoked = 0;

@@ -143,7 +143,7 @@ class Client {
     const { hash, header } = await this.call(pb.Maintenance.methods.hash, {}, member);
     const { leases } = await this.call(pb.Lease.methods.leaseLeases, {}, member);
     const { alarms } = await this.call(pb.Maintenance.methods.alarm, {}, member);
-    const { quotas, rateLimits } = await this.call(quotapb.Quotas.methods.listQuotas, {}, member);
+    const { quotas, rateLimits } = await this.call(quotapb.Quotas.methods.listQuotas, { withUserUsage: false }, member);
     return { members, hash, revision: header?.revision, leases, alarms, quotas, rateLimits };
   }
 

@@ -26,6 +26,8 @@ export const adminCommands: {
   readonly authenticate: CommandDefinition<TokenRequest, pb.AuthenticateResponse>;
   /** Changes a quota or a rate limit, or counts the existing keys of a new quota (see quotas/quotas.ts). */
   readonly quota: CommandDefinition<quotapb.QuotaCommand, quotapb.SetQuotaResponse>;
+  /** Sets a rate limit that has `limits`, which an older member would ignore in a `quota` command. */
+  readonly 'user-limits': CommandDefinition<quotapb.RateLimit, quotapb.QuotaChangeResponse>;
   readonly alarm: CommandDefinition<pb.AlarmRequest, pb.AlarmResponse>;
   /** A member publishes its name and client URLs. */
   readonly 'member-attributes': CommandDefinition<pb.Member, undefined>;
@@ -66,6 +68,16 @@ export const adminCommands: {
     addedBytes: () => 0,
     ifCorrupt: 'apply',
     apply: changeQuota,
+  },
+  'user-limits': {
+    tag: 31,
+    codec: quotapb.RateLimit,
+    level: LEVEL.userLimits,
+    lane: 'admin',
+    authorize: (check) => check.root(),
+    addedBytes: () => 0,
+    ifCorrupt: 'apply',
+    apply: setRateLimit,
   },
   alarm: {
     tag: 10,
@@ -144,12 +156,19 @@ function authenticate({ auth, state }: ApplyContext, { name, letters }: TokenReq
   return { header: revisionHeader(state.revision), token };
 }
 
+function setRateLimit({ auth, rateLimits, state }: ApplyContext, limit: quotapb.RateLimit): quotapb.QuotaChangeResponse {
+  if (auth.user(limit.user) === undefined) throw new ApiError('user-not-found');
+  rateLimits.set(limit);
+  return { header: revisionHeader(state.revision) };
+}
+
 /** Throws `ApiError`, having changed nothing, if the change is rejected. Only `set_quota` has a quota in its result. */
 function* changeQuota(
-  { quotas, rateLimits, auth, state }: ApplyContext,
+  context: ApplyContext,
   { change, countKeys }: quotapb.QuotaCommand,
   { patient }: ApplyOptions,
 ): Steps<quotapb.SetQuotaResponse> {
+  const { quotas, rateLimits, state } = context;
   const header = revisionHeader(state.revision);
   switch (change?.case) {
     case 'setQuota': {
@@ -161,8 +180,8 @@ function* changeQuota(
       if (!quotas.remove(change.value.prefix)) throw new ApiError('quota-not-found', { detail: `prefix ${quote(change.value.prefix)}` });
       break;
     case 'setRateLimit':
-      if (auth.user(change.value.user) === undefined) throw new ApiError('user-not-found');
-      rateLimits.set(change.value);
+      // Members of level 4 apply this command too, and do not know `limits`.
+      setRateLimit(context, { ...change.value, limits: undefined });
       break;
     case 'removeRateLimit':
       if (!rateLimits.remove(change.value.user))

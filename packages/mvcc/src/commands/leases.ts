@@ -1,5 +1,5 @@
 // The lease commands. leases/leases.ts explains the protocol.
-import { assert } from '@distrokv/base';
+import { assert, quote, utf8 } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { ApiError } from '../api-errors.ts';
 import type { ApplyOptions } from '../apply/write-txn.ts';
@@ -82,10 +82,28 @@ export const leaseCommands: {
 function grant(context: ApplyContext, { id, ttl }: pb.LeaseGrantRequest): pb.LeaseGrantResponse {
   if (ttl > MAX_LEASE_TTL) throw new ApiError('lease-ttl-too-large');
   assert(id !== 0n && ttl > 0, 'a lease grant must be proposed with an ID and a positive TTL');
-  const lease = context.leases.grant(id, ttl, context.state.leaseClockMs);
+  const lease = context.leases.grant(id, ttl, context.state.leaseClockMs, admitLease(context, ttl));
   context.counts.leasesGranted++;
   context.counts.leaseTtls.observe(lease.ttl);
   return pb.LeaseGrantResponse.create({ header: revisionHeader(context.state.revision), id, ttl: lease.ttl });
+}
+
+/**
+ * Checks a grant against the limits of its user, and returns that user if the lease counts toward one. Limits exist only
+ * from their own feature level on, so an older member never applies a grant that they affect.
+ */
+function admitLease({ authors: { user }, counts, leases, rateLimits }: ApplyContext, ttl: number): string | undefined {
+  const limits = user === undefined ? undefined : rateLimits.of(user)?.limits;
+  if (user === undefined || limits === undefined) return undefined;
+  const { maxLeases, maxLeaseTtl } = limits;
+  const reject = (limit: 'leases' | 'lease_ttl', text: string): never => {
+    counts.userRejections.add(user, limit);
+    throw new ApiError('quota-exceeded', { detail: `user ${quote(utf8(user))} is limited to ${text}, or raise its limit` });
+  };
+  if (maxLeaseTtl > 0 && ttl > maxLeaseTtl) reject('lease_ttl', `a lease TTL of ${maxLeaseTtl} seconds; ask for less`);
+  if (maxLeases === 0) return undefined;
+  if (leases.ownedBy(user) >= maxLeases) reject('leases', `${maxLeases} lease${maxLeases === 1 ? '' : 's'}; revoke or share leases`);
+  return user;
 }
 
 function* revoke(context: ApplyContext, { id }: pb.LeaseRevokeRequest, options: ApplyOptions): Steps<pb.LeaseRevokeResponse> {

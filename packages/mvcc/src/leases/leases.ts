@@ -23,7 +23,7 @@
 //
 // The clock pauses while there is no leader, and a new leader resumes where the old one stopped. A leader change
 // therefore neither shortens a lease nor resets its TTL.
-import { Heap, type HeapItem, VarintReader, assert, crc32Pure } from '@distrokv/base';
+import { Heap, type HeapItem, VarintReader, assert, concatBytes, crc32Pure, fromUtf8, utf8 } from '@distrokv/base';
 import { ResponseSizeLimit, responseTooLarge } from '../response-size-limit.ts';
 import { ApiError } from '../api-errors.ts';
 import type { Span } from '../auth/allowed-keys.ts';
@@ -51,6 +51,8 @@ export interface Lease {
   readonly ttl: number;
   /** The lease clock value at which the lease is due to expire. */
   readonly endsMs: number;
+  /** The user toward whose limit on leases this one counts. It gives that user no rights. */
+  readonly owner?: string;
 }
 
 interface ActiveLease extends Lease, HeapItem {
@@ -77,6 +79,8 @@ export class Leases {
   sum = 0;
   readonly #spaces: StoreKeyspaces;
   readonly #active = new Map<bigint, ActiveLease>();
+  /** The number of leases of each owner that has any. */
+  readonly #owned = new Map<string, number>();
   #onChange: (id: bigint, lease: Lease | undefined) => void = () => {};
   /** A min-heap by expiry time. Ties are broken by ID, so that all members expire leases in the same order. */
   readonly #expiryQueue = new Heap<ActiveLease>((a, b) => a.queuedMs - b.queuedMs || (a.id < b.id ? -1 : 1));
@@ -93,6 +97,14 @@ export class Leases {
 
   get(id: bigint): Lease | undefined {
     return this.#active.get(id);
+  }
+
+  get hasOwners(): boolean {
+    return this.#owned.size > 0;
+  }
+
+  ownedBy(user: string): number {
+    return this.#owned.get(user) ?? 0;
   }
 
   /**
@@ -126,9 +138,9 @@ export class Leases {
   }
 
   /** Creates a lease. Throws `ApiError` with code `lease-exists` if the ID is in use. */
-  grant(id: bigint, ttl: number, clockMs: number): Lease {
+  grant(id: bigint, ttl: number, clockMs: number, owner?: string): Lease {
     if (this.#active.has(id)) throw new ApiError('lease-exists');
-    const lease = this.#add({ id, ttl, endsMs: clockMs + MAX_TICK_MS + ttl * 1000 });
+    const lease = this.#add({ id, ttl, endsMs: clockMs + MAX_TICK_MS + ttl * 1000, ...(owner !== undefined && { owner }) });
     this.#write(lease);
     this.#onChange(id, lease);
     return lease;
@@ -229,6 +241,7 @@ export class Leases {
     const active = this.#active.get(id);
     assert(active !== undefined, 'the lease to remove must exist');
     this.#active.delete(id);
+    this.#countOwner(active, -1);
     this.#updateChecksum(active, -1);
     this.#expiryQueue.remove(active);
     this.#spaces.writer.delete(this.#spaces.leases, idBytes(id));
@@ -248,20 +261,30 @@ export class Leases {
   #add(lease: Lease): ActiveLease {
     const active = { ...lease, queuedMs: lease.endsMs, heapIndex: 0 };
     this.#active.set(lease.id, active);
+    this.#countOwner(lease, 1);
     this.#expiryQueue.add(active);
     this.#updateChecksum(active, 1);
     return active;
   }
 
-  #updateChecksum({ id, ttl, endsMs }: Lease, sign: 1 | -1): void {
+  #countOwner({ owner }: Lease, change: 1 | -1): void {
+    if (owner === undefined) return;
+    const count = this.ownedBy(owner) + change;
+    if (count === 0) this.#owned.delete(owner);
+    else this.#owned.set(owner, count);
+  }
+
+  #updateChecksum({ id, ttl, endsMs, owner }: Lease, sign: 1 | -1): void {
     CHECKSUM_BUFFER.writeBigInt64BE(id, 0);
     CHECKSUM_BUFFER.writeDoubleBE(ttl, 8);
     CHECKSUM_BUFFER.writeDoubleBE(endsMs, 16);
-    this.sum = (this.sum + sign * crc32Pure(CHECKSUM_BUFFER)) >>> 0;
+    const checksum = crc32Pure(CHECKSUM_BUFFER);
+    this.sum = (this.sum + sign * (owner === undefined ? checksum : crc32Pure(utf8(owner), checksum))) >>> 0;
   }
 
-  #write(lease: Lease): void {
-    this.#spaces.writer.put(this.#spaces.leases, idBytes(lease.id), varints(lease.ttl, lease.endsMs));
+  #write({ id, ttl, endsMs, owner }: Lease): void {
+    const record = owner === undefined ? varints(ttl, endsMs) : concatBytes([varints(ttl, endsMs, Buffer.byteLength(owner)), utf8(owner)]);
+    this.#spaces.writer.put(this.#spaces.leases, idBytes(id), record);
   }
 }
 
@@ -299,7 +322,7 @@ export function attachmentKey(id: bigint, key: Uint8Array): Buffer {
 /** Decodes a lease from its ID and record. Throws `StoreError` with code `corrupt` if either is malformed. */
 export function decodeLease(key: Uint8Array, value: Uint8Array): Lease {
   const reader = new VarintReader(value);
-  const lease = { ttl: reader.varint(), endsMs: reader.varint() };
+  const lease = { ttl: reader.varint(), endsMs: reader.varint(), ...(!reader.done && { owner: fromUtf8(reader.take(reader.varint())) }) };
   if (!reader.ok || !reader.done || key.length !== ID_BYTES) throw new StoreError('corrupt', 'failed to decode a stored lease');
   return { id: Buffer.from(key).readBigInt64BE(0), ...lease };
 }

@@ -9,6 +9,7 @@ import { prefixEnd } from '@distrokv/base';
 import type { Keyspace } from '@distrokv/lsm';
 import type { etcdserverpb as pb } from '@distrokv/proto';
 import { AllowedKeys } from '../auth/allowed-keys.ts';
+import { latin1 } from '../key-range.ts';
 import { StepWork, type Steps, type Work } from '../steps.ts';
 import type { StoreCounts } from '../store-counts.ts';
 import { type TxnPath, forEachOp } from '../txn.ts';
@@ -82,6 +83,7 @@ export class QuotaCheck {
   #check(quota: PrefixQuota, bytes: number, keys: number): void {
     if (quota.allows(bytes, keys)) return;
     this.#counts.quotaRejections++;
+    this.#counts.prefixRejections.add(latin1(quota.prefix), quota.allows(bytes, 0) ? 'keys' : 'bytes');
     throw quota.exceededBy(bytes);
   }
 

@@ -205,14 +205,14 @@ test('the size of a separated value is known after a restart, and a quota adds n
 
 test('a rate limit needs an existing user, survives a restart, and is removed with its user', async () => {
   const f = await StoreFixture.open();
-  const limit = command({ case: 'setRateLimit', value: { user: 'ada', requestsPerSecond: 5, burst: 0 } });
+  const limit = command({ case: 'setRateLimit', value: { user: 'ada', requestsPerSecond: 5, burst: 0, limits: undefined } });
   const add: Command = { kind: 'auth', request: { method: 'userAdd', request: pb.AuthUserAddRequest.create({ name: 'ada' }) } };
   const password = pb.AuthUserChangePasswordRequest.create({ name: 'ada' });
   assert.deepEqual(codesOf(await f.apply(limit, add, limit)), ['user-not-found', 'ok', 'ok']);
   await f.apply({ kind: 'auth', request: { method: 'userChangePassword', request: password } });
   await f.flush();
   await f.crashAndRecover();
-  assert.deepEqual(f.store.rateLimits.list(), [{ user: 'ada', requestsPerSecond: 5, burst: 5 }]);
+  assert.deepEqual(f.store.rateLimits.list(), [{ user: 'ada', requestsPerSecond: 5, burst: 5, limits: undefined }]);
   await f.apply({ kind: 'auth', request: { method: 'userDelete', request: { name: 'ada' } } });
   await f.flush();
   await f.crashAndRecover();

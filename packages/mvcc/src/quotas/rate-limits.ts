@@ -1,5 +1,5 @@
-// The rate limits of users. Only the settings are replicated. Each member enforces them with its own token buckets,
-// before a request reaches the store.
+// The limits of users: a rate, and optionally limits on leases and watches. These are only the settings. The limits on
+// leases are enforced when a grant is applied, and the others by each member, before a request reaches the store.
 import { compareBytes, crc32Pure, utf8 } from '@distrokv/base';
 import { quotapb } from '@distrokv/proto';
 import type { StoreKeyspaces } from '../storage/keyspaces.ts';
@@ -35,8 +35,10 @@ export class RateLimits {
     return named.sort((a, b) => compareBytes(a.name, b.name)).map(({ limit }) => limit);
   }
 
-  set({ user, requestsPerSecond, burst }: quotapb.RateLimit): void {
-    const limit = { user, requestsPerSecond, burst: burst || requestsPerSecond };
+  /** Without `limits`, the user keeps those that it has, so a client that does not know them cannot drop them. */
+  set({ user, requestsPerSecond, burst, limits = this.of(user)?.limits }: quotapb.RateLimit): void {
+    const isLimited = limits !== undefined && (limits.maxLeases > 0 || limits.maxLeaseTtl > 0 || limits.maxWatches > 0);
+    const limit = { user, requestsPerSecond, burst: burst || requestsPerSecond, limits: isLimited ? limits : undefined };
     writeRateLimit(this.#spaces, limit);
     this.sum += checksum(limit) - checksum(this.of(user));
     this.#byUser.set(user, limit);

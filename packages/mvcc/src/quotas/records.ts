@@ -67,14 +67,16 @@ export function usagePage(quotas: readonly PrefixQuota[], page: number): Uint8Ar
 /** Returns the rate limits in the order of their users. Throws `StoreError` with code `corrupt` on a malformed record. */
 export function readRateLimits(meta: Keyspace): quotapb.RateLimit[] {
   return readAll(meta, RATE_LIMIT_PREFIX).map(([user, record]) => {
-    const limit = { user: fromUtf8(user), requestsPerSecond: record.varint(), burst: record.varint() };
+    const [requestsPerSecond, burst] = [record.varint(), record.varint()];
+    const limits = record.done ? undefined : { maxLeases: record.varint(), maxLeaseTtl: record.varint(), maxWatches: record.varint() };
     if (!record.ok || !record.done) throw new StoreError('corrupt', 'failed to decode a stored rate limit');
-    return limit;
+    return { user: fromUtf8(user), requestsPerSecond, burst, limits };
   });
 }
 
-export function writeRateLimit({ writer, meta }: StoreKeyspaces, { user, requestsPerSecond, burst }: quotapb.RateLimit): void {
-  writer.put(meta, concatBytes([RATE_LIMIT_PREFIX, utf8(user)]), varints(requestsPerSecond, burst));
+export function writeRateLimit({ writer, meta }: StoreKeyspaces, { user, requestsPerSecond, burst, limits }: quotapb.RateLimit): void {
+  const others = limits ? [limits.maxLeases, limits.maxLeaseTtl, limits.maxWatches] : [];
+  writer.put(meta, concatBytes([RATE_LIMIT_PREFIX, utf8(user)]), varints(requestsPerSecond, burst, ...others));
 }
 
 export function deleteRateLimit({ writer, meta }: StoreKeyspaces, user: string): void {

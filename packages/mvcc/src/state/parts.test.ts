@@ -23,7 +23,14 @@ const quota = (change: quotapb.QuotaCommand['change']): Command => ({ kind: 'quo
 const setQuota = (prefix: string, maxBytes: number): Command =>
   quota({ case: 'setQuota', value: { prefix: utf8(prefix), maxBytes, maxKeys: 0 } });
 const setRate = (user: string, requestsPerSecond: number): Command =>
-  quota({ case: 'setRateLimit', value: { user, requestsPerSecond, burst: 0 } });
+  quota({ case: 'setRateLimit', value: { user, requestsPerSecond, burst: 0, limits: undefined } });
+const limitLeases = (maxLeases: number): Command => ({
+  kind: 'user-limits',
+  request: { user: 'root', requestsPerSecond: 5, burst: 0, limits: { maxLeases, maxLeaseTtl: 0, maxWatches: 0 } },
+});
+const GRANT = { kind: 'lease-grant', request: { id: 8n, ttl: 60 } } as const;
+/** Leaves a lease with an owner, and the rate limit of `SETUP`. */
+const OWNED_LEASE: Command[] = [limitLeases(1), { kind: 'guarded', by: { name: 'root', revision: 0 }, request: GRANT }, limitLeases(0)];
 const addUser = (name: string): Command => ({
   kind: 'auth',
   request: { method: 'userAdd', request: pb.AuthUserAddRequest.create({ name }) },
@@ -76,7 +83,7 @@ async function adopt(engine: Engine, { state }: Store): Promise<Store> {
 /** For each part, sequences of commands that each lead from `SETUP` to another state. */
 const variants: Record<Exclude<PartName, 'authors'>, Command[][]> = {
   keys: [[], [{ kind: 'put', request: put('other', '') }], [{ kind: 'compact', request: { revision: 2, physical: false } }]],
-  leases: [[{ kind: 'lease-grant', request: { id: 8n, ttl: 60 } }]],
+  leases: [[GRANT], OWNED_LEASE],
   expiries: [[write(keyspb.KeyChangeKind.TOUCH, 6000)], [{ kind: 'expire', request: { fromMs: 0, toMs: 1, keys: [] } }]],
   auth: [
     [{ kind: 'auth', request: { method: 'authEnable', request: {} } }],
@@ -85,7 +92,7 @@ const variants: Record<Exclude<PartName, 'authors'>, Command[][]> = {
     [addUser('a'), setRate('a', 1), { kind: 'auth', request: { method: 'userDelete', request: { name: 'a' } } }],
   ],
   quotas: [[setQuota('k/', 2 ** 33)], [setQuota('a', 1)], [setQuota('b', 1)], Array.from({ length: 40 }, (_, i) => setQuota(`${i}`, 1))],
-  rateLimits: [[setRate('root', 6)], [quota({ case: 'removeRateLimit', value: { user: 'root' } })]],
+  rateLimits: [[setRate('root', 6)], [limitLeases(1)], [quota({ case: 'removeRateLimit', value: { user: 'root' } })]],
   alarms: [[alarm(pb.AlarmAction.ACTIVATE, 2n), alarm(pb.AlarmAction.ACTIVATE, 1n), alarm(pb.AlarmAction.DEACTIVATE, 2n)]],
   sessions: [
     [OPEN_SESSION],
@@ -134,6 +141,8 @@ test('a restored store needs the highest feature level of what it holds', async 
     [LEVEL.keyExpiry, write(keyspb.KeyChangeKind.PUT, 1)],
     [LEVEL.quotas, setQuota('', 1)],
     [LEVEL.quotas, addUser('a'), setRate('a', 1)],
+    [LEVEL.userLimits, addUser('root'), limitLeases(1)],
+    [LEVEL.userLimits, addUser('root'), ...OWNED_LEASE],
   ] as const) {
     const { engine, store } = await storeAfter(commands);
     await engine.flush();

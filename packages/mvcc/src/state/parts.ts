@@ -68,16 +68,18 @@ const parts: Readonly<Record<PartName, StatePart>> = {
   },
   leases: {
     digest: ({ leases, keys }) => mix(leases.sum, keys.state.leaseClockMs),
-    level: () => LEVEL.first,
+    level: ({ leases }) => (leases.hasOwners ? LEVEL.userLimits : LEVEL.first),
     export: ({ leases, keys }, to) => {
       // etcd treats a remaining TTL of 0 as the full TTL, so write at least 1.
       for (const lease of leases.all())
         to.leases.set(lease.id, { id: lease.id, ttl: lease.ttl, remainingTTL: Math.max(1, secondsLeft(lease, keys.state.leaseClockMs)) });
+      to.leaseOwners = [...leases.all()].flatMap(({ id, owner }) => (owner === undefined ? [] : { lease: id, user: owner }));
     },
     import: ({ leases }, from) => {
+      const owners = new Map(from.leaseOwners.map(({ lease, user }) => [lease, user]));
       // Backdate each grant so that its remaining TTL is left when the lease clock is 0.
       for (const { id, ttl, remainingTTL } of from.leases.values())
-        if (!deadlineForLease({ id, ttl })) leases.grant(id, ttl, ((remainingTTL || ttl) - ttl) * 1000);
+        if (!deadlineForLease({ id, ttl })) leases.grant(id, ttl, ((remainingTTL || ttl) - ttl) * 1000, owners.get(id));
       // As in etcd, a key whose lease does not exist never expires.
       return (key, { lease }, isLive) => void (isLive && lease !== 0n && leases.get(lease) && leases.attach(lease, key));
     },
@@ -114,7 +116,8 @@ const parts: Readonly<Record<PartName, StatePart>> = {
   },
   rateLimits: {
     digest: ({ rateLimits }) => rateLimits.sum,
-    level: ({ rateLimits }) => (rateLimits.size > 0 ? LEVEL.quotas : LEVEL.first),
+    level: ({ rateLimits }) =>
+      rateLimits.list().reduce<number>((level, { limits }) => Math.max(level, limits ? LEVEL.userLimits : LEVEL.quotas), LEVEL.first),
     export: ({ rateLimits }, to) => (to.rateLimits = rateLimits.list()),
     import: ({ rateLimits, spaces }, from) => {
       // If the file has been through etcd, a user may have been deleted there.

@@ -6,6 +6,7 @@ import type { Change } from '../storage/history.ts';
 /** Everything but the keys. */
 export interface PortableState {
   leases: Map<bigint, leasepb.Lease>;
+  leaseOwners: readonly quotapb.LeaseOwner[];
   auth: AuthRecords;
   quotas: readonly quotapb.SetQuotaRequest[];
   rateLimits: readonly quotapb.RateLimit[];
@@ -23,5 +24,5 @@ export interface ExportedState extends PortableState {
 export type OnVersion = (key: Uint8Array, record: { lease: bigint; readonly value: Uint8Array }, isLive: boolean) => void;
 
 export function emptyExport(): ExportedState {
-  return { leases: new Map(), auth: NO_AUTH, quotas: [], rateLimits: [], compactRevision: -1, puts: [], changes: [] };
+  return { leases: new Map(), leaseOwners: [], auth: NO_AUTH, quotas: [], rateLimits: [], compactRevision: -1, puts: [], changes: [] };
 }

@@ -5,6 +5,7 @@ import { noItems } from '../codec.ts';
 import { append, type Reader } from '../reader.ts';
 import type { Writer } from '../writer.ts';
 import type {
+  LeaseOwner,
   ListQuotasRequest,
   ListQuotasResponse,
   Quota,
@@ -16,6 +17,8 @@ import type {
   RemoveRateLimitRequest,
   SetQuotaRequest,
   SetQuotaResponse,
+  UserLimits,
+  UserUsage,
 } from './quota.ts';
 import { emptyResponseHeader, readResponseHeader, writeResponseHeader } from './rpc.codec.ts';
 
@@ -73,13 +76,13 @@ export function writeQuota(w: Writer, m: Quota): void {
 }
 
 export function createRateLimit(fields: Partial<RateLimit>): RateLimit {
-  return { user: fields.user ?? '', requestsPerSecond: fields.requestsPerSecond ?? 0, burst: fields.burst ?? 0 };
+  return { user: fields.user ?? '', requestsPerSecond: fields.requestsPerSecond ?? 0, burst: fields.burst ?? 0, limits: fields.limits };
 }
 
 export const emptyRateLimit: RateLimit = createRateLimit({});
 
 export function readRateLimit(r: Reader, end: number, before: RateLimit): RateLimit {
-  let { user, requestsPerSecond, burst } = before;
+  let { user, requestsPerSecond, burst, limits } = before;
   while (r.at < end) {
     const tag = r.tag();
     switch (tag) {
@@ -92,17 +95,107 @@ export function readRateLimit(r: Reader, end: number, before: RateLimit): RateLi
       case 24:
         burst = r.int64Number();
         break;
+      case 34:
+        limits = readUserLimits(r, r.enter(), limits ?? emptyUserLimits);
+        break;
+      default:
+        r.unknown(tag, [1, 2, 3, 4]);
+    }
+  }
+  r.leave(end);
+  return { user, requestsPerSecond, burst, limits };
+}
+
+export function writeRateLimit(w: Writer, m: RateLimit): void {
+  if (m.limits !== undefined) {
+    const end = w.mark();
+    writeUserLimits(w, m.limits);
+    w.close(34, end);
+  }
+  if (m.burst !== 0) w.int64Number(24, m.burst);
+  if (m.requestsPerSecond !== 0) w.int64Number(16, m.requestsPerSecond);
+  if (m.user !== '') w.string(10, m.user);
+}
+
+export function createUserLimits(fields: Partial<UserLimits>): UserLimits {
+  return { maxLeases: fields.maxLeases ?? 0, maxLeaseTtl: fields.maxLeaseTtl ?? 0, maxWatches: fields.maxWatches ?? 0 };
+}
+
+export const emptyUserLimits: UserLimits = createUserLimits({});
+
+export function readUserLimits(r: Reader, end: number, before: UserLimits): UserLimits {
+  let { maxLeases, maxLeaseTtl, maxWatches } = before;
+  while (r.at < end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8:
+        maxLeases = r.int64Number();
+        break;
+      case 16:
+        maxLeaseTtl = r.int64Number();
+        break;
+      case 24:
+        maxWatches = r.int64Number();
+        break;
       default:
         r.unknown(tag, [1, 2, 3]);
     }
   }
   r.leave(end);
-  return { user, requestsPerSecond, burst };
+  return { maxLeases, maxLeaseTtl, maxWatches };
 }
 
-export function writeRateLimit(w: Writer, m: RateLimit): void {
-  if (m.burst !== 0) w.int64Number(24, m.burst);
-  if (m.requestsPerSecond !== 0) w.int64Number(16, m.requestsPerSecond);
+export function writeUserLimits(w: Writer, m: UserLimits): void {
+  if (m.maxWatches !== 0) w.int64Number(24, m.maxWatches);
+  if (m.maxLeaseTtl !== 0) w.int64Number(16, m.maxLeaseTtl);
+  if (m.maxLeases !== 0) w.int64Number(8, m.maxLeases);
+}
+
+export function createUserUsage(fields: Partial<UserUsage>): UserUsage {
+  return {
+    user: fields.user ?? '',
+    leases: fields.leases ?? 0,
+    watches: fields.watches ?? 0,
+    historyBytes: fields.historyBytes ?? 0,
+    maxHistoryBytes: fields.maxHistoryBytes ?? 0,
+  };
+}
+
+export const emptyUserUsage: UserUsage = createUserUsage({});
+
+export function readUserUsage(r: Reader, end: number, before: UserUsage): UserUsage {
+  let { user, leases, watches, historyBytes, maxHistoryBytes } = before;
+  while (r.at < end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10:
+        user = r.string();
+        break;
+      case 16:
+        leases = r.int64Number();
+        break;
+      case 24:
+        watches = r.int64Number();
+        break;
+      case 32:
+        historyBytes = r.int64Number();
+        break;
+      case 40:
+        maxHistoryBytes = r.int64Number();
+        break;
+      default:
+        r.unknown(tag, [1, 2, 3, 4, 5]);
+    }
+  }
+  r.leave(end);
+  return { user, leases, watches, historyBytes, maxHistoryBytes };
+}
+
+export function writeUserUsage(w: Writer, m: UserUsage): void {
+  if (m.maxHistoryBytes !== 0) w.int64Number(40, m.maxHistoryBytes);
+  if (m.historyBytes !== 0) w.int64Number(32, m.historyBytes);
+  if (m.watches !== 0) w.int64Number(24, m.watches);
+  if (m.leases !== 0) w.int64Number(16, m.leases);
   if (m.user !== '') w.string(10, m.user);
 }
 
@@ -256,24 +349,41 @@ export function writeQuotaChangeResponse(w: Writer, m: QuotaChangeResponse): voi
   }
 }
 
-export function createListQuotasRequest(_fields: Partial<ListQuotasRequest>): ListQuotasRequest {
-  return {};
+export function createListQuotasRequest(fields: Partial<ListQuotasRequest>): ListQuotasRequest {
+  return { withUserUsage: fields.withUserUsage ?? false };
 }
 
-export function readListQuotasRequest(r: Reader, end: number, _before: ListQuotasRequest): ListQuotasRequest {
-  while (r.at < end) r.unknown(r.tag(), []);
+export function readListQuotasRequest(r: Reader, end: number, before: ListQuotasRequest): ListQuotasRequest {
+  let { withUserUsage } = before;
+  while (r.at < end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8:
+        withUserUsage = r.bool();
+        break;
+      default:
+        r.unknown(tag, [1]);
+    }
+  }
   r.leave(end);
-  return {};
+  return { withUserUsage };
 }
 
-export function writeListQuotasRequest(_w: Writer, _m: ListQuotasRequest): void {}
+export function writeListQuotasRequest(w: Writer, m: ListQuotasRequest): void {
+  if (m.withUserUsage) w.bool(8, m.withUserUsage);
+}
 
 export function createListQuotasResponse(fields: Partial<ListQuotasResponse>): ListQuotasResponse {
-  return { header: fields.header, quotas: fields.quotas ?? noItems, rateLimits: fields.rateLimits ?? noItems };
+  return {
+    header: fields.header,
+    quotas: fields.quotas ?? noItems,
+    rateLimits: fields.rateLimits ?? noItems,
+    userUsage: fields.userUsage ?? noItems,
+  };
 }
 
 export function readListQuotasResponse(r: Reader, end: number, before: ListQuotasResponse): ListQuotasResponse {
-  let { header, quotas, rateLimits } = before;
+  let { header, quotas, rateLimits, userUsage } = before;
   while (r.at < end) {
     const tag = r.tag();
     switch (tag) {
@@ -286,15 +396,23 @@ export function readListQuotasResponse(r: Reader, end: number, before: ListQuota
       case 26:
         rateLimits = append(rateLimits, readRateLimit(r, r.enter(), emptyRateLimit));
         break;
+      case 34:
+        userUsage = append(userUsage, readUserUsage(r, r.enter(), emptyUserUsage));
+        break;
       default:
-        r.unknown(tag, [1, 2, 3]);
+        r.unknown(tag, [1, 2, 3, 4]);
     }
   }
   r.leave(end);
-  return { header, quotas, rateLimits };
+  return { header, quotas, rateLimits, userUsage };
 }
 
 export function writeListQuotasResponse(w: Writer, m: ListQuotasResponse): void {
+  for (let i = m.userUsage.length - 1; i >= 0; i--) {
+    const end = w.mark();
+    writeUserUsage(w, m.userUsage[i] as UserUsage);
+    w.close(34, end);
+  }
   for (let i = m.rateLimits.length - 1; i >= 0; i--) {
     const end = w.mark();
     writeRateLimit(w, m.rateLimits[i] as RateLimit);
@@ -391,11 +509,11 @@ export function writeQuotaCommand(w: Writer, m: QuotaCommand): void {
 }
 
 export function createQuotaSettings(fields: Partial<QuotaSettings>): QuotaSettings {
-  return { quotas: fields.quotas ?? noItems, rateLimits: fields.rateLimits ?? noItems };
+  return { quotas: fields.quotas ?? noItems, rateLimits: fields.rateLimits ?? noItems, leaseOwners: fields.leaseOwners ?? noItems };
 }
 
 export function readQuotaSettings(r: Reader, end: number, before: QuotaSettings): QuotaSettings {
-  let { quotas, rateLimits } = before;
+  let { quotas, rateLimits, leaseOwners } = before;
   while (r.at < end) {
     const tag = r.tag();
     switch (tag) {
@@ -405,15 +523,23 @@ export function readQuotaSettings(r: Reader, end: number, before: QuotaSettings)
       case 18:
         rateLimits = append(rateLimits, readRateLimit(r, r.enter(), emptyRateLimit));
         break;
+      case 26:
+        leaseOwners = append(leaseOwners, readLeaseOwner(r, r.enter(), emptyLeaseOwner));
+        break;
       default:
-        r.unknown(tag, [1, 2]);
+        r.unknown(tag, [1, 2, 3]);
     }
   }
   r.leave(end);
-  return { quotas, rateLimits };
+  return { quotas, rateLimits, leaseOwners };
 }
 
 export function writeQuotaSettings(w: Writer, m: QuotaSettings): void {
+  for (let i = m.leaseOwners.length - 1; i >= 0; i--) {
+    const end = w.mark();
+    writeLeaseOwner(w, m.leaseOwners[i] as LeaseOwner);
+    w.close(26, end);
+  }
   for (let i = m.rateLimits.length - 1; i >= 0; i--) {
     const end = w.mark();
     writeRateLimit(w, m.rateLimits[i] as RateLimit);
@@ -424,4 +550,34 @@ export function writeQuotaSettings(w: Writer, m: QuotaSettings): void {
     writeSetQuotaRequest(w, m.quotas[i] as SetQuotaRequest);
     w.close(10, end);
   }
+}
+
+export function createLeaseOwner(fields: Partial<LeaseOwner>): LeaseOwner {
+  return { lease: fields.lease ?? 0n, user: fields.user ?? '' };
+}
+
+export const emptyLeaseOwner: LeaseOwner = createLeaseOwner({});
+
+export function readLeaseOwner(r: Reader, end: number, before: LeaseOwner): LeaseOwner {
+  let { lease, user } = before;
+  while (r.at < end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8:
+        lease = r.int64();
+        break;
+      case 18:
+        user = r.string();
+        break;
+      default:
+        r.unknown(tag, [1, 2]);
+    }
+  }
+  r.leave(end);
+  return { lease, user };
+}
+
+export function writeLeaseOwner(w: Writer, m: LeaseOwner): void {
+  if (m.user !== '') w.string(18, m.user);
+  if (m.lease !== 0n) w.int64(8, m.lease);
 }

@@ -1,5 +1,5 @@
 // Generated from proto/quota.proto by generator/main.mjs. Do not edit; run `npm run generate`.
-// Quotas on the live data under a key prefix, and rate limits for users. This service is a DistroKV extension.
+// Quotas on the live data under a key prefix, and limits for users. This service is a DistroKV extension.
 import { messageType } from '../codec.ts';
 import type { GeneratedType, Method } from '../message.ts';
 import type { ResponseHeader } from './rpc.ts';
@@ -33,13 +33,52 @@ export interface RateLimit {
   readonly requestsPerSecond: number;
   /** How many requests the user may send at once after a pause. In a request, 0 means `requests_per_second`. */
   readonly burst: number;
+  /** A request replaces all of these, or without this field, keeps them. A response omits the field if none is set. */
+  readonly limits: UserLimits | undefined;
 }
 export const RateLimit: GeneratedType<RateLimit> = messageType(
   'distrokv.RateLimit',
   codec.createRateLimit,
   codec.readRateLimit,
   codec.writeRateLimit,
-  { user: 1, requestsPerSecond: 2, burst: 3 },
+  { user: 1, requestsPerSecond: 2, burst: 3, limits: 4 },
+);
+
+/** Limits on what a user may hold. 0 means no limit. */
+export interface UserLimits {
+  /** The number of leases that the user has been granted while it had this limit, and that still exist. */
+  readonly maxLeases: number;
+  /** The TTL of a new lease, in seconds. */
+  readonly maxLeaseTtl: number;
+  /** The number of watches on each member. */
+  readonly maxWatches: number;
+}
+export const UserLimits: GeneratedType<UserLimits> = messageType(
+  'distrokv.UserLimits',
+  codec.createUserLimits,
+  codec.readUserLimits,
+  codec.writeUserLimits,
+  { maxLeases: 1, maxLeaseTtl: 2, maxWatches: 3 },
+);
+
+/** What a user with a rate limit holds, as the responding member sees it. */
+export interface UserUsage {
+  readonly user: string;
+  /** The leases that count toward `max_leases`. */
+  readonly leases: number;
+  /** The watches on this member. */
+  readonly watches: number;
+  /** The bytes that the user has written at revisions that are not compacted yet. */
+  readonly historyBytes: number;
+  /** An estimate of the `history_bytes` from which its writes are refused, or 0 if there is no such limit. */
+  readonly maxHistoryBytes: number;
+}
+export const UserUsage: GeneratedType<UserUsage> = messageType(
+  'distrokv.UserUsage',
+  codec.createUserUsage,
+  codec.readUserUsage,
+  codec.writeUserUsage,
+  { user: 1, leases: 2, watches: 3, historyBytes: 4, maxHistoryBytes: 5 },
 );
 
 /** The request of `Quotas.SetQuota`. */
@@ -109,13 +148,16 @@ export const QuotaChangeResponse: GeneratedType<QuotaChangeResponse> = messageTy
 );
 
 /** The request of `Quotas.ListQuotas`. */
-export type ListQuotasRequest = Readonly<Record<string, never>>;
+export interface ListQuotasRequest {
+  /** Whether to fill in `user_usage`. */
+  readonly withUserUsage: boolean;
+}
 export const ListQuotasRequest: GeneratedType<ListQuotasRequest> = messageType(
   'distrokv.ListQuotasRequest',
   codec.createListQuotasRequest,
   codec.readListQuotasRequest,
   codec.writeListQuotasRequest,
-  {},
+  { withUserUsage: 1 },
 );
 
 /** The response of `Quotas.ListQuotas`. */
@@ -125,13 +167,15 @@ export interface ListQuotasResponse {
   readonly quotas: readonly Quota[];
   /** Sorted by user. */
   readonly rateLimits: readonly RateLimit[];
+  /** One for each of `rate_limits`, if requested. */
+  readonly userUsage: readonly UserUsage[];
 }
 export const ListQuotasResponse: GeneratedType<ListQuotasResponse> = messageType(
   'distrokv.ListQuotasResponse',
   codec.createListQuotasResponse,
   codec.readListQuotasResponse,
   codec.writeListQuotasResponse,
-  { header: 1, quotas: 2, rateLimits: 3 },
+  { header: 1, quotas: 2, rateLimits: 3, userUsage: 4 },
 );
 
 /** The log command for a change. Without a change, it only counts. */
@@ -157,13 +201,27 @@ export const QuotaCommand: GeneratedType<QuotaCommand> = messageType(
 export interface QuotaSettings {
   readonly quotas: readonly SetQuotaRequest[];
   readonly rateLimits: readonly RateLimit[];
+  readonly leaseOwners: readonly LeaseOwner[];
 }
 export const QuotaSettings: GeneratedType<QuotaSettings> = messageType(
   'distrokv.QuotaSettings',
   codec.createQuotaSettings,
   codec.readQuotaSettings,
   codec.writeQuotaSettings,
-  { quotas: 1, rateLimits: 2 },
+  { quotas: 1, rateLimits: 2, leaseOwners: 3 },
+);
+
+/** A lease that counts toward the `max_leases` of a user. */
+export interface LeaseOwner {
+  readonly lease: bigint;
+  readonly user: string;
+}
+export const LeaseOwner: GeneratedType<LeaseOwner> = messageType(
+  'distrokv.LeaseOwner',
+  codec.createLeaseOwner,
+  codec.readLeaseOwner,
+  codec.writeLeaseOwner,
+  { lease: 1, user: 2 },
 );
 
 /** A change requires the root role, and fails with FAILED_PRECONDITION until every member supports feature level 4. */
@@ -174,9 +232,12 @@ export const Quotas: {
     readonly setQuota: Method<SetQuotaRequest, SetQuotaResponse, 'unary'>;
     /** Fails with NOT_FOUND if the prefix has no quota. */
     readonly removeQuota: Method<RemoveQuotaRequest, QuotaChangeResponse, 'unary'>;
-    /** Creates or replaces the rate limit of an existing user. Deleting the user removes it. */
+    /**
+     * Creates or replaces the rate limit of an existing user. Deleting the user removes it. With `limits`, it needs feature
+     * level 6.
+     */
     readonly setRateLimit: Method<RateLimit, QuotaChangeResponse, 'unary'>;
-    /** Fails with NOT_FOUND if the user has no rate limit. */
+    /** Removes the user's other limits too. Fails with NOT_FOUND if the user has no rate limit. */
     readonly removeRateLimit: Method<RemoveRateLimitRequest, QuotaChangeResponse, 'unary'>;
     /** A user without the root role gets its own rate limit, and the quotas of the prefixes that it may read in full. */
     readonly listQuotas: Method<ListQuotasRequest, ListQuotasResponse, 'unary'>;

@@ -16,24 +16,30 @@ export function quotaHandlers(context: ServiceContext): ServiceHandlers<typeof q
     checkQuotaChange(change);
     return withHeader(context, await context.replica.propose({ kind: 'quota', request: { change, countKeys: keysPerCount() } }, principal));
   };
+  const proposeLimits = async (principal: Principal | undefined, request: quotapb.RateLimit) => {
+    checkQuotaChange({ case: 'setRateLimit', value: request });
+    return withHeader(context, await context.replica.propose({ kind: 'user-limits', request }, principal));
+  };
   return {
     setQuota: (value, _call, principal) => propose(principal, { case: 'setQuota', value }),
     removeQuota: (value, _call, principal) => propose(principal, { case: 'removeQuota', value }),
-    setRateLimit: (value, _call, principal) => propose(principal, { case: 'setRateLimit', value }),
+    setRateLimit: (value, _call, principal) =>
+      value.limits ? proposeLimits(principal, value) : propose(principal, { case: 'setRateLimit', value }),
     removeRateLimit: (value, _call, principal) => propose(principal, { case: 'removeRateLimit', value }),
-    listQuotas: (_request, call) => context.admission.run(list(context, call), call),
+    listQuotas: (request, call) => context.admission.run(list(context, request, call), call),
   };
 }
 
-function* list(context: ServiceContext, call: ServerCall): Steps<quotapb.ListQuotasResponse> {
+function* list(context: ServiceContext, request: quotapb.ListQuotasRequest, call: ServerCall): Steps<quotapb.ListQuotasResponse> {
   const { store } = context;
   // The usage is not versioned, so it must not be read while a command is partly applied.
   yield* store.betweenCommands();
-  const principal = authorize(context, quotaRows.listQuotas, {}, call);
+  const principal = authorize(context, quotaRows.listQuotas, request, call);
   const rights = principal?.rights;
   return {
     header: header(context, store.state.revision),
     quotas: store.quotas.list().filter(({ prefix }) => rights?.readsPrefix(prefix) ?? true),
     rateLimits: store.rateLimits.list().filter(({ user }) => principal === undefined || principal.isRoot || principal.name === user),
+    userUsage: [],
   };
 }

@@ -87,7 +87,12 @@ class StandaloneStore {
       case 'lease-leases':
         return this.#queryLeases(call);
       case 'quota-list':
-        return { header: pb.ResponseHeader.create({ revision: store.state.revision }), quotas: store.quotas.list(), rateLimits: [] };
+        return {
+          header: pb.ResponseHeader.create({ revision: store.state.revision }),
+          quotas: store.quotas.list(),
+          rateLimits: [],
+          userUsage: [],
+        };
       default:
     }
     return (await this.apply(commandOf(call))) as Response;

@@ -22,7 +22,10 @@ export const rateLimits: Feature = ({ world, plan: { features }, random, operato
       const leader = await untilLeader(world);
       if (!features.includes('auth'))
         await leader.channel.unary(pb.Auth.methods.userAdd, pb.AuthUserAddRequest.create({ name: USER, password: USER }));
-      const request = { change: { case: 'setRateLimit', value: { user: USER, requestsPerSecond, burst } }, countKeys: 0 } as const;
+      const request = {
+        change: { case: 'setRateLimit', value: { user: USER, requestsPerSecond, burst, limits: undefined } },
+        countKeys: 0,
+      } as const;
       const { outcome } = await operator.send({ kind: 'quota', request }, leader, TIMEOUT_MS);
       if (outcome?.kind !== (isAccepted ? 'answered' : 'refused'))
         throw new Violation('rate-limit', `setting a rate limit was ${outcome?.kind}`);

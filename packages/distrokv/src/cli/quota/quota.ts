@@ -42,7 +42,12 @@ export const runQuotaRemove = (host: Host, globals: Globals, [text = '']: Words)
 
 export async function runRateLimitSet(host: Host, globals: Globals, [user = '', rate = '']: Words, flags: RateLimitFlags): Promise<void> {
   const requestsPerSecond = positive(rate, 'RATE');
-  const limit = { user, requestsPerSecond, burst: flags.burst === undefined ? requestsPerSecond : positive(flags.burst, '--burst') };
+  const limit = {
+    user,
+    limits: undefined,
+    requestsPerSecond,
+    burst: flags.burst === undefined ? requestsPerSecond : positive(flags.burst, '--burst'),
+  };
   await change(host, globals, async (client) => {
     const { header } = await client.setRateLimit(user, { requestsPerSecond, burst: limit.burst });
     return { header, text: rateLimitLine(limit), fields: rateLimitFields(limit) };

@@ -35,6 +35,7 @@ export class RateLimiter {
     bucket.atMs = nowMs;
     if (bucket.tokens < 1) {
       this.refused++;
+      this.#context.store.counts.userRejections.add(limit.user, 'requests');
       throw tooManyRequests();
     }
     bucket.tokens--;
