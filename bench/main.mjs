@@ -1,9 +1,12 @@
 // The entry point of all benchmarks: `npm run bench -- NAME [options]`.
 //
-// Each benchmark is a module in benchmarks/ that exports `description`, `options` (see lib/options.mjs) and `run`.
+// Each benchmark is a module in benchmarks/ that exports `description`, `options` (see lib/options.mjs) and `run`. One
+// that also exports `format` adds its rounds to a `Results`, which gives it the option `--save`.
 import { UsageError, formatOptions, parseOptions } from './lib/options.mjs';
+import { Results, roundsByRow, saveOption } from './lib/results.mjs';
 
 const summaries = {
+  fleet: "a Kubernetes control plane's load through compaction, slow disks and a crash, compared with etcd",
   workloads: "typical workloads through etcd's Go client, compared with etcd",
   apiserver: 'create, update and paginated list through kube-apiserver, compared with etcd',
   migration: 'the pause of writes while a running etcd is moved to three members',
@@ -27,9 +30,11 @@ const summaries = {
   counters: 'a hot counter compared with Redis, keys with TTLs of their own, and disk use of touched sessions',
   'compare-and-swap': 'CPU cost of a long key, a lease and authentication in a compare-and-swap',
   quotas: 'CPU cost of 100 quotas, and the delay of other writes while a new quota counts existing keys',
+  'audit-log': 'CPU time per put and throughput, with and without the audit log',
   queue: 'jobs per second compared with BullMQ, and the cost of a job after a million others',
   mechanisms: 'CPU time saved by the row cache, cached counts and the HTTP fast path',
   engine: 'the storage engine, compared with LevelDB and LMDB',
+  report: 'not a benchmark: updates the tables and the chart in the docs from the saved results',
 };
 
 const isHelp = (argument) => argument === '--help' || argument === '-h';
@@ -41,9 +46,16 @@ async function main([name, ...args]) {
     return;
   }
   if (!Object.hasOwn(summaries, name)) throw new UsageError(`unknown benchmark "${name}"; "npm run bench" lists the benchmarks`);
-  const { description, options, run } = await import(`./benchmarks/${name}.mjs`);
-  if (args.some(isHelp)) console.log(`Usage: npm run bench -- ${name} [options]\n\n${description}\n\nOptions:\n${formatOptions(options)}`);
-  else await run(parseOptions(options, args));
+  const { description, options: ownOptions, run, format } = await import(`./benchmarks/${name}.mjs`);
+  const options = { ...ownOptions, ...(format && { save: saveOption }) };
+  if (args.some(isHelp)) {
+    console.log(`Usage: npm run bench -- ${name} [options]\n\n${description}\n\nOptions:\n${formatOptions(options)}`);
+    return;
+  }
+  const settings = parseOptions(options, args);
+  const results = new Results(name, args, settings);
+  await run(settings, results);
+  if (Object.keys(results.rows).length > 0) console.log(format(roundsByRow(results.rows)));
 }
 
 // Exit explicitly, so that the `exit` handlers in lib/ kill child processes and remove temporary directories.

@@ -2,21 +2,28 @@
 import fs from 'node:fs';
 import os from 'node:os';
 import { join } from 'node:path';
+import { trackPeak } from '../lib/async.mjs';
 import { allocateAddresses } from '../lib/cluster.mjs';
 import { buildGoClient, runWorkload } from '../lib/go-client.mjs';
 import { footprint, largeStoreOptions, loadWithProgress, measureRestarts, startLargeStore } from '../lib/large-store.mjs';
 import { UsageError, flag, integer, number, string } from '../lib/options.mjs';
-import { formatNumber, logProgress } from '../lib/report.mjs';
+import { temporaryDirectory } from '../lib/processes.mjs';
+import { formatNumber, formatTable, logProgress } from '../lib/report.mjs';
+import { versionOf } from '../lib/results.mjs';
 import { compact, openChannel, status } from '../lib/rpc.mjs';
-import { median, sum } from '../lib/statistics.mjs';
+import { medianOf, sum } from '../lib/statistics.mjs';
 import { kubernetes } from './workloads/catalog.mjs';
 
 const VALUE_BYTES = 10_000;
+const DISK_SAMPLE_MS = 500;
 
 export const description = `Loads two versions of each of many 10 kB objects, runs the "kubernetes" workload with periodic history compaction,
 and then measures restarts. CPU time and disk writes are those of all members together; disk use and peak RSS are the
 highest of any member. The data stays in --dir, so delete it when you are done. A later run reuses it, and first
-overwrites every object once if the history has been compacted.`;
+overwrites every object once if the history has been compacted.
+
+To see whether disk use levels off under churn, give it a small store and compact often:
+--fresh --gigabytes 0.2 --minutes 4 --compact-every 15`;
 
 export const options = {
   gigabytes: number('size of all versions before compression, per member', 30, { min: 0.001 }),
@@ -24,14 +31,16 @@ export const options = {
   compactEvery: number('seconds between history compactions', 300),
   listKeys: integer('keys in the range of a list, which it counts; 0 extends it to the last key', 0, { min: 0 }),
   asIs: flag('do not overwrite the objects again if the history has been compacted'),
+  fresh: flag('start from an empty temporary directory instead of --dir, and remove it afterward'),
   dir: string('DIR', 'where the data is kept', join(os.tmpdir(), 'distrokv-aged-store')),
   ...largeStoreOptions,
 };
 
-export async function run(settings) {
+export async function run(settings, results) {
   buildGoClient();
   const { gigabytes, members, server, minutes, interval, listKeys } = settings;
-  const directory = join(settings.dir, server);
+  if (server === 'etcd') results.compareWith('etcd', () => versionOf(settings.etcd));
+  const directory = join(settings.fresh ? temporaryDirectory().path : settings.dir, server);
   const state = await openState(directory, { gigabytes, members });
   const location = { directory, addresses: state.addresses };
   const dataset = { keys: Math.ceil((gigabytes * 1e9) / 2 / VALUE_BYTES), valueBytes: VALUE_BYTES };
@@ -47,7 +56,15 @@ export async function run(settings) {
   {
     await using _compactions = await compactPeriodically(cluster, settings.compactEvery, () => state.setVersions(1));
     const timing = { intervalSeconds: interval, intervals: Math.max(1, Math.round((60 * minutes) / interval)) };
-    await printIntervals(cluster, { ...kubernetes, ...dataset, listKeys, ...timing });
+    for await (const figures of measureIntervals(cluster, { ...kubernetes, ...dataset, listKeys, ...timing })) {
+      results.add(`${server}, ${formatNumber(gigabytes / 2)} GB of live values`, figures);
+      logProgress(
+        Object.entries(COLUMNS)
+          .map(([field, label]) => `${label}: ${formatNumber(figures[field])}`)
+          .join(', '),
+      );
+      if (figures.failures > 0) process.exitCode = 1;
+    }
   }
   await measureRestarts(cluster, settings, location);
 }
@@ -97,30 +114,47 @@ async function compactPeriodically({ endpoints }, seconds, onCompact) {
   };
 }
 
-const columns = {
-  seconds: 'time (s)',
-  perSecond: 'operations/s',
+/** Yields the figures of each interval. Disk use is the peak within it, so that the phase of compaction does not matter. */
+async function* measureIntervals(cluster, job) {
+  using channel = openChannel(cluster.endpoints[0]);
+  const currentRevision = async () => (await status(channel)).header.revision;
+  const firstRevision = await currentRevision();
+  using disk = trackPeak(() => footprint(cluster).diskGB, DISK_SAMPLE_MS);
+  let count = 0;
+  for await (const result of runWorkload(cluster, job)) {
+    // Each revision of this workload is one put.
+    const putGB = (((await currentRevision()) - firstRevision) * job.valueBytes) / 1e9;
+    yield { seconds: ++count * job.intervalSeconds, putGB, ...result, peakMiB: footprint(cluster).peakMiB, diskGB: disk.takePeak() };
+  }
+}
+
+const COLUMNS = {
+  seconds: 'Time (s)',
+  putGB: 'Values put so far (GB)',
+  diskGB: 'Peak disk use (GB)',
+  perSecond: 'Operations/s',
   p50: 'p50 (ms)',
   p99: 'p99 (ms)',
   cpuUs: 'CPU per op (µs)',
-  writtenBytes: 'disk bytes per op',
-  diskGB: 'disk use (GB)',
-  peakMiB: 'peak RSS (MiB)',
-  failures: 'failures',
+  writtenBytes: 'Disk bytes per op',
+  peakMiB: 'Peak RSS (MiB)',
+  failures: 'Failures',
 };
 
-async function printIntervals(cluster, job) {
-  const printRow = (cellOf) => {
-    const cells = Object.entries(columns).map(([field, label]) => cellOf(field, label).padStart(label.length));
-    console.log(`| ${cells.join(' | ')} |`);
+/** The entries of a row are the intervals of one run, not repetitions. */
+export const isTimeSeries = true;
+
+export function format(rows) {
+  const fields = Object.keys(COLUMNS);
+  const summaries = {
+    seconds: () => 'median',
+    putGB: () => '',
+    failures: (intervals) => `${sum(intervals.map(({ failures }) => failures))} in all`,
   };
-  printRow((_, label) => label);
-  printRow((_, label) => `${'-'.repeat(label.length - 1)}:`);
-  const rows = [];
-  for await (const result of runWorkload(cluster, job)) {
-    rows.push({ seconds: (rows.length + 1) * job.intervalSeconds, ...result, ...footprint(cluster) });
-    printRow((field) => formatNumber(rows.at(-1)[field]));
-  }
-  printRow((field) => (field === 'seconds' ? 'median' : formatNumber(median(rows.map((row) => row[field])))));
-  if (sum(rows.map(({ failures }) => failures)) > 0) process.exitCode = 1;
+  const tables = Object.entries(rows).map(([row, intervals]) => {
+    const summary = fields.map((field) => summaries[field]?.(intervals) ?? medianOf(intervals, (each) => each[field]));
+    const lines = intervals.map((each) => fields.map((field) => each[field] ?? NaN));
+    return `${row.replace('distrokv', 'DistroKV')}:\n\n${formatTable(Object.values(COLUMNS), [...lines, summary])}`;
+  });
+  return tables.join('\n\n');
 }

@@ -6,7 +6,7 @@ import { forEachConcurrently } from '../lib/async.mjs';
 import { allocateAddresses, distrokvOption, startCluster, startMember } from '../lib/cluster.mjs';
 import { integer, list } from '../lib/options.mjs';
 import { startProcess, temporaryDirectory } from '../lib/processes.mjs';
-import { logProgress, printTable } from '../lib/report.mjs';
+import { formatTable, logProgress } from '../lib/report.mjs';
 
 const CALLERS = 16;
 
@@ -20,14 +20,27 @@ export const options = {
   distrokv: distrokvOption(),
 };
 
-export async function run(settings) {
-  const rows = [];
+export async function run(settings, results) {
   for (const victim of settings.only) {
     const tally = { errors: 0, results: new Set(), counter: undefined };
     await (victim === 'leader' ? killLeaders : killOwners)(settings, (kv, round, child) => count(settings, tally, kv, round, child));
-    rows.push([victim, settings.kills, settings.increments, tally.errors, tally.results.size, tally.counter].map(String));
+    const { kills, increments } = settings;
+    results.add(victim, { kills, increments, errors: tally.errors, distinct: tally.results.size, counter: Number(tally.counter) });
   }
-  printTable(['Killed', 'Kills', 'Increments', 'Errors', 'Distinct results', 'Counter'], rows);
+}
+
+export function format(rows) {
+  return formatTable(
+    ['Killed', 'Kills', 'Increments', 'Errors', 'Distinct results', 'Counter'],
+    Object.entries(rows).map(([victim, [{ kills, increments, errors, distinct, counter }]]) => [
+      victim,
+      kills,
+      increments,
+      errors,
+      distinct,
+      counter,
+    ]),
+  );
 }
 
 async function count({ increments, kills }, tally, kv, round, victim) {

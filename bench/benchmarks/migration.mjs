@@ -6,7 +6,8 @@ import { forEachConcurrently, secondsSince, sleep } from '../lib/async.mjs';
 import { DISTROKV_BIN, DISTROKV_SERVER, allocateAddresses, comparisonOptions, startCluster, startMember } from '../lib/cluster.mjs';
 import { integer } from '../lib/options.mjs';
 import { startProcess, temporaryDirectory, toFlags } from '../lib/processes.mjs';
-import { formatNumber, logProgress, printTable } from '../lib/report.mjs';
+import { formatTable, logProgress } from '../lib/report.mjs';
+import { versionOf } from '../lib/results.mjs';
 
 const WRITE_INTERVAL_MS = 10;
 
@@ -21,11 +22,22 @@ export const options = {
   etcd: comparisonOptions.etcd,
 };
 
-export async function run(settings) {
-  const rows = [];
-  for (const megabytes of [settings.megabytes / 100, settings.megabytes])
-    rows.push([megabytes, ...(await measure({ ...settings, megabytes }))].map(formatNumber));
-  printTable(['data (MB)', 'copy and verify (s)', 'cutover (s)', 'pause of writes (s)'], rows);
+export async function run(settings, results) {
+  results.compareWith('etcd', () => versionOf(settings.etcd));
+  for (const [row, megabytes] of Object.entries({ small: settings.megabytes / 100, full: settings.megabytes }))
+    results.add(row, { megabytes, ...(await measure({ ...settings, megabytes })) });
+}
+
+export function format(rows) {
+  return formatTable(
+    ['Data (MB)', 'Copy and verify (s)', 'Cutover (s)', 'Pause of writes (s)'],
+    Object.values(rows).map(([{ megabytes, copySeconds, cutoverSeconds, pauseSeconds }]) => [
+      megabytes,
+      copySeconds,
+      cutoverSeconds,
+      pauseSeconds,
+    ]),
+  );
 }
 
 async function measure({ megabytes, size, leases, etcd }) {
@@ -66,7 +78,7 @@ async function measure({ megabytes, size, leases, etcd }) {
   const { header } = await cleanup.use(createClient({ endpoints: newEndpoints })).put('live', '');
   const last = await writing;
   if (header.revision !== last.revision + 1) throw new Error(`revision ${header.revision} follows ${last.revision}`);
-  return [copySeconds, (cutOverMs - last.atMs) / 1000, secondsSince(last.atMs)];
+  return { copySeconds, cutoverSeconds: (cutOverMs - last.atMs) / 1000, pauseSeconds: secondsSince(last.atMs) };
 }
 
 async function succeeded({ exited, output }) {

@@ -1,14 +1,21 @@
 // Compares the job queue with BullMQ on Redis, and a queue that has run many jobs with a new one.
 import fs from 'node:fs';
-import { alternateServers, distrokvOption, startCluster } from '../lib/cluster.mjs';
+import { distrokvOption, pairedRounds, startCluster } from '../lib/cluster.mjs';
 import { UsageError, integer, list } from '../lib/options.mjs';
 import { runJob } from '../lib/processes.mjs';
 import { serverTotals } from '../lib/procfs.mjs';
 import { redisOption, startRedis } from '../lib/redis.mjs';
-import { formatNumber, logProgress, printTable } from '../lib/report.mjs';
-import { median } from '../lib/statistics.mjs';
+import { formatNumber, formatPair, formatTable, logProgress } from '../lib/report.mjs';
+import { versionOf } from '../lib/results.mjs';
+import { medianOf } from '../lib/statistics.mjs';
 
 const APPLICATION = new URL('queue/application.mjs', import.meta.url);
+const BULLMQ_MANIFEST = new URL('../node_modules/bullmq/package.json', import.meta.url);
+/** The sides of each comparison, in the order of its ratios. */
+const COMPARISONS = {
+  bullmq: { sides: ['distrokv', 'bullmq'], title: 'DistroKV / BullMQ' },
+  aged: { sides: ['aged', 'new'], title: 'Aged queue / new queue' },
+};
 /** The aged queue is filled and drained in waves of this many jobs. */
 const WAVE_JOBS = 100_000;
 /** The `single` scenario runs this fraction of `--jobs`, because each of its jobs waits for the disk twice. */
@@ -22,7 +29,7 @@ worker, and includes its start.
 "aged" compares a queue that has run --history jobs with a new one, on a member that never compacts its history.`;
 
 export const options = {
-  only: list('comparisons', ['bullmq', 'aged']),
+  only: list('comparisons', Object.keys(COMPARISONS)),
   scenarios: list('scenarios', ['backlog', 'stream', 'single']),
   jobs: integer('jobs per measurement', 30_000, { min: 10 }),
   concurrency: integer("the worker's concurrency", 50),
@@ -32,22 +39,28 @@ export const options = {
   redis: redisOption,
 };
 
-export async function run(settings) {
-  if (settings.only.includes('bullmq') && !fs.existsSync(new URL('../node_modules/bullmq', import.meta.url)))
-    throw new UsageError('BullMQ is not installed; run "npm --prefix bench ci", or pass --only aged');
-  if (settings.only.includes('bullmq')) await compareWithBullmq(settings);
-  if (settings.only.includes('aged')) await compareWithAged(settings);
+export async function run(settings, results) {
+  const addRound = (comparison, round) => {
+    for (const scenario of settings.scenarios)
+      results.add(`${comparison} ${scenario}`, Object.fromEntries(Object.entries(round).map(([side, all]) => [side, all[scenario]])));
+  };
+  if (settings.only.includes('bullmq')) {
+    if (!fs.existsSync(BULLMQ_MANIFEST)) throw new UsageError('BullMQ is not installed; run "npm --prefix bench ci", or pass --only aged');
+    results.compareWith('Redis', () => versionOf(settings.redis));
+    results.compareWith('BullMQ', () => JSON.parse(fs.readFileSync(BULLMQ_MANIFEST, 'utf8')).version);
+    for await (const round of compareWithBullmq(settings)) addRound('bullmq', round);
+  }
+  if (settings.only.includes('aged')) for await (const round of compareWithAged(settings)) addRound('aged', round);
 }
 
-async function compareWithBullmq(settings) {
-  const results = await alternateServers({ ...settings, servers: ['distrokv', 'bullmq'] }, async (library) => {
+function compareWithBullmq(settings) {
+  return pairedRounds({ ...settings, servers: COMPARISONS.bullmq.sides }, async (library) => {
     await using server = await (library === 'bullmq' ? startRedis(settings.redis) : startCluster(settings.distrokv));
     return await measureScenarios(server, library, 'mails', settings);
   });
-  printResults(results, settings);
 }
 
-async function compareWithAged(settings) {
+async function* compareWithAged(settings) {
   await using server = await startCluster(settings.distrokv);
   for (let done = 0; done < settings.history; done += WAVE_JOBS) {
     const jobs = Math.min(WAVE_JOBS, settings.history - done);
@@ -55,10 +68,9 @@ async function compareWithAged(settings) {
     logProgress(`${formatNumber(done + jobs)} jobs: ${formatNumber(serverUs + clientUs)} µs of CPU time per job`);
   }
   let count = 0;
-  const results = await alternateServers({ ...settings, servers: ['aged', 'new'] }, (age) =>
+  yield* pairedRounds({ ...settings, servers: COMPARISONS.aged.sides }, (age) =>
     measureScenarios(server, 'distrokv', age === 'aged' ? 'aged' : `new-${count++}`, settings),
   );
-  printResults(results, settings);
 }
 
 async function measureScenarios(server, library, queue, settings) {
@@ -81,16 +93,14 @@ async function measure(server, { library, queue, scenario, jobs, concurrency }) 
   return { perSecond: jobs / (elapsedMs / 1000), serverUs, clientUs: cpuUs / jobs, totalUs: serverUs + cpuUs / jobs };
 }
 
-/** Prints the medians of the two sides, and the ratio of the first to the second. */
-function printResults(results, { scenarios }) {
-  const metrics = { perSecond: 'jobs/s', totalUs: 'CPU per job (µs)', serverUs: 'of which server', clientUs: 'of which application' };
-  const sides = Object.keys(results);
-  const rows = scenarios.flatMap((scenario) =>
-    Object.entries(metrics).map(([metric, label]) => {
-      const [first, second] = sides.map((side) => median(results[side].map((round) => round[scenario][metric])));
-      return [`${scenario}: ${label}`, first, second, first / second];
-    }),
-  );
-  printTable(['', ...sides, sides.join(' ÷ ')], rows);
-  console.log();
+export function format(rows) {
+  const metrics = { perSecond: 'Jobs/s', totalUs: 'CPU per job (µs)', serverUs: 'Of which server', clientUs: 'Of which application' };
+  const tables = Object.entries(COMPARISONS).flatMap(([comparison, { sides, title }]) => {
+    const cell = (rounds, metric) => formatPair(sides.map((side) => medianOf(rounds, (round) => round[side][metric])));
+    const lines = Object.entries(rows)
+      .filter(([row]) => row.startsWith(`${comparison} `))
+      .map(([row, rounds]) => [`\`${row.split(' ')[1]}\``, ...Object.keys(metrics).map((metric) => cell(rounds, metric))]);
+    return lines.length === 0 ? [] : [formatTable([title, ...Object.values(metrics)], lines)];
+  });
+  return tables.join('\n\n');
 }

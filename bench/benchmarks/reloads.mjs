@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { json, open } from 'distrokv';
 import { integer } from '../lib/options.mjs';
 import { temporaryDirectory } from '../lib/processes.mjs';
-import { printTable } from '../lib/report.mjs';
+import { formatTable } from '../lib/report.mjs';
 
 const PROGRAM = fileURLToPath(new URL('../../examples/web-app.mjs', import.meta.url));
 const POLL_MS = 20;
@@ -23,7 +23,7 @@ export const options = {
   users: integer('concurrent users', 16),
 };
 
-export async function run({ reloads, processes, users }) {
+export async function run({ reloads, processes, users }, results) {
   const { path: directory } = temporaryDirectory();
   const fleet = new Fleet(directory);
   for (let i = 0; i < processes; i++) await fleet.start();
@@ -44,9 +44,14 @@ export async function run({ reloads, processes, users }) {
   const { dead } = await kv.queue('queues/reports', json()).counts();
   await kv.close();
   const jobs = new Set(fleet.startedJobs).size;
-  printTable(
+  const repeated = fleet.startedJobs.length - jobs;
+  results.add('web-app', { reloads, requests: fleet.requests, failures, ordered: visits, jobs, dead, repeated });
+}
+
+export function format({ 'web-app': [{ reloads, requests, failures, ordered, jobs, dead, repeated }] }) {
+  return formatTable(
     ['Reloads', 'Requests', 'Failed requests', 'Jobs ordered', 'Jobs run', 'Dead jobs', 'Repeated jobs'],
-    [[reloads, fleet.requests, failures, visits, jobs, dead, fleet.startedJobs.length - jobs].map(String)],
+    [[reloads, requests, failures, ordered, jobs, dead, repeated]],
   );
 }
 

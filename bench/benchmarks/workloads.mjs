@@ -1,13 +1,15 @@
 // Compares DistroKV and etcd on the workloads of typical applications, through etcd's Go client.
-import { alternateServers, comparisonOptions, startCluster } from '../lib/cluster.mjs';
+import { comparisonOptions, pairedRounds, startCluster } from '../lib/cluster.mjs';
 import { buildGoClient, loadDataset, runWorkload } from '../lib/go-client.mjs';
 import { integer, list, number, string } from '../lib/options.mjs';
-import { formatNumber, logProgress, printSideBySide } from '../lib/report.mjs';
+import { continueOnFailure, formatFailures, formatNumber, formatPair, formatTable, logProgress, serverMedians } from '../lib/report.mjs';
+import { versionOf } from '../lib/results.mjs';
 import { workloads } from './workloads/catalog.mjs';
 
 export const description = `Measures typical workloads through etcd's Go client, with one request in flight per caller. Every round starts each
 server on an empty data directory and loads the workload's data set. The results are medians over the rounds. CPU time
-and disk writes are those of all members together, divided by the number of operations.`;
+and disk writes are those of all members together, divided by the number of operations. A cell reads
+"DistroKV / etcd = ratio".`;
 
 export const options = {
   only: list('workloads', Object.keys(workloads)),
@@ -20,17 +22,29 @@ export const options = {
   ...comparisonOptions,
 };
 
-export async function run(settings) {
+export async function run(settings, results) {
   buildGoClient();
-  const results = {};
-  for (const name of settings.only) results[name] = await alternateServers(settings, (server) => measure(server, name, settings));
-  printSideBySide('workload', results, {
-    perSecond: 'operations/s',
+  if (settings.servers.includes('etcd')) results.compareWith('etcd', () => versionOf(settings.etcd));
+  for (const name of settings.only)
+    await continueOnFailure(name, async () => {
+      for await (const round of pairedRounds(settings, (server) => measure(server, name, settings))) results.add(name, round);
+    });
+}
+
+export function format(rows) {
+  const metrics = {
+    perSecond: 'Operations/s',
     p50: 'p50 (ms)',
     p99: 'p99 (ms)',
     cpuUs: 'CPU per op (µs)',
-    writtenBytes: 'disk bytes per op',
-  });
+    writtenBytes: 'Disk bytes per op',
+  };
+  const cells = (rounds) => [...Object.keys(metrics).map((metric) => formatPair(serverMedians(rounds, metric))), formatFailures(rounds)];
+  const names = Object.keys(workloads).filter((name) => name in rows);
+  return formatTable(
+    ['Workload', ...Object.values(metrics), 'Failures'],
+    names.map((name) => [`\`${name}\``, ...cells(rows[name])]),
+  );
 }
 
 async function measure(server, name, settings) {

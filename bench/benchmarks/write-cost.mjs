@@ -2,12 +2,13 @@
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { forEachConcurrently } from '../lib/async.mjs';
-import { membersOption, startCluster } from '../lib/cluster.mjs';
+import { membersOption, pairedRounds, startCluster } from '../lib/cluster.mjs';
 import { integer, string } from '../lib/options.mjs';
 import { handleJob, runJob } from '../lib/processes.mjs';
 import { serverTotals } from '../lib/procfs.mjs';
-import { printTable } from '../lib/report.mjs';
-import { median } from '../lib/statistics.mjs';
+import { formatPair, formatTable } from '../lib/report.mjs';
+import { commitOf } from '../lib/results.mjs';
+import { medianOf } from '../lib/statistics.mjs';
 
 const THIS_CHECKOUT = fileURLToPath(new URL('../..', import.meta.url));
 const KEYS = 10_000;
@@ -27,20 +28,26 @@ export const options = {
   members: membersOption,
 };
 
-export async function run({ baseline, writes, callers, rounds, members: size }) {
-  const checkouts = [THIS_CHECKOUT, ...(baseline === undefined ? [] : [baseline])];
-  const results = checkouts.map(() => []);
-  for (let round = 0; round < rounds; round++)
-    for (const [i, checkout] of checkouts.entries()) {
-      await using cluster = await startCluster([process.execPath, join(checkout, 'bin/distrokv.mjs'), 'server'], { size });
-      const members = cluster.members.map(({ pid, endpoint }) => ({ pid, endpoint }));
-      results[i].push(await runJob(new URL(import.meta.url), { checkout, members, writes, callers }));
-    }
-  const rows = Object.keys(results[0][0]).map((name) => {
-    const [own, other] = results.map((samples) => median(samples.map((sample) => sample[name])));
-    return other === undefined ? [name, own, '', ''] : [name, own, other, own / other];
-  });
-  printTable(['CPU time per write (µs)', 'This checkout', 'Baseline', 'Ratio'], rows);
+export async function run({ baseline, writes, callers, rounds, members: size }, results) {
+  const checkouts = { own: THIS_CHECKOUT, ...(baseline !== undefined && { baseline }) };
+  if (baseline !== undefined) results.compareWith('baseline commit', () => commitOf(baseline).commit);
+  const measureCheckout = async (side) => {
+    const checkout = checkouts[side];
+    await using cluster = await startCluster([process.execPath, join(checkout, 'bin/distrokv.mjs'), 'server'], { size });
+    const members = cluster.members.map(({ pid, endpoint }) => ({ pid, endpoint }));
+    return await runJob(new URL(import.meta.url), { checkout, members, writes, callers });
+  };
+  for await (const round of pairedRounds({ servers: Object.keys(checkouts), rounds }, measureCheckout))
+    for (const name of Object.keys(OPERATIONS)) results.add(name, { own: round.own[name], baseline: round.baseline?.[name] });
+}
+
+export function format(rows) {
+  const sides = Object.values(rows)[0][0].baseline === undefined ? ['own'] : ['own', 'baseline'];
+  const cell = (rounds, metric) => formatPair(sides.map((side) => medianOf(rounds, (round) => round[side][metric])));
+  return formatTable(
+    [sides.length === 1 ? 'Write' : 'This commit / baseline', 'CPU time per write (µs)', 'Of which client'],
+    Object.entries(rows).map(([name, rounds]) => [`\`${name}\``, cell(rounds, 'totalUs'), cell(rounds, 'clientUs')]),
+  );
 }
 
 async function measure({ checkout, members, writes, callers }) {
@@ -52,8 +59,8 @@ async function measure({ checkout, members, writes, callers }) {
     const [client, servers] = [process.cpuUsage(), serverTotals({ members }).cpuUs];
     await forEachConcurrently(writes, callers, (i) => write(kv, i));
     const { user, system } = process.cpuUsage(client);
-    costs[name] = (user + system + serverTotals({ members }).cpuUs - servers) / writes;
-    costs[`${name}, client only`] = (user + system) / writes;
+    const clientUs = (user + system) / writes;
+    costs[name] = { totalUs: clientUs + (serverTotals({ members }).cpuUs - servers) / writes, clientUs };
   }
   return costs;
 }

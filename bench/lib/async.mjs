@@ -15,6 +15,14 @@ export async function forEachConcurrently(count, concurrency, task) {
   await Promise.all(Array.from({ length: concurrency }, worker));
 }
 
+/** Runs `task(count, worker)` over and over in `concurrency` workers, until the signal aborts. */
+export async function repeatUntil(signal, concurrency, task) {
+  let count = 0;
+  await forEachConcurrently(concurrency, concurrency, async (worker) => {
+    while (!signal.aborted) await task(count++, worker);
+  });
+}
+
 /** Polls until `condition` returns a truthy value, and returns that value. `what` names it in the timeout error. */
 export async function waitFor(what, condition, { timeoutMs = 600_000, intervalMs = 10 } = {}) {
   for (const deadlineMs = performance.now() + timeoutMs; performance.now() < deadlineMs; await sleep(intervalMs)) {
@@ -24,12 +32,20 @@ export async function waitFor(what, condition, { timeoutMs = 600_000, intervalMs
   throw new Error(`timed out after ${timeoutMs / 1000} s waiting for ${what}`);
 }
 
-/** Samples `read` on a timer. `peak()` returns the highest value so far. Dispose of the result to stop sampling. */
+/**
+ * Samples `read` on a timer. `peak()` returns the highest value so far, and `takePeak()` also starts over. Dispose of
+ * the result to stop sampling.
+ */
 export function trackPeak(read, intervalMs) {
   let highest = read();
   const peak = () => (highest = Math.max(highest, read()));
   const timer = setInterval(peak, intervalMs);
-  return { peak, [Symbol.dispose]: () => clearInterval(timer) };
+  function takePeak() {
+    const result = peak();
+    highest = -Infinity;
+    return result;
+  }
+  return { peak, takePeak, [Symbol.dispose]: () => clearInterval(timer) };
 }
 
 /** Returns a rejection handler that ignores errors with the given code and rethrows all others. */

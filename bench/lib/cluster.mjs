@@ -1,4 +1,5 @@
 // Starts clusters on this machine. DistroKV and etcd accept the same flags, so one launcher serves both.
+import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -33,14 +34,35 @@ export const comparisonOptions = {
 export const membersOption = integer('cluster size', 1);
 
 /**
- * Measures one server at a time and returns the results of each by name. The order is reversed after every round, so
- * that drift in the machine's speed affects both alike.
+ * Measures one server at a time, and yields each round as an object with every server's result. The order is reversed
+ * after every round, so that drift in the machine's speed affects both alike.
  */
-export async function alternateServers({ servers, rounds }, measure) {
-  const results = Object.fromEntries(servers.map((server) => [server, []]));
-  for (let round = 0; round < rounds; round++)
-    for (const server of round % 2 === 0 ? servers : servers.toReversed()) results[server].push(await measure(server));
-  return results;
+export async function* pairedRounds({ servers, rounds }, measure) {
+  for (let i = 0; i < rounds; i++) {
+    const round = Object.fromEntries(servers.map((server) => [server, undefined]));
+    for (const server of i % 2 === 0 ? servers : servers.toReversed()) round[server] = await measure(server);
+    yield round;
+  }
+}
+
+/** Like `pairedRounds`, but returns the results of all rounds by server. */
+export async function alternateServers(settings, measure) {
+  const rounds = await Array.fromAsync(pairedRounds(settings, measure));
+  return Object.fromEntries(settings.servers.map((server) => [server, rounds.map((round) => round[server])]));
+}
+
+/** Creates one self-signed certificate in `directory`, which serves as CA, server, peer and client. */
+export function createMutualTls(directory) {
+  const [certFile, keyFile] = [join(directory, 'cert.pem'), join(directory, 'key.pem')];
+  const request =
+    'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=bench -days 1 -addext subjectAltName=IP:127.0.0.1';
+  execFileSync('openssl', [...request.split(' '), '-keyout', keyFile, '-out', certFile], { stdio: 'pipe' });
+  const flags = Object.entries({ 'cert-file': certFile, 'key-file': keyFile, 'trusted-ca-file': certFile, 'client-cert-auth': true });
+  const [cert, key] = [certFile, keyFile].map((file) => fs.readFileSync(file));
+  return {
+    flags: Object.fromEntries([...flags, ...flags.map(([name, value]) => [`peer-${name}`, value])]),
+    client: { ca: cert, identity: { cert, key } },
+  };
 }
 
 /** Chooses names and ports for `count` members. To route peer traffic through a proxy, overwrite `peerUrl`. */
@@ -58,33 +80,37 @@ export async function allocateAddresses(count) {
  *
  * @param options.peers The addresses of the initial cluster, including this member's.
  * @param options.flags Flags that add to or replace the defaults.
+ * @param options.tls The result of `createMutualTls`, to secure client and peer connections.
  */
-export function startMember(serverCommand, { directory, address, peers = [address], flags = {} }) {
+export function startMember(serverCommand, { directory, address, peers = [address], flags = {}, tls }) {
   const { name, clientPort, peerPort, peerUrl } = address;
+  const secured = (url) => (tls === undefined ? url : url.replace(/^http:/, 'https:'));
   const args = toFlags({
     name,
     'data-dir': join(directory, name),
-    'listen-client-urls': loopbackUrl(clientPort),
-    'advertise-client-urls': loopbackUrl(clientPort),
-    'listen-peer-urls': loopbackUrl(peerPort),
-    'initial-advertise-peer-urls': peerUrl,
-    'initial-cluster': peers.map((peer) => `${peer.name}=${peer.peerUrl}`).join(','),
+    'listen-client-urls': secured(loopbackUrl(clientPort)),
+    'advertise-client-urls': secured(loopbackUrl(clientPort)),
+    'listen-peer-urls': secured(loopbackUrl(peerPort)),
+    'initial-advertise-peer-urls': secured(peerUrl),
+    'initial-cluster': peers.map((peer) => `${peer.name}=${secured(peer.peerUrl)}`).join(','),
     'quota-backend-bytes': 32 * 2 ** 30,
     'log-level': 'error',
+    ...tls?.flags,
     ...flags,
   });
   fs.mkdirSync(directory, { recursive: true });
   const child = startProcess([...serverCommand, ...args], join(directory, `${name}.log`));
   const endpoint = `127.0.0.1:${clientPort}`;
+  const connect = () => openChannel(endpoint, { tls: tls?.client });
 
   /** Resolves when the member serves a linearizable read. */
   async function ready() {
-    using channel = openChannel(endpoint);
+    using channel = connect();
     const canRead = () => range(channel, { key: Buffer.from('ready') }, { timeoutMs: 2000 }).catch(() => false);
     await child.waitWhileRunning(`member ${name} to become ready`, () => isListening(child.pid, clientPort) && canRead());
   }
 
-  return { ...child, name, endpoint, ready };
+  return { ...child, name, endpoint, connect, ready };
 }
 
 /**
@@ -92,15 +118,18 @@ export function startMember(serverCommand, { directory, address, peers = [addres
  *
  * @param options.directory May hold the data of an earlier run. The default is a temporary directory in `parent`.
  * @param options.addresses The default is `size` newly allocated addresses.
- * @param options.flags Flags that add to or replace the defaults of every member.
+ * @param options.flags Flags that add to or replace the defaults of every member, or a function from an address to them.
+ * @param options.tls As for `startMember`.
  * @param options.onSpawn Receives the members as soon as their processes exist.
  */
-export async function startCluster(serverCommand, { size = 1, addresses, directory, parent, flags, onSpawn } = {}) {
+export async function startCluster(serverCommand, { size = 1, addresses, directory, parent, flags, tls, onSpawn } = {}) {
   await using cleanup = new AsyncDisposableStack();
   directory ??= cleanup.use(temporaryDirectory(parent)).path;
   const peers = addresses ?? (await allocateAddresses(size));
   const startMs = performance.now();
-  const members = peers.map((address) => cleanup.use(startMember(serverCommand, { directory, address, peers, flags })));
+  const flagsOf = typeof flags === 'function' ? flags : () => flags;
+  const start = (address) => startMember(serverCommand, { directory, address, peers, flags: flagsOf(address), tls });
+  const members = peers.map((address) => cleanup.use(start(address)));
   onSpawn?.(members);
   await Promise.all(members.map((member) => member.ready()));
   const resources = cleanup.move();
@@ -120,7 +149,7 @@ export async function startCluster(serverCommand, { size = 1, addresses, directo
 
 async function findMember(members, role) {
   for (const member of members) {
-    using channel = openChannel(member.endpoint);
+    using channel = member.connect();
     const { header, leader } = await status(channel);
     if ((header.memberId === leader) === (role === 'leader')) return member;
   }

@@ -6,12 +6,19 @@ import { outputLines } from './processes.mjs';
 import { serverTotals } from './procfs.mjs';
 
 const SOURCE_DIRECTORY = fileURLToPath(new URL('../go-client', import.meta.url));
-const PROGRAM = fileURLToPath(new URL('../../.cache/bench/go-client', import.meta.url));
+const programOf = (directory) =>
+  fileURLToPath(new URL(`../../.cache/bench/${directory === '.' ? 'go-client' : directory}`, import.meta.url));
+const PROGRAM = programOf('.');
 
-/** Call this before the other functions. The first build downloads the modules that go.mod pins. */
-export function buildGoClient() {
+/**
+ * Builds the program in a directory of go-client/, and returns its path. Call this before the other functions. The
+ * first build downloads the modules that go.mod pins.
+ */
+export function buildGoClient(directory = '.') {
+  const program = programOf(directory);
   try {
-    execFileSync('go', ['build', '-buildvcs=false', '-o', PROGRAM, '.'], { cwd: SOURCE_DIRECTORY, stdio: 'inherit' });
+    execFileSync('go', ['build', '-buildvcs=false', '-o', program, `./${directory}`], { cwd: SOURCE_DIRECTORY, stdio: 'inherit' });
+    return program;
   } catch (error) {
     throw error.code === 'ENOENT' ? new UsageError('this benchmark needs Go on the PATH') : error;
   }

@@ -90,6 +90,27 @@ export async function* outputLines([program, ...args]) {
   }
 }
 
+/** Starts a program that answers on stdout, one line at a time. Disposal kills it. */
+export function startDialog([program, ...args]) {
+  const child = spawn(program, args, { stdio: ['pipe', 'pipe', 'inherit'] });
+  const exited = track(child);
+  const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
+  // `nextLine` reports that the program has ended.
+  child.stdin.on('error', () => {});
+  return {
+    send: (line) => void child.stdin.write(`${line}\n`),
+    async nextLine() {
+      const { done, value } = await lines.next();
+      if (done) throw new Error(`${program} ${await exited}`);
+      return value;
+    },
+    async [Symbol.asyncDispose]() {
+      child.kill('SIGKILL');
+      await exited;
+    },
+  };
+}
+
 /** Converts `{ name: 'n1' }` to `['--name=n1']`. */
 export const toFlags = (values) => Object.entries(values).map(([name, value]) => `--${name}=${value}`);
 

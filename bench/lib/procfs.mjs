@@ -26,6 +26,11 @@ export function memoryMiB(pid) {
   return { rss: VmRSS / 1024, anonymous: RssAnon / 1024, peak: VmHWM / 1024 };
 }
 
+/** Makes the `peak` of `memoryMiB` start over from the current `rss`. */
+export function resetPeakMemory(pid) {
+  fs.writeFileSync(`/proc/${pid}/clear_refs`, '5');
+}
+
 function readStat(file) {
   const stat = fs.readFileSync(file, 'utf8');
   const name = stat.slice(stat.indexOf('(') + 1, stat.lastIndexOf(')'));

@@ -1,6 +1,6 @@
 // Output. Results go to stdout and progress to stderr, so that redirecting stdout captures only the results.
 import os from 'node:os';
-import { median } from './statistics.mjs';
+import { median, medianOf, sum } from './statistics.mjs';
 
 export function logProgress(line) {
   console.error(line);
@@ -12,14 +12,39 @@ export function formatNumber(value) {
   return Math.abs(value) >= 100 ? Math.round(value).toLocaleString('en') : String(Number(value.toPrecision(3)));
 }
 
-/** Prints a Markdown table whose columns also line up in a terminal. A cell is a string or a number. */
-export function printTable(header, rows) {
+/** Returns a Markdown table whose columns also line up in a terminal. A cell is a string or a number. */
+export function formatTable(header, rows) {
   const lines = [header, ...rows].map((cells) => cells.map((cell) => (typeof cell === 'number' ? formatNumber(cell) : cell)));
   const widths = header.map((_, column) => Math.max(3, ...lines.map((cells) => cells[column].length)));
   const rule = widths.map((width, i) => (i === 0 ? '-'.repeat(width) : `${'-'.repeat(width - 1)}:`));
-  for (const cells of lines.toSpliced(1, 0, rule))
-    console.log(`| ${cells.map((cell, i) => (i === 0 ? cell.padEnd(widths[i]) : cell.padStart(widths[i]))).join(' | ')} |`);
+  const pad = (cell, i) => (i === 0 ? cell.padEnd(widths[i]) : cell.padStart(widths[i]));
+  return lines
+    .toSpliced(1, 0, rule)
+    .map((cells) => `| ${cells.map(pad).join(' | ')} |`)
+    .join('\n');
 }
+
+export function printTable(header, rows) {
+  console.log(formatTable(header, rows));
+}
+
+/** Returns "a / b = ratio" for two figures, and the figure itself for one. */
+export function formatPair(figures) {
+  if (!figures.some(Number.isFinite)) return '–';
+  const ratio = figures[0] / figures[1];
+  return figures.map(formatNumber).join(' / ') + (Number.isFinite(ratio) ? ` = ${ratio.toFixed(2)}` : '');
+}
+
+/** Returns each server's median of a metric. A round maps the name of a server to its figures; DistroKV comes first. */
+export const serverMedians = (rounds, metric) => serversOf(rounds).map((server) => medianOf(rounds, (round) => round[server][metric]));
+
+/** Returns each server's failures in all rounds together, because a median would hide the rare ones. */
+export const formatFailures = (rounds) =>
+  serversOf(rounds)
+    .map((server) => formatNumber(sum(rounds.map((round) => round[server].failures))))
+    .join(' / ');
+
+export const serversOf = (rounds) => Object.keys(rounds[0]).sort();
 
 /**
  * Prints each server's median of each metric, and the ratio of the medians if both servers ran.
@@ -45,14 +70,18 @@ export function printComparison(results, labels) {
  */
 export function printSideBySide(caseLabel, results, labels) {
   const servers = Object.keys(Object.values(results)[0]).sort();
-  const cell = (ofCase, metric) => {
-    const medians = servers.map((server) => median(ofCase[server].map((result) => result[metric])));
-    const ratio = medians[0] / medians[1];
-    return medians.map(formatNumber).join(' / ') + (Number.isFinite(ratio) ? ` = ${ratio.toFixed(2)}` : '');
-  };
+  const cell = (ofCase, metric) => formatPair(servers.map((server) => median(ofCase[server].map((result) => result[metric]))));
   const rows = Object.entries(results).map(([name, ofCase]) => [name, ...Object.keys(labels).map((metric) => cell(ofCase, metric))]);
   console.log(`${servers.join(' / ')}\n`);
   printTable([caseLabel, ...Object.values(labels)], rows);
+}
+
+/** Runs one part of a long benchmark. A failure is logged and sets the exit code, so that the other parts still run. */
+export async function continueOnFailure(label, part) {
+  await part().catch((error) => {
+    process.exitCode = 1;
+    logProgress(`${label} failed: ${error.stack}`);
+  });
 }
 
 /**

@@ -40,3 +40,11 @@ export function openKeepAliveStream(channel) {
 export function createWatch(stream, fields) {
   stream.send({ requestUnion: { case: 'createRequest', value: pb.WatchCreateRequest.create(fields) } });
 }
+
+/** Returns the value of a metric without labels. Throws if the member does not export it. */
+export async function readMetric(endpoint, name) {
+  const text = await (await fetch(`http://${endpoint}/metrics`)).text();
+  const value = new RegExp(`^${name} (\\S+)$`, 'm').exec(text)?.[1];
+  if (value === undefined) throw new Error(`${endpoint} has no metric ${name}`);
+  return Number(value);
+}

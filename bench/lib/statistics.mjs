@@ -10,6 +10,12 @@ export function median(values) {
   return (sorted[(sorted.length - 1) >> 1] + sorted[sorted.length >> 1]) / 2;
 }
 
+/** The median of a figure over rounds. It is NaN if a round lacks the figure, which a result file holds as null. */
+export function medianOf(rounds, pick) {
+  const values = rounds.map(pick);
+  return values.every(Number.isFinite) ? median(values) : NaN;
+}
+
 /** Summarizes latencies. Each result is one of the samples; nothing is interpolated. */
 export function percentiles(samples) {
   const sorted = ascending(samples);

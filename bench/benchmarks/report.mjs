@@ -1,0 +1,59 @@
+// Generates the tables and the chart in the docs from the files in bench/results/.
+import fs from 'node:fs';
+import { flag } from '../lib/options.mjs';
+import { logProgress } from '../lib/report.mjs';
+import { readResults, roundsByRow } from '../lib/results.mjs';
+import { renderChart } from './fleet/chart.mjs';
+import { formatHeadline } from './fleet/headline.mjs';
+import { describeRuns } from './report/runs.mjs';
+
+const PAGES = ['README.md', 'docs/performance.md'];
+const CHART = 'docs/pictures/fleet.svg';
+const BLOCK = /^<!-- begin: results of (\S+) -->\n[^]*?^<!-- end: results of \1 -->$/gm;
+
+export const description = `Measures nothing. It fills each block between "<!-- begin: results of NAME -->" and "<!-- end: results of NAME -->" in
+${PAGES.join(' and ')} with what "NAME --save" has recorded, and draws ${CHART}.
+The block of a benchmark without results stays empty.`;
+
+export const options = {
+  check: flag('change nothing, and exit with code 1 if a file is stale'),
+};
+
+const urlOf = (file) => new URL(`../../${file}`, import.meta.url);
+const read = (file) => (fs.existsSync(urlOf(file)) ? fs.readFileSync(urlOf(file), 'utf8') : undefined);
+
+export async function run({ check }) {
+  const files = { [CHART]: renderChart(roundsByRow(readResults('fleet'))) };
+  for (const page of PAGES) files[page] = await fillBlocks(read(page), files[CHART] !== undefined);
+  for (const [file, text] of Object.entries(files)) {
+    if (text === read(file)) continue;
+    if (check) process.exitCode = 1;
+    else if (text === undefined) fs.rmSync(urlOf(file));
+    else fs.writeFileSync(urlOf(file), text);
+    logProgress(check ? `${file} does not match bench/results/; run "npm run bench -- report"` : `updated ${file}`);
+  }
+}
+
+async function fillBlocks(page, hasChart) {
+  const contents = {};
+  for (const [, name] of page.matchAll(BLOCK)) contents[name] = name === 'headline' ? headline(hasChart) : await tablesOf(name);
+  return page.replace(BLOCK, (_, name) => {
+    const paragraphs = contents[name].map((paragraph) => `\n${paragraph}\n`).join('');
+    return `<!-- begin: results of ${name} -->\n${paragraphs && `${paragraphs}\n`}<!-- end: results of ${name} -->`;
+  });
+}
+
+/** Returns the paragraphs of a benchmark's block. */
+async function tablesOf(name) {
+  const rows = readResults(name);
+  if (Object.keys(rows).length === 0) return [];
+  const { format, isTimeSeries } = await import(`./${name}.mjs`);
+  return [format(roundsByRow(rows)), describeRuns(rows, { isTimeSeries })];
+}
+
+function headline(hasChart) {
+  const rows = readResults('fleet');
+  const table = formatHeadline(roundsByRow(rows));
+  const chart = `![The slowest request of DistroKV and of etcd over time, through each incident of the fleet benchmark](${CHART})`;
+  return [...(hasChart ? [chart] : []), ...(table === undefined ? [] : [table, describeRuns(rows)])];
+}

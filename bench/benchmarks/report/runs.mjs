@@ -1,0 +1,29 @@
+// Says how the rows of a table were measured.
+
+const LINE_LENGTH = 120;
+
+/** Returns a paragraph for each run that the rows come from. It names the rows unless they all come from one. */
+export function describeRuns(rows, { isTimeSeries = false } = {}) {
+  const groups = Map.groupBy(Object.keys(rows), (name) => describe(rows[name].run, isTimeSeries ? 1 : rows[name].rounds.length));
+  const prefixOf = (names) => (groups.size === 1 ? '' : `For ${names.map((name) => `\`${name}\``).join(', ')}: `);
+  return [...groups].map(([text, names]) => wrap(prefixOf(names) + text)).join('\n\n');
+}
+
+function describe({ command, commit, isDirty, date, hardware, versions }, rounds) {
+  const programs = Object.entries(versions).map(([program, version]) => `${program} ${version}`);
+  return (
+    `${rounds === 1 ? 'One round' : `Medians of ${rounds} rounds`} of \`${command}\`, ` +
+    `at commit ${commit}${isDirty ? ' with uncommitted changes' : ''} on ${date.slice(0, 10)}. ` +
+    `${hardware.system} with ${hardware.cores} cores (${hardware.cpu}) and ${hardware.memoryGiB} GiB of memory; ${programs.join(', ')}.`
+  );
+}
+
+/** Breaks lines before a letter or a backtick, where no Markdown block can start, and never within code. */
+function wrap(text) {
+  const lines = [];
+  for (const [word] of text.matchAll(/(?:`[^`]*`|[^ `]| (?![a-zA-Z`]))+/g)) {
+    if (lines.length > 0 && lines.at(-1).length + word.trim().length < LINE_LENGTH) lines[lines.length - 1] += ` ${word}`;
+    else lines.push(word);
+  }
+  return lines.join('\n');
+}

@@ -1,0 +1,103 @@
+// Collects the results of a run and, with `--save`, keeps them in bench/results/NAME.json.
+//
+// A file maps the name of each row to `{ run, rounds }`. `run` says how the row was measured, and `rounds` has the raw
+// figures of each round. The first round of a run replaces the row, and other rows stay as they are. The file is
+// written after every round, so an interrupted run keeps the rounds that it has completed.
+import { execFileSync } from 'node:child_process';
+import fs from 'node:fs';
+import os from 'node:os';
+import { basename, dirname } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { UsageError, flag } from './options.mjs';
+
+/** The paths whose uncommitted changes can affect a measurement. */
+const SOURCES = ['packages', 'bin', 'scripts', 'examples', 'bench', 'package.json', ':!bench/results', ':!*.md'];
+const CHECKOUT = fileURLToPath(new URL('../..', import.meta.url));
+
+export const saveOption = flag('record the results in bench/results/, from which "report" updates the docs');
+
+const fileOf = (name) => fileURLToPath(new URL(`../results/${name}.json`, import.meta.url));
+
+/** Returns the saved rows of a benchmark, or no rows if it has no file. */
+export function readResults(name) {
+  return fs.existsSync(fileOf(name)) ? JSON.parse(fs.readFileSync(fileOf(name), 'utf8')) : {};
+}
+
+/** Maps the name of each row to its rounds, which is what a benchmark's `format` takes. */
+export const roundsByRow = (rows) => Object.fromEntries(Object.entries(rows).map(([row, { rounds }]) => [row, rounds]));
+
+export class Results {
+  /** The rows of this run. */
+  rows = {};
+  #name;
+  /** Undefined unless the results are saved. */
+  #run;
+
+  /** `args` is the command line after the benchmark's name. */
+  constructor(name, args, { save }) {
+    this.#name = name;
+    if (save) this.#run = describeRun(name, args);
+  }
+
+  /** Records a program that the benchmark compares with. `getVersion` is called only if the results are saved. */
+  compareWith(program, getVersion) {
+    if (this.#run !== undefined) this.#run.versions[program] = getVersion();
+  }
+
+  /** Adds a complete round to a row. Figures that are not finite are saved as null. */
+  add(row, round) {
+    (this.rows[row] ??= { run: this.#run, rounds: [] }).rounds.push(round);
+    if (this.#run === undefined) return;
+    const file = fileOf(this.#name);
+    fs.mkdirSync(dirname(file), { recursive: true });
+    fs.writeFileSync(`${file}.tmp`, serialize({ ...readResults(this.#name), [row]: this.rows[row] }));
+    fs.renameSync(`${file}.tmp`, file);
+  }
+}
+
+/** Returns the first version number that a server prints for `--version`. */
+export function versionOf([program, ...args]) {
+  try {
+    return /\d+\.\d+\.\d+/.exec(execFileSync(program, [...args, '--version'], { encoding: 'utf8' }))[0];
+  } catch (error) {
+    throw new UsageError(`cannot get the version of ${program}: ${error.message}`);
+  }
+}
+
+/** Returns the commit of a checkout, and whether its sources differ from it. */
+export function commitOf(checkout) {
+  const git = (...args) => execFileSync('git', ['-C', checkout, ...args], { encoding: 'utf8', stdio: 'pipe' }).trim();
+  try {
+    return { commit: git('rev-parse', '--short=8', 'HEAD'), isDirty: git('status', '--porcelain', '--', ...SOURCES) !== '' };
+  } catch (error) {
+    throw new UsageError(`--save records the commit, so ${checkout} must be a Git checkout: ${error.message.trim()}`);
+  }
+}
+
+function describeRun(name, args) {
+  const cpus = os.cpus();
+  const words = args.filter((word) => word !== '--save').map((word) => quote(withoutLocalPaths(word)));
+  return {
+    ...commitOf(CHECKOUT),
+    command: ['npm run bench --', name, ...words].join(' '),
+    date: new Date().toISOString(),
+    hardware: {
+      cores: os.availableParallelism(),
+      cpu: cpus[0]?.model.trim() ?? os.arch(),
+      memoryGiB: Math.round(os.totalmem() / 2 ** 30),
+      system: os.type(),
+    },
+    loadAverage: os.loadavg()[0],
+    versions: { Node: process.versions.node },
+  };
+}
+
+const withoutLocalPaths = (word) => word.replace(/(?<=^|[\s=])(?:~|\.\.)?\/\S*/g, (path) => `/path/to/${basename(path)}`);
+
+const quote = (word) => (/\s/.test(word) ? `'${word}'` : word);
+
+/** Rounds fractions to five digits, and keeps each list of numbers on one line. */
+function serialize(rows) {
+  const round = (_, value) => (typeof value === 'number' && !Number.isInteger(value) ? Number(value.toPrecision(5)) : value);
+  return `${JSON.stringify(rows, round, 2).replace(/\[\n[-+\d\s.,enul]*\]/g, (list) => list.replace(/\s+/g, ''))}\n`;
+}
