@@ -4,7 +4,8 @@
 //
 // Each link takes its rule from the method's row in `methods.ts`. Access is checked after any wait, so a handler starts
 // in the state that authorized it. The chain also repeats an attempt that had no effect, copies a borrowed request
-// before it waits, and converts errors to gRPC statuses.
+// before it waits, and converts errors to gRPC statuses. A stream or a long wait stays under its access rule until it
+// ends (`lasting-calls.ts`).
 //
 // No function on the path of a put or a range is async, because that would add two promises to every call.
 import { defined } from '@distrokv/base';
@@ -12,11 +13,13 @@ import { EncodedMessage, GrpcError, type Handlers, type ServerCall } from '@dist
 import { ApiError, StaleCallerError, isBorrowed, owned } from '@distrokv/mvcc';
 import { type Method, NumberedWrite, type Service, acceptingNumbers, etcdserverpb as pb, type keyspb } from '@distrokv/proto';
 import { failureOf } from '../../audit/outcome.ts';
+import type { Credentials } from '../../auth/authenticator.ts';
 import type { Principal } from '../../auth/principal.ts';
 import { NotReady, noLeader, notSupportedForLearner } from '../../replica/errors.ts';
 import { type ServiceContext, statusOf } from '../context.ts';
 import { logInForCall } from '../login.ts';
 import type { ExpiryTask } from '../tasks/expiry.ts';
+import { lasting } from './lasting-calls.ts';
 import { policies } from './methods.ts';
 import { type Policy, authorize } from './policy.ts';
 import { RateLimiter } from './rate-limiter.ts';
@@ -66,7 +69,7 @@ export class Chain {
   /** Returns the handlers to register on a transport. */
   serve<S extends Service>(service: S, handlers: ServiceHandlers<S>): Required<Handlers<S>> {
     const served = Object.entries(service.methods).map(([name, method]) => {
-      const endpoint = endpointOf(method, handlers[name], false);
+      const endpoint = endpointOf(this.#context, method, handlers[name], false);
       const serve = this.#audited(endpoint, (request, call) => this.#attempt(endpoint, request, call, endpoint.cost, true));
       if (policies.get(method.path)?.isNumbered === true)
         return [name, numbered(serve, endpoint.borrow ?? ((bytes, owns) => method.request.decode(bytes, owns)))];
@@ -86,9 +89,9 @@ export class Chain {
   }
 
   #internal<Request, Response>(method: Method<Request, Response>, handler: unknown): Call<Request, Response> {
-    const endpoint = endpointOf(method, handler, true);
-    return this.#audited(endpoint, async (request, { metadata, peer, peerCommonName, isOwnProcess }) => {
-      const call = { metadata, peer, peerCommonName, isOwnProcess, signal: NEVER_ABORTED } as ServerCall;
+    const endpoint = endpointOf(this.#context, method, handler, true);
+    return this.#audited(endpoint, async (request, { metadata, peer, peerCommonName, isOwnProcess, tracked }: ServerCall & Credentials) => {
+      const call = { metadata, peer, peerCommonName, isOwnProcess, tracked, signal: NEVER_ABORTED } as ServerCall & Credentials;
       const reply = await this.#attempt(endpoint, request, call, 0, true);
       return reply instanceof EncodedMessage ? method.response.decode(reply.message) : (reply as Response);
     });
@@ -188,7 +191,7 @@ function numbered(serve: Call<unknown, unknown>, decode: NonNullable<Endpoint['b
 }
 
 /** The fields are listed one by one so that all endpoints have the same hidden class. */
-function endpointOf(method: Method<unknown, unknown>, handler: unknown, isInternal: boolean): Endpoint {
+function endpointOf(context: ServiceContext, method: Method<unknown, unknown>, handler: unknown, isInternal: boolean): Endpoint {
   const policy = defined(policies.get(method.path), `the row of ${method.path}`);
   const { borrow, validate, acceptsPassword, cost, barrier, expiry, keys, audit, routes } = policy;
   const servedBy = isInternal ? 'always' : policy.servedBy;
@@ -206,7 +209,7 @@ function endpointOf(method: Method<unknown, unknown>, handler: unknown, isIntern
     keys,
     audit,
     routes,
-    handler,
+    handler: lasting(context, policy, handler as Endpoint['handler']),
     isInternal,
   } as Endpoint;
 }

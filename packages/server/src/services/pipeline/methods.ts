@@ -9,6 +9,7 @@ import { browse, etcdserverpb as pb, health, keyspb, kvservice, quotapb, usage, 
 import { KEY_EXPIRY_LEASE, type Method, type Service } from '@distrokv/proto';
 import * as audit from '../../audit/rules.ts';
 import * as observed from './observed-keys.ts';
+import { readsQueue, waitsInQueue } from './lasting-calls.ts';
 import { type Policy, currentUser, loggedIn, reads, readsSomeOfPrefix, root, txnAccess, writes } from './policy.ts';
 
 type ServicesIn<Module> = Module extends unknown ? Extract<Module[keyof Module], Service> : never;
@@ -67,7 +68,7 @@ function checkRangeStream(request: pb.RangeRequest): void {
 
 export const kvRows: Rows<typeof pb.KV> = {
   range,
-  rangeStream: { ...range, validate: checkRangeStream, routes: [] },
+  rangeStream: { ...range, validate: checkRangeStream, throughout: ({ rights }, request) => rights.checkRead(request), routes: [] },
   put: {
     ...NUMBERED,
     borrow: mvcc.readPut,
@@ -154,7 +155,7 @@ export const leaseRows: Rows<typeof pb.Lease> = {
   // A revocation is free, because it releases locks that others await.
   leaseRevoke: { ...LEASE_WRITE, cost: 0, audit: audit.write(audit.lease), routes: ['lease/revoke', 'kv/lease/revoke'] },
   // Renewals change no key, and would make up most of a typical audit log.
-  leaseKeepAlive: { ...LEASE_WRITE, cost: 0, audit: audit.read(), routes: ['lease/keepalive'] },
+  leaseKeepAlive: { ...LEASE_WRITE, cost: 0, throughout: loggedIn, audit: audit.read(), routes: ['lease/keepalive'] },
   leaseTimeToLive: { ...LEASE_READ, audit: audit.read(audit.lease), routes: ['lease/timetolive', 'kv/lease/timetolive'] },
   leaseLeases: { ...LEASE_READ, audit: audit.read(), routes: ['lease/leases', 'kv/lease/leases'] },
 };
@@ -186,7 +187,7 @@ const maintenanceRows: Rows<typeof pb.Maintenance> = {
   defragment: { ...ADMIN, audit: audit.admin(), routes: ['maintenance/defragment'] },
   hash: { ...ADMIN, audit: audit.admin(), routes: ['maintenance/hash'] },
   hashKV: { ...ADMIN, acceptsPassword: true, audit: audit.admin(), routes: ['maintenance/hashkv'] },
-  snapshot: { ...LOCAL, access: root, audit: audit.admin(), routes: ['maintenance/snapshot'] },
+  snapshot: { ...LOCAL, access: root, throughout: root, audit: audit.admin(), routes: ['maintenance/snapshot'] },
   moveLeader: { ...ADMIN, audit: audit.admin(({ targetID: id }) => audit.member({ id })), routes: ['maintenance/transfer-leadership'] },
   downgrade: { ...ADMIN, audit: audit.downgrade, routes: ['maintenance/downgrade'] },
 };
@@ -238,16 +239,22 @@ export const quotaRows: Rows<typeof quotapb.Quotas> = {
 };
 
 const lockRows: Rows<typeof v3lockpb.Lock> = {
-  lock: { ...RECIPE, keys: writes(nameOf), audit: audit.delegating(audit.named), routes: ['lock/lock'] },
+  lock: { ...RECIPE, throughout: waitsInQueue, keys: writes(nameOf), audit: audit.delegating(audit.named), routes: ['lock/lock'] },
   unlock: { ...RECIPE, keys: writes(keyOf), audit: audit.delegating(audit.key('delete', keyOf)), routes: ['lock/unlock'] },
 };
 
 const electionRows: Rows<typeof v3electionpb.Election> = {
-  campaign: { ...RECIPE, keys: writes(nameOf), audit: audit.delegating(audit.named), routes: ['election/campaign'] },
+  campaign: {
+    ...RECIPE,
+    throughout: waitsInQueue,
+    keys: writes(nameOf),
+    audit: audit.delegating(audit.named),
+    routes: ['election/campaign'],
+  },
   proclaim: { ...RECIPE, keys: writes(leaderKeyOf), audit: audit.delegating(audit.key('put', leaderKeyOf)), routes: ['election/proclaim'] },
   resign: { ...RECIPE, keys: writes(leaderKeyOf), audit: audit.delegating(audit.key('delete', leaderKeyOf)), routes: ['election/resign'] },
   leader: { ...RECIPE, keys: reads(nameOf), audit: audit.read(audit.named), routes: ['election/leader'] },
-  observe: { ...RECIPE, keys: reads(nameOf), audit: audit.read(audit.named), routes: ['election/observe'] },
+  observe: { ...RECIPE, throughout: readsQueue, keys: reads(nameOf), audit: audit.read(audit.named), routes: ['election/observe'] },
 };
 
 const legacyRows: Rows<typeof kvservice.KVService> = {

@@ -26,6 +26,11 @@ export interface Policy<Request, Response> {
    * `as-client` one, which etcd implements as a client of itself: its denials have the status UNKNOWN.
    */
   readonly access: 'anyone' | 'delegated' | 'as-client' | ((principal: Principal, request: Request, auth: Auth) => unknown);
+  /**
+   * For a stream or a long wait: what the caller needs until the call ends. It throws ApiError to end the call, and is
+   * called whenever the caller's permissions change. Deleting the user ends the call in any case.
+   */
+  readonly throughout?: (principal: Principal, request: Request) => unknown;
   /** Whether a member without a leader accepts a password in place of a token (`login.ts`). */
   readonly acceptsPassword: boolean;
   /** The tokens that a call takes from its user's rate limit. */

@@ -7,6 +7,7 @@ import { type ChunkWriter, ChunkedResponse, type ServerCall } from '@distrokv/gr
 import { MAX_RANGE_BYTES, type RangeChunks, type RangeResult, type Steps, keyValueBytes, responseTooLarge } from '@distrokv/mvcc';
 import { etcdserverpb as pb, type mvccpb } from '@distrokv/proto';
 import { type ServiceContext, statusOf, withHeader } from '../context.ts';
+import { abortIfRevoked } from '../pipeline/lasting-calls.ts';
 import { kvRows } from '../pipeline/methods.ts';
 import { authorize } from '../pipeline/policy.ts';
 
@@ -23,6 +24,7 @@ export function chunkedRange(context: ServiceContext, request: pb.RangeRequest, 
 
 function* writeChunks(context: ServiceContext, request: pb.RangeRequest, call: ServerCall, output: ChunkWriter): Steps<void> {
   authorize(context, kvRows.range, request, call);
+  using _ = abortIfRevoked(context, call, ({ rights }) => rights.checkRead(request));
   const { first, second, toResponse, close } = context.store.reads.rangeTwice(request, CHUNK_BYTES);
   const { memory } = output;
   const encoded = (part: Partial<pb.RangeResponse>): Uint8Array =>
