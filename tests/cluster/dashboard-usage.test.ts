@@ -33,13 +33,15 @@ test('the Usage page shows folders, quotas and traffic as text, and narrows to a
   })();
   try {
     const page = await browser.open(`http://${cluster.endpoint(0)}/#usage`);
-    await page.waitForText(/1\.2 MB in 7\d keys\.[^]*shop\/\s+60 keys, 0 B of history\s+901 kB\s+search\/\s+10 keys, 300 kB of history/);
-    await page.waitForText(/<img src onerror=alert\(1\)>\\u\{202e\}\/[^]*Quotas[^]*shop\/\s+901 kB of 1\.0 MB\s+90 %/);
+    await page.waitForText(
+      /1\.1 MiB in 7\d keys\.[^]*shop\/\s+60 keys, 0 B of history\s+88\d KiB\s+search\/\s+10 keys, 293 KiB of history/,
+    );
+    await page.waitForText(/<img src onerror=alert\(1\)>\\u\{202e\}\/[^]*Quotas[^]*shop\/\s+88\d KiB of 977 KiB\s+90 %/);
     await page.waitForText(/Busiest clients[^]*127\.0\.0\.1[^]*Busiest folders[^]*jobs\/\s+[1-9][\d.]* writes\/s/, 60_000);
     assert.equal(await page.evaluate('document.querySelectorAll("main img").length'), 0);
     await saveScreenshot(page, 'usage');
     await page.evaluate(`document.querySelector('main a[href="#usage/shop/"]').click()`);
-    await page.waitForText(/901 kB in 60 keys\.[^]*shop\/carts\/\s+40 keys[^]*shop\/orders\/[^]*Busiest folders[^]*shop\/carts\//);
+    await page.waitForText(/88\d KiB in 60 keys\.[^]*shop\/carts\/\s+40 keys[^]*shop\/orders\/[^]*Busiest folders[^]*shop\/carts\//);
   } finally {
     stop.abort();
     await load;

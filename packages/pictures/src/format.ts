@@ -22,13 +22,13 @@ export function formatDuration(ms: number): Measure {
   return [formatNumber(seconds / 86_400), 'days'];
 }
 
-/** Formats a size in decimal units, such as 41 MB or 1.1 GB. */
+/** Formats a size in the binary units in which users type limits, such as 256 MiB or 1.5 GiB. */
 export function formatBytes(bytes: number): Measure {
-  const units = ['B', 'kB', 'MB', 'GB', 'TB'];
+  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
   let value = bytes;
   let unit = 0;
-  while (value >= 999.5 && unit < units.length - 1) {
-    value /= 1_000;
+  while (value >= 1_023.5 && unit < units.length - 1) {
+    value /= 1_024;
     unit++;
   }
   return [unit === 0 ? String(value) : value < 9.95 ? value.toFixed(1) : String(Math.round(value)), units[unit] ?? ''];

@@ -19,7 +19,7 @@ test('numbers, durations and sizes are formatted for display', () => {
     ['0.6 ms', '9.8 ms', '412 ms', '1.3 s', '41 s', '15 min', '3 h', '9 days'],
   );
   assert.deepEqual(
-    [12, 41_000_000, 999_900_000, 1_100_000_000].map((bytes) => measureText(formatBytes(bytes))),
-    ['12 B', '41 MB', '1.0 GB', '1.1 GB'],
+    [12, 256 * 2 ** 20, 2 ** 30 - 1, 1.5 * 2 ** 30].map((bytes) => measureText(formatBytes(bytes))),
+    ['12 B', '256 MiB', '1.0 GiB', '1.5 GiB'],
   );
 });

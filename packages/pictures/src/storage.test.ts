@@ -23,20 +23,20 @@ function read(overrides: Partial<StorageReport>, growth?: { bytes: number; ms: n
 }
 
 test('the storage summary reports free space, time until full, write stalls and a full disk', () => {
-  assert.deepEqual(read({}), ['18 GB free.', 'n1 stores 9.8 GB in 1 SSTable.']);
+  assert.deepEqual(read({}), ['17 GiB free.', 'n1 stores 9.1 GiB in 1 SSTable.']);
   const hour = 3_600_000;
-  assert.equal(read({}, { bytes: 83_333_333, ms: hour })[0], '18 GB free: full in 9 days at the current rate.');
-  assert.equal(read({}, { bytes: 1_000_000_000, ms: hour })[0], '18 GB free: full in 18 hours at the current rate.');
-  assert.equal(read({}, { bytes: -5, ms: hour })[0], '18 GB free.');
+  assert.equal(read({}, { bytes: 83_333_333, ms: hour })[0], '17 GiB free: full in 9 days at the current rate.');
+  assert.equal(read({}, { bytes: 1_000_000_000, ms: hour })[0], '17 GiB free: full in 18 hours at the current rate.');
+  assert.equal(read({}, { bytes: -5, ms: hour })[0], '17 GiB free.');
   assert.match(read({}, undefined, true)[1] ?? '', /Compaction is falling behind, causing write stalls\.$/);
   assert.deepEqual(read({ trouble: 'puts are refused' }), ['The disk on n1 is full.', 'Puts are refused.']);
 });
 
 test('the storage summary counts down to the quota if that is nearer than a full disk, and shows the warning', () => {
   const usage = { liveBytes: 4e9, historyBytes: 6e9 };
-  assert.equal(read({ ...usage, quotaBytes: 40e9 })[0], '18 GB free.');
+  assert.equal(read({ ...usage, quotaBytes: 40e9 })[0], '17 GiB free.');
   assert.deepEqual(read({ ...usage, quotaBytes: 12.5e9, warning: 'the store uses 80% of its quota' }, { bytes: 1e8, ms: 3_600_000 }), [
-    '2.5 GB left in the quota: full in 25 hours at the current rate.',
-    'n1 stores 9.8 GB in 1 SSTable. The store uses 80% of its quota.',
+    '2.3 GiB left in the quota: full in 25 hours at the current rate.',
+    'n1 stores 9.1 GiB in 1 SSTable. The store uses 80% of its quota.',
   ]);
 });

@@ -54,7 +54,7 @@ test('users can be created, and log in by flag, environment variable, file, stan
     ['--user app put app/x 1', { stdin: 'a:b' }, 'OK\n= 0'],
     ['--user app endpoint health', { typed: ['a:b'] }, /is healthy: successfully committed proposal: took = \S+\nPassword of app: \n= 0$/],
     ['--user app get app/x', { typed: ['a:b'] }, 'app/x\n1\nPassword of app: \n= 0'],
-    ['--user app:a:b get other', {}, 'Error: etcdserver: permission denied\n= 1'],
+    ['--user app:a:b get other', {}, /^Error: etcdserver: permission denied: user "app" lacks .*\n= 1$/],
     ['get app/x', { env: { ETCDCTL_USER: 'app', ETCDCTL_PASSWORD: 'a:b' } }, 'app/x\n1\n= 0'],
     ['--user app get app/x', { env: { DISTROKV_PASSWORD_FILE: file } }, 'app/x\n1\n= 0'],
     ['--user app --password-file missing get app/x', {}, /^Error: --password-file: ENOENT.*\n= 2$/],
@@ -81,7 +81,7 @@ test('a logged-in user can add users, and --interactive=false reads the password
     ['--user root:secret user add more:x', {}, 'User more created\n= 0'],
     ['--user root:secret user add most --no-password', {}, 'User most created\n= 0'],
     ['user add last --new-user-password x', { env: { ETCDCTL_USER: 'root', ETCDCTL_PASSWORD: 'secret' } }, 'User last created\n= 0'],
-    ['--user typed:d get x', {}, 'Error: etcdserver: permission denied\n= 1'],
+    ['--user typed:d get x', {}, /^Error: etcdserver: permission denied: user "typed" lacks .*\n= 1$/],
     ['--user certain:x get x', {}, /password was given for no password user\n= 1$/],
     ['--user root:secret auth disable', {}, 'Authentication Disabled\n= 0'],
   ];

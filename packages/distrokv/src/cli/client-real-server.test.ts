@@ -397,5 +397,5 @@ test('status shows live data, history and quota on a terminal, and --storage pri
   assert.equal(quota, 2 ** 31);
   const { host, code } = start(['status'], { terminal: true });
   assert.equal(await code, 0);
-  assert.match(host.out, /IS LEADER[^]*LIVE DATA +\| +HISTORY +\| +QUOTA +\| +USED[^]* MB +\| +2\.1 GB +\| +0% +\|/);
+  assert.match(host.out, /IS LEADER[^]*LIVE DATA +\| +HISTORY +\| +QUOTA +\| +USED[^]* MiB +\| +2\.0 GiB +\| +0% +\|/);
 });

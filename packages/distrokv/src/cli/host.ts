@@ -1,5 +1,6 @@
 // The interface between a command and its process: standard streams, environment, signals and child programs.
 // process-host.ts implements it for the real process, and tests use an in-memory fake.
+import type { WriteOptions } from './output/terminal.ts';
 
 export interface Output {
   readonly isTerminal: boolean;
@@ -7,8 +8,11 @@ export interface Output {
   readonly columns?: number | undefined;
   /** The current height of the terminal, if it reports one. */
   readonly rows?: number | undefined;
-  /** Writes in order. If the reader has closed the pipe, a client command exits, while a server keeps running. */
-  write(data: string | Uint8Array): void;
+  /**
+   * Writes in order, and escapes control characters on a terminal. If the reader has closed the pipe, a client command
+   * exits, while a server keeps running.
+   */
+  write(data: string | Uint8Array, options?: WriteOptions): void;
   /**
    * Backpressure for large outputs: resolves once the write buffer has drained, and always yields to the event loop.
    */

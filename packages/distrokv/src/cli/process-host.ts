@@ -11,6 +11,7 @@ import { CommandError, usage } from './errors.ts';
 import { collectAbove, collectWhenIdle } from './runtime/gc-scheduler.ts';
 import type { Host, Input, Output, StopListener } from './host.ts';
 import { linesOf } from './lines.ts';
+import { forTerminal } from './output/terminal.ts';
 
 /**
  * A child of npm receives one Ctrl-C twice, from the terminal and from npm. Signals within this interval count as one.
@@ -83,7 +84,7 @@ function outputOf(stream: NodeJS.WriteStream): Output {
     get rows() {
       return stream.rows || undefined;
     },
-    write: (data) => void stream.write(data),
+    write: (data, options) => void stream.write(stream.isTTY ? forTerminal(data, options) : data),
     // If the reader closes the pipe during the wait, `onOutputError` ends the process.
     drain: async () => void (await (stream.writableNeedDrain ? once(stream, 'drain') : yieldToEventLoop())),
   };

@@ -4,17 +4,12 @@ import { CodedError } from '@distrokv/base';
 import { Command, CommanderError } from 'commander';
 import { normalizeArguments } from './arguments.ts';
 import { isWellFormed } from './byte-text.ts';
-import { addBackupCommands } from './backup/command.ts';
-import { addClientCommands, addGlobalOptions } from './client/commands.ts';
+import { addGlobalOptions } from './client/commands.ts';
 import { discoverEndpoints } from './client/discovery.ts';
-import { addClusterCommand } from './cluster/command.ts';
+import { OTHER_HEADING, addCommands } from './command-table.ts';
 import { CommandError, exitCodes, usage } from './errors.ts';
 import type { Host } from './host.ts';
-import { addCompletionCommand } from './completion/command.ts';
-import { addLsmCommands } from './lsm/commands.ts';
-import { addRepairCommand } from './repair/command.ts';
-import { addServerCommand } from './server/command.ts';
-import { addSnapshotCommands } from './snapshot/command.ts';
+import { messageLine } from './output/terminal.ts';
 import { etcdApiVersion, version } from '../version.ts';
 
 const examples = `
@@ -28,16 +23,13 @@ Getting started:
 Run "distrokv COMMAND --help" for details on a command. Any etcd v3 client also works, including etcdctl.
 `;
 
-/**
- * Builds the command tree. If `only` names a command, most others are omitted, which makes startup faster. An unknown
- * name gets the full tree, so that the error can suggest a similar command.
- */
+/** Builds the command tree, or the part of it that the command `only` needs. */
 export function createProgram(host: Host, only?: string): Command {
-  const isWanted = (names: string): boolean => only === undefined || names.split(' ').includes(only);
   const program: Command = new Command('distrokv')
     .description('A distributed, strongly consistent key-value store that implements the etcd v3 API.')
     .version(`distrokv ${version} (etcd API ${etcdApiVersion})`, '--version', 'print the version')
     .helpOption('-h, --help', 'print this help')
+    .commandsGroup(OTHER_HEADING)
     .helpCommand('help [command]', 'print help for a command')
     .configureHelp({ showGlobalOptions: true })
     .configureOutput({
@@ -51,31 +43,21 @@ export function createProgram(host: Host, only?: string): Command {
       await discoverEndpoints(host, program, command);
     });
   addGlobalOptions(program);
-  if (isWanted('server')) addServerCommand(program, host);
-  if (isWanted('cluster')) addClusterCommand(program, host);
-  addClientCommands(program, host, isWanted);
-  if (isWanted('snapshot')) addSnapshotCommands(program, host);
-  if (['restore', 'backup', 'copy'].some(isWanted)) addBackupCommands(program, host);
-  if (isWanted('repair')) addRepairCommand(program, host);
-  if (isWanted('lsm')) addLsmCommands(program, host);
-  // Completion needs the full command tree.
-  if (only === undefined) addCompletionCommand(program, host);
-  if (isWanted('version')) addVersionCommand(program, host);
-  if (program.commands.length === 0) return createProgram(host);
+  addCommands(program, host, only);
   configureUsageErrors(program, 'distrokv');
   return program;
 }
 
-function addVersionCommand(program: Command, host: Host): void {
-  const text = `distrokv version: ${version}\nAPI version: ${etcdApiVersion}\n`;
-  program
-    .command('version')
-    .description('print the version and the etcd API version')
-    .action(() => host.stdout.write(text));
-}
-
 /** The commands whose arguments are keys or values, which may be any bytes. All other input must be valid UTF-8. */
-const binaryArgumentCommands: ReadonlySet<string> = new Set(['put', 'get', 'del', 'watch', 'grant-permission', 'revoke-permission']);
+const binaryArgumentCommands: ReadonlySet<string> = new Set([
+  'put',
+  'get',
+  'del',
+  'increment',
+  'watch',
+  'grant-permission',
+  'revoke-permission',
+]);
 
 function rejectNonUtf8(command: Command): void {
   // The text may be a password, so the message names only its position.
@@ -95,6 +77,8 @@ function configureUsageErrors(command: Command, name: string): void {
 /** Runs one command line (without the program name) and resolves to the exit code. It throws only if there is a bug. */
 export async function runCommandLine(argv: readonly string[], host: Host): Promise<number> {
   const program = createProgram(host, argv[0]);
+  let running: Command | undefined;
+  program.hook('preAction', (_, command) => void (running = command));
   try {
     const words = argv.length === 0 ? ['--help'] : normalizeArguments(argv, program);
     await program.parseAsync(words, { from: 'user' });
@@ -103,7 +87,7 @@ export async function runCommandLine(argv: readonly string[], host: Host): Promi
     // Commander has already printed its own errors. It also throws after printing help or the version.
     if (error instanceof CommanderError) return error.exitCode === 0 ? exitCodes.ok : exitCodes.usage;
     if (!(error instanceof CodedError)) throw error;
-    host.stderr.write(`Error: ${await describeError(error)}\n`);
+    host.stderr.write(`Error: ${await describeError(error, running, host)}\n`);
     if (error instanceof CommandError) return error.exitCode;
     return isUsageError(error) ? exitCodes.usage : exitCodes.failed;
   }
@@ -131,13 +115,16 @@ function formatUsageError(text: string, command: string): string {
       const suggestion = command === 'distrokv' && Object.hasOwn(commandSuggestions, name) ? commandSuggestions[name] : undefined;
       return suggestion === undefined ? whole : `unknown command '${name}' (Did you mean ${suggestion}?)`;
     });
-  return `Error: ${message} (see "${command} --help")\n`;
+  return `Error: ${messageLine(message)} (see "${command} --help")\n`;
 }
 
-async function describeError(error: CodedError<string>): Promise<string> {
+/** `command` is the command that failed, if the error came after parsing. */
+async function describeError(error: CodedError<string>, command: Command | undefined, host: Host): Promise<string> {
   const { ClientError } = await import('@distrokv/client');
-  if (!(error instanceof ClientError)) return error.message.replace(/\s+/g, ' ');
-  return (await import('./client/error-advice.ts')).formatErrorWithRemedy(error);
+  const message = error instanceof ClientError ? (await import('./client/error-advice.ts')).formatErrorWithRemedy(error) : error.message;
+  if (command === undefined || !message.includes('permission denied')) return messageLine(message);
+  const { explainDenial } = await import('./client/denial.ts');
+  return messageLine(message + explainDenial(error, command, host));
 }
 
 /** Invalid settings are usage errors, even when the server or the client library detects them. */

@@ -2,6 +2,7 @@
 import { concatBytes, fromUtf8, utf8 } from '@distrokv/base';
 import type { Host, Output, StopListener } from '../cli/host.ts';
 import { linesOf } from '../cli/lines.ts';
+import { forTerminal } from '../cli/output/terminal.ts';
 
 export interface FakeHostOptions {
   readonly env?: Readonly<Record<string, string>>;
@@ -31,9 +32,13 @@ export class FakeHost implements Host {
 
   constructor(options: FakeHostOptions = {}) {
     const { stdin, terminal = false } = options;
-    const drain = async (): Promise<void> => {};
-    this.stdout = { isTerminal: terminal, write: (data) => this.#capture(this.#out, data), drain };
-    this.stderr = { isTerminal: terminal, write: (data) => this.#capture(this.#err, data), drain };
+    const outputTo = (into: Uint8Array[]): Output => ({
+      isTerminal: terminal,
+      write: (data, style) => this.#capture(into, terminal ? forTerminal(data, style) : data),
+      drain: async () => {},
+    });
+    this.stdout = outputTo(this.#out);
+    this.stderr = outputTo(this.#err);
     const parts = typeof stdin === 'string' ? [utf8(stdin)] : stdin instanceof Uint8Array ? [stdin] : (stdin ?? []);
     this.stdin = {
       isTerminal: stdin === undefined || options.isTyped === true,

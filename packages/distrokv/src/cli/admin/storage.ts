@@ -3,7 +3,7 @@ import { storageOf } from '@distrokv/client';
 import { CommandError } from '../errors.ts';
 import type { Host } from '../host.ts';
 import { loadFormat } from '../output/format.ts';
-import { formatSize } from '../output/formatter.ts';
+import { sizeText } from '../output/size.ts';
 import type { OutputRecord } from '../output/record.ts';
 import { defaultFormat } from './endpoints.ts';
 import { type EndpointReport, queryUsage } from './usage.ts';
@@ -43,12 +43,7 @@ async function storageTable(reports: readonly EndpointStorage[]): Promise<string
   const { renderTable } = await import('../output/table.ts');
   const rows = reports.map(({ endpoint, liveBytes, historyBytes, quotaBytes }) => {
     const used = `${Math.floor((100 * (liveBytes + historyBytes)) / quotaBytes)}%`;
-    return [
-      endpoint,
-      formatSize(liveBytes),
-      formatSize(historyBytes),
-      ...(quotaBytes === 0 ? ['none', ''] : [formatSize(quotaBytes), used]),
-    ];
+    return [endpoint, sizeText(liveBytes), sizeText(historyBytes), ...(quotaBytes === 0 ? ['none', ''] : [sizeText(quotaBytes), used])];
   });
   return renderTable(['ENDPOINT', 'LIVE DATA', 'HISTORY', 'QUOTA', 'USED'], rows);
 }

@@ -2,15 +2,10 @@
 // fast.
 import { type Command, Option } from 'commander';
 import type { Host } from '../host.ts';
-import { addMigrateCommand } from '../migrate/command.ts';
-import { addAuthCommands } from '../auth/auth-commands.ts';
 import type { Globals } from './globals.ts';
 import type { DeleteFlags, GetFlags, PutFlags } from '../kv/kv.ts';
 import type * as lease from '../kv/lease.ts';
 import type * as maintenance from '../admin/maintenance.ts';
-import { addQuotaCommands } from '../quota/commands.ts';
-import { addToolCommands } from './tool-commands.ts';
-import { addTransferCommands } from '../transfer/commands.ts';
 import type { WatchFlags } from '../kv/watch.ts';
 
 export function addGlobalOptions(program: Command): void {
@@ -42,7 +37,7 @@ export function addGlobalOptions(program: Command): void {
  * Adds global etcdctl flags to each leaf command. They cannot be registered on the program itself, because `server` has
  * flags of the same names with other meanings. Some of them have no effect.
  */
-function addSharedFlags(command: Command): void {
+export function addSharedFlags(command: Command): void {
   for (const subcommand of command.commands) addSharedFlags(subcommand);
   if (command.commands.length > 0) return;
   // The server's flags of the same names discover peers, not client endpoints.
@@ -64,37 +59,7 @@ export function addLockTimeout(command: Command): Command {
   return command.addOption(new Option('--timeout <time>', 'ignored, for etcdutl compatibility').hideHelp());
 }
 
-const SERVER_COMMANDS: ReadonlySet<string> = new Set(['server', 'cluster']);
-
-/** Each function that registers commands, with the space-separated command names that select it. */
-const commandGroups: readonly (readonly [names: string, add: (program: Command, host: Host) => void])[] = [
-  ['put', addPut],
-  ['get', addGet],
-  ['del', addDelete],
-  ['txn', addTxn],
-  ['watch', addWatch],
-  ['lease', addLeaseCommands],
-  ['lock elect', addLockCommands],
-  ['status endpoint member move-leader downgrade', addEndpointCommands],
-  ['compaction compact alarm defrag', addMaintenanceCommands],
-  ['export import', addTransferCommands],
-  ['auth user role', addAuthCommands],
-  ['quota rate-limit', addQuotaCommands],
-  ['migrate', addMigrateCommand],
-  ['check make-mirror mirror upgrade', addToolCommands],
-];
-
-/**
- * Registers the client commands. `isWanted` receives space-separated command names and returns whether any of them is
- * needed.
- */
-export function addClientCommands(program: Command, host: Host, isWanted: (names: string) => boolean): void {
-  for (const [names, add] of commandGroups) if (isWanted(names)) add(program, host);
-  for (const command of program.commands) if (!SERVER_COMMANDS.has(command.name())) addSharedFlags(command);
-  if (isWanted('client')) addLegacyClientCommand(program, host);
-}
-
-function addPut(program: Command, host: Host): void {
+export function addPut(program: Command, host: Host): void {
   const command = program
     .command('put')
     .description('set the value of a key')
@@ -102,6 +67,7 @@ function addPut(program: Command, host: Host): void {
     .argument('[value]', 'value to write; read from standard input if omitted or "-"');
   command
     .option('--prev-kv', 'print the previous key-value pair')
+    .addOption(new Option('--ttl <time>', 'delete the key after this long, such as 30s or 24h').conflicts(['lease', 'ignoreLease']))
     .option('--lease <id>', 'attach the key to this lease (hexadecimal ID)')
     .option('--ignore-value', "keep the key's current value")
     .option('--ignore-lease', "keep the key's current lease");
@@ -110,6 +76,7 @@ function addPut(program: Command, host: Host): void {
     `
 Examples:
   distrokv put greeting hello
+  distrokv put session/7 ada --ttl 30m
   distrokv put config < config.json
   distrokv put -- -key -value        use "--" before a key or value that starts with a dash
 `,
@@ -120,7 +87,21 @@ Examples:
   });
 }
 
-function addGet(program: Command, host: Host): void {
+export function addIncrement(program: Command, host: Host): void {
+  const command = program
+    .command('increment')
+    .alias('incr')
+    .description('atomically add to an integer, and print the result')
+    .argument('<key>', 'key of the counter; a missing key counts as 0')
+    .argument('[amount]', 'integer to add, which may be negative', '1')
+    .option('--ttl <time>', 'if this creates the key, delete it after this long, such as 30s or 24h');
+  command.action(async (key: string, amount: string, flags: { ttl?: string }) => {
+    const [{ runIncrement }, { readGlobals }] = await Promise.all([import('../kv/key-changes.ts'), import('./globals.ts')]);
+    await runIncrement(host, readGlobals(command, host), key, amount, flags);
+  });
+}
+
+export function addGet(program: Command, host: Host): void {
   const command = program
     .command('get')
     .description('read a key or a range of keys')
@@ -160,7 +141,7 @@ Examples:
   });
 }
 
-function addDelete(program: Command, host: Host): void {
+export function addDelete(program: Command, host: Host): void {
   const command = program
     .command('del')
     .description('delete a key or a range of keys, and print the number deleted')
@@ -180,7 +161,7 @@ function addDelete(program: Command, host: Host): void {
   });
 }
 
-function addEndpointCommands(program: Command, host: Host): void {
+export function addEndpointCommands(program: Command, host: Host): void {
   const status = "show each endpoint's version, size, role and Raft index";
   const addStatus = (parent: Command, description: string): Command => {
     const command = parent
@@ -295,7 +276,7 @@ function addMemberChanges(member: Command, host: Host): void {
   });
 }
 
-function addTxn(program: Command, host: Host): void {
+export function addTxn(program: Command, host: Host): void {
   const command = program.command('txn').description('read a transaction from standard input and run it atomically');
   command.option('-i, --interactive', 'prompt for each section of the transaction');
   command.addHelpText(
@@ -314,7 +295,7 @@ Example:
   });
 }
 
-function addWatch(program: Command, host: Host): void {
+export function addWatch(program: Command, host: Host): void {
   const command = program
     .command('watch')
     .description('watch a key or a range of keys, and print events until interrupted')
@@ -343,7 +324,7 @@ Examples:
   });
 }
 
-function addLeaseCommands(program: Command, host: Host): void {
+export function addLeaseCommands(program: Command, host: Host): void {
   const parent = program.command('lease').description('manage leases, which give keys a time to live (TTL)');
   type Globals = Awaited<ReturnType<typeof globalsOf>>;
   const globalsOf = async (command: Command) => (await import('./globals.ts')).readGlobals(command, host);
@@ -380,7 +361,7 @@ function addLeaseCommands(program: Command, host: Host): void {
     .option('--once', 'renew the lease once and exit');
 }
 
-function addLockCommands(program: Command, host: Host): void {
+export function addLockCommands(program: Command, host: Host): void {
   const lock = program
     .command('lock')
     .description('acquire a distributed lock, and hold it until interrupted or while a program runs')
@@ -409,7 +390,7 @@ function addLockCommands(program: Command, host: Host): void {
   });
 }
 
-function addMaintenanceCommands(program: Command, host: Host): void {
+export function addMaintenanceCommands(program: Command, host: Host): void {
   const globalsOf = async (command: Command) => (await import('./globals.ts')).readGlobals(command, host);
   const compaction = program
     .command('compaction')
@@ -440,7 +421,7 @@ function addMaintenanceCommands(program: Command, host: Host): void {
   });
 }
 
-function addLegacyClientCommand(program: Command, host: Host): void {
+export function addLegacyClientCommand(program: Command, host: Host): void {
   const command = program
     .command('client')
     .description('client for the legacy KVService API: -addr HOST:PORT -op put|get|delete -key K -val V');

@@ -1,6 +1,7 @@
 // Formats a ClientError as one line for the terminal and, for well-known failures, appends what the user can do about
 // it.
 import type { ClientError } from '@distrokv/client';
+import { messageLine } from '../output/terminal.ts';
 
 /** Remedies for server errors, keyed by a fragment of the server's message. The first match wins. */
 const remedies: readonly (readonly [fragment: string, remedy: string])[] = [
@@ -18,7 +19,7 @@ const remedies: readonly (readonly [fragment: string, remedy: string])[] = [
 
 /** Returns the error's message on a single line. */
 export function formatError(error: ClientError): string {
-  return error.message.replace(/\s+/g, ' ');
+  return messageLine(error.message);
 }
 
 /** Appends the remedy to a server's error message, if one is known. */

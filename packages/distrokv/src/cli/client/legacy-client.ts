@@ -6,6 +6,7 @@ import picocolors from 'picocolors';
 import { CommandError, usage } from '../errors.ts';
 import { type Host, usesColor } from '../host.ts';
 import { formatErrorWithRemedy } from './error-advice.ts';
+import { STYLED, forTerminal } from '../output/terminal.ts';
 
 export interface LegacyClientFlags {
   readonly addr: string;
@@ -26,7 +27,7 @@ export async function runLegacyClient(host: Host, flags: LegacyClientFlags): Pro
   const useColor = usesColor(host.stdout, host.env);
   const client = createKvServiceClient({ endpoints: [flags.addr] });
   try {
-    host.stdout.write(`${await perform(client, operation, flags.key, flags.val ?? '', useColor)}\n`);
+    host.stdout.write(`${await perform(client, operation, flags.key, flags.val ?? '', useColor)}\n`, STYLED);
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     throw new CommandError('failed', `${operation.toUpperCase()} failed: ${formatErrorWithRemedy(error)}`, { cause: error });
@@ -38,17 +39,18 @@ export async function runLegacyClient(host: Host, flags: LegacyClientFlags): Pro
 async function perform(client: KvServiceClient, operation: Operation, key: string, value: string, useColor: boolean): Promise<string> {
   const colors = picocolors.createColors(useColor);
   const checkMark = colors.green('✓');
+  const shown = useColor ? forTerminal(key) : key;
   switch (operation) {
     case 'put':
       await client.put(key, value);
-      return `${checkMark} PUT ${key} = ${JSON.stringify(value)}`;
+      return `${checkMark} PUT ${shown} = ${JSON.stringify(value)}`;
     case 'get': {
       const found = await client.get(key);
-      if (found === undefined) return `${colors.red('✗')} GET ${key} → not found`;
-      return `${checkMark} GET ${key} → ${JSON.stringify(fromUtf8(found))}`;
+      if (found === undefined) return `${colors.red('✗')} GET ${shown} → not found`;
+      return `${checkMark} GET ${shown} → ${JSON.stringify(fromUtf8(found))}`;
     }
     case 'delete':
       await client.delete(key);
-      return `${checkMark} DELETE ${key}`;
+      return `${checkMark} DELETE ${shown}`;
   }
 }

@@ -8,6 +8,7 @@ import { readyLine, quickStartHints } from '../server/announce.ts';
 import { version } from '../../version.ts';
 import { type MemberProcess, startMemberProcess } from './member-process.ts';
 import { type ClusterOptions, planCluster, type PlannedMember, quorumOf, rejoinFlags } from './plan.ts';
+import { STYLED } from '../output/terminal.ts';
 
 /** How long a member may take to stop gracefully before it is killed. */
 const graceMs = 10_000;
@@ -86,10 +87,10 @@ interface Printer {
 function createPrinter(host: Host): Printer {
   const paint = picocolors.createColors(usesColor(host.stdout, host.env));
   return {
-    cluster: (line) => host.stdout.write(line === '' ? '\n' : `${paint.bold('cluster')} | ${line}\n`),
+    cluster: (line) => host.stdout.write(line === '' ? '\n' : `${paint.bold('cluster')} | ${line}\n`, STYLED),
     member: (name, index, line) => {
       const color = colors[index % colors.length] ?? 'cyan';
-      host.stdout.write(`${paint[color](name.padEnd('cluster'.length))} | ${line}\n`);
+      host.stdout.write(`${paint[color](name.padEnd('cluster'.length))} | ${line}\n`, STYLED);
     },
   };
 }

@@ -5,6 +5,7 @@ import { usage } from '../errors.ts';
 import type { Host } from '../host.ts';
 import { parseGoInteger } from '../integer.ts';
 import { type Globals, withClient } from '../client/globals.ts';
+import { parseTtl, putWithTtl } from './key-changes.ts';
 import { parseLeaseId } from './lease-id.ts';
 
 /** No server accepts a larger value, however its request limit is configured. */
@@ -14,6 +15,7 @@ export interface PutFlags {
   readonly prevKv?: true;
   /** A hexadecimal lease ID. */
   readonly lease?: string;
+  readonly ttl?: string;
   readonly ignoreValue?: true;
   readonly ignoreLease?: true;
 }
@@ -23,8 +25,13 @@ export async function runPut(host: Host, globals: Globals, key: string, value: s
   if (ignoreValue && value !== undefined) throw usage('--ignore-value keeps the current value, so VALUE must be omitted');
   const bytes = ignoreValue ? new Uint8Array(0) : value === undefined || value === '-' ? await readValue(host, value) : textToBytes(value);
   const lease = parseLeaseId(flags.lease ?? '0');
+  const ttlMs = flags.ttl === undefined ? undefined : parseTtl(flags.ttl);
   await withClient(globals, 'simple', async (client, format) => {
-    host.stdout.write(format.put(await client.put(textToBytes(key), bytes, { prevKv, lease, ignoreValue, ignoreLease })));
+    const response =
+      ttlMs === undefined
+        ? client.put(textToBytes(key), bytes, { prevKv, lease, ignoreValue, ignoreLease })
+        : putWithTtl(client, textToBytes(key), ignoreValue ? undefined : bytes, { ttlMs, prevKv });
+    host.stdout.write(format.put(await response));
   });
 }
 

@@ -8,6 +8,7 @@ import { escapeBytes } from '../output/escape.ts';
 import { type Globals, withClient } from '../client/globals.ts';
 import { integerFlag } from './kv.ts';
 import { aborted, stopSignal } from '../client/stop-signal.ts';
+import { messageLine } from '../output/terminal.ts';
 
 export async function runLock(
   host: Host,
@@ -62,7 +63,7 @@ export async function runElect(
 async function acquire(host: Host, client: Client, name: string, signal: AbortSignal, request: () => Promise<Held>): Promise<Held> {
   if (host.stderr.isTerminal) {
     const [holder] = (await client.get(`${name}/`, { prefix: true, limit: 1, sort: { by: 'create' } })).kvs;
-    if (holder) host.stderr.write(`Waiting for ${escapeBytes(holder.key)}\n`);
+    if (holder) host.stderr.write(`Waiting for ${messageLine(escapeBytes(holder.key))}\n`);
   }
   try {
     return await request();

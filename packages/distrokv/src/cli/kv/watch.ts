@@ -7,11 +7,11 @@ import { usage } from '../errors.ts';
 import type { Host } from '../host.ts';
 import { goQuote } from '../output/escape.ts';
 import type { Format } from '../output/formatter.ts';
-import { formatError } from '../client/error-advice.ts';
 import { type Globals, withClient } from '../client/globals.ts';
 import { keySelection, integerFlag } from './kv.ts';
 import { aborted, stopSignal } from '../client/stop-signal.ts';
 import { quote, splitWords } from './split-words.ts';
+import { messageLine } from '../output/terminal.ts';
 
 export interface WatchFlags {
   readonly prefix?: true;
@@ -159,8 +159,7 @@ interface KeyAndValue {
 async function watchInteractive(host: Host, client: Client, format: Format, signal: AbortSignal): Promise<void> {
   const watches: Promise<void>[] = [];
   const requesters: ProgressRequester[] = [];
-  const printError = (error: unknown): void =>
-    host.stderr.write(`Error: ${error instanceof ClientError ? formatError(error) : messageOf(error)}\n`);
+  const printError = (error: unknown): void => host.stderr.write(`Error: ${messageLine(messageOf(error))}\n`);
   const lines = host.stdin.lines()[Symbol.asyncIterator]();
   const stopped = aborted(signal);
   // The next line may never come, so each read races against the stop signal. A `for await` loop would not notice it.

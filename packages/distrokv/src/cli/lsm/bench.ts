@@ -7,6 +7,7 @@ import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { seededRandom, utf8 } from '@distrokv/base';
 import { createNodeEnv } from '@distrokv/env';
 import { type Engine, openEngine } from '@distrokv/lsm';
+import { parseByteSize } from '../../byte-size.ts';
 import { stopSignal } from '../client/stop-signal.ts';
 import { CommandError, usage } from '../errors.ts';
 import type { Host } from '../host.ts';
@@ -33,7 +34,9 @@ interface Result {
 
 export async function runBench(host: Host, flags: { keys: string; valueBytes: string; dir?: string }, format: LsmFormat): Promise<void> {
   const keys = integerInRange(flags.keys, '--keys', 1000, 100_000_000);
-  const valueBytes = integerInRange(flags.valueBytes, '--value-bytes', 1, 1 << 20);
+  const valueBytes = parseByteSize(flags.valueBytes) ?? 0;
+  if (valueBytes < 1 || valueBytes > 1 << 20)
+    throw usage(`--value-bytes: invalid value ${JSON.stringify(flags.valueBytes)}: expected a size from 1 to 1MiB`);
   if (flags.dir !== undefined && (await createNodeEnv().fs.readDirectory(flags.dir)).length > 0)
     throw new CommandError('failed', `--dir: ${flags.dir} is not empty`);
   const directory = flags.dir ?? (await mkdtemp(join(tmpdir(), 'distrokv-bench-')));

@@ -61,7 +61,7 @@ export function addLsmCommands(program: Command, host: Host): void {
     .command('bench')
     .description('benchmark the storage engine on this machine with fills, gets and scans')
     .option('--keys <n>', 'number of keys', '200000')
-    .option('--value-bytes <n>', 'size of each value in bytes', '100')
+    .option('--value-bytes <size>', 'size of each value, such as 100 or 4KiB', '100')
     .option('--dir <dir>', 'empty directory on the disk to benchmark, left empty afterwards (default: a temporary directory)')
     .action(async (flags: { keys: string; valueBytes: string; dir?: string }, command: Command) => {
       const [{ runBench }, format] = await Promise.all([import('./bench.ts'), formatOf(command, host)]);

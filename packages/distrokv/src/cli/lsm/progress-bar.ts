@@ -1,5 +1,6 @@
 // A progress bar that redraws one line of standard error. It prints nothing unless standard error is a terminal.
 import type { Host } from '../host.ts';
+import { STYLED } from '../output/terminal.ts';
 
 const BAR_WIDTH = 40;
 
@@ -18,7 +19,7 @@ export class ProgressBar {
     const line = `[${'#'.repeat(Math.floor((percent * BAR_WIDTH) / 100)).padEnd(BAR_WIDTH)}] ${percent} %${label === '' ? '' : `  ${label}`}`;
     if (line === this.#lastLine) return;
     // Pad with spaces to erase the rest of a longer previous line.
-    this.#host.stderr.write(`\r${line.padEnd(this.#lastLine.length)}`);
+    this.#host.stderr.write(`\r${line.padEnd(this.#lastLine.length)}`, STYLED);
     this.#lastLine = line;
   }
 

@@ -8,7 +8,7 @@ import { MAX_KEY_BYTES, serverDefaults } from '@distrokv/server';
 import { CommandError } from '../errors.ts';
 import type { Host } from '../host.ts';
 import { pairsWithPrefix } from '../mirror/mirror-pages.ts';
-import { formatSize } from '../output/format.ts';
+import { sizeText } from '../output/size.ts';
 import { type EtcdConnection, FENCE } from './etcd-connection.ts';
 
 /** Beside the snapshot, a load holds the sorted rows and the new store, and a second load also the former store. */
@@ -43,9 +43,9 @@ export async function dryRun(
   const notes = [
     isFenced && 'etcd is fenced, and rejects writes',
     largestBytes > serverDefaults.maxRequestBytes &&
-      `a key and its value take ${formatSize(largestBytes)}: give the servers etcd's --max-request-bytes`,
+      `a key and its value take ${sizeText(largestBytes)}: give the servers etcd's --max-request-bytes`,
     dataBytes > serverDefaults.quotaBytes &&
-      `the data takes ${formatSize(dataBytes)}: give the servers a larger --quota-backend-bytes than that`,
+      `the data takes ${sizeText(dataBytes)}: give the servers a larger --quota-backend-bytes than that`,
   ].filter((note) => note !== false);
   const problems = [
     longKey !== undefined && `the key that starts with ${longKey} is longer than ${MAX_KEY_BYTES} bytes: delete it, and compact etcd`,
@@ -56,7 +56,7 @@ export async function dryRun(
   const counts = { revision, keys, leases: leases.length, users: users.length, roles: roles.length };
   const lines = [
     `would copy revision ${revision} with its history: ${keys} keys, ${counts.leases} leases, ${counts.users} users and ${counts.roles} roles`,
-    `needs up to about ${formatSize(neededBytes)} in ${dataDirectory}${freeBytes === undefined ? '' : `, which has ${formatSize(freeBytes)} free`}`,
+    `needs up to about ${sizeText(neededBytes)} in ${dataDirectory}${freeBytes === undefined ? '' : `, which has ${sizeText(freeBytes)} free`}`,
     'would not carry over:',
     ...NOT_CARRIED_OVER.map((item) => `  ${item}`),
     ...notes,

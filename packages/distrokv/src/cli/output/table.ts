@@ -8,6 +8,7 @@ import { hexBytes, escapeBytes } from './escape.ts';
 import { type EndpointStatus, type Format, type FormatOptions, formatSize, isLeader } from './formatter.ts';
 import { type RecordValue, isRows } from './record.ts';
 import { changeLine, memberStatus } from './simple.ts';
+import { forTerminal } from './terminal.ts';
 
 const maxCellChars = 100;
 
@@ -26,7 +27,9 @@ export function tableFormat({ hex, columns = Infinity }: FormatOptions): Format 
           kvs.map((kv) => [cell(kv.key), cell(kv.value), kv.createRevision, kv.modRevision, kv.version, leaseOf(kv)]),
         );
   const formatValue = (value: RecordValue): string | number => {
-    if (typeof value === 'number' || typeof value === 'string') return value;
+    if (typeof value === 'number') return value;
+    // The table library would interpret escape sequences, and measure the text before a terminal's escaping.
+    if (typeof value === 'string') return forTerminal(value);
     if (typeof value === 'bigint') return hexId(BigInt.asUintN(64, value));
     if (typeof value === 'boolean') return String(value);
     if (value instanceof Uint8Array) return cell(value);

@@ -6,6 +6,7 @@ import { type RunningServer, type ServerConfig, urlOf } from '@distrokv/server';
 import picocolors from 'picocolors';
 import type { Output } from '../host.ts';
 import { etcdApiVersion, version } from '../../version.ts';
+import { STYLED } from '../output/terminal.ts';
 
 /** The message that signals readiness. It is the same as etcd's, and scripts wait for it. */
 export const readyLine = 'ready to serve client requests';
@@ -27,11 +28,12 @@ export function bannerAnnouncer(output: Output, color: boolean): Announcer {
           row('clients', clientUrls(config, running).join(', ')) +
           row('peers', peers) +
           row('data', `${config.dataDirectory}\n`),
+        STYLED,
       );
     },
     ready(config, running) {
       const hasDashboard = config.dashboard !== undefined && (config.listenClientHttpUrls ?? []).length === 0;
-      output.write(`${paint.green(readyLine)}\n\n${quickStartHints(endpointOf(config, running), hasDashboard)}\n`);
+      output.write(`${paint.green(readyLine)}\n\n${quickStartHints(endpointOf(config, running), hasDashboard)}\n`, STYLED);
     },
   };
 }

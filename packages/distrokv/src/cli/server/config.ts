@@ -138,13 +138,13 @@ export function buildServerSetup(settings: Settings, hostAddress: string, variab
 }
 
 function auditLogOf(read: SettingsReader): ServerConfig['auditLog'] {
-  const [directory, maxMib, maxFiles] = [
+  const [directory, maxFileBytes, maxFiles] = [
     read.text('audit-log-dir'),
     read.integer('audit-log-max-size'),
     read.integer('audit-log-max-files'),
   ];
-  if (directory !== undefined) return { directory: resolve(directory), maxFileBytes: maxMib && maxMib * 2 ** 20, maxFiles };
-  if (maxMib !== undefined || maxFiles !== undefined)
+  if (directory !== undefined) return { directory: resolve(directory), maxFileBytes, maxFiles };
+  if (maxFileBytes !== undefined || maxFiles !== undefined)
     throw usage('audit-log-max-size and audit-log-max-files require --audit-log-dir; there is no audit log without it');
   return undefined;
 }

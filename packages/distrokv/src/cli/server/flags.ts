@@ -133,6 +133,11 @@ export interface ServerFlag {
    * rejected.
    */
   readonly cap?: number;
+  /**
+   * Marks an integer as a size, which may have a unit, as in 512MiB. This is the unit of a bare number. `min`, `max` and
+   * `cap` are in bytes.
+   */
+  readonly unitBytes?: number;
   /** The default as shown in `--help`. It is for display only, and may be a description rather than a value. */
   readonly shownDefault: string;
   readonly help: string;
@@ -162,7 +167,7 @@ const integer = (
   placeholder: string,
   shownDefault: string,
   help: string,
-  range: Pick<ServerFlag, 'cap' | 'max' | 'min'> = {},
+  range: Pick<ServerFlag, 'cap' | 'max' | 'min' | 'unitBytes'> = {},
 ): Row => ({ ...text(group, placeholder, shownDefault, help), kind: 'integer', ...range });
 
 /** `--help` and the docs list the flags in this order. */
@@ -457,11 +462,16 @@ const rows: Readonly<Record<ServerFlagName, Row>> = {
   ),
   'quota-backend-bytes': integer(
     'limits',
-    'BYTES',
+    'SIZE',
     '0',
-    'storage quota: reject puts at this store size; 0 means half of the volume but at least 2 GiB, negative disables the quota',
+    'storage quota: reject puts at this store size, such as 8GiB; 0 means half of the volume but at least 2 GiB, negative disables the quota',
+    { unitBytes: 1 },
   ),
-  'max-request-bytes': integer('limits', 'BYTES', '1572864', 'maximum size of a client request, in bytes', { min: 1, cap: 1_073_741_824 }),
+  'max-request-bytes': integer('limits', 'SIZE', '1572864', 'maximum size of a client request, such as 4MiB', {
+    unitBytes: 1,
+    min: 1,
+    cap: 1_073_741_824,
+  }),
   'max-txn-ops': integer('limits', 'N', '128', 'maximum number of operations in one branch of a transaction', { min: 0, cap: 1_000_000 }),
   'auto-disarm': text(
     'limits',
@@ -510,7 +520,13 @@ const rows: Readonly<Record<ServerFlagName, Row>> = {
     '',
     'directory for the audit log, which has one JSON line for each write, administrative call, failed login and denial',
   ),
-  'audit-log-max-size': integer('logging', 'MIB', '100', 'size of an audit log file, in MiB, at which a new one is started', { min: 1 }),
+  'audit-log-max-size': integer(
+    'logging',
+    'SIZE',
+    '100MiB',
+    'size of an audit log file at which a new one is started; a bare number means MiB',
+    { unitBytes: 2 ** 20, min: 2 ** 20 },
+  ),
   'audit-log-max-files': integer('logging', 'N', '9', 'number of full audit log files to keep; 0 keeps all', { min: 0 }),
   'warning-unary-request-duration': duration('logging', 'disabled', 'log a warning for unary requests that take longer than this'),
   'warning-apply-duration': duration('logging', 'disabled', 'log a warning for Raft log entries that take longer than this to apply'),

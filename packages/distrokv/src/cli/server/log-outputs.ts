@@ -32,7 +32,7 @@ export function openLogOutputs(host: Host, names: readonly string[] = ['default'
   const all = [...outputs];
   const output: Output = {
     isTerminal: all.every(({ isTerminal }) => isTerminal),
-    write: (data) => all.forEach((one) => one.write(data)),
+    write: (data, options) => all.forEach((one) => one.write(data, options)),
     drain: async () => void (await Promise.all(all.map((one) => one.drain()))),
   };
   return { output, hasStandardOutput: outputs.has(host.stdout) };

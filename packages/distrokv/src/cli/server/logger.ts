@@ -4,6 +4,7 @@ import type { LogFields, Logger, LogLevel } from '@distrokv/env';
 import { pino } from 'pino';
 import { prettyFactory } from 'pino-pretty';
 import type { Output } from '../host.ts';
+import { STYLED } from '../output/terminal.ts';
 
 export interface LoggerOptions {
   readonly level: LogLevel;
@@ -22,7 +23,8 @@ export function createLogger(options: LoggerOptions): Logger {
     ignore: 'pid,hostname,member',
     singleLine: true,
   });
-  const write = options.format === 'json' ? (line: string) => output.write(line) : (line: string) => output.write(pretty(line));
+  const write =
+    options.format === 'json' ? (line: string) => output.write(line) : (line: string) => output.write(pretty(keepEscaped(line)), STYLED);
   const base = { member: options.member };
   const log = pino(
     { level: options.level, base, timestamp: pino.stdTimeFunctions.isoTime, formatters: { level: (level) => ({ level }) } },
@@ -33,6 +35,11 @@ export function createLogger(options: LoggerOptions): Logger {
     (message: string, fields: LogFields = {}): void =>
       log[level](loggable(fields), message);
   return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error'), fatal: at('fatal') };
+}
+
+/** pino-pretty decodes a line's JSON. This doubles the backslash of ESC and CR, so that they are printed as escapes. */
+function keepEscaped(line: string): string {
+  return line.replace(/\\(\\|u001b|r)/g, (escape, name) => (name === '\\' ? escape : `\\${escape}`));
 }
 
 /** Formats bigints, which are IDs, in hexadecimal as etcd does, and serializes errors with their causes. */

@@ -1,5 +1,7 @@
 // Parses raw setting values as numbers, URLs, durations and enumerations.
 import { type EndpointUrl, parseEndpointUrls } from '@distrokv/server';
+import { parseByteSize } from '../../byte-size.ts';
+import { sizeText } from '../output/size.ts';
 import { tryParseDuration, parseDuration } from '../duration.ts';
 import { usage } from '../errors.ts';
 import { parseGoInteger } from '../integer.ts';
@@ -12,6 +14,7 @@ export interface SettingsReader {
   /** Splits a comma-separated value, dropping empty items. */
   list(flag: ServerFlagName): string[] | undefined;
   urls(flag: ServerFlagName): EndpointUrl[] | undefined;
+  /** A size is returned in bytes. */
   integer(flag: ServerFlagName): number | undefined;
   boolean(flag: ServerFlagName): boolean | undefined;
   /**
@@ -57,9 +60,13 @@ export function readerOf(settings: Settings, warnings: Set<string> = new Set()):
     integer(flag) {
       const found = given(flag);
       if (!found) return undefined;
-      const { min = -Infinity, max = Infinity, cap = Number.MAX_SAFE_INTEGER } = findServerFlag(flag) ?? {};
-      const n = parseGoInteger(found.value);
+      const { min = -Infinity, max = Infinity, cap = Number.MAX_SAFE_INTEGER, unitBytes } = findServerFlag(flag) ?? {};
+      const n = unitBytes === undefined ? parseGoInteger(found.value) : parseSize(found.value, unitBytes);
       if (n === undefined || n < min || n > max) {
+        if (unitBytes !== undefined)
+          throw usage(
+            `${found.source}: ${JSON.stringify(found.value)} is not a size${min > 0 ? ` of at least ${sizeText(min)}` : ''}, such as 64MiB`,
+          );
         const range = max < Infinity ? ` from ${min} to ${max}` : min > -Infinity ? ` of at least ${min}` : '';
         throw usage(`${found.source}: ${JSON.stringify(found.value)} is not an integer${range}`);
       }
@@ -94,4 +101,10 @@ export function readerOf(settings: Settings, warnings: Set<string> = new Set()):
 
 function withUnit(duration: string): string {
   return /^[+-]?\d+$/.test(duration) ? `${duration}ns` : duration;
+}
+
+function parseSize(text: string, unitBytes: number): number | undefined {
+  const bare = parseGoInteger(text);
+  if (bare !== undefined) return bare * unitBytes;
+  return /\d$/.test(text) ? undefined : parseByteSize(text);
 }

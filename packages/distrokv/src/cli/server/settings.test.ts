@@ -20,6 +20,17 @@ async function setup(given: Given): Promise<ServerSetup> {
   return buildServerSetup(await gather(given), '10.0.0.9');
 }
 
+test('a size flag takes a unit, and a bare number keeps its own unit', async () => {
+  const sizes = async (size: string): Promise<unknown[]> => {
+    const flags = { 'audit-log-dir': 'audit', 'audit-log-max-size': size, 'max-request-bytes': size };
+    const { config } = await setup({ flags, env: { ETCD_QUOTA_BACKEND_BYTES: size } });
+    return [config.auditLog?.maxFileBytes, config.maxRequestBytes, config.quotaBytes];
+  };
+  assert.deepEqual(await sizes('1.5MiB'), [1_572_864, 1_572_864, 1_572_864]);
+  assert.deepEqual(await sizes('4096'), [4096 * 2 ** 20, 4096, 4096]);
+  await assert.rejects(sizes('1KiB'), /--audit-log-max-size: "1KiB" is not a size of at least 1\.0 MiB/);
+});
+
 test("without settings, a single member starts with etcd's defaults", async () => {
   const { config, logLevel, logFormat } = await setup({});
   assert.equal(config.name, 'default');

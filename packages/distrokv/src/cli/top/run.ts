@@ -15,6 +15,7 @@ import { type LevelFlags, explainUnsupported, parseLevel } from '../usage/level.
 import { type ClusterView, renderScreen } from './screen.ts';
 import { statusEvents } from './status-stream.ts';
 import { missingMembers, renderTraffic, trafficRecord } from './traffic.ts';
+import { STYLED, messageLine } from '../output/terminal.ts';
 
 const REFRESH_MS = 1_000;
 /** The number of samples to keep, which is more than a sparkline can show. */
@@ -56,7 +57,7 @@ export async function runTop(host: Host, globals: Globals, prefixText: string, f
 /** Without a `format`, prints the tables of the live screen. */
 function printTraffic({ host, colors, hex }: Session, traffic: usage.TrafficResponse, format: Format | undefined): void {
   if (format === undefined)
-    return host.stdout.write(`${renderTraffic(traffic, { colors, hex, columns: Infinity, lines: Infinity }).join('\n')}\n`);
+    return host.stdout.write(`${renderTraffic(traffic, { colors, hex, columns: Infinity, lines: Infinity }).join('\n')}\n`, STYLED);
   host.stdout.write(format.record(trafficRecord(traffic, hex)));
   for (const note of missingMembers(traffic)) host.stderr.write(`Warning: ${note}\n`);
 }
@@ -68,7 +69,7 @@ async function printOnce(session: Session, format: Format | undefined): Promise<
   if (signal.aborted) return;
   if (typeof view === 'string' && typeof traffic === 'string') throw new CommandError('failed', view);
   if (typeof view === 'string') host.stderr.write(`Warning: ${view}\n`);
-  else host.stdout.write(`${renderScreen(view, colors).join('\n')}\n\n`);
+  else host.stdout.write(`${renderScreen(view, colors).join('\n')}\n\n`, STYLED);
   if (typeof traffic === 'string') host.stderr.write(`Warning: ${traffic}\n`);
   else printTraffic(session, traffic, format);
 }
@@ -89,7 +90,7 @@ async function firstView({ connection, signal }: Session): Promise<ClusterView> 
 /** Returns the message of an expected failure, and rethrows anything else. */
 function describe(error: unknown): string {
   if (error instanceof ClientError) return formatErrorWithRemedy(error);
-  if (error instanceof CommandError) return error.message;
+  if (error instanceof CommandError) return messageLine(error.message);
   throw error;
 }
 
@@ -110,7 +111,7 @@ async function runLive({ host: { stdout: output }, connection, colors, hex, sign
     if (typeof traffic === 'object') lines.push(...renderTraffic(traffic, { colors, hex, columns, lines: rows - 1 - lines.length }));
     else if (traffic !== undefined) lines.push(colors.yellow(traffic));
     const visible = lines.slice(0, rows - 1);
-    output.write(CURSOR_HOME + visible.map((line) => `${line}${CLEAR_LINE}\n`).join('') + CLEAR_BELOW);
+    output.write(CURSOR_HOME + visible.map((line) => `${line}${CLEAR_LINE}\n`).join('') + CLEAR_BELOW, STYLED);
   };
   const repeat = async (update: (round: number) => Promise<unknown>): Promise<void> => {
     for (let round = 0; !signal.aborted; round++) {
@@ -127,11 +128,11 @@ async function runLive({ host: { stdout: output }, connection, colors, hex, sign
       view = describe(error);
     }
   };
-  output.write(ENTER_ALT_SCREEN);
+  output.write(ENTER_ALT_SCREEN, STYLED);
   try {
     await Promise.all([repeat(followStatus), repeat(async () => (traffic = await fetchTraffic().catch(describe)))]);
   } finally {
-    output.write(LEAVE_ALT_SCREEN);
+    output.write(LEAVE_ALT_SCREEN, STYLED);
   }
 }
 

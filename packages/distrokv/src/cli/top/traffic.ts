@@ -4,7 +4,7 @@ import type { usage as pb } from '@distrokv/client';
 import { formatNumber } from '@distrokv/pictures';
 import type { Colors } from 'picocolors/types.js';
 import { escapeBytes } from '../output/escape.ts';
-import { formatSize } from '../output/formatter.ts';
+import { sizeText } from '../output/size.ts';
 import type { OutputRecord, RecordField } from '../output/record.ts';
 import { nameText, shorten, tabSeparated } from '../usage/level.ts';
 
@@ -51,7 +51,7 @@ export function renderTraffic(traffic: pb.TrafficResponse, { colors, hex, column
     `  ${shorten(name, nameColumns).padEnd(nameColumns)}${cells.map((cell) => cell.padStart(RATE_COLUMNS)).join('')}`.slice(0, columns);
   const row = (name: string, counts: pb.TrafficCounts | undefined): string => {
     const [reads, readBytes, writes, writeBytes] = ratesOf(traffic, counts);
-    return line(name, [formatNumber(reads), formatSize(readBytes), formatNumber(writes), formatSize(writeBytes)]);
+    return line(name, [formatNumber(reads), sizeText(readBytes), formatNumber(writes), sizeText(writeBytes)]);
   };
   const head = (title: string): string => colors.bold(line(title, ['reads/s', 'read/s', 'writes/s', 'written/s']));
   const spareLines = lines - notes.length - 3;

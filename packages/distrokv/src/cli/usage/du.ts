@@ -3,7 +3,7 @@ import { equalBytes } from '@distrokv/base';
 import type { usage as pb } from '@distrokv/client';
 import { type Globals, withClient } from '../client/globals.ts';
 import type { Host } from '../host.ts';
-import { formatSize } from '../output/formatter.ts';
+import { sizeText } from '../output/size.ts';
 import type { OutputRecord } from '../output/record.ts';
 import { type LevelFlags, explainUnsupported, nameText, parseLevel, shorten, tabSeparated } from './level.ts';
 
@@ -62,9 +62,9 @@ async function table(rows: readonly Row[], hex: boolean): Promise<string> {
   };
   const columns = [
     ['PREFIX', ...rows.map(nameOf)],
-    alignedRight('LIVE DATA', ({ liveBytes, liveEstimated }) => marked(formatSize(liveBytes), liveEstimated)),
+    alignedRight('LIVE DATA', ({ liveBytes, liveEstimated }) => marked(sizeText(liveBytes), liveEstimated)),
     alignedRight('KEYS', ({ keys, liveEstimated }) => marked(countText(keys, liveEstimated), liveEstimated)),
-    alignedRight('HISTORY', (row) => (row.kind === 'quota' ? '' : marked(formatSize(row.historyBytes), row.historyEstimated))),
+    alignedRight('HISTORY', (row) => (row.kind === 'quota' ? '' : marked(sizeText(row.historyBytes), row.historyEstimated))),
     ...(hasQuotas ? [['QUOTA', ...rows.map(({ quota }) => (quota === undefined ? '' : quotaText(quota)))]] : []),
   ];
   const line = (i: number): string[] => columns.map((cells) => cells[i] ?? '');
@@ -85,7 +85,7 @@ function countText(count: number, isEstimate: boolean): string {
 function quotaText({ maxBytes, maxKeys, usedBytes, usedKeys, counting }: Quota): string {
   const share = (used: number, max: number, limit: string): string[] =>
     max === 0 ? [] : [`${Math.floor((100 * used) / max)}% of ${limit}`];
-  const parts = [...share(usedBytes, maxBytes, formatSize(maxBytes)), ...share(usedKeys, maxKeys, `${countText(maxKeys, false)} keys`)];
+  const parts = [...share(usedBytes, maxBytes, sizeText(maxBytes)), ...share(usedKeys, maxKeys, `${countText(maxKeys, false)} keys`)];
   return [...(parts.length === 0 ? ['no limit'] : parts), ...(counting ? ['still counting'] : [])].join(', ');
 }
 

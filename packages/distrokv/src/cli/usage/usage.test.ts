@@ -29,15 +29,15 @@ async function run(words: string, endpoint = server.endpoint): Promise<string> {
 
 test('du prints a table with quotas, or tab-separated rows in which a name cannot add a row or a column', async () => {
   assert.deepEqual((await run('du -w table')).split('\n'), [
-    '+----------------------+-----------+------+---------+-------------------------------+',
-    '| PREFIX               | LIVE DATA | KEYS | HISTORY | QUOTA                         |',
-    '+----------------------+-----------+------+---------+-------------------------------+',
-    '| shop/                |    2.0 kB |    2 |    15 B | 50% of 4.0 kB, 20% of 10 keys |',
-    `| ${ESCAPED} |      16 B |    1 |     0 B |                               |`,
-    '| (keys in no folder)  |       5 B |    1 |     0 B |                               |',
-    '| (total)              |    2.0 kB |    4 |    15 B |                               |',
-    '| (quota on unused/)   |       0 B |    0 |         | 0% of 5 keys                  |',
-    '+----------------------+-----------+------+---------+-------------------------------+',
+    '+----------------------+-----------+------+---------+--------------------------------+',
+    '| PREFIX               | LIVE DATA | KEYS | HISTORY | QUOTA                          |',
+    '+----------------------+-----------+------+---------+--------------------------------+',
+    '| shop/                |   2.0 KiB |    2 |    15 B | 50% of 3.9 KiB, 20% of 10 keys |',
+    `| ${ESCAPED} |      16 B |    1 |     0 B |                                |`,
+    '| (keys in no folder)  |       5 B |    1 |     0 B |                                |',
+    '| (total)              |   2.0 KiB |    4 |    15 B |                                |',
+    '| (quota on unused/)   |       0 B |    0 |         | 0% of 5 keys                   |',
+    '+----------------------+-----------+------+---------+--------------------------------+',
     '= 0',
   ]);
   assert.deepEqual((await run('du')).split('\n').slice(0, 3), [
