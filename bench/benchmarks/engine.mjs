@@ -7,7 +7,6 @@ import { UsageError, integer, list, number, string } from '../lib/options.mjs';
 import { runJob, temporaryDirectory } from '../lib/processes.mjs';
 import { formatNumber, logProgress } from '../lib/report.mjs';
 import { adapters } from './engine/adapters/index.mjs';
-import { renderChart } from './engine/chart.mjs';
 import { groups } from './engine/groups.mjs';
 import { printResults } from './engine/results.mjs';
 import { cpuRows, rows } from './engine/rows.mjs';
@@ -32,12 +31,11 @@ export const options = {
   dir: string('DIR', 'where to create stores, instead of the temporary directory'),
   keep: string('DIR', 'keep the stores for coldget here, and reuse them in later runs'),
   json: string('FILE', 'write every measurement of every round'),
-  svg: string('FILE', 'write a chart of the medians'),
   profile: string('DIR', 'write a CPU profile for each engine and workload of the last round'),
 };
 
 export async function run(settings) {
-  const { keys, hot = keys, valueSize, memoryMib, engines, only, json, svg, profile } = settings;
+  const { keys, hot = keys, valueSize, memoryMib, engines, only, json, profile } = settings;
   if (hot > keys) throw new UsageError(`--hot must not exceed --keys (${keys}), got ${hot}`);
   if (engines.some((engine) => engine !== 'distrokv') && !fs.existsSync(new URL('../node_modules', import.meta.url)))
     throw new UsageError('LevelDB and LMDB are not installed; run "npm --prefix bench ci", or pass --engines distrokv');
@@ -54,7 +52,6 @@ export async function run(settings) {
   console.log(note);
   for (const table of [rows, cpuRows]) printResults(rounds, engines, table.filter(isSelected));
   if (json !== undefined) fs.writeFileSync(json, `${JSON.stringify({ note, options: settings, rounds }, null, 2)}\n`);
-  if (svg !== undefined) fs.writeFileSync(svg, renderChart(rounds, engines, rows.filter(isSelected), note));
 }
 
 /** Runs each group on all engines back to back, so that the results being compared are at most minutes apart. */

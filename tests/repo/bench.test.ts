@@ -1,7 +1,8 @@
 // A smoke test of the benchmarks, which are plain JavaScript that the compiler does not check. It loads each of them
-// and runs three at a tiny size. It needs neither etcd nor the native engines in bench/node_modules.
+// and runs a few at a tiny size. It needs neither etcd nor the native engines in bench/node_modules. It also checks
+// that the docs match the saved results.
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { describe, test } from 'node:test';
@@ -13,10 +14,10 @@ const names = fs
   .map((file) => path.basename(file, '.mjs'));
 
 /** Runs a benchmark, checks its exit code and that it leaves no temporary files, and returns its output. */
-function bench(commandLine: string, expectedStatus = 0): string {
+function bench(commandLine: string, expectedStatus = 0, checkout = repository): string {
   const directory = temporaryDirectory();
   try {
-    const args = [path.join(repository, 'bench/main.mjs'), ...commandLine.split(' ').filter(Boolean)];
+    const args = [path.join(checkout, 'bench/main.mjs'), ...commandLine.split(' ').filter(Boolean)];
     // Node keeps its compile cache in TMPDIR too.
     const env = { ...process.env, TMPDIR: directory, NODE_DISABLE_COMPILE_CACHE: '1' };
     const { status, stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8', env, timeout: 60_000 });
@@ -46,6 +47,18 @@ test('the engine benchmark fills and reads a store', () => {
   assert.match(output, /^\| getSync, hot +\| +[\d.]+[kM]\/s \|$/m);
 });
 
+/** Commits a copy of the benchmarks and their docs, without any results, to a new repository in `checkout`. */
+function copyBenchmarks(checkout: string): void {
+  for (const file of ['bench/main.mjs', 'bench/lib', 'bench/benchmarks', 'README.md', 'docs/performance.md'])
+    fs.cpSync(path.join(repository, file), path.join(checkout, file), { recursive: true });
+  for (const name of ['node_modules', 'bin']) fs.symlinkSync(path.join(repository, name), path.join(checkout, name));
+  fs.mkdirSync(path.join(checkout, 'docs/pictures'));
+  const git = (args: string): unknown => execFileSync('git', args.split(' '), { cwd: checkout, stdio: 'pipe' });
+  git('init');
+  git('add .');
+  git('-c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit --no-verify -m copy');
+}
+
 const isSupported = process.platform === 'linux' && Number.parseInt(process.versions.node) >= 24;
 
 describe('on Linux with Node 24', { skip: !isSupported && 'the server benchmarks require Linux and Node 24' }, () => {
@@ -53,6 +66,31 @@ describe('on Linux with Node 24', { skip: !isSupported && 'the server benchmarks
     test(`${name} loads and prints its help`, () => {
       assert.match(bench(`${name} --help`), new RegExp(`^Usage: npm run bench -- ${name} [^]*\nOptions:\n  --`));
     });
+
+  test('the tables and the chart in the docs match the saved results', () => {
+    bench('report --check');
+  });
+
+  test('a saved run replaces only its own rows, and the docs are stale until they are regenerated', (t) => {
+    const checkout = temporaryDirectory();
+    t.after(() => fs.rmSync(checkout, { recursive: true, force: true }));
+    copyBenchmarks(checkout);
+    const read = (file: string): string => fs.readFileSync(path.join(checkout, file), 'utf8');
+    bench('report', 0, checkout);
+    assert.doesNotMatch(read('docs/performance.md') + read('README.md'), /at commit|fleet\.svg/);
+
+    const tiny = 'audit-log --save --warmup 0.05 --seconds 0.05';
+    bench(`${tiny} --rounds 1`, 0, checkout);
+    fs.appendFileSync(path.join(checkout, 'bench/main.mjs'), '\n');
+    bench(`${tiny} --rounds 2 --only pipelined`, 0, checkout);
+    assert.match(bench('report --check', 1, checkout), /^docs\/performance\.md does not match/);
+    bench('report', 0, checkout);
+    bench('report --check', 0, checkout);
+    const page = read('docs/performance.md').replace(/\s+/g, ' ');
+    assert.match(page, /\| 64 callers \| .*\| 1,000 puts in flight \| /);
+    assert.match(page, /For `callers`: One round of `npm run bench -- audit-log [^`]* --rounds 1`, at commit \w{8} on /);
+    assert.match(page, /For `pipelined`: Medians of 2 rounds of `[^`]* --only pipelined`, at commit \w{8} with uncommitted changes /);
+  });
 
   test('the throughput benchmark puts load on a member without errors', () => {
     const output = bench('throughput --servers distrokv --rounds 1 --op mixed --fill --keys 100 --in-flight 2 --warmup 0 --seconds 0.5');

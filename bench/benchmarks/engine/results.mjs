@@ -9,13 +9,13 @@ import { adapters } from './adapters/index.mjs';
 const valueIn = (round, engine, { workload, metric }) => round[engine]?.[workload]?.[metric];
 
 /** Returns undefined if the engine has no measurement for the row. */
-export function medianOf(rounds, engine, row) {
+function medianOf(rounds, engine, row) {
   const values = rounds.map((round) => valueIn(round, engine, row)).filter((value) => value !== undefined);
   return values.length === 0 ? undefined : median(values);
 }
 
 /** Returns the median and range of DistroKV's ratio to another engine, or undefined if no round has both values. */
-export function ratioTo(rounds, engine, row) {
+function ratioTo(rounds, engine, row) {
   const ratios = rounds.map((round) => valueIn(round, 'distrokv', row) / valueIn(round, engine, row)).filter(Number.isFinite);
   return ratios.length === 0 ? undefined : { median: median(ratios), min: Math.min(...ratios), max: Math.max(...ratios) };
 }
@@ -28,11 +28,11 @@ const formatsByUnit = {
   MiB: (n) => `${n.toFixed(0)} MiB`,
 };
 
-export const formatMetric = (value, { unit }) => (value === undefined ? '–' : formatsByUnit[unit](value));
+const formatMetric = (value, { unit }) => (value === undefined ? '–' : formatsByUnit[unit](value));
 
 const twoDigits = (n) => n.toFixed(n >= 10 ? 0 : n >= 1 ? 1 : 2);
 
-export const formatRatio = (ratio) => `${twoDigits(ratio)}×`;
+const formatRatio = (ratio) => `${twoDigits(ratio)}×`;
 
 function formatRatioRange(ratio) {
   if (ratio === undefined) return '–';
