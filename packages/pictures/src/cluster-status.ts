@@ -99,6 +99,14 @@ export interface LeaderChange {
   readonly pauseMs: number;
 }
 
+/** The user who reads the status stream, with its permissions at the time that the stream started. */
+export interface Account {
+  readonly name: string;
+  readonly isRoot: boolean;
+  /** The permissions of the user's roles, with keys in base64. Empty for a user with the root role. */
+  readonly grants: readonly { readonly key: string; readonly rangeEnd: string; readonly canRead: boolean; readonly canWrite: boolean }[];
+}
+
 export interface StatusHistory {
   readonly kind: 'past';
   /** The name of the reporting member. */
@@ -108,6 +116,8 @@ export interface StatusHistory {
    * changes.
    */
   readonly readOnly?: string;
+  /** Undefined if authentication is disabled. */
+  readonly account?: Account;
   readonly samples: readonly Sample[];
   readonly leaders: readonly LeaderChange[];
 }

@@ -11,6 +11,7 @@ export {
   type RecordingFrame,
   type MemberStatus,
   type LeaderChange,
+  type Account,
   type StatusHistory,
   type ClusterStatus,
   roleOf,

@@ -1,22 +1,24 @@
 // The application shell around every page: the navigation bar, hash-based routing and the light or dark theme.
 import { h, type JSX } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
+import { type Viewer, homeFolder, isTenant } from './access.ts';
 import type { Connection, ConnectionView } from './connection.ts';
-import { useFragment } from './keys/key-location.ts';
+import { displayText, toBase64 } from './keys/bytes.ts';
+import { formatFragment, useFragment } from './keys/key-location.ts';
 import type { PageProps } from './page-props.ts';
-import { type Page, pages } from './pages.ts';
+import { type Page, pages, tenantPages } from './pages.ts';
 import { SignIn } from './sign-in.ts';
 
 const logo = 'M0 0h20v4H0zM0 7h15v4H0zM0 14h18v4H0z';
 
 export function App({ connection }: { readonly connection: Connection }): JSX.Element {
   const [view, setView] = useState<ConnectionView>(connection.view);
-  const page = usePage();
+  const page = usePage(viewerOf(view));
   useEffect(() => {
     connection.onChange = () => setView(connection.view);
     connection.onChange();
   }, [connection]);
-  return h('div', { class: 'frame' }, h(NavBar, { page, view }), h('main', {}, renderContent(view, page, connection)));
+  return h('div', { class: 'frame' }, h(NavBar, { page, view, connection }), h('main', {}, renderContent(view, page, connection)));
 }
 
 function renderContent(view: ConnectionView, page: Page, connection: Connection): JSX.Element | null {
@@ -32,19 +34,49 @@ function renderContent(view: ConnectionView, page: Page, connection: Connection)
   }
 }
 
-function usePage(): Page {
+/** Returns the page that the URL names. If the user has no such page, it opens the user's first page. */
+function usePage(viewer: Viewer): Page {
   const [current] = useFragment().slice(1).split('/');
-  return pages.find(({ id }) => id === current) ?? pages[0];
+  const offered = pagesOf(viewer);
+  const page = offered.find(({ id }) => id === current);
+  // The other users start on a page that needs no fragment.
+  const home = page === undefined && isTenant(viewer) ? linkTo(offered[0], viewer) : undefined;
+  useLayoutEffect(() => void (home !== undefined && location.replace(home)), [home]);
+  return page ?? offered[0];
 }
 
-function NavBar({ page, view }: { readonly page: Page; readonly view: ConnectionView }): JSX.Element {
-  const links = pages.map(({ id, title }) => h('a', { href: `#${id}`, 'aria-current': id === page.id ? 'page' : undefined }, title));
+function pagesOf(viewer: Viewer): typeof pages {
+  return isTenant(viewer) ? tenantPages : pages;
+}
+
+function linkTo({ id }: Page, viewer: Viewer): string {
+  return id === 'keys' && isTenant(viewer) ? formatFragment({ folder: homeFolder(viewer) }) : `#${id}`;
+}
+
+function viewerOf(view: ConnectionView): Viewer {
+  return view.state === 'open' ? view.history : {};
+}
+
+interface NavBarProps {
+  readonly page: Page;
+  readonly view: ConnectionView;
+  readonly connection: Connection;
+}
+
+function NavBar({ page, view, connection }: NavBarProps): JSX.Element {
+  const viewer = viewerOf(view);
+  const links = pagesOf(viewer).map((each) =>
+    h('a', { href: linkTo(each, viewer), 'aria-current': each === page ? 'page' : undefined }, each.title),
+  );
   return h(
     'header',
     { class: 'bar' },
     h('b', {}, h('svg', { width: 20, height: 18, 'aria-hidden': 'true' }, h('path', { d: logo, fill: 'currentColor' })), 'DistroKV'),
-    h('nav', { 'aria-label': 'Pages' }, links),
+    h('nav', { 'aria-label': 'Pages' }, view.state !== 'sign-in' && links),
     view.state === 'open' && h('small', {}, describeSource(view)),
+    viewer.account && h('span', { class: 'user' }, displayText(toBase64(viewer.account.name))),
+    // A user who is identified by a client certificate has no token to discard.
+    viewer.account && connection.isSignedIn && h('button', { type: 'button', onClick: () => connection.signOut() }, 'Sign out'),
     h(ThemeToggle, {}),
   );
 }

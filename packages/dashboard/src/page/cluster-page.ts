@@ -1,12 +1,14 @@
-// The Cluster page: the health summary, the members' Raft logs, and recent throughput and latency.
+// The Cluster page: the health summary, full quotas, the members' Raft logs, and recent throughput and latency.
 import { conditionOf, roleOf, summarizeCluster } from '@distrokv/pictures';
 import { h, type JSX } from 'preact';
+import { isTenant } from './access.ts';
 import type { ClusterState } from './connection.ts';
 import { LogSection } from './log-section.ts';
 import { Members } from './members.ts';
 import type { PageProps } from './page-props.ts';
 import { HistorySection } from './history-section.ts';
 import { Summary } from './summary.ts';
+import { FullQuotas } from './usage/quotas.ts';
 
 export function ClusterPage({ state, connection }: PageProps): JSX.Element {
   const { history, status, unreachableMs } = state;
@@ -17,8 +19,9 @@ export function ClusterPage({ state, connection }: PageProps): JSX.Element {
       Summary,
       { summary: summarizeCluster(conditionOf(history.from, status, unreachableMs)) },
       unreachableMs !== undefined && h(OtherMemberLinks, { state }),
-      unreachableMs === undefined && history.readOnly === undefined && h(Members, { state, connection }),
+      unreachableMs === undefined && history.readOnly === undefined && !isTenant(history) && h(Members, { state, connection }),
     ),
+    h(FullQuotas, { connection }),
     h(LogSection, { state }),
     h(HistorySection, { state }),
   );

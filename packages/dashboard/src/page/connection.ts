@@ -18,6 +18,8 @@ import { fromBytes } from './keys/bytes.ts';
 const HISTORY_WINDOW_MS = 900_000;
 /** Users who prefer reduced motion see the live log instead of the slow-motion playback. */
 const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)');
+/** Session storage survives a reload, and is private to the tab. */
+const TOKEN_STORAGE_KEY = 'distrokv-token';
 const RETRY_MS = 1_000;
 /** The member is shown as unreachable after this long without an event. */
 const UNREACHABLE_AFTER_MS = 2_000;
@@ -45,7 +47,7 @@ export type ConnectionView =
 export class Connection {
   view: ConnectionView = { state: 'opening' };
   onChange: () => void = () => undefined;
-  #token: string | undefined;
+  #token = sessionStorage.getItem(TOKEN_STORAGE_KEY) ?? undefined;
   #streamAbort = new AbortController();
   #lastEventMs = performance.now();
 
@@ -66,6 +68,8 @@ export class Connection {
     const response = await pending.catch((cause: unknown) => {
       throw new Error(`${this.#history?.from ?? 'This member'} is unreachable.`, { cause });
     });
+    // The token has expired. The stream's rejection brings up the sign-in form.
+    if (response.status === 401 && this.view.state === 'open') this.#restartStream();
     const body = (await response.json()) as T & { message?: string };
     if (!response.ok) throw new Error(body.message ?? `the server responded with HTTP status ${response.status}`);
     return body;
@@ -110,7 +114,14 @@ export class Connection {
   async signIn(name: string, password: string): Promise<void> {
     const { token } = await this.call<{ token: string }>('auth/authenticate', { name, password });
     this.#token = token;
+    sessionStorage.setItem(TOKEN_STORAGE_KEY, token);
     this.#restartStream();
+  }
+
+  /** Loads the page anew, so that nothing that the user has read stays in it. */
+  signOut(): void {
+    sessionStorage.removeItem(TOKEN_STORAGE_KEY);
+    location.replace(location.pathname);
   }
 
   get isSignedIn(): boolean {
@@ -133,7 +144,10 @@ export class Connection {
       try {
         const response = await fetch('/dashboard/stream', { headers: this.#headers, signal });
         if (response.status === 401) {
-          this.#setView({ state: 'sign-in', reason: this.#token === undefined ? '' : await readError(response) });
+          const reason = this.#token === undefined ? '' : await readError(response);
+          this.#token = undefined;
+          sessionStorage.removeItem(TOKEN_STORAGE_KEY);
+          this.#setView({ state: 'sign-in', reason });
           return;
         }
         if (response.ok && response.body) await this.#read(response.body);

@@ -16,12 +16,20 @@ export interface Page {
   readonly view: ComponentType<PageProps>;
 }
 
-export const pages: readonly [Page, ...Page[]] = [
-  { id: 'cluster', title: 'Cluster', view: ClusterPage },
+const cluster: Page = { id: 'cluster', title: 'Cluster', view: ClusterPage };
+const dataPages: readonly [Page, ...Page[]] = [
   { id: 'keys', title: 'Keys', view: KeysPage },
   { id: 'live', title: 'Live', view: LivePage },
   { id: 'queues', title: 'Queues', view: QueuesPage },
   { id: 'usage', title: 'Usage', view: UsagePage },
+];
+
+export const pages: readonly [Page, ...Page[]] = [
+  cluster,
+  ...dataPages,
   { id: 'storage', title: 'Storage', view: StoragePage },
   { id: 'one-write', title: 'Write path', view: WritePathPage },
 ];
+
+/** The pages of a user without the root role. */
+export const tenantPages: readonly [Page, ...Page[]] = [...dataPages, cluster];

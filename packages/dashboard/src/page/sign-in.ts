@@ -1,5 +1,4 @@
-// The sign-in form, shown when authentication is enabled. The token is kept only in memory and is lost when the tab
-// closes.
+// The sign-in form, shown when authentication is enabled. The password is exchanged for a token, and is never stored.
 import { h, type JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Connection } from './connection.ts';

@@ -14,6 +14,7 @@ import { Broadcaster, MAX_SUBSCRIBERS } from './broadcaster.ts';
 import { serveStaticFile } from './static-files.ts';
 import type { DashboardAccess } from '../common/config.ts';
 import { AccessGuard } from './access-guard.ts';
+import { accountReport } from './account-report.ts';
 import { MetricsHistory, type Totals } from './metrics-history.ts';
 import { ClusterPoller } from './cluster-poller.ts';
 import { storageReport } from './storage-report.ts';
@@ -37,6 +38,7 @@ const readOnlyMethods: ReadonlySet<string> = new Set([
   'browse/count',
   'browse/search',
   'browse/author',
+  'quota/list',
   'usage/prefixes',
   'usage/traffic',
 ]);
@@ -120,11 +122,13 @@ export class Dashboard {
     const lateRejection = this.#rejectionOf(request, check);
     if (lateRejection !== undefined) return lateRejection;
     const readOnly = this.#guard.readOnlyReason(request);
+    const principal = principalOf(this.#context, credentialsOf(request));
     const samples = this.#history.samples.map((sample) => this.#poller.withPeerActivity(sample));
     const history: StatusHistory = {
       kind: 'past',
       from: config.name,
       ...(readOnly !== undefined && { readOnly }),
+      ...(principal !== undefined && { account: accountReport(this.#context, principal) }),
       samples,
       leaders: this.#history.leaders,
     };

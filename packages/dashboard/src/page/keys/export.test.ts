@@ -27,13 +27,13 @@ async function exportText(format: ExportFormat, pairs: readonly KeyValue[]): Pro
 
 test('CSV export escapes formulas and writes binary data as base64', async () => {
   const lines = [
-    'key,value,key_base64,value_base64',
-    `"'=cmd|""/c calc""!A0","<script>alert(1)</script>","",""`,
-    `"a,b","'+1\r\n""two""","",""`,
-    `"'-","'@SUM(A1)","",""`,
-    `"'\tx","'\ry","",""`,
-    '"empty","","",""',
-    `"","","/wA=","'+A=="`,
+    'key,value,key_base64,value_base64,ttl_ms,expires',
+    `"'=cmd|""/c calc""!A0","<script>alert(1)</script>","","","",""`,
+    `"a,b","'+1\r\n""two""","","","",""`,
+    `"'-","'@SUM(A1)","","","",""`,
+    `"'\tx","'\ry","","","",""`,
+    '"empty","","","","",""',
+    `"","","/wA=","'+A==","",""`,
     '',
   ];
   assert.equal(await exportText(csv, hostile), lines.join('\r\n'));
@@ -60,5 +60,5 @@ test('an export is truncated at the size limit, and a canceled export produces n
 
 test('CSV export keeps an escaped formula apart from text that starts with an apostrophe', async () => {
   const pairs = [{ key: btoa("'=a"), value: btoa("'b") }] as KeyValue[];
-  assert.equal((await exportText(csv, pairs)).split('\r\n')[1], `"''=a","'b","",""`);
+  assert.equal((await exportText(csv, pairs)).split('\r\n')[1], `"''=a","'b","","","",""`);
 });

@@ -1,6 +1,6 @@
-// Exports the keys and values of a folder as CSV or JSON. A key or value that is not valid UTF-8 is written as base64
-// in a separate field.
-import type { KeyValue } from './store-client.ts';
+// Exports the keys, values and expiries of a folder as CSV or JSON, with the fields of `distrokv export`. A key or value
+// that is not valid UTF-8 is written as base64 in a separate field.
+import type { ExpiringPair } from './store-client.ts';
 import { decodeUtf8, toBytes } from './bytes.ts';
 
 /** The size is limited because the file is built in the browser's memory. */
@@ -10,19 +10,19 @@ export interface ExportFormat {
   readonly name: 'CSV' | 'JSON';
   readonly type: string;
   readonly header: string;
-  readonly row: (pair: KeyValue, isFirst: boolean) => string;
+  readonly row: (pair: ExpiringPair, isFirst: boolean) => string;
   readonly footer: string;
 }
 
-const columns = ['key', 'value', 'key_base64', 'value_base64'] as const;
+const columns = ['key', 'value', 'key_base64', 'value_base64', 'ttl_ms', 'expires'] as const;
 
 export const csv: ExportFormat = {
   name: 'CSV',
   type: 'text/csv',
   header: columns.join(','),
-  row(pair: KeyValue): string {
+  row(pair: ExpiringPair): string {
     const fields = fieldsOf(pair);
-    return `\r\n${columns.map((column) => csvCell(fields[column] ?? '')).join(',')}`;
+    return `\r\n${columns.map((column) => csvCell(String(fields[column] ?? ''))).join(',')}`;
   },
   footer: '\r\n',
 };
@@ -31,7 +31,7 @@ export const json: ExportFormat = {
   name: 'JSON',
   type: 'application/json',
   header: '[',
-  row: (pair: KeyValue, isFirst: boolean): string => `${isFirst ? '' : ','}\n${JSON.stringify(fieldsOf(pair))}`,
+  row: (pair: ExpiringPair, isFirst: boolean): string => `${isFirst ? '' : ','}\n${JSON.stringify(fieldsOf(pair))}`,
   footer: '\n]\n',
 };
 
@@ -47,7 +47,7 @@ export interface ExportedFile {
  * by returning false.
  */
 export async function buildExportFile(
-  pages: AsyncIterable<readonly KeyValue[]>,
+  pages: AsyncIterable<readonly ExpiringPair[]>,
   { type, header, row, footer }: ExportFormat,
   onProgress: (count: number) => boolean,
   maxBytes: number = MAX_EXPORT_BYTES,
@@ -66,11 +66,18 @@ export async function buildExportFile(
   return { blob: new Blob([...parts, footer], { type }), count, isComplete };
 }
 
-function fieldsOf({ key, value = '' }: KeyValue): Partial<Record<(typeof columns)[number], string>> {
+function fieldsOf({
+  key,
+  value = '',
+  ttl_ms,
+  expires,
+}: ExpiringPair): Partial<Record<(typeof columns)[number], string | number | undefined>> {
   const [keyText, valueText] = [decodeUtf8(toBytes(key)), decodeUtf8(toBytes(value))];
   return {
     ...(keyText === undefined ? { key_base64: key } : { key: keyText }),
     ...(valueText === undefined ? { value_base64: value } : { value: valueText }),
+    ttl_ms,
+    expires,
   };
 }
 

@@ -123,7 +123,7 @@ async function exportFolder(
   format: ExportFormat,
   reportProgress: (text: string) => boolean,
 ): Promise<string> {
-  const file = await buildExportFile(store.pages(folder, EXPORT_PAGE_SIZE), format, (count) =>
+  const file = await buildExportFile(store.pagesWithExpiries(folder, EXPORT_PAGE_SIZE), format, (count) =>
     reportProgress(`Exporting: ${formatKeyCount(count)}.`),
   );
   if (file === undefined) return 'Export canceled.';

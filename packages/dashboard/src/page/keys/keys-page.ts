@@ -2,7 +2,9 @@
 // key prefix that ends in a slash.
 import { h, type JSX } from 'preact';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { canWriteAll, canWriteKey, canWriteSome, isTenant } from '../access.ts';
 import type { PageProps } from '../page-props.ts';
+import { OwnLimits } from '../usage/quotas.ts';
 import { StoreClient } from './store-client.ts';
 import { displayText, toBytes, fromBytes } from './bytes.ts';
 import { FolderMenu } from './folder-menu.ts';
@@ -21,7 +23,7 @@ export function KeysPage({ state, connection }: PageProps): JSX.Element {
   /** Incremented when this page creates or deletes keys, to reload the list. */
   const [reloadCount, setReloadCount] = useState(0);
   const reload = (): void => setReloadCount((count) => count + 1);
-  const canWrite = state.history.readOnly === undefined;
+  const { history } = state;
   const title = displayText(key ?? folder) || 'Keys';
   useEffect(() => void (document.title = `${title} · DistroKV`), [title]);
   const navigation: KeyNavigation = {
@@ -50,12 +52,22 @@ export function KeysPage({ state, connection }: PageProps): JSX.Element {
       'div',
       { class: 'keys-bar' },
       h(Breadcrumbs, { folder, open: navigation.open }),
-      canWrite && h(NewKey, { key: `new ${folder} ${key}`, store, folder, onSaved }),
+      canWriteSome(history, folder) && h(NewKey, { key: `new ${folder} ${key}`, store, folder, onSaved }),
       h(Search, { key: folder, query, search }),
     ),
-    folder !== '' && h(FolderMenu, { key: `menu ${folder}`, store, folder, canWrite, onDeleted: reload }),
+    isTenant(history) && h(OwnLimits, { connection, changeCount: reloadCount }),
+    folder !== '' && h(FolderMenu, { key: `menu ${folder}`, store, folder, canWrite: canWriteAll(history, folder), onDeleted: reload }),
     list,
-    key !== undefined && h(ValueView, { key, store, state, id: key, canWrite, onDeleted: reload, close: () => navigate({ folder }) }),
+    key !== undefined &&
+      h(ValueView, {
+        key,
+        store,
+        state,
+        id: key,
+        canWrite: canWriteKey(history, key),
+        onDeleted: reload,
+        close: () => navigate({ folder }),
+      }),
   );
 }
 

@@ -16,6 +16,17 @@ export interface KeyValue {
 /** The `lease` of a key that has an expiry of its own (proto/keys.proto). */
 const KEY_EXPIRY_LEASE = `${-0x7e57_0000_0000_0000n}`;
 
+/** A key with its remaining TTL or its absolute expiry, in the fields of `distrokv export`. */
+export interface ExpiringPair extends KeyValue {
+  readonly ttl_ms?: number;
+  readonly expires?: string;
+}
+
+interface KeyExpiry {
+  readonly remaining_ms?: string;
+  readonly expires_at_ms?: string;
+}
+
 export interface FolderListing {
   readonly folders?: readonly string[];
   readonly keys?: readonly KeyValue[];
@@ -130,8 +141,32 @@ export class StoreClient {
   /** Returns the time until a key expires, by its lease or by an expiry of its own. */
   async remainingMs({ key, lease = '0' }: KeyValue): Promise<number> {
     if (lease !== KEY_EXPIRY_LEASE) return 1000 * Math.max(0, await this.remainingTtl(lease));
-    const { expiries } = await this.#connection.call<{ expiries?: { remaining_ms?: string }[] }>('keys/expiries', { keys: [key] });
-    return Number(expiries?.[0]?.remaining_ms ?? 0);
+    return Number((await this.#expiries([key]))[0]?.remaining_ms ?? 0);
+  }
+
+  /** Like `pages`, with each key's current expiry. Keys that have expired since the first page are omitted. */
+  async *pagesWithExpiries(prefix: string, limit: number): AsyncGenerator<readonly ExpiringPair[], void> {
+    for await (const pairs of this.pages(prefix, limit)) {
+      const keys = pairs.filter(({ lease }) => lease === KEY_EXPIRY_LEASE).map(({ key }) => key);
+      const own = new Map((await this.#expiries(keys)).map((expiry, i) => [keys[i], expiry]));
+      const leaseMs = new Map<string, number>();
+      for (const { lease = KEY_EXPIRY_LEASE } of pairs) {
+        if (lease === KEY_EXPIRY_LEASE || leaseMs.has(lease)) continue;
+        // A lease reports whole seconds, rounded down, and -1 once it has ended.
+        const seconds = await this.remainingTtl(lease);
+        leaseMs.set(lease, seconds < 0 ? 0 : 1000 * Math.max(1, seconds));
+      }
+      yield pairs.flatMap((pair): ExpiringPair[] => {
+        if (pair.lease === undefined) return [pair];
+        const { expires_at_ms: atMs, remaining_ms: ms = leaseMs.get(pair.lease) } = own.get(pair.key) ?? {};
+        if (atMs !== undefined) return [{ ...pair, expires: new Date(Number(atMs)).toISOString() }];
+        return Number(ms) > 0 ? [{ ...pair, ttl_ms: Number(ms) }] : [];
+      });
+    }
+  }
+
+  async #expiries(keys: readonly string[]): Promise<readonly KeyExpiry[]> {
+    return keys.length === 0 ? [] : ((await this.#connection.call<{ expiries?: KeyExpiry[] }>('keys/expiries', { keys })).expiries ?? []);
   }
 
   /**

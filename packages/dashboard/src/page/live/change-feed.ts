@@ -6,7 +6,13 @@ import { displayText } from '../keys/bytes.ts';
 /** A watch event in the gateway's JSON form. */
 export interface WatchEvent {
   readonly type?: 'PUT' | 'DELETE';
-  readonly kv: { readonly key: string; readonly value?: string; readonly mod_revision?: string };
+  readonly kv: {
+    readonly key: string;
+    readonly value?: string;
+    readonly mod_revision?: string;
+    readonly create_revision?: string;
+    readonly lease?: string;
+  };
 }
 
 export interface Change {

@@ -1,13 +1,15 @@
 // The Live page: changes as they happen, locks and watchers. It shows only what the signed-in user may read.
 import { formatNumber, type HealthSummary } from '@distrokv/pictures';
 import { h, type JSX } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { isTenant, readablePrefixes } from '../access.ts';
 import { displayText, decodeUtf8, toBase64, toBytes } from '../keys/bytes.ts';
 import type { PageProps } from '../page-props.ts';
 import { Summary, plainSummary } from '../summary.ts';
-import { type Change, ChangeFeed, type ChangesView, formatPreview } from './change-feed.ts';
-import { watchPrefix } from './watch-prefix.ts';
+import { type Change, ChangeFeed, type ChangesView, type WatchEvent, formatPreview } from './change-feed.ts';
+import { prefixRange, watchPrefix } from './watch-prefix.ts';
 import { LockList } from './lock-list.ts';
+import { LockIndex } from './locks.ts';
 import { WatcherList } from './watcher-list.ts';
 
 const REDRAW_MS = 250;
@@ -15,11 +17,12 @@ const REDRAW_MS = 250;
 const MAX_FOLDER_ROWS = 5;
 
 export function LivePage(props: PageProps): JSX.Element {
-  const [text, setText] = useState('');
-  const [prefix, setPrefix] = useState('');
+  const readable = readablePrefixes(props.state.history);
+  const [prefix, setPrefix] = useState(readable[0] ?? '');
+  const [text, setText] = useState(decodeUtf8(toBytes(prefix)) ?? '');
   const applyFilter = (event: SubmitEvent): void => {
     event.preventDefault();
-    setPrefix(toBase64(text));
+    setPrefix(text === '' ? (readable[0] ?? '') : toBase64(text));
   };
   const open = (folder: string): void => {
     setText(decodeUtf8(toBytes(folder)) ?? '');
@@ -32,7 +35,19 @@ export function LivePage(props: PageProps): JSX.Element {
     h(
       'form',
       { onSubmit: applyFilter },
-      h('input', { type: 'search', value: text, onInput, placeholder: 'Filter by key prefix…', 'aria-label': 'Filter by key prefix' }),
+      h('input', {
+        type: 'search',
+        value: text,
+        onInput,
+        placeholder: 'Filter by key prefix…',
+        'aria-label': 'Filter by key prefix',
+        list: 'prefixes',
+      }),
+      h(
+        'datalist',
+        { id: 'prefixes' },
+        readable.map((each) => h('option', { value: decodeUtf8(toBytes(each)) ?? '' })),
+      ),
     ),
     h(LiveView, { key: prefix, prefix, open, ...props }),
   );
@@ -47,9 +62,14 @@ function LiveView({ state, connection, prefix, open }: LiveViewProps): JSX.Eleme
   const [view, setView] = useState<ChangesView>({ perSecond: 0, folders: [], newest: [] });
   const [errorText, setErrorText] = useState('Connecting…');
   const list = useRef<HTMLDivElement>(null);
+  const locks = useMemo(() => new LockIndex(prefixRange(prefix).key), [prefix]);
   useEffect(() => {
     const changes = new ChangeFeed(prefix);
-    const stop = watchPrefix(connection, prefix, (events) => changes.add(events, Date.now()), setErrorText);
+    const onEvents = (events: readonly WatchEvent[]): void => {
+      changes.add(events, Date.now());
+      locks.observe(events);
+    };
+    const stop = watchPrefix(connection, prefix, onEvents, setErrorText);
     let isEmpty = true;
     const redraw = (): void => {
       // Updates pause while the list is hovered or focused, so that the user can read it.
@@ -63,7 +83,7 @@ function LiveView({ state, connection, prefix, open }: LiveViewProps): JSX.Eleme
       clearInterval(timer);
       stop();
     };
-  }, [connection, prefix]);
+  }, [connection, prefix, locks]);
   const { folders, newest } = view;
   const unreachableText = state.unreachableMs === undefined ? '' : `${state.history.from} is unreachable.`;
   return h(
@@ -93,8 +113,8 @@ function LiveView({ state, connection, prefix, open }: LiveViewProps): JSX.Eleme
         newest.map((change) => h(Row, { key: change.id, change })),
       ),
     ),
-    h(LockList, { connection, state, prefix }),
-    h(WatcherList, { connection }),
+    h(LockList, { connection, state, prefix, index: locks }),
+    !isTenant(state.history) && h(WatcherList, { connection }),
   );
 }
 

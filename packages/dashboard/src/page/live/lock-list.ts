@@ -7,28 +7,28 @@ import { StoreClient } from '../keys/store-client.ts';
 import { displayText } from '../keys/bytes.ts';
 import { Figure } from '../text.ts';
 import { prefixRange } from './watch-prefix.ts';
-import { hexLease, type Lock, type LockKey, findLocks } from './locks.ts';
+import { hexLease, type Lock, type LockIndex } from './locks.ts';
 import { usePolling } from './visibility.ts';
 
-const MAX_SCANNED_KEYS = 1_000;
+const KEYS_PER_POLL = 5_000;
 const MAX_LISTED_LOCKS = 20;
 
 interface LockScan {
   readonly locks: readonly (Lock & { readonly secondsLeft: number })[];
   readonly omitted: number;
-  /** Whether there are more keys than were scanned. */
-  readonly isTruncated: boolean;
+  readonly isComplete: boolean;
 }
 
 interface LockListProps {
   readonly connection: Connection;
   readonly state: ClusterState;
   readonly prefix: string;
+  readonly index: LockIndex;
 }
 
-export function LockList({ connection, state, prefix }: LockListProps): JSX.Element | null {
+export function LockList({ connection, state, prefix, index }: LockListProps): JSX.Element | null {
   // Errors are not shown here. They also affect the watch, which reports them.
-  const scan = usePolling(() => scanLocks(connection, prefix), [connection, prefix]);
+  const scan = usePolling(() => scanLocks(connection, prefix, index), [connection, index]);
   if (scan === undefined) return null;
   return h(
     'section',
@@ -54,19 +54,19 @@ function describeWaiters(waiting: number, { lease, revision }: NonNullable<Lock[
   return `${waiters} lease ${hexLease(lease)}${age === '' ? '' : `, waiting for ${age}`}`;
 }
 
-async function scanLocks(connection: Connection, prefix: string): Promise<LockScan> {
-  const request = { ...prefixRange(prefix), keys_only: true, limit: MAX_SCANNED_KEYS };
-  const { kvs = [], more = false } = await connection.call<{ kvs?: readonly LockKey[]; more?: boolean }>('kv/range', request);
-  const all = findLocks(kvs);
+async function scanLocks(connection: Connection, prefix: string, index: LockIndex): Promise<LockScan> {
+  const all = await index.scan((key) =>
+    connection.call('kv/range', { ...prefixRange(prefix), key, keys_only: true, limit: KEYS_PER_POLL }),
+  );
   const store = new StoreClient(connection);
   const locks = all
     .slice(0, MAX_LISTED_LOCKS)
     .map(async (lock) => ({ ...lock, secondsLeft: Math.max(0, await store.remainingTtl(lock.holder)) }));
-  return { locks: await Promise.all(locks), omitted: all.length - locks.length, isTruncated: more };
+  return { locks: await Promise.all(locks), omitted: all.length - locks.length, isComplete: index.isComplete };
 }
 
-function describeScan({ locks, omitted, isTruncated }: LockScan): string {
+function describeScan({ locks, omitted, isComplete }: LockScan): string {
   const which = locks.length === 0 ? 'No locks' : omitted === 0 ? 'Locks' : `The ${MAX_LISTED_LOCKS} most contended locks`;
-  if (isTruncated) return `${which} in the first ${formatNumber(MAX_SCANNED_KEYS)} keys. Filter by prefix to see others.`;
+  if (!isComplete) return `${which} so far. The search is still running, and a prefix filter shortens it.`;
   return which === 'Locks' ? 'Locks are granted in order of arrival.' : `${which}.`;
 }

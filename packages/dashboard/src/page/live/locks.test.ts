@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type LockKey, findLocks } from './locks.ts';
+import { LockIndex, type LockKey, findLocks } from './locks.ts';
 
 const at = (key: string, revision: number, lease?: string): LockKey => ({
   key: btoa(key),
@@ -21,4 +21,24 @@ test('the oldest key of a lock is its holder, and unrelated keys are ignored', (
     { name: btoa('locks/report'), holder: '11', waiting: 2, next: { lease: '10', revision: 9 } },
     { name: btoa('locks/quiet'), holder: '16', waiting: 0 },
   ]);
+});
+
+test('the index finds locks on every page, and a page does not undo the changes that arrived while it was read', async () => {
+  let stored = [at('a/1', 1, '1'), at('b', 2), at('c', 3), at('z/2', 4, '2')];
+  const index = new LockIndex(btoa('\0'));
+  const scan = async (): Promise<string[]> => {
+    const locks = await index.scan(async (start) => {
+      const rest = stored.filter(({ key }) => atob(key) >= atob(start));
+      return { kvs: rest.slice(0, 2), more: rest.length > 2 };
+    });
+    return locks.map(({ name }) => atob(name)).sort();
+  };
+  assert.deepEqual([await scan(), index.isComplete], [['a'], false]);
+  assert.deepEqual([await scan(), index.isComplete], [['a', 'z'], true]);
+  const reading = scan();
+  index.observe([{ type: 'DELETE', kv: at('a/1', 0) }, { kv: at('aa/3', 5, '3') }]);
+  assert.deepEqual(await reading, ['aa', 'z']);
+  // The watch has missed this deletion.
+  stored = stored.slice(0, 3);
+  assert.deepEqual(await scan(), ['aa']);
 });

@@ -2,6 +2,7 @@
 import { type HealthSummary, formatNumber } from '@distrokv/pictures';
 import { h, type JSX } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
+import { canWriteAll } from '../access.ts';
 import type { Connection } from '../connection.ts';
 import { displayText, toBase64 } from '../keys/bytes.ts';
 import { percentDecode, percentEncode, useFragment } from '../keys/key-location.ts';
@@ -25,7 +26,7 @@ const knownNames = new Set<string>();
 export function QueuesPage({ state, connection }: PageProps): JSX.Element {
   const name = atob(percentDecode(useFragment().replace(/^#queues\/?/, '')));
   if (name === '') return h(QueueTable, { connection });
-  return h(QueueDetails, { key: name, name, connection, canWrite: state.history.readOnly === undefined });
+  return h(QueueDetails, { key: name, name, connection, canWrite: canWriteAll(state.history, btoa(`${name}/`)) });
 }
 
 function QueueTable({ connection }: { readonly connection: Connection }): JSX.Element {

@@ -2,6 +2,7 @@
 import { formatBytes, formatNumber, measureText } from '@distrokv/pictures';
 import { type ComponentChild, Fragment, h, type JSX } from 'preact';
 import { type BarRow, BarSection, approximate, usageLink } from './bar-section.ts';
+import { type Quota, QuotaBars } from './quotas.ts';
 
 /** The gateway encodes 64-bit integers as strings, and omits fields that are zero. */
 interface PrefixUsage {
@@ -13,15 +14,6 @@ interface PrefixUsage {
   readonly history_estimated?: boolean;
 }
 
-interface Quota {
-  readonly prefix?: string;
-  readonly max_bytes?: string;
-  readonly max_keys?: string;
-  readonly used_bytes?: string;
-  readonly used_keys?: string;
-  readonly counting?: boolean;
-}
-
 export interface PrefixesResponse {
   readonly folders?: readonly PrefixUsage[];
   readonly direct: PrefixUsage;
@@ -29,10 +21,6 @@ export interface PrefixesResponse {
   readonly total: PrefixUsage;
   readonly quotas?: readonly Quota[];
 }
-
-const MAX_QUOTAS = 12;
-/** A quota is highlighted from this fraction of its limit on. */
-const NEARLY_FULL = 0.8;
 
 export function FolderSizes({ prefix, sizes }: { readonly prefix: string; readonly sizes: PrefixesResponse }): JSX.Element {
   const { folders = [], direct, other, total, quotas = [] } = sizes;
@@ -49,14 +37,11 @@ export function FolderSizes({ prefix, sizes }: { readonly prefix: string; readon
     other.history_estimated === true ? 'Small folders may be missing.' : '',
     quotas.length > 0 ? 'A vertical line marks a quota.' : '',
   ];
-  const fullest = quotas.map(quotaRow).sort((a, b) => b.amounts[0] - a.amounts[0]);
-  const caption = `Exact counts of live data.${fullest.length > MAX_QUOTAS ? ` The ${MAX_QUOTAS} fullest of ${fullest.length} are shown.` : ''}`;
   return h(
     Fragment,
     {},
     h(BarSection, { title: 'Largest folders', caption: notes.join(' '), unit: 'live data', legend: ['live data', 'history'], rows }),
-    quotas.length > 0 &&
-      h(BarSection, { title: 'Quotas', caption, unit: 'used', legend: [], rows: fullest.slice(0, MAX_QUOTAS), scale: 1 }),
+    h(QuotaBars, { title: 'Quotas', quotas }),
   );
 }
 
@@ -68,28 +53,5 @@ function sizeRow(name: ComponentChild, usage: PrefixUsage): BarRow {
     amounts: [live, history],
     detail: `${count}, ${measureText(approximate(formatBytes(history), usage.history_estimated))} of history`,
     figure: approximate(formatBytes(live), usage.live_estimated),
-  };
-}
-
-/** The bar shows the limit that is closer to being reached. */
-function quotaRow({ prefix = '', counting, ...quota }: Quota): BarRow {
-  const limits = [
-    {
-      used: Number(quota.used_bytes ?? 0),
-      max: Number(quota.max_bytes ?? 0),
-      format: (n: number) => measureText(formatBytes(n)),
-      unit: '',
-    },
-    { used: Number(quota.used_keys ?? 0), max: Number(quota.max_keys ?? 0), format: formatNumber, unit: ' keys' },
-  ].filter(({ max }) => max > 0);
-  const share = Math.max(0, ...limits.map(({ used, max }) => used / max));
-  const parts = limits.map(({ used, max, format, unit }) => `${format(used)} of ${format(max)}${unit}`);
-  return {
-    name: prefix === '' ? 'All keys' : usageLink(prefix),
-    amounts: [Math.min(1, share), 0],
-    limit: 1,
-    detail: [...parts, ...(counting === true ? ['still counting'] : [])].join(', '),
-    figure: [formatNumber(Math.floor(100 * share)), '%'],
-    tone: share >= 1 ? 'harm' : share >= NEARLY_FULL ? 'care' : undefined,
   };
 }
