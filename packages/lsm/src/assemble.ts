@@ -19,7 +19,7 @@ import { Ingester } from './write/ingester.ts';
 import { EngineUnloggedWriter } from './write/unlogged-writer.ts';
 import { Health } from './fail-stop.ts';
 import type { KeyspaceState } from './keys/keyspace-state.ts';
-import { type Settings, memtableBytesFor } from './options.ts';
+import type { Settings } from './options.ts';
 import type { Resources, Recovered } from './recovery.ts';
 import { IdleReclaimer } from './idle-reclaimer.ts';
 
@@ -52,10 +52,7 @@ export function assemble(resources: Resources, recovered: Recovered, flush: () =
   const tree = new Tree(settings, retained.manifest, files, cache, (retentions) => keyspaces.watermarks(retentions), runs);
   const seekCompaction = new SeekCompactionTrigger(() => compactor.wake(), flush);
   const rows = new RowCache(cache, memtables);
-  memtables.onFreeze(() => {
-    rows.clear();
-    memtables.resize(memtableBytesFor(settings, tree.byteLength));
-  });
+  memtables.onFreeze(() => rows.clear());
   const reader = new Reader(memtables, rows, tree, health, seekCompaction, new DiskReadPolicy(clock, timers, () => fs.diskReads()));
   const reads = (): number => reader.reads;
   keyspaces.attach(reader);

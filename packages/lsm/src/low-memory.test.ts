@@ -1,16 +1,13 @@
-// Tests `sparesMemory`: memory use follows the store's size and load, and results are unaffected.
+// Tests `sparesMemory`: memory use follows the load, and results are unaffected.
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { seededRandom, utf8 } from '@distrokv/base';
-import { type Env, createMemoryEnv, createNodeEnv } from '@distrokv/env';
+import { type Env, createNodeEnv } from '@distrokv/env';
 import type { Engine } from './engine.ts';
-import { Memtables } from './memtable/memtable-list.ts';
-import { PendingEntry } from './memtable/pending-entry.ts';
 import { openEngine } from './open.ts';
-import { memtableBytesFor, resolveSettings } from './options.ts';
 import { IDLE_CHECK_MS, THREAD_IDLE_MS } from './idle-reclaimer.ts';
 import { INITIAL_CAPACITY_BYTES, MISS_WINDOW_MS } from './table/cache-growth.ts';
 
@@ -44,7 +41,7 @@ async function open(t: TestContext): Promise<{ engine: Engine; time: ManualTime 
     return { cancel: () => {} };
   };
   const env = { ...host, clock: { ...host.clock, monotonicMs: () => time.ms }, timers: { ...host.timers, after } };
-  const engine = await openEngine({ env, directory, ...options, memtableBytes: 32 * MIB });
+  const engine = await openEngine({ env, directory, ...options, memtableBytes: 8 * MIB, mergeFanIn: 16 });
   t.after(async () => {
     await engine.close();
     rmSync(directory, { recursive: true });
@@ -64,38 +61,6 @@ async function write(engine: Engine, round: number, step = 1, isDeleted: (i: num
   }
   await engine.flush();
 }
-
-test('memtables grow with the store, up to their limit', () => {
-  const base = { env: createMemoryEnv({ seed: 1 }), directory: '/db', ...options };
-  const sizes = (more: object): number[] =>
-    [0, 1000, 1024, 2047, 2048, 1 << 20].map((mib) => memtableBytesFor(resolveSettings({ ...base, ...more }), mib * MIB) / MIB);
-  assert.deepEqual(sizes({}), [8, 8, 16, 16, 32, 32]);
-  assert.deepEqual(sizes({ memoryLimitBytes: 16 * MIB }), [2, 2, 2, 2, 2, 2]);
-  assert.deepEqual(sizes({ sparesMemory: false }), [32, 32, 32, 32, 32, 32]);
-});
-
-test('a resized memtable does not reuse an arena that is too small or much too large', () => {
-  const memtables = new Memtables(MIB, 0, []);
-  let next = MIB;
-  memtables.onFreeze(() => memtables.resize(next));
-  for (next of [MIB, MIB, 2 * MIB, 2 * MIB, 2 * MIB, MIB, MIB, MIB]) {
-    for (let i = 0; !memtables.isFull; i++) memtables.active.insert(PendingEntry.of(1, keyOf(i), 1, valueOf(i, 0)));
-    memtables.active.publish();
-    memtables.freeze(1);
-    memtables.removeFlushed();
-    const { byteLength } = memtables.active.share().arena;
-    assert.equal(memtables.limitBytes, next);
-    assert.ok(byteLength >= next && byteLength < 1.5 * next, `${byteLength} bytes for ${next}`);
-  }
-});
-
-test('small memtables do not cause more compactions than large ones', async (t) => {
-  const { engine } = await open(t);
-  assert.equal(engine.tree().memtableLimitBytes, 8 * MIB);
-  for (let round = 0; round < 2; round++) await write(engine, round);
-  const { flushes, merges } = engine.stats();
-  assert.ok(flushes >= 7 && merges === 0, `${flushes} flushes, ${merges} merges`);
-});
 
 test('the block cache grows for frequently reread blocks but not for occasional reads', async (t) => {
   const { engine, time } = await open(t);
@@ -132,7 +97,7 @@ test('point reads fill the row cache with correct values and do not also cache t
   const { blockCacheBytes, rowCacheBytes } = engine.stats();
   const dataBytes = KEYS * VALUE_BYTES;
   const cachedBytes = blockCacheBytes + rowCacheBytes;
-  assert.ok(cachedBytes > dataBytes && cachedBytes < 1.8 * dataBytes, `${cachedBytes} bytes for ${dataBytes}`);
+  assert.ok(cachedBytes > dataBytes && cachedBytes < 1.8 * dataBytes, `${blockCacheBytes} bytes of blocks and ${rowCacheBytes} of rows for ${dataBytes}`);
 });
 
 test('the row cache is released when idle, even if the block cache is small', async (t) => {

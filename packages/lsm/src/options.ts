@@ -5,7 +5,6 @@ import { LsmError } from './errors.ts';
 
 /** The validated options, with all defaults applied. See `EngineOptions` for their meaning. */
 export interface Settings extends Required<Omit<EngineOptions, 'directoryIsLocked'> & MemoryUse & ValueSeparation & ExternalLog> {
-  /** The maximum memtable size. `memtableBytesFor` gives the size in effect. */
   readonly memtableBytes: number;
   readonly separateValueBytes: () => number;
 }
@@ -32,21 +31,6 @@ const MAX_DEFAULT_MEMTABLE_BYTES = 32 << 20;
  */
 const MEMTABLE_DISK_FRACTION = 1 / 64;
 const MIN_DEFAULT_MEMTABLE_BYTES = 1 << 20;
-
-/**
- * With `sparesMemory`, the memtable size is halved while it exceeds this fraction of the store's size, but not below
- * `MIN_ADAPTIVE_MEMTABLE_BYTES`.
- */
-const MEMTABLE_STORE_FRACTION = 1 / 64;
-const MIN_ADAPTIVE_MEMTABLE_BYTES = 8 << 20;
-
-/** Returns the size of the next memtable for a store whose SSTables total `tableBytes`. */
-export function memtableBytesFor({ memtableBytes, sparesMemory }: Settings, tableBytes: number): number {
-  if (!sparesMemory) return memtableBytes;
-  let bytes = memtableBytes;
-  while (bytes > tableBytes * MEMTABLE_STORE_FRACTION && bytes >= 2 * MIN_ADAPTIVE_MEMTABLE_BYTES) bytes >>>= 1;
-  return bytes;
-}
 
 /**
  * Returns the disk space available to the store, including its existing files. Returns Infinity if the amount does not

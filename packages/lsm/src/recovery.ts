@@ -19,7 +19,7 @@ import { Memtables } from './memtable/memtable-list.ts';
 import { Keyspaces } from './read/keyspaces.ts';
 import { Manifest, ManifestState, readManifest } from './log/manifest.ts';
 import { MANIFEST, parseName, segmentNumbers, valueFileName } from './file-names.ts';
-import { type Settings, memtableBytesFor } from './options.ts';
+import type { Settings } from './options.ts';
 import type { VersionEdit } from './log/version-edit.ts';
 import { type Run, areDisjoint, makeRun } from './tree/sorted-run.ts';
 import { type ReadSegment, SealedSegments, readSegments, sealSegments } from './log/wal-segments.ts';
@@ -72,7 +72,7 @@ export async function recover({ settings, files, cache, owner, space }: Resource
     const numbers = segmentNumbers(names, state.walFrom);
     const log = await readSegments(env, directory, numbers, state);
     const tableBytes = [...tables.map(({ byteLength }) => byteLength), ...valueFiles.values()].reduce((sum, bytes) => sum + bytes, 0);
-    const memtables = new Memtables(memtableBytesFor(settings, tableBytes), state.sequence, keyspaces.byId);
+    const memtables = new Memtables(settings.memtableBytes, state.sequence, keyspaces.byId);
     await replay(settings, memtables, keyspaces, log.segments);
     // Validation succeeded. From here on the directory may be modified.
     const hasLog = settings.wal !== 'none';

@@ -49,7 +49,7 @@ export interface Host {
    * Applies the garbage collector settings. Call it after the server has started, because any Node module that is
    * loaded afterwards has to be compiled from source.
    */
-  tuneGc(): void;
+  tuneGc(memoryLimitBytes?: number): void;
   /**
    * Calls `listener` once: on the first SIGINT or SIGTERM, when the controlling terminal closes, or when the parent
    * process closes the IPC channel. A second signal ends the process immediately.

@@ -57,8 +57,8 @@ export function createProcessHost(): Host {
       process.on('uncaughtException', crash);
       process.on('unhandledRejection', crash);
     },
-    tuneGc() {
-      for (const flag of gcFlags(process.versions.v8)) setFlagsFromString(flag);
+    tuneGc(memoryLimitBytes) {
+      for (const flag of gcFlags(process.versions.v8, memoryLimitBytes)) setFlagsFromString(flag);
     },
     onStopRequest,
     run: runProgram,

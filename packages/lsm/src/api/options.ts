@@ -136,9 +136,8 @@ export interface EngineOptions {
  */
 export interface MemoryUse {
   /**
-   * Whether to use only as much of `memoryLimitBytes` as the store's size and load require. Memtables then start at 8
-   * MiB and grow with the store, the block cache grows beyond 5 MiB only while blocks are read repeatedly, and the
-   * background thread exits while there are no writes.
+   * Whether to use only as much of `memoryLimitBytes` as the load requires. The block cache then grows beyond 5 MiB
+   * only while blocks are read repeatedly, and the background thread exits while there are no writes.
    *
    * @defaultValue `false`
    */

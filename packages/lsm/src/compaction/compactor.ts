@@ -35,7 +35,6 @@ import { pickLowSpaceCompaction } from './low-space-compaction.ts';
 import type { RunningCompaction, Tree } from '../tree/tree.ts';
 import { bytesOf } from '../tree/version.ts';
 import { WorkLoop } from './work-loop.ts';
-import type { Memtables } from '../memtable/memtable-list.ts';
 import type { WriteController } from './write-stall.ts';
 import { FullCompaction } from './full-compaction.ts';
 import { ValueGc } from './value-gc.ts';
@@ -50,7 +49,6 @@ const L0_STALL_FACTOR = 4;
 export interface CompactorOptions {
   readonly settings: Settings;
   readonly health: Health;
-  readonly memtables: Pick<Memtables, 'limitBytes'>;
   readonly tree: Tree;
   readonly keyspaces: Keyspaces;
   readonly seekCompaction: SeekCompactionTrigger;
@@ -168,23 +166,14 @@ export class Compactor {
 
   /** How far compaction is behind, from 0 (not at all) to 1 (flushes stall). */
   get backlog(): number {
-    const fanIn = this.#fanIn;
+    const fanIn = this.#options.settings.mergeFanIn;
     return Math.max(0, (this.#options.tree.version.level0Runs - fanIn - 1) / ((L0_STALL_FACTOR - 1) * fanIn));
-  }
-
-  /**
-   * The number of level-0 runs that may accumulate. It scales up when memtables are below their maximum size, so that
-   * small memtables do not increase write amplification.
-   */
-  get #fanIn(): number {
-    const { settings, memtables } = this.#options;
-    return Math.floor((settings.mergeFanIn * settings.memtableBytes) / memtables.limitBytes);
   }
 
   /** Stalls a flush while compaction is far behind, which bounds read amplification. */
   async stallIfBehind(): Promise<void> {
     const { tree, health, space } = this.#options;
-    const isBehind = (): boolean => tree.version.level0Runs > L0_STALL_FACTOR * this.#fanIn;
+    const isBehind = (): boolean => tree.version.level0Runs > L0_STALL_FACTOR * this.#options.settings.mergeFanIn;
     // On a full disk, regular compactions wait for space, so a flush must not wait for them.
     while (isBehind() && health.isWritable && !this.#loop.isBackingOff && !space.isFull) {
       this.#loop.wake();
@@ -325,7 +314,7 @@ export class Compactor {
   #pickerOptions(): PickerOptions {
     const { settings, tableBytes } = this.#options;
     return {
-      fanIn: this.#fanIn,
+      fanIn: settings.mergeFanIn,
       baseBytes: settings.mergeFanIn * settings.memtableBytes,
       tableBytes,
       maxRangeTombstones: MAX_LAZY_RANGE_TOMBSTONES,

@@ -35,7 +35,7 @@ export class Memtables {
   readonly frozen: FrozenMemtable[] = [];
   /** The engine's sequence number. Each write takes the next one. */
   sequence: number;
-  #memtableBytes: number;
+  readonly #memtableBytes: number;
   readonly #keyspaces: readonly (KeyspaceState | undefined)[];
   /**
    * Buffers of flushed memtables, kept for reuse. Neither thread's garbage collector would notice their size soon
@@ -63,14 +63,6 @@ export class Memtables {
   /** The size at which the active memtable is full. */
   get limitBytes(): number {
     return this.#memtableBytes;
-  }
-
-  /** Sets the size of future memtables. Call it from the `onFreeze` listener, while no buffers are on loan. */
-  resize(bytes: number): void {
-    assert(this.#lent === 0, 'cannot resize memtables while their buffers are on loan');
-    if (bytes === this.#memtableBytes) return;
-    this.#memtableBytes = bytes;
-    this.#spares.length = 0;
   }
 
   get isFull(): boolean {

@@ -8,3 +8,8 @@ test('external memory accounting is enabled only on V8 versions known to support
   assert.deepEqual(['13.6.233.17-node.53', '14.1.146.11', '14.6.202.34-node.59'].map(counts), [true, true, true]);
   assert.deepEqual(['11.3.244.8-node.38', '12.4.254.21', '14.10.1.1', '15.0.1', ''].map(counts), [false, false, false, false, false]);
 });
+
+test('the heap grows less between full collections under a low memory limit', () => {
+  const growth = (mib: number): number => Number(/--heap-growing-percent=(\d+)/.exec(gcFlags('13.6.1', mib * 2 ** 20).join(' '))?.[1]);
+  assert.ok(growth(128) < growth(608));
+});

@@ -1,13 +1,12 @@
 // V8 garbage collector flags that are set once the server has started. They could be passed at process startup (see
 // runtime-flags.ts), but any of them makes V8 reject the code cache for Node's built-in modules.
 
+import { LOW_MEMORY_BYTES } from './runtime-flags.ts';
+
 const COMMON_FLAGS = [
   // A burst of queued requests would otherwise teach V8 to allocate requests in the old generation, where they remain
   // as garbage until a full collection.
   '--no-allocation-site-pretenuring',
-  // How far the heap may grow beyond its size after a full collection before the next one starts. V8 would choose up to
-  // 300%.
-  '--heap-growing-percent=50',
   // Lets worker threads collect the buffers that they discard (see `withBufferGc`).
   '--expose-gc',
 ];
@@ -23,9 +22,12 @@ const COUNT_BUFFERS = '--external-memory-accounted-in-global-limit';
  */
 const [MIN_V8_VERSION, MAX_V8_VERSION] = [1306, 1406];
 
-/** Returns the flags for a V8 version such as "13.6.233.17-node.53". */
-export function gcFlags(version: string): readonly string[] {
+/** Returns the flags for a V8 version such as "13.6.233.17-node.53", and a member's memory limit. */
+export function gcFlags(version: string, limitBytes: number = Infinity): readonly string[] {
+  // How far the heap may grow beyond its size after a full collection before the next one starts. V8 would choose up to
+  // 300%, depending on how fast the last collection was.
+  const flags = [...COMMON_FLAGS, `--heap-growing-percent=${limitBytes < LOW_MEMORY_BYTES ? 50 : 150}`];
   const [major = 0, minor = 0] = version.split('.').map(Number);
   const number = 100 * major + minor;
-  return number >= MIN_V8_VERSION && number <= MAX_V8_VERSION ? [...COMMON_FLAGS, COUNT_BUFFERS] : COMMON_FLAGS;
+  return number >= MIN_V8_VERSION && number <= MAX_V8_VERSION ? [...flags, COUNT_BUFFERS] : flags;
 }

@@ -1,6 +1,9 @@
 // Tests the selection of V8 startup flags, and the re-exec that applies them.
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { SERVER_FLAGS, SMALL_SERVER_FLAGS, execve, flagsFor, missingFlags } from './runtime-flags.ts';
 
@@ -17,9 +20,26 @@ test('a low memory limit selects a small young generation', () => {
   assert.equal(flagsFor(['--name', 'a']), SERVER_FLAGS);
   assert.equal(flagsFor(['--name', 'a'], small), SMALL_SERVER_FLAGS);
   assert.equal(flagsFor(['--name', 'a'], large), SERVER_FLAGS);
-  for (const limit of ['--memory-limit=128MiB', '--memory-limit=300m', '--memory-limit 128 MB'])
+  for (const limit of ['--memory-limit=128MiB', '--memory-limit=300m', '--memory-limit 128MB', '--memory-limit=0.25GiB'])
     assert.equal(flagsFor(['--name', 'a', ...limit.split(' ')], large), SMALL_SERVER_FLAGS, limit);
   for (const limit of ['--memory-limit=1024MiB', '--memory-limit=2G']) assert.equal(flagsFor([limit]), SERVER_FLAGS, limit);
+});
+
+test('a low memory limit is also found in the environment and in the config file', (t) => {
+  assert.equal(flagsFor([], 0, { DISTROKV_MEMORY_LIMIT: '128 MiB' }), SMALL_SERVER_FLAGS);
+  assert.equal(flagsFor(['--memory-limit=1GiB'], 0, { DISTROKV_MEMORY_LIMIT: '128MiB' }), SERVER_FLAGS);
+  const directory = mkdtempSync(join(tmpdir(), 'distrokv-flags-'));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const file = join(directory, 'config.yaml');
+  assert.equal(flagsFor(['--config-file', file]), SERVER_FLAGS);
+  for (const [text, flags] of [
+    ["name: a\r\nmemory-limit: '256MiB' # small\r\n", SMALL_SERVER_FLAGS],
+    ['{"name": "a", "memory-limit": 134217728}', SMALL_SERVER_FLAGS],
+    ['# memory-limit: 128MiB\nmemory-limit: 1GiB', SERVER_FLAGS],
+  ] as const) {
+    writeFileSync(file, text);
+    assert.equal(flagsFor(['--config-file', file]), flags, text);
+  }
 });
 
 /** Runs `code` as an ES module in a child process, with two arguments and some standard input. */

@@ -9,6 +9,7 @@
 //
 // This file imports as little as possible, because everything loaded before the re-exec is loaded twice.
 import { cgroupMemoryLimit } from '@distrokv/env';
+import { parseByteSize } from '../../byte-size.ts';
 
 export const SERVER_FLAGS: readonly string[] = [
   // Use one background thread for the compiler and the garbage collector instead of four. The work is the same, but it
@@ -21,16 +22,17 @@ export const SERVER_FLAGS: readonly string[] = [
   // MiB and double it.
   '--min-semi-space-size=8',
   // Under load a semi-space would grow to 32 MiB, and the young generation takes twice that.
-  '--max-semi-space-size=8',
+  '--max-semi-space-size=16',
 ];
 
 /**
- * Environment variables for glibc's malloc. Its default thresholds grow with past allocations; fixed ones make it
- * return large freed buffers to the operating system.
+ * Environment variables for glibc's malloc. A buffer above the mmap threshold is mapped afresh, and pays a page fault
+ * for every 4 KiB. These thresholds let the heap reuse the memory of values and log entries, and still return that of
+ * large responses to the operating system.
  */
 export const SERVER_VARIABLES: Readonly<Record<string, string>> = {
-  MALLOC_MMAP_THRESHOLD_: String(256 << 10),
-  MALLOC_TRIM_THRESHOLD_: String(2 << 20),
+  MALLOC_MMAP_THRESHOLD_: String(4 << 20),
+  MALLOC_TRIM_THRESHOLD_: String(32 << 20),
   // Share two arenas among all threads. Otherwise each thread has its own arena and retains its peak usage.
   MALLOC_ARENA_MAX: '2',
 };
@@ -52,16 +54,31 @@ const SMALL_SERVER_VARIABLES: Readonly<Record<string, string>> = {
   MALLOC_MMAP_THRESHOLD_: String(16 << 10),
   MALLOC_TRIM_THRESHOLD_: String(1 << 20),
 };
-const LOW_MEMORY_MIB = 512;
+/** Below this limit, a member saves memory at the cost of CPU time. */
+export const LOW_MEMORY_BYTES: number = 512 << 20;
 
-/**
- * Chooses the flags before the configuration is parsed, from a `--memory-limit` argument in MiB or else from the
- * container's memory limit.
- */
-export function flagsFor(args: readonly string[], containerBytes: number = 0): readonly string[] {
-  const [, limit] = /(?:^| )--memory-limit[= ](\d+) ?m(?:i?b)?(?: |$)/i.exec(args.join(' ')) ?? [];
-  const mib = limit === undefined ? containerBytes / 2 ** 20 : Number(limit);
-  return mib > 0 && mib < LOW_MEMORY_MIB ? SMALL_SERVER_FLAGS : SERVER_FLAGS;
+/** Chooses the flags before the configuration is parsed, from the memory limit or else from the container's. */
+export function flagsFor(args: readonly string[], containerBytes: number = 0, env: NodeJS.ProcessEnv = {}): readonly string[] {
+  const bytes = parseByteSize(memoryLimitIn(args, env) ?? '') ?? containerBytes;
+  return bytes > 0 && bytes < LOW_MEMORY_BYTES ? SMALL_SERVER_FLAGS : SERVER_FLAGS;
+}
+
+/** Finds the setting without loading the parsers of the command line and of YAML, which report any error later. */
+function memoryLimitIn(args: readonly string[], env: NodeJS.ProcessEnv): string | undefined {
+  const setting = (name: string): string | undefined => {
+    const given = args.flatMap((arg, i) => (arg === `--${name}` ? [args[i + 1]] : arg.startsWith(`--${name}=`) ? [arg.slice(name.length + 3)] : []));
+    const variable = name.toUpperCase().replaceAll('-', '_');
+    return given.at(-1) ?? env[`DISTROKV_${variable}`] ?? env[`ETCD_${variable}`];
+  };
+  const file = setting('config-file');
+  if (file === undefined) return setting('memory-limit');
+  const { statSync, readFileSync } = process.getBuiltinModule('node:fs');
+  try {
+    // A pipe can be read only once.
+    return statSync(file).isFile() ? /^[^#\n]*memory-limit["']?: *["']?([\d.]+(?: ?[a-z]+)?)/im.exec(readFileSync(file, 'utf8'))?.[1] : undefined;
+  } catch {
+    return undefined;
+  }
 }
 
 /** Returns the `flags` that the user has not already set in `given`. */
@@ -95,7 +112,7 @@ function reexec(): void {
   const { channel, execPath, execArgv, argv, env } = process;
   // execve would close the IPC channel to the parent.
   if (execve === undefined || (channel !== undefined && channel !== null)) return;
-  const wanted = flagsFor(argv.slice(2), cgroupMemoryLimit());
+  const wanted = flagsFor(argv.slice(2), cgroupMemoryLimit(), env);
   const variables = wanted === SMALL_SERVER_FLAGS ? SMALL_SERVER_VARIABLES : SERVER_VARIABLES;
   const flags = missingFlags([...execArgv, ...(env['NODE_OPTIONS'] ?? '').split(/\s+/)], wanted);
   if (flags.length > 0) execve(execPath, [argv[0] ?? execPath, ...flags, ...execArgv, ...argv.slice(1)], { ...variables, ...env });

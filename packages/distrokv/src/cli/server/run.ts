@@ -99,7 +99,7 @@ async function serve(host: Host, options: StartOptions, { announcer, manager }: 
   host.enterServerMode((error) => logger.fatal('server crashed', { error }), config.memoryLimitBytes);
   const stopRequested = new Promise<string>((resolve) => host.onStopRequest(resolve));
   const running = await start(options);
-  host.tuneGc();
+  host.tuneGc(config.memoryLimitBytes);
   announcer.started(config, running);
   const announced = running.ready.then(() => {
     announcer.ready(config, running);
