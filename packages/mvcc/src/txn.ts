@@ -35,7 +35,7 @@ export interface TxnPath {
 export interface TxnView {
   range(request: pb.RangeRequest): Work<pb.RangeResponse>;
   put(request: pb.PutRequest): Work<pb.PutResponse>;
-  deleteRange(request: pb.DeleteRangeRequest): Steps<pb.DeleteRangeResponse>;
+  deleteRange(request: pb.DeleteRangeRequest): Work<pb.DeleteRangeResponse>;
 }
 
 /** The state that compares are evaluated against. */
@@ -144,7 +144,7 @@ function runOp(op: NonNullable<pb.RequestOp['request']>, nested: TxnPath | undef
     case 'requestTxn': {
       const path = defined(nested, 'the path of a nested transaction');
       return after(runPath(path, view), (responses) => {
-        const value = { header: pb.ResponseHeader.create(), succeeded: path.succeeded, responses };
+        const value = { header: revisionHeader(revision(0)), succeeded: path.succeeded, responses };
         return { response: { case: 'responseTxn', value } };
       });
     }
@@ -170,7 +170,7 @@ function valueBytes(op: pb.ResponseOp | undefined): number {
 
 /** Returns a header that has only the revision set, as the responses inside a transaction do. */
 export function revisionHeader(revision: Revision): pb.ResponseHeader {
-  return pb.ResponseHeader.create({ revision });
+  return { clusterId: 0n, memberId: 0n, revision, raftTerm: 0 };
 }
 
 const MISSING: ComparedRecord = { createRevision: revision(0), version: 0, lease: 0n };

@@ -6,8 +6,6 @@ import { copyRange } from '@distrokv/base';
 const SLAB_BYTES = 8 << 10;
 /** Larger values get their own allocation. */
 const LARGE_BYTES = SLAB_BYTES >>> 2;
-/** Up to this length, a loop is faster than calling `set`. */
-const LOOP_BYTES = 24;
 
 let slab: Uint8Array = new Uint8Array(SLAB_BYTES);
 let buffer = slab.buffer;
@@ -17,14 +15,12 @@ let used = 0;
 export function copyOut(bytes: Uint8Array, start: number, end: number): Uint8Array {
   const length = end - start;
   if (length > LARGE_BYTES) {
-    // The source is usually shared memory, from which `set` copies several times more slowly than `copyRange`.
     const large = new Uint8Array(length);
     copyRange(bytes, start, end, large, 0);
     return large;
   }
   const at = allocateFromSlab(length);
-  if (length <= LOOP_BYTES) for (let i = 0; i < length; i++) slab[at + i] = bytes[start + i] as number;
-  else slab.set(new Uint8Array(bytes.buffer, bytes.byteOffset + start, length), at);
+  copyRange(bytes, start, end, slab, at);
   return new Uint8Array(buffer, at, length);
 }
 

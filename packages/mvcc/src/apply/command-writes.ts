@@ -343,8 +343,9 @@ export class CommandWrites {
    * `sizeLimit`, the keys are still deleted and the response contains none of them.
    */
   *deleteRange(request: pb.DeleteRangeRequest, nonBlocking: boolean, sizeLimit: ResponseSizeLimit): Steps<pb.DeleteRangeResponse> {
-    this.#counts.deletes++;
     const range = keyRange(request.key, request.rangeEnd);
+    if (range.single) return this.deleteKey(request, sizeLimit);
+    this.#counts.deletes++;
     const prevKvs: mvccpb.KeyValue[] = [];
     const collect = (previous: mvccpb.KeyValue): void => {
       sizeLimit.add(keyValueBytes(previous));
@@ -352,9 +353,18 @@ export class CommandWrites {
       else prevKvs.push(previous);
     };
     const before = this.#count;
-    if (range.single) this.#deleteOne(request, collect);
-    else if (!isEmptyRange(range)) yield* this.#deleteAll(range, nonBlocking, request.prevKv ? collect : undefined);
-    return pb.DeleteRangeResponse.create({ header: revisionHeader(this.visibleRevision), deleted: this.#count - before, prevKvs });
+    if (!isEmptyRange(range)) yield* this.#deleteAll(range, nonBlocking, request.prevKv ? collect : undefined);
+    return { header: revisionHeader(this.visibleRevision), deleted: this.#count - before, prevKvs };
+  }
+
+  /** Like `deleteRange` for a single key, which needs no steps. */
+  deleteKey({ key, prevKv }: pb.DeleteRangeRequest, sizeLimit: ResponseSizeLimit): pb.DeleteRangeResponse {
+    this.#counts.deletes++;
+    const previous = this.#previousOf({ key, prevKv, ignoreValue: false }, this.#cache.find(key, 0, key.length));
+    if (previous) sizeLimit.add(keyValueBytes(previous));
+    const deleted = this.#head.version > 0 ? 1 : 0;
+    if (deleted > 0) this.#delete(this.#nextRevision, key, this.#head.lease, this.#head.valueBytes);
+    return { header: revisionHeader(this.visibleRevision), deleted, prevKvs: previous && !sizeLimit.isOver ? [previous] : [] };
   }
 
   /** Deletes the keys attached to a lease, in key order. */
@@ -378,12 +388,6 @@ export class CommandWrites {
     this.#turnover.add(at, -1, key, 0, key.length);
     this.#moveLease(key, lease, 0n);
     this.#recordChange(at, key, 0, key.length);
-  }
-
-  #deleteOne({ key, prevKv }: pb.DeleteRangeRequest, collect: PrevKvCollector): void {
-    const previous = this.#previousOf({ key, prevKv, ignoreValue: false }, this.#cache.find(key, 0, key.length));
-    if (previous) collect(previous);
-    if (this.#head.version > 0) this.#delete(this.#nextRevision, key, this.#head.lease, this.#head.valueBytes);
   }
 
   /**

@@ -63,8 +63,11 @@ export class WriteTxn implements TxnView {
     return response;
   }
 
-  deleteRange(request: pb.DeleteRangeRequest): Steps<pb.DeleteRangeResponse> {
-    return this.#writes.deleteRange(this.#buildsResponse ? request : withoutPrevKv(request), this.#options.patient, this.sizeLimit);
+  deleteRange(given: pb.DeleteRangeRequest): Work<pb.DeleteRangeResponse> {
+    const request = this.#buildsResponse ? given : withoutPrevKv(given);
+    return request.rangeEnd.length === 0
+      ? this.#writes.deleteKey(request, this.sizeLimit)
+      : this.#writes.deleteRange(request, this.#options.patient, this.sizeLimit);
   }
 }
 
