@@ -97,7 +97,10 @@ test('point reads fill the row cache with correct values and do not also cache t
   const { blockCacheBytes, rowCacheBytes } = engine.stats();
   const dataBytes = KEYS * VALUE_BYTES;
   const cachedBytes = blockCacheBytes + rowCacheBytes;
-  assert.ok(cachedBytes > dataBytes && cachedBytes < 1.8 * dataBytes, `${blockCacheBytes} bytes of blocks and ${rowCacheBytes} of rows for ${dataBytes}`);
+  assert.ok(
+    cachedBytes > dataBytes && cachedBytes < 1.8 * dataBytes,
+    `${blockCacheBytes} bytes of blocks and ${rowCacheBytes} of rows for ${dataBytes}`,
+  );
 });
 
 test('the row cache is released when idle, even if the block cache is small', async (t) => {

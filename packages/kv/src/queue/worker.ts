@@ -7,6 +7,9 @@
 //
 // A slot is free as soon as its handler ends, so the next claim shares a request with the acknowledgement, and each job
 // costs one round trip. The next handler waits for both, so that it cannot crash the process and repeat a finished job.
+//
+// With one request for all slots, the worker and the server would wait for each other in turn. A worker with many slots
+// therefore claims half of them at a time, so that the server applies one batch while the worker runs the other.
 import { messageOf } from '@distrokv/base';
 import type { Lease } from '@distrokv/client';
 import { CancelScope } from '../cancel-scope.ts';
@@ -44,6 +47,8 @@ const DEFAULT_TTL = '30s';
 const CRASHES_BEFORE_ISOLATION = 3;
 /** A job that could not be claimed or acknowledged is skipped for this long, so that the view can catch up. */
 const COOLDOWN_MS = 250;
+/** Smaller batches would cost more in requests than they gain by overlapping. */
+const MIN_CLAIM_BATCH = 16;
 
 export class QueueWorker<T, R> implements Worker {
   readonly ended: Promise<void>;
@@ -143,16 +148,22 @@ export class QueueWorker<T, R> implements Worker {
   async #dispatch(): Promise<void> {
     const { env, client } = this.#session;
     const { signal } = this.#accepting;
+    const batchJobs = Math.max(MIN_CLAIM_BATCH, Math.ceil(this.#concurrency / 2));
+    let batchLeft = batchJobs;
     while (!signal.aborted) {
       const lease = this.#lease;
       const globalSlots = lease && this.#globalSlots?.free(lease);
       const freeSlots = Math.min(this.#concurrency - this.#usedSlots, globalSlots?.length ?? Infinity);
       if (lease === undefined || lease.signal.aborted) {
         this.#lease = await retryTransient(this.#session, signal, () => client.lease({ ttl: this.#ttl }));
+      } else if (batchLeft === 0) {
+        batchLeft = batchJobs;
+        await env.timers.yield();
       } else if (freeSlots === 0 || this.#isolation.isActive) await this.#wakeup.wait();
       else {
         const nowMs = env.clock.wallMs();
-        const jobs = this.#view.take(freeSlots, lease.id);
+        const jobs = this.#view.take(Math.min(freeSlots, batchLeft), lease.id);
+        batchLeft -= jobs.length;
         for (const job of jobs) this.#process(job, lease, globalSlots?.pop()).catch((error: unknown) => this.#stop(error));
         if (jobs.length === 0) await (this.#view.readMore() ?? this.#wakeup.wait(this.#view.nextDueMs(nowMs) - nowMs));
       }

@@ -66,7 +66,9 @@ export function flagsFor(args: readonly string[], containerBytes: number = 0, en
 /** Finds the setting without loading the parsers of the command line and of YAML, which report any error later. */
 function memoryLimitIn(args: readonly string[], env: NodeJS.ProcessEnv): string | undefined {
   const setting = (name: string): string | undefined => {
-    const given = args.flatMap((arg, i) => (arg === `--${name}` ? [args[i + 1]] : arg.startsWith(`--${name}=`) ? [arg.slice(name.length + 3)] : []));
+    const given = args.flatMap((arg, i) =>
+      arg === `--${name}` ? [args[i + 1]] : arg.startsWith(`--${name}=`) ? [arg.slice(name.length + 3)] : [],
+    );
     const variable = name.toUpperCase().replaceAll('-', '_');
     return given.at(-1) ?? env[`DISTROKV_${variable}`] ?? env[`ETCD_${variable}`];
   };
@@ -75,7 +77,9 @@ function memoryLimitIn(args: readonly string[], env: NodeJS.ProcessEnv): string 
   const { statSync, readFileSync } = process.getBuiltinModule('node:fs');
   try {
     // A pipe can be read only once.
-    return statSync(file).isFile() ? /^[^#\n]*memory-limit["']?: *["']?([\d.]+(?: ?[a-z]+)?)/im.exec(readFileSync(file, 'utf8'))?.[1] : undefined;
+    return statSync(file).isFile()
+      ? /^[^#\n]*memory-limit["']?: *["']?([\d.]+(?: ?[a-z]+)?)/im.exec(readFileSync(file, 'utf8'))?.[1]
+      : undefined;
   } catch {
     return undefined;
   }
