@@ -1,10 +1,12 @@
 // Tests the audit log of a real member: its flags, the HTTP endpoints, and kill -9. The rules for each method and the
 // failures of the disk are tested in packages/server/src/audit/.
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { readFileSync, rmSync, statSync } from 'node:fs';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { TestCluster, temporaryDirectory } from '../support/cluster.ts';
+import { unless } from '../support/programs.ts';
 
 test('every HTTP entry point is audited once, and a restart after kill -9 marks the gap', { timeout: 120_000 }, async (t) => {
   const directory = temporaryDirectory();
@@ -61,4 +63,38 @@ test('every HTTP entry point is audited once, and a restart after kill -9 marks 
   for (const line of lines.slice(1, -3)) assert.match(line, /"address":"127\.0\.0\.1:\d+"/);
   for (const secret of ['hunter2', put.value, headers['authorization'] ?? '']) assert.ok(!text.includes(secret), secret);
   if (process.platform !== 'win32') assert.equal(statSync(path).mode & 0o777, 0o600);
+});
+
+const skip = process.platform === 'linux' ? unless('jq') : 'the command needs sha256sum';
+
+test('the documented command tells what removed a key', { timeout: 120_000, skip }, async (t) => {
+  const directory = temporaryDirectory();
+  t.after(() => rmSync(directory, { recursive: true }));
+  await using cluster = await TestCluster.start(1, [`--audit-log-dir=${directory}`]);
+  const send = async (to: string, body: object): Promise<string> =>
+    (await fetch(`http://${cluster.endpoint(0)}/v3/${to}`, { method: 'POST', body: JSON.stringify(body) })).text();
+  await send('kv/put', { key: btoa('dir/key') });
+  await send('kv/deleterange', { key: btoa('dir/'), range_end: btoa('dir0') });
+  await send('lease/grant', { ID: 10, TTL: 600 });
+  await send('kv/put', { key: btoa('leased'), lease: 10 });
+  await send('lease/revoke', { ID: 10 });
+  await send('keys/write', { changes: [{ key: btoa('sessions/secret-id'), ttl_ms: 1 }] });
+  while (!(await send('kv/range', { key: btoa('sessions/secret-id') })).match(/^\{"header":\{[^}]*\}\}/)) await sleep(20);
+  await cluster.kill(0, 'SIGTERM');
+
+  const page = readFileSync(new URL('../../../docs/operations/audit-log.md', import.meta.url), 'utf8');
+  const command = (/^key=.*\n([^`]*)/m.exec(page)?.[1] ?? '').replace('/var/log/distrokv', directory);
+  const story = (key: string): string[] => {
+    const lines = execFileSync('sh', ['-c', command], { env: { ...process.env, key }, encoding: 'utf8' })
+      .trimEnd()
+      .split('\n');
+    return lines
+      .map((line) => JSON.parse(line) as { method?: string; cause?: string })
+      .map(({ method, cause }) => method?.split('/')[2] ?? cause ?? '');
+  };
+  assert.deepEqual(['dir/key', 'leased', 'sessions/secret-id'].map(story), [
+    ['Put', 'DeleteRange'],
+    ['Put', 'lease'],
+    ['Write', 'ttl'],
+  ]);
 });

@@ -11,6 +11,7 @@ const sources = {
   bun: 'npm package bun',
   deno: 'npm package deno',
   curl: 'Debian package curl',
+  jq: 'Debian package jq',
   nghttp: 'Debian package nghttp2-client',
   h2load: 'Debian package nghttp2-client',
   minio: 'conda-forge package minio-server',

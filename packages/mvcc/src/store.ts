@@ -26,6 +26,7 @@ import { etcdserverpb as pb } from '@distrokv/proto';
 import { CommandWrites } from './apply/command-writes.ts';
 import type { LogSlice } from './apply/command.ts';
 import { KeyMetadataCache } from './apply/key-metadata-cache.ts';
+import type { Removal } from './apply/removal.ts';
 import { StateMachine } from './apply/state-machine.ts';
 import type { ApplyOptions } from './apply/write-txn.ts';
 import { AuthFlusher } from './auth/auth-flusher.ts';
@@ -219,6 +220,14 @@ export class Store extends ReplicatedState {
   /** Evaluates the compare of a compare-and-swap on the applied state, or returns undefined if that would have to wait. */
   holds(txn: BorrowedTxn): boolean | undefined {
     return this.#writes.holds(txn);
+  }
+
+  /**
+   * Sets the listener that is called when keys have expired, or have been deleted with their lease. `user` has revoked
+   * the lease, if a user has. The log entry is still being applied, so the listener must not throw.
+   */
+  onRemoval(listener: (removal: Removal, revision: number, user: string | undefined) => void): void {
+    this.#writes.onRemoval = (removal) => listener(removal, this.state.revision + 1, this.authors.user);
   }
 
   /** Sets the listener that is called after each lease tick that was not ignored. */

@@ -232,6 +232,7 @@ export class Member {
     const ids = { clusterId, memberId: id };
     this.#auth = new Authentication({ env, logger, config, store, replica: this.#replica, tokens: options.tokens });
     const audit = options.auditor?.({ auth: store.auth, authenticator: this.#auth.authenticator });
+    audit?.observeRemovals(store, this.#replica);
     const context = {
       env,
       logger,

@@ -24,6 +24,7 @@ import { RecordHead, decodeRecord } from '../storage/record.ts';
 import type { ReplicatedState } from '../state/replicated-state.ts';
 import { StepWork, type Steps, type Work } from '../steps.ts';
 import { type TxnPath, revisionHeader } from '../txn.ts';
+import { Removal } from './removal.ts';
 import type { Turnover } from '../read/turnover.ts';
 
 /** Receives the key-value pair that a delete removes. */
@@ -92,6 +93,8 @@ export class CommandWrites {
     restEnd: 0,
   };
   readonly #hasWatchers: () => boolean;
+  /** See `Store.onRemoval`. */
+  onRemoval: ((removal: Removal) => void) | undefined;
 
   constructor(
     { spaces, keys, leases, expiries, quotas }: ReplicatedState,
@@ -370,7 +373,9 @@ export class CommandWrites {
   /** Deletes the keys attached to a lease, in key order. */
   *deleteLeased(lease: bigint, nonBlocking: boolean): Steps<void> {
     const at = this.#nextRevision;
+    const removal = this.onRemoval && new Removal(lease);
     const deleteKey = (key: Uint8Array): Promise<void> | undefined => {
+      removal?.add(key);
       // The lease index has no sizes, so the record is read, but only if a quota needs it.
       const hasQuota = this.#quotas.find(key, 0, key.length) !== undefined;
       if (hasQuota) this.#previousOf({ key, prevKv: false, ignoreValue: false }, this.#cache.find(key, 0, key.length));
@@ -378,6 +383,7 @@ export class CommandWrites {
       return this.spill(nonBlocking);
     };
     yield* this.#leases.eachKeyOf(lease, deleteKey);
+    if (removal?.count) this.onRemoval?.(removal);
   }
 
   #delete(at: Revision, key: Uint8Array, lease: bigint, valueBytes: number): void {

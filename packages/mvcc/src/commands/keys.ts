@@ -2,6 +2,7 @@
 import { EMPTY, quote, utf8 } from '@distrokv/base';
 import { KEY_EXPIRY_LEASE, changesSummary, keyspb, etcdserverpb as pb } from '@distrokv/proto';
 import { ApiError } from '../api-errors.ts';
+import { Removal } from '../apply/removal.ts';
 import type { ApplyOptions } from '../apply/write-txn.ts';
 import { leasesOf } from '../auth/check-caller.ts';
 import { LEVEL } from '../feature-levels.ts';
@@ -204,12 +205,16 @@ function* expire(context: ApplyContext, { fromMs, toMs, keys }: keyspb.ExpireCom
   expiries.tick(fromMs, toMs);
   const work = new StepWork(4);
   const sizeLimit = reads.newRoom();
+  const removal = writes.onRemoval && new Removal(undefined);
   for (const { key, wallClock, atMs } of keys) {
     const current = expiries.get(key);
-    if (current?.atMs === atMs && current.wallClock === wallClock)
+    if (current?.atMs === atMs && current.wallClock === wallClock) {
       yield* writes.deleteRange({ key, rangeEnd: EMPTY, prevKv: false }, patient, sizeLimit);
+      removal?.add(key);
+    }
     if (work.add(key.length)) yield;
   }
+  if (removal?.count) writes.onRemoval?.(removal);
   return undefined;
 }
 

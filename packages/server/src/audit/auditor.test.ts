@@ -78,6 +78,7 @@ const wrote = (method: string, revision: number, ...keys: object[]): AuditLine =
   keys,
 });
 const putOf = (key: string): object => ({ op: 'put', key });
+const leased = (key: string, lease: string): object => ({ op: 'put', key, lease });
 const brief = (lines: readonly AuditLine[]): string[] =>
   lines.map(({ kind, user, method, outcome, error = '' }) => [kind, user ?? '-', method, outcome, error].join(' ').trim());
 
@@ -140,7 +141,7 @@ test('the other services that write log each key and revision, and a waiter is l
   });
   const { key } = await fixture.call(v3lockpb.Lock.methods.lock, { name: utf8('l'), lease: 10n });
   const waiter = fixture.send(v3lockpb.Lock.methods.lock, { name: utf8('l'), lease: 11n });
-  assert.deepEqual(await fixture.lines(), [wrote('Lock', 5, putOf('l/a')), wrote('Lock', 6, putOf('l/b'))]);
+  assert.deepEqual(await fixture.lines(), [wrote('Lock', 5, leased('l/a', 'a')), wrote('Lock', 6, leased('l/b', 'b'))]);
   await fixture.call(v3lockpb.Lock.methods.unlock, { key });
   await fixture.members.waitFor(waiter);
   const { leader } = await fixture.call(v3electionpb.Election.methods.campaign, { name: utf8('e'), lease: 10n, value: utf8(SECRET) });
@@ -148,8 +149,8 @@ test('the other services that write log each key and revision, and a waiter is l
   await fixture.call(v3electionpb.Election.methods.resign, { leader });
   assert.deepEqual(await fixture.lines(), [
     wrote('Unlock', 7, { op: 'delete', key: 'l/a', deleted: 1 }),
-    wrote('Campaign', 8, putOf('e/a')),
-    wrote('Proclaim', 9, putOf('e/a')),
+    wrote('Campaign', 8, leased('e/a', 'a')),
+    wrote('Proclaim', 9, leased('e/a', 'a')),
     wrote('Resign', 10, { op: 'delete', key: 'e/a', deleted: 1 }),
   ]);
 });

@@ -5,13 +5,16 @@
 //
 // A call is recorded when its handler ends, before the response is sent. The line therefore has the real outcome even
 // if the client has given up waiting. It is the member that serves a call that logs it, so a write has one line in the
-// cluster, and replaying the Raft log adds none.
+// cluster, and replaying the Raft log adds none. Keys that expire or go with their lease belong to no member's call,
+// so every member logs their removal.
+import { hexId } from '@distrokv/base';
 import { Encoded, type ServerCall } from '@distrokv/grpc';
-import { ApiError, type Auth, owned } from '@distrokv/mvcc';
+import { ApiError, type Auth, type Store, owned } from '@distrokv/mvcc';
 import type { etcdserverpb as pb } from '@distrokv/proto';
 import type { Authenticator, Credentials } from '../auth/authenticator.ts';
 import { credentialsOf } from '../auth/http-credentials.ts';
 import type { HttpRequest, HttpResponse } from '../common/http-types.ts';
+import type { Replica } from '../replica/replica.ts';
 import type { CallKind } from './line-format.ts';
 import type { AuditLog } from './log.ts';
 import { type Details, type Rule, readsRange } from './rules.ts';
@@ -20,6 +23,8 @@ import { type Failure, failureOf, sourceOf } from './outcome.ts';
 const HTTP_DENIALS: ReadonlySet<number> = new Set([401, 403, 421]);
 /** Profiles are the only administrative HTTP endpoints that do not go through a gRPC handler. */
 const ADMIN_PATH_PREFIX = '/debug/pprof/';
+
+const SUCCESS = { outcome: 'ok', error: undefined } as const;
 
 /** A gRPC call or an HTTP request. */
 type Caller = Credentials & Partial<Pick<ServerCall, 'path' | 'peer'>>;
@@ -39,6 +44,19 @@ export class Auditor {
   constructor(log: AuditLog, identities: Identities) {
     this.log = log;
     this.#identities = identities;
+  }
+
+  /** Records the keys that the store deletes without a call that names them. */
+  observeRemovals(store: Pick<Store, 'onRemoval' | 'state'>, replica: Pick<Replica, 'inheritedIndex'>): void {
+    store.onRemoval(({ lease, keys, count }, revision, user) => {
+      if (store.state.appliedIndex < replica.inheritedIndex) return;
+      const fields = {
+        cause: lease === undefined ? 'ttl' : 'lease',
+        lease: lease === undefined ? undefined : hexId(lease),
+        deleted: count,
+      };
+      this.#record('removal', {}, user, undefined, revision, { keys: keys.map((key) => ({ op: 'delete', key })), fields });
+    });
   }
 
   /** Records a denied read that does not end its call. */
@@ -62,24 +80,28 @@ export class Auditor {
     serve: (request: Request, call: ServerCall) => Promise<Result>,
     isDelegated: boolean,
   ): (request: Request, call: ServerCall) => Promise<Result> {
+    // This is created once. What a call keeps while it is in flight survives garbage collections, which is costly.
+    const end = (call: ServerCall, kept: Request, user: string | undefined, failure: Failure | undefined, result: unknown): void => {
+      const isDenied = failure?.outcome === 'denied';
+      // A denial of a delegated write is left to the delegating call, which fails with it.
+      if (isDenied ? isDelegated : !this.#needsLine(rule, call, failure)) return;
+      if (isDelegated) this.#hasDelegated.add(call);
+      const response = (result instanceof Encoded ? sourceOf(result) : result) as (Response & { header?: pb.ResponseHeader }) | undefined;
+      const details = rule.describe(kept, response);
+      if (details.isRead === true && !isDenied) return;
+      const kind = details.isRead === true ? 'read' : rule.kind;
+      this.#record(kind, call, user ?? this.#userOf(call), failure, response?.header?.revision, details);
+    };
     return (request, call) => {
       const kept = rule.keep === undefined ? owned(request) : rule.keep(request);
       // A call can invalidate its own token. A token that is newer than this member's state is valid only at the end.
       const user = rule.kind === 'read' ? undefined : this.#userOf(call);
-      const end = (failure: Failure | undefined, response: Response | undefined): void => {
-        const isDenied = failure?.outcome === 'denied';
-        // A denial of a delegated write is left to the delegating call, which fails with it.
-        if (isDenied ? isDelegated : !this.#needsLine(rule, call, failure)) return;
-        if (isDelegated) this.#hasDelegated.add(call);
-        const details = rule.describe(kept, response);
-        if (details.isRead === true && !isDenied) return;
-        const { header } = (response ?? {}) as { readonly header?: pb.ResponseHeader };
-        this.#record(details.isRead === true ? 'read' : rule.kind, call, user ?? this.#userOf(call), failure, header?.revision, details);
-      };
-      const succeed = (result: unknown): void => end(undefined, (result instanceof Encoded ? sourceOf(result) : result) as Response);
       const result = serve(request, call);
       // These callbacks are registered first, so they run before those that send the response.
-      result.then(succeed, (error: unknown) => end(failureOf(error), undefined));
+      result.then(
+        (response) => end(call, kept, user, undefined, response),
+        (error: unknown) => end(call, kept, user, failureOf(error), undefined),
+      );
       return result;
     };
   }
@@ -96,13 +118,13 @@ export class Auditor {
 
   #record(
     kind: CallKind,
-    { path: method = '', peer: address = '', peerCommonName: certificate }: Caller,
+    { path: method = '', peer: address = '', peerCommonName: certificate }: Partial<Caller>,
     user: string | undefined,
     failure: Failure | undefined,
     revision: number | undefined,
     { keys, fields }: Details,
   ): void {
-    const [outcome, error] = [failure?.outcome ?? 'ok', failure?.error] as const;
+    const { outcome, error } = failure ?? SUCCESS;
     this.log.record({ kind, user, certificate, address, method, outcome, error, revision: revision || undefined, keys, fields });
   }
 

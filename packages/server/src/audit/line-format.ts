@@ -2,7 +2,9 @@
 //
 // Keys, names and paths come from clients, including anonymous ones. They are always quoted and escaped, so that they
 // can neither forge a line nor control a terminal, and they are truncated, so that a line has a bounded size.
+import { createHash } from 'node:crypto';
 import { utf8 } from '@distrokv/base';
+import { mayHaveSecret, secretOffset } from './secret-keys.ts';
 
 /** Longer keys and names are truncated. */
 export const MAX_TEXT_BYTES = 1024;
@@ -11,8 +13,8 @@ export const MAX_KEYS_BYTES: number = 512 << 10;
 /** The same for a request that had no effect, so that an anonymous client cannot cheaply fill the log. */
 export const MAX_REJECTED_KEYS_BYTES = 4096;
 
-/** `http` is a request that was denied before it reached a gRPC handler. */
-export type CallKind = 'read' | 'write' | 'admin' | 'login' | 'http';
+/** `http` is a request that was denied before it reached a gRPC handler. A `removal` is not a call, and has no method. */
+export type CallKind = 'read' | 'write' | 'admin' | 'login' | 'http' | 'removal';
 
 /** `denied` and `failed` mean that the call had no effect. With `unknown` it may have had one, or may still have. */
 export type Outcome = 'ok' | 'denied' | 'failed' | 'unknown';
@@ -24,6 +26,8 @@ export interface KeyOperation {
   readonly rangeEnd?: Uint8Array | undefined;
   /** The number of keys that a delete has removed. */
   readonly deleted?: number | undefined;
+  /** How a write sets the end of the key's life. */
+  readonly lifetime?: Fields | undefined;
 }
 
 /** The fields that are specific to a method. Undefined ones are omitted. */
@@ -50,7 +54,8 @@ export interface AuditEvent {
 export function formatEvent({ kind, user, certificate, address, method, outcome, error, revision, keys, fields }: AuditEvent): string {
   let line = `,"kind":"${kind}"${user === undefined ? ',"user":null' : textField('user', user)}`;
   if (certificate !== undefined) line += textField('certificate', certificate);
-  line += `${textField('address', address)}${textField('method', method)},"outcome":"${outcome}"`;
+  if (kind !== 'removal') line += textField('address', address) + textField('method', method);
+  line += `,"outcome":"${outcome}"`;
   if (error !== undefined) line += textField('error', error);
   if (revision !== undefined) line += `,"revision":${revision}`;
   if (keys !== undefined) line += formatKeys(keys, outcome === 'ok' || outcome === 'unknown' ? MAX_KEYS_BYTES : MAX_REJECTED_KEYS_BYTES);
@@ -61,7 +66,9 @@ export function formatEvent({ kind, user, certificate, address, method, outcome,
 export function formatFields(fields: Fields): string {
   let text = '';
   for (const [name, value] of Object.entries(fields)) {
-    if (typeof value === 'string' || value instanceof Uint8Array) text += textField(name, value);
+    // The name of a lock or an election is the start of a key.
+    if (name === 'name' && value instanceof Uint8Array) text += keyField(name, value);
+    else if (typeof value === 'string' || value instanceof Uint8Array) text += textField(name, value);
     else if (value !== undefined) text += `,"${name}":${JSON.stringify(value)}`;
   }
   return text;
@@ -69,10 +76,14 @@ export function formatFields(fields: Fields): string {
 
 function formatKeys(keys: readonly KeyOperation[], maxBytes: number): string {
   let [text, bytes, count] = ['', 0, 0];
-  for (const { op, key, rangeEnd, deleted } of keys) {
+  for (const { op, key, rangeEnd, deleted, lifetime } of keys) {
     if (bytes > maxBytes) return `,"keys":[${text}],"omittedKeys":${keys.length - count}`;
-    let entry = `${count++ === 0 ? '' : ','}{"op":"${op}"${textField('key', key)}`;
-    if (rangeEnd !== undefined && rangeEnd.length > 0) entry += textField('rangeEnd', rangeEnd);
+    const isRange = rangeEnd !== undefined && rangeEnd.length > 0;
+    // The bounds of a deleted range are needed to tell which keys it covers.
+    const field = isRange && op === 'delete' ? textField : keyField;
+    let entry = `${count++ === 0 ? '' : ','}{"op":"${op}"${field('key', key)}`;
+    if (isRange) entry += field('rangeEnd', rangeEnd);
+    if (lifetime !== undefined) entry += formatFields(lifetime);
     entry += deleted === undefined ? '}' : `,"deleted":${deleted}}`;
     if (count < keys.length) bytes += Buffer.byteLength(entry);
     text += entry;
@@ -86,9 +97,22 @@ const PLAIN = /^[ !#-[\]-~]*$/;
 const INVISIBLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
+/** Cuts a key before a secret. Someone who knows the key can still find its lines by the digest. */
+function keyField(name: string, key: Uint8Array): string {
+  const start = key.length > 2 * MAX_TEXT_BYTES ? key.subarray(0, 2 * MAX_TEXT_BYTES) : key;
+  const offset = mayHaveSecret(start) ? secretOffset(latin1(start)) : undefined;
+  if (offset === undefined || offset >= MAX_TEXT_BYTES) return textField(name, key);
+  const digest = createHash('sha256').update(key).digest('hex');
+  return `${textField(name, key.subarray(0, offset))},"${name}Length":${key.length},"${name}Sha256":"${digest}"`;
+}
+
+function latin1(bytes: Uint8Array): string {
+  return Reflect.apply(String.fromCharCode, undefined, bytes) as string;
+}
+
 function textField(name: string, value: string | Uint8Array): string {
   if (value.length <= MAX_TEXT_BYTES) {
-    const text = typeof value === 'string' ? value : (Reflect.apply(String.fromCharCode, undefined, value) as string);
+    const text = typeof value === 'string' ? value : latin1(value);
     if (PLAIN.test(text)) return `,"${name}":"${text}"`;
   }
   const bytes = typeof value === 'string' ? utf8(value) : value;

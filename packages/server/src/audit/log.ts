@@ -5,11 +5,12 @@
 // background task appends and syncs the buffer in batches. A failed batch is retried for as long as the member runs.
 //
 // Invariants:
-// 1. Every event is in the buffer, is in a file exactly once, or is counted in `lostLines`.
+// 1. Every event is in the buffer, is in a file exactly once, is counted in `lostLines`, or is a rejected call that
+//    `rejections.ts` has counted.
 // 2. Lines are in the order of the events. Events that were dropped are replaced by one `lost` line with their number.
 // 3. A `stop` line is written only after all other lines are durable. A run whose log does not end with one may have
 //    lost lines, so the next run begins with a `lost` line that has no number.
-import { assert, deferred, messageOf } from '@distrokv/base';
+import { assert, deferred, messageOf, utf8 } from '@distrokv/base';
 import { type Env, FsError, type Logger, type Timer } from '@distrokv/env';
 import { type AuditLogConfig, type ServerConfig, serverDefaults } from '../common/config.ts';
 import { isoDate } from '../common/dates.ts';
@@ -17,6 +18,8 @@ import { ServerError } from '../common/errors.ts';
 import { type Metric, counter, gauge } from '../common/metrics-format.ts';
 import { AuditFiles, MAX_APPEND_BYTES } from './files.ts';
 import { type AuditEvent, formatEvent, formatFields } from './line-format.ts';
+import { PutLines } from './put-lines.ts';
+import { Rejections } from './rejections.ts';
 
 /** The interval between syncs under load. A line that follows a longer pause is written at once. */
 const FLUSH_MS = 100;
@@ -46,10 +49,18 @@ interface Batch {
   events: number;
 }
 
+interface Head {
+  readonly wallMs: number;
+  readonly text: string;
+  readonly bytes: Uint8Array;
+}
+
 export class AuditLog {
   readonly #env: AuditLogOptions['env'];
   readonly #logger: Logger;
   readonly #files: AuditFiles;
+  readonly #rejections: Rejections;
+  readonly #putLines = new PutLines();
   readonly #maxBatches: number;
   readonly #memberField: string;
   /** The batches that accept no more lines, oldest first. Only the first can be in flight. */
@@ -57,7 +68,7 @@ export class AuditLog {
   #open: Batch | undefined;
   #spare: Buffer | undefined;
   /** The beginning of the lines of the current millisecond. */
-  #head = { wallMs: NaN, text: '' };
+  #head: Head = { wallMs: NaN, text: '', bytes: utf8('') };
   #flushing: Promise<void> | undefined;
   #flushTimer: Timer | undefined;
   #lastFlushMs = -Infinity;
@@ -69,6 +80,7 @@ export class AuditLog {
   /** The events that have been dropped and have no `lost` line yet. While it is set, all events are dropped. */
   #gap: { readonly since: string; count: number } | undefined;
   #lastLossMs = -Infinity;
+  #isClosing = false;
   #isClosed = false;
   readonly #counts = { writtenLines: 0, lostLines: 0, reportedLostLines: 0, gaps: 0, writeErrors: 0 };
 
@@ -77,6 +89,7 @@ export class AuditLog {
     this.#env = env;
     this.#logger = logger;
     this.#files = new AuditFiles({ fs: env.fs, directory, memberName: config.name, maxFileBytes, maxFiles });
+    this.#rejections = new Rejections(env.timers, (event) => this.#write(event));
     const affordable = Math.floor(((config.memoryLimitBytes ?? Infinity) * MEMORY_SHARE) / MAX_APPEND_BYTES);
     this.#maxBatches = Math.max(2, Math.min(MAX_BATCHES, affordable));
     this.#memberField = formatFields({ member: config.name });
@@ -126,7 +139,13 @@ export class AuditLog {
 
   /** Adds the event's line to the buffer, or counts it as lost. Never blocks and never throws. */
   record(event: AuditEvent): void {
-    if (this.#gap === undefined && !this.#isClosed && this.#add(formatEvent(event), 1)) return this.#scheduleFlush();
+    if ((event.outcome === 'denied' || event.outcome === 'failed') && !this.#isClosing) this.#rejections.add(event);
+    else this.#write(event);
+  }
+
+  #write(event: AuditEvent): void {
+    if (this.#gap === undefined && !this.#isClosed && (this.#addPut(event) || this.#add(formatEvent(event), 1)))
+      return this.#scheduleFlush();
     if (this.#gap === undefined) this.#beginGap();
     (this.#gap ??= { since: isoDate(this.#env.clock.wallMs()), count: 0 }).count++;
     this.#counts.lostLines++;
@@ -163,6 +182,8 @@ export class AuditLog {
 
   /** Writes the remaining lines. If that fails or takes too long, logs how many are lost. Never rejects. */
   async close(): Promise<void> {
+    this.#isClosing = true;
+    this.#rejections.flush();
     const timeout = deferred<void>();
     const timer = this.#env.timers.after(CLOSE_MS, () => timeout.resolve());
     await Promise.race([this.#finish(), timeout.promise]);
@@ -201,11 +222,26 @@ export class AuditLog {
     return this.#writingSinceMs === undefined ? 0 : this.#env.clock.monotonicMs() - this.#writingSinceMs;
   }
 
+  #currentHead(): Head {
+    const wallMs = Math.floor(this.#env.clock.wallMs());
+    if (wallMs === this.#head.wallMs) return this.#head;
+    const text = `{"time":"${isoDate(wallMs)}"${this.#memberField}`;
+    return (this.#head = { wallMs, text, bytes: utf8(text) });
+  }
+
+  /** Returns false if the event needs `#add`. */
+  #addPut(event: AuditEvent): boolean {
+    const open = this.#open;
+    const end = open && this.#putLines.write(event, this.#currentHead().bytes, open.bytes, open.length);
+    if (open === undefined || end === undefined) return false;
+    open.length = end;
+    open.events++;
+    return true;
+  }
+
   /** Adds a line, given its fields from `kind` on. Returns false if the buffer is full. */
   #add(fields: string, events: 0 | 1): boolean {
-    const wallMs = Math.floor(this.#env.clock.wallMs());
-    if (wallMs !== this.#head.wallMs) this.#head = { wallMs, text: `{"time":"${isoDate(wallMs)}"${this.#memberField}` };
-    const line = `${this.#head.text}${fields}}\n`;
+    const line = `${this.#currentHead().text}${fields}}\n`;
     const freeBytes = MAX_APPEND_BYTES - (this.#open?.length ?? 0);
     // A UTF-16 code unit takes at most three bytes, so few lines need to be measured.
     if (3 * line.length > freeBytes && Buffer.byteLength(line) > freeBytes) {

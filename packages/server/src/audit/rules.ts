@@ -66,6 +66,11 @@ export const readsPrefix = ({ prefix }: { readonly prefix: Uint8Array }): Detail
 const oneKey = (op: KeyOperation['op'], key: Uint8Array | undefined): Details => (key === undefined ? NO_DETAILS : { keys: [{ op, key }] });
 export const named = ({ name }: { readonly name: Uint8Array }): Details => ({ fields: { name } });
 const leaseField = (id: bigint): Fields => ({ lease: id === 0n ? undefined : hexId(id) });
+const putOf = ({ key, lease, ignoreLease }: pb.PutRequest): KeyOperation => ({
+  op: 'put',
+  key,
+  lifetime: ignoreLease ? { keepsLease: true } : lease === 0n ? undefined : leaseField(lease),
+});
 const nameOf = (names: Readonly<Record<string, number>>, value: number): string =>
   Object.keys(names).find((name) => names[name] === value) ?? String(value);
 /** A URL may contain a password before an @. */
@@ -83,8 +88,9 @@ export const user: OwnedRule<{ readonly name: string }, unknown> = admin(({ name
 export const login: typeof user = { ...user, kind: 'login' };
 export const put: Rule<pb.PutRequest, unknown> = {
   kind: 'write',
-  keep: ({ key, lease }) => ({ key, lease, value: EMPTY, prevKv: false, ignoreValue: false, ignoreLease: false }),
-  describe: ({ key, lease }) => (lease === 0n ? oneKey('put', key) : { ...oneKey('put', key), fields: leaseField(lease) }),
+  keep: ({ key, lease, ignoreLease }) => ({ key, lease, value: EMPTY, prevKv: false, ignoreValue: false, ignoreLease }),
+  describe: (request) =>
+    request.lease === 0n ? { keys: [putOf(request)] } : { keys: [putOf(request)], fields: leaseField(request.lease) },
 };
 export const grant: Rule<pb.LeaseGrantRequest, pb.LeaseGrantResponse> = write((request, response) => ({
   fields: { ...leaseField((response ?? request).id), ttl: (response ?? request).ttl },
@@ -122,7 +128,9 @@ type TxnOutcome = Pick<pb.TxnResponse, 'responses' | 'succeeded'> | undefined;
 
 export function describeWrite({ txn, changes }: Pick<keyspb.WriteRequest, 'changes' | 'txn'>, response: TxnOutcome): Details {
   const keys = txn === undefined ? [] : operationsOf(txn, response, []);
-  if (response?.succeeded !== false) for (const { kind, key } of changes) keys.push({ op: changeOps[kind] ?? 'put', key });
+  if (response?.succeeded !== false)
+    for (const { kind, key, ttlMs, expiresAtMs } of changes)
+      keys.push({ op: changeOps[kind] ?? 'put', key, lifetime: { ttlMs: ttlMs || undefined, expiresAtMs: expiresAtMs || undefined } });
   return { keys, isRead: keys.every(({ op }) => op === 'get') };
 }
 
@@ -131,7 +139,7 @@ function operationsOf({ compare, success, failure }: pb.TxnRequest, response: Tx
   const ops = response === undefined ? [...success, ...failure] : response.succeeded ? success : failure;
   for (const [i, { request }] of ops.entries()) {
     const result = response?.responses[i]?.response;
-    if (request?.case === 'requestPut') keys.push({ op: 'put', key: request.value.key });
+    if (request?.case === 'requestPut') keys.push(putOf(request.value));
     else if (request?.case === 'requestTxn') operationsOf(request.value, result?.case === 'responseTxn' ? result.value : undefined, keys);
     else if (request?.case === 'requestDeleteRange') {
       const deleted = result?.case === 'responseDeleteRange' ? result.value.deleted : undefined;

@@ -29,7 +29,9 @@ export function createLogger(options: LoggerOptions): Logger {
     singleLine: true,
   });
   const write =
-    options.format === 'json' ? (line: string) => output.write(visible(line)) : (line: string) => output.write(visible(pretty(keepEscaped(line))), STYLED);
+    options.format === 'json'
+      ? (line: string) => output.write(visible(line))
+      : (line: string) => output.write(visible(pretty(keepEscaped(line))), STYLED);
   const base = { member: options.member };
   const log = pino(
     { level: options.level, base, timestamp: pino.stdTimeFunctions.isoTime, formatters: { level: (level) => ({ level }) } },
@@ -48,7 +50,9 @@ function keepEscaped(line: string): string {
 }
 
 function visible(line: string): string {
-  return line.replace(INVISIBLE, (character) => character.replace(/[^]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`));
+  return line.replace(INVISIBLE, (character) =>
+    character.replace(/[^]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`),
+  );
 }
 
 /** Formats bigints, which are IDs, in hexadecimal as etcd does, and serializes errors with their causes. */
@@ -57,7 +61,8 @@ function loggable(fields: LogFields): Record<string, unknown> {
 }
 
 function loggableValue(value: unknown): unknown {
-  if (typeof value === 'string' && value.length > MAX_FIELD_LENGTH) return `${value.slice(0, MAX_FIELD_LENGTH)}... (${value.length} characters)`;
+  if (typeof value === 'string' && value.length > MAX_FIELD_LENGTH)
+    return `${value.slice(0, MAX_FIELD_LENGTH)}... (${value.length} characters)`;
   if (typeof value === 'bigint') return hexId(value);
   if (value instanceof Error) return pino.stdSerializers.err(value);
   return Array.isArray(value) ? value.map(loggableValue) : value;
