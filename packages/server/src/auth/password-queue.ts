@@ -12,7 +12,7 @@
 //
 // Invariant: a remembered result is used only when a login's turn has come, at the moment when its hash would start.
 // A guess thus cannot learn whether it is remembered without paying for a hash if it is not.
-import { createHmac } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { type Deferred, deferred } from '@distrokv/base';
 import type { Env, Timer } from '@distrokv/env';
 import { GrpcError } from '@distrokv/grpc';
@@ -123,7 +123,8 @@ export class PasswordQueue {
   #serve(user: string, flow: Flow, job: Job): void {
     const { work, result } = job;
     if (work.kind === 'hash') return void this.#hash(user, flow, job, undefined);
-    const digest = createHmac('sha256', this.#key)
+    const digest = createHash('sha256')
+      .update(this.#key)
       .update(`${work.hash.length}:${work.hash}${work.password.slice(0, SIGNIFICANT_UNITS)}`, 'utf16le')
       .digest('base64');
     const { recent, older } = this.#mismatches;
