@@ -20,17 +20,19 @@ const COMPARISONS = {
 const WAVE_JOBS = 100_000;
 /** The `single` scenario runs this fraction of `--jobs`, because each of its jobs waits for the disk twice. */
 const SINGLE_SHARE = 0.1;
+/** The backlogs that are drained before `backlog-warm` is measured. */
+const WARMUP_BACKLOGS = 2;
 
 export const description = `Runs empty jobs through one worker and one server. The scenarios are "backlog" (the jobs are sent beforehand),
 "stream" (as many concurrent senders as the worker has slots) and "single" (one job at a time). Each starts a new
-worker, and includes its start.
+worker, and includes its start. "backlog-warm" is a backlog on a server that has just drained two others.
 
 "bullmq" compares with BullMQ on Redis with "appendfsync always"; install it first with "npm --prefix bench ci".
 "aged" compares a queue that has run --history jobs with a new one, on a member that never compacts its history.`;
 
 export const options = {
   only: list('comparisons', Object.keys(COMPARISONS)),
-  scenarios: list('scenarios', ['backlog', 'stream', 'single']),
+  scenarios: list('scenarios', ['backlog', 'backlog-warm', 'stream', 'single']),
   jobs: integer('jobs per measurement', 30_000, { min: 10 }),
   concurrency: integer("the worker's concurrency", 50),
   history: integer('jobs that the aged queue runs first', 1_000_000),
@@ -77,7 +79,9 @@ async function measureScenarios(server, library, queue, settings) {
   const results = {};
   for (const scenario of settings.scenarios) {
     const jobs = scenario === 'single' ? Math.ceil(settings.jobs * SINGLE_SHARE) : settings.jobs;
-    results[scenario] = await measure(server, { ...settings, library, queue, scenario, jobs });
+    const isWarm = scenario === 'backlog-warm';
+    for (let warmups = isWarm ? WARMUP_BACKLOGS : 0; warmups >= 0; warmups--)
+      results[scenario] = await measure(server, { ...settings, library, queue, scenario: isWarm ? 'backlog' : scenario, jobs });
     logProgress(`${library}, queue ${queue}, ${scenario}: ${formatNumber(results[scenario].perSecond)} jobs/s`);
   }
   return results;
