@@ -25,4 +25,9 @@ export class StoreCounts {
   leasesRenewed = 0;
   leasesRevoked = 0;
   leasesExpired = 0;
+
+  /** An estimate of the space that all puts have taken, with 32 bytes for each version beyond its key and value. */
+  get writtenBytes(): number {
+    return this.putBytes + 32 * this.puts;
+  }
 }

@@ -93,11 +93,11 @@ export class Services {
       'etcdserverpb.Maintenance': maintenanceHandlers(context, this.#maintenanceMetrics, this.#compactor),
       'etcdserverpb.Auth': authHandlers(context),
       'v3lockpb.Lock': lockHandlers(context, internal, stopping),
-      'v3electionpb.Election': new ElectionService(context, internal, stopping).handlers,
+      'v3electionpb.Election': new ElectionService(context, internal, this.#watch.limiter, stopping).handlers,
       'proto.KVService': legacyKvHandlers(internal),
       'distrokv.Browse': browseHandlers(context),
       'distrokv.Keys': keysHandlers(context, this.keyExpiry),
-      'distrokv.Quotas': quotaHandlers(context),
+      'distrokv.Quotas': quotaHandlers(context, this.#watch.limiter),
       'distrokv.Usage': {
         ...memberUsageHandlers(context),
         prefixes: prefixesHandler(context),

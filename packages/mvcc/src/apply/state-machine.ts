@@ -34,6 +34,8 @@ export class StateMachine {
   readonly #swap = new BorrowedTxn();
   /** Resolves when the command that is changing keys ends. It exists only while a read is waiting for that. */
   #commandEnd: Deferred<void> | undefined;
+  /** `StoreCounts.writtenBytes` as of the last revision. */
+  #writtenBytes = 0;
 
   constructor(parts: StateParts, rest: Omit<ApplyContext, keyof StateParts | 'endRevision'>, access: CallerCheck) {
     this.#context = { ...parts, ...rest, endRevision: () => this.#endRevision(undefined) };
@@ -96,10 +98,13 @@ export class StateMachine {
   }
 
   readonly #endRevision = <R>(result: R): R => {
-    const { state, writes } = this.#context;
+    const { authors, counts, historyUsage, rateLimits, state, writes } = this.#context;
     if (writes.count > 0) {
       state.revision = revision(state.revision + 1);
-      this.#context.authors.record(state.revision);
+      authors.record(state.revision);
+      const bytes = counts.writtenBytes - this.#writtenBytes;
+      this.#writtenBytes += bytes;
+      if (authors.user !== undefined && rateLimits.of(authors.user)) historyUsage.record(authors.user, state.revision, bytes);
     }
     writes.begin(state.revision);
     this.#commandEnd?.resolve();

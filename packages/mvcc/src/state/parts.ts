@@ -48,6 +48,7 @@ const PRIMARY = 'it is not derived from another part';
 const OF_OLD_CLUSTER = 'it describes the old cluster, and a restore creates a new one';
 const OF_OLD_HISTORY = 'a write that was sent before a restore must not be applied after it';
 const NOT_RESTORED = 'a restored cluster starts without authors';
+const NEW_SHARES = 'the tenants of a restored cluster share the space that is free then';
 
 /** A part may depend on those before it. The order is a part of the digest, so add rows at the end. */
 const parts: Readonly<Record<PartName, StatePart>> = {
@@ -158,6 +159,14 @@ const parts: Readonly<Record<PartName, StatePart>> = {
     import: OF_OLD_HISTORY,
     adopt: OF_OLD_HISTORY,
     check: checkSessions,
+  },
+  historyUsage: {
+    digest: 'healthy members differ, because a restart forgets the latest writes',
+    level: () => LEVEL.first,
+    export: NEW_SHARES,
+    import: NEW_SHARES,
+    adopt: NEW_SHARES,
+    check: PRIMARY,
   },
 };
 

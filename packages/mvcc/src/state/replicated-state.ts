@@ -6,6 +6,7 @@ import { Auth } from '../auth/auth.ts';
 import { Authors } from '../auth/authors.ts';
 import { Expiries } from '../leases/expiries.ts';
 import { Leases } from '../leases/leases.ts';
+import { HistoryUsage } from '../quotas/history-usage.ts';
 import { Quotas } from '../quotas/quotas.ts';
 import { RateLimits } from '../quotas/rate-limits.ts';
 import { WriteSessions } from '../sessions/write-sessions.ts';
@@ -29,6 +30,7 @@ export class ReplicatedState {
   readonly cluster: Cluster;
   readonly authors: Authors;
   readonly sessions: WriteSessions;
+  readonly historyUsage: HistoryUsage;
 
   /** Loads every part. Throws `StoreError` with code `corrupt` on a malformed record. */
   constructor(engine: Engine) {
@@ -43,6 +45,7 @@ export class ReplicatedState {
     this.cluster = new Cluster(this.spaces);
     this.authors = new Authors(this.spaces);
     this.sessions = new WriteSessions(this.spaces, this.keys.state);
+    this.historyUsage = new HistoryUsage(this.spaces, this.keys.state.compactRevision);
     this.auth.listen({
       onUserChanged: (name) => {
         if (this.auth.user(name) !== undefined) return;
@@ -59,5 +62,6 @@ export class ReplicatedState {
     this.quotas.endEntry();
     this.authors.endEntry();
     this.sessions.endEntry();
+    this.historyUsage.endEntry(this.keys.state.compactRevision);
   }
 }

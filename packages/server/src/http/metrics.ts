@@ -60,7 +60,7 @@ export function metricsHandlers(sources: MetricsSources): { readonly forClients:
       try {
         const showsNames = context.config.publicUsageMetrics === true || mayReadNames(request);
         const [general, named] = await Promise.all([gather(sources, keys, scrapes), showsNames ? usage.get() : []]);
-        const body = formatMetrics([...general, ...named, ...(showsNames ? quotaUsageMetrics(context.store.quotas) : [])]);
+        const body = formatMetrics([...general, ...named, ...(showsNames ? quotaUsageMetrics(context.store) : [])]);
         scrapes.total++;
         return { status: 200, headers: { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' }, body };
       } finally {

@@ -1,7 +1,7 @@
 // The one way into the Raft log. Every command, whether a client's or the member's own, passes the same stages, which
 // its row in the command table fills in:
 //
-//   feature level → space → size → fair queue → `Proposals`
+//   feature level → space → the tenant's share of it → size → fair queue → `Proposals`
 import {
   ApiError,
   type Caller,
@@ -16,6 +16,7 @@ import {
 import { keyspb, etcdserverpb as pb } from '@distrokv/proto';
 import { MemberNotConnected } from './errors.ts';
 import type { FeatureLevels } from './feature-levels.ts';
+import { HistoryShares } from './history-shares.ts';
 import type { ReplicaOptions } from './options.ts';
 import { MAX_WAITING_BYTES } from './proposals.ts';
 import { namesReservedLease, proposePutBack } from './put-back.ts';
@@ -43,13 +44,15 @@ export interface ProposerOptions extends Pick<ReplicaOptions, 'env' | 'maxComman
 
 export class Proposer {
   readonly queues: WriteQueues;
+  readonly shares: HistoryShares;
   /** This member's storage quota. The services set it before they serve clients. */
-  space: { admits(bytes: number): boolean } = { admits: () => true };
+  space: { admits(bytes: number): boolean; readonly freeBytes: number } = { admits: () => true, freeBytes: Infinity };
   readonly #options: ProposerOptions;
 
   constructor(options: ProposerOptions) {
     const { env, maxWaitingBytes = MAX_WAITING_BYTES, submit } = options;
     this.#options = options;
+    this.shares = new HistoryShares(options.store, () => this.space.freeBytes);
     this.queues = new WriteQueues({ clock: env.clock, timers: env.timers, capacityBytes: maxWaitingBytes, propose: submit });
   }
 
@@ -69,12 +72,15 @@ export class Proposer {
     if (call?.writeId !== undefined && levels.check(LEVEL.sessions) !== undefined) return Promise.reject(new ApiError('session-not-found'));
 
     const bytes = addedBytes(command.request);
-    const fits = bytes === 0 || this.space.admits(bytes);
-    if (bytes === 0 || (fits && !store.alarms.has(pb.AlarmType.NOSPACE))) return this.#enqueue(command, author, call);
+    if (bytes === 0) return this.#enqueue(command, author, call);
+    const fits = this.space.admits(bytes);
+    const isFull = !fits || store.alarms.has(pb.AlarmType.NOSPACE);
+    const hasRoom = !isFull && (author === undefined || !this.shares.isExceededBy(author.name, bytes));
     // Sessions must be able to outlive a full store, as leases can.
-    if (command.kind === 'write' && onlyTouches(command.request) && levels.check(commands.touch.level) === undefined)
+    if (!hasRoom && command.kind === 'write' && onlyTouches(command.request) && levels.check(commands.touch.level) === undefined)
       return this.#admit({ kind: 'touch', request: command.request }, author, call);
-    return fits ? this.#enqueueIfDisarmed(command, author, call) : Promise.reject(new ApiError('no-space'));
+    if (!isFull) return this.#enqueueWithinShare(command, bytes, author, call);
+    return fits ? this.#enqueueIfDisarmed(command, bytes, author, call) : Promise.reject(new ApiError('no-space'));
   }
 
   /** Scripts add users and set quotas as soon as a cluster starts, before its members have connected to each other. */
@@ -89,11 +95,16 @@ export class Proposer {
   }
 
   /** An alarm in the local store may already have been disarmed in the cluster. */
-  async #enqueueIfDisarmed({ kind, request }: Unguarded, author: Author, call: Origin): Promise<CommandResult> {
+  async #enqueueIfDisarmed({ kind, request }: Unguarded, bytes: number, author: Author, call: Origin): Promise<CommandResult> {
     const command = { kind, request: owned(request) } as Unguarded;
     await this.#options.linearize();
     if (this.#options.store.alarms.has(pb.AlarmType.NOSPACE)) throw new ApiError('no-space');
-    return this.#enqueue(command, author, call);
+    return this.#enqueueWithinShare(command, bytes, author, call);
+  }
+
+  #enqueueWithinShare(command: Unguarded, bytes: number, author: Author, call: Origin): Promise<CommandResult> {
+    if (author === undefined || !this.shares.isTenant(author.name)) return this.#enqueue(command, author, call);
+    return this.shares.admit(author.name, bytes, () => this.#enqueue(command, author, call));
   }
 
   #enqueue(command: Unguarded, author: Author, call: Origin): Promise<CommandResult> {

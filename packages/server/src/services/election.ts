@@ -10,20 +10,24 @@
 // should guard their own writes in the same way.
 import { equalBytes } from '@distrokv/base';
 import { GrpcError, type ServerCall, type ServerStream } from '@distrokv/grpc';
+import { ApiError } from '@distrokv/mvcc';
 import { ifQueued, put, type v3electionpb } from '@distrokv/proto';
-import type { ServiceContext } from './context.ts';
+import { type ServiceContext, userOf } from './context.ts';
 import type { AbortSignals } from './event-reader.ts';
 import { WaitQueue } from './wait-queue.ts';
 import type { InternalCalls, ServiceHandlers } from './pipeline/chain.ts';
+import type { WatchLimiter } from './watch-limiter.ts';
 
 export class ElectionService {
   readonly #context: ServiceContext;
   readonly #kv: InternalCalls;
+  readonly #watches: WatchLimiter;
   readonly #stopping: AbortSignal;
 
-  constructor(context: ServiceContext, kv: InternalCalls, stopping: AbortSignal) {
+  constructor(context: ServiceContext, kv: InternalCalls, watches: WatchLimiter, stopping: AbortSignal) {
     this.#context = context;
     this.#kv = kv;
+    this.#watches = watches;
     this.#stopping = stopping;
   }
 
@@ -77,6 +81,9 @@ export class ElectionService {
     { name }: v3electionpb.LeaderRequest,
     call: ServerStream<v3electionpb.LeaderRequest, v3electionpb.LeaderResponse>,
   ): Promise<void> {
+    const slot = this.#watches.take(userOf(this.#context, call));
+    if (slot instanceof ApiError) throw slot;
+    using _counted = slot;
     for await (const leader of this.#queue(name, call).leaders([call.signal, this.#stopping]))
       if (!call.send(leader)) await call.writable();
   }

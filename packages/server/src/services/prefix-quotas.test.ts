@@ -1,9 +1,9 @@
 // Tests the Quotas service and rate limits on complete members, in simulated time.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { fromUtf8, utf8 } from '@distrokv/base';
+import { fromUtf8, seededRandom, utf8 } from '@distrokv/base';
 import { createMemoryEnv } from '@distrokv/env';
-import { type Method, authpb, health, etcdserverpb as pb, quotapb, v3lockpb } from '@distrokv/proto';
+import { type Method, authpb, health, etcdserverpb as pb, quotapb, v3electionpb, v3lockpb } from '@distrokv/proto';
 // Loaded now, because simulated time does not wait for an import.
 import '../auth/bcrypt.ts';
 import { restoreBackup } from '../backup/point-in-time-restore.ts';
@@ -185,5 +185,121 @@ test('a lock that changes to roles interrupt repeats only the rejected write, an
   const lock = () => channel.unary(v3lockpb.Lock.methods.lock, { name: utf8('a/lock'), lease: 0n }, { metadata: { token: tokens.a } });
   await cluster.waitFor(Promise.all([addRoles(), lock()]));
   assert.equal((await root(pb.Lease.methods.leaseLeases)).leases.length, 1);
+  await cluster.stop();
+});
+
+const { leaseGrant, leaseRevoke } = pb.Lease.methods;
+const OVER_SHARE = /quota exceeded: user "a" has used its share of the free space.*retry after the next history compaction/;
+
+/** Returns a put of the user's one key, with a value that does not compress. */
+function rewriteOf(user: string, bytes: number): pb.PutRequest {
+  const random = seededRandom(1);
+  return pb.PutRequest.create({ key: utf8(`${user}/k`), value: Uint8Array.from({ length: bytes }, () => random.below(256)) });
+}
+
+async function logIn(cluster: MixedCluster, name: string): Promise<string> {
+  return (await callerOf(cluster, 'n1')(pb.Auth.methods.authenticate, { name, password: 'secret' })).token;
+}
+
+test('a tenant that rewrites a key through all members stops at its share of the space, until a compaction', async () => {
+  const settings = { ...SETTINGS, quotaBytes: 8 << 20 };
+  const cluster = await MixedCluster.start(5, { n1: settings, n2: settings, n3: settings });
+  const tokens = await addTenants(cluster);
+  let [root, a] = [callerOf(cluster, 'n1', tokens.root), callerOf(cluster, 'n2', tokens.a)];
+  for (const user of ['root', 'a', 'b']) await root(setRateLimit, { user, requestsPerSecond: 1000 });
+  const { id } = await a(leaseGrant, { ttl: 600 });
+  const rewrite = rewriteOf('a', 280_000);
+  // The first round alone is larger than the store.
+  for (const perMember of [11, 2, 2, 2]) {
+    const send = (member: string): Promise<unknown> => cluster.channel(member).unary(put, rewrite, { metadata: { token: tokens.a } });
+    await cluster.waitFor(Promise.allSettled(cluster.names.flatMap((member) => Array.from({ length: perMember }, () => send(member)))));
+  }
+  for (const member of cluster.names) await assert.rejects(callerOf(cluster, member, tokens.a)(put, rewrite), OVER_SHARE);
+  const [usage] = (await a(listQuotas, { withUserUsage: true })).userUsage;
+  assert.ok(usage !== undefined && usage.historyBytes > 3.5 * 2 ** 20 && usage.historyBytes < 5 << 20, JSON.stringify(usage));
+  await callerOf(cluster, 'n3', tokens.b)(put, rewriteOf('b', 280_000));
+  await a(leaseRevoke, { id });
+  await a(pb.KV.methods.deleteRange, { key: rewrite.key });
+  assert.equal((await root(range, { key: rewrite.key, revision: 2 })).count, 1);
+
+  await cluster.restartAfterPowerLoss();
+  [root, a] = [callerOf(cluster, 'n1', await logIn(cluster, 'root')), callerOf(cluster, 'n2', await logIn(cluster, 'a'))];
+  await assert.rejects(a(put, rewriteOf('a', 600_000)), OVER_SHARE);
+  const { header } = await root(put, rewriteOf('a', 600_000));
+  await root(pb.KV.methods.compact, { revision: header?.revision ?? 0 });
+  await a(put, rewriteOf('a', 600_000));
+  assert.deepEqual((await root(pb.Maintenance.methods.alarm)).alarms, []);
+  await cluster.stop();
+});
+
+test('a store that compacts only for space does so for a tenant at its share, after the retention period', async () => {
+  const autoCompaction = { mode: 'low-space', retentionMs: 20_000 } as const;
+  const cluster = await MixedCluster.start(6, { n1: { ...SETTINGS, quotaBytes: 1 << 20, autoCompaction } });
+  const tokens = await addTenants(cluster);
+  const [root, a] = [callerOf(cluster, 'n1', tokens.root), callerOf(cluster, 'n1', tokens.a)];
+  await root(setRateLimit, { user: 'a', requestsPerSecond: 1000 });
+  const rewrite = rewriteOf('a', 40_000);
+  await assert.rejects(async () => {
+    for (let i = 0; i < 20; i++) await a(put, rewrite);
+  }, OVER_SHARE);
+  await cluster.advance(10_000);
+  await assert.rejects(a(put, rewrite), OVER_SHARE);
+  await cluster.advance(20_000);
+  await a(put, rewrite);
+  await cluster.stop();
+});
+
+test('the limits on leases hold on every member, survive a new rate and a power loss, and spare other users', async () => {
+  const cluster = await MixedCluster.start(7, { n1: SETTINGS, n2: SETTINGS, n3: { ...SETTINGS, holdsFeatureLevel: true } });
+  const tokens = await addTenants(cluster);
+  const limit = { user: 'a', requestsPerSecond: 1000, limits: { maxLeases: 2, maxLeaseTtl: 600, maxWatches: 0 } };
+  await callerOf(cluster, 'n1', tokens.root)(setRateLimit, { user: 'a', requestsPerSecond: 1 });
+  await assert.rejects(callerOf(cluster, 'n3', tokens.root)(setRateLimit, limit), /--hold-feature-level/);
+  await callerOf(cluster, 'n1', tokens.root)(setRateLimit, limit);
+  await callerOf(cluster, 'n1', tokens.root)(setRateLimit, { user: 'a', requestsPerSecond: 500 });
+  await assert.rejects(callerOf(cluster, 'n1', tokens.a)(leaseGrant, { ttl: 601 }), /user "a" is limited to a lease TTL of 600 seconds/);
+  await callerOf(cluster, 'n1', tokens.a)(leaseGrant, { id: 1n, ttl: 600 });
+  await callerOf(cluster, 'n2', tokens.a)(leaseGrant, { id: 2n, ttl: 600 });
+  await callerOf(cluster, 'n2', tokens.b)(leaseGrant, { ttl: 9_000_000_000 });
+
+  await cluster.restartAfterPowerLoss();
+  const a = callerOf(cluster, 'n3', await logIn(cluster, 'a'));
+  await assert.rejects(a(leaseGrant, { ttl: 60 }), { code: 'resource-exhausted', message: /user "a" is limited to 2 leases/ });
+  await assert.rejects(a(v3lockpb.Lock.methods.lock, { name: utf8('a/lock') }), /limited to 2 leases/);
+  await a(leaseRevoke, { id: 1n });
+  await a(leaseGrant, { ttl: 60 });
+  await cluster.stop();
+});
+
+test('the limit on watches covers all streams of a user, and a watch that ends frees its place', async () => {
+  const cluster = await MixedCluster.start(8, { n1: SETTINGS });
+  const tokens = await addTenants(cluster);
+  const limits = { maxLeases: 0, maxLeaseTtl: 0, maxWatches: 2 };
+  await callerOf(cluster, 'n1', tokens.root)(setRateLimit, { user: 'a', requestsPerSecond: 1000, limits });
+  const open = (user: 'a' | 'b', signal?: AbortSignal) => {
+    const stream = cluster.channel('n1').stream(pb.Watch.methods.watch, { metadata: { token: tokens[user] }, ...(signal && { signal }) });
+    const responses = stream.responses[Symbol.asyncIterator]();
+    const send = async (requestUnion: pb.WatchRequest['requestUnion']): Promise<string | undefined> => {
+      stream.send({ requestUnion });
+      return (await cluster.waitFor(responses.next())).value?.cancelReason;
+    };
+    return {
+      create: () => send({ case: 'createRequest', value: pb.WatchCreateRequest.create({ key: utf8(`${user}/k`) }) }),
+      cancel: () => send({ case: 'cancelRequest', value: { watchId: 0 } }),
+    };
+  };
+  const closing = new AbortController();
+  const [first, second, other] = [open('a', closing.signal), open('a'), open('b')];
+  assert.deepEqual([await first.create(), await second.create()], ['', '']);
+  assert.match((await second.create()) ?? '', /ResourceExhausted.*user "a" is limited to 2 watches on each member/);
+  const observing = cluster.channel('n1').stream(v3electionpb.Election.methods.observe, { metadata: { token: tokens.a } });
+  observing.send({ name: utf8('a/election') });
+  observing.finish();
+  await assert.rejects(cluster.waitFor(observing.responses[Symbol.asyncIterator]().next()), /limited to 2 watches/);
+  assert.deepEqual([await other.create(), await other.create(), await other.create()], ['', '', '']);
+  await second.cancel();
+  closing.abort();
+  await cluster.advance(100);
+  assert.deepEqual([await second.create(), await second.create()], ['', '']);
   await cluster.stop();
 });

@@ -10,8 +10,9 @@ import type { Principal } from '../auth/principal.ts';
 import type { ServiceHandlers } from './pipeline/chain.ts';
 import { quotaRows } from './pipeline/methods.ts';
 import { authorize } from './pipeline/policy.ts';
+import type { WatchLimiter } from './watch-limiter.ts';
 
-export function quotaHandlers(context: ServiceContext): ServiceHandlers<typeof quotapb.Quotas> {
+export function quotaHandlers(context: ServiceContext, watches: WatchLimiter): ServiceHandlers<typeof quotapb.Quotas> {
   const propose = async (principal: Principal | undefined, change: NonNullable<quotapb.QuotaCommand['change']>) => {
     checkQuotaChange(change);
     return withHeader(context, await context.replica.propose({ kind: 'quota', request: { change, countKeys: keysPerCount() } }, principal));
@@ -26,20 +27,33 @@ export function quotaHandlers(context: ServiceContext): ServiceHandlers<typeof q
     setRateLimit: (value, _call, principal) =>
       value.limits ? proposeLimits(principal, value) : propose(principal, { case: 'setRateLimit', value }),
     removeRateLimit: (value, _call, principal) => propose(principal, { case: 'removeRateLimit', value }),
-    listQuotas: (request, call) => context.admission.run(list(context, request, call), call),
+    listQuotas: (request, call) => context.admission.run(list(context, watches, request, call), call),
   };
 }
 
-function* list(context: ServiceContext, request: quotapb.ListQuotasRequest, call: ServerCall): Steps<quotapb.ListQuotasResponse> {
+function* list(
+  context: ServiceContext,
+  watches: WatchLimiter,
+  request: quotapb.ListQuotasRequest,
+  call: ServerCall,
+): Steps<quotapb.ListQuotasResponse> {
   const { store } = context;
   // The usage is not versioned, so it must not be read while a command is partly applied.
   yield* store.betweenCommands();
   const principal = authorize(context, quotaRows.listQuotas, request, call);
   const rights = principal?.rights;
+  const rateLimits = store.rateLimits.list().filter(({ user }) => principal === undefined || principal.isRoot || principal.name === user);
+  const usageOf = ({ user }: quotapb.RateLimit): quotapb.UserUsage => ({
+    user,
+    leases: store.leases.ownedBy(user),
+    watches: watches.countOf(user),
+    historyBytes: store.historyUsage.bytesOf(user),
+    maxHistoryBytes: context.replica.proposer.shares.shareOf(user),
+  });
   return {
     header: header(context, store.state.revision),
     quotas: store.quotas.list().filter(({ prefix }) => rights?.readsPrefix(prefix) ?? true),
-    rateLimits: store.rateLimits.list().filter(({ user }) => principal === undefined || principal.isRoot || principal.name === user),
-    userUsage: [],
+    rateLimits,
+    userUsage: request.withUserUsage ? rateLimits.map(usageOf) : [],
   };
 }

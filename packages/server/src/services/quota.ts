@@ -66,6 +66,12 @@ export class Quota {
     this.#alarm = alarm;
   }
 
+  /** The space that is left under the quota and on the disk, or `Infinity` if neither is known. */
+  get freeBytes(): number {
+    const { space, store } = this.#context;
+    return Math.min(quotaOf(this.#context) - store.sizeBytes, space.freeBytes ?? Infinity);
+  }
+
   /** Returns whether `bytes` more fit, and raises the alarm if they do not. */
   admits(bytes: number): boolean {
     const { space, store } = this.#context;

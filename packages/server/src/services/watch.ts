@@ -28,11 +28,12 @@ import type { Principal } from '../auth/principal.ts';
 import type { TrackedCall } from '../auth/revocations.ts';
 import { serverDefaults } from '../common/config.ts';
 import { NotReady, noLeader, serverStopped } from '../replica/errors.ts';
-import { type ServiceContext, header } from './context.ts';
+import { type ServiceContext, header, userOf } from './context.ts';
 import { SLICE_MS } from '../common/time-slices.ts';
 import type { ServiceHandlers } from './pipeline/chain.ts';
 import { watchRows } from './pipeline/methods.ts';
 import { authorize } from './pipeline/policy.ts';
+import { WatchLimiter } from './watch-limiter.ts';
 
 /** etcd's allowance beyond the maximum request size, above which a response is split into fragments. */
 const FRAGMENT_OVERHEAD_BYTES = 512 << 10;
@@ -43,6 +44,7 @@ type Call = ServerStream<pb.WatchRequest, pb.WatchResponse | Encoded>;
 
 /** Serves all watch streams of a member, and holds the state that they share. */
 export class WatchService {
+  readonly limiter: WatchLimiter;
   readonly #context: ServiceContext;
   readonly #streams = new Set<WatchStream>();
   /** The total number of events that have been delivered to streams. */
@@ -61,6 +63,7 @@ export class WatchService {
 
   constructor(context: ServiceContext) {
     this.#context = context;
+    this.limiter = new WatchLimiter(context.store);
     context.store.watches.onWork(() => void this.#catchUpWatchers());
     context.store.watches.onGiven(() => this.#flush());
     context.replica.onReadinessChange((isReady) => {
@@ -140,6 +143,7 @@ export class WatchService {
 const goCodes: Readonly<Record<string, string>> = {
   'invalid-argument': 'InvalidArgument',
   'permission-denied': 'PermissionDenied',
+  'resource-exhausted': 'ResourceExhausted',
   unauthenticated: 'Unauthenticated',
 };
 
@@ -148,6 +152,8 @@ const reasonOf = ({ status, message }: ApiError): string => `rpc error: code = $
 
 interface Watch {
   readonly watcher: Watcher;
+  /** Counts the watch toward its user's limit. */
+  readonly slot: Disposable;
   readonly request: pb.WatchCreateRequest;
   /**
    * The watcher's `givenAt` at the last progress timer. If it is unchanged at the next one, the watcher has been idle.
@@ -207,7 +213,10 @@ class WatchStream implements WatchSink {
     this.#isEnded = true;
     this.#progressTimer?.cancel();
     this.#tracked?.[Symbol.dispose]();
-    for (const { watcher } of this.#watches.values()) this.#context.store.watches.remove(watcher);
+    for (const [id, { watcher }] of this.#watches) {
+      this.#context.store.watches.remove(watcher);
+      this.#forget(id);
+    }
     this.#resumeReading();
     this.#flushNow();
     this.#ended.reject(error);
@@ -238,7 +247,7 @@ class WatchStream implements WatchSink {
     const response = { header: header(this.#context, store.watches.revision), canceled: true, cancelReason: reasonOf(error) };
     for (const [watchId, { watcher, request }] of forbidden) {
       store.watches.remove(watcher);
-      this.#watches.delete(watchId);
+      this.#forget(watchId);
       this.#output.add(pb.WatchResponse.create({ ...response, watchId }));
       audit?.denied(this.#call, request, error);
     }
@@ -277,6 +286,8 @@ class WatchStream implements WatchSink {
     if (denied !== undefined) return reject(denied);
     if (isEmptyRange(range)) return reject('mvcc: watcher range is empty');
     if (request.watchId !== 0 && this.#watches.has(request.watchId)) return reject('mvcc: duplicate watch ID provided on the WatchStream');
+    const slot = this.#service.limiter.take(userOf(this.#context, this.#call));
+    if (slot instanceof ApiError) return reject(reasonOf(slot));
     const id = request.watchId !== 0 ? request.watchId : this.#freeId();
     const options: WatchOptions = {
       range,
@@ -291,7 +302,7 @@ class WatchStream implements WatchSink {
       onRevoked: (error) => this.end(error),
     });
     const watcher = store.watches.create(options, this, id);
-    this.#watches.set(id, { watcher, request: authorized, lastDeliveryRevision: watcher.givenAt });
+    this.#watches.set(id, { watcher, slot, request: authorized, lastDeliveryRevision: watcher.givenAt });
     if (request.progressNotify) this.#startProgress();
     this.#send({ header: header(this.#context, revision), watchId: id, created: true });
   }
@@ -308,6 +319,11 @@ class WatchStream implements WatchSink {
     }
   }
 
+  #forget(id: number): void {
+    this.#watches.get(id)?.slot[Symbol.dispose]();
+    this.#watches.delete(id);
+  }
+
   #freeId(): number {
     while (this.#watches.has(this.#nextId)) this.#nextId++;
     return this.#nextId++;
@@ -317,7 +333,7 @@ class WatchStream implements WatchSink {
     const watch = this.#watches.get(id);
     if (!watch) return; // An unknown ID gets no response, as in etcd.
     this.#context.store.watches.remove(watch.watcher);
-    this.#watches.delete(id);
+    this.#forget(id);
     this.#send({ header: header(this.#context, this.#context.store.watches.revision), watchId: id, canceled: true });
   }
 
@@ -400,13 +416,13 @@ class WatchStream implements WatchSink {
   }
 
   compacted({ tag }: Watcher, compactRevision: number): void {
-    this.#watches.delete(tag);
+    this.#forget(tag);
     // As in etcd, the header has revision 0 and there is no cancel reason.
     this.#send({ header: header(this.#context, 0), watchId: tag, canceled: true, compactRevision });
   }
 
   tooLarge({ tag }: Watcher, revision: number): void {
-    this.#watches.delete(tag);
+    this.#forget(tag);
     const cancelReason = `the events of revision ${revision} are too large to be sent: watch from revision ${revision + 1}, watch fewer keys, or omit prev_kv`;
     this.#send({ header: header(this.#context, this.#context.store.watches.revision), watchId: tag, canceled: true, cancelReason });
   }

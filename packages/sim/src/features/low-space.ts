@@ -3,6 +3,7 @@
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { pick } from '../random-choice.ts';
 import { MAX_LARGE_VALUE_BYTES } from '../workload/large-values.ts';
+import { USER } from './auth.ts';
 import type { Feature } from './feature.ts';
 
 const TIMEOUT_MS = 2000;
@@ -13,17 +14,20 @@ export const lowSpace: Feature = ({ world, plan: { features }, random, operator 
   for (const machine of world.machines) machine.config = { ...machine.config, quotaBytes };
   const reactionMs = pick(random, [500, 4000]);
   let isFinished = false;
-  const compactIf = async (isNeeded: (hasAlarm: boolean) => boolean): Promise<void> => {
+  const compactIf = async (isNeeded: (isFull: boolean) => boolean): Promise<void> => {
     const { leader } = world;
     const store = leader?.process?.running?.storage.store;
-    if (!leader || !store || !isNeeded(store.alarms.has(pb.AlarmType.NOSPACE))) return;
+    if (!leader || !store) return;
+    // A user with a rate limit runs out of its share before it can raise the alarm.
+    const isShareLow = store.historyUsage.bytesOf(USER) > Math.max(0, quotaBytes - store.sizeBytes) / 2;
+    if (!isNeeded(isShareLow || store.alarms.has(pb.AlarmType.NOSPACE))) return;
     const { revision, compactRevision } = store.state;
     if (revision > compactRevision)
       await operator.send({ kind: 'compact', request: { revision, physical: random.chance(0.5) } }, leader, TIMEOUT_MS);
   };
   return {
     async run() {
-      for (; !isFinished; await world.sleep(world.isHealing ? 500 : reactionMs)) await compactIf((hasAlarm) => hasAlarm);
+      for (; !isFinished; await world.sleep(world.isHealing ? 500 : reactionMs)) await compactIf((isFull) => isFull);
     },
     // The liveness probes must not be the writes that fill the store.
     recover: () => compactIf(() => true),

@@ -5,7 +5,7 @@ import type { Session } from '../world/session.ts';
 
 /** These errors guarantee that a call did not take effect and never will. */
 const REFUSALS =
-  /^etcdserver: (no leader|too many requests|rpc not supported for learner|mvcc: database space exceeded|invalid auth token|write session not found|write number already used)|run an older version/;
+  /^etcdserver: (no leader|too many requests|rpc not supported for learner|mvcc: database space exceeded|invalid auth token|write session not found|write number already used)|run an older version|has used its share of the free space/;
 
 export interface CallFailure {
   readonly kind: 'refused' | 'unknown';

@@ -1,5 +1,6 @@
-// Metrics of quotas per prefix and of rate limits.
-import type { Quotas, Store } from '@distrokv/mvcc';
+// Metrics of quotas per prefix and of the limits of users.
+import { utf8 } from '@distrokv/base';
+import type { Store } from '@distrokv/mvcc';
 import type { quotapb } from '@distrokv/proto';
 import { type Metric, type Sample, counter, gauge } from '../../common/metrics-format.ts';
 import type { RateLimiter } from '../../services/pipeline/rate-limiter.ts';
@@ -18,8 +19,18 @@ export function* quotaMetrics({ quotas, counts }: Store, rateLimiter: Pick<RateL
   );
 }
 
-/** The metrics whose labels name prefixes, which not every scraper may see. */
-export function* quotaUsageMetrics(quotas: Quotas): Iterable<Metric> {
+/** The metrics whose labels name prefixes or users, which not every scraper may see. */
+export function* quotaUsageMetrics({ quotas, counts }: Store): Iterable<Metric> {
+  yield counter(
+    'distrokv_prefix_rejections_total',
+    'Total number of writes rejected by a quota, by prefix and limit.',
+    counts.prefixRejections.list().map(({ tenant, limit, count }) => [count, { prefix: labelText(Buffer.from(tenant, 'latin1')), limit }]),
+  );
+  yield counter(
+    'distrokv_user_rejections_total',
+    'Total number of requests rejected by a limit of their user, by user and limit.',
+    counts.userRejections.list().map(({ tenant, limit, count }) => [count, { user: labelText(utf8(tenant)), limit }]),
+  );
   const fullest = quotas
     .list()
     .sort((a, b) => usedFraction(b) - usedFraction(a))

@@ -231,7 +231,7 @@ export const quotaRows: Rows<typeof quotapb.Quotas> = {
   removeQuota: { ...ADMIN, audit: audit.admin(({ prefix }) => ({ prefix })), routes: ['quota/remove'] },
   setRateLimit: {
     ...ADMIN,
-    audit: audit.admin(({ user, requestsPerSecond, burst }) => ({ targetUser: user, requestsPerSecond, burst })),
+    audit: audit.admin(({ user, requestsPerSecond, burst, limits }) => ({ targetUser: user, requestsPerSecond, burst, ...limits })),
     routes: ['ratelimit/set'],
   },
   removeRateLimit: { ...ADMIN, audit: audit.admin(({ user }) => ({ targetUser: user })), routes: ['ratelimit/remove'] },

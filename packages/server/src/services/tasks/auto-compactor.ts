@@ -6,7 +6,8 @@
 // The `low-space` mode keeps all history until the store is nearly out of space, and then discards the oldest. Any
 // member proposes, because the one with the smallest volume is the first to reject writes. LSM compaction frees the
 // space only gradually, so a step that seems to have freed nothing is no reason for another one. The next step waits
-// until the store has grown.
+// until the store has grown. A tenant runs out of its share of the space (`replica/history-shares.ts`) long before the
+// store is full, so that also causes a compaction. Neither ever discards history within the retention period.
 import type { Timer } from '@distrokv/env';
 import { ApiError } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
@@ -106,7 +107,10 @@ export class AutoCompactor {
   }
 
   #compactForSpace(expired: number): void {
-    const { logger, store } = this.#context;
+    const { logger, replica, store } = this.#context;
+    const user = replica.proposer.shares.waitingFor(expired);
+    if (user !== undefined && this.#propose(expired))
+      logger.warn('a user has nearly used up its share of the space: compacting the oldest history', { revision: expired, user });
     const { compactRevision } = store.state;
     const fraction = usedFraction(this.#context);
     // A compaction by another member or by a client also counts as a step.
