@@ -14,6 +14,7 @@ import { addMigrateCommand } from './migrate/command.ts';
 import { addQuotaCommands } from './quota/commands.ts';
 import { addRepairCommand } from './repair/command.ts';
 import { addServerCommand } from './server/command.ts';
+import { addTenantCommands } from './tenant/commands.ts';
 import { addSnapshotCommands } from './snapshot/command.ts';
 import { addTransferCommands } from './transfer/commands.ts';
 
@@ -54,6 +55,7 @@ const groups: readonly Group[] = [
     heading: 'Users and tenants:',
     hasSharedFlags: true,
     commands: {
+      tenant: addTenantCommands,
       auth: addAuthCommands,
       user: addAuthCommands,
       role: addAuthCommands,

@@ -74,17 +74,23 @@ export const runAuthStatus = (host: Host, globals: Globals): Promise<void> =>
     return authRecord(response, text, fields, () => pb.AuthStatusResponse.encode(response));
   });
 
-export async function runUserAdd(host: Host, globals: Globals, [argument = '']: readonly string[], flags: UserAddFlags): Promise<void> {
+/** Parses NAME or NAME:PASSWORD. If a flag decides the password, a colon is a part of the name. */
+export function splitNewUser(argument: string, flags: UserAddFlags): { name: string; inlinePassword: string | undefined } {
   const colon = flags.newUserPassword === undefined && flags.password !== false ? argument.indexOf(':') : -1;
-  const name = colon < 0 ? argument : argument.slice(0, colon);
+  return colon < 0
+    ? { name: argument, inlinePassword: flags.newUserPassword }
+    : { name: argument.slice(0, colon), inlinePassword: argument.slice(colon + 1) };
+}
+
+export async function runUserAdd(host: Host, globals: Globals, [argument = '']: readonly string[], flags: UserAddFlags): Promise<void> {
+  const { name, inlinePassword } = splitNewUser(argument, flags);
   if (name === '') throw usage('missing user name: use "distrokv user add NAME"');
-  const inlinePassword = colon < 0 ? flags.newUserPassword : argument.slice(colon + 1);
   const password = flags.password === false ? undefined : (inlinePassword ?? (await passwordOf(host, name, flags)));
   await run(host, globals, async (client) => authRecord(await client.addUser(name, password), `User ${name} created`));
 }
 
 /** With `--interactive=false`, an empty line means no password. Scripts add certificate-only users this way. */
-async function passwordOf(host: Host, name: string, flags: UserAddFlags): Promise<string | undefined> {
+export async function passwordOf(host: Host, name: string, flags: UserAddFlags): Promise<string | undefined> {
   return isInteractive(flags) ? readNewPassword(host, name, flags) : (await readPasswordLine(host, name)) || undefined;
 }
 

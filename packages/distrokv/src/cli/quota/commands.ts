@@ -35,7 +35,10 @@ export function addQuotaCommands(program: Command, host: Host): void {
   add<handlers.RateLimitFlags>(rateLimit, 'set', 'create or replace the rate limit of a user', (all) => all.runRateLimitSet)
     .argument('<user>', 'name of an existing user')
     .argument('<rate>', 'requests per second that each member allows')
-    .option('--burst <n>', 'requests that may be sent at once after a pause (default: RATE)');
-  add(rateLimit, 'remove', 'remove the rate limit of a user', (all) => all.runRateLimitRemove).argument('<user>', 'name of the user');
+    .option('--burst <n>', 'requests that may be sent at once after a pause (default: RATE)')
+    .option('--leases <n>', 'limit on the number of leases, or "unlimited" (default: unchanged)')
+    .option('--lease-ttl <time>', 'limit on the TTL of a lease, or "unlimited" (default: unchanged)')
+    .option('--watches <n>', 'limit on the watches on each member, or "unlimited" (default: unchanged)');
+  add(rateLimit, 'remove', 'remove all limits of a user', (all) => all.runRateLimitRemove).argument('<user>', 'name of the user');
   add(rateLimit, 'list', 'list the rate limits', (all) => all.runRateLimitList);
 }

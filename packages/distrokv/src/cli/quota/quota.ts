@@ -5,18 +5,18 @@ import { parseByteSize } from '../../byte-size.ts';
 import { defaultFormat } from '../admin/endpoints.ts';
 import { textToBytes } from '../byte-text.ts';
 import { type Globals, withClient } from '../client/globals.ts';
-import { usage } from '../errors.ts';
+import { CommandError, usage } from '../errors.ts';
 import type { Host } from '../host.ts';
-import { decimalArgument } from '../kv/kv.ts';
 import { escapeBytes, goQuote } from '../output/escape.ts';
 import type { OutputRecord, RecordField } from '../output/record.ts';
+import { type UserLimitFlags, positive, userLimitsOf } from './limit-flags.ts';
 
 export interface QuotaFlags {
   readonly bytes?: string;
   readonly keys?: string;
 }
 
-export interface RateLimitFlags {
+export interface RateLimitFlags extends UserLimitFlags {
   readonly burst?: string;
 }
 
@@ -42,16 +42,33 @@ export const runQuotaRemove = (host: Host, globals: Globals, [text = '']: Words)
 
 export async function runRateLimitSet(host: Host, globals: Globals, [user = '', rate = '']: Words, flags: RateLimitFlags): Promise<void> {
   const requestsPerSecond = positive(rate, 'RATE');
-  const limit = {
-    user,
-    limits: undefined,
-    requestsPerSecond,
-    burst: flags.burst === undefined ? requestsPerSecond : positive(flags.burst, '--burst'),
-  };
+  const burst = flags.burst === undefined ? requestsPerSecond : positive(flags.burst, '--burst');
+  const named = userLimitsOf(flags);
   await change(host, globals, async (client) => {
-    const { header } = await client.setRateLimit(user, { requestsPerSecond, burst: limit.burst });
+    const { header, limit } = await setRateLimit(client, user, { requestsPerSecond, burst }, named);
     return { header, text: rateLimitLine(limit), fields: rateLimitFields(limit) };
   });
+}
+
+/** Sets the user's rate and the `named` limits, keeps its other limits, and returns the result. */
+export async function setRateLimit(
+  client: Client,
+  user: string,
+  rate: Pick<quotapb.RateLimit, 'requestsPerSecond' | 'burst'>,
+  named: Partial<quotapb.UserLimits>,
+): Promise<quotapb.QuotaChangeResponse & { readonly limit: quotapb.RateLimit }> {
+  const read = async (): Promise<quotapb.RateLimit | undefined> =>
+    (await client.listQuotas()).rateLimits.find((each) => each.user === user);
+  // Without `limits`, the request needs no new feature level.
+  const limits = Object.keys(named).length === 0 ? undefined : { ...(await read())?.limits, ...named };
+  const { header } = await client.setRateLimit(user, { ...rate, ...(limits && { limits }) });
+  const limit = (await read()) ?? { user, ...rate, limits: undefined };
+  if (limit.limits === undefined && Object.values(named).some((max) => max > 0))
+    throw new CommandError(
+      'failed',
+      'the member runs an older version, and ignored the limits on leases and watches: upgrade it, and set them again',
+    );
+  return { header, limit };
 }
 
 export const runRateLimitRemove = (host: Host, globals: Globals, [user = '']: Words): Promise<void> =>
@@ -75,8 +92,13 @@ export const runRateLimitList = (host: Host, globals: Globals): Promise<void> =>
       text: rateLimits.map(rateLimitLine).join(''),
       fields: [rowsField('RateLimits', 'rate_limits', rateLimits.map(rateLimitFields))],
     },
-    head: ['USER', 'REQUESTS PER SECOND', 'BURST'],
-    rows: rateLimits.map(({ user, requestsPerSecond, burst }) => [userName(user), requestsPerSecond, burst]),
+    head: ['USER', 'REQUESTS PER SECOND', 'BURST', 'OTHER LIMITS'],
+    rows: rateLimits.map(({ user, requestsPerSecond, burst, limits }) => [
+      userName(user),
+      requestsPerSecond,
+      burst,
+      otherLimits(limits).join(', '),
+    ]),
   }));
 
 function change(host: Host, globals: Globals, request: (client: Client) => Promise<OutputRecord>): Promise<void> {
@@ -98,13 +120,6 @@ function list(host: Host, globals: Globals, listingOf: (response: quotapb.ListQu
   });
 }
 
-/** On the wire, 0 means no limit. A user who types it probably expects the opposite, so it is rejected. */
-function positive(text: string, name: string): number {
-  const n = decimalArgument(text, name);
-  if (n === 0) throw usage(`${name} must be at least 1`);
-  return n;
-}
-
 const rowsField = (name: string, json: string, rows: RecordField[][]): RecordField => ({ name, json, value: { rows } });
 
 function quotaFields({ prefix, maxBytes, maxKeys, usedBytes, usedKeys, counting }: quotapb.Quota): RecordField[] {
@@ -118,26 +133,41 @@ function quotaFields({ prefix, maxBytes, maxKeys, usedBytes, usedKeys, counting 
   ];
 }
 
-function rateLimitFields({ user, requestsPerSecond, burst }: quotapb.RateLimit): RecordField[] {
+function rateLimitFields({ user, requestsPerSecond, burst, limits }: quotapb.RateLimit): RecordField[] {
   return [
     { name: 'User', json: 'user', value: user },
     { name: 'RequestsPerSecond', json: 'requests_per_second', value: requestsPerSecond },
     { name: 'Burst', json: 'burst', value: burst },
+    { name: 'MaxLeases', json: 'max_leases', value: limits?.maxLeases ?? 0 },
+    { name: 'MaxLeaseTTL', json: 'max_lease_ttl', value: limits?.maxLeaseTtl ?? 0 },
+    { name: 'MaxWatches', json: 'max_watches', value: limits?.maxWatches ?? 0 },
   ];
 }
 
 const quotaLine = (quota: quotapb.Quota): string =>
   `${goQuote(quota.prefix)}: size ${bytesUse(quota)}, keys ${keysUse(quota)}${countingNote(quota)}\n`;
 
-const rateLimitLine = ({ user, requestsPerSecond, burst }: quotapb.RateLimit): string =>
-  `${userName(user)}: ${requestsPerSecond} requests per second on each member, burst ${burst}\n`;
+const rateLimitLine = ({ user, requestsPerSecond, burst, limits }: quotapb.RateLimit): string =>
+  `${userName(user)}: ${requestsPerSecond} requests per second on each member, ${[`burst ${burst}`, ...otherLimits(limits)].join(', ')}\n`;
+
+function otherLimits(limits: quotapb.UserLimits | undefined): string[] {
+  const { maxLeases = 0, maxLeaseTtl = 0, maxWatches = 0 } = limits ?? {};
+  return [
+    ...(maxLeases > 0 ? [`leases ${maxLeases}`] : []),
+    ...(maxLeaseTtl > 0 ? [`lease TTL ${ttlText(maxLeaseTtl)}`] : []),
+    ...(maxWatches > 0 ? [`watches ${maxWatches}`] : []),
+  ];
+}
+
+export const ttlText = (seconds: number): string => (seconds % 3600 === 0 ? `${seconds / 3600}h` : `${seconds}s`);
 
 const userName = (user: string): string => escapeBytes(utf8(user));
 const countingNote = ({ counting }: quotapb.Quota): string => (counting ? ', still counting' : '');
-const bytesUse = ({ usedBytes, maxBytes }: quotapb.Quota): string => use(usedBytes, maxBytes, binarySize);
-const keysUse = ({ usedKeys, maxKeys }: quotapb.Quota): string => use(usedKeys, maxKeys, String);
+const bytesUse = ({ usedBytes, maxBytes }: quotapb.Quota): string => sizeUse(usedBytes, maxBytes);
+export const sizeUse = (used: number, max: number): string => use(used, max, binarySize);
+const keysUse = ({ usedKeys, maxKeys }: quotapb.Quota): string => use(usedKeys, maxKeys);
 
-function use(used: number, max: number, format: (n: number) => string): string {
+export function use(used: number, max: number, format: (n: number) => string = String): string {
   return max === 0 ? `${format(used)} (no limit)` : `${format(used)} of ${format(max)} (${Math.floor((100 * used) / max)}%)`;
 }
 
