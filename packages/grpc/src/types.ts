@@ -28,6 +28,13 @@ export interface ServerCall {
    * whole response in memory.
    */
   readonly isOnConnection?: boolean;
+  /** Whether the call's connection has response data that waits for the client to read. */
+  readonly isBacklogged?: boolean;
+  /**
+   * Sets the one listener that is called when the call has ended and the server no longer holds its response, because
+   * that was sent or the call was canceled. If that has happened already, the listener is called at once.
+   */
+  onRelease?(listener: () => void): void;
   /** The buffer pool for a response that is returned as `Encoded`, if the call is on a connection. */
   readonly memory?: MessageMemory;
   /** The timeout that the client set for the whole call, if any. */
@@ -309,7 +316,7 @@ export interface LocalCaller {
   readonly headers: HeaderList;
   /**
    * Receives an encoded response, which the caller may keep. Return false to ask the handler to pause until
-   * `LocalCall.writable` is called.
+   * `LocalCall.writable` is called. Until then, or until `LocalCall.cancel`, the response counts as unsent.
    */
   onMessage(message: Uint8Array): boolean;
   /** The handler has read this many bytes of the requests. A caller that streams requests uses it for backpressure. */

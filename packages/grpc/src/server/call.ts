@@ -21,6 +21,7 @@ export interface CallHost {
   readonly peerCommonName: string | undefined;
   readonly isOwnProcess?: boolean;
   readonly isOnConnection?: boolean;
+  readonly isBacklogged?: boolean;
   readonly deadlines: Deadlines;
   readonly maxReceiveBytes: number;
   readonly memory: BufferPool;
@@ -42,6 +43,8 @@ export abstract class Call implements ServerCall, Expirable {
   /** Whether the call has ended, because the handler completed or the call was cancelled. */
   protected done = false;
   #cancelled = false;
+  #isReleased = false;
+  #onRelease: (() => void) | undefined;
   #controller: AbortController | undefined;
   #metadata: string[] | undefined;
   #trailers: string[] | undefined;
@@ -92,6 +95,22 @@ export abstract class Call implements ServerCall, Expirable {
     return this.host.isOnConnection === true;
   }
 
+  get isBacklogged(): boolean {
+    return this.host.isBacklogged === true;
+  }
+
+  onRelease(listener: () => void): void {
+    if (this.#isReleased) listener();
+    else this.#onRelease = listener;
+  }
+
+  /** Called when the stream no longer holds any of the response. Only the first call has an effect. */
+  release(): void {
+    if (this.#isReleased) return;
+    this.#isReleased = true;
+    this.#onRelease?.();
+  }
+
   get timeoutMs(): number | undefined {
     return this.request.timeoutMs;
   }
@@ -133,6 +152,7 @@ export abstract class Call implements ServerCall, Expirable {
     this.markDone(StatusCode.cancelled);
     if (!wasDone || this.#controller !== undefined) this.#controller?.abort(CANCELLED);
     this.onCancelled(CANCELLED);
+    this.release();
   }
 
   protected abstract onCancelled(reason: GrpcError): void;
@@ -185,6 +205,7 @@ export abstract class Call implements ServerCall, Expirable {
       this.host.onUnexpectedError(error, this.path);
       this.stream.reset(ErrorCode.internalError); // The trailers exceed the client's header size limit.
     }
+    if (this.stream.queuedBytes === 0) this.release();
   }
 
   #toGrpcError(thrown: unknown): GrpcError {

@@ -21,7 +21,7 @@ import type { SharedFrames } from '../wire/shared-frames.ts';
 import { Transport, type TransportHost } from '../wire/transport.ts';
 import { errorTrailers } from '../wire/trailers.ts';
 import type { PartialRequestBudget } from './partial-request-budget.ts';
-import type { Call, CallHost } from './call.ts';
+import { Call, type CallHost } from './call.ts';
 import { Http2Exchange } from './http-exchange.ts';
 import { type CallRequest, parseRequest, trailersOnlyHeaders } from './request.ts';
 import type { AddressState } from './address-limits.ts';
@@ -206,6 +206,10 @@ export class ServerConnection implements ConnectionHandler<StreamContext>, CallH
     stream.context?.cancel();
   }
 
+  onStreamEnd({ context }: Stream<StreamContext>): void {
+    if (context instanceof Call) context.release();
+  }
+
   onWritable(stream: Stream<StreamContext>): void {
     stream.context?.onWritable();
   }
@@ -228,6 +232,10 @@ export class ServerConnection implements ConnectionHandler<StreamContext>, CallH
     this.#host.connections.delete(this);
     this.#transport.end();
     this.#host.onConnectionRemoved();
+  }
+
+  get isBacklogged(): boolean {
+    return this.#connection.queuedBytes > 0;
   }
 
   get unsentBytes(): number {

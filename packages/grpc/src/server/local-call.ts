@@ -58,11 +58,13 @@ class LocalCallHandle implements LocalCall {
   }
 
   writable(): void {
-    if (!this.#stream.closed) this.#call.onWritable();
+    this.#stream.queuedBytes = 0;
+    if (this.#stream.closed) this.#call.release();
+    else this.#call.onWritable();
   }
 
   cancel(): void {
-    if (this.#stream.closed) return;
+    if (this.#stream.closed) return this.#call.release();
     this.#stream.closed = true;
     this.#call.cancel();
   }
@@ -70,7 +72,8 @@ class LocalCallHandle implements LocalCall {
 
 class LocalStream implements Stream {
   readonly id = 0;
-  readonly queuedBytes = 0;
+  /** The bytes that the caller has taken since it asked for a pause. */
+  queuedBytes = 0;
   context: unknown = undefined;
   closed = false;
   readonly #caller: LocalCaller;
@@ -87,7 +90,12 @@ class LocalStream implements Stream {
   }
 
   sendData(bytes: Uint8Array): boolean {
-    if (this.closed) return true;
+    if (this.closed || this.#deliver(bytes)) return true;
+    this.queuedBytes += bytes.length;
+    return false;
+  }
+
+  #deliver(bytes: Uint8Array): boolean {
     if (this.#buffer?.hasPartialMessage !== true && isOneMessage(bytes)) return this.#caller.onMessage(bytes.subarray(PREFIX_BYTES));
     const buffer = (this.#buffer ??= new MessageBuffer(Infinity, { compression: 'identity' }));
     buffer.push(bytes);

@@ -3,7 +3,7 @@
 import { type Revision, compareBytes } from '@distrokv/base';
 import type { KeyIterator, Keyspace } from '@distrokv/lsm';
 import type { KeyRange } from '../key-range.ts';
-import { type KeyRecord, decodeRecord } from '../storage/record.ts';
+import { type KeyRecord, decodeRecord, valueBytesOf } from '../storage/record.ts';
 import { type Steps, type Work, afterWait } from '../steps.ts';
 import type { Gaps } from './gaps.ts';
 
@@ -46,6 +46,11 @@ export class KeyScan {
 
   get modRevision(): number {
     return this.#keys.version;
+  }
+
+  /** The length of the current key's value, which is known without reading it. */
+  get valueBytes(): number {
+    return valueBytesOf(this.#keys);
   }
 
   /** Moves to the next key and returns whether there is one, or returns steps to run before the next call. */

@@ -10,7 +10,7 @@
 // A range can be arbitrarily large, and it shares the event loop with Raft. It therefore runs in steps (steps.ts) and
 // is charged against the response size limit as it grows. `rangeChunks` streams a range in key order without holding
 // all of it in memory.
-import { EMPTY, type Revision, copyRange, isYieldForced, revision } from '@distrokv/base';
+import { EMPTY, type Revision, assert, copyRange, isYieldForced, revision } from '@distrokv/base';
 import type { KeyValue as Entry, Keyspace, PointReads } from '@distrokv/lsm';
 import { etcdserverpb as pb, type mvccpb } from '@distrokv/proto';
 import { ResponseSizeLimit, MAX_RANGE_BYTES, keyValueBytes, responseTooLarge } from '../response-size-limit.ts';
@@ -24,7 +24,7 @@ import type { Gaps } from './gaps.ts';
 import { KeyScan, type KeyScanOptions } from './key-scan.ts';
 
 /** Each time a response grows by this many bytes, the scan prunes its candidates and calls `hasRoom`. */
-const ADMISSION_CHECK_BYTES = 256 << 10;
+export const ADMISSION_CHECK_BYTES: number = 256 << 10;
 
 /** Reading a value of at least this size takes a step of its own. */
 export const LARGE_VALUE_BYTES: number = 64 << 10;
@@ -59,13 +59,16 @@ export interface RangeReadOptions extends Omit<KeyScanOptions, 'reverse'> {
   readonly valueMemory?: ValueMemory | undefined;
 }
 
+/**
+ * An admission check that is called periodically with the response's current size and number of key-value pairs.
+ * Returning false aborts the read, and a promise pauses it.
+ */
+export type RoomCheck = (bytes: number, count: number) => boolean | Promise<void>;
+
 /** The memory limits of a range read. A read that exceeds them throws `StoreLimitError`. */
 export interface RangeLimits {
   readonly room: ResponseSizeLimit;
-  /**
-   * An admission check that is called periodically with the response's current size. Returning false aborts the read.
-   */
-  readonly hasRoom?: ((bytes: number) => boolean) | undefined;
+  readonly hasRoom?: RoomCheck | undefined;
 }
 
 /**
@@ -86,6 +89,13 @@ export function readRange(kv: Keyspace, request: pb.RangeRequest, options: Range
     ? readEntryInto(options.valueMemory, reads, request.key, options)
     : readEntry(reads, request.key, options);
   return after(found, (entry) => chargeResult(resultOf(request, entry), options.room));
+}
+
+/** Returns the promise to wait for, if any. Throws `StoreLimitError` if the check aborts the read. */
+export function checkRoom(hasRoom: RoomCheck | undefined, { bytes, count }: ResponseSizeLimit): Promise<void> | undefined {
+  const verdict = hasRoom?.(bytes, count) ?? true;
+  if (verdict === false) throw responseTooLarge(bytes);
+  return verdict === true ? undefined : verdict;
 }
 
 function chargeResult(result: RangeResult, sizeLimit: ResponseSizeLimit): RangeResult {
@@ -135,7 +145,8 @@ function* scanRange(kv: Keyspace, request: pb.RangeRequest, range: KeyRange, opt
       }
       if (sizeLimit.bytes >= nextCheckBytes || isYieldForced('admission')) {
         if (fetchAll && request.limit > 0 && kvs.length > 2 * (request.limit + 1)) keepOnly(yield* pruneToLimit(request, kvs));
-        if (hasRoom?.(sizeLimit.bytes) === false) throw responseTooLarge(sizeLimit.bytes);
+        const waiting = checkRoom(hasRoom, sizeLimit);
+        if (waiting !== undefined) yield waiting;
         nextCheckBytes = sizeLimit.bytes + ADMISSION_CHECK_BYTES;
       }
       if (sizeLimit.isOver) throw responseTooLarge(sizeLimit.mostBytes);
@@ -191,6 +202,13 @@ export function isInKeyOrder(request: pb.RangeRequest): boolean {
   return request.sortTarget === pb.SortTarget.KEY && request.sortOrder !== pb.SortOrder.DESCEND && !hasFilters(request);
 }
 
+export interface ChunkOptions {
+  /** Holds the values of a chunk. The caller may reuse it once it has the chunk. */
+  readonly valueMemory?: ValueMemory | undefined;
+  /** If it is given, no value is read, and this is called with each pair and the length of its value instead. */
+  readonly measure?: ((pair: mvccpb.KeyValue, valueBytes: number) => void) | undefined;
+}
+
 /**
  * Streams a range that satisfies `isInKeyOrder`. Each chunk has at most `maxBytes`, or a single key. The return value
  * holds the last chunk.
@@ -201,9 +219,11 @@ export function* rangeChunks(
   at: Revision,
   maxBytes: number,
   { summaries, segments, gaps }: RangeCaches,
+  { valueMemory, measure }: ChunkOptions = {},
 ): RangeChunks {
   const range = keyRange(request.key, request.rangeEnd);
   if (isEmptyRange(range)) return { kvs: [], more: false, count: 0 };
+  assert(!range.single || measure === undefined, 'a single key is never measured');
   if (range.single) return yield* rangeSteps(kv, request, { at, nonBlocking: true, room: new ResponseSizeLimit(MAX_RANGE_BYTES) });
   const fetchLimit = request.countOnly ? 0 : request.limit > 0 ? request.limit : Infinity;
   let chunk: mvccpb.KeyValue[] = [];
@@ -225,16 +245,18 @@ export function* rangeChunks(
       count++;
       let valueBytes = 0;
       if (count <= fetchLimit) {
-        const record = request.keysOnly ? undefined : keys.record();
-        const found = toKeyValue(keys, isSteps(record) ? yield* record : record);
-        valueBytes = found.value.length;
-        const bytes = found.key.length + valueBytes;
+        const length = request.keysOnly ? 0 : keys.valueBytes;
+        if (measure === undefined) valueBytes = length;
+        const bytes = keys.key.length + valueBytes;
         if (chunk.length > 0 && (chunkBytes + bytes > maxBytes || (sent === 0 && chunk.length >= FIRST_CHUNK_KEYS))) {
           yield chunk;
           sent += chunk.length;
           chunk = [];
           chunkBytes = 0;
         }
+        const record = valueBytes === 0 ? undefined : keys.record();
+        const found = toKeyValue(keys, isSteps(record) ? yield* record : record, valueMemory);
+        measure?.(found, length);
         chunk.push(found);
         chunkBytes += bytes;
       }

@@ -14,12 +14,14 @@ import type { StoreCounts } from '../store-counts.ts';
 import { RangeSummaries } from './range-summaries.ts';
 import { SegmentCounts } from './segment-counts.ts';
 import {
-  LARGE_VALUE_BYTES,
+  ADMISSION_CHECK_BYTES,
+  type ChunkOptions,
   type RangeCaches,
   type RangeChunks,
   type RangeResult,
-  type RangeLimits,
+  type RoomCheck,
   type ValueMemory,
+  checkRoom,
   rangeChunks,
   rangeSteps,
   readRange,
@@ -28,7 +30,7 @@ import { type UsageByFolder, type UsageQuery, usageSteps } from './prefix-usage.
 import { RecordHead } from '../storage/record.ts';
 import type { Retention } from './retention.ts';
 import type { StoreState } from '../storage/state.ts';
-import { type Steps, type Work, after, isSteps } from '../steps.ts';
+import { type Steps, type Work, after, afterWait, isSteps } from '../steps.ts';
 import { type TxnPath, choosePath, forEachOp, onlyReads, revisionHeader, runPath } from '../txn.ts';
 import { Gaps } from './gaps.ts';
 import type { Turnover } from './turnover.ts';
@@ -121,16 +123,6 @@ export class Reads {
     return peeked;
   }
 
-  /**
-   * Returns whether the request is a cheap point read: the latest version of one key, which is absent or small, with no
-   * disk read.
-   */
-  isAtHand({ key, rangeEnd, revision: requested }: pb.RangeRequest): boolean {
-    if (rangeEnd.length > 0 || requested > 0) return false;
-    const found = this.#kv.peek(key, this.#state.revision);
-    return found === undefined || (found !== 'unread' && found.end - found.start < LARGE_VALUE_BYTES);
-  }
-
   /** Returns a size limit for one response. */
   newRoom(): ResponseSizeLimit {
     return new ResponseSizeLimit(this.#options.answerBytes);
@@ -142,7 +134,7 @@ export class Reads {
    */
   rangeSteps(
     request: pb.RangeRequest,
-    hasRoom?: RangeLimits['hasRoom'],
+    hasRoom?: RoomCheck,
     valueMemory?: ValueMemory,
   ): {
     readonly steps: Steps<RangeResult>;
@@ -168,26 +160,28 @@ export class Reads {
   rangeChunks(
     request: pb.RangeRequest,
     maxBytes: number,
+    valueMemory?: ValueMemory,
   ): { readonly chunks: RangeChunks; readonly toResponse: (result: RangeResult) => pb.RangeResponse } {
     this.checkRevision(request.revision);
     this.#options.counts.ranges++;
     const headerRevision = this.#state.revision;
     const at = request.revision > 0 ? revision(request.revision) : headerRevision;
     return {
-      chunks: rangeChunks(this.#kv, request, at, maxBytes, this.#caches),
+      chunks: rangeChunks(this.#kv, request, at, maxBytes, this.#caches, { valueMemory }),
       toResponse: (result) => responseOf(headerRevision, result),
     };
   }
 
   /**
    * Like `rangeChunks`, but returns two passes over the same keys, unaffected by later writes and compactions. It is
-   * the fallback for a `rangeSteps` read that was abandoned, so it does not count as another range.
+   * the fallback for a `rangeSteps` read that was abandoned, so it does not count as another range. Only the first pass
+   * uses `measure`.
    */
-  rangeTwice(request: pb.RangeRequest, maxBytes: number): TwoPassRange {
+  rangeTwice(request: pb.RangeRequest, maxBytes: number, { measure, valueMemory }: ChunkOptions = {}): TwoPassRange {
     this.checkRevision(request.revision);
     const headerRevision = this.#state.revision;
     const at = request.revision > 0 ? revision(request.revision) : headerRevision;
-    const passes = [0, 1].map(() => rangeChunks(this.#kv, request, at, maxBytes, this.#caches));
+    const passes = [{ measure }, { valueMemory }].map((options) => rangeChunks(this.#kv, request, at, maxBytes, this.#caches, options));
     const close = (): void => passes.forEach((chunks) => chunks.return(undefined as never));
     // The first step only opens the iterator, which pins the current state of the store.
     for (const chunks of passes) chunks.next();
@@ -236,8 +230,8 @@ export class Reads {
   }
 
   /** Runs a transaction that satisfies `isReadOnlyTxn`. All of its reads see the revision at the time of the call. */
-  readOnlyTxn(request: pb.TxnRequest): Steps<pb.TxnResponse> {
-    return this.#asOfNow((now) => after(this.#pathOf(request, now.revision), (path) => this.#readPath(path, now)));
+  readOnlyTxn(request: pb.TxnRequest, hasRoom?: RoomCheck): Steps<pb.TxnResponse> {
+    return this.#asOfNow((now) => after(this.#pathOf(request, now.revision), (path) => this.#readPath(path, now, hasRoom)));
   }
 
   /**
@@ -276,10 +270,10 @@ export class Reads {
    * Runs any transaction like `readOnlyTxn` if its compares select only reads. Otherwise returns undefined, and the
    * transaction must go through the log.
    */
-  txnIfItOnlyReads(request: pb.TxnRequest): Steps<pb.TxnResponse | undefined> {
+  txnIfItOnlyReads(request: pb.TxnRequest, hasRoom?: RoomCheck): Steps<pb.TxnResponse | undefined> {
     this.#options.checkTxn(request);
     return this.#asOfNow((now) =>
-      after(this.#pathOf(request, now.revision), (path) => (onlyReads(path) ? this.#readPath(path, now) : undefined)),
+      after(this.#pathOf(request, now.revision), (path) => (onlyReads(path) ? this.#readPath(path, now, hasRoom) : undefined)),
     );
   }
 
@@ -304,14 +298,17 @@ export class Reads {
     return choosePath({ kv: this.#kv, at, nonBlocking: NON_BLOCKING }, request);
   }
 
-  #readPath(path: TxnPath, now: Bounds): Work<pb.TxnResponse> {
+  #readPath(path: TxnPath, now: Bounds, hasRoom: RoomCheck | undefined): Work<pb.TxnResponse> {
     const at = now.revision;
     forEachOp(path, (op) => {
       if (op.case === 'requestRange') this.checkRevision(op.value.revision, now);
     });
     const sizeLimit = this.newRoom();
     const responses = runPath(path, {
-      range: (range) => this.#rangeResponse(range, at, NON_BLOCKING, sizeLimit),
+      range: (range) =>
+        afterWait(sizeLimit.bytes < ADMISSION_CHECK_BYTES ? undefined : checkRoom(hasRoom, sizeLimit), () =>
+          this.#rangeResponse(range, at, NON_BLOCKING, sizeLimit, hasRoom),
+        ),
       put: rejectWrite,
       deleteRange: rejectWrite,
     });
@@ -341,11 +338,12 @@ export class Reads {
     headerRevision: Revision,
     nonBlocking: boolean,
     sizeLimit: ResponseSizeLimit,
+    hasRoom?: RoomCheck,
   ): Work<pb.RangeResponse> {
     this.#options.counts.ranges++;
     const at = request.revision > 0 ? revision(request.revision) : headerRevision;
     const { summaries, segments, gaps } = this.#caches;
-    const result = readRange(this.#kv, request, { at, nonBlocking, room: sizeLimit, summaries, segments, gaps });
+    const result = readRange(this.#kv, request, { at, nonBlocking, room: sizeLimit, hasRoom, summaries, segments, gaps });
     return after(result, (found) => responseOf(headerRevision, found));
   }
 }

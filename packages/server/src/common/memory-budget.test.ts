@@ -27,9 +27,8 @@ test('the default budget gives the storage engine 256 MiB', () => {
     responseQueueBytes: 64 * MIB,
     inFlightBytes: 64 * MIB,
     partialRequestBytes: Infinity,
-    rangeBufferBytes: 64 * MIB,
     maxResponseBytes: 512 * MIB,
-    activeReadBytes: Infinity,
+    readBytes: 128 * MIB,
     snapshotSortBytes: 32 * MIB,
   });
 });

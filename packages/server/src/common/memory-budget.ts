@@ -41,15 +41,10 @@ export interface MemoryBudget {
   readonly peerQueueBytes: number;
   /** Responses queued on one slow client connection. Beyond this, new calls on that connection are rejected. */
   readonly responseQueueBytes: number;
-  /**
-   * All range responses that are buffered whole, plus all unsent responses. Beyond this, ranges are streamed in chunks.
-   * Encoding temporarily needs twice as much on top.
-   */
-  readonly rangeBufferBytes: number;
   /** A single response that cannot be streamed. A larger one is rejected. */
   readonly maxResponseBytes: number;
-  /** Ranges that are being read. Further reads wait for admission. */
-  readonly activeReadBytes: number;
+  /** Reads in progress and their unsent responses, of which one flow gets at most half. Further reads wait or are streamed. */
+  readonly readBytes: number;
   /** The rows that are sorted in memory at a time while an etcd snapshot is written. */
   readonly snapshotSortBytes: number;
 }
@@ -68,9 +63,8 @@ export function budgetOf(limitBytes: number = DEFAULT_MEMORY_BYTES): MemoryBudge
     partialRequestBytes: isLowered ? Math.floor(available / 4) : Infinity,
     peerQueueBytes: Math.min(MAX_PEER_QUEUE_BYTES, proposalQueueBytes),
     responseQueueBytes: proposalQueueBytes,
-    rangeBufferBytes: Math.floor(available / 8),
     maxResponseBytes: isLowered ? Math.floor(available / 3) : MAX_RANGE_BYTES,
-    activeReadBytes: isLowered ? Math.floor(available / 3) : Infinity,
+    readBytes: Math.floor(available / 4),
     snapshotSortBytes: Math.min(MAX_SNAPSHOT_SORT_BYTES, Math.floor(available / 8)),
   };
 }

@@ -8,7 +8,7 @@
 // A streaming method returns one line of JSON per response. Large responses are encoded in time slices, so that they do
 // not block the event loop.
 import type { Env } from '@distrokv/env';
-import { GrpcError, type LocalServer, StatusCode } from '@distrokv/grpc';
+import { GrpcError, type LocalCall, type LocalServer, StatusCode } from '@distrokv/grpc';
 import type { HttpHandler, HttpRequest, HttpResponse } from '../common/http-types.ts';
 import { runInSlices } from '../common/time-slices.ts';
 import { JsonToWire } from './json-to-wire.ts';
@@ -81,23 +81,25 @@ export class Gateway {
   call(method: string, body: Uint8Array, { peer, metadata }: GatewayCaller, onResponse: OnResponse): () => void {
     const { request, response } = methodSchema(method);
     let responseBytes: Uint8Array | undefined;
+    let call: LocalCall | undefined;
     const caller = {
       headers: metadata,
       onMessage: (message: Uint8Array): boolean => {
         responseBytes = message;
-        return true;
+        return !isLarge(message);
       },
       onEnd: (error: GrpcError | undefined): void => {
         if (error !== undefined || responseBytes === undefined)
           respondWithError(error ?? new GrpcError('internal', 'empty response'), onResponse);
-        else onResponse(200, isLarge(responseBytes) ? this.#streamJson(response, responseBytes) : jsonOf(response, responseBytes));
+        else if (!isLarge(responseBytes)) onResponse(200, jsonOf(response, responseBytes));
+        else onResponse(200, this.#streamJson(response, responseBytes, () => call?.writable()));
       },
     };
     try {
       const message = this.#translate(request, latin1(body));
-      const call = this.#server.callLocally(method, peer, caller);
+      call = this.#server.callLocally(method, peer, caller);
       call.send(message, true);
-      return () => call.cancel();
+      return () => call?.cancel();
     } catch (error) {
       respondWithError(error, onResponse);
       return () => undefined;
@@ -194,14 +196,18 @@ export class Gateway {
       : errorResponse(failure);
   }
 
-  async *#streamJson(schema: MessageSchema, message: Uint8Array): AsyncIterable<string> {
+  async *#streamJson(schema: MessageSchema, message: Uint8Array, onEnd: () => void): AsyncIterable<string> {
     const parts: string[] = [];
     const steps = jsonParts(schema, message, (part) => parts.push(part));
-    for (let step = steps.next(); step.done !== true; step = steps.next()) {
-      yield parts.splice(0).join('');
-      await runInSlices(this.#env, yieldOnce(), undefined);
+    try {
+      for (let step = steps.next(); step.done !== true; step = steps.next()) {
+        yield parts.splice(0).join('');
+        await runInSlices(this.#env, yieldOnce(), undefined);
+      }
+      yield parts.join('');
+    } finally {
+      onEnd();
     }
-    yield parts.join('');
   }
 }
 

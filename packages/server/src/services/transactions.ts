@@ -4,20 +4,22 @@
 // read-only transactions, and also those whose compares select a branch without writes, such as a failed
 // compare-and-swap. The member predicts the branch from its local state. If the prediction is a read, it evaluates the
 // compares again after a read barrier. A wrong prediction therefore costs time but never changes the result.
+import type { ServerCall } from '@distrokv/grpc';
 import { BorrowedTxn, isReadOnlyTxn, isSteps, leasesOf, owned } from '@distrokv/mvcc';
 import type { etcdserverpb as pb } from '@distrokv/proto';
 import type { Principal } from '../auth/principal.ts';
-import type { WaitingCall } from './admission/controller.ts';
+import { type Read, type ReadMemory, heapBytesOf } from './admission/read-queue.ts';
 import type { ServiceContext } from './context.ts';
 import { kvRows } from './pipeline/methods.ts';
 import { authorize } from './pipeline/policy.ts';
+import { txnEncodingCost } from './read/encode.ts';
 
 /** The store's response, whose header has only the revision. */
 type TxnResult = pb.TxnResponse | Promise<pb.TxnResponse>;
 
 interface PendingTxn {
   readonly request: pb.TxnRequest;
-  readonly call: WaitingCall;
+  readonly call: ServerCall;
   readonly principal: Principal | undefined;
 }
 
@@ -29,13 +31,22 @@ export class Transactions {
   }
 
   /** `request` may be borrowed. If it is read-only, the chain has passed the read barrier. */
-  run(request: pb.TxnRequest, call: WaitingCall, principal: Principal | undefined): TxnResult {
-    const { admission, store } = this.#context;
-    if (isReadOnlyTxn(request)) return admission.run(store.reads.readOnlyTxn(request), call);
+  run(request: pb.TxnRequest, call: ServerCall, principal: Principal | undefined): TxnResult {
+    if (isReadOnlyTxn(request)) return this.#context.admission.reads.admit('scan', request, call, this.#read, this.#readLater);
     const txn = { request, call, principal };
     if (!this.#mayUseLeases(request, principal)) return this.#propose(txn);
     return request instanceof BorrowedTxn ? this.#compareAndSwap(txn, request) : this.#predictBranch(txn);
   }
+
+  readonly #read: Read<pb.TxnRequest, pb.TxnResponse> = (request, call, memory) => {
+    const { admission, store } = this.#context;
+    return held(admission.run(store.reads.readOnlyTxn(request, roomIn(memory)), call), memory);
+  };
+
+  readonly #readLater: Read<pb.TxnRequest, pb.TxnResponse> = (request, call, memory) => {
+    authorize(this.#context, kvRows.txn, request, call);
+    return this.#read(request, call, memory);
+  };
 
   /** Permission to use a lease is required even if the selected branch does not use it. If in doubt, the log decides. */
   #mayUseLeases(request: pb.TxnRequest, principal: Principal | undefined): boolean {
@@ -71,17 +82,32 @@ export class Transactions {
 
   /** The caller must have established that the local state is current. */
   #readOrPropose(txn: PendingTxn): TxnResult {
-    const { admission, store } = this.#context;
-    const { request, call } = txn;
-    const principal = authorize(this.#context, kvRows.txn, request, call);
-    if (!this.#mayUseLeases(request, principal)) return this.#propose(txn);
-    const read = admission.run(store.reads.txnIfItOnlyReads(request), call);
+    const read = this.#context.admission.reads.admit('scan', txn.request, txn.call, this.#tryRead, this.#tryRead);
     return read instanceof Promise ? read.then((response) => response ?? this.#propose(txn)) : (read ?? this.#propose(txn));
   }
+
+  /** Returns undefined if the transaction must go through the log. */
+  readonly #tryRead: Read<pb.TxnRequest, pb.TxnResponse | undefined> = (request, call, memory) => {
+    const { admission, store } = this.#context;
+    if (!this.#mayUseLeases(request, authorize(this.#context, kvRows.txn, request, call))) return held(undefined, memory);
+    return held(admission.run(store.reads.txnIfItOnlyReads(request, roomIn(memory)), call), memory);
+  };
 
   #propose({ request, call, principal }: PendingTxn): TxnResult {
     return this.#context.replica.propose({ kind: 'txn', request }, principal, call);
   }
+}
+
+function roomIn(memory: ReadMemory): (bytes: number, count: number) => Promise<void> | true {
+  return (bytes, count) => memory.grow(heapBytesOf(bytes, count));
+}
+
+/** Reports the final size of a response. One with too many pairs to have a cost has reported it while it was read. */
+function held<T extends pb.TxnResponse | undefined>(read: T | Promise<T>, memory: ReadMemory): T | Promise<T> {
+  if (read instanceof Promise) return read.then((response) => held(response, memory));
+  const cost = read === undefined ? 0 : txnEncodingCost(read);
+  if (cost !== Infinity) memory.hold(cost);
+  return read;
 }
 
 /**

@@ -1,18 +1,19 @@
 // The read path of a Range request, after the chain has passed the read barrier and authorized it:
 //
-// 1. Admit. The admission controller lets the read start now, or queues it until memory is available. A queued read is
+// 1. Admit. The admission controller lets the read start now, or queues it until its turn. A queued read is
 //    authorized again, so that permissions are checked against the same state that is read.
 // 2. Read. The store produces the result in steps, which run in time slices.
-// 3. Encode. A large response is encoded in time slices too. One that exceeds the buffer budget is streamed in chunks.
+// 3. Encode. A large response is encoded in time slices too. One that exceeds its share of memory is streamed in chunks.
 //
 // Each stage returns a promise only if it has to wait. Async functions would add a fifth to the cost of reading a
 // single key.
 import { Histogram, exponentialBounds } from '@distrokv/base';
-import type { ServerCall } from '@distrokv/grpc';
-import { StoreLimitError } from '@distrokv/mvcc';
+import type { ChunkedResponse, EncodedMessage, ServerCall } from '@distrokv/grpc';
+import { StoreLimitError, isInKeyOrder } from '@distrokv/mvcc';
 import type { etcdserverpb as pb } from '@distrokv/proto';
-import { type ServiceContext, header, statusOf } from '../context.ts';
-import type { AdmissionController, AdmittedRead, BufferReservation, RangeReply } from '../admission/controller.ts';
+import { type ServiceContext, header } from '../context.ts';
+import type { AdmissionController } from '../admission/controller.ts';
+import { type Read, type ReadMemory, heapBytesOf } from '../admission/read-queue.ts';
 import { chunkedRange } from './chunked-range.ts';
 import { encodeRange } from './encode-range.ts';
 import { encodingCost, isSmall } from './encode.ts';
@@ -21,6 +22,14 @@ import { kvRows } from '../pipeline/methods.ts';
 import { authorize } from '../pipeline/policy.ts';
 
 const LATENCY_BOUNDS = exponentialBounds(0.0001, 2, 20);
+/** What a streamed response holds while it waits for its client: the stream's queue and a chunk. */
+const STREAMED_BYTES = 3 << 19;
+
+/** A range response as an object, as bytes that are already encoded, or as a stream of chunks. */
+type RangeReply = pb.RangeResponse | EncodedMessage | ChunkedResponse;
+
+/** See `Reads.rangeSteps`. */
+type RoomCheck = (bytes: number, count: number) => boolean | Promise<void>;
 
 export class RangePipeline {
   /** Seconds spent in the read stage, by outcome. */
@@ -37,62 +46,57 @@ export class RangePipeline {
   }
 
   serve(request: pb.RangeRequest, call: ServerCall): RangeReply | Promise<RangeReply> {
-    return this.#admission.admitRead(request, call, this.#readAndEncode, this.#readLater);
+    return this.#admission.reads.admit(request.rangeEnd.length === 0 ? 'point' : 'scan', request, call, this.#readAndEncode, this.#readLater);
   }
 
-  readonly #readAndEncode: AdmittedRead = (request, call) => {
-    const buffer = this.#admission.reserveBuffer(request, call);
+  readonly #readAndEncode: Read<pb.RangeRequest, RangeReply> = (request, call, memory) => {
+    const isScan = request.rangeEnd.length > 0;
     // Only a response that is sent on a connection is certain to be encoded.
     const arena = call.isOnConnection === true ? new ValueArena() : undefined;
-    if (buffer !== undefined) return this.#bufferOrStream(request, call, buffer, arena);
-    const result = this.#read(request, call, undefined, arena);
-    return result instanceof Promise ? result.then((response) => this.#encode(response, call, arena)) : this.#encode(result, call, arena);
+    if (isScan && arena !== undefined && isInKeyOrder(request)) return this.#bufferOrStream(request, call, memory, arena);
+    const hasRoom = isScan ? (bytes: number, count: number) => memory.grow(heapBytesOf(bytes, count)) : undefined;
+    const result = this.#read(request, call, hasRoom, arena, false);
+    return result instanceof Promise
+      ? result.then((response) => this.#encode(response, call, memory, arena))
+      : this.#encode(result, call, memory, arena);
   };
 
-  /** A read that was queued runs after the handler has returned, so it converts its errors itself. */
-  readonly #readLater: AdmittedRead = async (request, call) => {
-    try {
-      authorize(this.#context, kvRows.range, request, call);
-      return await this.#readAndEncode(request, call);
-    } catch (error) {
-      throw statusOf(this.#context, error);
-    }
+  readonly #readLater: Read<pb.RangeRequest, RangeReply> = (request, call, memory) => {
+    authorize(this.#context, kvRows.range, request, call);
+    return this.#readAndEncode(request, call, memory);
   };
 
-  async #bufferOrStream(
-    request: pb.RangeRequest,
-    call: ServerCall,
-    buffer: BufferReservation,
-    arena: ValueArena | undefined,
-  ): Promise<RangeReply> {
+  async #bufferOrStream(request: pb.RangeRequest, call: ServerCall, memory: ReadMemory, arena: ValueArena): Promise<RangeReply> {
+    const hasRoom: RoomCheck = (bytes, count) => memory.tryHold(heapBytesOf(bytes, count));
     try {
-      return await this.#encode(await this.#read(request, call, buffer, arena), call, arena);
+      return await this.#encode(await this.#read(request, call, hasRoom, arena, true), call, memory, arena);
     } catch (error) {
       if (!(error instanceof StoreLimitError)) throw error;
+      arena.release();
+      memory.hold(STREAMED_BYTES);
       return chunkedRange(this.#context, request, call);
-    } finally {
-      buffer.release();
     }
   }
 
   #read(
     request: pb.RangeRequest,
     call: ServerCall,
-    buffer: BufferReservation | undefined,
+    hasRoom: RoomCheck | undefined,
     arena: ValueArena | undefined,
+    canStream: boolean,
   ): pb.RangeResponse | Promise<pb.RangeResponse> {
     const { env, store } = this.#context;
     const startedMs = env.clock.monotonicMs();
     try {
-      const { steps, toResponse } = store.reads.rangeSteps(request, buffer?.resize, arena);
+      const { steps, toResponse } = store.reads.rangeSteps(request, hasRoom, arena);
       const result = this.#admission.run(steps, call);
       if (!(result instanceof Promise)) return this.#succeeded(toResponse(result), startedMs);
       return result.then(
         (found) => this.#succeeded(toResponse(found), startedMs),
-        (error: unknown) => this.#failed(error, startedMs, buffer),
+        (error: unknown) => this.#failed(error, startedMs, canStream),
       );
     } catch (error) {
-      return this.#failed(error, startedMs, buffer);
+      return this.#failed(error, startedMs, canStream);
     }
   }
 
@@ -101,17 +105,20 @@ export class RangePipeline {
     return { header: header(this.#context, storeHeader?.revision ?? 0), kvs, more, count };
   }
 
-  #failed(error: unknown, startedMs: number, buffer: BufferReservation | undefined): never {
-    const willBeStreamed = buffer !== undefined && error instanceof StoreLimitError;
+  #failed(error: unknown, startedMs: number, canStream: boolean): never {
+    const willBeStreamed = canStream && error instanceof StoreLimitError;
     this.latency[willBeStreamed ? 'succeeded' : 'failed'].observe((this.#context.env.clock.monotonicMs() - startedMs) / 1000);
     throw error;
   }
 
-  #encode(response: pb.RangeResponse, call: ServerCall, arena: ValueArena | undefined): RangeReply | Promise<RangeReply> {
+  #encode(response: pb.RangeResponse, call: ServerCall, memory: ReadMemory, arena: ValueArena | undefined): RangeReply | Promise<RangeReply> {
     const { kvs } = response;
+    const cost = encodingCost(kvs);
+    // A response with too many pairs to have a cost has reported its size while it was read.
+    if (cost !== Infinity) memory.hold(cost);
     const isOneStep = kvs.length < 2 || isSmall(kvs);
     if (!isOneStep) return this.#encodeInSteps(response, call, arena);
-    const admitted = this.#admission.admitResponse(response, encodingCost(kvs), call);
+    const admitted = this.#admission.admitResponse(response, cost, call);
     if (arena?.isEmpty !== false) return admitted;
     return admitted instanceof Promise
       ? admitted.then(() => this.#encodeInSteps(response, call, arena))

@@ -1,12 +1,15 @@
-// The RangeStream call, which returns a range as a sequence of messages of bounded size. Each message is admitted and
-// encoded like a Range response. While a stream waits for its client, it holds no reservation, and so delays no one.
+// The RangeStream call, which returns a range as a sequence of messages of bounded size. Each message is encoded like
+// a Range response. Only the start of a stream waits for admission, so a stream that is being read never waits for one
+// that is not.
 import type { Encoded, ServerStream } from '@distrokv/grpc';
 import type { Steps } from '@distrokv/mvcc';
 import { etcdserverpb as pb, type mvccpb } from '@distrokv/proto';
+import { type ReadMemory, heapBytesOf } from '../admission/read-queue.ts';
 import { type ServiceContext, withHeader } from '../context.ts';
 import { kvRows } from '../pipeline/methods.ts';
 import { authorize } from '../pipeline/policy.ts';
 import { encodeRange } from './encode-range.ts';
+import { ValueArena } from './value-arena.ts';
 
 type RangeStream = ServerStream<pb.RangeRequest, Encoded>;
 /** Steps that also yield chunks. The result is the last chunk, with the header, `count` and `more` of the range. */

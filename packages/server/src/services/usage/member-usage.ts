@@ -31,7 +31,7 @@ export function memberUsageHandlers(context: ServiceContext): Omit<ServiceHandle
  * Returns the parts that `memory-budget.ts` defines. The limit of `peers` applies per peer, and that of `answers` per
  * connection.
  */
-export function budgetParts({ config, engine, store, replica, peers, traffic }: ServiceContext): pb.MemoryPart[] {
+export function budgetParts({ admission, config, engine, store, replica, peers, traffic }: ServiceContext): pb.MemoryPart[] {
   const budget = budgetOf(config.memoryLimitBytes);
   const { memoryBytes, memoryLimitBytes } = engine.stats();
   const { recentBytes, waitingBytes } = replica.memory;
@@ -42,7 +42,7 @@ export function budgetParts({ config, engine, store, replica, peers, traffic }: 
     part('proposals', waitingBytes + replica.proposer.queues.queuedBytes, budget.proposalQueueBytes),
     part('peers', queuedBytes, budget.peerQueueBytes),
     part('requests', traffic.partialRequestBytes(), budget.partialRequestBytes),
-    part('lists', traffic.rangeBufferBytes, budget.rangeBufferBytes),
+    part('lists', admission.reads.runningBytes, budget.readBytes),
     part('answers', traffic.unsentBytes(), budget.responseQueueBytes),
     part('engine', memoryBytes, memoryLimitBytes),
   ];
