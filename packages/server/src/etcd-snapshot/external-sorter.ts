@@ -3,7 +3,8 @@
 // all rows fit in one run.
 import { assert, partitionPoint } from '@distrokv/base';
 import type { Env, File } from '@distrokv/env';
-import { append, removeGradually } from '../common/files.ts';
+import { removeGradually } from '../common/files.ts';
+import { Appender } from './appender.ts';
 
 /** The maximum and initial sizes of the in-memory buffer. */
 const RUN_BYTES = 32 << 20;
@@ -11,8 +12,6 @@ const INITIAL_BYTES = 64 << 10;
 /** During the merge, the read buffers of all runs share the memory of one run, within these limits per buffer. */
 const MIN_WINDOW_BYTES = 4 << 10;
 const MAX_WINDOW_BYTES = 256 << 10;
-/** A run is written in chunks of this size. */
-const CHUNK_BYTES = 1 << 20;
 /** The row header: key size (4 bytes), value size (4) and order (8). */
 const HEADER_BYTES = 16;
 
@@ -129,18 +128,14 @@ export class ExternalSorter {
     this.#file ??= await env.fs.open(path, 'create');
     const file = this.#file;
     const start = file.size();
-    const chunk = Buffer.allocUnsafe(CHUNK_BYTES);
-    let length = 0;
+    const appender = new Appender(file);
     for (const row of this.#sortedRows()) {
       const end = row + HEADER_BYTES + this.#bytes.readUInt32LE(row) + this.#bytes.readUInt32LE(row + 4);
-      if (length + end - row > chunk.length) {
-        await append(file, chunk.subarray(0, length));
-        length = 0;
-      }
-      if (end - row > chunk.length) await append(file, this.#bytes.subarray(row, end));
-      else length += this.#bytes.copy(chunk, length, row, end);
+      this.#bytes.copy(appender.reserve(end - row), 0, row, end);
+      const wait = appender.flushIfFull();
+      if (wait !== undefined) await wait;
     }
-    await append(file, chunk.subarray(0, length));
+    await appender.flush();
     this.#runs.push({ start, end: file.size() });
     this.#rows = [];
     this.#length = 0;

@@ -35,7 +35,7 @@ export const AUTH_REVISION = 'authRevision';
 /** The key in the `distrokv` bucket whose value is a `QuotaSettings` message. A restore counts the usage again. */
 export const QUOTA_SETTINGS = 'quotas';
 
-const PUT_KEY_BYTES = 17;
+export const PUT_KEY_BYTES = 17;
 const UNDERSCORE = 0x5f;
 const TOMBSTONE = 0x74;
 

@@ -28,7 +28,8 @@ test('the rows of a snapshot match the history of the store, in order', async ()
       const success: pb.RequestOp[] = [];
       for (const key of keys) {
         const isDeletion = liveKeys.has(key) && random.chance(0.3);
-        const value = 'x'.repeat(random.below(40));
+        // Values of about a page or more bypass the sort.
+        const value = `${index}`.padEnd(random.chance(0.2) ? random.between(4000, 4100) * random.between(1, 8) : random.below(40), key);
         expected.push(`${index + 1}/${success.length} ${key} ${isDeletion ? 'deleted' : value}`);
         success.push(isDeletion ? del(key) : put(key, value));
         if (isDeletion) liveKeys.delete(key);

@@ -1,26 +1,30 @@
 // Writes an etcd snapshot from a checkpoint of the storage engine.
 //
 // An etcd snapshot is a bbolt file followed by its SHA-256. DistroKV does not store data in bbolt, so the file is
-// generated: the puts are sorted by revision, which is etcd's row order, and streamed into a B+ tree in one pass.
+// generated: the puts are sorted by revision, which is etcd's row order, and streamed into a B+ tree in one pass. Large
+// values bypass the sort: they are written as they are read, and only references to their leaves are sorted.
+//
 // `etcdutl snapshot restore` turns the file into an etcd member, and `distrokv snapshot restore` into a DistroKV
 // member. The file is compatible with etcd 3.4 to 3.7, because it omits the membership, which a restore recreates.
 import { createHash } from 'node:crypto';
-import { utf8 } from '@distrokv/base';
+import { ensureCapacity, utf8 } from '@distrokv/base';
 import type { Env, File } from '@distrokv/env';
 import { type AuthRecords, type ExportedState, ReplicatedState, exportState, isAuthConfigured, openStoreEngine } from '@distrokv/mvcc';
 import { authpb, leasepb, mvccpb, quotapb } from '@distrokv/proto';
-import { BoltWriter } from './bolt/writer.ts';
+import { BoltWriter, needsOwnLeaf } from './bolt/writer.ts';
 import { removeIfExists } from '../common/files.ts';
 import {
   AUTH_ENABLED,
   AUTH_REVISION,
   type BucketName,
   FINISHED_COMPACTION,
+  PUT_KEY_BYTES,
   QUOTA_SETTINGS,
   SCHEDULED_COMPACTION,
   STORAGE_VERSION_KEY,
   bucketNames,
   encodeRowKey,
+  readNumber,
   writeNumber,
 } from './schema.ts';
 import { rowsInRevisionOrder } from './revision-order.ts';
@@ -31,6 +35,8 @@ const BLOCK_CACHE_BYTES = 8 << 20;
 /** Nothing is written to the checkpoint, so the memtable can be tiny. */
 const MEMTABLE_BYTES = 64 << 10;
 const HASH_CHUNK_BYTES = 1 << 20;
+/** A reference to a leaf is this byte, with which no protobuf message starts, and the page ID in 8 bytes. */
+const LEAF_REFERENCE = 0;
 /** etcd 3.4 and 3.5 ignore the storage version, 3.7 upgrades this one, and 3.6 would refuse a later one. */
 const VERSION_ROW: Row = [utf8(STORAGE_VERSION_KEY), utf8('3.6.0')];
 
@@ -106,13 +112,25 @@ async function writeKeys(
   { env, path, sortBytes, pause }: Omit<WriteEtcdSnapshotOptions, 'checkpoint'>,
 ): Promise<void> {
   const sorter = new ExternalSorter({ env, path, by: 'numbers', runBytes: sortBytes });
+  let scratch: Uint8Array = new Uint8Array(0);
+  const borrow = (bytes: number): Uint8Array => (scratch = ensureCapacity(scratch, 0, bytes)).subarray(0, bytes);
+  const reference = Buffer.alloc(9, LEAF_REFERENCE);
+  // The sub-revision is known only after the sort. It is 0 except in a transaction with several changes.
+  const firstKeyOf = (revision: number): Buffer => encodeRowKey({ revision, subRevision: 0, isDeletion: false });
   try {
     for (const kv of contents.puts) {
-      const wait = sorter.add(kv.key, kv.modRevision, mvccpb.KeyValue.encode(kv)) ?? pause();
+      const value = mvccpb.KeyValue.encode(kv, 0, borrow);
+      const isLarge = needsOwnLeaf(PUT_KEY_BYTES, value.length);
+      if (isLarge) writeNumber(reference, writer.writeLeaf(firstKeyOf(kv.modRevision), value), 1);
+      const wait = sorter.add(kv.key, kv.modRevision, isLarge ? reference : value) ?? writer.flushIfFull() ?? pause();
       if (wait !== undefined) await wait;
     }
     for (const row of rowsInRevisionOrder(sorter.sorted(), contents.changes)) {
-      const wait = writer.put(encodeRowKey(row), row.value) ?? pause();
+      const key = encodeRowKey(row);
+      const { value } = row;
+      const isLarge = value[0] === LEAF_REFERENCE;
+      const wait =
+        (isLarge ? writer.putLeaf(key, readNumber(Buffer.from(value), 1), firstKeyOf(row.revision)) : writer.put(key, value)) ?? pause();
       if (wait !== undefined) await wait;
     }
   } finally {

@@ -20,10 +20,10 @@ import type { ServiceHandlers } from './pipeline/chain.ts';
 export const ETCD_API_VERSION = '3.7.4';
 export const STORAGE_VERSION = '3.7.0';
 
-/** The snapshot bytes per message. Smaller messages have more overhead in total. */
-const BLOB_BYTES = 128 << 10;
+/** The snapshot bytes per message. Each one waits for a read on the thread pool, and for an iteration of the event loop. */
+const BLOB_BYTES = 512 << 10;
 /** The rate limit for sending a snapshot, which shares the event loop with client writes. */
-const SNAPSHOT_BYTES_PER_SECOND = 64 << 20;
+const SNAPSHOT_BYTES_PER_SECOND = 256 << 20;
 const HASH_BYTES = 32;
 
 export function maintenanceHandlers(

@@ -10,7 +10,7 @@ interface Level {
   bytes: number;
 }
 
-/** Allocates a zero-filled page and returns it with its page ID. */
+/** Allocates a zero-filled page and returns it with its page ID. It must be filled before the next call. */
 export type AllocatePage = () => { readonly page: Buffer; readonly id: number };
 
 export class BranchBuilder {
