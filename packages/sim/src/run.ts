@@ -105,6 +105,7 @@ export async function runPlan(plan: Plan, { keepsLines = false, record }: RunOpt
       for (const { recover } of features) await recover?.();
     };
     const core = await new LivenessPhase({ world, plan, clients: workload.clients, nemesis, onRecovered }).run();
+    for (const { finish } of features) await finish?.();
     await workload.finish(core);
 
     verdict = await checkHistory(observations, { world, plan, core, stableSinceMs: startMs + plan.durationMs + ELECTION_MS });

@@ -6,6 +6,8 @@ export type CheckerName =
   | 'backup'
   | 'derived-state'
   | 'exactly-once'
+  | 'fairness'
+  | 'revocation'
   | 'history'
   | 'feature-level'
   | 'rate-limit'

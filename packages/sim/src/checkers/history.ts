@@ -61,7 +61,7 @@ export async function checkHistory(
   });
   const { operations } = observations.history;
   // This checker does not trust the log, but needs every write to be in its history and every revision to be readable.
-  if (!plan.api && store.state.compactRevision <= 0)
+  if (!plan.api && !plan.features.includes('tenants') && store.state.compactRevision <= 0)
     await checkRevisionOrder(operations, store.state.revision, (revision) => keysAt(world, machine, revision));
   return { apiCalls: calls, watchEvents: events, undecided: checkRegisters(operations).undecided };
 }

@@ -4,6 +4,7 @@ import { authpb, etcdserverpb as pb } from '@distrokv/proto';
 import { pick } from '../random-choice.ts';
 import { expectDenied } from '../workload/access-probes.ts';
 import { untilHealthy, untilLeader } from '../world/health.ts';
+import type { World } from '../world/world.ts';
 import type { Feature } from './feature.ts';
 
 /** The user of the workload. */
@@ -12,24 +13,27 @@ const PASSWORD = 'correct horse';
 const PROBE_PERIOD_MS = 200;
 
 export const auth: Feature = ({ world, random }) => ({
-  async setUp() {
-    const { channel } = await untilLeader(world);
-    const { userAdd, roleAdd, userGrantRole, roleGrantPermission, authEnable } = pb.Auth.methods;
-    for (const name of ['root', USER]) {
-      await channel.unary(userAdd, pb.AuthUserAddRequest.create({ name, password: PASSWORD }));
-      await channel.unary(roleAdd, { name });
-      await channel.unary(userGrantRole, { user: name, role: name });
-    }
-    const perm = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0), permType: authpb.PermissionType.READWRITE };
-    await channel.unary(roleGrantPermission, { name: USER, perm });
-    await channel.unary(authEnable, {});
-    world.operator.credentials = { name: 'root', password: PASSWORD };
-    world.user.credentials = { name: USER, password: PASSWORD };
-    // A member cannot enforce authentication until it has applied the entry that enables it.
-    await untilHealthy(world);
-  },
+  setUp: () => enableAuthentication(world),
 
   async run() {
     for (; !world.isHealing; await world.sleep(PROBE_PERIOD_MS)) world.spawn(() => expectDenied(world, pick(random, world.machines)));
   },
 });
+
+/** Adds root and `USER`, and gives their credentials to the world's sessions. */
+export async function enableAuthentication(world: World): Promise<void> {
+  const { channel } = await untilLeader(world);
+  const { userAdd, roleAdd, userGrantRole, roleGrantPermission, authEnable } = pb.Auth.methods;
+  for (const name of ['root', USER]) {
+    await channel.unary(userAdd, pb.AuthUserAddRequest.create({ name, password: PASSWORD }));
+    await channel.unary(roleAdd, { name });
+    await channel.unary(userGrantRole, { user: name, role: name });
+  }
+  const perm = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0), permType: authpb.PermissionType.READWRITE };
+  await channel.unary(roleGrantPermission, { name: USER, perm });
+  await channel.unary(authEnable, {});
+  world.operator.credentials = { name: 'root', password: PASSWORD };
+  world.user.credentials = { name: USER, password: PASSWORD };
+  // A member cannot enforce authentication until it has applied the entry that enables it.
+  await untilHealthy(world);
+}

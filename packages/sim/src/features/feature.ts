@@ -24,6 +24,8 @@ export interface FeatureHooks {
   readonly run?: () => Promise<void>;
   /** Runs when the healed majority has a leader. */
   readonly recover?: () => Promise<void>;
+  /** Waits until the feature's own clients have stopped. */
+  readonly finish?: () => Promise<void>;
   /** Runs after the clients have finished. `core` has the healed members, and the first of them is a voter. */
   readonly check?: (core: readonly Machine[]) => Promise<void> | void;
 }

@@ -16,6 +16,7 @@ const CHANCES = {
   audit: 0.25,
   'held-level': 0.15,
   sdk: 0.15,
+  tenants: 0.2,
 } as const;
 
 export type FeatureName = keyof typeof CHANCES;
@@ -24,7 +25,9 @@ export const FEATURE_NAMES = Object.keys(CHANCES) as readonly FeatureName[];
 
 export function drawFeatures(seed: number): FeatureName[] {
   const random = seededRandom(seed + 0.4375 * 2 ** 32);
-  return FEATURE_NAMES.filter((name) => random.chance(CHANCES[name]));
+  const drawn = FEATURE_NAMES.filter((name) => random.chance(CHANCES[name]));
+  // Tenants are users, so they exist only under authentication.
+  return drawn.filter((name) => name !== 'tenants' || drawn.includes('auth'));
 }
 
 /** Names a pair, whatever its order. */

@@ -8,6 +8,7 @@ import { heldLevel } from './held-level.ts';
 import { lowSpace } from './low-space.ts';
 import type { FeatureName } from './names.ts';
 import { rateLimits } from './rate-limits.ts';
+import { tenants } from './tenants.ts';
 
 /** The feature only selects the transport or adds to the scripts, and the general checkers cover it. */
 const partOfPlan: Feature = () => ({});
@@ -20,6 +21,7 @@ export const FEATURES: Readonly<Record<FeatureName, Feature>> = {
   sdk: partOfPlan,
   'auto-membership': autoMembership,
   auth,
+  tenants,
   'rate-limits': rateLimits,
   'low-space': lowSpace,
   audit,

@@ -15,6 +15,7 @@ import { membershipMutations } from './mutations-membership.ts';
 import { coordinationMutations } from './mutations-coordination.ts';
 import { settleMutations } from './mutations-settle.ts';
 import { featureMutations } from './mutations-features.ts';
+import { tenantMutations } from './mutations-tenants.ts';
 import { yieldMutations } from './mutations-yield.ts';
 
 /**
@@ -319,4 +320,5 @@ export const mutations: readonly Mutation[] = [
   ...membershipMutations,
   ...settleMutations,
   ...featureMutations,
+  ...tenantMutations,
 ];

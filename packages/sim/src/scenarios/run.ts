@@ -14,6 +14,7 @@
 // - leadership.ts: clients notice neither one slow disk nor, for long, a crashed leader, and the preferred member leads.
 // - low-space.ts: automatic history compaction prevents rejected writes, and keeps the last hour.
 // - membership.ts: automatic membership loses no write, never forms a second cluster, and converges.
+// - tenants.ts: a careless tenant neither fails nor delays a quiet one, and a revoked watch ends.
 //
 // The world checks Raft's invariants and every fail-stop, and at the end each member's derived state is checked.
 import { seededRandom } from '@distrokv/base';
@@ -32,6 +33,7 @@ import { lowSpaceScenario } from './low-space.ts';
 import { standbyScenario } from './standby.ts';
 import { autoRecoveryScenario, membershipScenario } from './membership.ts';
 import { repairScenario } from './repair.ts';
+import { tenantsScenario } from './tenants.ts';
 import { burstAfterStallScenario, largeRequestsScenario, silentConnectionsScenario, slowDiskLeasesScenario } from './stress.ts';
 
 export type ScenarioName =
@@ -53,7 +55,8 @@ export type ScenarioName =
   | 'backup-weeks'
   | 'standby'
   | 'low-space'
-  | 'membership';
+  | 'membership'
+  | 'tenants';
 
 const SCENARIOS: Readonly<Record<ScenarioName, (cluster: World) => Promise<void>>> = {
   access: accessScenario,
@@ -75,6 +78,7 @@ const SCENARIOS: Readonly<Record<ScenarioName, (cluster: World) => Promise<void>
   standby: standbyScenario,
   'low-space': lowSpaceScenario,
   membership: membershipScenario,
+  tenants: tenantsScenario,
 };
 
 export const SCENARIO_NAMES = Object.keys(SCENARIOS) as readonly ScenarioName[];
@@ -105,6 +109,7 @@ export function scenarioOf(seed: number): ScenarioName | undefined {
   if (seed % 100 === 29) return 'audit';
   if (seed % 100 === 46) return 'standby';
   if (seed % 100 === 51) return 'membership';
+  if (seed % 200 === 72) return 'tenants';
   if (seed % 200 === 82) return 'low-space';
   if (seed % 200 === 112) return 'slow-disk';
   if (seed % 200 === 114) return 'crashed-leader';
@@ -127,7 +132,7 @@ export async function runScenario(name: ScenarioName, seed: number, keepsLines =
     usesGrpc: true,
     yields,
     keepsLines,
-    socketDelayMs: name === 'large-requests' ? 0.01 : 1,
+    socketDelayMs: name === 'large-requests' || name === 'tenants' ? 0.01 : 1,
   });
   await world.run(async () => {
     await SCENARIOS[name](world);

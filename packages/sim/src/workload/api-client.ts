@@ -15,6 +15,7 @@ import {
   drawWrite,
 } from '../api/draw-calls.ts';
 import type { Machine } from '../world/machine.ts';
+import type { Session } from '../world/session.ts';
 import { Violation } from '../violation.ts';
 import type { World } from '../world/world.ts';
 import type { ApiAction, ApiScript } from './api-scripts.ts';
@@ -62,11 +63,12 @@ export class ApiClient {
     }
   }
 
-  async send(call: Call, machine: Machine, timeoutMs: number): Promise<ApiHistoryEntry> {
+  /** By default, the call is made as root if it requires that, and otherwise as the workload's user. */
+  async send(call: Call, machine: Machine, timeoutMs: number, as?: Session): Promise<ApiHistoryEntry> {
     const { time, trace } = this.#world;
     const entry = this.#history.begin(call, time.monotonicMs());
     trace.note(this.name, `request to ${machine.name}: ${describeCall(call)}`);
-    const session = ROOT_CALLS.includes(call.kind) ? this.#world.operator : this.#world.user;
+    const session = as ?? (ROOT_CALLS.includes(call.kind) ? this.#world.operator : this.#world.user);
     const read = (): Promise<void> => time.timers.sleep(READ_MS);
     const running = machine.process?.running;
     const result = await callMember(session, machine, timeoutMs, (options) => invoke(machine.channel, call, { ...options, read }));
