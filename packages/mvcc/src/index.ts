@@ -20,7 +20,7 @@ export { ReplicatedState } from './state/replicated-state.ts';
 export * from './errors.ts';
 export { LEVEL, LEVELS, OWN_LEVEL } from './feature-levels.ts';
 export { MAX_RANGE_BYTES, keyValueBytes, responseTooLarge } from './response-size-limit.ts';
-export { type RangeChunks, type RangeResult, isInKeyOrder } from './read/range.ts';
+export { type RangeChunks, type RangeResult, type RoomCheck, isInKeyOrder } from './read/range.ts';
 export type { Membership } from './storage/cluster.ts';
 export * from './storage/state.ts';
 export { type FolderLevel, MAX_FOLDER_BYTES, folderLength } from './read/folders.ts';

@@ -248,7 +248,6 @@ export class Member {
       waitingFor: () => this.#bootstrapCheck.waitingFor ?? this.#addresses.joinProblem,
       traffic: {
         partialRequestBytes: () => this.#clients.arrivingBytes?.() ?? 0,
-        rangeBufferBytes: 0,
         unsentBytes: () => this.#clients.unsentBytes?.() ?? 0,
       },
       backups: () => this.#backups,

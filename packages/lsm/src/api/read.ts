@@ -196,6 +196,8 @@ export interface Snapshot {
  * ```
  */
 export interface KeyIterator {
+  /** How many stored entries the iterator has stepped over, including old versions and tombstones. A measure of its cost. */
+  readonly entriesPassed: number;
   /**
    * Moves to the next key, and returns `false` at the end of the range. Blocks if it has to read from disk. After a
    * failed read, only {@link KeyIterator.seek} makes the iterator usable again.

@@ -39,6 +39,7 @@ const MAX_SEQUENTIAL_VERSIONS = 16;
 const scratchHandle = new ValueHandle();
 
 export class RangeIterator implements KeyIterator {
+  entriesPassed = 0;
   readonly #entries: MergingCursor;
   readonly #rangeTombstones: readonly RangeTombstoneSource[];
   readonly #range: KeyRange;
@@ -306,6 +307,7 @@ export class RangeIterator implements KeyIterator {
     for (let top = entries.top; top !== undefined; top = entries.top) {
       const { keyBytes, keyStart, keyEnd } = top;
       const isTooNew = top.version > at;
+      this.entriesPassed++;
       if (isTooNew || !equalRanges(keyBytes, keyStart, keyEnd, this.#key, 0, this.#keyLength)) {
         // Check the end bound for too-new versions as well: a long stretch of them may follow the range.
         if (compareRanges(keyBytes, keyStart, keyEnd, end, 0, end.length) >= 0) return false;
@@ -364,6 +366,7 @@ export class RangeIterator implements KeyIterator {
         }
         entries.step();
         skipsLeft--;
+        this.entriesPassed++;
         top = entries.top;
       } while (top !== undefined && equalRanges(top.keyBytes, top.keyStart, top.keyEnd, this.#key, 0, this.#keyLength));
       if (isLive && !this.#isRangeDeleted()) return true;

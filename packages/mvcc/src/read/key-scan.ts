@@ -26,17 +26,21 @@ interface OpenGap {
 }
 
 export class KeyScan {
-  /** The estimated number of entries that the scan has visited. */
-  cost = 0;
   readonly #keys: KeyIterator;
   readonly #options: KeyScanOptions;
   #gap: OpenGap | undefined;
+  #emptySteps = 0;
 
   /** The scan sees the store as it is now. The caller must close it. */
   constructor(kv: Keyspace, { from, to }: Pick<KeyRange, 'from' | 'to'>, options: KeyScanOptions) {
     const { at, reverse = false, nonBlocking } = options;
     this.#keys = kv.iterator({ gte: from, ...(to && { lt: to }), at, reverse, keysOnly: true, patient: nonBlocking });
     this.#options = options;
+  }
+
+  /** The estimated cost of the scan so far, in entries. An empty step may also have waited for the disk or skipped a gap. */
+  get cost(): number {
+    return Math.max(this.#keys.entriesPassed, this.#emptySteps * EMPTY_STEP_COST);
   }
 
   /** The current key, borrowed until the scan moves. */
@@ -58,7 +62,6 @@ export class KeyScan {
     const found = this.#keys.advance();
     if (typeof found !== 'boolean') return this.#emptyStep(found);
     if (this.#gap !== undefined) this.#closeGap(this.#gap);
-    this.cost++;
     return found;
   }
 
@@ -84,7 +87,7 @@ export class KeyScan {
 
   *#emptyStep(pendingRead: Promise<void> | undefined): Steps<void> {
     const { gaps, at, reverse = false } = this.#options;
-    this.cost += EMPTY_STEP_COST;
+    this.#emptySteps++;
     // After skipping, the iterator is on the last key that it looked at. There is none right after a seek.
     if (pendingRead === undefined && gaps !== undefined && this.#keys.key.length > 0) {
       const key = Buffer.from(this.#keys.key);

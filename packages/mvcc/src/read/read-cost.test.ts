@@ -80,6 +80,29 @@ test('a key with many versions does not end the step of a scan', async () => {
   );
 });
 
+test('the count of a few keys with many versions is cached', async () => {
+  const f = await StoreFixture.open();
+  for (let version = 0; version < 20; version++) await f.apply(...putEach(100, String(version)));
+  assert.equal(f.range(all({ countOnly: true })).count, 100);
+  assert.deepEqual(
+    [...f.store.reads.caches.summaries.all()].map(({ count }) => count),
+    [100],
+  );
+});
+
+test('the pass that measures a range reads no value', async () => {
+  const f = await StoreFixture.open();
+  await f.apply(...putEach(50, 'v'.repeat(2000)));
+  await f.flush();
+  await f.crashAndRecover();
+  let [reads, bytes] = [0, 0];
+  f.env.fs.onOperation = ({ kind, path }) => void (reads += Number(kind === 'read' && path.endsWith('.val')));
+  const { first, close } = f.store.reads.rangeTwice(all(), 1 << 20, { measure: (_pair, valueBytes) => void (bytes += valueBytes) });
+  for (const step of first) await step;
+  close();
+  assert.deepEqual([reads, bytes], [0, 100_000]);
+});
+
 test('deleted keys are scanned once, wherever they lie and whichever range crosses them next', async () => {
   const f = await StoreFixture.open();
   await f.apply(...putEach(30_000, 'v'));

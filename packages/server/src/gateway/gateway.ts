@@ -92,7 +92,11 @@ export class Gateway {
         if (error !== undefined || responseBytes === undefined)
           respondWithError(error ?? new GrpcError('internal', 'empty response'), onResponse);
         else if (!isLarge(responseBytes)) onResponse(200, jsonOf(response, responseBytes));
-        else onResponse(200, this.#streamJson(response, responseBytes, () => call?.writable()));
+        else
+          onResponse(
+            200,
+            this.#streamJson(response, responseBytes, () => call?.writable()),
+          );
       },
     };
     try {

@@ -8,7 +8,7 @@ import type { ServerCall } from '@distrokv/grpc';
 import { BorrowedTxn, isReadOnlyTxn, isSteps, leasesOf, owned } from '@distrokv/mvcc';
 import type { etcdserverpb as pb } from '@distrokv/proto';
 import type { Principal } from '../auth/principal.ts';
-import { type Read, type ReadMemory, heapBytesOf } from './admission/read-queue.ts';
+import { type Read, type ReadMemory, growIn } from './admission/read-queue.ts';
 import type { ServiceContext } from './context.ts';
 import { kvRows } from './pipeline/methods.ts';
 import { authorize } from './pipeline/policy.ts';
@@ -32,7 +32,7 @@ export class Transactions {
 
   /** `request` may be borrowed. If it is read-only, the chain has passed the read barrier. */
   run(request: pb.TxnRequest, call: ServerCall, principal: Principal | undefined): TxnResult {
-    if (isReadOnlyTxn(request)) return this.#context.admission.reads.admit('scan', request, call, this.#read, this.#readLater);
+    if (isReadOnlyTxn(request)) return this.#context.admission.reads.admit('txn', request, call, this.#read, this.#readLater);
     const txn = { request, call, principal };
     if (!this.#mayUseLeases(request, principal)) return this.#propose(txn);
     return request instanceof BorrowedTxn ? this.#compareAndSwap(txn, request) : this.#predictBranch(txn);
@@ -40,7 +40,7 @@ export class Transactions {
 
   readonly #read: Read<pb.TxnRequest, pb.TxnResponse> = (request, call, memory) => {
     const { admission, store } = this.#context;
-    return held(admission.run(store.reads.readOnlyTxn(request, roomIn(memory)), call), memory);
+    return held(admission.run(store.reads.readOnlyTxn(request, growIn(memory)), call), memory);
   };
 
   readonly #readLater: Read<pb.TxnRequest, pb.TxnResponse> = (request, call, memory) => {
@@ -82,7 +82,7 @@ export class Transactions {
 
   /** The caller must have established that the local state is current. */
   #readOrPropose(txn: PendingTxn): TxnResult {
-    const read = this.#context.admission.reads.admit('scan', txn.request, txn.call, this.#tryRead, this.#tryRead);
+    const read = this.#context.admission.reads.admit('txn', txn.request, txn.call, this.#tryRead, this.#tryRead);
     return read instanceof Promise ? read.then((response) => response ?? this.#propose(txn)) : (read ?? this.#propose(txn));
   }
 
@@ -90,16 +90,12 @@ export class Transactions {
   readonly #tryRead: Read<pb.TxnRequest, pb.TxnResponse | undefined> = (request, call, memory) => {
     const { admission, store } = this.#context;
     if (!this.#mayUseLeases(request, authorize(this.#context, kvRows.txn, request, call))) return held(undefined, memory);
-    return held(admission.run(store.reads.txnIfItOnlyReads(request, roomIn(memory)), call), memory);
+    return held(admission.run(store.reads.txnIfItOnlyReads(request, growIn(memory)), call), memory);
   };
 
   #propose({ request, call, principal }: PendingTxn): TxnResult {
     return this.#context.replica.propose({ kind: 'txn', request }, principal, call);
   }
-}
-
-function roomIn(memory: ReadMemory): (bytes: number, count: number) => Promise<void> | true {
-  return (bytes, count) => memory.grow(heapBytesOf(bytes, count));
 }
 
 /** Reports the final size of a response. One with too many pairs to have a cost has reported it while it was read. */

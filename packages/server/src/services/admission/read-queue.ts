@@ -20,9 +20,10 @@
 import { assert, isYieldForced } from '@distrokv/base';
 import type { Timer, Timers } from '@distrokv/env';
 import { GrpcError, type ServerCall } from '@distrokv/grpc';
+import type { RoomCheck } from '@distrokv/mvcc';
 
-/** A get of one key, any other read with one response, or a RangeStream. */
-export type ReadKind = 'point' | 'scan' | 'stream';
+/** A get of one key, any other range, a transaction that may turn out to only read, or a RangeStream. */
+export type ReadKind = 'point' | 'scan' | 'txn' | 'stream';
 
 /** A running read's part of the budget. */
 export interface ReadMemory {
@@ -44,11 +45,18 @@ export function heapBytesOf(bytes: number, count: number): number {
   return bytes + count * PAIR_OBJECT_BYTES;
 }
 
+/** Returns the check for a read that cannot be streamed. */
+export function growIn(memory: ReadMemory): RoomCheck {
+  return (bytes, count) => memory.grow(heapBytesOf(bytes, count));
+}
+
 /** The largest typical value, which a get must be assumed to read. */
 const VALUE_BYTES = 2 << 20;
 /** What a scan may read before it first reports its size. */
 const FIRST_SCAN_BYTES = 256 << 10;
 const MAX_RUNNING_SCANS = 128;
+/** A connection may have this many streams even in a full lane, because a client may read several in step. */
+const MIN_STREAMS = 16;
 /** The work that one event-loop iteration starts before further reads wait. A read costs 1, plus 1 per 4 KiB. */
 const WORK_PER_ITERATION = 512;
 /** The work that one iteration takes from the queues, which leaves the rest for new arrivals. */
@@ -66,10 +74,10 @@ const UNLIMITED: ReadMemory = { hold: () => {}, tryHold: () => true, grow: () =>
 class Lane {
   readonly name: string;
   readonly kind: ReadKind;
-  readonly connections = new Map<string, Connection>();
+  readonly connections: Map<string, Connection> = new Map();
   /** The connections that have queued reads, in the order of their turns. */
-  readonly waiting = new Set<Connection>();
-  readonly paused = new Set<Ticket>();
+  readonly waiting: Set<Connection> = new Set();
+  readonly paused: Set<Ticket> = new Set();
   bytes = 0;
   running = 0;
   isOverdrawn = false;
@@ -238,7 +246,7 @@ export class ReadQueue {
   }
 
   #mayStart({ lane, started }: Connection): boolean {
-    return this.#hasSlot(lane) && (started === 0 || this.#hasRoom(lane));
+    return this.#hasSlot(lane) && (started < (lane.kind === 'stream' ? MIN_STREAMS : 1) || this.#hasRoom(lane));
   }
 
   /** Returns the first of the lane's waiting connections that may start a read. */

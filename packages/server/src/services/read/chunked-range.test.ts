@@ -97,6 +97,29 @@ test('reads queued by admission control return the same responses and errors as 
   assert.deepEqual(await outcomesAt(small), await outcomesAt(large));
 });
 
+test('concurrent sorted ranges and transactions pause at their share of memory, and all succeed', async (t) => {
+  const { members, channel } = await startWithData(t, LEAST_MEMORY_BYTES);
+  const other = members.channel('a');
+  t.after(() => other.close());
+  const sorted = pb.RangeRequest.create({ ...ALL, limit: 60, sortOrder: pb.SortOrder.DESCEND });
+  const txn = pb.TxnRequest.create({ success: [{ request: { case: 'requestRange', value: sorted } }] });
+  const listInTxn = async (): Promise<unknown> => (await channel.unary(pb.KV.methods.txn, txn)).responses[0]?.response?.value;
+  for (const list of [() => channel.unary(range, sorted), listInTxn]) {
+    const state = { isComplete: false, peakBytes: 0 };
+    const lists = Promise.all(Array.from({ length: 8 }, list)).finally(() => (state.isComplete = true));
+    const observe = async (): Promise<void> => {
+      while (!state.isComplete) {
+        const { parts } = await other.unary(usage.Usage.methods.memory, {});
+        const bytes = parts.reduce((sum, part) => sum + (['lists', 'answers'].includes(part.name) ? part.bytes : 0), 0);
+        state.peakBytes = Math.max(state.peakBytes, bytes);
+      }
+    };
+    await members.waitFor(observe());
+    for (const response of await lists) assert.equal((response as pb.RangeResponse).kvs.length, 60);
+    assert.ok(state.peakBytes > 0 && state.peakBytes < 16 << 20, `${state.peakBytes} bytes were held`);
+  }
+});
+
 test('a learner also serves chunked and queued serializable ranges', async (t) => {
   const { members, channel } = await startWithData(t, LEAST_MEMORY_BYTES);
   const add = pb.MemberAddRequest.create({ peerURLs: ['http://b:2380'], isLearner: true });

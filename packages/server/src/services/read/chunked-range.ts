@@ -1,15 +1,17 @@
 // Streams a range response that is too large to buffer.
 //
-// A gRPC message starts with its length, so the range is read twice at the same revision: first to measure the
-// response, then to send it in chunks as the client reads them. Even the longest range then holds only a MiB or two.
-// This works only in key order; any other order needs all keys at once.
+// A gRPC message starts with its length, so the range is scanned twice at the same revision: first its keys, to measure
+// the response, then with the values, to send it in chunks as the client reads them. Even the longest range then holds
+// only a MiB or two. This works only in key order; any other order needs all keys at once.
 import { type ChunkWriter, ChunkedResponse, type ServerCall } from '@distrokv/grpc';
-import { MAX_RANGE_BYTES, type RangeChunks, type RangeResult, type Steps, keyValueBytes, responseTooLarge } from '@distrokv/mvcc';
+import { MAX_RANGE_BYTES, type RangeChunks, type RangeResult, type Steps, keyValueBytes, responseTooLarge, runSteps } from '@distrokv/mvcc';
 import { etcdserverpb as pb, type mvccpb } from '@distrokv/proto';
 import { type ServiceContext, statusOf, withHeader } from '../context.ts';
 import { abortIfRevoked } from '../pipeline/lasting-calls.ts';
 import { kvRows } from '../pipeline/methods.ts';
 import { authorize } from '../pipeline/policy.ts';
+import { encodeRange, encodedLength } from './encode-range.ts';
+import { ValueArena } from './value-arena.ts';
 
 const CHUNK_BYTES = 256 << 10;
 
@@ -25,24 +27,26 @@ export function chunkedRange(context: ServiceContext, request: pb.RangeRequest, 
 function* writeChunks(context: ServiceContext, request: pb.RangeRequest, call: ServerCall, output: ChunkWriter): Steps<void> {
   authorize(context, kvRows.range, request, call);
   using _ = abortIfRevoked(context, call, ({ rights }) => rights.checkRead(request));
-  const { first, second, toResponse, close } = context.store.reads.rangeTwice(request, CHUNK_BYTES);
-  const { memory } = output;
-  const encoded = (part: Partial<pb.RangeResponse>): Uint8Array =>
-    pb.RangeResponse.encode(pb.RangeResponse.create(part), 0, (bytes) => memory.allocate(bytes));
   let [byteLength, countedBytes] = [0, 0];
-  const measure = (kvs: mvccpb.KeyValue[]): undefined => {
-    for (const kv of kvs) countedBytes += keyValueBytes(kv);
+  const measure = (kv: mvccpb.KeyValue, valueBytes: number): void => {
+    countedBytes += keyValueBytes(kv) + valueBytes;
     if (countedBytes > MAX_RANGE_BYTES) throw responseTooLarge(MAX_RANGE_BYTES);
-    const chunk = encoded({ kvs });
-    byteLength += chunk.length;
-    memory.giveBack(chunk);
+    byteLength += encodedLength(kv, valueBytes);
+  };
+  const arena = new ValueArena();
+  const { first, second, toResponse, close } = context.store.reads.rangeTwice(request, CHUNK_BYTES, { measure, valueMemory: arena });
+  const encoded = (part: Partial<pb.RangeResponse>): Uint8Array => pb.RangeResponse.encode(pb.RangeResponse.create(part));
+  const send = (kvs: mvccpb.KeyValue[]): Promise<void> | undefined => {
+    const { message } = runSteps(encodeRange(pb.RangeResponse.create({ kvs }), output.memory));
+    arena.release();
+    return output.add(message);
   };
   try {
-    const { header, more, count } = withHeader(context, toResponse(yield* eachChunk(first, measure)));
+    const { header, more, count } = withHeader(context, toResponse(yield* eachChunk(first, () => undefined)));
     const [prefix, suffix] = [encoded({ header }), encoded({ more, count })];
     output.begin(prefix.length + byteLength + suffix.length);
     yield output.add(prefix);
-    yield* eachChunk(second, (kvs) => output.add(encoded({ kvs })));
+    yield* eachChunk(second, send);
     yield output.add(suffix);
   } finally {
     close();

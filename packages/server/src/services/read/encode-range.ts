@@ -36,9 +36,14 @@ export function* encodeRange({ header, kvs, more, count }: pb.RangeResponse, mem
   return encoded;
 }
 
-function lengthOf({ key, createRevision, modRevision, version, value, lease }: mvccpb.KeyValue): number {
+/** Returns the bytes that a pair adds to an encoded response, if its value has `valueBytes`. */
+export function encodedLength(kv: mvccpb.KeyValue, valueBytes: number): number {
+  return fieldLength(lengthOf(kv, valueBytes));
+}
+
+function lengthOf({ key, createRevision, modRevision, version, value, lease }: mvccpb.KeyValue, valueBytes = value.length): number {
   const numbers = numberLength(createRevision) + numberLength(modRevision) + numberLength(version);
-  return fieldLength(key.length) + numbers + fieldLength(value.length) + (lease === 0n ? 0 : leaseField(lease).length);
+  return fieldLength(key.length) + numbers + fieldLength(valueBytes) + (lease === 0n ? 0 : leaseField(lease).length);
 }
 
 function writeKeyValue(into: Uint8Array, at: number, kv: mvccpb.KeyValue): number {

@@ -9,11 +9,11 @@
 // single key.
 import { Histogram, exponentialBounds } from '@distrokv/base';
 import type { ChunkedResponse, EncodedMessage, ServerCall } from '@distrokv/grpc';
-import { StoreLimitError, isInKeyOrder } from '@distrokv/mvcc';
+import { type RoomCheck, StoreLimitError, isInKeyOrder } from '@distrokv/mvcc';
 import type { etcdserverpb as pb } from '@distrokv/proto';
 import { type ServiceContext, header } from '../context.ts';
 import type { AdmissionController } from '../admission/controller.ts';
-import { type Read, type ReadMemory, heapBytesOf } from '../admission/read-queue.ts';
+import { type Read, type ReadMemory, growIn, heapBytesOf } from '../admission/read-queue.ts';
 import { chunkedRange } from './chunked-range.ts';
 import { encodeRange } from './encode-range.ts';
 import { encodingCost, isSmall } from './encode.ts';
@@ -27,9 +27,6 @@ const STREAMED_BYTES = 3 << 19;
 
 /** A range response as an object, as bytes that are already encoded, or as a stream of chunks. */
 type RangeReply = pb.RangeResponse | EncodedMessage | ChunkedResponse;
-
-/** See `Reads.rangeSteps`. */
-type RoomCheck = (bytes: number, count: number) => boolean | Promise<void>;
 
 export class RangePipeline {
   /** Seconds spent in the read stage, by outcome. */
@@ -46,7 +43,13 @@ export class RangePipeline {
   }
 
   serve(request: pb.RangeRequest, call: ServerCall): RangeReply | Promise<RangeReply> {
-    return this.#admission.reads.admit(request.rangeEnd.length === 0 ? 'point' : 'scan', request, call, this.#readAndEncode, this.#readLater);
+    return this.#admission.reads.admit(
+      request.rangeEnd.length === 0 ? 'point' : 'scan',
+      request,
+      call,
+      this.#readAndEncode,
+      this.#readLater,
+    );
   }
 
   readonly #readAndEncode: Read<pb.RangeRequest, RangeReply> = (request, call, memory) => {
@@ -54,8 +57,7 @@ export class RangePipeline {
     // Only a response that is sent on a connection is certain to be encoded.
     const arena = call.isOnConnection === true ? new ValueArena() : undefined;
     if (isScan && arena !== undefined && isInKeyOrder(request)) return this.#bufferOrStream(request, call, memory, arena);
-    const hasRoom = isScan ? (bytes: number, count: number) => memory.grow(heapBytesOf(bytes, count)) : undefined;
-    const result = this.#read(request, call, hasRoom, arena, false);
+    const result = this.#read(request, call, isScan ? growIn(memory) : undefined, arena, false);
     return result instanceof Promise
       ? result.then((response) => this.#encode(response, call, memory, arena))
       : this.#encode(result, call, memory, arena);
@@ -67,7 +69,7 @@ export class RangePipeline {
   };
 
   async #bufferOrStream(request: pb.RangeRequest, call: ServerCall, memory: ReadMemory, arena: ValueArena): Promise<RangeReply> {
-    const hasRoom: RoomCheck = (bytes, count) => memory.tryHold(heapBytesOf(bytes, count));
+    const hasRoom: RoomCheck = (bytes, count) => memory.tryHold(heapBytesOf(bytes, count)) && !isFasterStreamed(request, bytes, count);
     try {
       return await this.#encode(await this.#read(request, call, hasRoom, arena, true), call, memory, arena);
     } catch (error) {
@@ -111,7 +113,12 @@ export class RangePipeline {
     throw error;
   }
 
-  #encode(response: pb.RangeResponse, call: ServerCall, memory: ReadMemory, arena: ValueArena | undefined): RangeReply | Promise<RangeReply> {
+  #encode(
+    response: pb.RangeResponse,
+    call: ServerCall,
+    memory: ReadMemory,
+    arena: ValueArena | undefined,
+  ): RangeReply | Promise<RangeReply> {
     const { kvs } = response;
     const cost = encodingCost(kvs);
     // A response with too many pairs to have a cost has reported its size while it was read.
@@ -131,4 +138,13 @@ export class RangePipeline {
     arena?.release();
     return encoded;
   }
+}
+
+/**
+ * Large values are stored apart from their keys, so measuring a long list of them costs little. Its client then receives
+ * the first values while the member reads the others, and no large buffer is needed.
+ */
+function isFasterStreamed({ limit }: pb.RangeRequest, bytes: number, count: number): boolean {
+  const pairBytes = bytes / count;
+  return bytes >= 1 << 20 && pairBytes >= 2 << 10 && Math.max(count, limit) * pairBytes >= 8 << 20;
 }

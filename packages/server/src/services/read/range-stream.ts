@@ -4,7 +4,7 @@
 import type { Encoded, ServerStream } from '@distrokv/grpc';
 import type { Steps } from '@distrokv/mvcc';
 import { etcdserverpb as pb, type mvccpb } from '@distrokv/proto';
-import { type ReadMemory, heapBytesOf } from '../admission/read-queue.ts';
+import { type ReadMemory, growIn } from '../admission/read-queue.ts';
 import { type ServiceContext, withHeader } from '../context.ts';
 import { kvRows } from '../pipeline/methods.ts';
 import { authorize } from '../pipeline/policy.ts';
@@ -18,40 +18,56 @@ type Chunks = Generator<mvccpb.KeyValue[] | Promise<unknown> | undefined, pb.Ran
 /** The tag of `RangeStreamResponse.range_response`. */
 const RANGE_RESPONSE = 0x0a;
 
+/** What a stream in key order holds while it waits for its client: the stream's queue and a message. */
+const STREAM_BYTES = 2 << 20;
+
+interface Message {
+  readonly encoded: Encoded;
+  readonly isLast: boolean;
+}
+
 export async function streamRange(context: ServiceContext, request: pb.RangeRequest, call: RangeStream): Promise<void> {
-  const chunks = readChunks(context, request, call);
+  const { admission } = context;
+  const arena = new ValueArena();
+  let chunks: Chunks | undefined;
+  const readNext = (memory: ReadMemory): Message | Promise<Message> =>
+    admission.run(nextMessage(context, (chunks ??= readChunks(context, request, call, memory, arena)), call, arena), call);
+  const start = async (_request: unknown, _call: unknown, memory: ReadMemory) => ({ memory, first: await readNext(memory) });
   try {
-    for (;;) {
-      const { message, isLast } = await context.admission.admitChunk(request, call, nextMessage(context, chunks, call));
-      const isWritable = call.send(message);
-      if (isLast) return;
+    const { memory, first } = await admission.reads.admit('stream', request, call, start, start);
+    for (let message = first; ; message = await readNext(memory)) {
+      const isWritable = call.send(message.encoded);
+      if (message.isLast) return;
       if (!isWritable) await call.writable();
     }
   } finally {
-    chunks.return(undefined as never); // Releases the range's resources if the client canceled the call.
+    chunks?.return(undefined as never); // Releases the range's resources if the client canceled the call.
   }
 }
 
-function* nextMessage(context: ServiceContext, chunks: Chunks, { memory }: RangeStream): Steps<{ message: Encoded; isLast: boolean }> {
-  for (;;) {
-    const { done: isLast, value } = chunks.next();
-    if (isLast === true) return { message: yield* encodeRange(withHeader(context, value), memory, RANGE_RESPONSE), isLast };
-    yield value instanceof Promise ? value : undefined;
-    if (Array.isArray(value))
-      return { message: yield* encodeRange(pb.RangeResponse.create({ kvs: value }), memory, RANGE_RESPONSE), isLast: false };
-  }
+function* nextMessage(context: ServiceContext, chunks: Chunks, { memory }: RangeStream, arena: ValueArena): Steps<Message> {
+  let step = chunks.next();
+  for (; step.done !== true && !Array.isArray(step.value); step = chunks.next()) yield step.value;
+  const { value } = step;
+  const isLast = !Array.isArray(value);
+  const response = Array.isArray(value) ? pb.RangeResponse.create({ kvs: value }) : withHeader(context, value as pb.RangeResponse);
+  yield;
+  const encoded = yield* encodeRange(response, memory, RANGE_RESPONSE);
+  arena.release();
+  return { encoded, isLast };
 }
 
-function* readChunks(context: ServiceContext, request: pb.RangeRequest, call: RangeStream): Chunks {
+function* readChunks(context: ServiceContext, request: pb.RangeRequest, call: RangeStream, memory: ReadMemory, arena: ValueArena): Chunks {
   const { config, store } = context;
   const chunkBytes = config.rangeChunkBytes ?? config.maxRequestBytes;
   authorize(context, kvRows.rangeStream, request, call); // The read may have been queued.
   if (request.sortTarget === pb.SortTarget.KEY) {
-    const { chunks, toResponse } = store.reads.rangeChunks(request, chunkBytes);
+    memory.hold(STREAM_BYTES);
+    const { chunks, toResponse } = store.reads.rangeChunks(request, chunkBytes, arena);
     return toResponse(yield* chunks);
   }
   // Any other order needs the whole range at once.
-  const { steps, toResponse } = store.reads.rangeSteps(request);
+  const { steps, toResponse } = store.reads.rangeSteps(request, growIn(memory));
   const response = toResponse(yield* steps);
   let [from, bytes] = [0, 0];
   for (const [i, { key, value }] of response.kvs.entries()) {

@@ -1,0 +1,119 @@
+// Tests the admission of reads in simulated time, with reads that grow step by step and clients that read on command.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { SimulatedTime } from '@distrokv/env';
+import type { ServerCall } from '@distrokv/grpc';
+import { anonymousCall } from '../../test-support/anonymous-call.ts';
+import { type Read, type ReadKind, ReadQueue } from './read-queue.ts';
+
+const MIB = 1 << 20;
+const BUDGET_BYTES = 128 * MIB;
+
+interface Reader {
+  isStarted: boolean;
+  isDone: boolean;
+  bytes: number;
+  /** The client has read the response, or has canceled the call. */
+  release: () => void;
+}
+
+class Fixture {
+  readonly time = new SimulatedTime();
+  readonly queue = new ReadQueue(this.time.timers, BUDGET_BYTES, ({ peer }) => peer.split(':')[0] as string);
+  /** The most that all reads and unread responses have held at once. */
+  peakBytes = 0;
+  readonly #holders = new Set<Reader>();
+
+  /** Starts a read that grows by 1 MiB per millisecond. `peer` is the user, a colon and the connection. */
+  read(kind: ReadKind, peer: string, mib: number): Reader {
+    let [listener, isReleased] = [(): void => {}, false];
+    const release = (): void => {
+      if (!isReleased) listener();
+      isReleased = true;
+      this.#holders.delete(reader);
+    };
+    const reader: Reader = { isStarted: false, isDone: false, bytes: 0, release };
+    const call: ServerCall = { ...anonymousCall, peer, isBacklogged: true, onRelease: (given) => void (listener = given) };
+    const read: Read<undefined, void> = async (_request, _call, memory) => {
+      reader.isStarted = true;
+      this.#holders.add(reader);
+      while (reader.bytes < mib * MIB && !isReleased) {
+        await this.time.timers.sleep(1);
+        reader.bytes += MIB;
+        this.peakBytes = Math.max(
+          this.peakBytes,
+          [...this.#holders].reduce((sum, { bytes }) => sum + bytes, 0),
+        );
+        if (kind === 'point') memory.hold(reader.bytes);
+        else await memory.grow(reader.bytes);
+      }
+      reader.isDone = true;
+    };
+    Promise.resolve(this.queue.admit(kind, undefined, call, read, read)).catch(() => {});
+    return reader;
+  }
+
+  /** Advances time while the clients of `readers` read their responses. */
+  async serve(readers: readonly Reader[], ms: number): Promise<void> {
+    for (let i = 0; i < ms; i += 5) {
+      await this.time.advance(5);
+      for (const reader of readers) if (reader.isDone) reader.release();
+    }
+  }
+}
+
+const times = <T>(count: number, make: (i: number) => T): T[] => Array.from({ length: count }, (_, i) => make(i));
+const doneOf = (readers: readonly Reader[]): number => readers.filter(({ isDone }) => isDone).length;
+
+test('thirty large lists all finish within half of the budget and one response, and delay no other user', async () => {
+  const f = new Fixture();
+  const lists = times(30, (i) => f.read('scan', `shop:${i % 3}`, 40));
+  await f.serve(lists, 100);
+  const quiet = [f.read('scan', 'billing:0', 5), f.read('point', 'billing:0', 1), f.read('point', 'shop:0', 1)];
+  await f.serve([...lists, ...quiet], 10);
+  assert.equal(doneOf(quiet), 3);
+  await f.serve(lists, 2000);
+  assert.equal(doneOf(lists), 30);
+  // Each read exceeds the share by at most one step.
+  assert.ok(f.peakBytes <= BUDGET_BYTES / 2 + (30 + 40 + 7) * MIB, `${f.peakBytes / MIB} MiB`);
+  assert.equal(f.queue.runningBytes, 0);
+});
+
+test('a user who reads no responses holds one oversized response, and delays those of others only briefly', async () => {
+  const f = new Fixture();
+  const unread = times(5, (i) => f.read('scan', `shop:${i}`, 200));
+  await f.time.advance(300);
+  const other = f.read('scan', 'billing:0', 200);
+  await f.time.advance(10_000);
+  assert.deepEqual([doneOf(unread), other.isDone], [1, true]);
+  for (const reader of [...unread, other]) reader.release();
+  await f.time.advance(10);
+  assert.deepEqual([doneOf(unread), f.queue.runningBytes], [5, 0]);
+});
+
+test('a connection that reads no responses blocks itself, but not the other connections of its user', async () => {
+  const f = new Fixture();
+  const stuck = times(1000, () => f.read('point', 'shop:0', 1));
+  await f.time.advance(100);
+  assert.ok(f.peakBytes <= BUDGET_BYTES / 2 + 32 * MIB, `${f.peakBytes / MIB} MiB`);
+  const healthy = times(3, () => f.read('point', 'shop:1', 1));
+  await f.serve(healthy, 30);
+  assert.equal(doneOf(healthy), 3);
+  const canceled = stuck.splice(500);
+  for (const reader of canceled) reader.release();
+  await f.serve(stuck, 500);
+  assert.deepEqual([doneOf(stuck), canceled.some(({ isStarted }) => isStarted)], [500, false]);
+});
+
+test('a get of another user overtakes a flood of gets that are served from memory', async () => {
+  const { queue, time } = new Fixture();
+  const served: string[] = [];
+  const read: Read<undefined, void> = (_request, { peer }) => void served.push(peer);
+  const get = (peer: string): unknown => queue.admit('point', undefined, { ...anonymousCall, peer }, read, read);
+  const replies = times(5000, (i) => get(`shop:${i % 50}`));
+  assert.equal(replies.filter((reply) => !(reply instanceof Promise)).length, 512);
+  get('billing:0');
+  await time.advance(100);
+  assert.deepEqual([served.length, served.indexOf('billing:0')], [5001, 513]);
+  assert.equal(get('shop:0'), undefined);
+});
