@@ -32,7 +32,9 @@ export class ValueArena {
     return new Uint8Array(slab.buffer, at, length);
   }
 
+  /** Ends the life of every copy. The arena can be used again. */
   release(): void {
+    this.#used = SLAB_BYTES;
     let free = freeSlabs?.deref();
     if (free === undefined) freeSlabs = new WeakRef((free = []));
     for (const slab of this.#slabs.splice(0)) if (free.length < MAX_FREE_SLABS) free.push(slab);
