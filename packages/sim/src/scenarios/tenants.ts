@@ -1,6 +1,6 @@
 // The scenario for isolation between tenants. On a healthy cluster, a careless tenant indulges each of its habits in
-// turn and then all at once, while root adds and removes users. A quiet tenant must see no failure, and little more
-// latency than it has alone. A revoked watch must end at once.
+// turn and then all at once. A quiet tenant must see no failure, and little more latency than it has alone. Then root
+// also adds and removes users. The quiet tenant must still see no failure, and a revoked watch must end at once.
 //
 // Computation takes no simulated time, so latency comes only from waiting in a queue, behind a barrier or for a disk.
 import type { Channel } from '@distrokv/grpc';
@@ -20,17 +20,19 @@ import type { World } from '../world/world.ts';
 const TIMEOUT_MS = 10_000;
 const THINK_MS = 100;
 const ALONE_MS = 1000;
-/**
- * The bound on the quiet tenant's latency, as a multiple of its highest latency alone. A write may wait for the sync in
- * progress, and is proposed again if it meets a change to a user.
- */
+/** Holds all writes of a run. A simulated disk does one sync at a time, so a flush would delay everyone, even fairly. */
+const MEMTABLE_BYTES = 16 << 20;
+/** The bound on the quiet tenant's latency, as a multiple of its highest latency alone. A write may wait for a sync in progress. */
 const SLOWDOWN = 4;
+/** Each change to a user flushes the store, and has the writes that were in flight proposed again. */
+const BOUND_BESIDE_CHANGES_MS = 1000;
+const GUESTS = 4;
 const REVOCATION_MS = 200;
 
 export async function tenantsScenario(world: World): Promise<void> {
   const { random, machines } = world;
   const size = pick(random, [1, 3, 3]);
-  while (machines.length < size) world.addMachine(size, { memtableBytes: 1 << 20 }, {}, { syncMs: [15, 25] }).start();
+  while (machines.length < size) world.addMachine(size, { memtableBytes: MEMTABLE_BYTES }, {}, { syncMs: [15, 25] }).start();
   await untilHealthy(world);
   await enableAuthentication(world);
   // On a shared connection, the quiet tenant's responses would queue behind its neighbor's.
@@ -66,13 +68,17 @@ export async function tenantsScenario(world: World): Promise<void> {
   const alone = await beside(world.sleep(ALONE_MS));
   checkProgress(alone, Infinity, 'alone');
   const boundMs = Math.max(...alone.map(({ latencyMs }) => latencyMs)) * SLOWDOWN;
-  const turns: Habit[][] = [...shuffled(random, HABITS).map((habit) => [habit]), [...HABITS]];
-  for (const habits of turns) {
-    const bursts = habits.map((habit) => careless.indulge(habit, pick(random, [leader, ...machines])));
-    checkProgress(await beside(Promise.all([...bursts, guests.next(machines)])), boundMs, `beside a neighbor's ${habits.join(', ')}`);
-    await world.sleep(REVOCATION_MS);
-    checkRevoked(guests.revoked, () => true);
-  }
+  const indulge = (habits: readonly Habit[]): Promise<unknown> =>
+    Promise.all(habits.map((habit) => careless.indulge(habit, pick(random, [leader, ...machines]))));
+  for (const habits of [...shuffled(random, HABITS).map((habit) => [habit]), HABITS])
+    checkProgress(await beside(indulge(habits)), boundMs, `beside a neighbor's ${habits.join(', ')}`);
+
+  const changeUsers = async (): Promise<void> => {
+    for (let i = 0; i < GUESTS; i++) await guests.next(machines);
+  };
+  checkProgress(await beside(Promise.all([indulge(HABITS), changeUsers()])), BOUND_BESIDE_CHANGES_MS, 'while users change');
+  await world.sleep(REVOCATION_MS);
+  checkRevoked(guests.revoked, () => true);
   guests.close();
   for (const channel of ownChannels) channel.close();
 }
