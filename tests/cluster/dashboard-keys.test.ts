@@ -35,7 +35,7 @@ async function assertRenderedAsText(page: Page, kv: Store): Promise<void> {
     await page.waitFor(`document.querySelector('pre')?.textContent === ${JSON.stringify(`${name.replace('\u202e', '\\u{202e}')} <i>`)}`);
   }
   await clickButton(page, 'large');
-  await page.waitForText(/<b>x<\/b><b>[^]*The value is truncated\.[^]*1(\.0)? MB/);
+  await page.waitForText(/<b>x<\/b><b>[^]*The value is truncated\.[^]*1(\.0)? MiB/);
   assert.equal(await page.evaluate('document.querySelectorAll("main b, main i:not(.figure i), main img").length'), 0);
 }
 
@@ -171,7 +171,7 @@ test('the Keys page browses, searches and edits keys, shows their history, and d
   await page.waitForText(/Exported 101 keys\./);
   for (let i = 0; i < 100 && !existsSync(`${downloads}/old.csv`); i++)
     await page.evaluate('new Promise((resolve) => setTimeout(resolve, 50))');
-  assert.match(readFileSync(`${downloads}/old.csv`, 'utf8'), /^"old\/100","'=1\+1","",""\r$/m);
+  assert.match(readFileSync(`${downloads}/old.csv`, 'utf8'), /^"old\/100","'=1\+1","","","",""\r$/m);
   await clickButton(page, 'Delete folder');
   await page.waitForText(/To delete 101 keys, type old\//);
   await saveScreenshot(page, 'keys-folder');

@@ -57,7 +57,7 @@ test('the dashboard shows the leader, a failover and the loss of quorum', async 
   // The Storage page, followed by a traced test write.
   await page.evaluate('location.hash = "#storage"');
   await page.waitForText(
-    /\d [GT]B (free|left in the quota)\.[^]*Live data[^]*History[^]*Quota\s+[\d.]+\s*[GT]B[^]*Memtables\s+recent writes/,
+    /\d [GT]iB (free|left in the quota)\.[^]*Live data[^]*History[^]*Quota\s+[\d.]+\s*[GT]iB[^]*Memtables\s+recent writes/,
   );
   await saveScreenshot(page, 'storage');
   await page.evaluate('location.hash = "#one-write"');

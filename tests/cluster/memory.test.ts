@@ -3,10 +3,13 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import http2 from 'node:http2';
 import { type TestContext, test } from 'node:test';
+import { utf8 } from '@distrokv/base';
 import { createClient, memoryOf } from '@distrokv/client';
+import { etcdserverpb as pb } from '@distrokv/proto';
 import { Distrokv, TestCluster } from '../support/cluster.ts';
 
 const MIB = 1 << 20;
+const GET = pb.RangeRequest.create({ key: utf8('k') });
 
 test('with a 128 MiB limit, a member stores 1 MiB values and the storage engine stays within its budget', async () => {
   await using cluster = await TestCluster.start(1, ['--memory-limit=128MiB']);
@@ -65,7 +68,7 @@ test('status --memory and /metrics report memory by component, and the log cache
     'proposals 48',
     'peers 32',
     'requests 24',
-    'lists 12',
+    'lists 24',
     'answers 48',
     'engine 48',
   ]);
@@ -84,16 +87,16 @@ test('status --memory and /metrics report memory by component, and the log cache
 
 /**
  * Opens a connection that never reads a response body, because its flow-control window is zero. The returned function
- * sends a Range request for the key "k" and resolves with whether the response headers arrived.
+ * sends the request and resolves with whether the response headers arrived.
  */
-function stalledReader(t: TestContext, endpoint: string): () => Promise<boolean> {
+function stalledReader(t: TestContext, endpoint: string, method: 'Range' | 'Txn', request: Uint8Array): () => Promise<boolean> {
   const session = http2.connect(`http://${endpoint}`, { settings: { initialWindowSize: 0 } });
   t.after(() => session.destroy());
   session.on('error', () => {});
   return () => {
-    const headers = { ':method': 'POST', ':path': '/etcdserverpb.KV/Range', 'content-type': 'application/grpc', te: 'trailers' };
+    const headers = { ':method': 'POST', ':path': `/etcdserverpb.KV/${method}`, 'content-type': 'application/grpc', te: 'trailers' };
     const stream = session.request(headers).on('error', () => {});
-    stream.end(Uint8Array.of(0, 0, 0, 0, 3, 10, 1, 107));
+    stream.end(Uint8Array.of(0, 0, 0, 0, request.length, ...request));
     return once(stream, 'response').then(
       () => true,
       () => false,
@@ -107,7 +110,12 @@ test('unread responses count against the memory budget, and a connection that ex
   const options = { endpoints: [endpoint], requestTimeoutMs: 60_000 };
   await using client = createClient(options);
   await client.put('k', new Uint8Array(MIB));
-  const isAccepted = stalledReader(t, endpoint);
+  // A read would wait for admission before it reached this limit, so the call also writes.
+  const success: pb.RequestOp[] = [
+    { request: { case: 'requestPut', value: pb.PutRequest.create({ key: utf8('other') }) } },
+    { request: { case: 'requestRange', value: GET } },
+  ];
+  const isAccepted = stalledReader(t, endpoint, 'Txn', pb.TxnRequest.encode(pb.TxnRequest.create({ success })));
   let accepted = 0;
   while (accepted < 64 && (await isAccepted())) accepted++;
   assert.equal(accepted, 16);
@@ -122,7 +130,7 @@ test('concurrent reads of a large value go through admission control, and a stal
   const options = { endpoints: [endpoint], requestTimeoutMs: 60_000 };
   await using client = createClient(options);
   await client.put('k', new Uint8Array(900_000));
-  await Promise.race(Array.from({ length: 100 }, stalledReader(t, endpoint)));
+  await Promise.race(Array.from({ length: 100 }, stalledReader(t, endpoint, 'Range', pb.RangeRequest.encode(GET))));
   const responses = await Promise.all(Array.from({ length: 100 }, () => client.get('k')));
   assert.ok(responses.every(({ kvs }) => kvs[0]?.value.length === 900_000));
   const { parts } = await memoryOf(endpoint, options);

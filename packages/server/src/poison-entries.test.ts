@@ -207,6 +207,10 @@ for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
     await client.touchWithoutSpace();
     // This request has no field that could be extreme.
     await client.call(keyspb.Keys.methods.openSession);
+    // With limits, a rate limit is a command of its own. An extreme value in one field leaves the rate invalid.
+    const largest = Number.MAX_SAFE_INTEGER;
+    const limits = { maxLeases: largest, maxLeaseTtl: largest, maxWatches: largest };
+    await client.call(quotapb.Quotas.methods.setRateLimit, { user: EXISTING.name, requestsPerSecond: largest, limits });
 
     const methods = services
       .flatMap((service) => Object.values(service.methods))

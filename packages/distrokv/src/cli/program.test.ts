@@ -32,7 +32,7 @@ test('every command has help, and the main commands have examples', async () => 
 test('--help lists every command under a heading', async () => {
   const { out } = await run('--help');
   assert.doesNotMatch(out, /^Commands:/m);
-  assert.match(out, /^Keys:\n {2}put [^]*^Users and tenants:\n {2}auth [^]*^Other commands:\n[^]*^ {2}help /m);
+  assert.match(out, /^Keys:\n {2}put [^]*^Users and tenants:\n {2}tenant [^]*^ {2}auth [^]*^Other commands:\n[^]*^ {2}help /m);
 });
 
 test('"help" may come before or after the name of a command group', async () => {

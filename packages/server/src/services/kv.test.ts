@@ -11,6 +11,7 @@ import type { Tokens } from '../auth/tokens.ts';
 import type { ServerConfig } from '../common/config.ts';
 import { Replicas } from '../test-support/replicas.ts';
 import { type ServedKv, servedKv, serviceContext } from '../test-support/service-context.ts';
+import { stubAuth } from '../test-support/auth-stub.ts';
 import { anonymousCall } from '../test-support/anonymous-call.ts';
 
 const ALL_KEYS = pb.RangeRequest.create({ key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0), serializable: true });
@@ -55,6 +56,7 @@ test('RangeStream: a client that cancels under backpressure leaves no range open
   const context = {
     env,
     replica,
+    auth: stubAuth({ replica, store }),
     config: { maxRequestBytes: 20 } as ServerConfig,
     logger: silentLogger,
   };
@@ -104,7 +106,7 @@ test('RangeStream: under a memory limit, few streams read at once, and those tha
     yield [mvccpb.KeyValue.create({ key: utf8('k') })];
   }
   const store = { auth: member.store.auth, reads: { rangeChunks: () => ({ chunks: chunks() }) } };
-  const { rangeStream } = servedKv(serviceContext({ ...member, store, config: { memoryLimitBytes: 128 << 20 } })).handlers;
+  const { rangeStream } = servedKv(serviceContext({ ...member, store, auth: stubAuth(member), config: { memoryLimitBytes: 128 << 20 } })).handlers;
   const call = { ...anonymousCall, send: () => ++sent < 0, writable: () => deferred().promise };
   for (let i = 0; i < 100; i++) void rangeStream(ALL_KEYS, call as unknown as Parameters<typeof rangeStream>[1]);
   await replicas.time.settle();
@@ -133,7 +135,8 @@ test('a lagging member serves linearizable reads only after it has caught up', a
 
   const config = { maxRequestBytes: 1000, maxTxnOps: 128, quotaBytes: Infinity } as ServerConfig;
   const ids = { clusterId: clusterId(1n), memberId: memberId(1n) };
-  const context = serviceContext({ ...replicas.member(lagging), config, logger: silentLogger, ...ids });
+  const member = replicas.member(lagging);
+  const context = serviceContext({ ...member, auth: stubAuth(member), config, logger: silentLogger, ...ids });
   const service = servedKv(context);
   const valueIn = (response: pb.RangeResponse | undefined): string => fromUtf8(response?.kvs[0]?.value ?? utf8('nothing'));
   const range = (serializable: boolean): pb.RangeRequest => pb.RangeRequest.create({ key, serializable });
