@@ -4,6 +4,16 @@ import fs from 'node:fs';
 /** The unit of CPU times in /proc (USER_HZ). */
 const TICKS_PER_SECOND = 100;
 
+/**
+ * Returns the time for which the machine's cores have had work, and the part of it that a hypervisor gave to other
+ * machines. Both are 0 without /proc.
+ */
+export function machineTicks() {
+  if (!fs.existsSync('/proc/stat')) return { busy: 0, stolen: 0 };
+  const [user, nice, system, , , irq, softIrq, stolen] = fs.readFileSync('/proc/stat', 'utf8').split(/\s+/, 9).slice(1).map(Number);
+  return { busy: user + nice + system + irq + softIrq + stolen, stolen };
+}
+
 /** Parses a file of `name: number` lines. Returns no fields if the file does not exist. */
 export function readFields(file) {
   if (!fs.existsSync(file)) return {};

@@ -9,6 +9,7 @@ import os from 'node:os';
 import { basename, dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { UsageError, flag } from './options.mjs';
+import { machineTicks } from './procfs.mjs';
 
 /** The paths whose uncommitted changes can affect a measurement. */
 const SOURCES = ['packages', 'bin', 'scripts', 'examples', 'bench', 'package.json', ':!bench/results', ':!*.md'];
@@ -32,6 +33,7 @@ export class Results {
   #name;
   /** Undefined unless the results are saved. */
   #run;
+  #startTicks = machineTicks();
 
   /** `args` is the command line after the benchmark's name. */
   constructor(name, args, { save }) {
@@ -48,9 +50,11 @@ export class Results {
   add(row, round) {
     (this.rows[row] ??= { run: this.#run, rounds: [] }).rounds.push(round);
     if (this.#run === undefined) return;
+    const { busy, stolen } = machineTicks();
+    this.#run.stolenShare = (stolen - this.#startTicks.stolen) / (busy - this.#startTicks.busy || 1);
     const file = fileOf(this.#name);
     fs.mkdirSync(dirname(file), { recursive: true });
-    fs.writeFileSync(`${file}.tmp`, serialize({ ...readResults(this.#name), [row]: this.rows[row] }));
+    fs.writeFileSync(`${file}.tmp`, serialize({ ...readResults(this.#name), ...this.rows }));
     fs.renameSync(`${file}.tmp`, file);
   }
 }

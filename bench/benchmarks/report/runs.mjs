@@ -1,5 +1,7 @@
 // Says how the rows of a table were measured.
 
+const NOTABLE_STOLEN_SHARE = 0.02;
+
 const LINE_LENGTH = 120;
 
 /** Returns a paragraph for each run that the rows come from. It names the rows unless they all come from one. */
@@ -9,12 +11,13 @@ export function describeRuns(rows, { isTimeSeries = false } = {}) {
   return [...groups].map(([text, names]) => wrap(prefixOf(names) + text)).join('\n\n');
 }
 
-function describe({ command, commit, isDirty, date, hardware, versions }, rounds) {
+function describe({ command, commit, isDirty, date, hardware, versions, stolenShare }, rounds) {
   const programs = Object.entries(versions).map(([program, version]) => `${program} ${version}`);
   return (
     `${rounds === 1 ? 'One round' : `Medians of ${rounds} rounds`} of \`${command}\`, ` +
     `at commit ${commit}${isDirty ? ' with uncommitted changes' : ''} on ${date.slice(0, 10)}. ` +
-    `${hardware.system} with ${hardware.cores} cores (${hardware.cpu}) and ${hardware.memoryGiB} GiB of memory; ${programs.join(', ')}.`
+    `${hardware.system} with ${hardware.cores} cores (${hardware.cpu}) and ${hardware.memoryGiB} GiB of memory; ${programs.join(', ')}.` +
+    (stolenShare >= NOTABLE_STOLEN_SHARE ? ` Other virtual machines took ${Math.round(100 * stolenShare)}% of the CPU time.` : '')
   );
 }
 

@@ -52,7 +52,7 @@ export class QuietTenant {
       for (let i = 0; i < seconds * perSecond; i++) {
         // A random time within each period keeps the operations from starting together.
         const dueMs = startMs + ((i + Math.random()) * 1000) / perSecond;
-        while (performance.now() < dueMs) await sleep(dueMs - performance.now());
+        for (let leftMs; (leftMs = dueMs - performance.now()) > 0;) await sleep(leftMs);
         latencies.push(timeOne(operation, i, dueMs));
       }
       return [operation, await Promise.all(latencies)];
