@@ -93,7 +93,9 @@ test('a snapshot round trip from DistroKV to etcd and back loses and changes not
     quotas.map(({ maxKeys, usedKeys, usedBytes, counting }) => [maxKeys, usedKeys, usedBytes, counting]),
     [[1_000_000, kvs.length, kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0), false]],
   );
-  assert.deepEqual(rateLimits, [{ user: 'kept', requestsPerSecond: 5, burst: 5, limits: { maxLeases: 3, maxLeaseTtl: 0, maxWatches: 0 } }]);
+  assert.deepEqual(rateLimits, [
+    { user: 'kept', requestsPerSecond: 5, burst: 5, limits: { maxLeases: 3, maxLeaseTtl: 0, maxWatches: 0, maxWriteRate: 0 } },
+  ]);
 });
 
 test('the expiries of keys become leases in etcd, and expiries again in DistroKV', roundTrip, async (t) => {

@@ -30,8 +30,8 @@ export interface SetRateLimitOptions extends CallOptions {
    */
   readonly burst?: number;
   /**
-   * Replaces the user's limits on leases and watches: `maxLeases`, `maxLeaseTtl` in seconds, and `maxWatches` on each
-   * member. An omitted one means no limit. This needs feature level 6.
+   * Replaces the user's other limits: `maxLeases`, `maxLeaseTtl` in seconds, and on each member `maxWatches` and
+   * `maxWriteRate` in bytes per second. An omitted one means no limit. This needs feature level 6.
    *
    * @defaultValue the limits that the user has
    */

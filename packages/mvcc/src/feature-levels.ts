@@ -16,7 +16,7 @@ export const LEVELS: readonly string[] = [
   'backup timelines',
   'SSTables with separate and compressed values; counters and exact expiry; quotas and rate limits',
   'touching keys while the store is out of space; raising the revision; the digest of all replicated state; write sessions',
-  'limits on the leases and watches of a user',
+  'limits on the leases, watches and write rate of a user',
 ];
 
 /**

@@ -115,6 +115,7 @@ export function checkQuotaChange(change: NonNullable<quotapb.QuotaCommand['chang
     check('max_leases', change.value.limits?.maxLeases ?? 0, 0);
     check('max_lease_ttl', change.value.limits?.maxLeaseTtl ?? 0, 0);
     check('max_watches', change.value.limits?.maxWatches ?? 0, 0);
+    check('max_write_rate', change.value.limits?.maxWriteRate ?? 0, 0);
   }
 }
 

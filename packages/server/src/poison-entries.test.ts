@@ -209,7 +209,7 @@ for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
     await client.call(keyspb.Keys.methods.openSession);
     // With limits, a rate limit is a command of its own. An extreme value in one field leaves the rate invalid.
     const largest = Number.MAX_SAFE_INTEGER;
-    const limits = { maxLeases: largest, maxLeaseTtl: largest, maxWatches: largest };
+    const limits = { maxLeases: largest, maxLeaseTtl: largest, maxWatches: largest, maxWriteRate: largest };
     await client.call(quotapb.Quotas.methods.setRateLimit, { user: EXISTING.name, requestsPerSecond: largest, limits });
 
     const methods = services

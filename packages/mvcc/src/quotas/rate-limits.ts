@@ -1,5 +1,6 @@
-// The limits of users: a rate, and optionally limits on leases and watches. These are only the settings. The limits on
-// leases are enforced when a grant is applied, and the others by each member, before a request reaches the store.
+// The limits of users: a rate, and optionally limits on leases, watches and written bytes. These are only the settings.
+// The limits on leases are enforced when a grant is applied, and the others by each member, before a request reaches the
+// store.
 import { compareBytes, crc32Pure, utf8 } from '@distrokv/base';
 import { quotapb } from '@distrokv/proto';
 import type { StoreKeyspaces } from '../storage/keyspaces.ts';
@@ -37,7 +38,7 @@ export class RateLimits {
 
   /** Without `limits`, the user keeps those that it has, so a client that does not know them cannot drop them. */
   set({ user, requestsPerSecond, burst, limits = this.of(user)?.limits }: quotapb.RateLimit): void {
-    const isLimited = limits !== undefined && (limits.maxLeases > 0 || limits.maxLeaseTtl > 0 || limits.maxWatches > 0);
+    const isLimited = limits !== undefined && Object.values(limits).some((max) => max > 0);
     const limit = { user, requestsPerSecond, burst: burst || requestsPerSecond, limits: isLimited ? limits : undefined };
     writeRateLimit(this.#spaces, limit);
     this.sum += checksum(limit) - checksum(this.of(user));

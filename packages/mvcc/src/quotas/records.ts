@@ -68,14 +68,16 @@ export function usagePage(quotas: readonly PrefixQuota[], page: number): Uint8Ar
 export function readRateLimits(meta: Keyspace): quotapb.RateLimit[] {
   return readAll(meta, RATE_LIMIT_PREFIX).map(([user, record]) => {
     const [requestsPerSecond, burst] = [record.varint(), record.varint()];
-    const limits = record.done ? undefined : { maxLeases: record.varint(), maxLeaseTtl: record.varint(), maxWatches: record.varint() };
+    const limits = record.done
+      ? undefined
+      : { maxLeases: record.varint(), maxLeaseTtl: record.varint(), maxWatches: record.varint(), maxWriteRate: record.varint() };
     if (!record.ok || !record.done) throw new StoreError('corrupt', 'failed to decode a stored rate limit');
     return { user: fromUtf8(user), requestsPerSecond, burst, limits };
   });
 }
 
 export function writeRateLimit({ writer, meta }: StoreKeyspaces, { user, requestsPerSecond, burst, limits }: quotapb.RateLimit): void {
-  const others = limits ? [limits.maxLeases, limits.maxLeaseTtl, limits.maxWatches] : [];
+  const others = limits ? [limits.maxLeases, limits.maxLeaseTtl, limits.maxWatches, limits.maxWriteRate] : [];
   writer.put(meta, concatBytes([RATE_LIMIT_PREFIX, utf8(user)]), varints(requestsPerSecond, burst, ...others));
 }
 

@@ -26,7 +26,7 @@ const setRate = (user: string, requestsPerSecond: number): Command =>
   quota({ case: 'setRateLimit', value: { user, requestsPerSecond, burst: 0, limits: undefined } });
 const limitLeases = (maxLeases: number): Command => ({
   kind: 'user-limits',
-  request: { user: 'root', requestsPerSecond: 5, burst: 0, limits: { maxLeases, maxLeaseTtl: 0, maxWatches: 0 } },
+  request: { user: 'root', requestsPerSecond: 5, burst: 0, limits: { maxLeases, maxLeaseTtl: 0, maxWatches: 0, maxWriteRate: 0 } },
 });
 const GRANT = { kind: 'lease-grant', request: { id: 8n, ttl: 60 } } as const;
 /** Leaves a lease with an owner, and the rate limit of `SETUP`. */

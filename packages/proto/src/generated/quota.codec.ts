@@ -118,13 +118,18 @@ export function writeRateLimit(w: Writer, m: RateLimit): void {
 }
 
 export function createUserLimits(fields: Partial<UserLimits>): UserLimits {
-  return { maxLeases: fields.maxLeases ?? 0, maxLeaseTtl: fields.maxLeaseTtl ?? 0, maxWatches: fields.maxWatches ?? 0 };
+  return {
+    maxLeases: fields.maxLeases ?? 0,
+    maxLeaseTtl: fields.maxLeaseTtl ?? 0,
+    maxWatches: fields.maxWatches ?? 0,
+    maxWriteRate: fields.maxWriteRate ?? 0,
+  };
 }
 
 export const emptyUserLimits: UserLimits = createUserLimits({});
 
 export function readUserLimits(r: Reader, end: number, before: UserLimits): UserLimits {
-  let { maxLeases, maxLeaseTtl, maxWatches } = before;
+  let { maxLeases, maxLeaseTtl, maxWatches, maxWriteRate } = before;
   while (r.at < end) {
     const tag = r.tag();
     switch (tag) {
@@ -137,15 +142,19 @@ export function readUserLimits(r: Reader, end: number, before: UserLimits): User
       case 24:
         maxWatches = r.int64Number();
         break;
+      case 32:
+        maxWriteRate = r.int64Number();
+        break;
       default:
-        r.unknown(tag, [1, 2, 3]);
+        r.unknown(tag, [1, 2, 3, 4]);
     }
   }
   r.leave(end);
-  return { maxLeases, maxLeaseTtl, maxWatches };
+  return { maxLeases, maxLeaseTtl, maxWatches, maxWriteRate };
 }
 
 export function writeUserLimits(w: Writer, m: UserLimits): void {
+  if (m.maxWriteRate !== 0) w.int64Number(32, m.maxWriteRate);
   if (m.maxWatches !== 0) w.int64Number(24, m.maxWatches);
   if (m.maxLeaseTtl !== 0) w.int64Number(16, m.maxLeaseTtl);
   if (m.maxLeases !== 0) w.int64Number(8, m.maxLeases);

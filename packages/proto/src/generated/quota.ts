@@ -44,7 +44,7 @@ export const RateLimit: GeneratedType<RateLimit> = messageType(
   { user: 1, requestsPerSecond: 2, burst: 3, limits: 4 },
 );
 
-/** Limits on what a user may hold. 0 means no limit. */
+/** Limits on what a user may hold and write. 0 means no limit. */
 export interface UserLimits {
   /** The number of leases that the user has been granted while it had this limit, and that still exist. */
   readonly maxLeases: number;
@@ -52,13 +52,15 @@ export interface UserLimits {
   readonly maxLeaseTtl: number;
   /** The number of watches on each member. */
   readonly maxWatches: number;
+  /** The bytes per second of keys and values that the user writes through each member. */
+  readonly maxWriteRate: number;
 }
 export const UserLimits: GeneratedType<UserLimits> = messageType(
   'distrokv.UserLimits',
   codec.createUserLimits,
   codec.readUserLimits,
   codec.writeUserLimits,
-  { maxLeases: 1, maxLeaseTtl: 2, maxWatches: 3 },
+  { maxLeases: 1, maxLeaseTtl: 2, maxWatches: 3, maxWriteRate: 4 },
 );
 
 /** What a user with a rate limit holds, as the responding member sees it. */

@@ -1,7 +1,7 @@
 // The one way into the Raft log. Every command, whether a client's or the member's own, passes the same stages, which
 // its row in the command table fills in:
 //
-//   feature level → space → the tenant's share of it → size → fair queue → `Proposals`
+//   feature level → space → the user's write rate → the tenant's share of space → size → fair queue → `Proposals`
 import {
   ApiError,
   type Caller,
@@ -21,6 +21,7 @@ import type { ReplicaOptions } from './options.ts';
 import { MAX_WAITING_BYTES } from './proposals.ts';
 import { namesReservedLease, proposePutBack } from './put-back.ts';
 import { WriteQueues } from './write-queues.ts';
+import { WriteRates } from './write-rates.ts';
 
 /** How long the first administrative command of a feature level waits for members that are not connected. */
 const CONNECT_TIMEOUT_MS = 3000;
@@ -48,10 +49,12 @@ export class Proposer {
   /** This member's storage quota. The services set it before they serve clients. */
   space: { admits(bytes: number): boolean; readonly freeBytes: number } = { admits: () => true, freeBytes: Infinity };
   readonly #options: ProposerOptions;
+  readonly #rates: WriteRates;
 
   constructor(options: ProposerOptions) {
     const { env, maxWaitingBytes = MAX_WAITING_BYTES, submit } = options;
     this.#options = options;
+    this.#rates = new WriteRates(env, options.store);
     this.shares = new HistoryShares(options.store, () => this.space.freeBytes);
     this.queues = new WriteQueues({ clock: env.clock, timers: env.timers, capacityBytes: maxWaitingBytes, propose: submit });
   }
@@ -103,6 +106,8 @@ export class Proposer {
   }
 
   #enqueueWithinShare(command: Unguarded, bytes: number, author: Author, call: Origin): Promise<CommandResult> {
+    const refusal = author && this.#rates.take(author.name, bytes);
+    if (refusal !== undefined) return refusal;
     if (author === undefined || !this.shares.isTenant(author.name)) return this.#enqueue(command, author, call);
     return this.shares.admit(author.name, bytes, () => this.#enqueue(command, author, call));
   }

@@ -252,7 +252,7 @@ test('a store that compacts only for space does so for a tenant at its share, af
 test('the limits on leases hold on every member, survive a new rate and a power loss, and spare other users', async () => {
   const cluster = await MixedCluster.start(7, { n1: SETTINGS, n2: SETTINGS, n3: { ...SETTINGS, holdsFeatureLevel: true } });
   const tokens = await addTenants(cluster);
-  const limit = { user: 'a', requestsPerSecond: 1000, limits: { maxLeases: 2, maxLeaseTtl: 600, maxWatches: 0 } };
+  const limit = { user: 'a', requestsPerSecond: 1000, limits: { maxLeases: 2, maxLeaseTtl: 600, maxWatches: 0, maxWriteRate: 0 } };
   await callerOf(cluster, 'n1', tokens.root)(setRateLimit, { user: 'a', requestsPerSecond: 1 });
   await assert.rejects(callerOf(cluster, 'n3', tokens.root)(setRateLimit, limit), /--hold-feature-level/);
   await callerOf(cluster, 'n1', tokens.root)(setRateLimit, limit);
@@ -274,7 +274,7 @@ test('the limits on leases hold on every member, survive a new rate and a power 
 test('the limit on watches covers all streams of a user, and a watch that ends frees its place', async () => {
   const cluster = await MixedCluster.start(8, { n1: SETTINGS });
   const tokens = await addTenants(cluster);
-  const limits = { maxLeases: 0, maxLeaseTtl: 0, maxWatches: 2 };
+  const limits = { maxLeases: 0, maxLeaseTtl: 0, maxWatches: 2, maxWriteRate: 0 };
   await callerOf(cluster, 'n1', tokens.root)(setRateLimit, { user: 'a', requestsPerSecond: 1000, limits });
   const open = (user: 'a' | 'b', signal?: AbortSignal) => {
     const stream = cluster.channel('n1').stream(pb.Watch.methods.watch, { metadata: { token: tokens[user] }, ...(signal && { signal }) });
@@ -301,5 +301,45 @@ test('the limit on watches covers all streams of a user, and a watch that ends f
   closing.abort();
   await cluster.advance(100);
   assert.deepEqual([await second.create(), await second.create()], ['', '']);
+  await cluster.stop();
+});
+
+test('a write rate admits a write of any size, refuses the next until it is paid for, and survives a power loss', async () => {
+  const cluster = await MixedCluster.start(9, { n1: SETTINGS });
+  const limits = quotapb.UserLimits.create({ maxWriteRate: 10_000 });
+  await callerOf(cluster, 'n1', (await addTenants(cluster)).root)(setRateLimit, { user: 'a', requestsPerSecond: 1000, limits });
+  await cluster.restartAfterPowerLoss();
+  const [a, b] = [callerOf(cluster, 'n1', await logIn(cluster, 'a')), callerOf(cluster, 'n1', await logIn(cluster, 'b'))];
+  await a(put, rewriteOf('a', 100_000));
+  await assert.rejects(a(put, rewriteOf('a', 10)), { code: 'resource-exhausted', message: 'etcdserver: too many requests' });
+  assert.equal((await a(range, { key: utf8('a/k') })).kvs[0]?.version, 1);
+  assert.equal((await a(pb.KV.methods.deleteRange, { key: utf8('a/k') })).deleted, 1);
+  for (let i = 0; i < 3; i++) await b(put, rewriteOf('b', 100_000));
+  await cluster.advance(9000);
+  await a(put, rewriteOf('a', 10));
+  await cluster.stop();
+});
+
+test('the refusals and denials of a user with a rate limit are held back once it has had many', async () => {
+  const cluster = await MixedCluster.start(10, { n1: SETTINGS });
+  const tokens = await addTenants(cluster);
+  await callerOf(cluster, 'n1', tokens.root)(setRateLimit, { user: 'a', requestsPerSecond: 1 });
+  /** Sends 1,500 gets at once, and returns how many are answered within half a second. */
+  const flood = async (user: 'a' | 'b', key: string): Promise<number> => {
+    let answered = 0;
+    const request = pb.RangeRequest.create({ key: utf8(key) });
+    const send = (): Promise<unknown> => cluster.channel('n1').unary(range, request, { metadata: { token: tokens[user] } });
+    const calls = Promise.allSettled(Array.from({ length: 1500 }, () => send().finally(() => answered++)));
+    await cluster.advance(500);
+    const prompt = answered;
+    await cluster.waitFor(calls);
+    await cluster.advance(5000);
+    return prompt;
+  };
+  for (const key of ['a/k', 'other']) {
+    const prompt = await flood('a', key);
+    assert.ok(prompt >= 1000 && prompt <= 1101, `${key}: ${prompt}`);
+  }
+  assert.equal(await flood('b', 'other'), 1500);
   await cluster.stop();
 });

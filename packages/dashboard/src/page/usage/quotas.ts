@@ -17,7 +17,12 @@ export interface Quota {
 
 interface RateLimit {
   readonly requests_per_second?: string;
-  readonly limits?: { readonly max_leases?: string; readonly max_lease_ttl?: string; readonly max_watches?: string };
+  readonly limits?: {
+    readonly max_leases?: string;
+    readonly max_lease_ttl?: string;
+    readonly max_watches?: string;
+    readonly max_write_rate?: string;
+  };
 }
 
 /** A user without the root role gets only its own rate limit, and the quotas of its prefixes. */
@@ -52,6 +57,8 @@ export function OwnLimits({ connection, changeCount }: { readonly connection: Co
     [own?.limits?.max_lease_ttl, 's per lease'],
     [own?.limits?.max_watches, 'watches'],
   ].flatMap(([max, unit]) => (max === undefined ? [] : [`${formatNumber(Number(max))} ${unit}`]));
+  if (own?.limits?.max_write_rate !== undefined)
+    limits.push(`${measureText(formatBytes(Number(own.limits.max_write_rate)))} written per second`);
   return h(
     'div',
     { class: 'limits' },

@@ -38,7 +38,8 @@ export function addQuotaCommands(program: Command, host: Host): void {
     .option('--burst <n>', 'requests that may be sent at once after a pause (default: RATE)')
     .option('--leases <n>', 'limit on the number of leases, or "unlimited" (default: unchanged)')
     .option('--lease-ttl <time>', 'limit on the TTL of a lease, or "unlimited" (default: unchanged)')
-    .option('--watches <n>', 'limit on the watches on each member, or "unlimited" (default: unchanged)');
+    .option('--watches <n>', 'limit on the watches on each member, or "unlimited" (default: unchanged)')
+    .option('--write-rate <size>', 'bytes per second that each member lets the user write, or "unlimited" (default: unchanged)');
   add(rateLimit, 'remove', 'remove all limits of a user', (all) => all.runRateLimitRemove).argument('<user>', 'name of the user');
   add(rateLimit, 'list', 'list the rate limits', (all) => all.runRateLimitList);
 }

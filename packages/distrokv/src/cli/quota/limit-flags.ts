@@ -9,6 +9,7 @@ export interface UserLimitFlags {
   readonly leases?: string;
   readonly leaseTtl?: string;
   readonly watches?: string;
+  readonly writeRate?: string;
 }
 
 /** On the wire, 0 means no limit. A user who types it probably expects the opposite, so it is rejected. */
@@ -35,11 +36,12 @@ export const sizeLimit: Parser = limit(size);
 const secondsLimit = limit((text, name) => Math.ceil(parseDuration(text, name, Number.MAX_SAFE_INTEGER) / 1000));
 
 /** Returns only the limits that the flags name. */
-export function userLimitsOf({ leases, leaseTtl, watches }: UserLimitFlags): Partial<quotapb.UserLimits> {
+export function userLimitsOf({ leases, leaseTtl, watches, writeRate }: UserLimitFlags): Partial<quotapb.UserLimits> {
   const limits = {
     maxLeases: countLimit(leases, '--leases'),
     maxLeaseTtl: secondsLimit(leaseTtl, '--lease-ttl'),
     maxWatches: countLimit(watches, '--watches'),
+    maxWriteRate: sizeLimit(writeRate, '--write-rate'),
   };
   return Object.fromEntries(Object.entries(limits).filter(([, value]) => value !== undefined));
 }

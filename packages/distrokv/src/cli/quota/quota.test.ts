@@ -30,6 +30,7 @@ test('quotas and rate limits are set, listed and removed, and invalid limits are
     ['rate-limit set ada 10 --leases 5 --lease-ttl 2h --watches 7', /burst 10, leases 5, lease TTL 2h, watches 7\n= 0$/],
     ['rate-limit set ada 20', /burst 20, leases 5, lease TTL 2h, watches 7\n= 0$/],
     ['rate-limit set ada 20 --leases unlimited', /burst 20, lease TTL 2h, watches 7\n= 0$/],
+    ['rate-limit set ada 20 --write-rate 2MiB', /watches 7, write rate 2 MiB\/s\n= 0$/],
     ['rate-limit remove ada', 'Rate limit of ada removed\n= 0'],
     ['rate-limit remove ada', 'Error: etcdserver: rate limit not found: user "ada"\n= 1'],
   ];

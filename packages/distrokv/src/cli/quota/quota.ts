@@ -66,7 +66,7 @@ export async function setRateLimit(
   if (limit.limits === undefined && Object.values(named).some((max) => max > 0))
     throw new CommandError(
       'failed',
-      'the member runs an older version, and ignored the limits on leases and watches: upgrade it, and set them again',
+      'the member runs an older version, and ignored every limit but the request rate: upgrade it, and set them again',
     );
   return { header, limit };
 }
@@ -141,6 +141,7 @@ function rateLimitFields({ user, requestsPerSecond, burst, limits }: quotapb.Rat
     { name: 'MaxLeases', json: 'max_leases', value: limits?.maxLeases ?? 0 },
     { name: 'MaxLeaseTTL', json: 'max_lease_ttl', value: limits?.maxLeaseTtl ?? 0 },
     { name: 'MaxWatches', json: 'max_watches', value: limits?.maxWatches ?? 0 },
+    { name: 'MaxWriteRate', json: 'max_write_rate', value: limits?.maxWriteRate ?? 0 },
   ];
 }
 
@@ -151,11 +152,12 @@ const rateLimitLine = ({ user, requestsPerSecond, burst, limits }: quotapb.RateL
   `${userName(user)}: ${requestsPerSecond} requests per second on each member, ${[`burst ${burst}`, ...otherLimits(limits)].join(', ')}\n`;
 
 function otherLimits(limits: quotapb.UserLimits | undefined): string[] {
-  const { maxLeases = 0, maxLeaseTtl = 0, maxWatches = 0 } = limits ?? {};
+  const { maxLeases = 0, maxLeaseTtl = 0, maxWatches = 0, maxWriteRate = 0 } = limits ?? {};
   return [
     ...(maxLeases > 0 ? [`leases ${maxLeases}`] : []),
     ...(maxLeaseTtl > 0 ? [`lease TTL ${ttlText(maxLeaseTtl)}`] : []),
     ...(maxWatches > 0 ? [`watches ${maxWatches}`] : []),
+    ...(maxWriteRate > 0 ? [`write rate ${byteRateText(maxWriteRate)}`] : []),
   ];
 }
 
@@ -165,6 +167,7 @@ const userName = (user: string): string => escapeBytes(utf8(user));
 const countingNote = ({ counting }: quotapb.Quota): string => (counting ? ', still counting' : '');
 const bytesUse = ({ usedBytes, maxBytes }: quotapb.Quota): string => sizeUse(usedBytes, maxBytes);
 export const sizeUse = (used: number, max: number): string => use(used, max, binarySize);
+export const byteRateText = (bytesPerSecond: number): string => `${binarySize(bytesPerSecond)}/s`;
 const keysUse = ({ usedKeys, maxKeys }: quotapb.Quota): string => use(usedKeys, maxKeys);
 
 export function use(used: number, max: number, format: (n: number) => string = String): string {

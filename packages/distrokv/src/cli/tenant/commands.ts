@@ -4,11 +4,19 @@ import type { Host } from '../host.ts';
 import type { TenantFlags } from './add.ts';
 
 /** The flags of a new tenant. They are not commander's defaults, because an existing tenant keeps what it has. */
-const DEFAULTS = { bytes: '256MiB', keys: '1000000', rate: '1000', leases: '1000', leaseTtl: '720h', watches: '1000' } as const;
+const DEFAULTS = {
+  bytes: '256MiB',
+  keys: '1000000',
+  rate: '1000',
+  writeRate: '4MiB',
+  leases: '1000',
+  leaseTtl: '720h',
+  watches: '1000',
+} as const;
 
 const addHelp = `
 Creates a user and a role of that name, gives them the prefix, and sets a quota and limits. Running it again completes
-what is missing, and changes only what its flags name. Every limit but the rate can be "unlimited".
+what is missing, and changes only what its flags name. Every limit but --rate can be "unlimited".
 
 Examples:
   distrokv tenant add shop
@@ -28,6 +36,7 @@ export function addTenantCommands(program: Command, host: Host): void {
     .option('--keys <n>', `limit on the number of keys (default: ${DEFAULTS.keys})`)
     .option('--rate <n>', `requests per second that each member allows (default: ${DEFAULTS.rate})`)
     .option('--burst <n>', 'requests that may be sent at once after a pause (default: the rate)')
+    .option('--write-rate <size>', `bytes per second that each member lets the tenant write (default: ${DEFAULTS.writeRate})`)
     .option('--leases <n>', `limit on the number of leases (default: ${DEFAULTS.leases})`)
     .option('--lease-ttl <time>', `limit on the TTL of a lease (default: ${DEFAULTS.leaseTtl})`)
     .option('--watches <n>', `limit on the watches on each member (default: ${DEFAULTS.watches})`)

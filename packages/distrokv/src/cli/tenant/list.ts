@@ -6,7 +6,7 @@ import { goQuote } from '../output/escape.ts';
 import { loadFormat } from '../output/format.ts';
 import type { RecordField } from '../output/record.ts';
 import { renderTable } from '../output/table.ts';
-import { sizeUse, ttlText, use } from '../quota/quota.ts';
+import { byteRateText, sizeUse, ttlText, use } from '../quota/quota.ts';
 import { type Tenant, nameText, readTenancy, withClients } from './tenants.ts';
 
 const COLUMNS: Readonly<Record<string, (tenant: Tenant) => string>> = {
@@ -15,6 +15,7 @@ const COLUMNS: Readonly<Record<string, (tenant: Tenant) => string>> = {
   keys: ({ quota }) => (quota ? use(quota.usedKeys, quota.maxKeys) + (quota.counting ? ', still counting' : '') : 'no limit'),
   history: ({ usage }) => (usage ? sizeUse(usage.historyBytes, usage.maxHistoryBytes) : 'no limit'),
   rate: ({ rateLimit }) => (rateLimit ? `${rateLimit.requestsPerSecond}/s, burst ${rateLimit.burst}` : 'no limit'),
+  'write rate': ({ rateLimit }) => (rateLimit?.limits?.maxWriteRate ? byteRateText(rateLimit.limits.maxWriteRate) : 'no limit'),
   leases: ({ rateLimit, usage }) => (rateLimit?.limits?.maxLeases ? use(usage?.leases ?? 0, rateLimit.limits.maxLeases) : 'no limit'),
   'lease TTL': ({ rateLimit }) => (rateLimit?.limits?.maxLeaseTtl ? ttlText(rateLimit.limits.maxLeaseTtl) : 'no limit'),
   watches: ({ rateLimit, usage }) => (usage ? use(usage.watches, rateLimit?.limits?.maxWatches ?? 0) : 'no limit'),
@@ -53,6 +54,7 @@ export function tenantFields({ name, prefix, quota, rateLimit, usage }: Tenant):
     number('MaxHistoryBytes', 'max_history_bytes', usage?.maxHistoryBytes),
     number('RequestsPerSecond', 'requests_per_second', rateLimit?.requestsPerSecond),
     number('Burst', 'burst', rateLimit?.burst),
+    number('MaxWriteRate', 'max_write_rate', rateLimit?.limits?.maxWriteRate),
     number('Leases', 'leases', usage?.leases),
     number('MaxLeases', 'max_leases', rateLimit?.limits?.maxLeases),
     number('MaxLeaseTTL', 'max_lease_ttl', rateLimit?.limits?.maxLeaseTtl),

@@ -22,8 +22,11 @@ const OK = /= 0$/;
 test('a tenant gets default limits, and adding it again changes only what the flags name', async (t) => {
   const url = await check(t, [
     ['tenant add shop --no-password', /"shop\/"[^]*of 256 MiB[^]*1000\/s, burst 1000[^]*720h[^]*authentication is disabled.*\n= 0$/],
-    ['tenant add shop --keys 1 --leases unlimited --burst 7', /of 256 MiB[^]*0 of 1 [^]*1000\/s, burst 7\n +leases +no limit[^]*720h/],
-    ['tenant add shop --rate 5', /0 of 1 [^]* 5\/s, burst 7\n +leases +no limit[^]*= 0$/],
+    [
+      'tenant add shop --keys 1 --leases unlimited --burst 7',
+      /of 256 MiB[^]*0 of 1 [^]*1000\/s, burst 7\n +write rate 4 MiB\/s\n +leases +no limit[^]*720h/,
+    ],
+    ['tenant add shop --rate 5', /0 of 1 [^]* 5\/s, burst 7\n +write rate 4 MiB\/s\n +leases +no limit[^]*= 0$/],
     ['put shop/1 abcd', OK],
     ['put shop/2 abcd', /quota exceeded/],
     ['tenant list -w table', /TENANT .* PREFIX .* HISTORY[^]*shop .* "shop\/" .* 10 B of 256 MiB/],

@@ -131,11 +131,11 @@ export class Chain {
       // A borrowed request has been overwritten by now, but the log has a copy of a rejected write.
       if (isBorrowed(request) && error instanceof StaleCallerError) ({ request } = error);
       // A method that the chain does not authorize may have had an effect. Its internal calls are repeated one by one.
-      if (isBorrowed(request) || typeof endpoint.access !== 'function') throw this.#statusOf(endpoint, error);
+      if (isBorrowed(request) || typeof endpoint.access !== 'function') return this.#fail(endpoint, call, error);
       const isStale = error instanceof ApiError && error.code === 'auth-old-revision' && store.auth.revision !== authRevision;
       if (isStale) return this.#attempt(endpoint, request, call, cost, mayCatchUp);
       const caughtUp = mayCatchUp ? this.#catchUp(endpoint, error, call) : undefined;
-      if (caughtUp === undefined) throw this.#statusOf(endpoint, error);
+      if (caughtUp === undefined) return this.#fail(endpoint, call, error);
       return caughtUp.then(() => this.#attempt(endpoint, request, call, cost, false));
     });
   }
@@ -171,6 +171,12 @@ export class Chain {
     return logInForCall(this.#context, call)?.catch((failure: unknown) => {
       throw this.#statusOf(endpoint, failure);
     });
+  }
+
+  #fail(endpoint: Endpoint, call: ServerCall, error: unknown): Promise<never> {
+    const status = this.#statusOf(endpoint, error);
+    if (endpoint.isInternal) throw status;
+    return this.rateLimiter.reject(call, status);
   }
 
   #statusOf({ access, isInternal }: Endpoint, error: unknown): unknown {
