@@ -33,7 +33,7 @@ test('an outdated password is hashed once while clients keep sending it, and the
     assert.ok((await logins).every((outcome) => outcome.startsWith('false')));
   }
   const right = logIn('shop', 'right');
-  await time.advance(61_000);
+  await time.advance(601_000);
   assert.equal(await right, `true after ${HASH_MS}`);
   void logIn('shop', 'outdated');
   assert.deepEqual(hashed, ['outdated', 'right', 'outdated']);
@@ -45,7 +45,7 @@ test('different wrong passwords of several users take a quarter of a thread, and
   await time.advance(1000);
   hashed.length = 0;
   for (let i = 0; i < 100; i++) {
-    const quiet = logIn('billing', 'right');
+    const quiet = logIn(`quiet ${i}`, 'right');
     await time.advance(4 * HASH_MS + 7);
     assert.equal(await quiet, `true after ${HASH_MS}`);
   }
@@ -56,11 +56,16 @@ test('different wrong passwords of several users take a quarter of a thread, and
   );
 });
 
-test('a remembered result is not revealed before its turn, and a match is forgotten with the queue', async () => {
+test('a remembered result is not revealed before its turn, and a match is forgotten ten minutes after its last use', async () => {
   const { time, hashed, logIn } = setUp();
   const outcomes = Promise.all(['right', 'wrong', 'guess', 'wrong', 'right'].map((password) => logIn('shop', password)));
   await time.advance(1000);
   assert.deepEqual(await outcomes, ['true after 70', 'false after 140', 'false after 420', 'false after 630', 'true after 350']);
+  for (let i = 0; i < 10; i++) {
+    await time.advance(299_000);
+    assert.equal(await logIn('shop', 'right'), 'true after 0');
+  }
+  await time.advance(601_000);
   void logIn('shop', 'right');
   assert.deepEqual(hashed, ['right', 'wrong', 'guess', 'right']);
 });

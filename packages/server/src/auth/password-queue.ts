@@ -7,8 +7,8 @@
 // - Among the logins of one user, the oldest and the newest alternate. In a long queue the oldest is about to time
 //   out, so serving only that end could waste all the work, while serving only the other end could starve it.
 // - A login that its client has canceled leaves the queue. If the queue is full, the user who has most of it loses one.
-// - A password is not hashed again while its result is remembered: a match for as long as its user has a queue, and a
-//   mismatch for as long as clients keep sending it. Only a digest under a random key is kept, and only in memory.
+// - A password is not hashed again for as long as clients keep sending it, whether it is right or wrong. Only a digest
+//   under a random key is kept, and only in memory.
 //
 // Invariant: a remembered result is used only when a login's turn has come, at the moment when its hash would start.
 // A guess thus cannot learn whether it is remembered without paying for a hash if it is not.
@@ -26,9 +26,9 @@ const REST_FACTOR = 3;
 const CALL_BYTES = 2000;
 /** Enough for 10,000 ordinary logins. */
 const MAX_WAITING_BYTES = 20 << 20;
-/** A mismatch is forgotten one to two periods after it was last sent. */
-const FORGET_MS = 30_000;
-const MAX_MISMATCHES = 10_000;
+/** A result is forgotten one to two periods after its password was last sent. A period is the default life of a token. */
+const FORGET_MS = 300_000;
+const MAX_RESULTS = 10_000;
 /** bcrypt reads 72 bytes, which lie within this many UTF-16 code units. */
 const SIGNIFICANT_UNITS = 73;
 
@@ -44,8 +44,6 @@ interface Flow {
   waitingBytes: number;
   isRunning: boolean;
   isNewestNext: boolean;
-  /** The digest of the password that has matched. */
-  match: string | undefined;
 }
 
 export class PasswordQueue {
@@ -61,8 +59,8 @@ export class PasswordQueue {
   #isFailingUserRunning = false;
   /** Set while the failing users must wait. */
   #restTimer: Timer | undefined;
-  /** The digests that were sent in this period, and in the one before. */
-  #mismatches = { recent: new Set<string>(), older: new Set<string>() };
+  /** Whether each password matched that was sent in this period, and in the one before, by digest. */
+  #results = { recent: new Map<string, boolean>(), older: new Map<string, boolean>() };
   #forgetTimer: Timer | undefined;
 
   /** `run` is `doPasswordWork` on another thread. It is called for at most two jobs at a time. */
@@ -79,7 +77,7 @@ export class PasswordQueue {
    */
   async submit(user: string, work: PasswordWork, signal?: AbortSignal): Promise<string> {
     if (signal?.aborted === true) throw cancelled();
-    const flow = this.#flows.get(user) ?? { waiting: [], waitingBytes: 0, isRunning: false, isNewestNext: false, match: undefined };
+    const flow = this.#flows.get(user) ?? { waiting: [], waitingBytes: 0, isRunning: false, isNewestNext: false };
     const job: Job = { work, bytes: CALL_BYTES + work.password.length, result: deferred() };
     this.#flows.set(user, flow);
     flow.waiting.push(job);
@@ -127,12 +125,10 @@ export class PasswordQueue {
       .update(this.#key)
       .update(`${work.hash.length}:${work.hash}${work.password.slice(0, SIGNIFICANT_UNITS)}`, 'utf16le')
       .digest('base64');
-    const { recent, older } = this.#mismatches;
-    if (digest === flow.match) result.resolve(work.hash);
-    else if (recent.has(digest) || older.has(digest)) {
-      this.#rememberMismatch(digest);
-      result.resolve('');
-    } else void this.#hash(user, flow, job, digest);
+    const isMatch = this.#results.recent.get(digest) ?? this.#results.older.get(digest);
+    if (isMatch === undefined) return void this.#hash(user, flow, job, digest);
+    this.#remember(digest, isMatch);
+    result.resolve(isMatch ? work.hash : '');
   }
 
   /** `digest` is undefined for a new password. */
@@ -143,14 +139,11 @@ export class PasswordQueue {
     if (isFailing) this.#isFailingUserRunning = true;
     try {
       const hash = await this.#run(work);
-      if (digest !== undefined && hash === '') {
+      if (digest !== undefined) this.#remember(digest, hash !== '');
+      if (hash === '') {
         this.#failing.add(user);
-        this.#rememberMismatch(digest);
         this.#rest(REST_FACTOR * (this.#env.clock.monotonicMs() - startedMs));
-      } else {
-        this.#failing.delete(user);
-        flow.match = digest;
-      }
+      } else this.#failing.delete(user);
       result.resolve(hash);
     } catch (error) {
       result.reject(error);
@@ -170,12 +163,13 @@ export class PasswordQueue {
     });
   }
 
-  #rememberMismatch(digest: string): void {
-    if (this.#mismatches.recent.size < MAX_MISMATCHES) this.#mismatches.recent.add(digest);
+  #remember(digest: string, isMatch: boolean): void {
+    if (this.#results.recent.size < MAX_RESULTS) this.#results.recent.set(digest, isMatch);
     this.#forgetTimer ??= this.#env.timers.every(FORGET_MS, () => {
-      this.#mismatches = { recent: new Set(), older: this.#mismatches.recent };
-      if (this.#mismatches.older.size > 0) return;
-      this.#failing.clear();
+      const { recent } = this.#results;
+      this.#results = { recent: new Map(), older: recent };
+      if (![...recent.values()].includes(false)) this.#failing.clear();
+      if (recent.size > 0) return;
       this.#forgetTimer?.cancel();
       this.#forgetTimer = undefined;
     });
