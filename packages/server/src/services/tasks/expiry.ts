@@ -6,8 +6,9 @@
 // wait for `catchUp` rather than see a key long after its time.
 //
 // One client's mass expiry must not delay the others. One small batch is in the log at a time, so writes pass between
-// batches. Besides the oldest due keys, a batch takes those that requests are waiting for, round-robin by flow, and
-// those that have become due since the previous batch.
+// batches. A rest follows each, or followers would fall behind with applying them, and their reads would wait. Besides
+// the oldest due keys, a batch takes those that requests are waiting for, round-robin by flow, and those that have become
+// due since the previous batch.
 import { FairQueue } from '@distrokv/base';
 import { type ClockReadings, type KeyRange, MAX_TICK_MS, type Steps, latin1, msUntil } from '@distrokv/mvcc';
 import type { keyspb } from '@distrokv/proto';
@@ -29,6 +30,8 @@ const TICK_PERIOD_MS = 250;
 const MAX_SWEEP_AGE_MS = 400;
 /** The only member of a cluster needs no such limit, so its TTLs are exact even if the process stalls. */
 const MAX_RUNNING_TICK_MS = 700;
+/** The rest between two batches lasts as long as the first of them took, up to this. */
+const MAX_REST_MS = 20;
 /** How many keys a batch takes out of turn, from requests and again from those that have just become due. */
 const KEYS_OUT_OF_TURN = 100;
 /** A request that can observe more overdue keys than this is part of the mass expiry, and waits for its end. */
@@ -223,6 +226,7 @@ export class ExpiryTask {
         if (keys.length > 0) await replica.propose({ kind: 'expire', request: { fromMs: 0, toMs: 0, keys } });
         for (const one of wanted) one.isDeleted = true;
         if (isComplete) this.#swept = instant;
+        else await env.timers.sleep(Math.min(MAX_REST_MS, env.clock.monotonicMs() - instant.monotonicMs));
         return isComplete;
       },
     };
