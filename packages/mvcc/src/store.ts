@@ -29,7 +29,6 @@ import { KeyMetadataCache } from './apply/key-metadata-cache.ts';
 import type { Removal } from './apply/removal.ts';
 import { StateMachine } from './apply/state-machine.ts';
 import type { ApplyOptions } from './apply/write-txn.ts';
-import { AuthFlusher } from './auth/auth-flusher.ts';
 import { CallerCheck } from './auth/check-caller.ts';
 import type { Command, CommandResult } from './commands/table.ts';
 import type { BorrowedTxn } from './fast-path/compare-and-swap.ts';
@@ -72,7 +71,6 @@ export class Store extends ReplicatedState {
   readonly #machine: StateMachine;
   readonly #writes: CommandWrites;
   readonly #retention: Retention;
-  readonly #authFlusher: AuthFlusher;
   /** The compaction revision as of the last committed entry; the history before it has been deleted. */
   #historyTrimmedTo = Math.max(0, this.state.compactRevision);
   #onTick: () => void = () => {};
@@ -108,10 +106,9 @@ export class Store extends ReplicatedState {
       answerBytes,
     });
 
-    this.#authFlusher = new AuthFlusher(engine);
     this.#writes = new CommandWrites(this, this.access, turnover, metadataCache, this.counts, () => this.watches.isWatched);
-    const events = { onAuthChange: () => this.#authFlusher.markDirty(), onTick: () => this.#onTick() };
-    this.#machine = new StateMachine(this, { state, reads: this.reads, writes: this.#writes, counts: this.counts, ...events }, this.access);
+    const onTick = (): void => this.#onTick();
+    this.#machine = new StateMachine(this, { state, reads: this.reads, writes: this.#writes, counts: this.counts, onTick }, this.access);
   }
 
   /** False until `bootstrap` has written the initial members. */
@@ -179,7 +176,6 @@ export class Store extends ReplicatedState {
     // This must follow `publish`, which reads the entry's changes at revisions that the same entry may have compacted.
     if (isCompacted) this.#retention.compacted(state.compactRevision);
     const stall = writer.commit();
-    this.#authFlusher.onEntryCommitted();
     this.internals.endEntry();
     return stall;
   }

@@ -43,6 +43,8 @@ export class MemberState {
   #lastHardState: HardState;
   /** The id of the write that carries `#lastHardState`. */
   #hardStateWriteId = 0;
+  /** See `Raft.persistCommit`. The next `takeHardState` resets it. */
+  isCommitWanted = false;
   /** Starts at a random multiple of 2^20, so that contexts are very unlikely to repeat across restarts. */
   #readContext: number;
   #ticks = 0;
@@ -187,14 +189,16 @@ export class MemberState {
   }
 
   /**
-   * Returns the hard state to write, if the term or vote has changed or if a new commit index can piggyback on a write
-   * of entries. The commit index is capped at the stable index, so it cannot point beyond the log, whatever order the
-   * disk writes in.
+   * Returns the hard state to write, if the term or vote has changed or if a new commit index is wanted or can
+   * piggyback on a write of entries. The commit index is capped at the stable index, so it cannot point beyond the log,
+   * whatever order the disk writes in.
    */
   takeHardState(withEntries: boolean): HardState | undefined {
     const { commit: known, stableIndex } = this.log;
     const commit = known < stableIndex ? known : stableIndex;
-    if (!this.hardStateChanged && !(withEntries && commit > this.#lastHardState.commit)) return undefined;
+    const writesCommit = withEntries || this.isCommitWanted;
+    this.isCommitWanted = false;
+    if (!this.hardStateChanged && !(writesCommit && commit > this.#lastHardState.commit)) return undefined;
     this.#lastHardState = { term: this.#term, vote: this.#vote, commit };
     return this.#lastHardState;
   }

@@ -328,12 +328,21 @@ export class Raft {
     return role.role === 'leader' || role.role === 'follower' ? role.readIndex(context) : 'no-leader';
   }
 
+  /**
+   * Writes the commit index without waiting for the next entries. A member that restarts without a leader then applies
+   * everything that it has applied so far, if that is in its log.
+   */
+  persistCommit(): void {
+    this.#member.isCommitWanted = true;
+  }
+
   /** Returns whether `ready` would return any work. */
   hasReady(): boolean {
-    const { log, outbox, hardStateChanged, hasNewConfiguration } = this.#member;
+    const { log, outbox, hardStateChanged, isCommitWanted, hasNewConfiguration } = this.#member;
     return (
       !outbox.empty ||
       hardStateChanged ||
+      isCommitWanted ||
       log.hasUnwritten ||
       log.hasCommitted ||
       hasNewConfiguration ||

@@ -158,7 +158,7 @@ export interface ReadState {
 export interface Ready {
   /** The sequence number of this write, or 0 if there is nothing to write. */
   readonly writeId: number;
-  /** Set if the term or vote has changed, or if a newer commit index can be written along with `entries`. */
+  /** Set if the term or vote has changed, or if a newer commit index is written along with `entries` or on request. */
   readonly hardState: HardState | undefined;
   readonly entries: readonly Entry[];
   readonly messages: readonly Message[];

@@ -138,9 +138,8 @@ function raiseRevision({ state }: ApplyContext, { revision: to }: pb.CompactionR
   return { header: revisionHeader(state.revision) };
 }
 
-function changeAuth({ auth, onAuthChange, state }: ApplyContext, change: AuthChange): pb.AuthUserAddResponse {
+function changeAuth({ auth, state }: ApplyContext, change: AuthChange): pb.AuthUserAddResponse {
   auth.apply(change);
-  onAuthChange();
   return { header: revisionHeader(state.revision) };
 }
 

@@ -44,7 +44,6 @@ export interface ApplyContext extends StateParts {
   readonly counts: StoreCounts;
   /** Makes the key changes so far visible, before the command ends. */
   readonly endRevision: () => void;
-  readonly onAuthChange: () => void;
   /** Called after each lease tick that was not ignored. */
   readonly onTick: () => void;
 }

@@ -271,6 +271,19 @@ test('a member that crashed with an auth change in its log but not in its store 
   await assert.rejects(cluster.read(victim), NO_TOKEN);
 });
 
+test('a member that crashed just after it applied an auth change enforces it without a quorum', async (t) => {
+  const cluster = await Cluster.begin(t, NAMES);
+  const { members } = cluster;
+  await cluster.addRoot();
+  await cluster.call('n1', pb.Auth.methods.authEnable, {});
+  await members.time.advance(500);
+  const disk = members.diskAfterCrash('n2');
+  await cluster.stop(...NAMES);
+  members.setDisk('n2', disk);
+  await cluster.start('n2');
+  await assert.rejects(cluster.read('n2'), NO_TOKEN);
+});
+
 test('a former leader whose log tail was replaced accepts the tokens it issues', async (t) => {
   const cluster = await Cluster.begin(t, NAMES);
   await cluster.addRoot();

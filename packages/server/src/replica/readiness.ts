@@ -26,16 +26,18 @@ const SCAN_BYTES = 1 << 20;
 type State = 'starting' | 'stale' | 'catching-up' | 'caught-up';
 
 export class Readiness {
-  readonly #store: Pick<Store, 'members'>;
+  readonly #store: Pick<Store, 'auth' | 'members'>;
   readonly #log: Pick<RaftLog, 'entries'>;
   readonly #listeners: ((isReady: boolean) => void)[] = [];
   #state: State = 'starting';
   /** The unapplied entries up to this index contain no auth change. */
   #scannedIndex: LogIndex = logIndex(0);
+  #authSum: number;
 
-  constructor(store: Pick<Store, 'members'>, log: Pick<RaftLog, 'entries'>) {
+  constructor(store: Pick<Store, 'auth' | 'members'>, log: Pick<RaftLog, 'entries'>) {
     this.#store = store;
     this.#log = log;
+    this.#authSum = store.auth.sum;
   }
 
   get isReady(): boolean {
@@ -60,6 +62,16 @@ export class Readiness {
    */
   caughtUp(): void {
     this.#enter('caught-up');
+  }
+
+  /**
+   * Returns whether users, roles or the switch have changed since the last call. The commit index on disk must then
+   * follow, or the member could not become `stale` after a crash.
+   */
+  hasAuthChanged(): boolean {
+    const previous = this.#authSum;
+    this.#authSum = this.#store.auth.sum;
+    return this.#authSum !== previous;
   }
 
   /** Called on every tick while there has been no leader for several election timeouts. */

@@ -539,6 +539,7 @@ export class Replica {
 
   #applied(index: LogIndex): void {
     this.#raft.applied(index);
+    if (this.#readiness.hasAuthChanged()) this.#raft.persistCommit();
     this.#options.log.release(this.#raft.releasableIndex);
     if (this.isCurrent) this.#readiness.caughtUp();
     this.#readBarrier.applied(index);

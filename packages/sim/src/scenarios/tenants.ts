@@ -24,7 +24,7 @@ const ALONE_MS = 1000;
 const MEMTABLE_BYTES = 16 << 20;
 /** The bound on the quiet tenant's latency, as a multiple of its highest latency alone. A write may wait for a sync in progress. */
 const SLOWDOWN = 4;
-/** Each change to a user flushes the store, and has the writes that were in flight proposed again. */
+/** Each change to a user has the writes that were in flight proposed again. */
 const BOUND_BESIDE_CHANGES_MS = 1000;
 const GUESTS = 4;
 const REVOCATION_MS = 200;
