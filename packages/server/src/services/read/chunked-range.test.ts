@@ -49,7 +49,8 @@ test('a chunked range returns the same response as a buffered one', async (t) =>
 
   const tooLarge = { code: 'resource-exhausted', message: /this member's --memory-limit.*request less data/ };
   await assert.rejects(small.list({ sortOrder: DESCEND }), tooLarge);
-  assert.equal((await large.list({ sortOrder: DESCEND })).kvs.length, KEYS);
+  const whole = await large.list();
+  assert.deepEqual(await large.list({ sortOrder: DESCEND }), { ...whole, kvs: whole.kvs.toReversed() });
   const deleted = small.channel.unary(deleteRange, pb.DeleteRangeRequest.create({ ...ALL, prevKv: true }));
   await assert.rejects(small.members.waitFor(deleted), { code: 'resource-exhausted', message: /the keys were deleted/ });
   assert.equal((await small.list()).count, 0);

@@ -2,7 +2,8 @@
 //
 // A gRPC message starts with its length, so the range is scanned twice at the same revision: first its keys, to measure
 // the response, then with the values, to send it in chunks as the client reads them. Even the longest range then holds
-// only a MiB or two. This works only in key order; any other order needs all keys at once.
+// only a MiB or two. This works only in key order. Any other order needs all keys at once, and is only encoded in
+// chunks.
 import { type ChunkWriter, ChunkedResponse, type ServerCall } from '@distrokv/grpc';
 import { MAX_RANGE_BYTES, type RangeChunks, type RangeResult, type Steps, keyValueBytes, responseTooLarge, runSteps } from '@distrokv/mvcc';
 import { etcdserverpb as pb, type mvccpb } from '@distrokv/proto';
@@ -17,14 +18,39 @@ const CHUNK_BYTES = 256 << 10;
 
 /** The response reflects the state that is applied when the transport starts to write it. */
 export function chunkedRange(context: ServiceContext, request: pb.RangeRequest, call: ServerCall): ChunkedResponse {
+  return inSlices(context, call, (output) => scanAndSend(context, request, call, output));
+}
+
+/** Sends a response that has been read, without a second copy of it in one buffer. Its values may be in `arena`. */
+export function chunkedResult(context: ServiceContext, response: pb.RangeResponse, call: ServerCall, arena: ValueArena): ChunkedResponse {
+  return inSlices(context, call, function* (output) {
+    const chunks: mvccpb.KeyValue[][] = [];
+    let [byteLength, chunkStart] = [0, -Infinity];
+    for (const kv of response.kvs) {
+      if (byteLength - chunkStart >= CHUNK_BYTES) {
+        chunks.push([]);
+        chunkStart = byteLength;
+        yield;
+      }
+      chunks.at(-1)?.push(kv);
+      byteLength += encodedLength(kv, kv.value.length);
+    }
+    yield* enclose(output, response, byteLength, function* () {
+      for (const chunk of chunks) yield send(output, chunk);
+    });
+    arena.release();
+  });
+}
+
+function inSlices(context: ServiceContext, call: ServerCall, write: (output: ChunkWriter) => Steps<void>): ChunkedResponse {
   return new ChunkedResponse((output) =>
-    context.admission.runAsync(writeChunks(context, request, call, output), call).catch((error: unknown) => {
+    context.admission.runAsync(write(output), call).catch((error: unknown) => {
       throw statusOf(context, error);
     }),
   );
 }
 
-function* writeChunks(context: ServiceContext, request: pb.RangeRequest, call: ServerCall, output: ChunkWriter): Steps<void> {
+function* scanAndSend(context: ServiceContext, request: pb.RangeRequest, call: ServerCall, output: ChunkWriter): Steps<void> {
   authorize(context, kvRows.range, request, call);
   using _ = abortIfRevoked(context, call, ({ rights }) => rights.checkRead(request));
   let [byteLength, countedBytes] = [0, 0];
@@ -35,22 +61,36 @@ function* writeChunks(context: ServiceContext, request: pb.RangeRequest, call: S
   };
   const arena = new ValueArena();
   const { first, second, toResponse, close } = context.store.reads.rangeTwice(request, CHUNK_BYTES, { measure, valueMemory: arena });
-  const encoded = (part: Partial<pb.RangeResponse>): Uint8Array => pb.RangeResponse.encode(pb.RangeResponse.create(part));
-  const send = (kvs: mvccpb.KeyValue[]): Promise<void> | undefined => {
-    const { message } = runSteps(encodeRange(pb.RangeResponse.create({ kvs }), output.memory));
+  const sendAndRelease = (kvs: mvccpb.KeyValue[]): Promise<void> | undefined => {
+    const sent = send(output, kvs);
     arena.release();
-    return output.add(message);
+    return sent;
   };
   try {
-    const { header, more, count } = withHeader(context, toResponse(yield* eachChunk(first, () => undefined)));
-    const [prefix, suffix] = [encoded({ header }), encoded({ more, count })];
-    output.begin(prefix.length + byteLength + suffix.length);
-    yield output.add(prefix);
-    yield* eachChunk(second, send);
-    yield output.add(suffix);
+    const response = withHeader(context, toResponse(yield* eachChunk(first, () => undefined)));
+    yield* enclose(output, response, byteLength, () => eachChunk(second, sendAndRelease));
   } finally {
     close();
   }
+}
+
+/** Sends the other fields of a response around its pairs, which take `byteLength`. */
+function* enclose(
+  output: ChunkWriter,
+  { header, more, count }: pb.RangeResponse,
+  byteLength: number,
+  sendPairs: () => Steps<unknown>,
+): Steps<void> {
+  const encoded = (part: Partial<pb.RangeResponse>): Uint8Array => pb.RangeResponse.encode(pb.RangeResponse.create(part));
+  const [prefix, suffix] = [encoded({ header }), encoded({ more, count })];
+  output.begin(prefix.length + byteLength + suffix.length);
+  yield output.add(prefix);
+  yield* sendPairs();
+  yield output.add(suffix);
+}
+
+function send(output: ChunkWriter, kvs: mvccpb.KeyValue[]): Promise<void> | undefined {
+  return output.add(runSteps(encodeRange(pb.RangeResponse.create({ kvs }), output.memory)).message);
 }
 
 /** Calls `onChunk` for every chunk, including the last one, which is part of the generator's result. */

@@ -14,7 +14,7 @@ import type { etcdserverpb as pb } from '@distrokv/proto';
 import { type ServiceContext, header } from '../context.ts';
 import type { AdmissionController } from '../admission/controller.ts';
 import { type Read, type ReadMemory, growIn, heapBytesOf } from '../admission/read-queue.ts';
-import { chunkedRange } from './chunked-range.ts';
+import { chunkedRange, chunkedResult } from './chunked-range.ts';
 import { encodeRange } from './encode-range.ts';
 import { encodingCost, isSmall } from './encode.ts';
 import { ValueArena } from './value-arena.ts';
@@ -24,6 +24,8 @@ import { authorize } from '../pipeline/policy.ts';
 const LATENCY_BOUNDS = exponentialBounds(0.0001, 2, 20);
 /** What a streamed response holds while it waits for its client: the stream's queue and a chunk. */
 const STREAMED_BYTES = 3 << 19;
+/** A larger response that cannot be streamed is at least encoded in chunks. */
+const MAX_ENCODED_BYTES = 4 << 20;
 
 /** A range response as an object, as bytes that are already encoded, or as a stream of chunks. */
 type RangeReply = pb.RangeResponse | EncodedMessage | ChunkedResponse;
@@ -56,7 +58,8 @@ export class RangePipeline {
     const isScan = request.rangeEnd.length > 0;
     // Only a response that is sent on a connection is certain to be encoded.
     const arena = call.isOnConnection === true ? new ValueArena() : undefined;
-    if (isScan && arena !== undefined && isInKeyOrder(request)) return this.#bufferOrStream(request, call, memory, arena);
+    if (isScan && arena !== undefined)
+      return isInKeyOrder(request) ? this.#bufferOrStream(request, call, memory, arena) : this.#readWhole(request, call, memory, arena);
     const result = this.#read(request, call, isScan ? growIn(memory) : undefined, arena, false);
     return result instanceof Promise
       ? result.then((response) => this.#encode(response, call, memory, arena))
@@ -78,6 +81,15 @@ export class RangePipeline {
       memory.hold(STREAMED_BYTES);
       return chunkedRange(this.#context, request, call);
     }
+  }
+
+  async #readWhole(request: pb.RangeRequest, call: ServerCall, memory: ReadMemory, arena: ValueArena): Promise<RangeReply> {
+    let readBytes = 0;
+    const hasRoom: RoomCheck = (bytes, count) => memory.grow(heapBytesOf((readBytes = bytes), count));
+    const response = await this.#read(request, call, hasRoom, arena, false);
+    return readBytes < MAX_ENCODED_BYTES
+      ? this.#encode(response, call, memory, arena)
+      : chunkedResult(this.#context, response, call, arena);
   }
 
   #read(
