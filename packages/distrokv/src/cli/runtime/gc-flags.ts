@@ -24,10 +24,16 @@ const [MIN_V8_VERSION, MAX_V8_VERSION] = [1306, 1406];
 
 /** Returns the flags for a V8 version such as "13.6.233.17-node.53", and a member's memory limit. */
 export function gcFlags(version: string, limitBytes: number = Infinity): readonly string[] {
-  // How far the heap may grow beyond its size after a full collection before the next one starts. V8 would choose up to
-  // 300%, depending on how fast the last collection was.
-  const flags = [...COMMON_FLAGS, `--heap-growing-percent=${limitBytes < LOW_MEMORY_BYTES ? 50 : 150}`];
+  const flags = [...COMMON_FLAGS, heapGrowthFlag(limitBytes, false)];
   const [major = 0, minor = 0] = version.split('.').map(Number);
   const number = 100 * major + minor;
   return number >= MIN_V8_VERSION && number <= MAX_V8_VERSION ? [...flags, COUNT_BUFFERS] : flags;
+}
+
+/**
+ * Sets how far the heap may grow beyond its size after a full collection before the next one starts. V8 would choose up
+ * to 300%, depending on how fast the last collection was.
+ */
+export function heapGrowthFlag(limitBytes: number, isNearLimit: boolean): string {
+  return `--heap-growing-percent=${limitBytes < LOW_MEMORY_BYTES ? 50 : isNearLimit ? 30 : 150}`;
 }

@@ -69,6 +69,19 @@ test('near its limit, a server collects once enough has been allocated since the
   assert.equal(checkAt(170, 66), 2);
 });
 
+test('a server with an ordinary limit leaves collections to V8, with less growth, until it is very near that limit', () => {
+  const now = { rss: 0, heapUsed: 20 * MIB, external: 200 * MIB };
+  const actions: string[] = [];
+  const host = { cpuMicros: () => 0, memory: () => now, collectYoung: () => {}, collect: () => void actions.push('collect') };
+  const check = limitCollector(host, 1000 * MIB, (flag) => actions.push(flag));
+  const checkAt = (rss: number): string => {
+    now.rss = rss * MIB;
+    check();
+    return actions.splice(0).join();
+  };
+  assert.deepEqual([690, 710, 890, 910, 600].map(checkAt), ['', '--heap-growing-percent=30', '', 'collect', '--heap-growing-percent=150']);
+});
+
 test('buffers that are swept after a collection do not count as live', () => {
   const now = { rss: 160 * MIB, heapUsed: 20 * MIB, external: 60 * MIB };
   let collected = 0;

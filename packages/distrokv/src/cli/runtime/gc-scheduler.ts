@@ -4,16 +4,19 @@
 // server is idle. Most of that garbage is buffers, which a collection frees entirely. `idleCollector` detects this case
 // and collects.
 //
-// V8 also lets garbage grow in proportion to the live heap, regardless of --memory-limit. `limitCollector` collects
-// when the process gets close to that limit.
+// V8 also lets garbage grow in proportion to the live heap, regardless of --memory-limit. As the process approaches that
+// limit, `limitCollector` first has V8 start its own collections sooner, because they are incremental and pause for a
+// quarter as long, and only then forces them.
 //
 // A forced collection blocks the event loop, so neither policy runs one when the heap is large.
 
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { heapGrowthFlag } from './gc-flags.ts';
+import { LOW_MEMORY_BYTES } from './runtime-flags.ts';
 
 const IDLE_CHECK_PERIOD_MS = 10_000;
-const MAX_LIMIT_PERIOD_MS = 1000;
+const MAX_LIMIT_PERIOD_MS = 300;
 const LIMIT_PERIOD_MS_PER_MIB = 1.5;
 /** With a limit up to this size, a member has only about 30 MiB of headroom, which a fast machine fills in 100 ms. */
 const TIGHT_MIB = 128;
@@ -40,8 +43,10 @@ const MAX_HEAP_BYTES = 128 << 20;
  */
 const SMALL_HEAP_BYTES = 40 << 20;
 
-/** The fraction of the memory limit above which collections are forced. */
-const NEAR_LIMIT_SHARE = 0.8;
+/** The fraction of the memory limit above which V8 lets less garbage accumulate. */
+const NEAR_LIMIT_SHARE = 0.7;
+/** The fraction of the memory limit above which collections are forced. The rest must last until the next check. */
+const forcedShare = (limitBytes: number): number => (limitBytes < LOW_MEMORY_BYTES ? 0.8 : 0.9);
 /** The minimum amount of possible garbage that justifies a collection, as a fraction of the memory limit. */
 const MIN_GARBAGE_SHARE = 1 / 32;
 
@@ -89,14 +94,17 @@ export function idleCollector(host: MemoryHost, periodMs: number): () => void {
  * Returns a check that keeps garbage from pushing the process past `limitBytes`. Call it frequently. Live data alone
  * may exceed the limit, so the check collects only if enough has been allocated since the last collection.
  */
-export function limitCollector(host: MemoryHost, limitBytes: number): () => void {
+export function limitCollector(host: MemoryHost, limitBytes: number, setFlag: (flag: string) => void = setFlagsFromString): () => void {
   let liveBytes = 0;
+  let growthFlag = heapGrowthFlag(limitBytes, false);
   const shouldCollect = (): boolean => {
     const { rss, heapUsed, external } = host.memory();
+    const wanted = heapGrowthFlag(limitBytes, rss >= limitBytes * NEAR_LIMIT_SHARE);
+    if (wanted !== growthFlag) setFlag((growthFlag = wanted));
     // Dead buffers are counted until they are swept, some time after the collection that found them.
     liveBytes = Math.min(liveBytes, heapUsed + external);
     return (
-      rss >= limitBytes * NEAR_LIMIT_SHARE &&
+      rss >= limitBytes * forcedShare(limitBytes) &&
       heapUsed + external - liveBytes >= limitBytes * MIN_GARBAGE_SHARE &&
       heapUsed <= MAX_HEAP_BYTES
     );
