@@ -14,7 +14,8 @@ import { type ServiceContext, userOf } from '../context.ts';
 
 /** The rate is more than a client causes that backs off, and the burst is more than it usually has in flight. */
 const PROMPT_REFUSALS = { perSecond: 200, burst: 1000 } as const;
-const HOLD_MS = 1000;
+/** A random duration keeps the client's retries from arriving in waves. */
+const HOLD_MS = [600, 1400] as const;
 
 interface Buckets {
   readonly user: string;
@@ -44,10 +45,10 @@ export class RateLimiter {
 
   /** Rejects with the status of a failed call. It waits first if that is a limit or a denial, and the user has had many. */
   async reject(call: Credentials, status: unknown): Promise<never> {
-    const { clock, timers } = this.#context.env;
+    const { clock, random, timers } = this.#context.env;
     const isRefusal = status instanceof GrpcError && (status.code === 'resource-exhausted' || failureOf(status).outcome === 'denied');
     const buckets = isRefusal ? this.#bucketsOf(call, undefined) : undefined;
-    if (buckets !== undefined && buckets.refusals.take(1, clock.monotonicMs()) > 0) await timers.sleep(HOLD_MS);
+    if (buckets !== undefined && buckets.refusals.take(1, clock.monotonicMs()) > 0) await timers.sleep(random.between(...HOLD_MS));
     throw status;
   }
 
