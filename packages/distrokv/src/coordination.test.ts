@@ -99,6 +99,7 @@ test('a worker whose watch lags does not take a job again that it has just finis
   const { kv, client, advance, until, count } = await setUp(t);
   const queue = kv.queue('q', text);
   for (const value of ['a', 'b']) await queue.send(value);
+  await advance(1); // Due times are rounded up, and the test's clock has fractions of a millisecond.
   client.watch = async function* (_, options) {
     await new Promise((resolve) => options?.signal?.addEventListener('abort', resolve));
     yield* [];
