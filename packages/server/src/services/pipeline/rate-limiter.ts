@@ -45,10 +45,11 @@ export class RateLimiter {
 
   /** Rejects with the status of a failed call. It waits first if that is a limit or a denial, and the user has had many. */
   async reject(call: Credentials, status: unknown): Promise<never> {
-    const { clock, random, timers } = this.#context.env;
+    const { env } = this.#context;
     const isRefusal = status instanceof GrpcError && (status.code === 'resource-exhausted' || failureOf(status).outcome === 'denied');
     const buckets = isRefusal ? this.#bucketsOf(call, undefined) : undefined;
-    if (buckets !== undefined && buckets.refusals.take(1, clock.monotonicMs()) > 0) await timers.sleep(random.between(...HOLD_MS));
+    if (buckets !== undefined && buckets.refusals.take(1, env.clock.monotonicMs()) > 0)
+      await env.timers.sleep(env.random.between(...HOLD_MS));
     throw status;
   }
 
