@@ -185,7 +185,7 @@ describe('the metrics of a three-member cluster', () => {
 
   test('match docs/reference/metrics.md, and include every metric that the alerts and the dashboard in deploy/monitoring use', async () => {
     const { types } = await Metrics.scrape(cluster.endpoints[0]);
-    // Some metrics are only exported with automatic membership or an audit log, or once a base backup or a quota exists.
+    // Some metrics are only exported with automatic membership or an audit log, or after a base backup or a rejection.
     const directory = temporaryDirectory();
     const [client, peer] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
     writeFileSync(`${directory}/members`, `default=http://${peer}`);
@@ -197,7 +197,7 @@ describe('the metrics of a three-member cluster', () => {
     });
     try {
       await member.waitForOutput('ready to serve client requests');
-      await fetch(`http://${client}/v3/quota/set`, { method: 'POST', body: '{"max_bytes":1000,"max_keys":10}' });
+      await exceedLimits(`http://${client}/v3`);
       while (!('distrokv_backup_copy_age_seconds' in types && 'distrokv_prefix_keys' in types))
         Object.assign(types, (await Metrics.scrape(client)).types);
     } finally {
@@ -344,3 +344,21 @@ test('the metrics that name folders and clients are bounded, and are served only
   await cluster.launch(0, ['--public-usage-metrics']).waitForOutput('ready to serve client requests');
   assert.deepEqual([await hasNames(monitoring), await hasNames(endpoint)], [true, true]);
 });
+
+/** Has a quota and a rate limit reject a request each. Authentication ends up disabled, so any scraper sees the counts. */
+async function exceedLimits(url: string): Promise<void> {
+  const post = async (path: string, body: object, authorization?: string): Promise<{ token?: string }> => {
+    const headers = authorization === undefined ? {} : { authorization };
+    return (await (await fetch(`${url}/${path}`, { method: 'POST', headers, body: JSON.stringify(body) })).json()) as { token?: string };
+  };
+  const root = { name: 'root', password: 'secret' };
+  await post('quota/set', { max_bytes: 1000, max_keys: 10 });
+  await post('kv/put', { key: btoa('k'), value: btoa('v'.repeat(2000)) });
+  await post('auth/user/add', root);
+  await post('auth/user/grant', { user: 'root', role: 'root' });
+  await post('ratelimit/set', { user: 'root', requests_per_second: 1 });
+  await post('auth/enable', {});
+  const { token } = await post('auth/authenticate', root);
+  await Promise.all(Array.from({ length: 20 }, () => post('kv/range', { key: btoa('k') }, token)));
+  await post('auth/disable', {}, token);
+}
