@@ -11,6 +11,8 @@ import type { ServiceContext } from '../context.ts';
 const PERIOD_MS = 500;
 /** The store size, as a fraction of the memtable size, at which the level is raised. */
 const MEMTABLE_FRACTION = 1 / 2;
+/** With a large memtable, the level is raised at this size already. */
+const MAX_THRESHOLD_BYTES = 4 << 20;
 const LEVEL = commands['separate-values'].level;
 
 export class FormatUpgrade {
@@ -25,7 +27,7 @@ export class FormatUpgrade {
   start(): void {
     const { env, engine, store } = this.#context;
     if (store.level >= LEVEL) return;
-    const minBytes = engine.tree().memtableLimitBytes * MEMTABLE_FRACTION;
+    const minBytes = Math.min(MAX_THRESHOLD_BYTES, engine.tree().memtableLimitBytes * MEMTABLE_FRACTION);
     this.#timer = env.timers.every(PERIOD_MS, () => void this.#check(minBytes));
   }
 
