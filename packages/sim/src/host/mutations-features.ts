@@ -11,8 +11,8 @@ export const featureMutations: readonly Mutation[] = [
   },
   {
     name: 'features: a request takes no token from its rate limit',
-    file: 'server/dist/services/pipeline/rate-limiter.js',
-    find: 'bucket.tokens--;',
+    file: 'server/dist/common/token-bucket.js',
+    find: 'this.#tokens -= count;',
     replace: ';',
     features: ['auth', 'rate-limits'],
   },
