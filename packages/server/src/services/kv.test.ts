@@ -106,7 +106,9 @@ test('RangeStream: under a memory limit, few streams read at once, and those tha
     yield [mvccpb.KeyValue.create({ key: utf8('k') })];
   }
   const store = { auth: member.store.auth, reads: { rangeChunks: () => ({ chunks: chunks() }) } };
-  const { rangeStream } = servedKv(serviceContext({ ...member, store, auth: stubAuth(member), config: { memoryLimitBytes: 128 << 20 } })).handlers;
+  const { rangeStream } = servedKv(
+    serviceContext({ ...member, store, auth: stubAuth(member), config: { memoryLimitBytes: 128 << 20 } }),
+  ).handlers;
   const call = { ...anonymousCall, send: () => ++sent < 0, writable: () => deferred().promise };
   for (let i = 0; i < 100; i++) void rangeStream(ALL_KEYS, call as unknown as Parameters<typeof rangeStream>[1]);
   await replicas.time.settle();
