@@ -3,7 +3,7 @@
 // The log shows which indeterminate operations took effect and in what order, so the checkers do not have to search for
 // that. etcd's robustness tests read the log for the same reason. The entries are decoded according to
 // docs/internals/formats/store.md, independently of the code that encoded them.
-import { VarintReader } from '@distrokv/base';
+import { VarintReader, fromUtf8 } from '@distrokv/base';
 import { KEY_EXPIRY_LEASE, keyspb, etcdserverpb as pb, quotapb } from '@distrokv/proto';
 import type { Entry, Message, RaftStatus } from '@distrokv/raft';
 import type { Storage } from '@distrokv/server';
@@ -47,6 +47,7 @@ export interface CommittedCommand {
   readonly command: Command | undefined;
   /** The auth revision at which the caller was authorized, if the command has a caller. */
   readonly authRevision?: number;
+  readonly user?: string;
   /** The number of a write or, without a `command`, the number that is being resolved. */
   readonly writeId?: keyspb.WriteId;
   /** When the command was first seen to be applied, in history order (`seenOrder`) and in simulated time (`seenMs`). */
@@ -168,12 +169,12 @@ function commandsIn(data: Uint8Array): Uint8Array[] {
   return commands;
 }
 
-function withCaller(bytes: Uint8Array): Pick<CommittedCommand, 'command' | 'authRevision' | 'writeId'> {
+function withCaller(bytes: Uint8Array): Pick<CommittedCommand, 'command' | 'authRevision' | 'user' | 'writeId'> {
   if (bytes[0] !== 12) return withWriteId(bytes);
   const reader = new VarintReader(bytes, 1);
   const authRevision = reader.varint();
-  reader.skip(reader.varint());
-  return { ...withWriteId(bytes.subarray(reader.at)), authRevision };
+  const user = fromUtf8(reader.take(reader.varint()));
+  return { ...withWriteId(bytes.subarray(reader.at)), authRevision, user };
 }
 
 function withWriteId(bytes: Uint8Array): Pick<CommittedCommand, 'command' | 'writeId'> {
@@ -234,6 +235,8 @@ function commandOf(bytes: Uint8Array): Command | undefined {
       return { kind: 'expire', ...keyspb.ExpireCommand.decode(body) };
     case 19:
       return { kind: 'quota', request: quotapb.QuotaCommand.decode(body) };
+    case 31:
+      return { kind: 'quota', request: { change: { case: 'setRateLimit', value: quotapb.RateLimit.decode(body) }, countKeys: 0 } };
     default:
       return undefined;
   }

@@ -17,6 +17,8 @@ import { type Keys, keysInRange, rangeOf } from './model-range.ts';
 
 interface Lease {
   readonly ttl: number;
+  /** The user toward whose limit the lease counts. */
+  readonly owner: string | undefined;
 }
 
 /** Thrown inside the model to reject a request. `apply` converts it to an error reply. */
@@ -67,14 +69,14 @@ export class ApiModel {
     return this.#quotas.list(this.#state);
   }
 
-  /** Executes a call and returns its reply. A `lease-grant` must carry the ID and the TTL that the server chose. */
-  apply(call: Call): Reply {
+  /** Executes a call of `user` and returns its reply. A `lease-grant` must carry the ID and the TTL that the server chose. */
+  apply(call: Call, user?: string): Reply {
     const validationError = validateCall(call);
     if (validationError !== undefined) return { kind: 'error', why: validationError };
     this.#next = new Map(this.#state);
     this.#events = [];
     try {
-      const response = this.#run(call);
+      const response = this.#run(call, user);
       const overQuota = this.#events.length > 0 ? this.#quotas.errorOf(this.#state, this.#next) : undefined;
       if (overQuota !== undefined) reject(overQuota);
       this.#commit();
@@ -121,7 +123,7 @@ export class ApiModel {
     return this.#state.has(name);
   }
 
-  #run(call: Call): Response {
+  #run(call: Call, user: string | undefined): Response {
     switch (call.kind) {
       case 'range':
         return this.#range(call.request);
@@ -137,11 +139,14 @@ export class ApiModel {
       case 'quota':
         return this.#quota(call.request);
       case 'quota-list':
-        return quotapb.ListQuotasResponse.create({ quotas: this.quotas, rateLimits: [...this.#rateLimits.values()] });
+        return quotapb.ListQuotasResponse.create({
+          quotas: this.quotas,
+          rateLimits: [...this.#rateLimits.values()].sort((a, b) => (a.user < b.user ? -1 : 1)),
+        });
       case 'compact':
         return this.#compact(call.request);
       case 'lease-grant':
-        return this.#grant(call.request);
+        return this.#grant(call.request, user);
       case 'lease-revoke':
         if (!this.#leases.has(call.request.id)) reject('requested lease not found');
         this.#endLease(call.request.id);
@@ -325,9 +330,12 @@ export class ApiModel {
 
   // --- Leases. ---
 
-  #grant({ id, ttl }: pb.LeaseGrantRequest): pb.LeaseGrantResponse {
+  #grant({ id, ttl }: pb.LeaseGrantRequest, user: string | undefined): pb.LeaseGrantResponse {
+    const max = this.#rateLimits.get(user ?? '')?.limits?.maxLeases ?? 0;
+    if (max > 0 && [...this.#leases.values()].filter(({ owner }) => owner === user).length >= max)
+      reject(`quota exceeded: user "${user}" is limited to ${max} leases; revoke or share leases, or raise its limit`);
     if (this.#leases.has(id)) reject('lease already exists');
-    this.#leases.set(id, { ttl });
+    this.#leases.set(id, { ttl, owner: max > 0 ? user : undefined });
     return pb.LeaseGrantResponse.create({ id, ttl });
   }
 

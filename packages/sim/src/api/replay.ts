@@ -92,7 +92,7 @@ export class Replay {
     else if (command) {
       if (authRevision !== this.#authRevision && KEY_WRITES.includes(command.kind)) reply = { kind: 'error', why: OLD_AUTH_REVISION };
       else if (this.#noSpaceMembers.size > 0 && this.#needsSpace(command)) reply = { kind: 'error', why: NO_SPACE };
-      else reply = 'wallMs' in command ? this.deadlines.write(command, position) : this.model.apply(command);
+      else reply = 'wallMs' in command ? this.deadlines.write(command, position) : this.model.apply(command, committed.user);
       this.#trackLease(command, reply, position);
     }
     this.revisions.push(this.model.revision);

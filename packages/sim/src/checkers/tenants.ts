@@ -27,6 +27,11 @@ export function checkProgress(steps: readonly QuietStep[], boundMs: number, circ
   }
 }
 
+/** `what` is a plural noun. */
+export function checkWithinLimit(count: number, limit: number, what: string): void {
+  if (count > limit) throw new Violation('fairness', `the careless tenant got ${count} ${what}, but its limit is ${Math.floor(limit)}`);
+}
+
 /** `hasCaughtUp` tells whether a watch's member has applied the revocation and had the time to say so. */
 export function checkRevoked(revoked: readonly RevokedWatch[], hasCaughtUp: (watch: RevokedWatch['watch']) => boolean): void {
   for (const { user, how, revision, watch } of revoked) {

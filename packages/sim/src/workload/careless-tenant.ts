@@ -2,6 +2,7 @@
 // its own calls does not matter here; in a plan, the API checkers verify those that succeed.
 import type { Random } from '@distrokv/base';
 import { keyspb, etcdserverpb as pb } from '@distrokv/proto';
+import type { CallOutcome } from '../api/api-history.ts';
 import type { Call } from '../api/calls.ts';
 import { range } from '../random-choice.ts';
 import type { Machine } from '../world/machine.ts';
@@ -39,16 +40,18 @@ export class CarelessTenant extends Tenant {
     this.#options = options;
   }
 
-  /** Resolves when one burst has ended. */
-  async indulge(habit: Habit, machine: Machine): Promise<void> {
+  /** Resolves when one burst has ended, with the number of its calls or watches that succeeded. */
+  async indulge(habit: Habit, machine: Machine): Promise<number> {
     const { world, send, burst } = this.#options;
     world.trace.note(this.name, `${habit} at ${machine.name}`);
     if (habit === 'watches') return this.#hoardWatches(machine);
     if (habit === 'outdated-password') return this.#retryOutdatedPassword(machine);
-    const call = (i: number): Promise<unknown> => send(this.#callOf(habit, i), machine, this.session);
+    const outcomes: CallOutcome[] = [];
+    const call = async (i: number): Promise<unknown> => outcomes.push(await send(this.#callOf(habit, i), machine, this.session));
     if (habit === 'large-key') for (const i of range(burst)) await call(i);
     else await Promise.all(range(burst).map(call));
     if (habit === 'mass-expiry') await world.sleep(2 * KEY_TTL_MS);
+    return outcomes.filter((outcome) => outcome.kind === 'answered' && outcome.reply.kind === 'response').length;
   }
 
   #callOf(habit: Exclude<Habit, 'watches' | 'outdated-password'>, i: number): Call {
@@ -75,20 +78,21 @@ export class CarelessTenant extends Tenant {
     }
   }
 
-  async #hoardWatches(machine: Machine): Promise<void> {
+  async #hoardWatches(machine: Machine): Promise<number> {
     const { world, burst } = this.#options;
     const options = await this.session.streamOptions(machine).catch(ignoreStatus);
-    if (options === undefined) return;
+    if (options === undefined) return 0;
     const watch = new TenantWatch(world, machine, this, options, burst);
     await world.sleep(WATCH_MS);
     watch.close();
+    return watch.created;
   }
 
-  async #retryOutdatedPassword({ channel }: Machine): Promise<void> {
+  async #retryOutdatedPassword({ channel }: Machine): Promise<number> {
     const logIn = (): Promise<unknown> =>
       channel
         .unary(pb.Auth.methods.authenticate, { name: this.name, password: 'outdated' }, { timeoutMs: LOGIN_TIMEOUT_MS })
         .catch(ignoreStatus);
-    await Promise.all(range(this.#options.burst).map(logIn));
+    return (await Promise.all(range(this.#options.burst).map(logIn))).filter(Boolean).length;
   }
 }

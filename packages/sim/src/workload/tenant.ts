@@ -47,7 +47,8 @@ export class Tenant {
 /** A stream with one or more watches on a tenant's prefix. The caller must close it. */
 export class TenantWatch {
   readonly machine: Machine;
-  isCreated = false;
+  /** The number of watches that the member has accepted. */
+  created = 0;
   /** The revision of the last event. */
   revision = 0;
   /** Why the member ended the stream or canceled a watch on it, if it has. */
@@ -63,6 +64,10 @@ export class TenantWatch {
     for (let i = 0; i < count; i++)
       this.#stream.send({ requestUnion: { case: 'createRequest', value: pb.WatchCreateRequest.create(range) } });
     world.spawn(() => this.#receive());
+  }
+
+  get isCreated(): boolean {
+    return this.created > 0;
   }
 
   /** Waits until `isDone`, the end of the watch or the timeout, and returns `isDone()`. One caller may wait at a time. */
@@ -88,7 +93,7 @@ export class TenantWatch {
     try {
       for await (const { created, canceled, cancelReason, compactRevision, events } of this.#stream.responses) {
         if (canceled) this.ending ??= compactRevision > 0 ? 'compacted' : cancelReason;
-        else this.isCreated ||= created;
+        else if (created) this.created++;
         for (const { kv } of events) this.revision = Math.max(this.revision, kv?.modRevision ?? 0);
         this.#onChange?.();
       }
