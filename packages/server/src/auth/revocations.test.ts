@@ -141,6 +141,29 @@ test('a client that has stopped reading gets neither the rest of a range nor lat
   }
 });
 
+test('a snapshot ends when its user loses the root role', async (t) => {
+  const tenants = await Tenants.start(t);
+  const root = await tenants.enable();
+  await root.call(auth.userGrantRole, { user: 'shop', role: 'root' });
+  for (let i = 0; i < 12; i++) await root.put(`shop/${i}`, new Uint8Array(1 << 20));
+  const saving = (await tenants.logIn('shop')).stream(pb.Maintenance.methods.snapshot, {});
+  await tenants.members.time.advance(3000);
+  await root.call(auth.userRevokeRole, { name: 'shop', role: 'root' });
+  const seen = record(saving, ({ remainingBytes }) => [remainingBytes > 0 ? 'a part' : 'the end']);
+  await tenants.members.time.advance(3000);
+  assert.deepEqual(new Set(seen), new Set(['a part', DENIED]));
+});
+
+test('a range that is sent in chunks ends when its user loses the permission', async (t) => {
+  const tenants = await Tenants.start(t);
+  const [root, shop] = [await tenants.enable(), await tenants.logIn('shop')];
+  for (let i = 0; i < 40; i++) await root.put(`shop/${i}`, new Uint8Array(1 << 20));
+  const listing = assert.rejects(shop.send(pb.KV.methods.range, prefixOf('shop')), { message: DENIED });
+  await tenants.members.time.advance(5);
+  await revokeShop(root);
+  await tenants.members.waitFor(listing);
+});
+
 for (const [how, keptEntries] of [['the log', 5000] as const, ['a Raft snapshot', 2] as const])
   test(`a member that learns of a revocation late, from ${how}, delivers nothing that was written after it`, async (t) => {
     const prepare = (members: Tenants['members'], name: string): unknown =>
