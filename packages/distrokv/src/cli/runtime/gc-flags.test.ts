@@ -1,5 +1,6 @@
 // Tests the selection of garbage collector flags by V8 version.
 import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
 import { gcFlags } from './gc-flags.ts';
 
@@ -7,6 +8,11 @@ test('external memory accounting is enabled only on V8 versions known to support
   const counts = (version: string): boolean => gcFlags(version).includes('--external-memory-accounted-in-global-limit');
   assert.deepEqual(['13.6.233.17-node.53', '14.1.146.11', '14.6.202.34-node.59'].map(counts), [true, true, true]);
   assert.deepEqual(['11.3.244.8-node.38', '12.4.254.21', '14.10.1.1', '15.0.1', ''].map(counts), [false, false, false, false, false]);
+});
+
+test('this V8 knows every flag that it is given', () => {
+  const script = `for (const flag of ${JSON.stringify(gcFlags(process.versions.v8))}) require('node:v8').setFlagsFromString(flag)`;
+  assert.equal(spawnSync(process.execPath, ['-e', script], { encoding: 'utf8' }).stderr, '');
 });
 
 test('the heap grows less between full collections under a low memory limit', () => {

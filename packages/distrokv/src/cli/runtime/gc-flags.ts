@@ -12,22 +12,24 @@ const COMMON_FLAGS = [
 ];
 
 /**
- * Makes buffers count toward the heap limit. Otherwise 64 MiB of dead buffers accumulate before V8 collects, and glibc
- * never returns that memory.
+ * Flags with the range of V8 versions, as 100 × major + minor, that is known to support them. Other versions may print an
+ * error to standard error. Node 24 has V8 13.6, and Node 26 has 14.6.
  */
-const COUNT_BUFFERS = '--external-memory-accounted-in-global-limit';
-/**
- * The range of V8 versions, as 100 × major + minor, known to support that flag (Node 24 to 26). Other versions may
- * print an error to standard error.
- */
-const [MIN_V8_VERSION, MAX_V8_VERSION] = [1306, 1406];
+const VERSIONED_FLAGS = [
+  // Makes buffers count toward the heap limit. Otherwise 64 MiB of dead buffers accumulate before V8 collects, and glibc
+  // never returns that memory.
+  { flag: '--external-memory-accounted-in-global-limit', from: 1306, to: 1406 },
+  // V8 collects the young generation when its buffers take twice this size. With the default of 32, large values reach
+  // the heap limit first, and so cause a full collection. The size of the semi-spaces has been fixed at startup.
+  { flag: '--scavenger-max-new-space-capacity-mb=8', from: 1306, to: 1306 },
+];
 
 /** Returns the flags for a V8 version such as "13.6.233.17-node.53", and a member's memory limit. */
 export function gcFlags(version: string, limitBytes: number = Infinity): readonly string[] {
-  const flags = [...COMMON_FLAGS, heapGrowthFlag(limitBytes, false)];
   const [major = 0, minor = 0] = version.split('.').map(Number);
   const number = 100 * major + minor;
-  return number >= MIN_V8_VERSION && number <= MAX_V8_VERSION ? [...flags, COUNT_BUFFERS] : flags;
+  const supported = VERSIONED_FLAGS.filter(({ from, to }) => number >= from && number <= to).map(({ flag }) => flag);
+  return [...COMMON_FLAGS, heapGrowthFlag(limitBytes, false), ...supported];
 }
 
 /**
