@@ -28,6 +28,19 @@ test('an idle server collects once after a burst, but not while busy or with a l
   assert.equal(checkAfter(50, 300), 2);
 });
 
+test('a lightly loaded server postpones the long collection that shrinks the heap until it is quiet', () => {
+  const now = { cpu: 0, rss: 100 * MIB, heapUsed: 20 * MIB, external: 0 };
+  const shrinks: boolean[] = [];
+  const collect = (shrinkHeap: boolean): void => void shrinks.push(shrinkHeap);
+  const check = idleCollector({ cpuMicros: () => now.cpu, memory: () => now, collectYoung: () => {}, collect }, 1000);
+  now.rss = 300 * MIB;
+  for (const cpuMs of [50, 50, 10, 10, 10]) {
+    now.cpu += cpuMs * 1000;
+    check();
+  }
+  assert.deepEqual(shrinks, [false, true]);
+});
+
 test('a server that stays quiet keeps collecting, with exponential backoff', () => {
   const now = { cpu: 0, rss: 100 * MIB, heapUsed: 20 * MIB, external: 0 };
   let collected = 0;

@@ -38,8 +38,8 @@ const MIN_GROWTH_BYTES = 32 << 20;
 /** Collecting a larger heap could take longer than a heartbeat interval. */
 const MAX_HEAP_BYTES = 128 << 20;
 /**
- * For a heap below this size, free pages are also returned to the operating system. That takes three times as long as a
- * normal collection.
+ * For a heap below this size, a quiet process also returns free pages to the operating system. That takes three times as
+ * long as a normal collection, which the clients of a lightly loaded member would notice.
  */
 const SMALL_HEAP_BYTES = 40 << 20;
 
@@ -82,7 +82,7 @@ export function idleCollector(host: MemoryHost, periodMs: number): () => void {
     if (isDue) checksUntilCollection *= 2;
     const hasGrown = rss - lowestRss >= MIN_GROWTH_BYTES || (isDue && rss - initialRss >= MIN_GROWTH_BYTES);
     if (cpuShare < IDLE_CPU_SHARE && hasGrown && heapUsed <= MAX_HEAP_BYTES) {
-      host.collect(heapUsed < SMALL_HEAP_BYTES);
+      host.collect(quietChecks > 0 && heapUsed < SMALL_HEAP_BYTES);
       // The remaining memory is live, so it is the baseline for the next burst.
       lowestRss = host.memory().rss;
     }
