@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { fromUtf8, messageOf, utf8 } from '@distrokv/base';
-import { type Service, authpb, etcdserverpb as pb, health, v3electionpb, v3lockpb } from '@distrokv/proto';
+import { type Service, authpb, etcdserverpb as pb, health, usage, v3electionpb, v3lockpb } from '@distrokv/proto';
 import { clientServices, policies } from '../services/pipeline/methods.ts';
 import { type Caller, Tenants, prefixOf } from '../test-support/tenants.ts';
 
@@ -159,9 +159,11 @@ test('a range that is sent in chunks ends when its user loses the permission', a
   const [root, shop] = [await tenants.enable(), await tenants.logIn('shop')];
   for (let i = 0; i < 40; i++) await root.put(`shop/${i}`, new Uint8Array(1 << 20));
   const listing = assert.rejects(shop.send(pb.KV.methods.range, prefixOf('shop')), { message: DENIED });
-  await tenants.members.time.advance(5);
-  await revokeShop(root);
-  await tenants.members.waitFor(listing);
+  const hasUnsentResponse = async (): Promise<boolean> =>
+    (await root.send(usage.Usage.methods.memory, {})).parts.some(({ name, bytes }) => name === 'answers' && bytes > 1 << 16);
+  const revokeWhileSending = async (): Promise<unknown> =>
+    (await hasUnsentResponse()) ? root.send(auth.userRevokeRole, { name: 'shop', role: 'shop' }) : revokeWhileSending();
+  await tenants.members.waitFor(Promise.all([revokeWhileSending(), listing]));
 });
 
 for (const [how, keptEntries] of [['the log', 5000] as const, ['a Raft snapshot', 2] as const])
