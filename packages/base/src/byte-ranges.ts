@@ -65,11 +65,7 @@ export function copyRange(from: Uint8Array, start: number, end: number, into: Ui
     return next;
   }
   if (end > from.length || next > into.length) throw new RangeError('byte range is out of bounds');
-  // Node passes a copy of a whole array on to `set`, which is ten times slower if either side is shared memory. Leaving
-  // out the last byte avoids that.
-  const last = from[end - 1] as number;
-  nativeCopy.call(from, into, at, start, end - 1);
-  into[next - 1] = last;
+  nativeCopy.call(from, into, at, start, end);
   return next;
 }
 
