@@ -8,8 +8,7 @@ import { workloads } from './workloads/catalog.mjs';
 
 export const description = `Measures typical workloads through etcd's Go client, with one request in flight per caller. Every round starts each
 server on an empty data directory and loads the workload's data set. The results are medians over the rounds. CPU time
-and disk writes are those of all members together, divided by the number of operations. A cell reads
-"DistroKV / etcd = ratio".`;
+is that of all members together, and disk writes are those of the machine. A cell reads "DistroKV / etcd = ratio".`;
 
 export const options = {
   only: list('workloads', Object.keys(workloads)),

@@ -54,16 +54,14 @@ export function threadCpuTimes(pid) {
   return fs.readdirSync(`/proc/${pid}/task`).map((id) => ({ ...readStat(`/proc/${pid}/task/${id}/stat`), isMain: id === String(pid) }));
 }
 
-/** Returns the CPU time that the members of a cluster have used since they started, and the bytes they wrote to disk. */
+/**
+ * Returns the CPU time that the members of a cluster have used since they started, and the bytes that the machine has
+ * written to its disks. The count of a process would not do: it includes the whole of a large folio for any write to it.
+ */
 export function serverTotals({ members }) {
-  const totals = { cpuUs: 0, writtenBytes: 0 };
-  for (const { pid } of members) {
-    const [{ userUs, kernelUs }, io] = [readStat(`/proc/${pid}/stat`), readFields(`/proc/${pid}/io`)];
-    totals.cpuUs += userUs + kernelUs;
-    // A write is cancelled if its file is deleted before the page reaches the disk.
-    totals.writtenBytes += io.write_bytes - io.cancelled_write_bytes;
-  }
-  return totals;
+  const times = members.map(({ pid }) => readStat(`/proc/${pid}/stat`));
+  const [, writtenKiB] = /^pgpgout (\d+)$/m.exec(fs.readFileSync('/proc/vmstat', 'utf8'));
+  return { cpuUs: times.reduce((sum, { userUs, kernelUs }) => sum + userUs + kernelUs, 0), writtenBytes: 1024 * Number(writtenKiB) };
 }
 
 /** Whether this process, and not an unrelated one that took the port first, listens on `127.0.0.1:port`. */
