@@ -323,7 +323,7 @@ function toKeyValue(keys: KeyScan, record: KeyRecord | undefined, memory?: Value
   );
 }
 
-/** Values are usually in shared memory, from which `Buffer.from` copies several times more slowly. */
+/** Copies a value into `memory` if that takes it, and otherwise into a new buffer. */
 function copyOf(bytes: Uint8Array, start: number, end: number, memory: ValueMemory | undefined): Uint8Array {
   const lent = end - start >= MIN_ARENA_BYTES ? memory?.copy(bytes, start, end) : undefined;
   if (lent !== undefined) return lent;
