@@ -1,5 +1,6 @@
-// Reads memory, CPU time, disk writes and sockets of a process from Linux's /proc.
+// Reads the memory, CPU time and sockets of a process, and the machine's disk writes, from Linux's /proc.
 import fs from 'node:fs';
+import { sum } from './statistics.mjs';
 
 /** The unit of CPU times in /proc (USER_HZ). */
 const TICKS_PER_SECOND = 100;
@@ -61,7 +62,7 @@ export function threadCpuTimes(pid) {
 export function serverTotals({ members }) {
   const times = members.map(({ pid }) => readStat(`/proc/${pid}/stat`));
   const [, writtenKiB] = /^pgpgout (\d+)$/m.exec(fs.readFileSync('/proc/vmstat', 'utf8'));
-  return { cpuUs: times.reduce((sum, { userUs, kernelUs }) => sum + userUs + kernelUs, 0), writtenBytes: 1024 * Number(writtenKiB) };
+  return { cpuUs: sum(times.map(({ userUs, kernelUs }) => userUs + kernelUs)), writtenBytes: 1024 * Number(writtenKiB) };
 }
 
 /** Whether this process, and not an unrelated one that took the port first, listens on `127.0.0.1:port`. */
