@@ -297,11 +297,12 @@ export class Leader {
 
   /**
    * Promotes the joining members that have caught up: they have responded recently and have every entry that was
-   * committed at the previous tick.
+   * committed at the previous tick. They must also have this term's first entry. Otherwise, if nothing was committed at
+   * that tick, an empty log would qualify, and a member that has yet to start would enlarge the quorum.
    */
   #maybePromoteJoining(): void {
     const { log, configuration } = this.#member;
-    const catchUpIndex = this.#commitAtLastTick;
+    const catchUpIndex = Math.max(this.#commitAtLastTick, this.firstIndex);
     this.#commitAtLastTick = log.commit;
     if (configuration.joining.length === 0 || isJoint(configuration) || !this.#canReconfigure) return;
     const isReady = (follower: Progress | undefined): boolean =>

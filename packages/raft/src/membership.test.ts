@@ -103,6 +103,21 @@ test('dissertation §4.2.1: a joining member does not enlarge the quorum until i
   );
 });
 
+test('a joining member that has never responded is not promoted, even if nothing was committed at the previous tick', () => {
+  const cluster = new Cluster({ size: 1, spares: 1, random: seededRandom(1) });
+  const leader = cluster.node(1);
+  cluster.crash(cluster.node(2));
+  leader.running.campaign();
+  leader.running.tick();
+  assert.deepEqual([leader.running.status().role, leader.running.status().commit], ['leader', 0], 'the first sync is still pending');
+  cluster.settle();
+  assert.equal(cluster.configure(leader, [1], [], [2]), 'appended');
+  cluster.settle();
+  run(cluster, 4 * ELECTION_TICKS);
+  const { role, configuration } = leader.running.status();
+  assert.deepEqual([role, configuration.voters, configuration.joining], ['leader', ids(1), ids(2)]);
+});
+
 test('§6: in a joint configuration, neither the old nor the new majority can commit alone', () => {
   for (const cutOff of [ids(2, 3), ids(4, 5)]) {
     const cluster = clusterWithLeader(3, 2);
