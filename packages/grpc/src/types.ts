@@ -306,6 +306,11 @@ export interface Server {
    * allowed, or `failed-precondition` if the server is closed. The message names the address.
    */
   listen(address: ListenAddress): Promise<Listening>;
+  /**
+   * Leaves the preface of new HTTP/2 connections unanswered until `released` resolves. A client that balances over
+   * several servers sends no calls on such a connection. One that is held for 10 s is closed.
+   */
+  holdConnections(released: Promise<void>): void;
   /** Stops accepting calls, waits up to `graceMs` (default 1000) for those in flight, and then cancels the rest. */
   close(options?: { readonly graceMs?: number }): Promise<void>;
 }

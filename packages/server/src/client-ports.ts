@@ -57,6 +57,7 @@ export function clientPorts({ config, env, logger }: ListenerOptions): ClientTra
     addService: (service, handlers) => server.addService(service, handlers),
     connectLocally: (target) => server.connectLocally(target),
     accept: (socket) => server.accept(socket),
+    holdConnections: (released) => server.holdConnections(released),
     addHttp(handler, { forMonitors } = { forMonitors: false }) {
       http.add(handler);
       if (forMonitors) monitoring.add(handler);

@@ -286,6 +286,7 @@ export class Member {
     await this.#services.load();
     await this.#services.serveHttp(this.#clients);
     await this.#peers.listen();
+    this.#clients.holdConnections?.(this.#replica.welcomesClients);
     const addresses = await this.#clients.listen();
     this.#replica.start();
     void this.#startParticipating();

@@ -29,7 +29,7 @@ import type { Router } from './router.ts';
 import { StreamCall } from './stream-call.ts';
 import { UnaryCall } from './unary-call.ts';
 
-/** A connection whose protocol is still unknown after this long is closed. */
+/** A connection that is still held, or whose protocol is still unknown, is closed after this long. */
 const FIRST_BYTES_TIMEOUT_MS = 10_000;
 
 /** The server state that its connections share. */
@@ -42,6 +42,8 @@ export interface ConnectionHost extends TransportHost {
   readonly deadlines: Deadlines;
   readonly sharedFrames: SharedFrames;
   readonly newConnections: Set<NewConnection>;
+  /** Whether new HTTP/2 connections have to wait. See `Server.holdConnections`. */
+  isHolding(): boolean;
   readonly connections: Set<ServerConnection>;
   /** Connections that have ended at the HTTP/2 level and are waiting for the client to close the socket. */
   readonly lingering: Set<ServerConnection>;
@@ -51,13 +53,14 @@ export interface ConnectionHost extends TransportHost {
   onConnectionRemoved(): void;
 }
 
-/** An accepted connection whose protocol, HTTP/2 or HTTP/1, is not yet known. */
+/** An accepted connection that is held, or whose protocol, HTTP/2 or HTTP/1, is not yet known. */
 export class NewConnection implements SocketEvents {
   readonly #socket: Socket;
   readonly #host: ConnectionHost;
   readonly #address: AddressState;
   readonly #acceptedMs: number;
   #received: Uint8Array[] = [];
+  #isHeld = false;
 
   constructor(socket: Socket, host: ConnectionHost, address: AddressState) {
     this.#socket = socket;
@@ -74,10 +77,16 @@ export class NewConnection implements SocketEvents {
     const received = this.#received.length === 1 ? bytes : concatBytes(this.#received);
     const isHttp2 = startsLikeHttp2(received);
     if (isHttp2 === 'no') this.#handOffToHttp1(received);
-    else if (isHttp2 === 'yes') {
-      this.#host.newConnections.delete(this);
-      new ServerConnection(this.#socket, this.#host, this.#address).receive(received);
-    }
+    else if (isHttp2 === 'yes' && this.#host.isHolding()) {
+      this.#isHeld = true;
+      this.#socket.pause();
+    } else if (isHttp2 === 'yes') this.#handOffToHttp2(received);
+  }
+
+  release(): void {
+    if (!this.#isHeld) return;
+    this.#socket.resume();
+    this.#handOffToHttp2(concatBytes(this.#received));
   }
 
   onDrain(): void {
@@ -100,6 +109,11 @@ export class NewConnection implements SocketEvents {
   destroy(): void {
     this.#host.newConnections.delete(this);
     this.#socket.destroy();
+  }
+
+  #handOffToHttp2(received: Uint8Array): void {
+    this.#host.newConnections.delete(this);
+    new ServerConnection(this.#socket, this.#host, this.#address).receive(received);
   }
 
   #handOffToHttp1(received: Uint8Array): void {

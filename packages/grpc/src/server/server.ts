@@ -74,6 +74,7 @@ class GrpcServer implements Server, LocalServer {
   #onConnectionRemoved: () => void = () => {};
   readonly #addresses: AddressLimiter;
   #lastTickMs: number;
+  #isHolding = false;
 
   constructor(options: ServerOptions) {
     const env = options.env ?? createNodeEnv();
@@ -89,6 +90,7 @@ class GrpcServer implements Server, LocalServer {
       buffers,
       sharedFrames: new SharedFrames(buffers),
       newConnections: new Set(),
+      isHolding: () => this.#isHolding,
       connections: new Set(),
       lingering: new Set(),
       requests: new WeakMap(),
@@ -180,6 +182,14 @@ class GrpcServer implements Server, LocalServer {
     } catch (cause) {
       throw listenError(cause, where);
     }
+  }
+
+  holdConnections(released: Promise<void>): void {
+    this.#isHolding = true;
+    void released.then(() => {
+      this.#isHolding = false;
+      for (const connection of [...this.#host.newConnections]) connection.release();
+    });
   }
 
   close({ graceMs = DEFAULT_GRACE_MS }: { readonly graceMs?: number } = {}): Promise<void> {

@@ -313,6 +313,8 @@ export interface ClientTransport extends Pick<Server, 'addService'> {
   connectLocally?(target: string): Channel;
   /** See `OwnServer.accept`. Absent from transports that do not support embedding. */
   accept?(socket: Socket): void;
+  /** See `Server.holdConnections`. Absent from transports without ports. */
+  holdConnections?(released: Promise<void>): void;
   /** Starts listening, and returns the client addresses as "host:port". */
   listen(): Promise<string[]>;
   /** Stops accepting calls, and cancels those that have not finished after `graceMs`. */

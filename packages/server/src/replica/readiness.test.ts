@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { fromUtf8, utf8 } from '@distrokv/base';
 import { type Channel, GrpcError } from '@distrokv/grpc';
+import type { Auth } from '@distrokv/mvcc';
 import {
   type Method,
   type Service,
@@ -19,6 +20,7 @@ import {
 import { type ServerConfig, parseEndpointUrls } from '../common/config.ts';
 import type { RunningServer } from '../running-server.ts';
 import { Members } from '../test-support/members.ts';
+import { Readiness } from './readiness.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
 const KEY = utf8('k');
@@ -193,6 +195,32 @@ test('authentication can be enabled in a new cluster one of whose members has ne
   await cluster.enableAuth();
   await cluster.startReady('n3');
   await assert.rejects(cluster.read('n3'), NO_TOKEN);
+});
+
+test('a restarted member completes no gRPC connection until it has caught up, but answers HTTP probes', async (t) => {
+  const cluster = await Cluster.begin(t, NAMES);
+  const { members } = cluster;
+  await cluster.stop('n3');
+  cluster.isolate('n3');
+  await cluster.start('n3');
+  const channel = cluster.channel('n3');
+  const firstCheck = channel.unary(health.Health.methods.check, { service: '' });
+  assert.equal(await members.httpStatus('n3', 'GET /livez'), 200);
+  await members.time.advance(200);
+  assert.equal(channel.isReady, false);
+  cluster.isolate('n3', false);
+  assert.equal((await members.waitFor(firstCheck)).status, health.ServingStatus.SERVING);
+});
+
+test('connections are held for one election timeout without a leader, and for 5 s while catching up', async () => {
+  const isHeldAt = (ms: number, hasLeader: boolean): Promise<boolean> => {
+    const readiness = new Readiness({ auth: { sum: 0 } as Auth, members: [] }, { entries: () => [] });
+    if (hasLeader) readiness.leaderFound();
+    readiness.tick(ms, 1000);
+    return Promise.race([readiness.welcomesClients, Promise.resolve(true)]).then((isHeld) => isHeld === true);
+  };
+  assert.deepEqual([await isHeldAt(900, false), await isHeldAt(1000, false)], [true, false]);
+  assert.deepEqual([await isHeldAt(4900, true), await isHeldAt(5000, true)], [true, false]);
 });
 
 test('a member that restarts without a quorum serves local reads, and ends its watches when a leader appears', async (t) => {

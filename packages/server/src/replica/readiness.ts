@@ -13,8 +13,9 @@
 //   serves local reads, so that an operator can inspect and back up the survivor of a lost quorum, and it proposes
 //   nothing.
 //
-// The rule is enforced for every request in `services/context.ts`.
-import { type LogIndex, logIndex } from '@distrokv/base';
+// The rule is enforced for every request in `services/context.ts`. To spare requests the wait, the member also holds
+// back new connections for a short while, so that clients stay with the other members.
+import { type LogIndex, deferred, logIndex } from '@distrokv/base';
 import { type Store, commandKindOf } from '@distrokv/mvcc';
 import type { Entry, RaftStatus } from '@distrokv/raft';
 import type { RaftLog } from '../raft-log/raft-log.ts';
@@ -22,6 +23,9 @@ import { ProposalReader } from './proposal-codec.ts';
 
 /** How much of the log one tick searches for auth changes. */
 const SCAN_BYTES = 1 << 20;
+
+/** How long after its start a member that is catching up holds back connections. */
+const MAX_HOLD_MS = 5000;
 
 type State = 'starting' | 'stale' | 'catching-up' | 'caught-up';
 
@@ -33,6 +37,7 @@ export class Readiness {
   /** The unapplied entries up to this index contain no auth change. */
   #scannedIndex: LogIndex = logIndex(0);
   #authSum: number;
+  readonly #welcome = deferred<void>();
 
   constructor(store: Pick<Store, 'auth' | 'members'>, log: Pick<RaftLog, 'entries'>) {
     this.#store = store;
@@ -46,6 +51,16 @@ export class Readiness {
 
   get isStale(): boolean {
     return this.#state === 'stale';
+  }
+
+  /** Resolves when the member is ready, or is unlikely to be soon. Clients are then better off with an error. */
+  get welcomesClients(): Promise<void> {
+    return this.#welcome.promise;
+  }
+
+  /** A leader that exists makes contact within an election timeout. */
+  tick(sinceStartMs: number, electionMs: number): void {
+    if (sinceStartMs >= MAX_HOLD_MS || (this.#state === 'starting' && sinceStartMs >= electionMs)) this.#welcome.resolve();
   }
 
   onChange(listener: (isReady: boolean) => void): void {
@@ -92,6 +107,7 @@ export class Readiness {
   #enter(state: State): void {
     const wasReady = this.isReady;
     this.#state = state;
+    if (this.isReady) this.#welcome.resolve();
     if (this.isReady !== wasReady) for (const listener of this.#listeners) listener(this.isReady);
   }
 }

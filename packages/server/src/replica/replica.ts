@@ -184,7 +184,8 @@ export class Replica {
   /** Starts the tick timer. Until `startConsensus` is called, requests that need a leader fail with "no leader". */
   start(): void {
     const { env, heartbeatMs } = this.#options;
-    const tick = (): void => this.#guard(() => this.#tick());
+    const startMs = env.clock.monotonicMs();
+    const tick = (): void => this.#guard(() => this.#tick(env.clock.monotonicMs() - startMs));
     // Randomize the phase. Otherwise members that start together, as after a power failure, would tick in lockstep, and
     // those that draw the same election timeout would campaign at the same instant and split the vote.
     this.#tickTimer = env.timers.after(env.random.below(heartbeatMs), () => {
@@ -249,6 +250,11 @@ export class Replica {
   /** Whether this member may serve clients; see `readiness.ts`. */
   get isReady(): boolean {
     return this.#readiness.isReady || this.isCurrent;
+  }
+
+  /** See `Readiness.welcomesClients`. */
+  get welcomesClients(): Promise<void> {
+    return this.#readiness.welcomesClients;
   }
 
   onReadinessChange(listener: (isReady: boolean) => void): void {
@@ -477,12 +483,13 @@ export class Replica {
     this.#processReady();
   }
 
-  #tick(): void {
+  #tick(sinceStartMs: number): void {
     if (this.#isParticipating) this.#raft.tick();
     if (this.#softState.leader !== undefined) this.#proposals.submitPending();
     this.#proposals.flush(); // Even if the disk hangs, batched commands must get a deadline.
     this.#proposals.expire();
     this.#readBarrier.tick();
+    this.#readiness.tick(sinceStartMs, this.#options.electionMs);
     this.#levels.poll();
     this.leadership.tick(this.isReady && this.#diskStatus !== 'full' && this.#raft.backlog <= MAX_BACKLOG);
     this.#processReady();
