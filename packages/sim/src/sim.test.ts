@@ -89,21 +89,24 @@ test('a member that lost its disk never gets its old ID back, even if it had not
 
 test('corruption at rest on one of three members is repaired, in the store and in the Raft log', async () => {
   const machine = { clockRate: 1, syncMs: [0.5, 1] } as const;
+  const base = plainPlan(1, 28_000);
   const planOf = (seed: number): Plan => ({
-    ...plainPlan(1, 9000),
+    ...base,
+    // With these sizes, both tables and closed log segments exist by the time of the first fault.
+    sizes: { ...base.sizes, memtableBytes: 4 << 10, segmentBytes: 4 << 10, keptEntries: 5000 },
     members: 3,
     membership: 'fixed',
     machines: [machine, machine, machine],
     victims: [1],
     weather: { delayMs: [1, 10], loss: 0, duplication: 0, datagram: false },
-    faults: [4000, 5000, 6000, 7000].flatMap((atMs, i) => [
+    faults: [15_000, 18_000, 21_000, 24_000].flatMap((atMs, i) => [
       { kind: 'rot', atMs, machine: 1, what: 'flip', seed: seed + i },
       { kind: 'crash', atMs: atMs + 700, machine: 1, mode: 'lost', downMs: 200 },
     ]),
   });
-  // Each bit flip hits a random file. Of these twelve, some hit the store and some hit the log.
+  // Each bit flip hits a random file. Of these sixteen, some hit the store and some hit the log.
   let timeline = '';
-  for (const seed of [10, 20, 30]) {
+  for (const seed of [10, 20, 30, 40]) {
     const { violation, lines } = await runPlan(planOf(seed), { keepsLines: true });
     assert.equal(violation, undefined);
     timeline += JSON.stringify(lines);
