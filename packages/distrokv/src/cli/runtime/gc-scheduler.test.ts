@@ -20,28 +20,29 @@ test('an idle server collects once after a burst, but not while busy or with a l
     check();
     return collected;
   };
-  assert.equal(checkAfter(50, 120), 0, 'too little growth');
+  assert.equal(checkAfter(10, 120), 0, 'too little growth');
   assert.equal(checkAfter(900, 800), 0, 'busy');
-  assert.equal(checkAfter(50, 800, 500), 0, 'heap too large');
-  assert.equal(checkAfter(50, 800), 1);
-  assert.equal(checkAfter(50, 170), 1, 'no growth since the last collection');
-  assert.equal(checkAfter(50, 300), 2);
+  assert.equal(checkAfter(10, 800, 500), 0, 'heap too large');
+  assert.equal(checkAfter(10, 800), 1);
+  assert.equal(checkAfter(900, 170), 1);
+  assert.equal(checkAfter(10, 170), 1, 'no growth since the last collection');
+  assert.equal(checkAfter(10, 300), 2);
 });
 
-test('a lightly loaded server postpones the long collection that shrinks the heap until it is quiet', () => {
+test('a lightly loaded server postpones the collection until it is idle', () => {
   const now = { cpu: 0, rss: 100 * MIB, heapUsed: 20 * MIB, external: 0 };
   const shrinks: boolean[] = [];
   const collect = (shrinkHeap: boolean): void => void shrinks.push(shrinkHeap);
   const check = idleCollector({ cpuMicros: () => now.cpu, memory: () => now, collectYoung: () => {}, collect }, 1000);
   now.rss = 300 * MIB;
-  for (const cpuMs of [50, 50, 10, 10, 10]) {
+  for (const cpuMs of [50, 50, 10]) {
     now.cpu += cpuMs * 1000;
     check();
   }
-  assert.deepEqual(shrinks, [false, true]);
+  assert.deepEqual(shrinks, [true]);
 });
 
-test('a server that stays quiet keeps collecting, with exponential backoff', () => {
+test('a server that stays idle keeps collecting, with exponential backoff', () => {
   const now = { cpu: 0, rss: 100 * MIB, heapUsed: 20 * MIB, external: 0 };
   let collected = 0;
   const collect = (): void => {
@@ -58,7 +59,7 @@ test('a server that stays quiet keeps collecting, with exponential backoff', () 
   assert.deepEqual([900, 10, 10, 10].map(collectionsAfter), [0, 1, 1, 2]);
   assert.deepEqual([10, 10, 10].map(collectionsAfter), [2, 2, 3], 'collects memory that the engine released later');
   assert.deepEqual([10, 10, 10, 10, 10, 10].map(collectionsAfter), [3, 3, 3, 3, 3, 4]);
-  assert.deepEqual([50, 50, 50, 50].map(collectionsAfter), [4, 4, 4, 4], 'light load does not count as quiet');
+  assert.deepEqual([50, 50, 50, 50].map(collectionsAfter), [4, 4, 4, 4], 'light load does not count as idle');
 });
 
 test('near its limit, a server collects once enough has been allocated since the last collection', () => {

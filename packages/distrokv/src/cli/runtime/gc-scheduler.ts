@@ -22,24 +22,23 @@ const LIMIT_PERIOD_MS_PER_MIB = 1.5;
 const TIGHT_MIB = 128;
 const TIGHT_PERIOD_MS = 30;
 /**
- * The CPU utilization between two checks below which the process counts as idle. A busier process triggers collections
- * by itself.
+ * The CPU utilization between two checks below which the process counts as idle. A busier process has clients, which
+ * would notice a forced collection, and it triggers incremental ones by itself.
  */
-const IDLE_CPU_SHARE = 0.1;
+const IDLE_CPU_SHARE = 0.02;
 /**
- * The CPU utilization below which the process counts as quiet. After a few quiet checks, the storage engine has
- * released memory, which is now garbage. There is no notification of that, so the process collects after 3 quiet
- * checks, then after 6, 12, 24 and so on. The backoff keeps collections rare when there is nothing to free.
+ * After a few idle checks, the storage engine has released memory, which is now garbage. There is no notification of
+ * that, so the process collects after 3 idle checks, then after 6, 12, 24 and so on. The backoff keeps collections rare
+ * when there is nothing to free.
  */
-const QUIET_CPU_SHARE = 0.02;
-const QUIET_CHECKS = 3;
+const IDLE_CHECKS = 3;
 /** Less growth than this does not justify a GC pause. */
 const MIN_GROWTH_BYTES = 32 << 20;
 /** Collecting a larger heap could take longer than a heartbeat interval. */
 const MAX_HEAP_BYTES = 128 << 20;
 /**
- * For a heap below this size, a quiet process also returns free pages to the operating system. That takes three times as
- * long as a normal collection, which the clients of a lightly loaded member would notice.
+ * For a heap below this size, an idle process also returns free pages to the operating system. That takes three times as
+ * long as a normal collection.
  */
 const SMALL_HEAP_BYTES = 40 << 20;
 
@@ -69,20 +68,20 @@ export function idleCollector(host: MemoryHost, periodMs: number): () => void {
   let cpu = host.cpuMicros();
   /** The lowest RSS since the last collection. */
   let lowestRss = initialRss;
-  /** The number of consecutive quiet checks, and the number at which the next collection is due. */
-  let quietChecks = 0;
-  let checksUntilCollection = QUIET_CHECKS;
+  /** The number of consecutive idle checks, and the number at which the next collection is due. */
+  let idleChecks = 0;
+  let checksUntilCollection = IDLE_CHECKS;
   return () => {
     const cpuShare = (host.cpuMicros() - cpu) / (periodMs * 1000);
     const { rss, heapUsed } = host.memory();
     lowestRss = Math.min(lowestRss, rss);
-    quietChecks = cpuShare < QUIET_CPU_SHARE ? quietChecks + 1 : 0;
-    if (quietChecks === 0) checksUntilCollection = QUIET_CHECKS;
-    const isDue = quietChecks === checksUntilCollection;
+    idleChecks = cpuShare < IDLE_CPU_SHARE ? idleChecks + 1 : 0;
+    if (idleChecks === 0) checksUntilCollection = IDLE_CHECKS;
+    const isDue = idleChecks === checksUntilCollection;
     if (isDue) checksUntilCollection *= 2;
     const hasGrown = rss - lowestRss >= MIN_GROWTH_BYTES || (isDue && rss - initialRss >= MIN_GROWTH_BYTES);
-    if (cpuShare < IDLE_CPU_SHARE && hasGrown && heapUsed <= MAX_HEAP_BYTES) {
-      host.collect(quietChecks > 0 && heapUsed < SMALL_HEAP_BYTES);
+    if (idleChecks > 0 && hasGrown && heapUsed <= MAX_HEAP_BYTES) {
+      host.collect(heapUsed < SMALL_HEAP_BYTES);
       // The remaining memory is live, so it is the baseline for the next burst.
       lowestRss = host.memory().rss;
     }
