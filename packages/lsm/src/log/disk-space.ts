@@ -13,6 +13,11 @@ import { RESERVE } from '../file-names.ts';
 const POLL_INTERVAL_MS = 500;
 const CHUNK_BYTES = 1 << 20;
 /**
+ * The reserve is synced each time it has grown past a multiple of this. Otherwise the kernel would later write all of it
+ * at once, and every other sync on the disk would wait.
+ */
+const SYNC_BYTES = 4 << 20;
+/**
  * The reserve is at least this multiple of the peak total size of the memtables. That is enough to flush them all, with
  * a quarter left for a compaction.
  */
@@ -194,7 +199,13 @@ export class DiskSpace {
       const file = await this.#options.env.fs.open(this.#path, 'write');
       try {
         if (file.size() > bytes) await file.truncate(bytes);
-        while (file.size() < bytes) await file.write(new Uint8Array(Math.min(CHUNK_BYTES, bytes - file.size())), file.size());
+        for (let size = file.size(); size < bytes; size = file.size()) {
+          await file.write(new Uint8Array(Math.min(CHUNK_BYTES, bytes - size)), size);
+          if (Math.floor(size / SYNC_BYTES) === Math.floor(file.size() / SYNC_BYTES)) continue;
+          // `close` is about to truncate the file.
+          if (this.#isClosed && !this.#isFull) break;
+          await file.sync();
+        }
       } finally {
         await file.close();
       }
