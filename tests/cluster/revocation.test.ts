@@ -1,8 +1,10 @@
 // Tests what the SDK and HTTP clients see when a real member revokes their access. The rules for each kind of call are
 // tested in packages/server/src/auth/revocations.test.ts.
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { test } from 'node:test';
 import { connect, text } from 'distrokv';
+import { WebSocket } from 'ws';
 import { TestCluster } from '../support/cluster.ts';
 
 test('a watch logs in when authentication is enabled, and every stream ends when its user is deleted', { timeout: 120_000 }, async () => {
@@ -34,9 +36,18 @@ test('a watch logs in when authentication is enabled, and every stream ends when
   const gateway = await send('watch', { create_request: { key } }, authorization);
   const dashboard = await fetch(`${url}/dashboard/stream`, { headers: { authorization } });
   assert.equal(dashboard.status, 200);
+  const socket = new WebSocket(`ws://${cluster.endpoint(0)}/v3/watch`, ['Bearer', authorization]);
+  const messages: string[] = [];
+  socket.on('message', (message: Buffer) => messages.push(message.toString()));
+  await once(socket, 'open');
+  socket.send(JSON.stringify({ create_request: { key } }));
+  await once(socket, 'message');
+  const closed = once(socket, 'close');
   await send('auth/user/delete', { name: 'shop' }, root);
   await send('kv/put', { key, value: btoa('after') }, root);
   await assert.rejects(changes.next(), { reason: 'permission-denied' });
-  assert.match(await gateway.text(), /^[^\n]*"created":true[^\n]*\n[^\n]*permission denied[^\n]*\n?$/);
+  await closed;
+  for (const responses of [await gateway.text(), messages.join('\n')])
+    assert.match(responses, /^[^\n]*"created":true[^\n]*\n[^\n]*permission denied[^\n]*\n?$/);
   await dashboard.text();
 });
