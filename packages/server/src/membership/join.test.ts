@@ -1,4 +1,4 @@
-// Tests a race between a joining member and the leader that dials it.
+// Tests a race between a joining member and the leader that dials it, and the advice when joining fails.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createMemoryEnv } from '@distrokv/env';
@@ -24,4 +24,14 @@ test('a joining member responds to a leader that connected before the member was
   await members.time.advance(6000);
   assert.ok(isReady);
   await members.stop(first, second);
+});
+
+test('a member that cannot join is told to add itself only if a running member has rejected it', async () => {
+  const members = new Members(1);
+  const cluster = 'n1=http://n1:2380,n2=http://n2:2380,n3=http://n3:2380';
+  const join = () => members.waitFor(members.start('n2', 'http://n2:2380', cluster, { initialClusterState: 'existing' }));
+  await assert.rejects(join(), /check that the other members are reachable/);
+  const first = await members.waitFor(members.start('n1', 'http://n1:2380', 'n1=http://n1:2380'));
+  await assert.rejects(join(), /http:\/\/n1:2380: .*add this member first/);
+  await members.stop(first);
 });

@@ -6,6 +6,7 @@
 // swaps the two.
 import { clusterId, memberId, messageOf } from '@distrokv/base';
 import type { Env, Logger } from '@distrokv/env';
+import { GrpcError } from '@distrokv/grpc';
 import { peer as pb } from '@distrokv/proto';
 import type { ServerConfig } from '../common/config.ts';
 import { ServerError } from '../common/errors.ts';
@@ -26,22 +27,26 @@ export async function joinCluster({ config, env, logger }: { config: ServerConfi
   if (others.length === 0) throw cannotJoin('--initial-cluster lists no other member: add a running member as NAME=http://HOST:PORT');
   const files = config.peerTls && (await TlsFiles.open(env, config.peerTls));
   const dialOptions = { env, tls: () => files?.client };
-  let reason = '';
+  // One member's rejection says more than another's silence.
+  let [rejection, outage] = ['', ''];
   for (let round = 0; round < ROUNDS; round++) {
     if (round > 0) await env.timers.sleep(RETRY_DELAY_MS);
-    if (round >= ROUNDS_WHILE_RUNNING && hasPeerError(reason, 'member-running'))
-      throw cannotJoin(`${reason}; to replace that member, stop it first`);
+    if (round >= ROUNDS_WHILE_RUNNING && hasPeerError(rejection, 'member-running'))
+      throw cannotJoin(`${rejection}; to replace that member, stop it first`);
     for (const url of others) {
       try {
         return await requestJoin(url, config, dialOptions);
       } catch (error) {
-        reason = `${url}: ${messageOf(error)}`;
+        const reason = `${url}: ${messageOf(error)}`;
+        if (error instanceof GrpcError && (error.code === 'unavailable' || error.code === 'deadline-exceeded')) outage = reason;
+        else rejection = reason;
         logger.warn('join request failed', { url, reason: messageOf(error) });
       }
     }
   }
+  if (rejection === '') throw cannotJoin(`${outage}; check that the other members are reachable and have a leader, and start again`);
   throw cannotJoin(
-    `${reason}; add this member first (distrokv member add ${config.name} --peer-urls=…), or start it with --rejoin if its disk was lost`,
+    `${rejection}; add this member first (distrokv member add ${config.name} --peer-urls=…), or start it with --rejoin if its disk was lost`,
   );
 }
 
