@@ -18,11 +18,25 @@ export class TokenBucket {
    * capacity needs a full bucket, and leaves it in debt.
    */
   take(count: number, nowMs: number): number {
-    this.#tokens = Math.min(this.#capacity, this.#tokens + ((nowMs - this.#atMs) * this.#perSecond) / 1000);
-    this.#atMs = nowMs;
+    this.#refill(nowMs);
     const missing = Math.min(count, this.#capacity) - this.#tokens;
     if (missing > 0) return (1000 * missing) / this.#perSecond;
     this.#tokens -= count;
     return 0;
+  }
+
+  /**
+   * Takes `count` tokens even if they are missing, and returns the milliseconds until the bucket is out of debt. Debt
+   * beyond the capacity is forgiven, which bounds the wait.
+   */
+  charge(count: number, nowMs: number): number {
+    this.#refill(nowMs);
+    this.#tokens = Math.max(-this.#capacity, this.#tokens - count);
+    return Math.max(0, (-1000 * this.#tokens) / this.#perSecond);
+  }
+
+  #refill(nowMs: number): void {
+    this.#tokens = Math.min(this.#capacity, this.#tokens + ((nowMs - this.#atMs) * this.#perSecond) / 1000);
+    this.#atMs = nowMs;
   }
 }

@@ -1,0 +1,71 @@
+// Tests the share of the event loop that a user's long reads get, on a clock that only work and rests advance.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Env } from '@distrokv/env';
+import type { Steps } from '@distrokv/mvcc';
+import { quotapb } from '@distrokv/proto';
+import { ReadTime } from './read-time.ts';
+
+const limitOf = (user: string) => quotapb.RateLimit.create({ user, requestsPerSecond: 1000 });
+
+function setUp() {
+  const time = { nowMs: 0, restedMs: 0 };
+  const sleep = (ms: number): Promise<void> => {
+    time.nowMs += ms;
+    time.restedMs += ms;
+    return Promise.resolve();
+  };
+  const readTime = new ReadTime({ clock: { monotonicMs: () => time.nowMs }, timers: { sleep } } as unknown as Env);
+  function* read(steps: number, stepMs: number, yielded?: Promise<void>): Steps<string> {
+    for (let i = 0; i < steps; i++) {
+      time.nowMs += stepMs;
+      yield yielded;
+    }
+    return 'done';
+  }
+  /** Runs a read to its end, and returns how long it has rested. */
+  const restOf = (steps: Steps<string>, limit: quotapb.RateLimit): number => {
+    const [beforeMs, paced] = [time.restedMs, readTime.pace(steps, limit)];
+    let step = paced.next();
+    while (step.done !== true) step = paced.next();
+    assert.equal(step.value, 'done');
+    return time.restedMs - beforeMs;
+  };
+  return { readTime, read, restOf };
+}
+
+test("after a burst, a user's long reads get a quarter of the time, and other users are not affected", () => {
+  const { read, restOf } = setUp();
+  const shop = limitOf('shop');
+  assert.equal(restOf(read(100, 1), shop), 0);
+  restOf(read(100, 1), shop);
+  const restMs = restOf(read(1000, 1), shop);
+  assert.ok(Math.abs(restMs - 3000) < 10, `rested for ${restMs} ms`);
+  assert.equal(restOf(read(100, 1), limitOf('search')), 0);
+});
+
+test('reads that only wait for the disk never rest, and no rest is longer than 400 ms', () => {
+  const { read, restOf } = setUp();
+  const shop = limitOf('shop');
+  assert.equal(restOf(read(10_000, 1, Promise.resolve()), shop), 0);
+  assert.equal(restOf(read(1, 60_000), shop), 400);
+});
+
+test('a paced read still sees a failed wait, and is cleaned up when it is cancelled', () => {
+  const seen: unknown[] = [];
+  function* read(): Steps<void> {
+    try {
+      yield Promise.resolve();
+    } catch (error) {
+      seen.push(error);
+      yield;
+    } finally {
+      seen.push('cleaned up');
+    }
+  }
+  const paced = setUp().readTime.pace(read(), limitOf('shop'));
+  paced.next();
+  assert.equal(paced.throw('disk error').done, false);
+  paced.return();
+  assert.deepEqual(seen, ['disk error', 'cleaned up']);
+});
