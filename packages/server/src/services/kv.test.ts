@@ -62,7 +62,7 @@ test('RangeStream: a client that cancels under backpressure leaves no range open
   };
   const serviceOf = (reads: unknown): ServedKv => {
     const ids = { clusterId: clusterId(1n), memberId: memberId(1n) };
-    const kvContext = serviceContext({ ...context, ...ids, store: { reads, auth: store.auth, state: store.state } });
+    const kvContext = serviceContext({ ...context, ...ids, store: { reads, auth: store.auth, rateLimits: store.rateLimits, state: store.state } });
     return servedKv(kvContext);
   };
   const service = serviceOf(tracked);
@@ -105,7 +105,7 @@ test('RangeStream: under a memory limit, few streams read at once, and those tha
     yield disk.promise;
     yield [mvccpb.KeyValue.create({ key: utf8('k') })];
   }
-  const store = { auth: member.store.auth, reads: { rangeChunks: () => ({ chunks: chunks() }) } };
+  const store = { auth: member.store.auth, rateLimits: member.store.rateLimits, reads: { rangeChunks: () => ({ chunks: chunks() }) } };
   const { rangeStream } = servedKv(
     serviceContext({ ...member, store, auth: stubAuth(member), config: { memoryLimitBytes: 128 << 20 } }),
   ).handlers;
