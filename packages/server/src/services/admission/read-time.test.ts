@@ -69,3 +69,11 @@ test('a paced read still sees a failed wait, and is cleaned up when it is cancel
   paced.return();
   assert.deepEqual(seen, ['disk error', 'cleaned up']);
 });
+
+test('a read that is cancelled before its first paced step is cleaned up', () => {
+  const { readTime, read } = setUp();
+  const steps = read(10, 1);
+  steps.next();
+  readTime.pace(steps, limitOf('shop')).return('cancelled');
+  assert.equal(steps.next().done, true);
+});

@@ -24,12 +24,19 @@ export class ReadTime {
   }
 
   /** Returns `steps` with rests in between, for the user that has `limit`. */
-  *pace<T>(steps: Steps<T>, limit: quotapb.RateLimit): Steps<T> {
+  pace<T>(steps: Steps<T>, limit: quotapb.RateLimit): Steps<T> {
+    const paced = this.#paced(steps, this.#bucketOf(limit));
+    // A generator that has not started would skip its `finally` on `return`, and `steps` may already pin a revision.
+    paced.next();
+    return paced;
+  }
+
+  *#paced<T>(steps: Steps<T>, bucket: TokenBucket): Steps<T> {
     const { clock, timers } = this.#env;
-    const bucket = this.#bucketOf(limit);
     let isLong = false;
     let failure: { readonly error: unknown } | undefined;
     try {
+      yield;
       for (;;) {
         const startMs = clock.monotonicMs();
         const step = failure === undefined ? steps.next() : steps.throw(failure.error);
