@@ -62,7 +62,11 @@ test('RangeStream: a client that cancels under backpressure leaves no range open
   };
   const serviceOf = (reads: unknown): ServedKv => {
     const ids = { clusterId: clusterId(1n), memberId: memberId(1n) };
-    const kvContext = serviceContext({ ...context, ...ids, store: { reads, auth: store.auth, rateLimits: store.rateLimits, state: store.state } });
+    const kvContext = serviceContext({
+      ...context,
+      ...ids,
+      store: { reads, auth: store.auth, rateLimits: store.rateLimits, state: store.state },
+    });
     return servedKv(kvContext);
   };
   const service = serviceOf(tracked);
