@@ -33,3 +33,15 @@ test('closing does not wait until the reserve has reached the disk', async () =>
   assert.equal(syncs, 0);
   assert.equal(await env.fs.sizeOf(`/${RESERVE}`), 64 << 10);
 });
+
+test('on a full disk, work that borrows the reserve does not wait for it to be synced again', async () => {
+  const { env, space } = setUp();
+  space.reserveFor(8 * MIB);
+  await space.fillReserve();
+  space.markFull();
+  let syncs = 0;
+  env.fs.onOperation = ({ kind }) => void (syncs += kind === 'sync' ? 1 : 0);
+  await space.withReserve(() => Promise.resolve());
+  assert.equal(syncs, 0);
+  assert.equal(await env.fs.sizeOf(`/${RESERVE}`), space.reserveBytes);
+});

@@ -14,7 +14,7 @@ const POLL_INTERVAL_MS = 500;
 const CHUNK_BYTES = 1 << 20;
 /**
  * The reserve is synced each time it has grown past a multiple of this. Otherwise the kernel would later write all of it
- * at once, and every other sync on the disk would wait.
+ * at once, and every other sync on the disk would wait. On a full disk it is not synced, because every borrower refills it.
  */
 const SYNC_BYTES = 4 << 20;
 /**
@@ -201,9 +201,9 @@ export class DiskSpace {
         if (file.size() > bytes) await file.truncate(bytes);
         for (let size = file.size(); size < bytes; size = file.size()) {
           await file.write(new Uint8Array(Math.min(CHUNK_BYTES, bytes - size)), size);
-          if (Math.floor(size / SYNC_BYTES) === Math.floor(file.size() / SYNC_BYTES)) continue;
+          if (this.#isFull || Math.floor(size / SYNC_BYTES) === Math.floor(file.size() / SYNC_BYTES)) continue;
           // `close` is about to truncate the file.
-          if (this.#isClosed && !this.#isFull) break;
+          if (this.#isClosed) break;
           await file.sync();
         }
       } finally {
