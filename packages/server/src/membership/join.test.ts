@@ -26,12 +26,15 @@ test('a joining member responds to a leader that connected before the member was
   await members.stop(first, second);
 });
 
-test('a member that cannot join is told to add itself only if a running member has rejected it', async () => {
+test('a failed join advises `member add` only if a peer rejected it in the last round', async () => {
   const members = new Members(1);
   const cluster = 'n1=http://n1:2380,n2=http://n2:2380,n3=http://n3:2380';
   const join = () => members.waitFor(members.start('n2', 'http://n2:2380', cluster, { initialClusterState: 'existing' }));
   await assert.rejects(join(), /check that the other members are reachable/);
   const first = await members.waitFor(members.start('n1', 'http://n1:2380', 'n1=http://n1:2380'));
   await assert.rejects(join(), /http:\/\/n1:2380: .*add this member first/);
+  const outlivesPeer = members.start('n2', 'http://n2:2380', cluster, { initialClusterState: 'existing' });
+  await members.time.advance(500);
   await members.stop(first);
+  await assert.rejects(members.waitFor(outlivesPeer), /check that the other members are reachable/);
 });

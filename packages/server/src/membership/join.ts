@@ -27,12 +27,13 @@ export async function joinCluster({ config, env, logger }: { config: ServerConfi
   if (others.length === 0) throw cannotJoin('--initial-cluster lists no other member: add a running member as NAME=http://HOST:PORT');
   const files = config.peerTls && (await TlsFiles.open(env, config.peerTls));
   const dialOptions = { env, tls: () => files?.client };
-  // One member's rejection says more than another's silence.
+  // The errors of the latest round. A rejection is reported in preference to an unavailable peer.
   let [rejection, outage] = ['', ''];
   for (let round = 0; round < ROUNDS; round++) {
     if (round > 0) await env.timers.sleep(RETRY_DELAY_MS);
     if (round >= ROUNDS_WHILE_RUNNING && hasPeerError(rejection, 'member-running'))
       throw cannotJoin(`${rejection}; to replace that member, stop it first`);
+    rejection = '';
     for (const url of others) {
       try {
         return await requestJoin(url, config, dialOptions);
