@@ -3,7 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { clusterId, memberId, utf8 } from '@distrokv/base';
 import { silentLogger } from '@distrokv/env';
-import { etcdserverpb as pb } from '@distrokv/proto';
+import type { Steps } from '@distrokv/mvcc';
+import { etcdserverpb as pb, quotapb } from '@distrokv/proto';
 import type { Credentials } from '../../auth/authenticator.ts';
 import { Principal } from '../../auth/principal.ts';
 import { anonymousCall } from '../../test-support/anonymous-call.ts';
@@ -100,4 +101,29 @@ test('all connections of a user are one flow, and anonymous connections are sepa
     ['h:5', 'h:4'],
   ] as const;
   assert.deepEqual([countFlows(true, calls), countFlows(false, calls)], [4, 5]);
+});
+
+test('only the long reads of a user with a rate limit are paced', async () => {
+  const replicas = new Replicas(1, 1);
+  await replicas.start(1);
+  const member = replicas.member(1);
+  member.store.rateLimits.set(quotapb.RateLimit.create({ user: 'shop', requestsPerSecond: 1000 }));
+  const identify = ({ peerCommonName = '' }: Credentials): Principal => new Principal(member.store.auth, peerCommonName);
+  let [workedMs, rests] = [0, 0];
+  const sleep = (): Promise<void> => Promise.resolve(void rests++);
+  const env = { clock: { monotonicMs: () => workedMs }, timers: { defer: setImmediate, sleep } };
+  const store = { auth: { isOn: true }, rateLimits: member.store.rateLimits };
+  const admission = new AdmissionController({
+    env,
+    config: {},
+    store,
+    auth: { authenticator: { identify } },
+  } as unknown as AdmissionContext);
+  function* longRead(): Steps<void> {
+    for (let i = 0; i < 10; i++, workedMs += 100) yield;
+  }
+  await admission.runAsync(longRead(), { ...anonymousCall, peerCommonName: 'search' });
+  assert.equal(rests, 0);
+  await admission.runAsync(longRead(), { ...anonymousCall, peerCommonName: 'shop' });
+  assert.ok(rests > 0);
 });
