@@ -92,7 +92,11 @@ const usageErrors: readonly [string[], RegExp][] = [
   [['server', '--dta-dir', 'x'], /^Error: unknown option '--dta-dir' \(Did you mean --data-dir\?\)/],
   [['server', '--discovery', 'https://x'], /^Error: --discovery: v2 discovery is not supported in this version/],
   [['server', '--listen-client-urls', 'x'], /^Error: --listen-client-urls: "x" is not of the form http:\/\/HOST:PORT or unix:\/\/\/PATH\n/],
-  [['server', '--initial-cluster', 'a=http://h:1'], /^Error: initial-cluster: does not contain this member "default"/],
+  // A member with data ignores --initial-cluster, so it would start on the directory that `npm start` leaves behind.
+  [
+    ['server', '--initial-cluster', 'a=http://h:1', '--data-dir', '/does/not/exist'],
+    /^Error: initial-cluster: does not contain this member "default"/,
+  ],
   [['server', '--config-file', '/does/not/exist.yml'], /^Error: --config-file \/does\/not\/exist\.yml: cannot be read: /],
   [['server', 'node1', 'port'], /^Error: server node1 port: invalid client port/],
 ];
