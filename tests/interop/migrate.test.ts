@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Random, seededRandom, utf8 } from '@distrokv/base';
+import { EMPTY, type Random, fromUtf8, seededRandom, utf8 } from '@distrokv/base';
 import { type Client, createAuthClient, createClient, etcdserverpb as pb, type mvccpb } from '@distrokv/client';
 import { createAuthority } from '../support/certificates.ts';
 import { Distrokv, freePorts, temporaryDirectory } from '../support/cluster.ts';
@@ -150,6 +150,39 @@ test('a migration over TLS keeps users and roles, including later changes, and c
   await using app = createClient({ endpoints: migration.endpoints, requestTimeoutMs, username: 'app', password: 'changed' });
   assert.equal((await app.get('app/last')).kvs[0]?.modRevision, header?.revision);
   await assert.rejects(app.get('other'), /permission denied/);
+});
+
+test('a key that etcd changed twice in one revision keeps its last change, in the snapshot and in the watch', options, async () => {
+  await using etcd = (await RealEtcd.start()) ?? assert.fail();
+  await using source = createClient({ endpoints: etcd.endpoints, requestTimeoutMs });
+  await using migration = await GuidedMigration.create(etcd.endpoints, 1);
+  const put = (key: string): pb.RequestOp => ({ request: { case: 'requestPut', value: pb.PutRequest.create({ key: utf8(key) }) } });
+  const deleteFromZ: pb.RequestOp = {
+    request: { case: 'requestDeleteRange', value: pb.DeleteRangeRequest.create({ key: utf8('z'), rangeEnd: Uint8Array.of(0) }) },
+  };
+  const changeTwice = async (): Promise<void> => {
+    await source.put('zone', '');
+    await source.txn({ success: [put('zone'), put('zoo'), deleteFromZ] });
+    await source.put('zone', '');
+    await source.txn({ success: [deleteFromZ, put('zone'), put('after')] });
+  };
+  await changeTwice();
+  const copy = migration.start('copy');
+  await copy.waitForOutput('ready:');
+  await changeTwice();
+  await migration.cutOver([copy]);
+
+  await using member = createClient({ endpoints: migration.endpoints, requestTimeoutMs });
+  for (let revision = 2; revision <= 9; revision++) {
+    const keysOf = async (client: Client): Promise<unknown> => (await client.get('', { prefix: true, revision })).kvs.map(plain);
+    assert.deepEqual(await keysOf(member), await keysOf(source));
+  }
+  const history: string[] = [];
+  for await (const { events } of member.watch('', { prefix: true, afterRevision: 1 })) {
+    for (const { kv } of events) history.push(`${kv?.version === 0 ? '-' : '+'}${fromUtf8(kv?.key ?? EMPTY)}`);
+    if (events.at(-1)?.kv?.modRevision === 9) break;
+  }
+  assert.equal(history.join(' '), '+zone -zone +zone +zone +after +zone -zone +zone +zone +after');
 });
 
 test('mirror --switch warns that the revision falls if the target is etcd', options, async () => {

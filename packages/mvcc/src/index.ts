@@ -13,6 +13,7 @@ export * from './request-validation.ts';
 export * from './apply/command.ts';
 export { digestOf } from './state/digest.ts';
 export { FollowedStore, type OnFollowedChange } from './state/followed-store.ts';
+export { netChanges } from './state/net-changes.ts';
 export { exportState } from './state/parts.ts';
 export type { ExportedState, PortableState } from './state/portable-state.ts';
 export { checkState, lostKeysInHistory, rebuildState } from './state/rebuild.ts';

@@ -64,7 +64,7 @@ export function* hashStore(
 const head = Buffer.alloc(HEAD_BYTES);
 
 /** Returns the CRC of one version of a key, continuing from `seed`. */
-function hashOf(key: Uint8Array, version: number, value: Uint8Array | undefined, seed: number): number {
+export function hashOf(key: Uint8Array, version: number, value: Uint8Array | undefined, seed: number): number {
   head.writeUInt32BE(Math.floor(version / 2 ** 32), 0);
   head.writeUInt32BE(version % 2 ** 32, 4);
   head.writeUInt32BE(key.length, 8);

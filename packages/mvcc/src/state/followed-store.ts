@@ -7,23 +7,38 @@ import { EMPTY, assert, defined, quote, revision } from '@distrokv/base';
 import type { Engine } from '@distrokv/lsm';
 import { mvccpb } from '@distrokv/proto';
 import { StoreError } from '../errors.ts';
+import { mix } from '../hash/mix.ts';
 import { latin1 } from '../key-range.ts';
 import { attachmentKey } from '../leases/leases.ts';
 import { keyValue } from '../read/range.ts';
-import { type KeyRecord, decodeRecord } from '../storage/record.ts';
+import type { Steps } from '../steps.ts';
+import { decodeRecord } from '../storage/record.ts';
 import { STATE_KEY, type StoreState, encodeState } from '../storage/state.ts';
 import { recordBytes } from './loader.ts';
+import { netChanges } from './net-changes.ts';
 import { ReplicatedState } from './replicated-state.ts';
+import { VersionSum } from './version-sum.ts';
 
 /** Receives a change, and if it is a deletion, the lease that the key had. Otherwise `deletedFromLease` is 0. */
 export type OnFollowedChange = (kv: mvccpb.KeyValue, deletedFromLease: bigint) => void;
 
 export class FollowedStore extends ReplicatedState {
   readonly state: StoreState = this.keys.state;
+  #versions: VersionSum | undefined;
 
   constructor(engine: Engine) {
     super(engine);
     if (this.state.compactRevision > 0) this.spaces.kv.setRetention(this.state.compactRevision);
+  }
+
+  /** A checksum of the keys, their history, the leases and the users. It is undefined until `sumVersions` has run. */
+  get checksum(): number | undefined {
+    return this.#versions && mix(mix(this.#versions.value, this.leases.sum), this.auth.sum) >>> 0;
+  }
+
+  /** Reads the whole store once, after which `checksum` takes no time. Nothing may be applied meanwhile. */
+  *sumVersions(): Steps<void> {
+    this.#versions ??= yield* VersionSum.of(this.spaces.kv, Math.max(0, this.state.compactRevision), this.state.revision);
   }
 
   /**
@@ -33,27 +48,28 @@ export class FollowedStore extends ReplicatedState {
   async apply(events: readonly mvccpb.Event[], onChange?: OnFollowedChange): Promise<void> {
     const { writer, kv: keyspace, leaseKeys } = this.spaces;
     const at = revision(this.state.revision + 1);
-    const seen = new Set<string>();
+    const changed = new Map<string, mvccpb.KeyValue | undefined>();
     const changes = events.map((event) => {
-      const [kv, isPut] = [defined(event.kv, 'the key of an event'), event.type === mvccpb.EventType.PUT];
+      const [kv, isDeletion] = [defined(event.kv, 'the key of an event'), event.type !== mvccpb.EventType.PUT];
       assert(kv.modRevision === at, 'revisions must be applied in order');
-      const found = keyspace.prefixes.getEntrySync(kv.key);
-      const previous = found && decodeRecord(found.value);
-      if (seen.has(latin1(kv.key)))
-        throw new StoreError('corrupt', `revision ${at} changes key ${quote(kv.key)} twice, which DistroKV does not support`);
-      if (isPut ? !isSuccessor(kv, previous) : previous === undefined)
+      const [name, found] = [latin1(kv.key), keyspace.prefixes.getEntrySync(kv.key)];
+      const stored = found && decodeRecord(found.value);
+      const previous = changed.has(name) ? changed.get(name) : stored;
+      if (isDeletion ? previous === undefined : !isSuccessor(kv, previous))
         throw new StoreError('corrupt', `the change of key ${quote(kv.key)} at revision ${at} does not follow from its copied version`);
-      seen.add(latin1(kv.key));
-      return { kv, isPut, formerLease: previous?.lease ?? 0n };
+      changed.set(name, isDeletion ? undefined : kv);
+      return { kv, isDeletion, formerLease: stored?.lease ?? 0n };
     });
-    for (const [i, { kv, isPut, formerLease }] of changes.entries()) {
+    for (const [i, { kv, isDeletion, formerLease }] of netChanges(changes).entries()) {
       const { key, lease } = kv;
-      if (isPut) writer.put(keyspace, key, recordBytes(kv), at);
+      const record = isDeletion ? undefined : recordBytes(kv);
+      this.#versions?.change(key, at, record, keyspace.getEntrySync(key));
+      if (record) writer.put(keyspace, key, record, at);
       else writer.delete(keyspace, key, at);
       if (formerLease !== 0n) this.leases.detach(formerLease, key);
-      if (isPut && lease !== 0n) writer.put(leaseKeys, attachmentKey(lease, key), EMPTY);
+      if (record && lease !== 0n) writer.put(leaseKeys, attachmentKey(lease, key), EMPTY);
       this.keys.history.write(at, i, key, 0, key.length);
-      onChange?.(kv, isPut ? 0n : formerLease);
+      onChange?.(kv, isDeletion ? formerLease : 0n);
       await writer.spill();
     }
     this.keys.state.revision = at;
@@ -67,6 +83,7 @@ export class FollowedStore extends ReplicatedState {
     assert(oldest >= from && oldest <= this.state.revision, 'a compaction must lie within the history');
     this.keys.state.compactRevision = to;
     if (to > 0) this.keys.history.forget(Math.max(0, from), to);
+    if (to > 0) this.#versions?.compact(to);
     await this.#commit();
     if (to > 0) this.spaces.kv.setRetention(to);
   }
@@ -96,6 +113,9 @@ export class FollowedStore extends ReplicatedState {
   }
 }
 
-function isSuccessor({ version, createRevision, modRevision }: mvccpb.KeyValue, previous: KeyRecord | undefined): boolean {
+function isSuccessor(
+  { version, createRevision, modRevision }: mvccpb.KeyValue,
+  previous: Pick<mvccpb.KeyValue, 'version' | 'createRevision'> | undefined,
+): boolean {
   return version === (previous?.version ?? 0) + 1 && createRevision === (previous?.createRevision ?? modRevision);
 }

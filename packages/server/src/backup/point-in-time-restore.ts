@@ -70,12 +70,20 @@ export function restoreBackup(options: RestoreBackupOptions): Promise<RestoredBa
   });
 }
 
+export interface NewClusterOptions extends NewMemberOptions {
+  /**
+   * For a copy of etcd, the checksum of its contents. etcd's members may disagree at one revision, and copies that do
+   * must not get the same UUID.
+   */
+  readonly checksum?: number | undefined;
+}
+
 /**
  * Turns the store in the member's `db` directory, rebuilt from the timeline `parent`, into the initial state of a new
  * cluster.
  */
 export function initializeCluster(
-  { env, member, bumpRevision = 0 }: NewMemberOptions,
+  { env, member, bumpRevision = 0, checksum }: NewClusterOptions,
   parent: string,
   initialState: (data: Uint8Array) => InitialClusterState,
 ): Promise<PopulatedStore> {
@@ -88,7 +96,7 @@ export function initializeCluster(
         ? { origin: 'snapshot-restore' }
         : { origin: 'restore', parent: { id: parent, index: old.keys.state.appliedIndex } },
     );
-    const state = { ...initialState(uuidSeed(parent, old)), timeline };
+    const state = { ...initialState(uuidSeed(checksum === undefined ? parent : `${parent}/${checksum}`, old)), timeline };
     const level = await StoreLoader.adopt(engine, bumpRevision === 0).finish({ ...state, revision, compactRevision });
     return { revision, level };
   });

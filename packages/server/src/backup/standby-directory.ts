@@ -18,7 +18,7 @@ import { type NewMemberOptions, checkEmpty, createMemberLog, planMember } from '
 import { versionText } from '../storage/data-directory.ts';
 import { RESTORING, STAGED_STORE, STANDBY, STANDBY_RECORD } from '../storage/foreign-files.ts';
 import { withEngine } from '../storage/offline-engine.ts';
-import { type RestoredBackup, initializeCluster } from './point-in-time-restore.ts';
+import { type NewClusterOptions, type RestoredBackup, initializeCluster } from './point-in-time-restore.ts';
 
 const MAX_FILE_BYTES = 1 << 20;
 /** A new Raft log is much shorter than this, so the first record that a server appends lies within it. */
@@ -189,7 +189,7 @@ export class StandbyDirectory {
   }
 
   /** Makes a loaded directory ready for a server, and keeps a checkpoint from which `resume` can continue. */
-  async stop(options: NewMemberOptions, shortfall: string | undefined): Promise<RestoredBackup> {
+  async stop(options: NewClusterOptions, shortfall: string | undefined): Promise<RestoredBackup> {
     const { fs } = this.#env;
     const { timeline, timeMs } = this.#record;
     const { identity, initialState } = await planMember(options);

@@ -177,6 +177,20 @@ export class SnapshotContents {
     }
   }
 
+  /** Like `rows`, but yields the rows of each revision together. */
+  *revisions(): Generator<readonly [SnapshotRow, ...SnapshotRow[]] | undefined, void, undefined> {
+    let rows: [SnapshotRow, ...SnapshotRow[]] | undefined;
+    for (const row of this.rows()) {
+      if (row === undefined) yield undefined;
+      else if (row.revision === rows?.[0].revision) rows.push(row);
+      else {
+        if (rows) yield rows;
+        rows = [row];
+      }
+    }
+    if (rows) yield rows;
+  }
+
   /**
    * Decodes a row of the `key` bucket. Returns undefined for the empty marker row that a restore with `--bump-revision`
    * leaves.

@@ -1,5 +1,5 @@
 // Restores an etcd snapshot into the data directory of a new member, like `etcdutl snapshot restore`.
-import { StoreLoader, openStoreEngine } from '@distrokv/mvcc';
+import { StoreLoader, netChanges, openStoreEngine } from '@distrokv/mvcc';
 import { encodeTimeline } from '../storage/timeline-record.ts';
 import { SSTableBuilder } from './sstable-builder.ts';
 import {
@@ -102,17 +102,19 @@ async function populateStore(
     loader.import(contents.state());
     let revision = Math.max(1, compacted);
     let leaves = 0;
-    for (const row of contents.rows()) {
-      if (row === undefined) {
+    for (const changes of contents.revisions()) {
+      if (changes === undefined) {
         if (++leaves % LEAVES_PER_STEP === 0) await onProgress(interpolate(phaseEnds.hash, phaseEnds.read, contents.bolt.fractionRead));
         continue;
       }
-      revision = Math.max(revision, row.revision);
-      const isHistory = bumpRevision === 0 && row.revision >= compacted;
-      const wait = isHistory ? loader.change(row.revision, row.subRevision, row.kv.key) : undefined;
-      if (wait !== undefined) await wait;
-      const sorting = tables.add(row);
-      if (sorting !== undefined) await sorting;
+      revision = Math.max(revision, changes[0].revision);
+      for (const [subRevision, row] of netChanges(changes).entries()) {
+        const isHistory = bumpRevision === 0 && row.revision >= compacted;
+        const wait = isHistory ? loader.change(row.revision, subRevision, row.kv.key) : undefined;
+        if (wait !== undefined) await wait;
+        const sorting = tables.add(row);
+        if (sorting !== undefined) await sorting;
+      }
     }
     revision += bumpRevision;
     let rows = 0;

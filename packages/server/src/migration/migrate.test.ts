@@ -4,10 +4,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { utf8 } from '@distrokv/base';
 import { silentLogger } from '@distrokv/env';
+import { ReplicatedState } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { promoteStandby } from '../backup/standby-promotion.ts';
 import { parseEndpointUrls, parseInitialCluster, serverDefaults } from '../common/config.ts';
 import { hasStartedBefore } from '../storage/data-directory.ts';
+import { withEngine } from '../storage/offline-engine.ts';
 import { BackupFixture } from '../test-support/backup-fixture.ts';
 import type { EtcdSource } from './etcd-source.ts';
 import { type Migrated, migrateFromEtcd } from './migrate.ts';
@@ -23,7 +25,9 @@ const member = {
   initialClusterToken: serverDefaults.initialClusterToken,
 };
 
-async function setUp(): Promise<{ t: BackupFixture; source: EtcdSource; migrate: (overrides?: Partial<EtcdSource>) => Promise<Migrated> }> {
+type Migrate = (overrides?: Partial<EtcdSource>, settings?: Partial<typeof member>) => Promise<Migrated>;
+
+async function setUp(): Promise<{ t: BackupFixture; source: EtcdSource; migrate: Migrate }> {
   const t = new BackupFixture();
   await t.start();
   const channel = t.members.channel('n1');
@@ -57,12 +61,20 @@ async function setUp(): Promise<{ t: BackupFixture; source: EtcdSource; migrate:
     leaseTtl: async (id) => (await t.send(leaseTimeToLive, { id })).grantedTTL,
     isTemporary: () => false,
   };
-  const options = { env: t.env, member, cutsOverNow: true, signal: new AbortController().signal, logger: silentLogger };
+  const options = { env: t.env, cutsOverNow: true, signal: new AbortController().signal, logger: silentLogger };
   return {
     t,
     source,
-    migrate: (overrides) =>
-      t.waitFor(migrateFromEtcd({ ...options, source: { ...source, ...overrides }, onProgress: () => {}, onStatus: () => {} })),
+    migrate: (overrides, settings) =>
+      t.waitFor(
+        migrateFromEtcd({
+          ...options,
+          member: { ...member, ...settings },
+          source: { ...source, ...overrides },
+          onProgress: () => {},
+          onStatus: () => {},
+        }),
+      ),
   };
 }
 
@@ -95,8 +107,20 @@ test("a client's change fails a cutover without a fence, but the end of a lease 
   );
   await assert.rejects(hasStartedBefore(t.env.fs, '/data'), /holds a migration from etcd/);
   await assert.rejects(promoteStandby({ env: t.env, dataDirectory: '/data', settingsOf: () => ({ member }) }), /holds a migration/);
-  assert.deepEqual(await changeAt(1, () => t.send(leaseRevoke, { id: 2n })), { revision: 7, leases: 3, users: 0, isFenced: false });
-  assert.deepEqual(await changeAt(2, () => t.send(leaseRevoke, { id: 3n })), { revision: 8, leases: 2, users: 0, isFenced: false });
+  assert.deepEqual(await changeAt(1, () => t.send(leaseRevoke, { id: 2n })), {
+    revision: 7,
+    leases: 3,
+    users: 0,
+    isFenced: false,
+    checksum: undefined,
+  });
+  assert.deepEqual(await changeAt(2, () => t.send(leaseRevoke, { id: 3n })), {
+    revision: 8,
+    leases: 2,
+    users: 0,
+    isFenced: false,
+    checksum: undefined,
+  });
   await t.stop();
 });
 
@@ -130,4 +154,17 @@ test('a copy that differs from its source names the difference', async () => {
   await assert.rejects(migrate({ changesAfter }), /key "k1" at revision 5 does not follow/);
   assert.equal((await migrate()).revision, 5);
   await t.stop();
+});
+
+test('copies get the same cluster UUID only if their contents are equal', async () => {
+  const uuidWith = async (value: string): Promise<unknown> => {
+    const { t, migrate } = await setUp();
+    await t.put('setting', value);
+    await migrate({}, { initialCluster: parseInitialCluster('new=http://new:2380,other=http://other:2380') });
+    await t.stop();
+    return t.waitFor(withEngine(t.env, '/data/db', (engine) => new ReplicatedState(engine).cluster.uuid));
+  };
+  const right = await uuidWith('right');
+  assert.deepEqual(await uuidWith('right'), right);
+  assert.notDeepEqual(await uuidWith('wrong'), right);
 });

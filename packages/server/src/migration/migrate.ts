@@ -12,6 +12,7 @@ import { FollowedStore } from '@distrokv/mvcc';
 import { type FollowedSource, Follower } from '../backup/follower.ts';
 import { type StandbyDirectory, inspectStandby, withStandbyDirectory } from '../backup/standby-directory.ts';
 import { append, removeTree } from '../common/files.ts';
+import { runInSlices } from '../common/time-slices.ts';
 import { type NewMemberOptions, planMember } from '../etcd-snapshot/new-member.ts';
 import { EtcdSnapshotReader } from '../etcd-snapshot/reader.ts';
 import { loadEtcdSnapshot } from '../etcd-snapshot/restore.ts';
@@ -70,6 +71,8 @@ export interface Migrated {
   readonly leases: number;
   readonly users: number;
   readonly isFenced: boolean;
+  /** Copies form a cluster only if this checksum of their contents is equal. A sole member has none. */
+  readonly checksum: number | undefined;
 }
 
 /**
@@ -86,7 +89,7 @@ export async function migrateFromEtcd(options: MigrateOptions): Promise<Migrated
   return withStandbyDirectory(env, member.dataDirectory, ETCD_SOURCE + source.clusterId.toString(16), async (directory) => {
     await directory.resume();
     const migrated = await new Migration(options, directory).follow();
-    await directory.stop({ env, member }, undefined);
+    await directory.stop({ env, member, checksum: migrated.checksum }, undefined);
     return migrated;
   });
 }
@@ -157,9 +160,11 @@ class Migration implements FollowedSource<FollowedStore> {
 
   async poll(isLast: boolean): Promise<boolean> {
     if (isLast) return false;
-    const { env, source, cutsOverNow } = this.#options;
+    const { env, source, member, cutsOverNow } = this.#options;
     const { store } = this.#follower;
     this.#phase = 'catching up';
+    // A sole member has no other copy to agree with, and `--cutover` would keep its clients waiting for the scan.
+    if (member.initialCluster.length > 1) await runInSlices(env, store.sumVersions(), this.#options);
     const status = await this.#catchUp(store);
     if (status === undefined) return false;
     if (this.#unverified) await this.#verifyFrom(await comparePage(store, source, this.#unverified));
@@ -168,7 +173,8 @@ class Migration implements FollowedSource<FollowedStore> {
     this.#reloadPauseMs = RELOAD_PAUSE_MS.first;
     const { isFenced } = status;
     if (!(isFenced || cutsOverNow) || !(await cutOver(env, source, this.#feed, store, status))) return false;
-    this.#result = { revision: store.state.revision, leases: store.leases.size, users: store.auth.records().users.length, isFenced };
+    const { state, leases, auth, checksum } = store;
+    this.#result = { revision: state.revision, leases: leases.size, users: auth.records().users.length, isFenced, checksum };
     return true;
   }
 
