@@ -37,6 +37,7 @@ const layersByPackage = {
     ['raft-log'],
     ['replica'],
     ['peers'],
+    ['data-dir'],
     ['snapshot'],
     ['storage'],
     ['auth'],

@@ -57,7 +57,13 @@ const onDemand = [
   ),
   ...within('proto/recipes', ['queue-control', 'queue-keys', 'queue-records']),
   ...within('server', ['audit', 'auth/bcrypt', 'auth/jwt', 'backup', 'etcd-snapshot', 'gateway/web-socket', 'recovery']),
-  ...within('server', ['common/thread-entry', 'common/dates', 'common/http-responses', 'auth/http-credentials', 'storage/timeline-record']),
+  ...within('server', [
+    'common/thread-entry',
+    'common/dates',
+    'common/http-responses',
+    'auth/http-credentials',
+    'data-dir/timeline-record',
+  ]),
 ];
 
 /** Writes the bundle into `folder`, with one entry file for each of `entryFiles`. Returns the paths of its modules. */

@@ -21,8 +21,8 @@ export { openStorage, type Storage, type StorageOptions, type StorageSizes } fro
 export type { ReceivedSnapshot } from './snapshot/receiver.ts';
 export type * from './peers/transport.ts';
 export { urlOf } from './peers/address.ts';
-export { hasStartedBefore } from './storage/data-directory.ts';
-export { bootstrapOf } from './storage/identity.ts';
+export { hasStartedBefore } from './data-dir/data-directory.ts';
+export { bootstrapOf } from './data-dir/identity.ts';
 export { OwnChannel } from './in-process-channel.ts';
 export { OWN_LEVEL } from '@distrokv/mvcc';
 
@@ -60,7 +60,7 @@ export { writeEtcdSnapshot } from './etcd-snapshot/write.ts';
 export { type EtcdSnapshotHash, etcdSnapshotHash } from './etcd-snapshot/hash.ts';
 export { type EtcdSnapshotStatus, etcdSnapshotStatus } from './etcd-snapshot/status.ts';
 export { ExternalSorter } from './etcd-snapshot/external-sorter.ts';
-export type { Restored } from './etcd-snapshot/new-member.ts';
+export type { Restored } from './data-dir/new-member.ts';
 export { type RestoreOptions, restoreEtcdSnapshot } from './etcd-snapshot/restore.ts';
 
 export * from './released.ts';

@@ -14,6 +14,7 @@ import { Authentication } from './auth/authentication.ts';
 import type { ContinuousBackup } from './backup/continuous-backup.ts';
 import type { Tokens } from './auth/tokens.ts';
 import { type ServerConfig, serverDefaults } from './common/config.ts';
+import { dataPath } from './common/data-files.ts';
 import { DiskSpace } from './storage/disk-space.ts';
 import { retryWhileDiskFull } from './common/files.ts';
 import { BootstrapCheck } from './membership/bootstrap-check.ts';
@@ -28,7 +29,7 @@ import { Services } from './wiring.ts';
 import { type ReceivedSnapshot, SnapshotReceiver } from './snapshot/receiver.ts';
 import { SnapshotSender } from './snapshot/sender.ts';
 import type { Storage, StorageSizes } from './storage/storage.ts';
-import { timelineOf } from './storage/timeline-record.ts';
+import { timelineOf } from './data-dir/timeline-record.ts';
 import type { Borrow, ClientTransport, PeerTransport, Transport } from './peers/transport.ts';
 
 const PUBLISH_RETRY_MS = 500;
@@ -179,7 +180,7 @@ export class Member {
     this.#sender = new SnapshotSender({
       env,
       logger,
-      directory: `${config.dataDirectory}/snapshot.out`,
+      directory: dataPath(config.dataDirectory, 'snapshot.out'),
       engine,
       store,
       log,
@@ -306,7 +307,7 @@ export class Member {
     if (config.backup === undefined) return;
     const { ContinuousBackup } = await import('./backup/continuous-backup.ts');
     const { store, log } = storage;
-    const directory = `${config.dataDirectory}/snapshot.out`;
+    const directory = dataPath(config.dataDirectory, 'snapshot.out');
     this.#backups = new ContinuousBackup({ env, logger, settings: config.backup, store, log, replica: this.#replica, directory });
     if (!this.#stopped) this.#backups.start();
   }

@@ -9,7 +9,7 @@
 import { type Deferred, deferred, defined, messageOf } from '@distrokv/base';
 import type { AuditLog } from './audit/log.ts';
 import { type AuditLogConfig, checkConfig, checkFirstStart } from './common/config.ts';
-import { hasStartedBefore } from './storage/data-directory.ts';
+import { hasStartedBefore } from './data-dir/data-directory.ts';
 import { ServerError, removedText } from './common/errors.ts';
 import { grpcTransport } from './grpc-transport.ts';
 import type { Harness } from './harness.ts';

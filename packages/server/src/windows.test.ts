@@ -6,7 +6,7 @@ import { setDefaultDiskRules } from '@distrokv/env';
 setDefaultDiskRules('windows');
 beforeEach((t) => (t as TestContext).diagnostic('with Windows file system semantics'));
 
-await import('./storage/data-directory.test.ts');
+await import('./data-dir/data-directory.test.ts');
 await import('./raft-log/raft-log.test.ts');
 await import('./snapshot/snapshot.test.ts');
 await import('./storage/storage.test.ts');

@@ -12,13 +12,13 @@ import { StoreLoader } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { isDirectory, linkTree, removeIfExists, removeTree, writeFileAtomically } from '../common/files.ts';
 import type { ListenerOptions } from '../common/listeners.ts';
-import { FIRST_INDEX, FIRST_TERM, createLog } from '../etcd-snapshot/new-member.ts';
+import { FIRST_INDEX, FIRST_TERM, createLog } from '../data-dir/new-member.ts';
 import { RaftLog } from '../raft-log/raft-log.ts';
 import { discardMemberData } from '../recovery/auto-recover.ts';
 import { NOT_PRESERVED, preserveFiles } from '../recovery/offline-repair.ts';
-import { type DataDirectory, openDataDirectory, versionText } from '../storage/data-directory.ts';
-import { clusterIdOf } from '../storage/identity.ts';
-import { withEngine } from '../storage/offline-engine.ts';
+import { type DataDirectory, openDataDirectory, versionText } from '../data-dir/data-directory.ts';
+import { clusterIdOf } from '../data-dir/identity.ts';
+import { withEngine } from '../data-dir/offline-engine.ts';
 import { FORMER_FILES, type Recovery, StagedStore, UUID_BYTES } from './staged-store.ts';
 import type { Report } from './survey.ts';
 

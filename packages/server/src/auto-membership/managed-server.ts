@@ -29,7 +29,7 @@ import { TlsFiles } from '../common/tls-files.ts';
 import { OwnChannel } from '../in-process-channel.ts';
 import type { ManagedMember, MembershipManager, MembershipStatus } from '../membership/manager.ts';
 import type { OwnServer, StartOptions } from '../running-server.ts';
-import { asServerError, hasStartedBefore } from '../storage/data-directory.ts';
+import { asServerError, hasStartedBefore } from '../data-dir/data-directory.ts';
 import { ApplicantDirectory, type FormerData, forgetNextId } from './applicant-directory.ts';
 import { openApplicantPorts } from './applicant-ports.ts';
 import { Applicant } from './applicant.ts';

@@ -7,7 +7,7 @@ import type { ListenerOptions } from '../common/listeners.ts';
 import type { ManagedMember } from '../membership/manager.ts';
 import { appliedConfiguration } from '../replica/membership.ts';
 import { withMember, withoutMember } from '../services/cluster.ts';
-import { timelineIdOf } from '../storage/timeline-record.ts';
+import { timelineIdOf } from '../data-dir/timeline-record.ts';
 import { discardReplacedData } from './applicant-directory.ts';
 import { Departure } from './departure.ts';
 import { addressOf } from './members-file.ts';

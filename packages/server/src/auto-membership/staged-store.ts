@@ -1,6 +1,6 @@
 // The store from which a recovered cluster starts. It comes from the backup or from a surviving member, and is built
 // and verified in `recovery.tmp/`, next to whatever data the process has. That data is replaced in the same way as by a
-// Raft snapshot (`snapshot/install.ts`), so a crash leaves either the old member or the new one.
+// Raft snapshot (`data-dir/install.ts`), so a crash leaves either the old member or the new one.
 //
 // Clients may have seen revisions that the store lacks. The new cluster therefore starts far beyond them, with its
 // history compacted: fencing tokens keep growing, and a watcher that resumes is told to start over.
@@ -13,16 +13,16 @@ import { type RebuildOptions, rebuildStore } from '../backup/rebuild.ts';
 import { ServerError } from '../common/errors.ts';
 import { isDirectory, removeIfExists, removeTree } from '../common/files.ts';
 import type { ListenerOptions } from '../common/listeners.ts';
-import { FIRST_INDEX, FIRST_TERM } from '../etcd-snapshot/new-member.ts';
+import { FIRST_INDEX, FIRST_TERM } from '../data-dir/new-member.ts';
 import { salvageRaftLog } from '../raft-log/salvage.ts';
 import { CORRUPTION_MARKER, REJOIN_MARKER } from '../recovery/auto-recover.ts';
 import { cloneStore, contiguousEntries } from '../recovery/offline-repair.ts';
-import { replay } from '../recovery/replay.ts';
-import { beginInstall, finishInstall, incomingDb, incomingDirectory } from '../snapshot/install.ts';
-import type { DataDirectory } from '../storage/data-directory.ts';
-import { clusterIdOf } from '../storage/identity.ts';
-import { withEngine } from '../storage/offline-engine.ts';
-import { type TimelineRecord, encodeTimeline, timelineOf } from '../storage/timeline-record.ts';
+import { replay } from '../data-dir/replay.ts';
+import { beginInstall, finishInstall, incomingDb, incomingDirectory } from '../data-dir/install.ts';
+import type { DataDirectory } from '../data-dir/data-directory.ts';
+import { clusterIdOf } from '../data-dir/identity.ts';
+import { withEngine } from '../data-dir/offline-engine.ts';
+import { type TimelineRecord, encodeTimeline, timelineOf } from '../data-dir/timeline-record.ts';
 
 export const UUID_BYTES = 16;
 /** Files that describe a member's former identity or cluster, and must not be applied to the next one. */

@@ -28,7 +28,7 @@ import type { BackupSettings } from '../common/backup-target.ts';
 import { pruneTimeline } from './retention.ts';
 import { ForkDetectedError, LogShipper, type LogShipperOptions } from './log-shipper.ts';
 import { takeBaseBackup } from './take-base-backup.ts';
-import { type TimelineRecord, encodeTimeline, timelineIdOf, timelineOf } from '../storage/timeline-record.ts';
+import { type TimelineRecord, encodeTimeline, timelineIdOf, timelineOf } from '../data-dir/timeline-record.ts';
 import { timelineDirectory } from './timelines.ts';
 
 const TICK_MS = 1000;

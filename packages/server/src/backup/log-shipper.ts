@@ -16,7 +16,7 @@ import { type Segment, type BaseBackupRef, listBaseBackups, contiguousEnd, scanS
 import { type Head, readHead, writeHead } from './timeline-head.ts';
 import type { ConfirmedMark, TimeMarks } from './time-marks.ts';
 import { digestOf, encodeGroup, readSegment } from './segment.ts';
-import { timelineOf } from '../storage/timeline-record.ts';
+import { timelineOf } from '../data-dir/timeline-record.ts';
 import { isSuperseded, listTimelines, relatedTimelines } from './timelines.ts';
 
 /** The approximate size limit of a segment. */

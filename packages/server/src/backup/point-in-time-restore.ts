@@ -12,11 +12,11 @@ import {
   type NewMemberOptions,
   type Restored,
   createMemberDirectory,
-} from '../etcd-snapshot/new-member.ts';
+} from '../data-dir/new-member.ts';
 import { type RebuildOptions, type RebuiltPoint, rebuildStore } from './rebuild.ts';
-import { ETCD_SOURCE } from '../storage/foreign-files.ts';
-import { withEngine } from '../storage/offline-engine.ts';
-import { encodeTimeline } from '../storage/timeline-record.ts';
+import { ETCD_SOURCE } from '../data-dir/foreign-files.ts';
+import { withEngine } from '../data-dir/offline-engine.ts';
+import { encodeTimeline } from '../data-dir/timeline-record.ts';
 
 /**
  * Options for {@link restoreBackup}.

@@ -3,7 +3,7 @@ import type { Env } from '@distrokv/env';
 import { type Steps, ReplicatedState, Store, digestOf, msUntil } from '@distrokv/mvcc';
 import { etcdserverpb as pb, type mvccpb } from '@distrokv/proto';
 import { runInSlices } from '../common/time-slices.ts';
-import { withEngine } from '../storage/offline-engine.ts';
+import { withEngine } from '../data-dir/offline-engine.ts';
 
 const PAGE_BYTES = 1 << 20;
 

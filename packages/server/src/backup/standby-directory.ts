@@ -14,10 +14,10 @@ import { type Env, type FileSystem, FsError } from '@distrokv/env';
 import { readState } from '@distrokv/mvcc';
 import { ServerError } from '../common/errors.ts';
 import { linkTree, listDirectory, removeIfExists, removeTree, writeFileAtomically } from '../common/files.ts';
-import { type NewMemberOptions, checkEmpty, createMemberLog, planMember } from '../etcd-snapshot/new-member.ts';
-import { versionText } from '../storage/data-directory.ts';
-import { RESTORING, STAGED_STORE, STANDBY, STANDBY_RECORD } from '../storage/foreign-files.ts';
-import { withEngine } from '../storage/offline-engine.ts';
+import { type NewMemberOptions, checkEmpty, createMemberLog, planMember } from '../data-dir/new-member.ts';
+import { versionText } from '../data-dir/data-directory.ts';
+import { RESTORING, STAGED_STORE, STANDBY, STANDBY_RECORD } from '../data-dir/foreign-files.ts';
+import { withEngine } from '../data-dir/offline-engine.ts';
 import { type NewClusterOptions, type RestoredBackup, initializeCluster } from './point-in-time-restore.ts';
 
 const MAX_FILE_BYTES = 1 << 20;

@@ -1,9 +1,9 @@
 // Promotes a warm standby to a member of a new cluster, using only its data directory.
 import type { Env } from '@distrokv/env';
 import { ServerError } from '../common/errors.ts';
-import { type NewMemberOptions, planMember } from '../etcd-snapshot/new-member.ts';
-import { endStandby } from '../storage/data-directory.ts';
-import { checkNotMigration } from '../storage/foreign-files.ts';
+import { type NewMemberOptions, planMember } from '../data-dir/new-member.ts';
+import { endStandby } from '../data-dir/data-directory.ts';
+import { checkNotMigration } from '../data-dir/foreign-files.ts';
 import type { RestoredBackup } from './point-in-time-restore.ts';
 import { inspectStandby, knownShortfall, withStandbyDirectory } from './standby-directory.ts';
 

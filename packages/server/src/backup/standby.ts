@@ -3,9 +3,9 @@
 import { messageOf } from '@distrokv/base';
 import { type Env, type Logger, type Timer, silentLogger } from '@distrokv/env';
 import type { Engine } from '@distrokv/lsm';
-import { type NewMemberOptions, planMember } from '../etcd-snapshot/new-member.ts';
+import { type NewMemberOptions, planMember } from '../data-dir/new-member.ts';
 import { ServerError } from '../common/errors.ts';
-import { checkNotMigration } from '../storage/foreign-files.ts';
+import { checkNotMigration } from '../data-dir/foreign-files.ts';
 import { Archive, KeyMismatchError, MissingObjectError } from './archive.ts';
 import { fetchBaseBackup } from './verify-base-backup.ts';
 import { type Segment, listBaseBackups, contiguousSegments, segmentsAfter } from './catalog.ts';

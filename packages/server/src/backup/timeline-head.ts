@@ -3,7 +3,7 @@
 import { fromUtf8, utf8 } from '@distrokv/base';
 import { type Archive, MissingObjectError } from './archive.ts';
 import type { Mark } from './catalog.ts';
-import type { TimelineRecord } from '../storage/timeline-record.ts';
+import type { TimelineRecord } from '../data-dir/timeline-record.ts';
 
 /**
  * The contents of the head. Every write that was acknowledged before `timeMs` is in the backup, at or before the entry

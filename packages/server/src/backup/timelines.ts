@@ -15,7 +15,7 @@ import { type Mark, type ListedBaseBackup, listAllBaseBackups, scanLegacySegment
 import { type Head, readHead } from './timeline-head.ts';
 import type { BackupPlace } from '../common/backup-target.ts';
 import { describeMark } from './restore-point.ts';
-import { SHARED_TIMELINE } from '../storage/timeline-record.ts';
+import { SHARED_TIMELINE } from '../data-dir/timeline-record.ts';
 
 export const TIMELINE_ID: RegExp = /^[0-9a-f]{32}$/;
 

@@ -1,6 +1,6 @@
 // Restores an etcd snapshot into the data directory of a new member, like `etcdutl snapshot restore`.
 import { StoreLoader, netChanges, openStoreEngine } from '@distrokv/mvcc';
-import { encodeTimeline } from '../storage/timeline-record.ts';
+import { encodeTimeline } from '../data-dir/timeline-record.ts';
 import { SSTableBuilder } from './sstable-builder.ts';
 import {
   type InitialClusterState,
@@ -8,7 +8,7 @@ import {
   type NewMemberOptions,
   type Restored,
   createMemberDirectory,
-} from './new-member.ts';
+} from '../data-dir/new-member.ts';
 import { type SnapshotContents, EtcdSnapshotReader, type OnProgress } from './reader.ts';
 
 const LEAVES_PER_STEP = 64;

@@ -4,9 +4,10 @@ import { type MemberId, fromUtf8, messageOf } from '@distrokv/base';
 import { type Env, type FileSystem, FsError, type Logger } from '@distrokv/env';
 import type { Configuration } from '@distrokv/raft';
 import type { ServerConfig } from '../common/config.ts';
+import type { DataFile } from '../common/data-files.ts';
 import { writeFileAtomically } from '../common/files.ts';
 
-const FILE = 'PEERS';
+const FILE: DataFile = 'PEERS';
 const MAX_BYTES = 1 << 20;
 
 async function readPeersFile(fs: FileSystem, dataDirectory: string): Promise<string[]> {

@@ -17,10 +17,11 @@
 // saw, and it accepts peers that send no incarnation: older versions, and members that started on a full disk.
 import { EMPTY, type MemberId, type Random, fromUtf8, hex, hexId, memberId } from '@distrokv/base';
 import { type FileSystem, FsError, type Logger } from '@distrokv/env';
+import type { DataFile } from '../common/data-files.ts';
 import { writeFileAtomically } from '../common/files.ts';
 import { peerErrorMarkers } from '../common/peer-errors.ts';
 
-const STARTS_FILE = 'STARTS';
+const STARTS_FILE: DataFile = 'STARTS';
 const MAX_FILE_BYTES = 1 << 20;
 
 /** Identifies one run of a member's process. */

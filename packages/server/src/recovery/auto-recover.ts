@@ -16,13 +16,13 @@ import { clusterId, fromUtf8, hexId, logIndex, memberId, messageOf } from '@dist
 import type { Env, FileSystem } from '@distrokv/env';
 import { verifyStore } from '@distrokv/lsm';
 import type { ServerConfig } from '../common/config.ts';
-import { openDataDirectory } from '../storage/data-directory.ts';
+import { openDataDirectory } from '../data-dir/data-directory.ts';
 import { DamageError, ServerError } from '../common/errors.ts';
 import { emptyDirectory, removeIfExists, removeTree, writeFileAtomically } from '../common/files.ts';
 import { targetsOf } from '../peers/address.ts';
 import type { LogIdentity } from '../raft-log/codec.ts';
 import { RaftLog } from '../raft-log/raft-log.ts';
-import { beginInstall, finishInstall } from '../snapshot/install.ts';
+import { beginInstall, finishInstall } from '../data-dir/install.ts';
 import { type ReceivedSnapshot, SnapshotReceiver } from '../snapshot/receiver.ts';
 import { type Storage, type StorageOptions, openStorage } from '../storage/storage.ts';
 import type { Borrow } from '../peers/transport.ts';

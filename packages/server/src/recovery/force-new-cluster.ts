@@ -10,15 +10,15 @@ import { type Engine, verifyStore } from '@distrokv/lsm';
 import { Store, openStoreEngine } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { configurationOf, encodeConfiguration } from '@distrokv/raft';
-import { encodeTimeline, timelineOf } from '../storage/timeline-record.ts';
+import { encodeTimeline, timelineOf } from '../data-dir/timeline-record.ts';
 import type { ServerConfig } from '../common/config.ts';
-import { type DataDirectory, asServerError, hasStartedBefore, openDataDirectory } from '../storage/data-directory.ts';
+import { type DataDirectory, asServerError, hasStartedBefore, openDataDirectory } from '../data-dir/data-directory.ts';
 import { ServerError } from '../common/errors.ts';
 import { removeTree, writeFileAtomically } from '../common/files.ts';
 import { type LogSalvage, salvageRaftLog } from '../raft-log/salvage.ts';
-import { type InstallOptions, beginInstall, finishInstall, incomingDb, incomingDirectory } from '../snapshot/install.ts';
+import { type InstallOptions, beginInstall, finishInstall, incomingDb, incomingDirectory } from '../data-dir/install.ts';
 import { cloneStore, contiguousEntries, preserveFiles } from './offline-repair.ts';
-import { replay } from './replay.ts';
+import { replay } from '../data-dir/replay.ts';
 
 /**
  * A marker file that records an earlier use of the flag. If the flag is left in place by mistake, it must not remove

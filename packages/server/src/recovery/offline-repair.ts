@@ -2,7 +2,7 @@
 //
 // The repair recovers the contents of `db/` plus the contiguous log entries that follow it. The result is built next to
 // the old files, so that the operator can review the outcome before anything is replaced. It is then installed like a
-// Raft snapshot (`snapshot/install.ts`), and the old files are preserved.
+// Raft snapshot (`data-dir/install.ts`), and the old files are preserved.
 //
 // A member of a multi-member cluster is rejected. Its log may have lost a vote or an acknowledged entry, and its peers
 // have its data anyway.
@@ -11,14 +11,14 @@ import { type Env, silentLogger } from '@distrokv/env';
 import { type LostKey, LsmError, verifyStore } from '@distrokv/lsm';
 import { Store, StoreError, type StoreState, checkState, lostKeysInHistory, rebuildState } from '@distrokv/mvcc';
 import { type Entry, decodeConfiguration } from '@distrokv/raft';
-import { type DataDirectory, asServerError, openDataDirectory } from '../storage/data-directory.ts';
+import { type DataDirectory, asServerError, openDataDirectory } from '../data-dir/data-directory.ts';
 import { REJOIN_FLAGS, ServerError } from '../common/errors.ts';
 import { linkTree, listDirectory, removeTree } from '../common/files.ts';
-import { clusterIdOf } from '../storage/identity.ts';
+import { clusterIdOf } from '../data-dir/identity.ts';
 import { type LogSalvage, salvageRaftLog } from '../raft-log/salvage.ts';
-import { beginInstall, finishInstall, incomingDb, incomingDirectory, isInstalling } from '../snapshot/install.ts';
-import { withEngine } from '../storage/offline-engine.ts';
-import { replay } from './replay.ts';
+import { beginInstall, finishInstall, incomingDb, incomingDirectory, isInstalling } from '../data-dir/install.ts';
+import { withEngine } from '../data-dir/offline-engine.ts';
+import { replay } from '../data-dir/replay.ts';
 
 /**
  * A revision and log index up to which the data is complete.

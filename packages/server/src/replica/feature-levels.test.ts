@@ -6,7 +6,7 @@ import { fromUtf8 } from '@distrokv/base';
 import { createMemoryEnv } from '@distrokv/env';
 import { type Unguarded, OWN_LEVEL, commands } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import { openDataDirectory } from '../storage/data-directory.ts';
+import { openDataDirectory } from '../data-dir/data-directory.ts';
 import { Replicas } from '../test-support/replicas.ts';
 
 /** Stands in for a command that was introduced at feature level 2. */

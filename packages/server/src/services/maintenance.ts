@@ -6,6 +6,7 @@ import { etcdserverpb as pb } from '@distrokv/proto';
 import type { EtcdSnapshotCreator } from '../etcd-snapshot/creator.ts';
 import type { MaintenanceMetrics } from './maintenance-metrics.ts';
 import { activeAlarms, alarmName } from './alarms.ts';
+import { dataPath } from '../common/data-files.ts';
 import { budgetOf } from '../common/memory-budget.ts';
 import { type ServiceContext, header, withHeader } from './context.ts';
 import { capacityWarning, quotaOf } from './quota.ts';
@@ -36,7 +37,7 @@ export function maintenanceHandlers(
     env,
     logger,
     store,
-    directory: `${config.dataDirectory}/snapshot.out`,
+    directory: dataPath(config.dataDirectory, 'snapshot.out'),
     sortBytes: budgetOf(config.memoryLimitBytes).snapshotSortBytes,
   };
   /** Loaded on demand, because most members never serve a snapshot. */

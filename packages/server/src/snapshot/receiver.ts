@@ -9,7 +9,7 @@ import { verifyStore } from '@distrokv/lsm';
 import { Store, openStoreEngine } from '@distrokv/mvcc';
 import type { SnapshotFile, SnapshotSource } from '../peers/transport.ts';
 import { listDirectory, removeTree, writeFileAtomically } from '../common/files.ts';
-import { ID_FILE, incomingDb, incomingDirectory } from './install.ts';
+import { ID_FILE, incomingDb, incomingDirectory } from '../data-dir/install.ts';
 import { ReadAhead } from './read-ahead.ts';
 
 /**

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { seededRandom } from '@distrokv/base';
 import { type MemoryEnv, createMemoryEnv, silentLogger } from '@distrokv/env';
 import { type ServerConfig, parseEndpointUrl, serverDefaults } from '../common/config.ts';
-import { bootstrapOf } from './identity.ts';
+import { bootstrapOf } from '../data-dir/identity.ts';
 import { type Storage, openStorage } from './storage.ts';
 
 const peerUrls = [parseEndpointUrl(serverDefaults.peerUrl, 'peer')];

@@ -10,7 +10,7 @@
 //
 // Opening is crash-safe. The VERSION file is written last at a first start, and the next start completes whatever an
 // interrupted one left. A received Raft snapshot is also installed here, while the store is closed
-// (`snapshot/install.ts`).
+// (`data-dir/install.ts`).
 //
 // This file only detects corruption. `recovery/auto-recover.ts` wraps it to repair a member from its peers.
 import { defined, hexId } from '@distrokv/base';
@@ -18,9 +18,9 @@ import type { Env, Logger } from '@distrokv/env';
 import { type Engine, isShortage } from '@distrokv/lsm';
 import { Store, openStoreEngine } from '@distrokv/mvcc';
 import type { ServerConfig } from '../common/config.ts';
-import { type DataDirectory, asServerError, openDataDirectory } from './data-directory.ts';
+import { type DataDirectory, asServerError, openDataDirectory } from '../data-dir/data-directory.ts';
 import { REJOIN_FLAGS, ServerError, removedText } from '../common/errors.ts';
-import { type Bootstrap, bootstrapOf } from './identity.ts';
+import { type Bootstrap, bootstrapOf } from '../data-dir/identity.ts';
 import { budgetOf } from '../common/memory-budget.ts';
 import { IncarnationRegistry } from '../peers/handshake.ts';
 import type { LogIdentity } from '../raft-log/codec.ts';
@@ -28,7 +28,7 @@ import { RaftLog, type RaftLogOptions } from '../raft-log/raft-log.ts';
 import { appliedConfiguration } from '../replica/membership.ts';
 import { emptyDirectory, removeTree } from '../common/files.ts';
 import { checkRestoredIdentity } from './restored-identity.ts';
-import { beginInstall, finishInstall, incomingDirectory } from '../snapshot/install.ts';
+import { beginInstall, finishInstall, incomingDirectory } from '../data-dir/install.ts';
 import type { ReceivedSnapshot } from '../snapshot/receiver.ts';
 
 const FINAL_FLUSH_TIMEOUT_MS = 10_000;

@@ -8,6 +8,7 @@
 // member keeps rejecting them, and does not raise the alarm again until it has had free space in between.
 import type { Timer } from '@distrokv/env';
 import { etcdserverpb as pb } from '@distrokv/proto';
+import type { DataFile } from '../../common/data-files.ts';
 import { removeIfExists, writeFileAtomically } from '../../common/files.ts';
 import type { ServiceContext } from '../context.ts';
 import { capacityWarning, quotaOf } from '../quota.ts';
@@ -24,7 +25,7 @@ const LEADER_TRANSFER_INTERVAL_MS = 10_000;
  */
 const LATE_COMMIT_MS = 10_000;
 /** This file exists in the data directory while a manually raised alarm is active. */
-const MANUAL_ALARM_FILE = 'ALARM_BY_HAND';
+const MANUAL_ALARM_FILE: DataFile = 'ALARM_BY_HAND';
 
 export class NospaceAlarm {
   readonly #context: ServiceContext;

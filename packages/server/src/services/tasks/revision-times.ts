@@ -7,10 +7,11 @@
 // between two runs, so setting it while the member runs has no effect.
 import { fromUtf8 } from '@distrokv/base';
 import { FsError } from '@distrokv/env';
+import type { DataFile } from '../../common/data-files.ts';
 import { writeFileAtomically } from '../../common/files.ts';
 import type { ServiceContext } from '../context.ts';
 
-const FILE = 'REVISION_TIMES';
+const FILE: DataFile = 'REVISION_TIMES';
 const FILE_FORMAT = /^\d{1,15}\n(\d{1,15} \d{1,15}\n)*$/;
 const MAX_FILE_BYTES = 1 << 20;
 

@@ -3,7 +3,7 @@
 import type { ProcessUsage } from '@distrokv/env';
 import type { usage as pb } from '@distrokv/proto';
 import { budgetOf, engineMemoryUsage } from '../../common/memory-budget.ts';
-import { timelineIdOf } from '../../storage/timeline-record.ts';
+import { timelineIdOf } from '../../data-dir/timeline-record.ts';
 import { type ServiceContext, header } from '../context.ts';
 import { quotaOf } from '../quota.ts';
 import { storageUsage } from './store-usage.ts';

@@ -8,7 +8,7 @@ import { type TestContext, test } from 'node:test';
 import { createNodeEnv } from '@distrokv/env';
 import { openDataDirectory } from './data-directory.ts';
 import { removeTree, writeFileAtomically } from '../common/files.ts';
-import { finishInstall } from '../snapshot/install.ts';
+import { finishInstall } from './install.ts';
 
 const { fs } = createNodeEnv();
 

@@ -11,15 +11,15 @@ import { type LogIndex, type MemberId, type Term, logIndex, term } from '@distro
 import { type Env, type FileSystem, silentLogger } from '@distrokv/env';
 import type { LoadedState } from '@distrokv/mvcc';
 import { type ServerConfig, checkFirstStart } from '../common/config.ts';
-import { versionText } from '../storage/data-directory.ts';
+import { versionText } from './data-directory.ts';
 import { ServerError } from '../common/errors.ts';
 import { adoptListedUrls } from '../common/peer-urls.ts';
 import { isDirectory, listDirectory, removeIfExists, removeTree, writeFileAtomically } from '../common/files.ts';
-import { RESTORING, STANDBY, STANDBY_RECORD } from '../storage/foreign-files.ts';
-import { bootstrapOf } from '../storage/identity.ts';
+import { RESTORING, STANDBY, STANDBY_RECORD } from './foreign-files.ts';
+import { bootstrapOf } from './identity.ts';
 import type { LogIdentity } from '../raft-log/codec.ts';
 import { RaftLog } from '../raft-log/raft-log.ts';
-import { openWalDirectory } from '../storage/wal-directory.ts';
+import { openWalDirectory } from './wal-directory.ts';
 
 export const FIRST_INDEX: LogIndex = logIndex(1);
 export const FIRST_TERM: Term = term(1);

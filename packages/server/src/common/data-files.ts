@@ -1,0 +1,106 @@
+// The table of everything in a member's data directory. docs/internals/formats/README.md specifies the contents.
+//
+// Code names a file through `DataFile`, so a new one does not compile until it has a row here. The operations on the
+// whole directory, and the damage sweep, iterate over the table and therefore cannot forget it.
+import { fromUtf8 } from '@distrokv/base';
+import type { FileSystem } from '@distrokv/env';
+import { removeIfExists, writeFileAtomically } from './files.ts';
+
+/** What an installation replaces: only the store, also the member's ID, or also the history of the cluster. */
+export type Replacement = 'store' | 'member' | 'cluster';
+
+export type DataFile =
+  | 'LOCK'
+  | 'VERSION'
+  | 'db'
+  | 'raft'
+  | 'STARTS'
+  | 'PEERS'
+  | 'REVISION_TIMES'
+  | 'ALARM_BY_HAND'
+  | 'DAMAGED'
+  | 'REBORN'
+  | 'NEXT_ID'
+  | 'FORCED'
+  | 'INSTALL'
+  | 'RESTORING'
+  | 'STANDBY'
+  | 'STANDBY.json'
+  | 'snapshot.in'
+  | 'snapshot.out'
+  | 'recovery.tmp'
+  | 'db.next'
+  | 'tables'
+  | 'download'
+  | 'damaged'
+  | 'replaced-by-'
+  | 'fixtures'
+  | '.shared';
+
+interface Row {
+  /** `data` is the store or the log, a `marker` is a small text file, and everything else is a directory. */
+  readonly kind: 'data' | 'marker' | 'scratch' | 'set-aside' | 'other';
+  /** The installations after which the marker would describe something that no longer exists. */
+  readonly endsWith?: readonly Replacement[];
+}
+
+export const DATA_FILES: Readonly<Record<DataFile, Row>> = {
+  LOCK: { kind: 'other' },
+  VERSION: { kind: 'marker' },
+  db: { kind: 'data' },
+  raft: { kind: 'data' },
+  STARTS: { kind: 'marker', endsWith: ['member'] },
+  PEERS: { kind: 'marker', endsWith: ['cluster'] },
+  REVISION_TIMES: { kind: 'marker', endsWith: ['member', 'cluster'] },
+  ALARM_BY_HAND: { kind: 'marker', endsWith: ['member', 'cluster'] },
+  DAMAGED: { kind: 'marker', endsWith: ['store', 'member', 'cluster'] },
+  REBORN: { kind: 'marker', endsWith: ['member', 'cluster'] },
+  NEXT_ID: { kind: 'marker' },
+  FORCED: { kind: 'marker' },
+  INSTALL: { kind: 'marker' },
+  RESTORING: { kind: 'marker' },
+  STANDBY: { kind: 'marker' },
+  'STANDBY.json': { kind: 'marker' },
+  'snapshot.in': { kind: 'scratch' },
+  'snapshot.out': { kind: 'scratch' },
+  'recovery.tmp': { kind: 'scratch' },
+  // A stopped standby resumes from it.
+  'db.next': { kind: 'data' },
+  tables: { kind: 'scratch' },
+  download: { kind: 'scratch' },
+  damaged: { kind: 'set-aside' },
+  // A member ID completes the name.
+  'replaced-by-': { kind: 'set-aside' },
+  fixtures: { kind: 'other' },
+  '.shared': { kind: 'other' },
+};
+
+const MAX_MARKER_BYTES = 1 << 20;
+
+export function dataFilesWhere(matches: (row: Row) => boolean): DataFile[] {
+  return (Object.keys(DATA_FILES) as DataFile[]).filter((name) => matches(DATA_FILES[name]));
+}
+
+export function dataPath(directory: string, name: DataFile): string {
+  return `${directory}/${name}`;
+}
+
+export async function hasMarker(fs: FileSystem, directory: string, name: DataFile): Promise<boolean> {
+  return (await fs.sizeOf(dataPath(directory, name))) !== undefined;
+}
+
+/** Returns undefined if the marker does not exist. */
+export async function readMarker(fs: FileSystem, directory: string, name: DataFile): Promise<string | undefined> {
+  return (await hasMarker(fs, directory, name)) ? fromUtf8(await fs.readFile(dataPath(directory, name), MAX_MARKER_BYTES)) : undefined;
+}
+
+/** The marker is replaced atomically, and is durable when the promise resolves. */
+export function writeMarker(fs: FileSystem, directory: string, name: DataFile, text: string): Promise<void> {
+  return writeFileAtomically(fs, directory, name, text);
+}
+
+/** Removes those of the markers that exist, durably. */
+export async function removeMarkers(fs: FileSystem, directory: string, ...names: readonly DataFile[]): Promise<void> {
+  for (const name of names) await removeIfExists(fs, dataPath(directory, name));
+  await fs.syncDirectory(directory);
+}
