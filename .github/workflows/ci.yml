@@ -34,7 +34,7 @@ jobs:
       - uses: actions/cache@v4
         with:
           path: ~/.cache/distrokv-ci
-          key: programs-${{ hashFiles('.ci/install', '.ci/etcd/go.mod') }}
+          key: programs-${{ hashFiles('.ci/install', '.ci/etcd*/go.mod') }}
       - run: .ci/run
         env:
           # The runner has no copy of the third-party vectors, so their two tests are reported as skipped (docs/ci.md).

@@ -5,6 +5,8 @@ import { spawnSync } from 'node:child_process';
 
 const sources = {
   etcd: '`source .ci/env` builds it',
+  'etcd3.5': '`source .ci/env` builds it',
+  'etcd3.6': '`source .ci/env` builds it',
   etcdctl: '`source .ci/env` builds it',
   etcdutl: '`source .ci/env` builds it',
   node20: 'a link to Node 20, which `source .ci/env` creates',
