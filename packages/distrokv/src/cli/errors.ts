@@ -27,4 +27,5 @@ export function usage(message: string): CommandError {
   return new CommandError('usage', message);
 }
 
-export const exitCodes = { ok: 0, failed: 1, usage: 2 } as const;
+/** `closedPipe` is what a shell reports for a program that SIGPIPE has ended. */
+export const exitCodes = { ok: 0, failed: 1, usage: 2, closedPipe: 141 } as const;

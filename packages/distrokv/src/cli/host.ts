@@ -10,7 +10,7 @@ export interface Output {
   readonly rows?: number | undefined;
   /**
    * Writes in order, and escapes control characters on a terminal. If the reader has closed the pipe, a client command
-   * exits, while a server keeps running.
+   * exits with code 141, while a server keeps running.
    */
   write(data: string | Uint8Array, options?: WriteOptions): void;
   /**

@@ -111,5 +111,5 @@ test('drain waits for a slow reader, and the process exits when the reader close
   assert.ok(Number(maxBuffered) < 1 << 18, `${maxBuffered} bytes are still buffered after a drain`);
   const child = spawn(process.execPath, ['--input-type=module', '-e', writing(1e9)], { stdio: ['ignore', 'pipe', 'inherit'] });
   child.stdout.once('data', () => child.stdout.destroy());
-  assert.equal(await new Promise((resolve) => child.on('close', resolve)), 0);
+  assert.equal(await new Promise((resolve) => child.on('close', resolve)), 141);
 });

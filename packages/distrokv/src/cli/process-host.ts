@@ -7,7 +7,7 @@ import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { isatty } from 'node:tty';
 import { setFlagsFromString } from 'node:v8';
 import { gcFlags } from './runtime/gc-flags.ts';
-import { CommandError, usage } from './errors.ts';
+import { CommandError, exitCodes, usage } from './errors.ts';
 import { collectAbove, collectWhenIdle } from './runtime/gc-scheduler.ts';
 import type { Host, Input, Output, StopListener } from './host.ts';
 import { linesOf } from './lines.ts';
@@ -29,8 +29,8 @@ export function createProcessHost(): Host {
   let isServer = false;
   const onOutputError = (error: NodeJS.ErrnoException): void => {
     if (isServer) return;
-    // The reader closed the pipe, as `head` does. That is not an error.
-    if (error.code === 'EPIPE') process.exit(0);
+    // The reader closed the pipe, as `head` does. That needs no message, but the command may not have done its work.
+    if (error.code === 'EPIPE') process.exit(exitCodes.closedPipe);
     try {
       writeSync(process.stderr.fd, `Error: failed to write output: ${error.message}\n`);
     } finally {
