@@ -1,5 +1,9 @@
 // Reads a key range in pages of bounded size.
-import { concatBytes, prefixEnd } from '@distrokv/base';
+//
+// A server counts all keys of a range, whatever its limit, so pages that each extend to the end of the range would cost it
+// the square of the keys. Where many keys are left, the next page therefore ends with the prefix that the last page's keys
+// share. Once that prefix is exhausted, the scan continues in the prefix that is one byte shorter.
+import { commonPrefix, concatBytes, equalBytes, prefixEnd } from '@distrokv/base';
 import type { etcdserverpb as pb, mvccpb } from '@distrokv/client';
 
 const ZERO = Uint8Array.of(0);
@@ -7,6 +11,8 @@ const FIRST_PAGE_PAIRS = 100;
 /** The target size of later pages, estimated from the previous page. */
 const PAGE_BYTES = 4 * 1024 * 1024;
 const MAX_PAGE_PAIRS = 1000;
+/** Up to this many pages, counting a range again costs less than the requests that narrow it. */
+const RECOUNTED_PAGES = 8;
 
 export type ReadPage = (key: Uint8Array, page: { readonly rangeEnd: Uint8Array; readonly limit: number }) => Promise<pb.RangeResponse>;
 
@@ -20,14 +26,21 @@ export async function* pagesWithPrefix(
   prefix: Uint8Array,
   readPage: ReadPage,
 ): AsyncGenerator<readonly mvccpb.KeyValue[], void, undefined> {
-  const rangeEnd = prefixEnd(prefix) ?? ZERO;
-  let key = prefix.length === 0 ? ZERO : prefix;
+  const end = prefixEnd(prefix) ?? ZERO;
+  let [key, rangeEnd] = [prefix.length === 0 ? ZERO : prefix, end];
   for (let limit = FIRST_PAGE_PAIRS; ;) {
-    const { kvs, more } = await readPage(key, { rangeEnd, limit });
-    yield kvs;
-    const last = kvs.at(-1);
-    if (!more || last === undefined) return;
-    key = concatBytes([last.key, ZERO]);
+    const { kvs, more, count } = await readPage(key, { rangeEnd, limit });
+    const last = kvs.at(-1)?.key;
+    if (last !== undefined) yield kvs;
+    if (!more || last === undefined) {
+      if (equalBytes(rangeEnd, end)) return;
+      [key, rangeEnd] = [rangeEnd, prefixEnd(rangeEnd.subarray(0, -1)) ?? ZERO];
+      continue;
+    }
+    const first = kvs.length > 1 ? (kvs[0]?.key ?? key) : key;
+    if (count > RECOUNTED_PAGES * kvs.length)
+      rangeEnd = prefixEnd(last.subarray(0, commonPrefix(first, 0, first.length, last, 0, last.length))) ?? ZERO;
+    key = concatBytes([last, ZERO]);
     const bytes = kvs.reduce((sum, pair) => sum + pair.key.length + pair.value.length, 0);
     limit = Math.min(MAX_PAGE_PAIRS, Math.max(1, Math.floor((PAGE_BYTES * kvs.length) / bytes)));
   }
