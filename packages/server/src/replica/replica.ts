@@ -198,8 +198,10 @@ export class Replica {
   startConsensus(): void {
     this.#isParticipating = true;
     this.#guard(() => {
-      const { voters } = this.#raft.status().configuration;
-      if (voters.length === 1 && voters[0] === this.id) this.#raft.campaign();
+      const { term, lastIndex, configuration } = this.#raft.status();
+      // A restored or migrated cluster starts at entry 1 of term 1. Its clients are waiting, and it has no leader to hear from.
+      const isFounding = term === 1 && lastIndex === 1;
+      if (isFounding || (configuration.voters.length === 1 && configuration.voters[0] === this.id)) this.#raft.campaign();
       this.#processReady();
     });
   }
