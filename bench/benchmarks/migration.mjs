@@ -12,27 +12,30 @@ import { versionOf } from '../lib/results.mjs';
 const WRITE_INTERVAL_MS = 10;
 
 export const description = `Fills one etcd member, copies it to three members while a client writes, and fences it. The pause lasts from the last
-write that etcd acknowledged to the first that DistroKV did. A run with a hundredth of the data comes first, to show
-whether the pause grows.`;
+write that etcd acknowledged to the first that DistroKV did. A run with a hundredth of the data and the leases comes
+first, to show whether the pause grows.`;
 
 export const options = {
   megabytes: integer('size of the values in etcd', 1000),
   size: integer('bytes in each value', 20_000),
-  leases: integer('leases in etcd', 1000),
+  leases: integer('leases in etcd, over which the keys are spread', 20_000),
   etcd: comparisonOptions.etcd,
 };
 
 export async function run(settings, results) {
   results.compareWith('etcd', () => versionOf(settings.etcd));
-  for (const [row, megabytes] of Object.entries({ small: settings.megabytes / 100, full: settings.megabytes }))
-    results.add(row, { megabytes, ...(await measure({ ...settings, megabytes })) });
+  for (const [row, divisor] of Object.entries({ small: 100, full: 1 })) {
+    const amounts = { megabytes: settings.megabytes / divisor, leases: Math.ceil(settings.leases / divisor) };
+    results.add(row, { ...amounts, ...(await measure({ ...settings, ...amounts })) });
+  }
 }
 
 export function format(rows) {
   return formatTable(
-    ['Data (MB)', 'Copy and verify (s)', 'Cutover (s)', 'Pause of writes (s)'],
-    Object.values(rows).map(([{ megabytes, copySeconds, cutoverSeconds, pauseSeconds }]) => [
+    ['Data (MB)', 'Leases', 'Copy and verify (s)', 'Cutover (s)', 'Pause of writes (s)'],
+    Object.values(rows).map(([{ megabytes, leases, copySeconds, cutoverSeconds, pauseSeconds }]) => [
       megabytes,
+      leases,
       copySeconds,
       cutoverSeconds,
       pauseSeconds,
@@ -45,9 +48,12 @@ async function measure({ megabytes, size, leases, etcd }) {
   const directory = cleanup.use(temporaryDirectory()).path;
   const { endpoints } = cleanup.use(await startCluster(etcd));
   const source = cleanup.use(createClient({ endpoints, requestTimeoutMs: 60_000 }));
-  await forEachConcurrently(leases, 64, () => source.leaseGrant(3600));
-  await forEachConcurrently(Math.ceil((megabytes * 1e6) / size), 64, (i) => source.put(`key/${i}`, randomBytes(size)));
-  logProgress(`filled etcd with ${megabytes} MB`);
+  const ids = [];
+  await forEachConcurrently(leases, 64, async () => ids.push((await source.leaseGrant(3600)).id));
+  await forEachConcurrently(Math.ceil((megabytes * 1e6) / size), 64, (i) =>
+    source.put(`key/${i}`, randomBytes(size), { lease: ids[i % leases] ?? 0n }),
+  );
+  logProgress(`filled etcd with ${megabytes} MB and ${leases} leases`);
 
   const writing = writeUntilRejected(source);
   const peers = await allocateAddresses(3);
