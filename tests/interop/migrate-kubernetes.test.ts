@@ -1,17 +1,19 @@
 // Moves a running kube-apiserver, and a lock of etcd's Go client, from etcd to DistroKV by switching a TCP proxy.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
+import fs from 'node:fs';
 import net from 'node:net';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fromUtf8 } from '@distrokv/base';
+import { fromUtf8, utf8 } from '@distrokv/base';
 import { createClient } from '@distrokv/client';
-import { freePorts } from '../support/cluster.ts';
+import { createAuthority } from '../support/certificates.ts';
+import { Distrokv, freePorts, temporaryDirectory } from '../support/cluster.ts';
 import { RealEtcd } from '../support/etcd.ts';
 import { Containers, eventually } from '../support/kubernetes/containers.ts';
 import { ControlPlane } from '../support/kubernetes/control-plane.ts';
 import type { KubernetesObject } from '../support/kubernetes/objects.ts';
-import { GuidedMigration } from '../support/migration.ts';
+import { GuidedMigration, guide } from '../support/migration.ts';
 import { unless, unlessEtcd } from '../support/programs.ts';
 
 const CONFIG_MAPS = '/api/v1/namespaces/default/configmaps';
@@ -108,3 +110,35 @@ test(
     await eventually(async () => assert.match(waiter.output, /^mutex\//m));
   },
 );
+
+test("the guide's config file for kubeadm starts a member that sends progress to idle watches", { timeout: 300_000 }, async (t) => {
+  const [authority, pki, [clientPort, peerPort, metricsPort]] = [await createAuthority('etcd'), temporaryDirectory(), await freePorts(3)];
+  const { cert, key } = await authority.issue('node');
+  const files = { 'ca.crt': authority.cert, 'server.crt': cert, 'server.key': key, 'peer.crt': cert, 'peer.key': key };
+  for (const [name, pem] of Object.entries(files)) fs.writeFileSync(`${pki}/${name}`, pem);
+  const replacements = {
+    // The node's address is the loopback address here, which the member must not bind twice.
+    'https://127.0.0.1:2379,': '',
+    $NAME: 'node',
+    $CLUSTER: 'node=https://$IP:2380',
+    $IP: '127.0.0.1',
+    ':2379': `:${clientPort}`,
+    ':2380': `:${peerPort}`,
+    ':2381': `:${metricsPort}`,
+    $pki: pki,
+    '/var/lib/distrokv': `${pki}/data`,
+  };
+  const [, template = ''] = /distrokv\.yml <<END\n([^]*?) *END\n/.exec(guide) ?? [];
+  const config = Object.entries(replacements).reduce((text, [from, to]) => text.replaceAll(from, to), template);
+  fs.writeFileSync(`${pki}/config.yml`, config.replaceAll(/^ {3}/gm, ''));
+  const server = new Distrokv(['server', `--config-file=${pki}/config.yml`]);
+  t.after(() => server.kill().then(() => fs.rmSync(pki, { recursive: true })));
+  await server.waitForOutput('ready to serve');
+  const tls = { ca: utf8(authority.cert), cert: utf8(cert), key: utf8(key) };
+  await using client = createClient({ endpoints: [`127.0.0.1:${clientPort}`], tls, requestTimeoutMs: 60_000 });
+  const { header } = await client.put('other', '');
+  // The default interval exceeds the timeout of this test.
+  for await (const response of client.watch('idle', { progressNotify: true }))
+    if (!response.created) return assert.equal(response.header?.revision, header?.revision);
+  assert.fail('the watch has ended');
+});

@@ -185,6 +185,30 @@ test('a key that etcd changed twice in one revision keeps its last change, in th
   assert.equal(history.join(' '), '+zone -zone +zone +zone +after +zone -zone +zone +zone +after');
 });
 
+test('a copy of a diverged member cannot join the others, and is replaced like one that missed the cutover', options, async () => {
+  await using etcd = (await RealEtcd.start()) ?? assert.fail();
+  await using migration = await GuidedMigration.create(etcd.endpoints, 3);
+  const checksumsOf = async (value: string, members: readonly number[]): Promise<unknown[]> => {
+    await using source = createClient({ endpoints: etcd.endpoints, requestTimeoutMs });
+    await source.put('setting', value);
+    await outputOf(migration.start('fence'));
+    return await Promise.all(members.map(async (i) => /checksum (\d+)/.exec(await outputOf(migration.start('copy', i)))?.[1]));
+  };
+  const [wrong] = await checksumsOf('wrong', [0]);
+  // It keeps its cluster ID, and reaches the same revision with another value.
+  await etcd.restart(0, { keepsData: false });
+  const [right, same] = await checksumsOf('right', [1, 2]);
+  assert.deepEqual([right === same, right === wrong], [true, false]);
+
+  const refused = migration.start('server', 0);
+  await Promise.all([1, 2].map((i) => migration.start('server', i).waitForOutput('ready to serve')));
+  assert.match(await outputOf(refused, 1), /belongs to cluster UUID/);
+  fs.rmSync(`${migration.directory}/n0`, { recursive: true });
+  await migration.start('join', 0).waitForOutput('ready to serve');
+  await using member = createClient({ endpoints: migration.endpoints.slice(0, 1), requestTimeoutMs });
+  assert.equal(fromUtf8((await member.get('setting')).kvs[0]?.value ?? EMPTY), 'right');
+});
+
 test('mirror --switch warns that the revision falls if the target is etcd', options, async () => {
   await using from = (await RealEtcd.start()) ?? assert.fail();
   await using to = (await RealEtcd.start()) ?? assert.fail();

@@ -3,10 +3,17 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { Distrokv, freePorts, repository, temporaryDirectory } from './cluster.ts';
 
-const guide = fs.readFileSync(`${repository}/docs/guides/migrating-from-etcd.md`, 'utf8').replaceAll('\\\n', '');
+export const guide: string = fs.readFileSync(`${repository}/docs/guides/migrating-from-etcd.md`, 'utf8').replaceAll('\\\n', '');
 const commands = [...guide.matchAll(/^ *distrokv (.*\$[A-Z].*?)(?: &&)?$/gm)].map(([, command = '']) => command);
 /** The text that identifies the command of each step. */
-const STEPS = { dryRun: '--dry-run', copy: '--initial-cluster', server: 'server ', fence: '--fence', unfence: '--unfence' } as const;
+const STEPS = {
+  dryRun: '--dry-run',
+  copy: '--initial-cluster',
+  server: 'server ',
+  join: 'existing',
+  fence: '--fence',
+  unfence: '--unfence',
+} as const;
 
 export class GuidedMigration implements AsyncDisposable {
   readonly directory: string = temporaryDirectory();
@@ -36,7 +43,7 @@ export class GuidedMigration implements AsyncDisposable {
       $CLIENT_URL: `http://${this.endpoints[member]}`,
     };
     const command = commands.find((each) => each.includes(STEPS[step])) ?? assert.fail(`the guide has no command for ${step}`);
-    const timeout = step === 'server' ? [] : ['--command-timeout=60s'];
+    const timeout = command.startsWith('server ') ? [] : ['--command-timeout=60s'];
     const started = new Distrokv([...command.split(/ +/).map((word) => variables[word] ?? word), ...timeout, ...flags]);
     this.#processes.push(started);
     return started;

@@ -2,7 +2,8 @@
 //
 // Events state results rather than requests, so they do not go through the state machine: no request limit, permission
 // or alarm applies, and no lease expires. A watch does not report leases, so keys are indexed under leases that may not
-// exist here until `setLeases` is called.
+// exist here until `setLeases` is called. A lease that a key joins is forgotten until then, because its ID may have been
+// granted again with another TTL.
 import { EMPTY, assert, defined, quote, revision } from '@distrokv/base';
 import type { Engine } from '@distrokv/lsm';
 import { mvccpb } from '@distrokv/proto';
@@ -68,6 +69,7 @@ export class FollowedStore extends ReplicatedState {
       else writer.delete(keyspace, key, at);
       if (formerLease !== 0n) this.leases.detach(formerLease, key);
       if (record && lease !== 0n) writer.put(leaseKeys, attachmentKey(lease, key), EMPTY);
+      if (lease !== formerLease && this.leases.get(lease)) this.leases.remove(lease);
       this.keys.history.write(at, i, key, 0, key.length);
       onChange?.(kv, isDeletion ? formerLease : 0n);
       await writer.spill();
@@ -88,10 +90,12 @@ export class FollowedStore extends ReplicatedState {
     if (to > 0) this.spaces.kv.setRetention(to);
   }
 
-  /** Replaces the leases, given the TTL of each in seconds. The keys of the leases that end must have been deleted. */
+  /** Replaces the leases, given the TTL of each in seconds. It writes only those that change. */
   async setLeases(ttls: ReadonlyMap<bigint, number>): Promise<void> {
-    for (const id of Array.from(this.leases.all(), (lease) => lease.id)) this.leases.remove(id);
-    for (const [id, ttl] of ttls) this.leases.grant(id, ttl, 0);
+    const ended = [...this.leases.all()].filter(({ id, ttl }) => ttls.get(id) !== ttl);
+    if (ended.length === 0 && this.leases.size === ttls.size) return;
+    for (const { id } of ended) this.leases.remove(id);
+    for (const [id, ttl] of ttls) if (!this.leases.get(id)) this.leases.grant(id, ttl, 0);
     await this.#commit();
   }
 

@@ -7,7 +7,7 @@ import type { etcdserverpb as pb, mvccpb } from '@distrokv/proto';
  * @internal
  */
 export interface EtcdStatus {
-  /** Whether etcd is frozen for the cutover, so that its keys, history and leases cannot change. */
+  /** Whether etcd lists the fence, which should freeze its keys, history and leases. `testFence` shows that it does. */
   readonly isFenced: boolean;
   readonly auth: { readonly enabled: boolean; readonly authRevision: number };
   readonly revision: number;
@@ -22,6 +22,13 @@ export interface EtcdSource {
   /** Whether a watch may omit the deletions of the compaction revision, as it does before etcd 3.5.16. */
   readonly mayDropDeletions: boolean;
   status(): Promise<EtcdStatus>;
+  /** Rejects with a temporary error if `testFence` could not reach every member. */
+  reachMembers(): Promise<unknown>;
+  /**
+   * Sends a write that changes nothing to every member, and resolves to the revision of each by its name. Rejects with a
+   * temporary error unless the fence has made all of them refuse it.
+   */
+  testFence(): Promise<ReadonlyMap<string, number>>;
   snapshot(): AsyncIterable<pb.SnapshotResponse>;
   /** Yields the events of whole revisions after `revision`. It ends if they are compacted, or if the signal aborts. */
   changesAfter(revision: number, signal: AbortSignal): AsyncIterator<readonly mvccpb.Event[], void>;

@@ -3,78 +3,29 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { utf8 } from '@distrokv/base';
-import { silentLogger } from '@distrokv/env';
 import { ReplicatedState } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { promoteStandby } from '../backup/standby-promotion.ts';
-import { parseEndpointUrls, parseInitialCluster, serverDefaults } from '../common/config.ts';
+import { parseEndpointUrls, parseInitialCluster } from '../common/config.ts';
 import { hasStartedBefore } from '../data-dir/data-directory.ts';
 import { withEngine } from '../data-dir/offline-engine.ts';
-import { BackupFixture } from '../test-support/backup-fixture.ts';
+import type { BackupFixture } from '../test-support/backup-fixture.ts';
+import { member, migrateOptions, startSource } from '../test-support/migration-fixture.ts';
 import type { EtcdSource } from './etcd-source.ts';
-import { type Migrated, migrateFromEtcd } from './migrate.ts';
+import { type MigrateOptions, type Migrated, migrateFromEtcd } from './migrate.ts';
 
-const ALL = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
-const { put, range, deleteRange } = pb.KV.methods;
-const { leaseGrant, leaseLeases, leaseRevoke, leaseTimeToLive } = pb.Lease.methods;
-const member = {
-  name: 'new',
-  dataDirectory: '/data',
-  initialCluster: parseInitialCluster('new=http://new:2380'),
-  initialAdvertisePeerUrls: parseEndpointUrls('http://new:2380', 'peer'),
-  initialClusterToken: serverDefaults.initialClusterToken,
-};
+const { put, deleteRange } = pb.KV.methods;
+const { leaseGrant, leaseRevoke } = pb.Lease.methods;
 
-type Migrate = (overrides?: Partial<EtcdSource>, settings?: Partial<typeof member>) => Promise<Migrated>;
+type Migrate = (overrides?: Partial<EtcdSource>, options?: Partial<MigrateOptions>) => Promise<Migrated>;
 
 async function setUp(): Promise<{ t: BackupFixture; source: EtcdSource; migrate: Migrate }> {
-  const t = new BackupFixture();
-  await t.start();
-  const channel = t.members.channel('n1');
-  for (const id of [1n, 2n, 3n]) {
-    await t.waitFor(t.send(leaseGrant, { id, ttl: 1000 }));
-    await t.waitFor(t.send(put, { key: utf8(`k${id}`), lease: id }));
-  }
-  const source: EtcdSource = {
-    clusterId: 1n,
-    mayDropDeletions: false,
-    status: async () => ({
-      isFenced: false,
-      auth: await t.send(pb.Auth.methods.authStatus, {}),
-      revision: (await t.send(range, ALL)).header?.revision ?? 0,
-    }),
-    snapshot() {
-      const stream = channel.stream(pb.Maintenance.methods.snapshot);
-      stream.send({});
-      stream.finish();
-      return stream.responses;
-    },
-    async *changesAfter(revision, signal) {
-      const stream = channel.stream(pb.Watch.methods.watch, { signal });
-      stream.send({
-        requestUnion: { case: 'createRequest', value: pb.WatchCreateRequest.create({ ...ALL, startRevision: revision + 1 }) },
-      });
-      for await (const { events } of stream.responses) yield events;
-    },
-    range: async (request) => (await t.send(range, request)).kvs,
-    leaseIds: async () => (await t.send(leaseLeases, {})).leases.map(({ id }) => id),
-    leaseTtl: async (id) => (await t.send(leaseTimeToLive, { id })).grantedTTL,
-    isTemporary: () => false,
-  };
-  const options = { env: t.env, cutsOverNow: true, signal: new AbortController().signal, logger: silentLogger };
+  const { t, source } = await startSource();
   return {
     t,
     source,
-    migrate: (overrides, settings) =>
-      t.waitFor(
-        migrateFromEtcd({
-          ...options,
-          member: { ...member, ...settings },
-          source: { ...source, ...overrides },
-          onProgress: () => {},
-          onStatus: () => {},
-        }),
-      ),
+    migrate: (overrides, options) =>
+      t.waitFor(migrateFromEtcd({ ...migrateOptions(t.env, { ...source, ...overrides }), cutsOverNow: true, ...options })),
   };
 }
 
@@ -160,11 +111,76 @@ test('copies get the same cluster UUID only if their contents are equal', async 
   const uuidWith = async (value: string): Promise<unknown> => {
     const { t, migrate } = await setUp();
     await t.put('setting', value);
-    await migrate({}, { initialCluster: parseInitialCluster('new=http://new:2380,other=http://other:2380') });
+    await migrate({}, { member: { ...member, initialCluster: parseInitialCluster('new=http://new:2380,other=http://other:2380') } });
     await t.stop();
     return t.waitFor(withEngine(t.env, '/data/db', (engine) => new ReplicatedState(engine).cluster.uuid));
   };
   const right = await uuidWith('right');
   assert.deepEqual(await uuidWith('right'), right);
   assert.notDeepEqual(await uuidWith('wrong'), right);
+});
+
+test('the cutover reads a fixed number of leases, and still notices an ID that was granted again', async () => {
+  const { t, source, migrate } = await setUp();
+  const ids = Array.from({ length: 600 }, (_, i) => BigInt(100 + i));
+  await t.waitFor(Promise.all(ids.map((id) => t.send(leaseGrant, { id, ttl: 1000 }))));
+  let [isReady, isFenced, reads] = [false, false, 0];
+  const changeAndFence = async (): Promise<void> => {
+    for (const id of [100n, 698n, 699n]) await t.send(leaseRevoke, { id });
+    for (const id of [100n, 699n, 700n]) await t.send(leaseGrant, { id, ttl: 2000 });
+    await t.send(put, { key: utf8('joins'), lease: 699n });
+    isFenced = true;
+  };
+  const overrides: Partial<EtcdSource> = {
+    async status() {
+      if (isReady && !isFenced) await changeAndFence();
+      return { ...(await source.status()), isFenced };
+    },
+    leaseTtl(id) {
+      if (isFenced) reads++;
+      return source.leaseTtl(id);
+    },
+  };
+  const { leases } = await migrate(overrides, { cutsOverNow: false, onStatus: ({ phase }) => (isReady = phase === 'ready') });
+  await t.stop();
+  assert.deepEqual([leases, reads], [603, 256 + 2]);
+  const copied = await t.waitFor(withEngine(t.env, '/data/db', (engine) => new ReplicatedState(engine).leases));
+  assert.deepEqual(
+    [100n, 697n, 698n, 699n, 700n].map((id) => copied.get(id)?.ttl),
+    [2000, 1000, undefined, 2000, 2000],
+  );
+});
+
+test('a fenced cutover starts over after a write that the fence let through, and fails if a member is at another revision', async () => {
+  const { t, source, migrate } = await setUp();
+  const status: EtcdSource['status'] = async () => ({ ...(await source.status()), isFenced: true });
+  await assert.rejects(
+    migrate({ status, testFence: async () => new Map([...(await source.testFence()), ['n2', 5]]) }),
+    /its member n2 is at revision 5, and the copy at 4/,
+  );
+  for (const nth of [1, 2]) {
+    let [tests, written] = [0, 0];
+    const testFence: EtcdSource['testFence'] = async () => {
+      if (++tests === nth) written = (await t.send(put, { key: utf8('late') })).header?.revision ?? 0;
+      return source.testFence();
+    };
+    assert.equal((await migrate({ status, testFence })).revision, written);
+  }
+  await t.stop();
+});
+
+test('the new members elect a leader without waiting for an election timeout', async () => {
+  const { t, migrate } = await setUp();
+  const [names, cluster, electionMs] = [['a', 'b'], 'a=http://a:2380,b=http://b:2380', 10_000];
+  for (const name of names) {
+    const initialAdvertisePeerUrls = parseEndpointUrls(`http://${name}:2380`, 'peer');
+    const settings = { ...member, name, initialAdvertisePeerUrls, initialCluster: parseInitialCluster(cluster) };
+    await migrate({}, { env: { ...t.env, fs: t.members.diskOf(name) }, member: settings });
+  }
+  await t.stop();
+  const startMs = t.env.clock.monotonicMs();
+  const servers = await t.waitFor(Promise.all(names.map((name) => t.members.start(name, `http://${name}:2380`, cluster, { electionMs }))));
+  await t.waitFor(Promise.all(servers.map(({ ready }) => ready)));
+  assert.ok(t.env.clock.monotonicMs() - startMs < electionMs / 2);
+  await t.members.stop(...servers);
 });

@@ -4,8 +4,8 @@
 // key is compared with etcd once. From then on, no revision may be missing, and each event must follow from the stored
 // version of its key. The cutover then has only the revision, the leases and the auth revision left to check.
 //
-// A watch omits three things. Compactions are polled, leases are read at the cutover, and a change to users or roles
-// takes a new snapshot, because no other call returns password hashes.
+// A watch omits three things. Compactions and leases are polled, and a change to users or roles takes a new snapshot,
+// because no other call returns password hashes.
 import type { Logger } from '@distrokv/env';
 import type { Engine } from '@distrokv/lsm';
 import { FollowedStore } from '@distrokv/mvcc';
@@ -19,11 +19,14 @@ import { loadEtcdSnapshot } from '../etcd-snapshot/restore.ts';
 import { ETCD_SOURCE } from '../data-dir/foreign-files.ts';
 import { ChangeFeed } from './change-feed.ts';
 import { FIRST_KEY, comparePage, copyCompaction, isCompacted } from './compare.ts';
-import { cutOver, hasSameAuth } from './cutover.ts';
+import { cutOverFenced, cutOverUnfenced, hasSameAuth } from './cutover.ts';
 import { type EtcdSource, type EtcdStatus, MigrationError, differs } from './etcd-source.ts';
+import { followLeases } from './leases.ts';
 
 /** Writes pause from the moment of the fence, so it must be noticed soon. */
 const POLL_MS = 200;
+/** The cutover has to read the leases of this last interval one by one, but listing many leases is costly for etcd. */
+const PREPARE_MS = 2000;
 const SAVE_MS = 5000;
 /** The pause between snapshots doubles from the first to the second of these for as long as each comes too late. */
 const RELOAD_PAUSE_MS = { first: 1000, longest: 300_000 } as const;
@@ -105,6 +108,7 @@ class Migration implements FollowedSource<FollowedStore> {
   #phase: MigrationStatus['phase'] = 'catching up';
   #sourceRevision = 0;
   #caughtUpToMs: number;
+  #prepareAtMs = -Infinity;
   #reloadAtMs = -Infinity;
   #reloadPauseMs: number = RELOAD_PAUSE_MS.first;
   #result: Migrated | undefined;
@@ -119,7 +123,7 @@ class Migration implements FollowedSource<FollowedStore> {
   }
 
   get pollMs(): number {
-    return this.#phase === 'verifying' ? 0 : POLL_MS;
+    return this.#phase === 'verifying' && this.#follower.error === undefined ? 0 : POLL_MS;
   }
 
   async follow(): Promise<Migrated> {
@@ -167,12 +171,15 @@ class Migration implements FollowedSource<FollowedStore> {
     if (member.initialCluster.length > 1) await runInSlices(env, store.sumVersions(), this.#options);
     const status = await this.#catchUp(store);
     if (status === undefined) return false;
-    if (this.#unverified) await this.#verifyFrom(await comparePage(store, source, this.#unverified));
-    this.#phase = this.#unverified ? 'verifying' : 'ready';
-    if (this.#unverified) return false;
+    if (!(await this.#verify(store))) return false;
     this.#reloadPauseMs = RELOAD_PAUSE_MS.first;
     const { isFenced } = status;
-    if (!(isFenced || cutsOverNow) || !(await cutOver(env, source, this.#feed, store, status))) return false;
+    if (!isFenced && !cutsOverNow) {
+      await this.#prepare(store);
+      return false;
+    }
+    this.#phase = 'ready';
+    if (!(await (isFenced ? cutOverFenced(source, store) : cutOverUnfenced(env, source, this.#feed, store)))) return false;
     const { state, leases, auth, checksum } = store;
     this.#result = { revision: state.revision, leases: leases.size, users: auth.records().users.length, isFenced, checksum };
     return true;
@@ -209,6 +216,32 @@ class Migration implements FollowedSource<FollowedStore> {
     if (outcome === 'behind') return undefined;
     this.#caughtUpToMs = startMs;
     return status;
+  }
+
+  /** Compares the next page with etcd, if one is left. Returns whether all have been compared. */
+  async #verify(store: FollowedStore): Promise<boolean> {
+    if (this.#unverified === undefined) return true;
+    this.#phase = 'verifying';
+    if (this.#unverified === FIRST_KEY) {
+      // The leases of a snapshot or of an earlier run are trusted no more than its keys.
+      await store.setLeases(new Map());
+      this.#prepareAtMs = -Infinity;
+    }
+    await this.#verifyFrom(await comparePage(store, this.#options.source, this.#unverified));
+    return this.#unverified === undefined;
+  }
+
+  /** Does ahead of the fence what would otherwise prolong the pause. */
+  async #prepare(store: FollowedStore): Promise<void> {
+    const { env, source } = this.#options;
+    const isDue = env.clock.monotonicMs() >= this.#prepareAtMs;
+    if (isDue) {
+      await followLeases(store, source);
+      this.#prepareAtMs = env.clock.monotonicMs() + PREPARE_MS;
+    }
+    this.#phase = 'ready';
+    // A member that is out of reach is named in every report.
+    if (isDue || this.#follower.error !== undefined) await source.reachMembers();
   }
 
   async #reload(cause: string): Promise<undefined> {

@@ -1,7 +1,7 @@
 // Implements `migrate --dry-run`, which reads etcd and writes nothing.
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { EMPTY, quote } from '@distrokv/base';
+import { EMPTY, messageOf, quote } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/client';
 import { createNodeEnv } from '@distrokv/env';
 import { MAX_KEY_BYTES, serverDefaults } from '@distrokv/server';
@@ -47,7 +47,9 @@ export async function dryRun(
     dataBytes > serverDefaults.quotaBytes &&
       `the data takes ${sizeText(dataBytes)}: give the servers a larger --quota-backend-bytes than that`,
   ].filter((note) => note !== false);
+  const unreachable = await etcd.reachMembers().then(() => false as const, messageOf);
   const problems = [
+    unreachable,
     longKey !== undefined && `the key that starts with ${longKey} is longer than ${MAX_KEY_BYTES} bytes: delete it, and compact etcd`,
     (freeBytes ?? Infinity) < neededBytes && `${dataDirectory} has too little free space: choose a larger volume`,
     alarms.some(({ alarm, memberID }) => alarm === pb.AlarmType.CORRUPT && memberID !== FENCE.memberID) &&

@@ -10,21 +10,26 @@ import {
   etcdserverpb as pb,
   isTemporaryFailure,
   type mvccpb,
+  raiseAlarm,
   snapshot,
 } from '@distrokv/client';
 import type { EtcdSource, EtcdStatus } from '@distrokv/server';
 import { CommandError } from '../errors.ts';
 import { hasKeysService } from '../mirror/mirror-expiries.ts';
+import { EtcdMembers, FenceError, type ReachedMember } from './etcd-members.ts';
 
 /**
  * The fence is a CORRUPT alarm, under which etcd applies no write, compaction, lease grant or lease expiry. Its member
  * ID, "migrate" in ASCII, tells it from a real alarm.
+ *
+ * etcd 3.5 enforces only the kind of alarm that has changed last. When a NOSPACE alarm is raised or disarmed, it goes on
+ * listing the fence, but applies writes again.
  */
 export const FENCE: pb.AlarmMember = { memberID: 0x6d696772617465n, alarm: pb.AlarmType.CORRUPT };
 
 const ANY_KEY = Uint8Array.of(0);
 
-const isBefore = (version: string, other: string): boolean => version.localeCompare(other, 'en', { numeric: true }) < 0;
+export const isBefore = (version: string, other: string): boolean => version.localeCompare(other, 'en', { numeric: true }) < 0;
 
 export class EtcdConnection implements EtcdSource, AsyncDisposable {
   readonly client: Client;
@@ -34,12 +39,14 @@ export class EtcdConnection implements EtcdSource, AsyncDisposable {
   members: readonly pb.StatusResponse[] = [];
   readonly #options: ClientOptions;
   readonly #signal: AbortSignal;
+  readonly #eachMember: EtcdMembers;
 
   constructor(options: ClientOptions, signal: AbortSignal) {
     this.client = createClient(options);
     this.auth = createAuthClient(options);
     this.#options = options;
     this.#signal = signal;
+    this.#eachMember = new EtcdMembers(this.client, options, signal);
   }
 
   /** Must be called first. Throws CommandError `failed` unless the endpoints are one etcd of a supported version. */
@@ -73,6 +80,18 @@ export class EtcdConnection implements EtcdSource, AsyncDisposable {
     const auth = await this.auth.status();
     const { revision } = await this.#readHeader();
     return { isFenced: alarms.some(({ memberID }) => memberID === FENCE.memberID), auth, revision };
+  }
+
+  reachMembers(): Promise<ReachedMember[]> {
+    return this.#eachMember.reach();
+  }
+
+  testFence(): Promise<ReadonlyMap<string, number>> {
+    return this.#eachMember.testFence();
+  }
+
+  raiseAlarm(alarm: pb.AlarmMember): Promise<void> {
+    return raiseAlarm(alarm, this.#options);
   }
 
   snapshot(): AsyncIterable<pb.SnapshotResponse> {
@@ -113,7 +132,7 @@ export class EtcdConnection implements EtcdSource, AsyncDisposable {
   }
 
   isTemporary(error: unknown): boolean {
-    return isTemporaryFailure(error);
+    return error instanceof FenceError || isTemporaryFailure(error);
   }
 
   async #readHeader(): Promise<pb.ResponseHeader> {
@@ -129,7 +148,7 @@ export class EtcdConnection implements EtcdSource, AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all([this.client.close(), this.auth.close()]);
+    await Promise.all([this.client.close(), this.auth.close(), this.#eachMember[Symbol.asyncDispose]()]);
   }
 }
 

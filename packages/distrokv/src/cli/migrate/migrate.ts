@@ -1,6 +1,5 @@
 // Implements `migrate`, which turns a running etcd into the data directory of a DistroKV member.
 import { hasUrlCredentials } from '@distrokv/base';
-import { raiseAlarm } from '@distrokv/client';
 import { createNodeEnv } from '@distrokv/env';
 import { type MigrateOptions, type Migrated, MigrationError, type MigrationStatus, migrateFromEtcd } from '@distrokv/server';
 import { warningLogger } from '../backup/source.ts';
@@ -10,7 +9,8 @@ import { CommandError, usage } from '../errors.ts';
 import type { Host } from '../host.ts';
 import { type RestoreFlags, newMember } from '../snapshot/restore.ts';
 import { dryRun } from './dry-run.ts';
-import { EtcdConnection, FENCE } from './etcd-connection.ts';
+import { EtcdConnection } from './etcd-connection.ts';
+import { type Print, liftFence, raiseFence } from './fence.ts';
 
 export interface MigrateFlags extends RestoreFlags {
   readonly from?: string;
@@ -27,21 +27,12 @@ export async function runMigrate(host: Host, globals: Globals, flags: MigrateFla
   const { member } = newMember(flags);
   const options = { ...(await readConnection({ ...globals, endpoints })), requestTimeoutMs: globals.requestTimeoutMs };
   const [signal, isJson] = [stopSignal(host), globals.format === 'json'];
-  const print = (fields: object, text: string): void => host.stdout.write(`${isJson ? JSON.stringify(fields) : text}\n`);
+  const print: Print = (fields, text) => host.stdout.write(`${isJson ? JSON.stringify(fields) : text}\n`);
   await using source = new EtcdConnection(options, signal);
   await source.identify();
   if (flags.dryRun) return await dryRun(host, source, member.dataDirectory, { isJson, signal });
-  if (flags.fence) {
-    await raiseAlarm(FENCE, options);
-    return print(
-      { isFenced: true },
-      'etcd is fenced and rejects writes; each running "distrokv migrate" now cuts over. To undo this, pass --unfence',
-    );
-  }
-  if (flags.unfence) {
-    await source.client.disarm(FENCE);
-    return print({ isFenced: false }, 'etcd is not fenced; run "distrokv migrate" again before you start a server on a copy');
-  }
+  if (flags.fence) return await raiseFence(host, source, print);
+  if (flags.unfence) return await liftFence(host, source, print);
   const migrated = await follow(host, { source, member, signal, cutsOverNow: flags.cutover === true }, print);
   print({ phase: 'complete', ...migrated, dataDir: member.dataDirectory }, describeResult(migrated, member));
 }
@@ -60,20 +51,25 @@ function parseSource({ from = '', dryRun: isDryRun, fence, unfence, cutover, dat
 async function follow(
   host: Host,
   options: Pick<MigrateOptions, 'source' | 'member' | 'signal' | 'cutsOverNow'>,
-  print: (fields: object, text: string) => void,
+  print: Print,
 ): Promise<Migrated> {
   const env = createNodeEnv();
-  let last = { phase: '', atMs: 0 };
-  const report = (phase: string, fields: object, text: string): void => {
-    if (phase === last.phase && host.nowMs() - last.atMs < REPORT_INTERVAL_MS) return;
-    last = { phase, atMs: host.nowMs() };
+  let last = { phase: '', isFailing: false, atMs: 0 };
+  const report = (phase: string, fields: object, text: string, isFailing = false): void => {
+    if (phase === last.phase && isFailing === last.isFailing && host.nowMs() - last.atMs < REPORT_INTERVAL_MS) return;
+    last = { phase, isFailing, atMs: host.nowMs() };
     print({ phase, ...fields }, `${phase}: ${text}`);
   };
   const onStatus = ({ phase, revision, sourceRevision, timeMs, error }: MigrationStatus): void => {
     const lagRevisions = Math.max(0, sourceRevision - revision);
     const lagSeconds = timeMs === 0 ? null : Math.round(Math.max(0, env.clock.wallMs() - timeMs) / 100) / 10;
     const lag = `${lagRevisions} revisions${lagSeconds === null ? '' : ` and ${lagSeconds} s`} behind`;
-    report(phase, { revision, lagRevisions, lagSeconds, error }, `revision ${revision}, ${lag}${error ? `: ${error}` : ''}`);
+    report(
+      phase,
+      { revision, lagRevisions, lagSeconds, error },
+      `revision ${revision}, ${lag}${error ? `: ${error}` : ''}`,
+      error !== undefined,
+    );
   };
   const onProgress = (fraction: number): void => report('loading', { fraction }, `${Math.floor(100 * fraction)}% of the snapshot`);
   try {
@@ -86,11 +82,12 @@ async function follow(
 }
 
 function describeResult(
-  { revision, leases, users, isFenced }: Migrated,
+  { revision, leases, users, isFenced, checksum }: Migrated,
   { dataDirectory, initialCluster }: MigrateOptions['member'],
 ): string {
   const others =
     isFenced || initialCluster.length === 1 ? '' : ', start the others on empty data directories with --initial-cluster-state existing';
-  return `cutover complete: ${dataDirectory} equals etcd at revision ${revision}, with ${leases} leases and ${users} users
+  const contents = checksum === undefined ? '' : `; every copy must report checksum ${checksum}`;
+  return `cutover complete: ${dataDirectory} equals etcd at revision ${revision}, with ${leases} leases and ${users} users${contents}
 start this member with the same --name and --data-dir${others}, and move all clients off etcd`;
 }
