@@ -12,8 +12,6 @@ export interface LocalServer {
 }
 
 const RETRY_MS = 10;
-/** The longest delay that a timer accepts. */
-const NO_TIMEOUT_MS = 2 ** 31 - 1;
 
 /**
  * The kernel closes the connection when the server dies, so the channel needs no timeouts and no PINGs. They would only
@@ -22,7 +20,7 @@ const NO_TIMEOUT_MS = 2 ** 31 - 1;
 export function channelToLocalServer(env: Env, server: LocalServer): Channel {
   const channel = createChannel('unix:local', {
     env: { ...env, net: { ...env.net, connect: () => server.connect() } },
-    connectTimeoutMs: NO_TIMEOUT_MS,
+    connectTimeoutMs: Infinity,
     maxReconnectMs: RETRY_MS,
     http2: { keepaliveMs: Infinity },
   });

@@ -103,7 +103,7 @@ export interface Timer {
 }
 
 export interface Timers {
-  /** Runs `callback` once, no earlier than `delayMs` from now. The delay must be between 0 and 2^31-1. */
+  /** Runs `callback` once, no earlier than `delayMs` from now. The delay can be of any length, but not negative. */
   after(delayMs: number, callback: () => void): Timer;
   /** Runs `callback` every `periodMs` until canceled. Missed ticks are skipped. */
   every(periodMs: number, callback: () => void): Timer;

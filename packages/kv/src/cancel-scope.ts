@@ -51,7 +51,7 @@ export class CancelScope implements Disposable {
   abortAfter(ms: number, reason?: unknown): void {
     this.#timer?.cancel();
     if (ms <= 0) this.#controller.abort(reason);
-    else this.#timer = this.#timers.after(Math.min(ms, MAX_DELAY_MS), () => this.#controller.abort(reason));
+    else this.#timer = this.#timers.after(ms, () => this.#controller.abort(reason));
   }
 
   [Symbol.dispose](): void {
@@ -59,5 +59,3 @@ export class CancelScope implements Disposable {
     for (const parent of this.#parents) parent.removeEventListener('abort', this.#onAbort);
   }
 }
-
-const MAX_DELAY_MS = 2 ** 31 - 1;

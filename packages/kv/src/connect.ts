@@ -2,7 +2,7 @@
 import { type Client, createClient, retry } from '@distrokv/client';
 import { type Env, createNodeEnv } from '@distrokv/env';
 import { type ConnectTls, loadTls } from './connect-tls.ts';
-import { type Duration, toMs } from './duration.ts';
+import { type Duration, toPositiveMs } from './duration.ts';
 import { KvError, asKvError } from './errors.ts';
 import { type OptionNames, checkOptions } from './options.ts';
 import type { Call } from './call.ts';
@@ -78,7 +78,7 @@ export async function connect(to: string | readonly string[] | Client, options: 
   checkOptions('connect', options, CONNECT_OPTIONS);
   const { ttlClock } = options;
   if (![undefined, 'running', 'wall'].includes(ttlClock)) throw new TypeError(`ttlClock: expected 'running' or 'wall', got ${ttlClock}`);
-  const timeoutMs = options.connectTimeout === undefined ? undefined : toMs(options.connectTimeout, 'connectTimeout');
+  const timeoutMs = options.connectTimeout === undefined ? undefined : toPositiveMs(options.connectTimeout, 'connectTimeout');
   const env = createNodeEnv({ isQuiet: true });
   const isBorrowed = typeof to === 'object' && 'txn' in to;
   const client = isBorrowed ? to : await clientTo(typeof to === 'string' ? [to] : to, env, options);
@@ -111,7 +111,7 @@ async function clientTo(endpoints: readonly string[], env: Env, { tls, user, pas
       env,
       waitsOutOutages: true,
       ...(tls && { tls: await loadTls(env.fs, tls) }),
-      ...(requestTimeout !== undefined && { requestTimeoutMs: toMs(requestTimeout, 'requestTimeout') }),
+      ...(requestTimeout !== undefined && { requestTimeoutMs: toPositiveMs(requestTimeout, 'requestTimeout') }),
       ...(user !== undefined && { username: user }),
       ...(password !== undefined && { password }),
     });

@@ -1,7 +1,7 @@
 // When a key expires: the `ttl` option, and its form in requests.
 import type { keyspb } from '@distrokv/proto';
 import { isDate } from './date.ts';
-import { type Duration, toMs } from './duration.ts';
+import { type Duration, toMs, toPositiveMs } from './duration.ts';
 
 /**
  * When a key expires: after a duration, or at a `Date`. A duration pauses while an embedded store is closed, unless the
@@ -32,8 +32,17 @@ export function toExpiry(ttl: Ttl, clock: TtlClock, optionName = 'ttl'): Expiry 
       throw new TypeError(`${optionName}: expected a valid date before the year 10000, got ${String(ttl)}`);
     return { ttlMs: 0, wallClock: false, expiresAtMs: Math.max(1, ttl.getTime()) };
   }
-  const ttlMs = Math.ceil(toMs(ttl, optionName));
-  if (ttlMs <= 0) throw new TypeError(`${optionName}: must be greater than zero`);
-  if (ttlMs > MAX_TTL_MS) throw new TypeError(`${optionName}: must be at most 285 years, got ${ttl}; omit it for a key that never expires`);
+  const ttlMs = Math.ceil(toPositiveMs(ttl, optionName));
+  if (ttlMs > MAX_TTL_MS)
+    throw new TypeError(
+      `${optionName}: must be at most 285 years, got ${ttl}${optionName === 'ttl' ? '; omit it for a key that never expires' : ''}`,
+    );
   return { ttlMs, wallClock: clock === 'wall', expiresAtMs: 0 };
+}
+
+/** Validates the `ttl` of a lock or a worker, and rounds it up to the whole seconds of a lease. */
+export function leaseSeconds(ttl: Duration): number {
+  const ms = toMs(ttl, 'ttl');
+  if (ms > MAX_TTL_MS) throw new TypeError(`ttl: must be at most 285 years, got ${ttl}`);
+  return Math.max(1, Math.ceil(ms / 1000));
 }

@@ -74,14 +74,14 @@ export class SimulatedTime implements Clock {
   }
 
   #schedule(delayMs: number, run: () => void): Timer {
-    assert(delayMs >= 0 && delayMs < 2 ** 31, `delay must be between 0 and ${2 ** 31 - 1} ms, got ${delayMs}`);
+    assert(delayMs >= 0, `delay must be at least 0 ms, got ${delayMs}`);
     const entry = { dueMs: this.#nowMs + delayMs, order: this.#order++, run };
     this.#queue.splice(this.#indexOf(entry), 0, entry);
     return { cancel: () => this.#cancel(entry) };
   }
 
   #every(periodMs: number, callback: () => void): Timer {
-    assert(periodMs > 0, 'period must be positive');
+    assert(periodMs > 0 && periodMs < 2 ** 31, `period must be positive and at most ${2 ** 31 - 1} ms, got ${periodMs}`);
     const tick = (): void => {
       timer = this.#schedule(periodMs, tick);
       callback();

@@ -4,6 +4,7 @@ import type { Clock, KeepAlive, Timer, Timers } from '../env.ts';
 import { clearInterval, clearTimeout, monotonicMs, setInterval, setTimeout, wallMs } from './host-time.ts';
 import { atEndOfIteration } from './event-loop.ts';
 
+/** The longest delay of Node's timers. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
 
 export const nodeClock: Clock = { monotonicMs, wallMs };
@@ -14,22 +15,22 @@ export const unrefTimers: Timers = createTimers((handle) => handle.unref());
 
 function createTimers(configure: (handle: NodeJS.Timeout) => NodeJS.Timeout): Timers {
   const after = (delayMs: number, callback: () => void): Timer => {
-    assertValidDelay(delayMs);
+    assert(delayMs >= 0, `delay must be at least 0 ms, got ${delayMs}`);
     const dueMs = monotonicMs() + delayMs;
-    // The event loop counts whole milliseconds, so setTimeout can fire a fraction of a millisecond early.
+    // The event loop counts whole milliseconds, so setTimeout can fire a fraction of a millisecond early. A long delay
+    // takes several timeouts.
     const fire = (): void => {
       const remainingMs = dueMs - monotonicMs();
-      if (remainingMs > 0) handle = configure(setTimeout(fire, remainingMs));
+      if (remainingMs > 0) handle = configure(setTimeout(fire, Math.min(remainingMs, MAX_DELAY_MS)));
       else callback();
     };
-    let handle = configure(setTimeout(fire, delayMs));
+    let handle = configure(setTimeout(fire, Math.min(delayMs, MAX_DELAY_MS)));
     return { cancel: () => clearTimeout(handle) };
   };
   return {
     after,
     every(periodMs: number, callback: () => void): Timer {
-      assert(periodMs > 0, 'period must be positive');
-      assertValidDelay(periodMs);
+      assert(periodMs > 0 && periodMs <= MAX_DELAY_MS, `period must be positive and at most ${MAX_DELAY_MS} ms, got ${periodMs}`);
       const handle = configure(setInterval(callback, periodMs));
       return { cancel: () => clearInterval(handle) };
     },
@@ -53,8 +54,4 @@ export function createKeepAlive(): KeepAlive {
       if (--count === 0) handle?.unref();
     },
   };
-}
-
-function assertValidDelay(ms: number): void {
-  assert(ms >= 0 && ms <= MAX_DELAY_MS, `delay must be between 0 and ${MAX_DELAY_MS} ms, got ${ms}`);
 }

@@ -339,7 +339,11 @@ function timeTests(createFixture: CreateFixture): void {
     assert.ok(env.clock.monotonicMs() - start >= 3);
     assert.ok(env.clock.wallMs() > Date.UTC(2025, 0, 1));
     assert.throws(() => env.timers.after(-1, () => {}), /delay must be/);
-    assert.throws(() => env.timers.after(2 ** 31, () => {}), /delay must be/);
+    assert.throws(() => env.timers.after(Number.NaN, () => {}), /delay must be/);
+    const distant = env.timers.after(2 ** 31, () => assert.fail('a long delay ended early'));
+    await advance(5);
+    distant.cancel();
+    assert.throws(() => env.timers.every(2 ** 31, () => {}), /period must be/);
     assert.throws(() => env.timers.every(-1, () => {}), /period must be|delay must be/);
   });
 

@@ -5,6 +5,7 @@ import { asKvError, KvError } from '../errors.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
 import type { LockOptions } from '../store.ts';
 import { SHUTDOWN_GRACE_MS, type Session } from '../session.ts';
+import { leaseSeconds } from '../ttl.ts';
 import type { Ownership } from './lock-handle.ts';
 import { CancelScope } from '../cancel-scope.ts';
 
@@ -29,7 +30,7 @@ export async function acquireWithTimeout<T extends Ownership, H>(
   toHandle: (ownership: T) => H,
 ): Promise<H> {
   checkOptions(label, options, LOCK_OPTIONS);
-  const ttl = options.ttl === undefined ? {} : { ttl: leaseSeconds(toMs(options.ttl, 'ttl')) };
+  const ttl = options.ttl === undefined ? {} : { ttl: leaseSeconds(options.ttl) };
   const waitMs = options.wait === undefined ? Infinity : toMs(options.wait, 'wait');
   session.throwIfNotAccepting(options.signal);
   const { clock } = session.env;
@@ -68,9 +69,4 @@ export async function acquireWithTimeout<T extends Ownership, H>(
     grace.cancel();
     handle = undefined; // The client's lease refers to this scope, which must not keep the handle from being collected.
   }
-}
-
-/** Converts a duration to a lease TTL, rounding up so that it is never shorter than requested. */
-export function leaseSeconds(ms: number): number {
-  return Math.max(1, Math.ceil(ms / 1000));
 }

@@ -11,6 +11,7 @@ import { checkOptions } from '../options.ts';
 import type { Session } from '../session.ts';
 import type { Queue, Space } from '../space.ts';
 import { listing } from '../spaces/listing.ts';
+import { toExpiry } from '../ttl.ts';
 import { cancelJob, retryJob } from './control.ts';
 import { enqueue } from './enqueue.ts';
 import { countJobs, getJob, listJobs, waitForJob } from './inspect.ts';
@@ -97,6 +98,7 @@ function checkQueueOptions<R>(options: QueueOptions<R>): Pick<QueueConfig<unknow
   if ((results !== undefined || keep !== undefined) && typeof results?.encode !== 'function')
     throw new TypeError('queue: keeping results needs a codec in the results option, such as json()');
   if (keep !== undefined && toMs(keep, 'keep') === 0) throw new TypeError('queue: keep must be greater than zero');
+  if (keep !== undefined) toExpiry(keep, 'running', 'keep');
   return { results, keep: keep ?? DEFAULT_KEEP };
 }
 

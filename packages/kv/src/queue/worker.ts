@@ -13,12 +13,12 @@
 import { messageOf } from '@distrokv/base';
 import type { Lease } from '@distrokv/client';
 import { CancelScope } from '../cancel-scope.ts';
-import { leaseSeconds } from '../coordination/acquire.ts';
 import { retryTransient } from '../coordination/retry.ts';
 import { toMs } from '../duration.ts';
 import { KvError } from '../errors.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
 import type { Session } from '../session.ts';
+import { leaseSeconds } from '../ttl.ts';
 import { GlobalSlots, MAX_GLOBAL_CONCURRENCY } from './global-slots.ts';
 import { Isolation } from './isolation.ts';
 import { type ClaimedJob, FIRST_TRY, JobClaims } from './job-claims.ts';
@@ -100,7 +100,7 @@ export class QueueWorker<T, R> implements Worker {
     this.#session = session;
     this.#concurrency = concurrency;
     this.#attempts = attempts;
-    this.#ttl = leaseSeconds(toMs(ttl, 'ttl'));
+    this.#ttl = leaseSeconds(ttl);
     this.#accepting = new CancelScope(session.env.timers, options.signal, session.closing);
     const { signal } = this.#accepting;
     const scheduler = new Scheduler(session, keys, signal);
