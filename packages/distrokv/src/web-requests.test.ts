@@ -100,3 +100,11 @@ test('many waiters of two clients get a lock one at a time and in order, without
   });
   assert.ok(searches.length > 0 && searches.length < 100, `${searches.length} searches`);
 });
+
+test('a rate limit with a cost of 0 writes nothing, not even a TTL', async (t) => {
+  const { kv } = await setUp(t);
+  const revision = await kv.set('visits', '3');
+  const state = await kv.rateLimit('visits', { limit: 5, window: '1m', cost: 0 });
+  assert.deepEqual(state, { allowed: true, remaining: 2, retryAfterMs: 0, resetAfterMs: 0 });
+  assert.deepEqual(await kv.entry('visits'), { value: '3', revision, created: revision, version: 1, expires: undefined });
+});

@@ -75,7 +75,7 @@ export async function rateLimit(root: Namespace<string, string>, name: string, o
   };
   for (let readsFirst = cost !== 1 || full.has(name); ; readsFirst = true) {
     if (readsFirst) {
-      const current = await readWindow(session, key, expiry, call);
+      const current = await readWindow(session, key, cost === 0 ? undefined : expiry, call);
       if (cost === 0 || current.used + cost > limit) return report(cost === 0, current);
     }
     const { value: used, remainingMs } = await incrementKey(session, { key, by: cost, expiry }, call);
@@ -92,12 +92,13 @@ function checkCount(option: string, value: number): void {
   if (!Number.isSafeInteger(value) || value < 0) throw new TypeError(`${option}: expected a non-negative integer, got ${String(value)}`);
 }
 
-/** It also deletes the counter of a window that has ended. */
-async function readWindow(session: Session, key: Uint8Array, window: Expiry, call: Call): Promise<Window> {
+/** With `window`, it also gives that TTL to a counter without one, and deletes the counter of a window that has ended. */
+async function readWindow(session: Session, key: Uint8Array, window: Expiry | undefined, call: Call): Promise<Window> {
   const [pair] = (await session.read(call, (signal) => session.client.get(key, signal))).kvs;
   if (pair === undefined) return NO_WINDOW;
   const used = addToCounter(key, pair.value, 0);
   if (pair.lease === 0n) {
+    if (window === undefined) return { used, remainingMs: 0 };
     // A counter that never expires would block its caller for good.
     await touchKey(session, key, window, call);
     return { used, remainingMs: window.ttlMs };
@@ -106,6 +107,6 @@ async function readWindow(session: Session, key: Uint8Array, window: Expiry, cal
   if (pair.lease !== KEY_EXPIRY_LEASE) return { used, remainingMs: remainingMs + LEASE_ROUNDING_MS };
   if (remainingMs > DUE_MS) return { used, remainingMs };
   const request = { compare: [isCreatedAt(key, pair.createRevision)], success: [remove(key)] };
-  await session.write(call, (signal) => session.client.txn(request, signal));
+  if (window !== undefined) await session.write(call, (signal) => session.client.txn(request, signal));
   return NO_WINDOW;
 }
