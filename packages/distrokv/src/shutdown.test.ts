@@ -88,3 +88,12 @@ test('a lock and a slot that are released during an outage are free soon after i
   reconnect();
   await until(async () => (await count('x/')) === 0);
 });
+
+test('close ignores what it is passed as a callback, and declares no parameter', async (t) => {
+  for (const value of [{ name: 'Ada' }, { name: 'job', timeout: 30 }, new Error('not running'), 'SIGTERM', null]) {
+    const { kv } = await setUp(t);
+    assert.equal(kv.close.length, 0);
+    await Promise.resolve(value).then(kv.close);
+    await assert.rejects(kv.get('a'), { code: 'closed' });
+  }
+});

@@ -3,15 +3,14 @@ import type { Client } from '@distrokv/client';
 import type { Env } from '@distrokv/env';
 import { elect, lock, observe } from './coordination/lock.ts';
 import { once } from './coordination/once.ts';
-import { toMs } from './duration.ts';
-import { checkOptions } from './options.ts';
+import { type Duration, isDuration, toMs } from './duration.ts';
 import { rateLimit } from './parts/rate-limit.ts';
 import { queue } from './queue/queue.ts';
 import { semaphore } from './coordination/semaphore.ts';
 import { type Peek, Session } from './session.ts';
 import { registerSpace } from './spaces/namespace.ts';
 import { createSpace, rootNamespace } from './spaces/create-space.ts';
-import type { CloseOptions, Store } from './store.ts';
+import type { Store } from './store.ts';
 import type { TtlClock } from './ttl.ts';
 
 /**
@@ -49,7 +48,8 @@ export interface StoreParts {
 export function storeOn(client: Client, { env, close, peek, probe, rehearses, ttlClock }: StoreParts): Store {
   const session = new Session(client, env, { peek, probe, rehearses, ttlClock });
   let closing: Promise<void> | undefined;
-  const end = async (options?: CloseOptions): Promise<void> => {
+  // Test runners take a declared parameter for a `done` callback.
+  const end = async (...[options]: readonly unknown[]): Promise<void> => {
     const timeoutMs = closeTimeoutMs(options);
     await (closing ??= session.close(timeoutMs).then(close));
   };
@@ -69,8 +69,11 @@ export function storeOn(client: Client, { env, close, peek, probe, rehearses, tt
   return registerSpace(store, root);
 }
 
-/** `close` is often passed as a listener, so an argument such as a signal's name or an event is ignored. */
-function closeTimeoutMs(options: CloseOptions | undefined): number | undefined {
-  if (options?.constructor?.name === 'Object') checkOptions('close', options, { timeout: true });
-  return options?.timeout === undefined ? undefined : toMs(options.timeout, 'timeout');
+/**
+ * `close` is often passed as a callback, so its argument can be anything: an event, an error or a stored value. An invalid
+ * `timeout` is a mistake only if the argument has nothing else.
+ */
+function closeTimeoutMs(argument: unknown): number | undefined {
+  if (typeof argument !== 'object' || argument === null || !('timeout' in argument) || argument.timeout === undefined) return undefined;
+  return isDuration(argument.timeout) || Object.keys(argument).length === 1 ? toMs(argument.timeout as Duration, 'timeout') : undefined;
 }

@@ -96,7 +96,12 @@ export interface Store extends Space<string>, AsyncDisposable {
    * if (!allowed) console.log(`try again in ${Math.ceil(retryAfterMs / 1000)} s`);
    * ```
    */
-  rateLimit(name: string, options: RateLimitOptions): Promise<RateLimit>;
+  rateLimit<Stub = false>(name: string, options: RateLimitOptions): Promise<RateLimitOf<Stub>>;
+  /**
+   * Lets a stub of this method leave out `resetAfterMs`. The compiler reads `Stub` as `any` when it assigns to an
+   * overloaded method, and as `false` in a call.
+   */
+  rateLimit<Stub = false>(name: string, options: RateLimitOptions): Promise<RateLimitOf<Stub>>;
   /**
    * Returns the job queue with this name. This makes no request.
    *
@@ -111,6 +116,11 @@ export interface Store extends Space<string>, AsyncDisposable {
    */
   queue<T, R = unknown>(name: string, values: Codec<T>, options?: QueueOptions<R>): Queue<T, R>;
   /**
+   * Lets `close` be passed as a callback, whose arguments it ignores. The compiler reads `Ignored` as `any` when it
+   * assigns an overloaded function, and as `never` in a call.
+   */
+  close<Ignored extends never>(...ignored: Ignored[]): Promise<void>;
+  /**
    * Waits for running queue jobs, `once` jobs and transactions, which can still use the store. Then it rejects new calls
    * with `closed`, finishes the accepted ones, releases the remaining locks, leaderships and slots, and closes the store.
    * Calling it again waits for the first call.
@@ -123,8 +133,10 @@ export interface Store extends Space<string>, AsyncDisposable {
    * process.once('SIGTERM', () => void kv.close({ timeout: '20s' }));
    * ```
    */
-  close(options?: CloseOptions): Promise<void>;
+  close<_Ignored extends never>(options?: CloseOptions): Promise<void>;
 }
+
+type RateLimitOf<Stub> = Stub extends false ? RateLimit : Omit<RateLimit, 'resetAfterMs'>;
 
 /** Options for {@link Store.close}. */
 export interface CloseOptions {

@@ -1,0 +1,26 @@
+// A compile-time compatibility test: uses of the typed API that compiled against the releases ac9578ca and d720c1df. It
+// is never run.
+import type { Server } from 'node:http';
+import { type RateLimit, type Store, json } from 'distrokv';
+
+export async function closeAsCallback(kv: Store, server: Server): Promise<void> {
+  await kv.space('users/', json<{ name: string }>()).get('ada').then(kv.close);
+  const onClosed: (error?: Error) => unknown = kv.close;
+  server.close(onClosed);
+  const options: Parameters<Store['close']>[0] = { timeout: '5s' };
+  await kv.close(options);
+}
+
+export function wrapClose(kv: Store): void {
+  const { close } = kv;
+  kv.close = (options) => close({ timeout: options?.timeout ?? '5s' });
+}
+
+export const stub: Pick<Store, 'rateLimit'> = {
+  rateLimit: async (_name, { limit }) => ({ allowed: true, remaining: limit, retryAfterMs: 0 }),
+};
+
+export async function resetAfterMs(kv: Store): Promise<number> {
+  const result: RateLimit = await kv.rateLimit('limits/ada', { limit: 5, window: '1m' });
+  return result.resetAfterMs;
+}
