@@ -4,7 +4,7 @@ import { deferred } from '@distrokv/base';
 import type { Clock, Timer, Timers } from '@distrokv/env';
 import type { GrpcError } from '@distrokv/grpc';
 import type { ClientError } from './errors.ts';
-import { toClientError, connectTimeoutError } from './retry-policy.ts';
+import { toClientError, connectTimeoutError } from './outcome.ts';
 import type { Route } from './route.ts';
 
 /** How long an endpoint gets to connect before the next one is dialed as well. RFC 8305 recommends the same delay. */

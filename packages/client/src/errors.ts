@@ -12,8 +12,8 @@ import type { RequestSummary } from './request-summary.ts';
  *   "etcdserver: key is not provided".
  * - `no-answer`: a read got no response. It is safe to retry.
  * - `unknown-outcome`: a write was sent but got no response. It may have been applied, or may still be.
- * - `cancelled`: the caller's signal aborted. The outcome of a write is unknown.
- * - `closed`: the client was closed.
+ * - `cancelled`: the caller's signal aborted. `maybeApplied` says whether a write had been sent.
+ * - `closed`: the client was closed. `maybeApplied` says whether a write had been sent.
  * - `compacted`: a watch needs a revision that has been compacted, or that was lost when the store was restored to an
  *   older state. `compactRevision` is the first revision that can be watched.
  * - `lost`: a lease, lock or leadership is no longer held.
@@ -29,6 +29,10 @@ export interface ClientErrorOptions extends CodedErrorOptions {
   readonly status?: StatusName;
   readonly endpoint?: string;
   readonly compactRevision?: number;
+  /** @defaultValue whether the code is `unknown-outcome` */
+  readonly maybeApplied?: boolean;
+  /** @internal */
+  readonly isResolvable?: boolean;
   /** @internal */
   readonly reasons?: readonly FailureReason[];
   /** @internal */
@@ -45,7 +49,7 @@ export interface ClientErrorOptions extends CodedErrorOptions {
  * try {
  *   await client.put('greeting', 'hello');
  * } catch (error) {
- *   if (!(error instanceof ClientError) || error.code !== 'unknown-outcome') throw error;
+ *   if (!(error instanceof ClientError) || !error.maybeApplied) throw error;
  *   const { kvs } = await client.get('greeting'); // Check whether the write was applied.
  * }
  * ```
@@ -57,6 +61,14 @@ export class ClientError extends CodedError<ClientErrorCode> {
   readonly endpoint: string | undefined;
   /** For the code `compacted`, the first revision that can be watched. */
   readonly compactRevision: number | undefined;
+  /** True if a write may have been applied, or may still be. It is false only if there is proof of the opposite. */
+  readonly maybeApplied: boolean;
+  /**
+   * Whether the write had a number that was known to reach the member, so that the cluster can tell its outcome.
+   *
+   * @internal
+   */
+  declare readonly isResolvable: boolean;
   /**
    * Causes that are more specific than `code`, collected from every endpoint that was tried. The CLI chooses its advice
    * from them.
@@ -81,6 +93,7 @@ export class ClientError extends CodedError<ClientErrorCode> {
     this.endpoint = options.endpoint;
     this.compactRevision = options.compactRevision;
     this.reasons = options.reasons ?? [];
-    Object.defineProperty(this, 'request', { value: options.request });
+    this.maybeApplied = options.maybeApplied ?? code === 'unknown-outcome';
+    Object.defineProperties(this, { request: { value: options.request }, isResolvable: { value: options.isResolvable === true } });
   }
 }

@@ -15,15 +15,8 @@
 import type { Clock, Timers } from '@distrokv/env';
 import { type CallOptions, type Channel, GrpcError } from '@distrokv/grpc';
 import type { ClientError } from './errors.ts';
-import {
-  type CallKind,
-  cancelledError,
-  closedError,
-  decideRetry,
-  combineFailures,
-  toClientError,
-  connectTimeoutError,
-} from './retry-policy.ts';
+import { type CallKind, cancelledError, closedError, connectTimeoutError, toClientError } from './outcome.ts';
+import { combineFailures, decideRetry } from './retry-policy.ts';
 import type { Hedgeable, HedgeTimer } from './hedge-timer.ts';
 import { type Route, UNRESPONSIVE_MS } from './route.ts';
 import type { ConnectionRace } from './connection-race.ts';
@@ -35,7 +28,7 @@ export interface Dispatcher {
   readonly hedgeTimer: HedgeTimer;
   readonly isClosed: boolean;
   readonly endpoints: readonly string[];
-  /** The endpoint in use, or undefined if it is unhealthy or not connected. A sole endpoint is always returned. */
+  /** The endpoint in use, or undefined if it is unhealthy or not ready. A sole endpoint is returned unless it needs a check. */
   preferredRoute(nowMs: number): Route | undefined;
   /** Whether there is more than one endpoint. */
   readonly canFailOver: boolean;
@@ -73,6 +66,8 @@ export class HedgedCall<A> implements Hedgeable {
   readonly #startMs: number;
   /** The endpoints that have had an attempt, in order. */
   readonly #tried: Route[] = [];
+  /** The kind of the last attempt. A numbered write is a plain one on a route that may drop its number. */
+  #kind: CallKind;
   #failures: ClientError[] | undefined;
   #inFlight = 0;
   #isConnecting = false;
@@ -87,6 +82,7 @@ export class HedgedCall<A> implements Hedgeable {
     this.#dispatcher = dispatcher;
     this.#send = send;
     this.#options = options;
+    this.#kind = options.kind;
     this.#resolve = settle.resolve;
     this.#reject = settle.reject;
     this.#startMs = dispatcher.clock.monotonicMs();
@@ -99,13 +95,15 @@ export class HedgedCall<A> implements Hedgeable {
   start(): void {
     const { pinnedRoute, kind, timeoutMs } = this.#options;
     const route = pinnedRoute ?? this.#dispatcher.preferredRoute(this.#startMs);
-    if (pinnedRoute === undefined && kind !== 'write' && this.#dispatcher.canFailOver) this.#dispatcher.hedgeTimer.add(this);
+    if (pinnedRoute === undefined && (kind === 'read' || kind === 'numbered-write') && this.#dispatcher.canFailOver)
+      this.#dispatcher.hedgeTimer.add(this);
     if (route === undefined) this.#tryNext(this.#startMs);
     else this.#attempt(route, this.#startMs, timeoutMs);
   }
 
   #attempt(route: Route, nowMs: number, remainingMs: number): void {
-    const { signal } = this.#options;
+    const { signal, kind } = this.#options;
+    this.#kind = kind === 'numbered-write' && !route.keepsNumbers ? 'write' : kind;
     this.#tried.push(route);
     this.#inFlight++;
     this.dueMs = nowMs + UNRESPONSIVE_MS;
@@ -124,22 +122,17 @@ export class HedgedCall<A> implements Hedgeable {
   }
 
   #onAttemptFailed(route: Route, error: unknown, waitedMs: number): void {
-    const { kind, timeoutMs, signal, request } = this.#options;
     if (!(error instanceof GrpcError)) {
       route.onCallEnd(true);
       this.#fail(error);
       return;
     }
-    const failure = toClientError(error, { endpoint: route.endpoint, kind, timeoutMs, aborted: signal?.aborted === true, request });
+    const failure = this.#translate(error, route);
     route.onCallEnd(failure.code === 'refused');
-    if (this.#dispatcher.isClosed) {
-      this.#fail(closedError(error));
-      return;
-    }
-    const decision = decideRetry(failure, kind);
+    const decision = decideRetry(failure, this.#options.kind);
     if (decision !== 'pass-through') this.#dispatcher.reportFailure(route);
     if (failure.code === 'no-answer' || failure.code === 'unknown-outcome') {
-      route.channel.doubt();
+      route.doubt();
       if (waitedMs >= UNRESPONSIVE_MS) this.#dispatcher.cancelStreams(route);
     }
     if (decision !== 'retry') this.#fail(failure);
@@ -192,7 +185,8 @@ export class HedgedCall<A> implements Hedgeable {
     const route = this.#tried.at(-1);
     if (this.#inFlight === 0 || route === undefined) return;
     this.dueMs = nowMs + UNRESPONSIVE_MS;
-    if (this.#options.kind === 'numbered-write') return this.#abandonIfSilent(route, nowMs);
+    if (this.#kind === 'numbered-write') return this.#abandonIfSilent(route, nowMs);
+    if (this.#kind !== 'read') return;
     const shares = this.#dispatcher.rankedRoutes(nowMs).length;
     const isShareOver = nowMs - this.#startMs >= (this.#options.timeoutMs * this.#tried.length) / shares;
     if (isShareOver || !route.channel.isReady) this.#tryNext(nowMs);
@@ -202,8 +196,13 @@ export class HedgedCall<A> implements Hedgeable {
   #abandonIfSilent(route: Route, nowMs: number): void {
     if (!route.probeForSilence(nowMs)) return;
     this.#dispatcher.reportFailure(route);
-    const silence = new GrpcError('unavailable', 'the member has stopped responding');
-    this.#fail(toClientError(silence, { ...this.#options, endpoint: route.endpoint, aborted: false }));
+    this.#fail(this.#translate(new GrpcError('unavailable', 'the member has stopped responding'), route));
+  }
+
+  #translate(error: GrpcError, { endpoint }: Route): ClientError {
+    const { timeoutMs, signal, request } = this.#options;
+    const { isClosed } = this.#dispatcher;
+    return toClientError(error, { endpoint, kind: this.#kind, timeoutMs, aborted: signal?.aborted === true, isClosed, request });
   }
 
   #fail(error: unknown): void {

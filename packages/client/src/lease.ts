@@ -4,7 +4,9 @@ import { etcdserverpb as pb } from '@distrokv/proto';
 import { allowManyListeners } from '@distrokv/env';
 import { ClientError } from './errors.ts';
 import { LinkedSignal } from './linked-signal.ts';
+import { afterEffect } from './outcome.ts';
 import { retryAfter } from './retry.ts';
+import { classifyFailure } from './retry-policy.ts';
 import { sleep } from './sleep.ts';
 import type { Pool } from './pool.ts';
 import { renewInBatch } from './lease-renewals.ts';
@@ -81,8 +83,10 @@ export async function grantLease(
       if (error instanceof ClientError && error.status === 'not-found') return;
       // A caller's ID may be granted again, and a late request would then revoke the new lease.
       const limits = { signal: pool.closed, deadlineMs: pool.clock.monotonicMs() + granted.ttl * 1000 };
-      if (hasNewId) retrying ??= retryAfter(error, pool, request, limits).catch(() => undefined);
-      throw error;
+      const shouldRetry = (failure: unknown): boolean => classifyFailure(failure) !== 'permanent';
+      if (hasNewId) retrying ??= retryAfter(error, pool, request, { ...limits, shouldRetry }).catch(() => undefined);
+      // The renewals have stopped, so the lease ends in any case.
+      throw error instanceof ClientError ? afterEffect(error) : error;
     }
   };
   return { id: granted.id, ttl: granted.ttl, signal: lost.signal, revoke, [Symbol.asyncDispose]: revoke };

@@ -12,7 +12,8 @@ import { type Method, etcdserverpb as pb } from '@distrokv/proto';
 import { type Endpoint, readEndpoint, splitEndpoints } from './endpoints.ts';
 import { type Dispatcher, HedgedCall, type HedgedCallOptions, type Send } from './hedged-call.ts';
 import { ClientError } from './errors.ts';
-import { type CallKind, closedError, combineFailures, isThrottled, mayResendAfterOutage, toClientError } from './retry-policy.ts';
+import { type CallKind, closedError, toClientError } from './outcome.ts';
+import { combineFailures, isThrottled, mayResendAfterOutage } from './retry-policy.ts';
 import { LinkedSignal } from './linked-signal.ts';
 import { retryAfter } from './retry.ts';
 import { TokenSource, unlessCancelled } from './token-source.ts';
@@ -231,6 +232,16 @@ export class Pool implements Dispatcher, Disposable {
     return this.#options.canLoseResponses ?? true;
   }
 
+  /** Whether the server is on this machine, where no connection dies silently and no proxy stands in between. */
+  get #isLocal(): boolean {
+    return !this.canLoseResponses || this.#options.localServer !== undefined;
+  }
+
+  /** From now on, each connection must show whether it keeps the numbers of writes before it carries a call. */
+  useNumbers(): void {
+    for (const route of this.#candidates) route.useNumbers();
+  }
+
   /** Returns `0n` if the server should pick the ID. */
   newLeaseId(): bigint {
     return this.#options.leaseId?.() ?? 0n;
@@ -271,10 +282,10 @@ export class Pool implements Dispatcher, Disposable {
   }
 
   /** Whether a call that has run out of endpoints should back off and start over. */
-  #shouldResend(error: unknown, { kind, waitsOutOutages = false }: PoolCall): boolean {
+  #shouldResend(error: unknown, { waitsOutOutages = false }: PoolCall): boolean {
     const { localServer } = this.#options;
     const waits = localServer === undefined ? waitsOutOutages && this.#hasReachedMember : !localServer.hasFailed;
-    return isThrottled(error) || (waits && mayResendAfterOutage(error, kind));
+    return isThrottled(error) || (waits && mayResendAfterOutage(error));
   }
 
   async #resend<A>(failure: unknown, send: Send<A>, call: PoolCall, deadlineMs: number): Promise<A> {
@@ -291,7 +302,7 @@ export class Pool implements Dispatcher, Disposable {
         shouldRetry: (error) => this.#shouldResend(error, call),
       });
     } catch (error) {
-      throw this.isClosed ? closedError() : error;
+      throw this.isClosed && !(error instanceof ClientError && error.maybeApplied) ? closedError() : error;
     }
   }
 
@@ -301,15 +312,16 @@ export class Pool implements Dispatcher, Disposable {
     const route = this.preferredRoute(this.clock.monotonicMs()) ?? (await this.#firstReachable(options.signal));
     const translateError = (error: unknown): unknown => {
       if (!(error instanceof GrpcError)) return error;
-      if (this.isClosed) return closedError(error);
       const aborted = options.signal?.aborted === true;
-      return toClientError(error, { endpoint: route.endpoint, kind: 'read', timeoutMs: Infinity, aborted });
+      return toClientError(error, { endpoint: route.endpoint, kind: 'read', timeoutMs: Infinity, aborted, isClosed: this.isClosed });
     };
     const credentials = await (this.tokenSource && unlessCancelled(this.tokenSource.metadata(), options.signal));
-    const stream = route.channel.stream(
-      method,
-      credentials === undefined ? options : { ...options, metadata: { ...options.metadata, ...credentials } },
-    );
+    let stream: ClientStream<Q, A>;
+    try {
+      stream = route.channel.stream(method, credentials ? { ...options, metadata: { ...options.metadata, ...credentials } } : options);
+    } catch (error) {
+      throw translateError(error);
+    }
     route.streams.add(stream);
     const end = (): void => {
       route.streams.delete(stream);
@@ -344,7 +356,7 @@ export class Pool implements Dispatcher, Disposable {
 
   preferredRoute(nowMs: number): Route | undefined {
     const current = this.#current;
-    if (!this.canFailOver) return current;
+    if (!this.canFailOver) return current.needsCheck(nowMs) ? undefined : current;
     if (nowMs >= this.#nextPreconnectMs) this.#preconnect(nowMs);
     return current.isReady(nowMs) && current.isHealthy(nowMs) ? current : undefined;
   }
@@ -391,7 +403,7 @@ export class Pool implements Dispatcher, Disposable {
     let route = this.#routes.get(target);
     if (route === undefined) {
       const { channelTo = (to) => this.#connectionTo(to) } = this.#options;
-      this.#routes.set(target, (route = new Route(target, channelTo(target))));
+      this.#routes.set(target, (route = new Route(target, channelTo(target), this.#isLocal)));
     }
     return route;
   }

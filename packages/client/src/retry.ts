@@ -1,6 +1,7 @@
 // The retry loop and its delays. `retry-policy.ts` decides which failures are worth a retry.
 import type { Env } from '@distrokv/env';
-import { cancelledError, isTemporaryFailure } from './retry-policy.ts';
+import { cancelledError } from './outcome.ts';
+import { isTemporaryFailure } from './retry-policy.ts';
 import { sleep } from './sleep.ts';
 
 const INITIAL_DELAY_MS = 50;

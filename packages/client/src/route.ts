@@ -1,5 +1,6 @@
-// The state of one endpoint: its channel, and its health as inferred from recent calls.
+// The state of one endpoint: its channel, its health as inferred from recent calls, and what its connection has shown.
 import type { Channel } from '@distrokv/grpc';
+import { probeNumbers } from './number-probe.ts';
 
 /** How long a failed endpoint is ranked last. */
 const COOLDOWN_MS = 10_000;
@@ -25,10 +26,32 @@ export class Route {
   /** When the last call started. */
   #lastUsedMs = -Infinity;
   #probedMs = -Infinity;
+  #hasBeenUsed = false;
+  readonly #isLocal: boolean;
+  #usesNumbers = false;
+  /** The result of the last probe for numbers, which holds for one connection. */
+  #proof: { readonly generation: number | undefined; readonly keepsNumbers: boolean } | undefined;
+  #proving: Promise<void> | undefined;
 
-  constructor(endpoint: string, channel: Channel) {
+  /** A connection to a server that `isLocal` needs no checks. */
+  constructor(endpoint: string, channel: Channel, isLocal: boolean) {
     this.endpoint = endpoint;
     this.channel = channel;
+    this.#isLocal = isLocal;
+  }
+
+  /** See `Pool.useNumbers`. */
+  useNumbers(): void {
+    this.#usesNumbers = !this.#isLocal;
+  }
+
+  /** Whether a write that is sent now is known to reach a member with its number. */
+  get keepsNumbers(): boolean {
+    return this.#isLocal || (this.#proof?.keepsNumbers === true && !this.#needsProof);
+  }
+
+  get #needsProof(): boolean {
+    return this.#usesNumbers && (this.#proof === undefined || this.#proof.generation !== this.channel.generation);
   }
 
   /** Whether the endpoint is responsive and not in its cooldown period. */
@@ -42,13 +65,32 @@ export class Route {
 
   /** Whether the endpoint is connected and was used recently, so that a call can be sent at once. */
   isReady(nowMs: number): boolean {
-    return nowMs - this.#lastUsedMs < IDLE_MS && this.channel.isReady;
+    return nowMs - this.#lastUsedMs < IDLE_MS && this.channel.isReady && !this.#needsProof;
+  }
+
+  /** Whether a call must wait for `ready` even if there is no other endpoint. Otherwise the channel can queue it. */
+  needsCheck(nowMs: number): boolean {
+    return this.#needsProof || (nowMs - this.#lastUsedMs >= IDLE_MS && this.#hasBeenUsed && !this.#isLocal);
   }
 
   /** Resolves when the endpoint is connected. An idle connection is first verified with a PING. */
   ready(nowMs: number): Promise<void> {
     if (nowMs - this.#lastUsedMs >= IDLE_MS) this.channel.doubt();
-    return this.channel.ready();
+    return this.#usesNumbers ? (this.#proving ??= this.#prove().finally(() => (this.#proving = undefined))) : this.channel.ready();
+  }
+
+  async #prove(): Promise<void> {
+    await this.channel.ready();
+    if (!this.#needsProof) return;
+    const { generation } = this.channel;
+    this.#proof = { generation, keepsNumbers: await probeNumbers(this.channel) };
+    if (this.#needsProof) await this.#prove();
+  }
+
+  /** Called when a call got no response. The connection may be dead, so the next call first verifies it. */
+  doubt(): void {
+    this.#lastUsedMs = -Infinity;
+    this.channel.doubt();
   }
 
   /** Sends a PING, or returns true if the last one is overdue and no call has had a response either. */
@@ -65,6 +107,7 @@ export class Route {
 
   onCallStart(nowMs: number): void {
     this.#lastUsedMs = nowMs;
+    this.#hasBeenUsed = true;
     if (this.#inFlight++ === 0 || this.#hasResponded) {
       this.#hasResponded = false;
       this.#waitingSinceMs = nowMs;

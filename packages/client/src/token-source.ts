@@ -2,7 +2,7 @@
 // new one when a server rejects it. While authentication is disabled, calls carry no token.
 import { ClientError } from './errors.ts';
 import { LinkedSignal } from './linked-signal.ts';
-import { cancelledError } from './retry-policy.ts';
+import { cancelledError } from './outcome.ts';
 
 /**
  * Errors that a server returns before it executes a request, so a retry is safe: the token has expired, predates a

@@ -4,13 +4,14 @@ import { SESSION_SLOTS, keyspb } from '@distrokv/proto';
 import { ClientError } from './errors.ts';
 import type { Send } from './hedged-call.ts';
 import type { Pool } from './pool.ts';
-import { cancelledError } from './retry-policy.ts';
+import { type CallKind, cancelledError } from './outcome.ts';
 
 /** How long to do without a session if the server lacks the method, and if only another member may be too old. */
 const [UNSUPPORTED_MS, NOT_YET_MS] = [60_000, 1000];
 
-/** `unnumbered` means that the cluster has no sessions. */
-export type Ticket = keyspb.WriteId | 'unnumbered';
+/** Without sessions, a write is of one of these kinds. */
+type Unnumbered = Extract<CallKind, 'write' | 'etcd-write'>;
+export type Ticket = keyspb.WriteId | Unnumbered;
 
 interface Waiter {
   start(ticket: Ticket): void;
@@ -24,7 +25,7 @@ export class WriteSlots {
   readonly #free: number[] = [];
   #slots = 0;
   #sequence = 0;
-  #session: number | 'none' | 'unsupported' = 'none';
+  #session: number | 'none' | Unnumbered = 'none';
   #isOpening = false;
   #nextProbeMs = 0;
 
@@ -40,7 +41,7 @@ export class WriteSlots {
       return slot === undefined ? undefined : { session, slot, sequence: ++this.#sequence };
     }
     if (session === 'none' || this.#pool.clock.monotonicMs() >= this.#nextProbeMs) void this.#open();
-    return session === 'none' ? undefined : 'unnumbered';
+    return session === 'none' ? undefined : session;
   }
 
   /** Calls `send` as soon as there is a ticket, and synchronously, so that a later write cannot overtake this one. */
@@ -86,6 +87,7 @@ export class WriteSlots {
     try {
       // It is safe to repeat, because a surplus session just expires.
       this.#session = await this.#pool.send(this.#requestSession, 'read', {});
+      if (typeof this.#session === 'number') this.#pool.useNumbers();
       this.#startWaiters();
     } catch (error) {
       this.#nextProbeMs = this.#pool.clock.monotonicMs() + NOT_YET_MS;
@@ -96,13 +98,14 @@ export class WriteSlots {
   }
 
   /** A lack of sessions counts as a response, or the pool would take the endpoint for a failed one. */
-  readonly #requestSession: Send<number | 'unsupported'> = async (channel, options) => {
+  readonly #requestSession: Send<number | Unnumbered> = async (channel, options) => {
     try {
       return (await channel.unary(keyspb.Keys.methods.openSession, {}, options)).id;
     } catch (error) {
       if (!(error instanceof GrpcError) || !meansUnsupported(error)) throw error;
-      this.#nextProbeMs = this.#pool.clock.monotonicMs() + (error.code === 'failed-precondition' ? NOT_YET_MS : UNSUPPORTED_MS);
-      return 'unsupported';
+      const isNotYet = error.code === 'failed-precondition';
+      this.#nextProbeMs = this.#pool.clock.monotonicMs() + (isNotYet ? NOT_YET_MS : UNSUPPORTED_MS);
+      return isNotYet ? 'write' : 'etcd-write';
     }
   };
 }

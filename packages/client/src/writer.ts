@@ -2,7 +2,8 @@
 //
 // A write is sent with a number. If its response is lost, the client asks any member to resolve that number. It then either
 // rebuilds the response from the remembered outcome, or knows that the write can no longer be applied and sends it again
-// under a new number. Without such an answer, it never sends the write again.
+// under a new number. Without such an answer, it never sends the write again. Nor does it ask unless the number is known to
+// have reached the member, because the answer would be that the write was not applied.
 import { VarintReader } from '@distrokv/base';
 import {
   type Method,
@@ -17,6 +18,7 @@ import {
   withNumbers,
 } from '@distrokv/proto';
 import { ClientError } from './errors.ts';
+import { afterBarring, afterEffect } from './outcome.ts';
 import type { CallOptions, Pool } from './pool.ts';
 import { type Ticket, WriteSlots, notAppliedInTime } from './write-slots.ts';
 
@@ -36,14 +38,16 @@ export const TXN: WriteKind<pb.TxnRequest, pb.TxnResponse> = kindOf(pb.KV.method
 export const CHANGES: WriteKind<keyspb.WriteRequest, keyspb.WriteResponse> = kindOf(keyspb.Keys.methods.write, changesSummary);
 
 const SESSION_NOT_FOUND = 'etcdserver: write session not found';
-/** The response to the second copy of a request that a proxy has repeated. */
-const NUMBER_USED = 'etcdserver: write number already used';
+
+const MAX_UNEXPLAINED_LOSSES = 2;
 
 interface Write<Q, A> {
   readonly kind: WriteKind<Q, A>;
   readonly request: Q;
   readonly options: CallOptions;
   readonly deadlineMs: number;
+  /** How often the write has failed with the status `internal` or `unknown`, and was then barred. */
+  losses: number;
 }
 
 export class Writer {
@@ -59,7 +63,7 @@ export class Writer {
     const pool = this.#pool;
     if (options.isExactlyOnce !== true || !pool.canLoseResponses) return pool.call(kind.method, request, 'write', options);
     const deadlineMs = pool.clock.monotonicMs() + (options.timeoutMs ?? pool.requestTimeoutMs);
-    return this.#submit({ kind, request, options, deadlineMs }, options);
+    return this.#submit({ kind, request, options, deadlineMs, losses: 0 }, options);
   }
 
   #submit<Q, A>(write: Write<Q, A>, options: CallOptions): Promise<A> {
@@ -70,7 +74,7 @@ export class Writer {
 
   #send<Q, A>(write: Write<Q, A>, id: Ticket, options: CallOptions): Promise<A> {
     const { kind, request } = write;
-    if (id === 'unnumbered') return this.#pool.call(kind.method, request, 'write', options);
+    if (typeof id === 'string') return this.#pool.call(kind.method, request, id, options);
     const numbered = new NumberedWrite(id, request);
     const sent = this.#pool.send(
       (channel, call) => channel.unary(kind.numbered, numbered, call),
@@ -92,9 +96,12 @@ export class Writer {
     try {
       if (!(error instanceof ClientError)) throw error;
       if (error.message === SESSION_NOT_FOUND) this.#slots.forget(id);
-      else if (error.code === 'unknown-outcome' || error.message === NUMBER_USED) {
+      else if (error.maybeApplied && error.isResolvable && error.code !== 'cancelled') {
         const response = await this.#resolve(write, id, error);
         if (response !== undefined) return response;
+        // An error that the request itself provokes would come back until the timeout, and a shared store has none.
+        const mayBeProvoked = error.status === 'internal' || error.status === 'unknown';
+        if (error.code === 'refused' || (mayBeProvoked && ++write.losses > MAX_UNEXPLAINED_LOSSES)) throw afterBarring(error);
       } else throw error;
     } finally {
       this.#slots.release(id);
@@ -105,17 +112,13 @@ export class Writer {
 
   /** Returns the lost response, or undefined if the write has had no effect and never will. */
   async #resolve<Q, A>(write: Write<Q, A>, id: keyspb.WriteId, loss: ClientError): Promise<A | undefined> {
-    const message = `${loss.message}; the write may have been applied: read it back before you repeat it`;
-    const unknown = loss.code === 'unknown-outcome' ? loss : new ClientError('unknown-outcome', message, { cause: loss });
-    if (this.#isOverdue(write)) throw unknown;
+    if (this.#isOverdue(write)) throw loss;
     const resolving = this.#pool.call(keyspb.Keys.methods.resolveWrite, id, 'read', this.#remaining(write));
     const { applied, summary } = await resolving.catch((error: unknown) => {
-      if (!(error instanceof ClientError && error.code === 'cancelled')) throw unknown;
-      // The status tells the caller that the write had been sent.
-      throw new ClientError('cancelled', error.message, { status: 'cancelled', cause: unknown });
+      throw error instanceof ClientError && (error.code === 'cancelled' || error.code === 'closed') ? afterEffect(error) : loss;
     });
     if (!applied) return undefined;
-    if (summary.length === 0) throw unknown;
+    if (summary.length === 0) throw loss;
     const reader = new VarintReader(summary);
     return write.kind.summarizer.rebuild(write.request, pb.ResponseHeader.create({ revision: reader.varint() }), reader);
   }

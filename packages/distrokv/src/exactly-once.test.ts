@@ -43,7 +43,7 @@ test('a delayed request is sent again, and is rejected when it arrives after all
 });
 
 test('a request that a proxy repeats is applied once', async (t) => {
-  const { kv } = await setUp(t, (path, send) => (WRITES.test(path) ? send().then(send) : send()));
+  const { kv } = await setUp(t, (path, send) => (WRITES.test(path) ? send().then(() => send()) : send()));
   assert.deepEqual([await kv.increment('n'), await kv.get('n')], [1, '1']);
 });
 
@@ -81,4 +81,32 @@ test('writes beyond the slots of a session wait in order, and can be cancelled m
   await assert.rejects(last, { code: 'cancelled', maybeApplied: false });
   assert.ok((await Promise.all(writes)).every((revision, i) => revision === i + 2));
   assert.equal(await kv.get('b'), undefined);
+});
+
+test('a write is not sent again through a proxy that drops its number', async (t) => {
+  const { kv } = await setUp(t, (path, send) => losesResponses(path, () => send('number')));
+  await assert.rejects(kv.increment('n'), { code: 'unknown-outcome', maybeApplied: true });
+  assert.equal(await kv.get('n'), '1');
+});
+
+test('a released member shows that it has seen a number by calling the probe malformed', async (t) => {
+  const malformed = new GrpcError('internal', 'grpc: error unmarshalling request: the number of the write is malformed');
+  const { kv } = await setUp(t, (path, send) => (path === 'probe' ? Promise.reject(malformed) : losesResponses(path, send)));
+  assert.equal(await kv.increment('n'), 1);
+});
+
+test("a proxy's error is resolved like a lost response, and is not retried for ever", async (t) => {
+  let forwards = true;
+  const { kv } = await setUp(t, async (path, send) => {
+    if (!WRITES.test(path)) return send();
+    if (forwards) await send();
+    throw new GrpcError('internal', 'the stream was reset with INTERNAL_ERROR');
+  });
+  assert.equal(await kv.increment('n'), 1);
+  forwards = false;
+  await assert.rejects(kv.increment('n'), {
+    code: 'unreachable',
+    maybeApplied: false,
+    message: /INTERNAL_ERROR; the write was not applied/,
+  });
 });

@@ -31,8 +31,9 @@ export type StatusName = keyof typeof StatusCode;
  * - `tls`: any other TLS error, or a disconnect before the HTTP/2 handshake, which usually means that the server
  *   requires TLS or a different client certificate.
  * - `handshake-timeout`: the server accepted the connection but did not complete the HTTP/2 handshake in time.
+ * - `stopped`: a server in this process has failed, and will not run again.
  */
-export type ConnectionFailure = TlsFailure | 'tls' | 'handshake-timeout';
+export type ConnectionFailure = TlsFailure | 'tls' | 'handshake-timeout' | 'stopped';
 
 export interface GrpcErrorOptions extends CodedErrorOptions {
   readonly connectionFailure?: ConnectionFailure | undefined;

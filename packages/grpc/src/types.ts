@@ -425,6 +425,11 @@ export interface Channel {
    */
   readonly isReady: boolean;
   /**
+   * Changes whenever new calls stop using a connection, so that what a caller has learned about the server can expire. It
+   * is absent if the channel has no connections.
+   */
+  readonly generation?: number | undefined;
+  /**
    * Connects if necessary, and resolves once `isReady` is true.
    *
    * @throws GrpcError `unavailable`, with `neverSent` set, if no endpoint is reachable.
@@ -432,7 +437,8 @@ export interface Channel {
   ready(): Promise<void>;
   /**
    * Probes the server with a PING, typically after a call got no response. `isReady` is false until the server
-   * acknowledges it or a new connection is made. Calls made in the meantime are still sent.
+   * acknowledges it or a new connection is made. Calls made in the meantime are still sent. If the PING is
+   * overdue while a caller waits for `ready`, the channel makes a new connection.
    */
   doubt(): void;
   /** Closes the channel. Calls in flight fail with `cancelled`, and later calls with `unavailable`. */

@@ -4,7 +4,7 @@ import { quote } from '@distrokv/base';
 import type { ClientError } from '@distrokv/client';
 
 /**
- * Why a server rejected a call. It refines the codes `refused` and `too-large`. Later versions may add reasons.
+ * Why a call was rejected. It refines the codes `refused`, `too-large` and `unreachable`. Later versions may add reasons.
  *
  * - `no-leader`: the cluster is electing a leader, or has lost its quorum.
  * - `unavailable`: the member is stopping, or could not complete a read in time.
@@ -13,10 +13,11 @@ import type { ClientError } from '@distrokv/client';
  * - `quota-exceeded`: the write would take a key prefix over its own quota. The message names the prefix and the limit.
  * - `unauthenticated`: the credentials are missing, wrong or expired.
  * - `permission-denied`: the user has no access to a key.
- * - `corrupt`: the cluster has detected corruption, and serves no requests until an operator intervenes.
+ * - `corrupt`: the cluster has detected corruption, or a migration has fenced it. An operator must intervene.
  * - `unsupported`: the server does not implement the call.
  * - `request-size`, `operation-count`: the request exceeds the server's limit on bytes, or on operations in a
  *   transaction.
+ * - `stopped`: an embedded store has stopped after a fatal error. Close it, and open it again.
  */
 export type KvErrorReason =
   | 'no-leader'
@@ -29,7 +30,8 @@ export type KvErrorReason =
   | 'corrupt'
   | 'unsupported'
   | 'request-size'
-  | 'operation-count';
+  | 'operation-count'
+  | 'stopped';
 
 /** The first match wins. A message can combine those of several endpoints, so the patterns are not anchored. */
 const BY_MESSAGE: readonly (readonly [RegExp, KvErrorReason])[] = [
@@ -53,7 +55,8 @@ const BY_STATUS: Partial<Record<NonNullable<ClientError['status']>, KvErrorReaso
 /** A message lists at most this many keys. */
 const MAX_NAMED_KEYS = 3;
 
-export function reasonOf({ code, message, status }: ClientError): KvErrorReason | undefined {
+export function reasonOf({ code, message, status, reasons }: ClientError): KvErrorReason | undefined {
+  if (reasons.includes('stopped')) return 'stopped';
   if (code !== 'refused') return undefined;
   return BY_MESSAGE.find(([pattern]) => pattern.test(message))?.[1] ?? (status && BY_STATUS[status]);
 }
@@ -81,6 +84,8 @@ export function explain({ message, request }: ClientError, reason: KvErrorReason
       const named = `${keys.length > 1 ? 'one of ' : ''}${keys.slice(0, MAX_NAMED_KEYS).join(', ')}${more}`;
       return `${message} for ${named}: grant access to one of the user's roles`;
     }
+    case 'stopped':
+      return `${message}; the store does not restart by itself: close it, and open it again`;
     default:
       return message;
   }

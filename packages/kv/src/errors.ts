@@ -43,7 +43,7 @@ export interface KvErrorOptions extends CodedErrorOptions {
  * ```
  */
 export class KvError extends CodedError<KvErrorCode> {
-  /** For `refused` and `too-large`, the kind of rejection, if it is a known one. */
+  /** For `refused`, `too-large` and `unreachable`, the kind of failure, if it is a known one. */
   readonly reason: KvErrorReason | undefined;
   /**
    * True if the call had no effect and the same call may succeed later: the cluster was unreachable, without a leader or
@@ -71,7 +71,8 @@ export class KvError extends CodedError<KvErrorCode> {
     super(code, message, options);
     this.maybeApplied = options.maybeApplied ?? false;
     this.reason = options.reason;
-    this.retryable = !this.maybeApplied && (code === 'unreachable' || code === 'no-answer' || code === 'busy' || isTemporary(this.reason));
+    const passes = this.reason ? isTemporary(this.reason) : code === 'unreachable' || code === 'no-answer' || code === 'busy';
+    this.retryable = passes && !this.maybeApplied;
     this.key = options.key;
     this.revision = options.revision;
   }
@@ -81,20 +82,29 @@ export class KvError extends CodedError<KvErrorCode> {
 const TOO_LARGE = /too large|larger than max|too many operations/;
 const COMPACTED = /revision has been compacted/;
 
-/**
- * Converts a ClientError to a KvError, and returns any other error unchanged. With `isWrite`, a call that was cancelled
- * after it was sent is marked `maybeApplied`.
- */
-export function asKvError(error: unknown, { isWrite = false }: { readonly isWrite?: boolean } = {}): unknown {
+/** Converts a ClientError to a KvError with the same outcome, and returns any other error unchanged. */
+export function asKvError(error: unknown): unknown {
   if (!(error instanceof ClientError)) return error;
-  const { code, compactRevision: revision } = error;
+  const { code, maybeApplied, compactRevision: revision } = error;
   const reason = reasonOf(error);
   const message = explain(error, reason);
-  if (isTooLarge(error)) return new KvError('too-large', `the request exceeds the server's limit: ${message}`, { cause: error, reason });
-  if (code === 'refused' && reason === undefined && COMPACTED.test(message)) return new KvError('compacted', message, { cause: error });
-  const maybeApplied = code === 'unknown-outcome' || (isWrite && code === 'cancelled' && wasSent(error));
-  const key = reason === 'permission-denied' ? soleKeyOf(error) : undefined;
-  return new KvError(code, message, { cause: error, reason, maybeApplied, key, revision });
+  const options = { cause: error, reason, maybeApplied };
+  if (isTooLarge(error)) return new KvError('too-large', `the request exceeds the server's limit: ${message}`, options);
+  if (code === 'refused' && reason === undefined && COMPACTED.test(message)) return new KvError('compacted', message, options);
+  return new KvError(code, message, { ...options, key: reason === 'permission-denied' ? soleKeyOf(error) : undefined, revision });
+}
+
+/** A `catch` handler for a later step of a call whose earlier steps have had an effect, which its error must not deny. */
+export function throwAfterEffect(error: unknown): never {
+  if (!(error instanceof KvError) || error.maybeApplied) throw error;
+  const { code, message, reason, key, revision } = error;
+  throw new KvError(code, `${message}; an earlier step of the call has taken effect`, {
+    cause: error,
+    reason,
+    key,
+    revision,
+    maybeApplied: true,
+  });
 }
 
 function soleKeyOf({ request }: ClientError): Uint8Array | undefined {
@@ -109,10 +119,4 @@ export function isTooLarge(error: ClientError): boolean {
 /** Whether the server rejected a write because the lease that it names has expired or was revoked. */
 export function isLeaseGone(error: unknown): boolean {
   return error instanceof KvError && error.code === 'refused' && /requested lease not found/.test(error.message);
-}
-
-/** A call that ended before it reached a member either has no status or has a cause marked `neverSent`. */
-function wasSent({ status, cause }: ClientError): boolean {
-  const neverSent = typeof cause === 'object' && cause !== null && 'neverSent' in cause && cause.neverSent === true;
-  return status !== undefined && !neverSent;
 }

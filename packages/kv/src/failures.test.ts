@@ -23,11 +23,10 @@ const pair = (key: string, value: string, modRevision: number): mvccpb.KeyValue 
   mvccpb.KeyValue.create({ key: utf8(key), value: utf8(value), modRevision });
 
 test('a failed write reports whether it may have been applied, and is never retried', async () => {
-  const sent = { status: 'cancelled' } as const;
   const cases: readonly (readonly [ClientError, boolean])[] = [
     [new ClientError('unknown-outcome', 'no answer', { status: 'deadline-exceeded' }), true],
-    [new ClientError('cancelled', 'cancelled', sent), true],
-    [new ClientError('cancelled', 'cancelled', { ...sent, cause: Object.assign(new Error(), { neverSent: true }) }), false],
+    [new ClientError('cancelled', 'cancelled', { maybeApplied: true }), true],
+    [new ClientError('closed', 'closed', { maybeApplied: true }), true],
     [new ClientError('cancelled', 'cancelled before a member was found'), false],
     [new ClientError('unreachable', 'nobody there'), false],
   ];

@@ -157,7 +157,7 @@ export class Session {
       if (signal === undefined) return await request(isWrite ? EXACTLY_ONCE : NO_SIGNAL);
       return await request({ signal: allowManyListeners(signal), isExactlyOnce: isWrite });
     } catch (error) {
-      throw asKvError(error, { isWrite });
+      throw asKvError(error);
     } finally {
       stay?.end();
     }

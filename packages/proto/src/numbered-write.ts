@@ -3,6 +3,7 @@
 import { VarintReader, varintLength, writeVarint } from '@distrokv/base';
 import { ProtoError } from './errors.ts';
 import type { WriteId } from './generated/keys.ts';
+import type { TxnRequest } from './generated/rpc.ts';
 import type { MessageType, Method } from './message.ts';
 
 /** The number of writes that a session can have in flight. */
@@ -19,6 +20,15 @@ export class NumberedWrite<Request = unknown> {
     this.request = request;
   }
 }
+
+/**
+ * An empty transaction whose field 2047 is empty. A member that gets the field answers that the transaction has failed,
+ * which it otherwise never does.
+ */
+export const NUMBER_PROBE: NumberedWrite<TxnRequest> = new NumberedWrite(
+  { session: 0, slot: 0, sequence: 0 },
+  { compare: [], success: [], failure: [] },
+);
 
 export function writeIdLength({ session, slot, sequence }: WriteId): number {
   return varintLength(session) + varintLength(slot) + varintLength(sequence);
@@ -37,6 +47,8 @@ export function decodeWriteId(reader: VarintReader): WriteId {
 export function acceptingNumbers<Q>(decode: MessageType<Q>['decode']): MessageType<Q | NumberedWrite<Q>>['decode'] {
   return (bytes, ownsBytes) => {
     if (bytes[0] !== TAG_LOW || bytes[1] !== TAG_HIGH) return decode(bytes, ownsBytes);
+    if (bytes[2] === 0 && bytes.length === HEAD_BYTES)
+      return new NumberedWrite(NUMBER_PROBE.id, decode(bytes.subarray(HEAD_BYTES), ownsBytes));
     const reader = new VarintReader(bytes, HEAD_BYTES);
     const id = decodeWriteId(reader);
     if (!reader.ok || reader.at - HEAD_BYTES !== bytes[2]) throw new ProtoError('malformed', 'the number of the write is malformed');
@@ -53,12 +65,12 @@ export function withNumbers<Q, A>(method: Method<Q, A, 'unary'>): Method<Q | Num
     decode: acceptingNumbers((bytes, ownsBytes) => plain.decode(bytes, ownsBytes)),
     encode(write, headroom = 0, allocate, rest) {
       if (!(write instanceof NumberedWrite)) return plain.encode(write, headroom, allocate, rest);
-      const length = writeIdLength(write.id);
+      const length = write.id === NUMBER_PROBE.id ? 0 : writeIdLength(write.id);
       const bytes = plain.encode(write.request, headroom + HEAD_BYTES + length, allocate, rest);
       bytes[headroom] = TAG_LOW;
       bytes[headroom + 1] = TAG_HIGH;
       bytes[headroom + 2] = length;
-      encodeWriteId(bytes, headroom + HEAD_BYTES, write.id);
+      if (length > 0) encodeWriteId(bytes, headroom + HEAD_BYTES, write.id);
       return bytes;
     },
   };

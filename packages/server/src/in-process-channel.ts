@@ -73,6 +73,8 @@ export class OwnChannel implements Channel {
   }
 
   #stoppedError(): GrpcError {
-    return new GrpcError('unavailable', this.#failureReason() ?? 'the member is not running', { neverSent: true });
+    const failure = this.#failureReason();
+    if (failure === undefined) return new GrpcError('unavailable', 'the member is not running', { neverSent: true });
+    return new GrpcError('unavailable', failure, { neverSent: true, connectionFailure: 'stopped' });
   }
 }

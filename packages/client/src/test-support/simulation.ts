@@ -8,6 +8,7 @@ const REFUSED_STREAM = 7;
 export class Simulation {
   readonly time: SimulatedTime = new SimulatedTime();
   readonly #network: MemoryNetwork;
+  readonly #sockets: Socket[] = [];
   readonly #hosts = new Map<string, MemoryEnv>();
 
   /** The hosts that clients have dialed, in order. */
@@ -28,7 +29,12 @@ export class Simulation {
 
   connect(endpoints: readonly string[], options: Partial<ClientOptions> = {}): Client {
     const env = this.env('client');
-    const connect: Network['connect'] = (to) => (this.dialed.push(to.host), env.net.connect(to));
+    const connect: Network['connect'] = async (to) => {
+      this.dialed.push(to.host);
+      const socket = await env.net.connect(to);
+      this.#sockets.push(socket);
+      return socket;
+    };
     return createClient({ endpoints, env: { ...env, net: { ...env.net, connect } }, ...options });
   }
 
@@ -79,6 +85,11 @@ export class Simulation {
   freeze(host: string): void {
     this.#network.cut('client', host);
     this.#network.cut(host, 'client');
+  }
+
+  /** Drops what clients write to their current connections, as a NAT gateway that has forgotten them does. */
+  silenceConnections(): void {
+    for (const socket of this.#sockets.splice(0)) socket.write = () => true;
   }
 
   thaw(host: string): void {

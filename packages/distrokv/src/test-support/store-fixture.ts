@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import { type Client, createClient, etcdserverpb as pb } from '@distrokv/client';
 import { type KvError, type Store, storeOn } from '@distrokv/kv';
+import { NUMBER_PROBE, NumberedWrite } from '@distrokv/proto';
 import { OwnChannel } from '@distrokv/server';
 import { clientEnv, createTestEnvironment, startMember } from '../testing/memory-member.ts';
 
@@ -24,13 +25,17 @@ export interface Fixture {
   readonly reconnect: () => void;
 }
 
-/** Stands between the store and the member in each unary call. */
-export type Interceptor = (path: string, send: () => Promise<unknown>) => Promise<unknown>;
+/** Stands between the store and the member in each unary call. The probe for numbers has the path `probe`. */
+export type Interceptor = (path: string, send: (drops?: 'number') => Promise<unknown>) => Promise<unknown>;
 
 function intercepted(channel: OwnChannel, intercept: Interceptor | undefined): OwnChannel {
   if (intercept === undefined) return channel;
   const send = channel.unary.bind(channel);
-  return Object.assign(channel, { unary: (...call: Parameters<typeof send>) => intercept(call[0].path, () => send(...call)) });
+  const unary = (...[method, request, options]: Parameters<typeof send>): Promise<unknown> =>
+    intercept(request === NUMBER_PROBE ? 'probe' : method.path, (drops) =>
+      send(method, drops === 'number' && request instanceof NumberedWrite ? request.request : request, options),
+    );
+  return Object.assign(channel, { unary });
 }
 
 export async function setUp(t: TestContext, interceptor?: Interceptor): Promise<Fixture> {

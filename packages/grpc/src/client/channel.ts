@@ -74,6 +74,7 @@ class ClientChannel extends BaseChannel implements ConnectionEvents, TransportHo
   readonly deadlines: Deadlines;
   readonly maxReceiveBytes: number;
   readonly env: Env;
+  generation = 0;
   readonly #options: ChannelOptions;
   readonly #endpoints: readonly Endpoint[];
   readonly buffers: BufferPool = new BufferPool();
@@ -259,6 +260,7 @@ class ClientChannel extends BaseChannel implements ConnectionEvents, TransportHo
     if (this.#state === 'closed') return;
     if (connection === this.#current) {
       this.#current = undefined;
+      this.generation++;
       this.#state = 'idle';
       // Move on to the next endpoint, which may be up while this one restarts.
       this.#nextEndpoint++;
@@ -310,6 +312,7 @@ class ClientChannel extends BaseChannel implements ConnectionEvents, TransportHo
   #tick(nowMs: number, afterStall: boolean): void {
     this.buffers.tick();
     for (const connection of [...this.#connections]) connection.tick(nowMs, afterStall);
+    if (this.#readyWaiters.length > 0 && !afterStall) this.#current?.retireIfSilent(nowMs);
   }
 
   #stopTicking(): void {

@@ -40,6 +40,9 @@ export interface ConnectionEvents {
   onSocketClosed(connection: ClientConnection): void;
 }
 
+/** This is far more than a round trip, and leaves a waiting call most of its timeout. */
+const PING_OVERDUE_MS = 500;
+
 /**
  * etcd and other gRPC servers disconnect a client that pings more often than this, unless they have sent headers or
  * data since the last ping (gRFC A8).
@@ -117,6 +120,13 @@ export class ClientConnection implements ConnectionHandler<Call> {
   tick(nowMs: number, afterStall: boolean): void {
     if (this.#probing && ++this.#probeTicks > PING_TIMEOUT_TICKS) this.destroy('the server did not acknowledge a PING');
     else this.#transport.tick(nowMs, afterStall);
+  }
+
+  /** Makes way for a new connection if the PING of `probe` is overdue. The calls in flight may still get their responses. */
+  retireIfSilent(nowMs: number): void {
+    if (!this.#probing || nowMs - this.#lastPingMs < PING_OVERDUE_MS) return;
+    this.#events.onRetired(this, { message: 'the server did not acknowledge a PING' });
+    this.#connection.shutdown();
   }
 
   destroy(reason: string): void {

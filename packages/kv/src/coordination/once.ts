@@ -7,7 +7,7 @@ import { utf8 } from '@distrokv/base';
 import { ClientError } from '@distrokv/client';
 import { CancelScope } from '../cancel-scope.ts';
 import { toMs } from '../duration.ts';
-import { KvError, asKvError } from '../errors.ts';
+import { KvError, asKvError, throwAfterEffect } from '../errors.ts';
 import { checkOptions } from '../options.ts';
 import type { Call, Claim } from '../call.ts';
 import type { Store } from '../store.ts';
@@ -47,7 +47,7 @@ export async function once(
     }
     if (!isSettled)
       throw new KvError('cancelled', 'the call was cancelled after its job had run', { cause: signal?.reason, maybeApplied: true });
-    await marking;
+    await marking.catch(throwAfterEffect);
     return true;
   });
 }

@@ -1,19 +1,34 @@
 // Applies the client's retry policy to the idempotent requests of waits and background work, which have no deadline.
 import { messageOf } from '@distrokv/base';
-import { classifyFailure, retry } from '@distrokv/client';
+import { classifyFailure, isTemporaryFailure, retry } from '@distrokv/client';
 import { asKvError } from '../errors.ts';
 import type { Session } from '../session.ts';
 
 /**
- * Retries `attempt` through outages and rate limits and, with a warning, while a quota or the store is full. Rejects with
- * a KvError after any other failure, and with the reason of `signal` once that aborts. After `stopping` aborts, retries
+ * Retries `attempt` through outages and rate limits and, with a warning, while a limit is reached or the store is
+ * fenced. Rejects with a KvError after any other failure, and with the reason of `signal` once that aborts. After `stopping` aborts, retries
  * last for the shutdown grace period.
  */
-export async function retryTransient<A>(
+export function retryTransient<A>(
   session: Session,
   signal: AbortSignal,
   attempt: () => Promise<A>,
   stopping: AbortSignal = session.closing,
+): Promise<A> {
+  return retryWhile(isTransient, session, signal, attempt, stopping);
+}
+
+/** Like `retryTransient`, for a caller who is told of a limit or a fence instead. */
+export function retryTemporary<A>(session: Session, signal: AbortSignal, attempt: () => Promise<A>): Promise<A> {
+  return retryWhile(isTemporaryFailure, session, signal, attempt, session.closing);
+}
+
+async function retryWhile<A>(
+  shouldRetry: (error: unknown) => boolean,
+  session: Session,
+  signal: AbortSignal,
+  attempt: () => Promise<A>,
+  stopping: AbortSignal,
 ): Promise<A> {
   const startedMs = session.env.clock.monotonicMs();
   const onRetry = (error: unknown): void => {
@@ -21,10 +36,10 @@ export async function retryTransient<A>(
     if (classifyFailure(error) === 'exhausted') warnOfNoRoom(session, error);
   };
   try {
-    return await session.keepProcessAlive(() => retry(session.env, attempt, { signal, shouldRetry: isTransient, onRetry }));
+    return await session.keepProcessAlive(() => retry(session.env, attempt, { signal, shouldRetry, onRetry }));
   } catch (error) {
     const isAborted = signal.aborted && error instanceof Error && error.cause === signal.reason;
-    throw isAborted ? asKvError(signal.reason) : asKvError(error, { isWrite: true });
+    throw isAborted ? asKvError(signal.reason) : asKvError(error);
   }
 }
 
@@ -40,5 +55,7 @@ function warnOfNoRoom(session: Session, error: unknown): void {
   const nowMs = session.env.clock.monotonicMs();
   if (nowMs - (lastWarningMs.get(session) ?? -Infinity) < WARNING_INTERVAL_MS) return;
   lastWarningMs.set(session, nowMs);
-  session.env.warn?.(`a queue worker, semaphore or once is waiting until keys are deleted or the quota is raised: ${messageOf(error)}`);
+  session.env.warn?.(
+    `a queue worker, a wait for a job or once keeps retrying until there is room, the limit is raised or the alarm is cleared: ${messageOf(error)}`,
+  );
 }

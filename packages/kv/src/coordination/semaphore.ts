@@ -7,14 +7,14 @@
 // Each slot behaves like a lock: its holders get increasing fencing tokens, so an external system can reject stale
 // holders slot by slot.
 import { fromUtf8, utf8 } from '@distrokv/base';
-import { ClientError, type Lease } from '@distrokv/client';
-import { KvError, asKvError, isLeaseGone } from '../errors.ts';
+import type { Lease } from '@distrokv/client';
+import { KvError, isLeaseGone } from '../errors.ts';
 import type { LockOptions, Slot } from '../store.ts';
 import type { Session } from '../session.ts';
 import { createLockHandle, type Ownership } from './lock-handle.ts';
 import { CancelScope } from '../cancel-scope.ts';
 import { type AcquireOptions, acquireWithTimeout } from './acquire.ts';
-import { retryTransient } from './retry.ts';
+import { retryTemporary } from './retry.ts';
 import { waitForChange, firstKeyValue, get, isAbsent, put, remove } from './txn-builders.ts';
 
 export async function semaphore(session: Session, name: string, size: number, options: LockOptions = {}): Promise<Slot> {
@@ -50,12 +50,13 @@ type Taken = Pick<Ownership, 'key' | 'revision'> & { readonly slot: number };
 
 async function acquire(slots: Slots, acquireOptions: AcquireOptions): Promise<Taken & Ownership> {
   const { session } = slots;
-  const { free } = await readSlots(slots, acquireOptions.signal);
-  const mustWait = free.length === 0 || (await hasWaiters(slots, free.length, acquireOptions.signal));
+  const { ttl, signal } = acquireOptions;
+  const { free } = await readSlots(slots, signal);
+  const mustWait = free.length === 0 || (await hasWaiters(slots, free.length, signal));
   if (mustWait) acquireOptions.onWait();
-  const lease = await grant(session, acquireOptions);
+  const lease = await retryTemporary(session, signal, () => session.client.lease(ttl === undefined ? {} : { ttl }));
   try {
-    using scope = new CancelScope(session.env.timers, acquireOptions.signal, lease.signal);
+    using scope = new CancelScope(session.env.timers, signal, lease.signal);
     const contender = { lease, signal: scope.signal };
     const taken =
       (mustWait ? undefined : (await takeFree(slots, contender)).taken) ?? (await takeAfterWaiting(slots, contender, acquireOptions));
@@ -69,15 +70,6 @@ async function acquire(slots: Slots, acquireOptions: AcquireOptions): Promise<Ta
     if (!isLeaseGone(failure)) throw failure;
     throw new KvError('lost', `the semaphore ${slots.name}: the lease ended before a slot was taken; try again`, { cause: failure });
   }
-}
-
-/** Grants the slot's lease. As with a lock, it waits out a leader election but fails if the store is full. */
-function grant(session: Session, { ttl, signal }: AcquireOptions): Promise<Lease> {
-  return retryTransient(session, signal, () =>
-    session.client.lease(ttl === undefined ? {} : { ttl }).catch((error: unknown) => {
-      throw error instanceof ClientError && error.status === 'resource-exhausted' ? asKvError(error) : error;
-    }),
-  );
 }
 
 /** Aborts when the lease is lost or the slot's key is deleted. */
@@ -126,13 +118,13 @@ async function tryToTake({ session, name }: Slots, slot: number, { lease, signal
   const success = [put(key, utf8(''), lease.id), ...(queueKey ? [remove(queueKey)] : []), get(key)];
   const request = { compare: [isAbsent(key)], success, failure: [get(key)] };
   // This is safe to retry: the lease is unique to the caller, so a repeat recognizes its own key.
-  const { responses } = await retryTransient(session, signal, () => session.client.txn(request, { signal }));
+  const { responses } = await retryTemporary(session, signal, () => session.client.txn(request, { signal }));
   const slotKv = firstKeyValue(responses.at(-1));
   return slotKv?.lease === lease.id ? { slot, key, revision: slotKv.createRevision } : undefined;
 }
 
 async function readSlots({ session, name, size }: Slots, signal: AbortSignal): Promise<{ free: number[]; revision: number }> {
-  const { kvs, header } = await retryTransient(session, signal, () =>
+  const { kvs, header } = await retryTemporary(session, signal, () =>
     session.client.get(`${name}/slot/`, { prefix: true, keysOnly: true, signal }),
   );
   const keys = new Set(kvs.map(({ key }) => fromUtf8(key)));
@@ -141,7 +133,7 @@ async function readSlots({ session, name, size }: Slots, signal: AbortSignal): P
 }
 
 async function hasWaiters({ session, name }: Slots, atLeast: number, signal: AbortSignal): Promise<boolean> {
-  const { kvs } = await retryTransient(session, signal, () =>
+  const { kvs } = await retryTemporary(session, signal, () =>
     session.client.get(`${name}/line/`, { prefix: true, keysOnly: true, limit: atLeast, signal }),
   );
   return kvs.length >= atLeast;

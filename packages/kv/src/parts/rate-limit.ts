@@ -7,6 +7,7 @@ import type { Call } from '../call.ts';
 import { isCreatedAt, remove } from '../coordination/txn-builders.ts';
 import { addToCounter } from '../counter.ts';
 import type { Duration } from '../duration.ts';
+import { throwAfterEffect } from '../errors.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
 import type { Session } from '../session.ts';
 import { incrementKey } from '../spaces/increment.ts';
@@ -81,10 +82,9 @@ export async function rateLimit(root: Namespace<string, string>, name: string, o
     const { value: used, remainingMs } = await incrementKey(session, { key, by: cost, expiry }, call);
     // The increment went to a window that has ended.
     if (used > limit && remainingMs === DUE_MS && !readsFirst) continue;
-    return report(used <= limit, {
-      used,
-      remainingMs: remainingMs ?? ((await readWindow(session, key, expiry, call)).remainingMs || DUE_MS),
-    });
+    if (remainingMs !== undefined) return report(used <= limit, { used, remainingMs });
+    const counted = await readWindow(session, key, expiry, call).catch(throwAfterEffect);
+    return report(used <= limit, { used, remainingMs: counted.remainingMs || DUE_MS });
   }
 }
 

@@ -1,7 +1,7 @@
 // A gRPC `Channel` that connects the real client library to a simulated member. It records every call for the full API
 // checker. Some calls are delayed, so that they reach the member after their caller has timed out or lost its lock.
 import { type CallOptions, type Channel, type ClientStream, GrpcError } from '@distrokv/grpc';
-import { type Method, NumberedWrite, etcdserverpb as pb } from '@distrokv/proto';
+import { type Method, NUMBER_PROBE, NumberedWrite, etcdserverpb as pb } from '@distrokv/proto';
 import { type InvokeOptions, UNARY_METHODS, invoke } from '../api/invoke.ts';
 import { type Call, type Response, describeCall, describeReply } from '../api/calls.ts';
 import { CLIENT_LATENCY_MS } from '../world/direct-channel.ts';
@@ -32,7 +32,7 @@ export class MemberChannel implements Channel {
   }
 
   async unary<Q, A>(method: Method<Q, A, 'unary'>, request: Q, options: CallOptions = {}): Promise<A> {
-    const kind = KINDS.get(method.path);
+    const kind = request === NUMBER_PROBE ? undefined : KINDS.get(method.path);
     if (kind === undefined) {
       // The model does not know this call, which may be a login.
       const response = this.#send((channel) => channel.unary(method, request, options));

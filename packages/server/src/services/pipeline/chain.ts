@@ -11,7 +11,7 @@
 import { defined } from '@distrokv/base';
 import { EncodedMessage, GrpcError, type Handlers, type ServerCall } from '@distrokv/grpc';
 import { ApiError, StaleCallerError, isBorrowed, owned } from '@distrokv/mvcc';
-import { type Method, NumberedWrite, type Service, acceptingNumbers, etcdserverpb as pb, type keyspb } from '@distrokv/proto';
+import { type Method, NUMBER_PROBE, NumberedWrite, type Service, acceptingNumbers, etcdserverpb as pb, type keyspb } from '@distrokv/proto';
 import { failureOf } from '../../audit/outcome.ts';
 import type { Credentials } from '../../auth/authenticator.ts';
 import type { Principal } from '../../auth/principal.ts';
@@ -72,7 +72,10 @@ export class Chain {
       const endpoint = endpointOf(this.#context, method, handlers[name], false);
       const serve = this.#audited(endpoint, (request, call) => this.#attempt(endpoint, request, call, endpoint.cost, true));
       if (policies.get(method.path)?.isNumbered === true)
-        return [name, numbered(serve, endpoint.borrow ?? ((bytes, owns) => method.request.decode(bytes, owns)))];
+        return [
+          name,
+          numbered(serve, endpoint.borrow ?? ((bytes, owns) => method.request.decode(bytes, owns)), method === pb.KV.methods.txn),
+        ];
       return [name, takesStream(method) ? (call: ServerCall) => serve(call, call) : Object.assign(serve, { read: endpoint.borrow })];
     });
     return Object.fromEntries(served) as Required<Handlers<S>>;
@@ -186,10 +189,14 @@ export class Chain {
   }
 }
 
-/** Moves the number of a write from the request to the call, where the proposer finds it. The links see a plain request. */
-function numbered(serve: Call<unknown, unknown>, decode: NonNullable<Endpoint['borrow']>): Call<unknown, unknown> {
+/**
+ * Moves the number of a write from the request to the call, where the proposer finds it. The links see a plain request.
+ * Like a PING, the probe for numbers concerns only the connection, and passes no link.
+ */
+function numbered(serve: Call<unknown, unknown>, decode: NonNullable<Endpoint['borrow']>, answersProbe: boolean): Call<unknown, unknown> {
   const handler = (request: unknown, call: ServerCall & { writeId?: keyspb.WriteId }): Promise<unknown> => {
     if (!(request instanceof NumberedWrite)) return serve(request, call);
+    if (request.id === NUMBER_PROBE.id && answersProbe) return Promise.resolve(pb.TxnResponse.create({ succeeded: false }));
     call.writeId = request.id;
     return serve(request.request, call);
   };
