@@ -358,7 +358,8 @@ export function createClient(options: ClientOptions): Client {
   const writer = new Writer(pool);
   const monitor = new KeyMonitor(pool);
   const [kv, lease, cluster, maintenance] = [pb.KV.methods, pb.Lease.methods, pb.Cluster.methods, pb.Maintenance.methods];
-  const close = async (): Promise<void> => pool.close();
+  let closing: Promise<void> | undefined;
+  const close = (): Promise<void> => (closing ??= writer.close());
   return {
     endpoints: pool.endpoints,
     put(key, value, options = {}) {

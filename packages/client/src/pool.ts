@@ -170,6 +170,7 @@ const CONNECT_TIMEOUT_FRACTION = 0.9;
  * only one.
  */
 const MAX_WARM_CONNECTIONS = 3;
+const FAREWELL_TIMEOUT_MS = 250;
 const FIRST_PRECONNECT_MS = 1000;
 const PRECONNECT_INTERVAL_MS = 10_000;
 
@@ -431,6 +432,27 @@ export class Pool implements Dispatcher, Disposable {
     this.#closed.abort();
     this.hedgeTimer.close();
     for (const { channel } of this.#routes.values()) channel.close();
+  }
+
+  /**
+   * Like `close`, but first makes one attempt at a last request, if the current connection is up and has no call in flight.
+   * It never rejects.
+   */
+  async closeAfter(farewell: Send<unknown> | undefined): Promise<void> {
+    const route = this.#current;
+    if (farewell === undefined || !route.isIdle || !route.channel.isReady) return this.close();
+    this.#closed.abort();
+    for (const stream of route.streams) stream.cancel();
+    for (const other of this.#routes.values()) if (other !== route) other.channel.close();
+    this.#env.stay?.begin();
+    try {
+      await farewell(route.channel, { timeoutMs: FAREWELL_TIMEOUT_MS, metadata: (await this.tokenSource?.metadata()) ?? {} });
+    } catch {
+      // Whatever the request would have freed also expires.
+    } finally {
+      this.#env.stay?.end();
+      this.close();
+    }
   }
 
   [Symbol.dispose](): void {

@@ -101,6 +101,10 @@ export class Route {
     return false;
   }
 
+  get isIdle(): boolean {
+    return this.#inFlight === 0;
+  }
+
   get cooldownUntilMs(): number {
     return this.#cooldownUntilMs;
   }

@@ -73,6 +73,12 @@ export class WriteSlots {
     if (this.#session === session) this.#session = 'none';
   }
 
+  /** Returns the request that gives the session back, if there is one. */
+  farewell(): Send<unknown> | undefined {
+    const id = this.#session;
+    return typeof id === 'number' ? (channel, options) => channel.unary(keyspb.Keys.methods.closeSession, { id }, options) : undefined;
+  }
+
   #startWaiters(): void {
     for (const waiter of this.#waiters) {
       const ticket = this.take();

@@ -66,6 +66,11 @@ export class Writer {
     return this.#submit({ kind, request, options, deadlineMs, losses: 0 }, options);
   }
 
+  /** Closes the pool, and with it the write session. */
+  close(): Promise<void> {
+    return this.#pool.closeAfter(this.#slots.farewell());
+  }
+
   #submit<Q, A>(write: Write<Q, A>, options: CallOptions): Promise<A> {
     const ticket = this.#slots.take();
     if (ticket !== undefined) return this.#send(write, ticket, options);

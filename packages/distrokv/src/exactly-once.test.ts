@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { GrpcError } from '@distrokv/grpc';
 import { text } from '@distrokv/kv';
+import { keyspb } from '@distrokv/proto';
 import { type Interceptor, setUp } from './test-support/store-fixture.ts';
 
 const WRITES = /\/(Put|DeleteRange|Txn|Write)$/;
@@ -110,3 +111,19 @@ test("a proxy's error is resolved like a lost response, and is not retried for e
     message: /INTERNAL_ERROR; the write was not applied/,
   });
 });
+
+for (const [others, outcome] of [
+  [0, 'kept'],
+  [4100, 'not-found'],
+] as const)
+  // prettier-ignore
+  test(`beside ${others} other sessions, that of a client which has closed is ${outcome}`, async (t) => {
+    const { openSession, resolveWrite } = keyspb.Keys.methods;
+    let opened: unknown;
+    const { kv, channel } = await setUp(t, async (path, send) => (path === openSession.path ? (opened = await send()) : send()));
+    await Promise.all(Array.from({ length: others }, () => channel.unary(openSession, {})));
+    await kv.set('a', '');
+    await kv.close();
+    const resolving = channel.unary(resolveWrite, { session: (opened as keyspb.WriteSession).id, slot: 0, sequence: 1 });
+    assert.equal(await resolving.then(() => 'kept', ({ code }: GrpcError) => code), outcome);
+  });

@@ -17,6 +17,7 @@ export const LEVELS: readonly string[] = [
   'SSTables with separate and compressed values; counters and exact expiry; quotas and rate limits',
   'touching keys while the store is out of space; raising the revision; the digest of all replicated state; write sessions',
   'limits on the leases, watches and write rate of a user',
+  'closing a write session',
 ];
 
 /**
@@ -41,6 +42,7 @@ export const LEVEL = {
   raisedRevision: 5,
   sessions: 5,
   userLimits: 6,
+  closedSessions: 7,
 } as const;
 
 const LEVEL_KEY = utf8('level');

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import { type Client, createClient, etcdserverpb as pb } from '@distrokv/client';
+import type { Channel } from '@distrokv/grpc';
 import { type KvError, type Store, storeOn } from '@distrokv/kv';
 import { NUMBER_PROBE, NumberedWrite } from '@distrokv/proto';
 import { OwnChannel } from '@distrokv/server';
@@ -13,6 +14,8 @@ export interface Fixture {
   readonly client: Client;
   /** The third party. */
   readonly admin: Client;
+  /** Calls the member directly. */
+  readonly channel: Channel;
   readonly warnings: readonly string[];
   readonly advance: (ms: number) => Promise<void>;
   /** Returns the simulated time in Unix milliseconds. */
@@ -66,6 +69,7 @@ export async function setUp(t: TestContext, interceptor?: Interceptor): Promise<
     kv,
     client,
     admin,
+    channel: server.connect('memory'),
     warnings,
     advance,
     now: () => testEnv.time.now(),

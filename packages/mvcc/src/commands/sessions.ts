@@ -22,9 +22,17 @@ const SHARED: Omit<CommandDefinition<unknown, unknown>, 'tag' | 'codec' | 'apply
 export const sessionCommands: {
   readonly 'open-session': CommandDefinition<keyspb.WriteSession, undefined>;
   readonly 'resolve-write': CommandDefinition<keyspb.WriteId, keyspb.WriteOutcome>;
+  readonly 'close-session': CommandDefinition<keyspb.WriteSession, undefined>;
 } = {
   'open-session': { ...SHARED, tag: 23, codec: keyspb.WriteSession, apply: ({ sessions }, { id }) => sessions.open(id) },
   'resolve-write': { ...SHARED, tag: 24, codec: keyspb.WriteId, apply: ({ sessions }, id) => sessions.resolve(id) },
+  'close-session': {
+    ...SHARED,
+    level: LEVEL.closedSessions,
+    tag: 25,
+    codec: keyspb.WriteSession,
+    apply: ({ sessions }, { id }) => sessions.close(id),
+  },
 };
 
 /** Runs `apply` if the session admits the write. One that changes nothing leaves no outcome, as it is safe to repeat. */

@@ -75,3 +75,13 @@ test('the least recently used sessions make room for new ones, and an idle one e
   assert.ok(size <= 16_384);
   assert.equal((await restart(2 ** 24)).sessions.size, size - 1);
 });
+
+test('only its user can close a session, which frees its space and its records', async () => {
+  const { store, restart } = await setUp();
+  const close: Unguarded = { kind: 'close-session', request: { id: 1 } };
+  store.apply(WRITE);
+  assert.throws(() => store.apply({ kind: 'guarded', by: { name: 'ada', revision: 1 }, request: close }), { code: 'session-not-found' });
+  store.apply(close);
+  assert.throws(() => store.apply(RESOLVE), { code: 'session-not-found' });
+  assert.equal((await restart(1)).sessions.size, 0);
+});

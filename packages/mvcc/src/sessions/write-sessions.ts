@@ -59,12 +59,22 @@ export class WriteSessions {
     return this.#byId.size;
   }
 
+  /** Whether sessions take so much of their space that closed ones must give theirs back. */
+  get isCrowded(): boolean {
+    return this.#bytes > MAX_TOTAL_BYTES / 4;
+  }
+
   open(id: number): undefined {
     if (id <= 0 || this.#byId.has(id)) throw new ApiError('write-number-used');
     const session = createSession(this.#spaces, id, this.user, this.#state.appliedIndex);
     this.#byId.set(id, session);
     this.#count(session);
     this.#evict();
+  }
+
+  /** Throws `ApiError` if the user has no such session. */
+  close(id: number): undefined {
+    this.#remove(this.#sessionOf({ session: id, slot: 0, sequence: 0 }));
   }
 
   /** Throws `ApiError` unless the write may be applied. */

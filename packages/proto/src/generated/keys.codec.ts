@@ -5,6 +5,7 @@ import { noItems } from '../codec.ts';
 import { append, type Reader } from '../reader.ts';
 import type { Writer } from '../writer.ts';
 import type {
+  CloseSessionResponse,
   DueKey,
   ExpireCommand,
   ExpiriesRequest,
@@ -319,6 +320,18 @@ export function readOpenSessionRequest(r: Reader, end: number, _before: OpenSess
 }
 
 export function writeOpenSessionRequest(_w: Writer, _m: OpenSessionRequest): void {}
+
+export function createCloseSessionResponse(_fields: Partial<CloseSessionResponse>): CloseSessionResponse {
+  return {};
+}
+
+export function readCloseSessionResponse(r: Reader, end: number, _before: CloseSessionResponse): CloseSessionResponse {
+  while (r.at < end) r.unknown(r.tag(), []);
+  r.leave(end);
+  return {};
+}
+
+export function writeCloseSessionResponse(_w: Writer, _m: CloseSessionResponse): void {}
 
 export function createWriteSession(fields: Partial<WriteSession>): WriteSession {
   return { id: fields.id ?? 0 };

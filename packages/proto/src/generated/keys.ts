@@ -142,6 +142,16 @@ export const OpenSessionRequest: GeneratedType<OpenSessionRequest> = messageType
   {},
 );
 
+/** The response of `Keys.CloseSession`. */
+export type CloseSessionResponse = Readonly<Record<string, never>>;
+export const CloseSessionResponse: GeneratedType<CloseSessionResponse> = messageType(
+  'distrokv.CloseSessionResponse',
+  codec.createCloseSessionResponse,
+  codec.readCloseSessionResponse,
+  codec.writeCloseSessionResponse,
+  {},
+);
+
 /** The response of `Keys.OpenSession`. */
 export interface WriteSession {
   /** A random positive number. */
@@ -256,6 +266,11 @@ export const Keys: {
      * has ended or belongs to another user.
      */
     readonly resolveWrite: Method<WriteId, WriteOutcome, 'unary'>;
+    /**
+     * Tells the cluster that a session of the caller is no longer needed. It is ended if its space is wanted, which requires
+     * feature level 7.
+     */
+    readonly closeSession: Method<WriteSession, CloseSessionResponse, 'unary'>;
   };
 } = {
   typeName: 'distrokv.Keys',
@@ -265,5 +280,6 @@ export const Keys: {
     raiseRevision: { path: '/distrokv.Keys/RaiseRevision', kind: 'unary', request: CompactionRequest, response: CompactionResponse },
     openSession: { path: '/distrokv.Keys/OpenSession', kind: 'unary', request: OpenSessionRequest, response: WriteSession },
     resolveWrite: { path: '/distrokv.Keys/ResolveWrite', kind: 'unary', request: WriteId, response: WriteOutcome },
+    closeSession: { path: '/distrokv.Keys/CloseSession', kind: 'unary', request: WriteSession, response: CloseSessionResponse },
   },
 };

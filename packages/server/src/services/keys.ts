@@ -25,6 +25,11 @@ export function keysHandlers(context: ServiceContext, expiry: ExpiryTask): Servi
       return session;
     },
     resolveWrite: (request, call, principal) => replica.propose({ kind: 'resolve-write', request }, principal, call),
+    async closeSession(request, call, principal) {
+      // Until the space is wanted, a client that closes neither waits for a commit nor raises the feature level.
+      if (store.sessions.isCrowded) await replica.propose({ kind: 'close-session', request }, principal, call);
+      return {};
+    },
     async expiries({ keys }, call) {
       return { header: header(context, store.state.revision), expiries: await admission.runAsync(lookUp(keys), call) };
     },

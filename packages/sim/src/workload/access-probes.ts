@@ -35,6 +35,7 @@ const ANY_USER_METHODS: readonly unknown[] = [
   pb.Lease.methods.leaseGrant,
   // Like a lease, a session gives no access to keys.
   keyspb.Keys.methods.openSession,
+  keyspb.Keys.methods.closeSession,
   pb.Cluster.methods.memberList,
   pb.Maintenance.methods.status,
   quotapb.Quotas.methods.listQuotas,

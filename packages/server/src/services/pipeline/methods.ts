@@ -126,8 +126,9 @@ const keysRows: Rows<typeof keyspb.Keys> = {
     audit: audit.admin(({ revision }) => ({ compactRevision: revision })),
     routes: ['keys/raiserevision'],
   },
-  // After the barrier, the member knows whether the cluster already uses sessions. Neither call changes a key.
+  // After the barrier, the member knows whether the cluster already uses sessions. These calls change no key.
   openSession: { ...QUERY, access: currentUser, cost: 1, audit: audit.read(), routes: [] },
+  closeSession: { ...QUERY, access: currentUser, cost: 1, audit: audit.read(), routes: [] },
   resolveWrite: { ...QUERY, access: currentUser, cost: 1, audit: audit.read(), routes: [] },
 };
 
