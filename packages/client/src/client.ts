@@ -152,6 +152,8 @@ export interface DeleteOptions extends CallOptions, KeySelection {
 export interface Client extends Browsing, UsageReports, KeyChanges, QuotaCalls, AsyncDisposable {
   /** The configured endpoints in their original order, normalized to `host:port` or `unix:path`. */
   readonly endpoints: readonly string[];
+  /** @internal */
+  readonly requestTimeoutMs?: number;
   /**
    * Sets the value of a key.
    *
@@ -362,6 +364,7 @@ export function createClient(options: ClientOptions): Client {
   const close = (): Promise<void> => (closing ??= writer.close());
   return {
     endpoints: pool.endpoints,
+    requestTimeoutMs: pool.requestTimeoutMs,
     put(key, value, options = {}) {
       const { lease: leaseId = 0n, prevKv = false, ignoreValue = false, ignoreLease = false } = options;
       const request = { key: toBytes(key), value: toBytes(value), lease: leaseId, prevKv, ignoreValue, ignoreLease };

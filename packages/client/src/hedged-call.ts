@@ -46,12 +46,23 @@ export interface Dispatcher {
 /** Sends one attempt on a channel. Rejects with a GrpcError. */
 export type Send<A> = (channel: Channel, options: CallOptions) => Promise<A>;
 
+/**
+ * Writes that share this object go to one endpoint in the order of their calls. Each is sent only once, because a repeat
+ * could follow a later one. If one fails without an effect, it is up to the caller to repeat it.
+ *
+ * @internal
+ */
+export interface Pipeline {
+  route?: Route;
+}
+
 export interface HedgedCallOptions {
   readonly kind: CallKind;
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
   /** If set, the call goes only to this endpoint and is neither retried nor hedged. */
   readonly pinnedRoute: Route | undefined;
+  readonly pipeline: Pipeline | undefined;
   /** The request message, for error messages. */
   readonly request: unknown;
 }
@@ -93,8 +104,8 @@ export class HedgedCall<A> implements Hedgeable {
   }
 
   start(): void {
-    const { pinnedRoute, kind, timeoutMs } = this.#options;
-    const route = pinnedRoute ?? this.#dispatcher.preferredRoute(this.#startMs);
+    const { pinnedRoute, pipeline, kind, timeoutMs } = this.#options;
+    const route = pinnedRoute ?? pipeline?.route ?? this.#dispatcher.preferredRoute(this.#startMs);
     if (pinnedRoute === undefined && (kind === 'read' || kind === 'numbered-write') && this.#dispatcher.canFailOver)
       this.#dispatcher.hedgeTimer.add(this);
     if (route === undefined) this.#tryNext(this.#startMs);
@@ -102,7 +113,8 @@ export class HedgedCall<A> implements Hedgeable {
   }
 
   #attempt(route: Route, nowMs: number, remainingMs: number): void {
-    const { signal, kind } = this.#options;
+    const { signal, kind, pipeline } = this.#options;
+    if (pipeline !== undefined) route = pipeline.route ??= route;
     this.#kind = kind === 'numbered-write' && !route.keepsNumbers ? 'write' : kind;
     this.#tried.push(route);
     this.#inFlight++;
@@ -135,7 +147,7 @@ export class HedgedCall<A> implements Hedgeable {
       route.doubt();
       if (waitedMs >= UNRESPONSIVE_MS) this.#dispatcher.cancelStreams(route);
     }
-    if (decision !== 'retry') this.#fail(failure);
+    if (decision !== 'retry' || this.#options.pipeline !== undefined) this.#fail(failure);
     else {
       (this.#failures ??= []).push(failure);
       this.#tryNext(this.#dispatcher.clock.monotonicMs());

@@ -6,6 +6,7 @@ export * from './errors.ts';
 export { downgrade, type DowngradeOptions } from './downgrade.ts';
 export { parseEndpoint } from './endpoints.ts';
 export { createKvServiceClient, type KvServiceClient } from './kvservice.ts';
+export type { Pipeline } from './hedged-call.ts';
 export type { KeyChanges } from './keys.ts';
 export type { Lease, LeaseOptions } from './lease.ts';
 export type { LocalServer } from './local-server.ts';

@@ -106,11 +106,10 @@ export function afterEffect(error: ClientError): ClientError {
 }
 
 /** Returns the error of a write that failed with `loss`, once the cluster has barred its number. */
-export function afterBarring(loss: ClientError): ClientError {
-  const { code, status, endpoint, request } = loss;
+export function afterBarring(loss: ClientError, code: 'refused' | 'unreachable'): ClientError {
+  const { status, endpoint, request } = loss;
   const options = { cause: loss, ...(status && { status }), ...(endpoint && { endpoint }), request };
-  if (code === 'refused') return new ClientError('refused', loss.message, options);
-  return new ClientError('unreachable', loss.message.replace(READ_IT_BACK, 'the write was not applied, and is safe to repeat'), options);
+  return new ClientError(code, loss.message.replace(READ_IT_BACK, 'the write was not applied, and is safe to repeat'), options);
 }
 
 /** The error for a call that timed out before it had a connection. */

@@ -10,7 +10,7 @@ import { type Clock, type Env, type Timers, createNodeEnv, allowManyListeners } 
 import { type Channel, type ChannelOptions, type ClientStream, createChannel, GrpcError } from '@distrokv/grpc';
 import { type Method, etcdserverpb as pb } from '@distrokv/proto';
 import { type Endpoint, readEndpoint, splitEndpoints } from './endpoints.ts';
-import { type Dispatcher, HedgedCall, type HedgedCallOptions, type Send } from './hedged-call.ts';
+import { type Dispatcher, HedgedCall, type HedgedCallOptions, type Pipeline, type Send } from './hedged-call.ts';
 import { ClientError } from './errors.ts';
 import { type CallKind, closedError, toClientError } from './outcome.ts';
 import { combineFailures, isThrottled, mayResendAfterOutage } from './retry-policy.ts';
@@ -133,6 +133,8 @@ export interface CallOptions {
    * @internal
    */
   readonly isExactlyOnce?: boolean;
+  /** @internal */
+  readonly pipeline?: Pipeline | undefined;
   /**
    * Overrides the client's `waitsOutOutages`.
    *
@@ -265,14 +267,15 @@ export class Pool implements Dispatcher, Disposable {
     const result = this.tokenSource.call(
       (metadata) => this.#run((channel, call) => send(channel, { ...call, metadata }), kind, options, pinnedRoute, request),
       options.signal,
+      options.pipeline === undefined,
     );
     if (this.#options.isDiagnostic !== true || kind !== 'read') return result;
     return orWithPassword(result, this.#options, send, (resend) => this.#run(resend, kind, options, pinnedRoute, request));
   }
 
   #run<A>(send: Send<A>, kind: CallKind, options: CallOptions, pinnedRoute?: Route, request?: unknown): Promise<A> {
-    const { timeoutMs = this.requestTimeoutMs, signal, waitsOutOutages = this.#options.waitsOutOutages } = options;
-    const call = { kind, timeoutMs, signal, pinnedRoute, request, waitsOutOutages };
+    const { timeoutMs = this.requestTimeoutMs, signal, pipeline, waitsOutOutages = this.#options.waitsOutOutages } = options;
+    const call = { kind, timeoutMs, signal, pinnedRoute, pipeline, request, waitsOutOutages };
     return new Promise((resolve, reject) => {
       this.#throwIfClosed();
       const onFailure = (error: unknown): void =>
@@ -283,7 +286,8 @@ export class Pool implements Dispatcher, Disposable {
   }
 
   /** Whether a call that has run out of endpoints should back off and start over. */
-  #shouldResend(error: unknown, { waitsOutOutages = false }: PoolCall): boolean {
+  #shouldResend(error: unknown, { pipeline, waitsOutOutages = false }: PoolCall): boolean {
+    if (pipeline !== undefined) return false;
     const { localServer } = this.#options;
     const waits = localServer === undefined ? waitsOutOutages && this.#hasReachedMember : !localServer.hasFailed;
     return isThrottled(error) || (waits && mayResendAfterOutage(error));

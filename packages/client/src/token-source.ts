@@ -35,8 +35,8 @@ export class TokenSource {
     }
   }
 
-  /** Makes a call, and retries it with a new token if the server rejects the current one. */
-  async call<A>(attempt: (metadata: Readonly<Record<string, string>>) => Promise<A>, signal?: AbortSignal): Promise<A> {
+  /** Makes a call. If the server rejects the token, it retries with a new one or, without `mayRepeat`, leaves that to the caller. */
+  async call<A>(attempt: (metadata: Readonly<Record<string, string>>) => Promise<A>, signal?: AbortSignal, mayRepeat = true): Promise<A> {
     for (let tokens = 1; ; tokens++) {
       const metadata = await unlessCancelled(this.metadata(), signal);
       try {
@@ -47,6 +47,8 @@ export class TokenSource {
           TOKEN_REJECTED.test(error.message) &&
           (await unlessCancelled(this.invalidateIfRejected(error.message, metadata), signal));
         if (!isRejected || tokens === MAX_TOKENS_PER_CALL) throw error;
+        if (!mayRepeat)
+          throw new ClientError('unreachable', `${error.message}; the write was not applied, and is safe to repeat`, { cause: error });
       }
     }
   }

@@ -106,19 +106,21 @@ export class Writer {
         if (response !== undefined) return response;
         // An error that the request itself provokes would come back until the timeout, and a shared store has none.
         const mayBeProvoked = error.status === 'internal' || error.status === 'unknown';
-        if (error.code === 'refused' || (mayBeProvoked && ++write.losses > MAX_UNEXPLAINED_LOSSES)) throw afterBarring(error);
+        if (error.code === 'refused') throw afterBarring(error, 'refused');
+        if (mayBeProvoked && ++write.losses > MAX_UNEXPLAINED_LOSSES) throw afterBarring(error, 'unreachable');
       } else throw error;
     } finally {
       this.#slots.release(id);
     }
     if (this.#isOverdue(write)) throw notAppliedInTime(this.#pool);
+    if (write.options.pipeline !== undefined) throw afterBarring(error, 'unreachable');
     return this.#submit(write, this.#remaining(write));
   }
 
   /** Returns the lost response, or undefined if the write has had no effect and never will. */
   async #resolve<Q, A>(write: Write<Q, A>, id: keyspb.WriteId, loss: ClientError): Promise<A | undefined> {
     if (this.#isOverdue(write)) throw loss;
-    const resolving = this.#pool.call(keyspb.Keys.methods.resolveWrite, id, 'read', this.#remaining(write));
+    const resolving = this.#pool.call(keyspb.Keys.methods.resolveWrite, id, 'read', { ...this.#remaining(write), pipeline: undefined });
     const { applied, summary } = await resolving.catch((error: unknown) => {
       throw error instanceof ClientError && (error.code === 'cancelled' || error.code === 'closed') ? afterEffect(error) : loss;
     });

@@ -76,7 +76,7 @@ test('a write that is cancelled during its recovery may have been applied', asyn
 test('writes beyond the slots of a session wait in order, and can be cancelled meanwhile', async (t) => {
   const { kv } = await setUp(t);
   const stop = new AbortController();
-  const writes = Array.from({ length: 4200 }, () => kv.set('a', ''));
+  const writes = Array.from({ length: 4200 }, (_, i) => kv.set(`a${i}`, ''));
   const last = kv.set('b', '', { signal: stop.signal });
   stop.abort();
   await assert.rejects(last, { code: 'cancelled', maybeApplied: false });

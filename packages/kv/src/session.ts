@@ -1,10 +1,12 @@
 // The state that all parts of one store share: the client, the environment, the lease pool and the shutdown sequence.
-import { type Client, isThrottled, retry } from '@distrokv/client';
+import { type Client, type Pipeline, isThrottled, retry } from '@distrokv/client';
 import { type Env, allowManyListeners } from '@distrokv/env';
 import { KvError, asKvError } from './errors.ts';
 import { CancelScope } from './cancel-scope.ts';
 import { KeysService } from './keys-service.ts';
 import { LeasePool } from './lease-pool.ts';
+import { KeyOrder } from './order/key-order.ts';
+import type { WriteCall } from './order/pipeline.ts';
 import { Shutdown } from './shutdown.ts';
 import type { Call } from './call.ts';
 import { type Expiry, type Ttl, type TtlClock, toExpiry } from './ttl.ts';
@@ -13,6 +15,7 @@ import { type Expiry, type Ttl, type TtlClock, toExpiry } from './ttl.ts';
 interface SignalOption {
   readonly signal?: AbortSignal;
   readonly isExactlyOnce?: boolean;
+  readonly pipeline?: Pipeline | undefined;
 }
 
 const NO_SIGNAL: SignalOption = {};
@@ -50,6 +53,7 @@ export class Session {
   readonly env: Env;
   readonly keys: KeysService;
   readonly leases: LeasePool;
+  readonly order: KeyOrder;
   readonly shutdown: Shutdown;
   /** See `Shutdown.workers`. */
   readonly workers: Set<() => Promise<void>>;
@@ -76,6 +80,7 @@ export class Session {
     this.keys = new KeysService(this);
     this.#ttlClock = ttlClock;
     this.leases = new LeasePool(this);
+    this.order = new KeyOrder(this);
     this.#peek = peek;
     this.rehearses = rehearses;
     this.shutdown = new Shutdown(env, probe);
@@ -145,17 +150,17 @@ export class Session {
   }
 
   /** The write is applied exactly once if `request` passes its argument on. A branch that writes must not also read. */
-  write<A>(options: Call, request: (signal: SignalOption) => Promise<A>): Promise<A> {
+  write<A>(options: WriteCall, request: (signal: SignalOption) => Promise<A>): Promise<A> {
     return this.#call(options, true, request);
   }
 
-  async #call<A>({ signal }: Call, isWrite: boolean, request: (signal: SignalOption) => Promise<A>): Promise<A> {
+  async #call<A>({ signal, pipeline }: WriteCall, isWrite: boolean, request: (signal: SignalOption) => Promise<A>): Promise<A> {
     this.throwIfStopped(signal);
     const { stay } = this.env;
     stay?.begin();
     try {
-      if (signal === undefined) return await request(isWrite ? EXACTLY_ONCE : NO_SIGNAL);
-      return await request({ signal: allowManyListeners(signal), isExactlyOnce: isWrite });
+      if (signal === undefined && pipeline === undefined) return await request(isWrite ? EXACTLY_ONCE : NO_SIGNAL);
+      return await request({ ...(signal && { signal: allowManyListeners(signal) }), isExactlyOnce: isWrite, pipeline });
     } catch (error) {
       throw asKvError(error);
     } finally {

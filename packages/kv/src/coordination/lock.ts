@@ -30,7 +30,10 @@ export async function elect(session: Session, name: string, value: string, optio
     (acquireOptions) => session.client.elect(text.encode(name), text.encode(value), acquireOptions),
     (leadership) => {
       const proclaim = (next: string): Promise<void> =>
-        session.accept(() => session.write({}, async () => leadership.proclaim(text.encode(next))));
+        session.accept(async () => {
+          const value = text.encode(next);
+          await session.order.write(leadership.key, {}, () => session.write({}, () => leadership.proclaim(value)));
+        });
       return createLockHandle(session, label, leadership, { proclaim }, { isHeldForLife: true });
     },
   );

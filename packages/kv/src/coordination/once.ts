@@ -13,7 +13,7 @@ import type { Call, Claim } from '../call.ts';
 import type { Store } from '../store.ts';
 import type { Session } from '../session.ts';
 import { claimConditions } from '../spaces/commit.ts';
-import { commitPuts } from '../spaces/writes.ts';
+import { commitAll } from '../spaces/writes.ts';
 import type { Expiry } from '../ttl.ts';
 import { LEAVE_TIMEOUT_MS } from './acquire.ts';
 import { lock } from './lock.ts';
@@ -59,7 +59,7 @@ async function isDone(session: Session, name: string, options: Call): Promise<bo
 async function markDone(session: Session, name: string, held: Claim, expiry: Expiry | undefined): Promise<void> {
   const marker = { key: utf8(`${name}/done`), value: utf8(''), expiry };
   await retryTransient(session, held.signal, () =>
-    commitPuts(session, claimConditions(held), [marker], {}).catch((error: unknown) => {
+    commitAll(session, claimConditions(held), [marker], {}).catch((error: unknown) => {
       if (!(error instanceof KvError)) throw error;
       if (error.code !== 'lost') throw error.cause instanceof ClientError ? error.cause : error;
       throw new KvError('lost', `the lock ${name}/lock was lost before the job was marked as done: it may run again`);

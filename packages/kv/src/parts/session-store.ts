@@ -1,5 +1,6 @@
 // A store for `express-session`. The application passes in that module, so this package does not depend on it.
 import { KEY_EXPIRY_LEASE, type mvccpb } from '@distrokv/proto';
+import type { Call } from '../call.ts';
 import { json } from '../codecs/json.ts';
 import type { Codec } from '../codecs/codec.ts';
 import { text } from '../codecs/text.ts';
@@ -10,7 +11,7 @@ import type { Prefix, Space } from '../space.ts';
 import { SKIPPED, decodeOrSkip, pages } from '../spaces/listing.ts';
 import { type Namespace, namespaceOf } from '../spaces/namespace.ts';
 import { readExpiry } from '../spaces/reads.ts';
-import { commitPuts, touchKey } from '../spaces/writes.ts';
+import { commitAll, kindOf, touchKey } from '../spaces/writes.ts';
 import { type Expiry, MAX_TTL_MS, toExpiry } from '../ttl.ts';
 
 /** Options for {@link sessionStore}. */
@@ -77,13 +78,14 @@ export function sessionStore<S extends object>(
     if (Number.isNaN(ms)) return defaultExpiry;
     return ms > 0 ? { ...defaultExpiry, ttlMs: Math.min(Math.ceil(ms), MAX_TTL_MS) } : undefined;
   };
-  const save = async (id: string, data: SessionData, write: (key: Uint8Array, expiry: Expiry) => Promise<unknown>): Promise<void> => {
-    const expiry = expiryOf(data);
-    await (expiry === undefined ? sessions.delete(id) : ns.session.accept(() => write(ns.encodeKey(id), expiry)));
+  const save = async (method: 'set' | 'touch', id: string, data: SessionData): Promise<void> => {
+    const [{ session }, key, expiry] = [ns, ns.encodeKey(id), expiryOf(data)];
+    if (expiry === undefined) return void (await sessions.delete(id));
+    const value = method === 'set' ? sessionCodec.encode(data) : undefined;
+    const send = (call: Call): Promise<unknown> =>
+      value === undefined ? touchKey(session, key, expiry, call) : commitAll(session, [], [{ key, value, expiry }], call);
+    await session.accept(() => session.order.write(key, {}, send, kindOf(session, method, expiry)));
   };
-  const set = (id: string, data: SessionData): Promise<void> =>
-    save(id, data, (key, expiry) => commitPuts(ns.session, [], [{ key, value: sessionCodec.encode(data), expiry }], {}));
-  const touch = (id: string, data: SessionData): Promise<void> => save(id, data, (key, expiry) => touchKey(ns.session, key, expiry, {}));
 
   return Object.assign(new (expressSession.Store as new () => S)(), {
     get: (id: string, done: Callback<SessionData | undefined>) =>
@@ -91,8 +93,8 @@ export function sessionStore<S extends object>(
         ns.session.accept(() => load(ns, id)),
         done,
       ),
-    set: (id: string, data: SessionData, done?: Callback<void>) => callBack(set(id, data), done),
-    touch: (id: string, data: SessionData, done?: Callback<void>) => callBack(touch(id, data), done),
+    set: (id: string, data: SessionData, done?: Callback<void>) => callBack(save('set', id, data), done),
+    touch: (id: string, data: SessionData, done?: Callback<void>) => callBack(save('touch', id, data), done),
     destroy: (id: string, done?: Callback<boolean>) => callBack(sessions.delete(id), done),
     all: (done: Callback<SessionData[]>) =>
       callBack(

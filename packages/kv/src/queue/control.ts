@@ -1,13 +1,30 @@
-// The calls that change the state of a job from outside its worker: `cancel` and `retry`. Each reads the job and then
-// writes by compare-and-swap, again if a worker has moved the job in between.
+// The calls that change the state of jobs from outside their workers. `cancel` and `retry` read the job and then write by
+// compare-and-swap, again if a worker has moved the job in between.
+import { EMPTY } from '@distrokv/base';
 import { type QueueKeys, type QueueWriter, requeueDeadJob } from '@distrokv/proto';
 import type { Call } from '../call.ts';
 import { put, remove } from '../coordination/txn-builders.ts';
+import { throwAfterEffect } from '../errors.ts';
 import type { Session } from '../session.ts';
 import { findJob } from './find-job.ts';
 import { isModifiedAt, isTooLargeError } from './requests.ts';
 
-export async function cancelJob(session: Session, keys: QueueKeys, id: string, options: Call): Promise<boolean> {
+export async function setPaused(session: Session, { paused }: QueueKeys, isPaused: boolean, options: Call): Promise<void> {
+  const { client } = session;
+  const send = (call: Call): Promise<unknown> =>
+    session.write<unknown>(call, (signal) => (isPaused ? client.put(paused, EMPTY, signal) : client.delete(paused, signal)));
+  await session.order.write(paused, options, send, 'plain');
+}
+
+export function cancelJob(session: Session, keys: QueueKeys, id: string, options: Call): Promise<boolean> {
+  return session.order.write(keys.of('job', id), options, () => cancel(session, keys, id, options));
+}
+
+export function retryJob(session: Session, keys: QueueKeys, id: string, options: Call): Promise<boolean> {
+  return session.order.write(keys.of('job', id), options, () => retry(session, keys, id, options));
+}
+
+async function cancel(session: Session, keys: QueueKeys, id: string, options: Call): Promise<boolean> {
   for (;;) {
     const { todo, dead, job } = await findJob(session, keys, id, options);
     // If the job's key was deleted by hand, its index entry remains and would make every new job with this ID a duplicate.
@@ -18,7 +35,7 @@ export async function cancelJob(session: Session, keys: QueueKeys, id: string, o
   }
 }
 
-export async function retryJob(session: Session, keys: QueueKeys, id: string, options: Call): Promise<boolean> {
+async function retry(session: Session, keys: QueueKeys, id: string, options: Call): Promise<boolean> {
   for (;;) {
     const { dead, reason } = await findJob(session, keys, id, options);
     if (dead === undefined) return false;
@@ -26,14 +43,20 @@ export async function retryJob(session: Session, keys: QueueKeys, id: string, op
   }
 }
 
+/** A large job is moved in several writes. */
 function writerOf(session: Session, options: Call): QueueWriter {
+  let hasWritten = false;
+  const write = async <A>(request: Parameters<typeof session.write<A>>[1]): Promise<A> =>
+    hasWritten ? session.write(options, request).catch(throwAfterEffect) : session.write(options, request);
   return {
     async swap(expected, changes) {
       const success = changes.map(({ key, value }) => (value === undefined ? remove(key) : put(key, value)));
       const txn = { compare: [isModifiedAt(expected.key, expected.modRevision)], success };
-      return (await session.write(options, (call) => session.client.txn(txn, call))).succeeded;
+      const { succeeded } = await write((call) => session.client.txn(txn, call));
+      hasWritten ||= succeeded;
+      return succeeded;
     },
-    put: (key, value) => session.write(options, (call) => session.client.put(key, value, call)),
+    put: (key, value) => write((call) => session.client.put(key, value, call)),
     isTooLarge: isTooLargeError,
   };
 }

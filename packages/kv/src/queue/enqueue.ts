@@ -1,9 +1,10 @@
 // Writes the job of `Queue.send`, and applies its `onDuplicate` option.
 import { equalBytes } from '@distrokv/base';
-import type { JobKey, QueueKeys } from '@distrokv/proto';
+import type { JobKey, QueueKeys, etcdserverpb } from '@distrokv/proto';
 import type { Call } from '../call.ts';
 import { put, remove } from '../coordination/txn-builders.ts';
 import { KvError } from '../errors.ts';
+import type { Batch, BatchedCall } from '../order/pipeline.ts';
 import type { Session } from '../session.ts';
 import { findJob } from './find-job.ts';
 import { isModifiedAt } from './requests.ts';
@@ -19,8 +20,18 @@ export async function enqueue(session: Session, keys: QueueKeys, job: NewJob, op
     if (onDuplicate !== 'ignore') throw new TypeError('send: onDuplicate needs the id option, which identifies the duplicate');
     return void (await session.write(options, (call) => session.client.put(key, value, call)));
   }
-  if (onDuplicate === 'replace') return replace(session, keys, job, options);
-  const { responses } = await session.write(options, (call) => session.client.txn({ success: [unlessDuplicate.operation] }, call));
+  const { operation, indexKey } = unlessDuplicate;
+  if (onDuplicate === 'replace') {
+    const run: Batch<NewJob, void>['run'] = async (calls, shared) => {
+      // Each job would replace the one before it, so only the last is written.
+      await replace(session, keys, (calls.at(-1) as BatchedCall<NewJob, void>).input, shared);
+      for (const call of calls) call.resolve();
+    };
+    return session.order.add(indexKey, job, options, { kind: 'replace', run });
+  }
+  const send = (turn: Call): Promise<etcdserverpb.TxnResponse> =>
+    session.write(turn, (call) => session.client.txn({ success: [operation] }, call));
+  const { responses } = await session.order.write(indexKey, options, send, 'send');
   const response = responses[0]?.response;
   if (onDuplicate === 'throw' && response?.case === 'responseTxn' && !response.value.succeeded)
     throw new KvError('conflict', `queue ${keys.name} already has a job with the ID ${id}; nothing was sent`);

@@ -4,8 +4,8 @@ import { DEFAULT_LANE, type JobKey, type KeyRange, type QueueKeys, type mvccpb }
 import type { Call } from '../call.ts';
 import { firstKeyValue, get } from '../coordination/txn-builders.ts';
 import { KvError } from '../errors.ts';
+import { successor } from '../key-range.ts';
 import type { Session } from '../session.ts';
-import { successor } from '../spaces/namespace.ts';
 import type { ReadRange } from './requests.ts';
 import { firstKeyOf } from './send.ts';
 

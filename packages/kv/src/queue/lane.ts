@@ -6,7 +6,7 @@
 import { compareBytes, partitionPoint } from '@distrokv/base';
 import type { etcdserverpb } from '@distrokv/client';
 import { type JobKey, type KeyRange, type QueueKeys, priorityOf } from '@distrokv/proto';
-import { successor } from '../spaces/namespace.ts';
+import { successor } from '../key-range.ts';
 
 /** When watch events grow the window past this size, it drops its second half, which pages read again later. */
 const MAX_WINDOW_JOBS = 20_000;

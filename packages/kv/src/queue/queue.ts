@@ -1,7 +1,6 @@
 // Assembles a `Queue`: a job queue with at-least-once delivery, built from ordinary keys so that it works on any server
 // of the etcd API. See `proto/src/recipes/queue-keys.ts` for the layout, `send.ts` for the producer side and
 // `worker.ts` for the consumer side.
-import { EMPTY } from '@distrokv/base';
 import { QueueKeys } from '@distrokv/proto';
 import type { Call } from '../call.ts';
 import { bytes } from '../codecs/bytes.ts';
@@ -11,8 +10,10 @@ import { checkOptions } from '../options.ts';
 import type { Session } from '../session.ts';
 import type { Queue, Space } from '../space.ts';
 import { listing } from '../spaces/listing.ts';
+import { namespaceOf } from '../spaces/namespace.ts';
+import { clear, remove } from '../spaces/writes.ts';
 import { toExpiry } from '../ttl.ts';
-import { cancelJob, retryJob } from './control.ts';
+import { cancelJob, retryJob, setPaused } from './control.ts';
 import { enqueue } from './enqueue.ts';
 import { countJobs, getJob, listJobs, waitForJob } from './inspect.ts';
 import type { QueueConfig } from './job-runner.ts';
@@ -28,7 +29,6 @@ const jobFactories = new WeakMap<object, { readonly session: Session; readonly n
 
 /** `root` is the root space of the session's store. */
 export function queue<T, R>(session: Session, root: Space<string>, name: string, values: Codec<T>, settings: QueueOptions<R>): Queue<T, R> {
-  const { client } = session;
   const dead = deadLetters(session, root, name, values);
   const keys = new QueueKeys(name);
   const config: QueueConfig<T, R> = { session, keys, values, ...checkQueueOptions(settings) };
@@ -48,8 +48,8 @@ export function queue<T, R>(session: Session, root: Space<string>, name: string,
       listing(session, () => listJobs(config, state, checkOptions('list', options, { limit: true, signal: true }))),
     cancel: async (id, options = {}) => cancelJob(session, keys, id, checkCall('cancel', options)),
     retry: async (id, options = {}) => retryJob(session, keys, id, checkCall('retry', options)),
-    pause: async (options = {}) => void (await session.write(checkCall('pause', options), (call) => client.put(keys.paused, EMPTY, call))),
-    resume: async (options = {}) => void (await session.write(checkCall('resume', options), (call) => client.delete(keys.paused, call))),
+    pause: async (options = {}) => setPaused(session, keys, true, checkCall('pause', options)),
+    resume: async (options = {}) => setPaused(session, keys, false, checkCall('resume', options)),
     schedule: async (scheduleName, value, options) => schedule(session, keys, scheduleName, values.encode(value), options),
     unschedule: async (scheduleName, options = {}) => unschedule(session, keys, scheduleName, checkCall('unschedule', options)),
     schedules: async (options = {}) => listSchedules(session, keys, checkCall('schedules', options)),
@@ -76,20 +76,10 @@ export function newJobFor<T, R>(session: Session, to: Queue<T, R>, value: NoInfe
 
 /** Returns the space `NAME/dead/`. Deleting its jobs also deletes the reasons of their failures. */
 function deadLetters<T>(session: Session, root: Space<string>, name: string, values: Codec<T>): Space<T> {
-  const [dead, plain] = [root.space(`${name}/dead/`, values), root.space(`${name}/dead/`, values)];
-  const reasons = root.space(`${name}/reason/`, bytes);
-  dead.delete = (id, options) =>
-    session.acceptWork(async () => {
-      const existed = await plain.delete(id, options);
-      if (existed) await reasons.delete(id, { signal: options?.signal });
-      return existed;
-    });
-  dead.clear = (bounds, options) =>
-    session.acceptWork(async () => {
-      const count = await plain.clear(bounds, options);
-      await reasons.clear(bounds, { signal: options?.signal });
-      return count;
-    });
+  const dead = root.space(`${name}/dead/`, values);
+  const [jobs, reasons] = [namespaceOf(dead), namespaceOf<unknown, string>(root.space(`${name}/reason/`, bytes))];
+  dead.delete = (id, options = {}) => session.accept(() => remove(jobs, id, options, reasons));
+  dead.clear = (bounds, options = {}) => session.accept(() => clear(jobs, bounds, options, reasons));
   return dead;
 }
 

@@ -69,11 +69,17 @@ export async function schedule(
   const key = keys.of('schedule', checkName('name', name));
   const firstMs = nextTimeMs({ cron, timeZone }, session.env.clock.wallMs());
   if (firstMs === undefined) throw new TypeError(`schedule: the cron expression ${JSON.stringify(cron)} matches no future time`);
+  await session.order.write(key, options, () => store(session, key, { cron, timeZone, priority, nextMs: firstMs, value }, options));
+}
+
+/** An unchanged expression keeps its next time. */
+async function store(session: Session, key: Uint8Array, wanted: StoredSchedule, options: Call): Promise<void> {
   for (;;) {
     const [pair] = (await session.read(options, (call) => session.client.get(key, call))).kvs;
     const old = pair && decodeSchedule(pair.value);
-    const nextMs = old?.cron === cron && old.timeZone === timeZone ? old.nextMs : firstMs;
-    const encoded = encodeSchedule({ cron, timeZone, priority, nextMs, value });
+    const encoded = encodeSchedule(
+      old?.cron === wanted.cron && old.timeZone === wanted.timeZone ? { ...wanted, nextMs: old.nextMs } : wanted,
+    );
     if (pair !== undefined && equalBytes(pair.value, encoded)) return;
     const txn = { compare: [isModifiedAt(key, pair?.modRevision ?? 0)], success: [put(key, encoded)] };
     if ((await session.write(options, (call) => session.client.txn(txn, call))).succeeded) return;
@@ -82,7 +88,13 @@ export async function schedule(
 
 export async function unschedule(session: Session, keys: QueueKeys, name: string, options: Call): Promise<boolean> {
   const key = keys.of('schedule', checkName('name', name));
-  return (await session.write(options, (call) => session.client.delete(key, call))).deleted > 0;
+  const { deleted } = await session.order.write(
+    key,
+    options,
+    (turn) => session.write(turn, (call) => session.client.delete(key, call)),
+    'plain',
+  );
+  return deleted > 0;
 }
 
 export async function listSchedules(session: Session, keys: QueueKeys, options: Call): Promise<Schedule[]> {

@@ -9,10 +9,10 @@ import { stillHeld } from '../claims.ts';
 import { ConflictRetries } from '../conflict-retries.ts';
 import { addToCounter, encodeCounter } from '../counter.ts';
 import { KvError } from '../errors.ts';
+import type { Range } from '../key-range.ts';
 import type { Session } from '../session.ts';
 import type { Call, Claim, Guard } from '../call.ts';
 import type { Expiry } from '../ttl.ts';
-import type { Range } from './namespace.ts';
 import { MAX_TXN_OPS, readKeys } from './reads.ts';
 
 const NO_EXPIRY: Expiry = { ttlMs: 0, wallClock: false, expiresAtMs: 0 };

@@ -3,12 +3,13 @@ import { equalBytes, fromUtf8Strict, prefixEnd, quote } from '@distrokv/base';
 import type { BrowseOptions, browse } from '@distrokv/client';
 import { isTuple } from '../codecs/tuple.ts';
 import { KvError } from '../errors.ts';
+import { type Range, successor } from '../key-range.ts';
 import { checkOptions } from '../options.ts';
 import type { Call } from '../call.ts';
 import type { Listing, SkipUnreadable } from '../space.ts';
 import { browsePages } from './browse-pages.ts';
 import { SKIPPED, decodeOrSkip, listing } from './listing.ts';
-import { type Namespace, type Range, successor } from './namespace.ts';
+import type { Namespace } from './namespace.ts';
 
 /** The page size of the fallback scan. If a page ends inside a folder, the next page starts after that folder. */
 const SCAN_PAGE_KEYS = 100;

@@ -1,17 +1,17 @@
 // `Space.increment`. Concurrent increments of one key in one process are sent as their sum, and each caller gets the
 // value that it would have got alone.
+import { quote } from '@distrokv/base';
 import type { Guard } from '../call.ts';
 import { addAmounts, checkAmount } from '../counter.ts';
-import { type BatchedCall, batchesPerSession } from '../key-batches.ts';
+import { KvError } from '../errors.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
+import type { BatchedCall } from '../order/pipeline.ts';
 import type { Session } from '../session.ts';
 import type { IncrementOptions } from '../space.ts';
 import { type Counter, type Increment, claimConditions, commit } from './commit.ts';
-import { type Namespace, mapKeyOf } from './namespace.ts';
+import type { Namespace } from './namespace.ts';
 
 const INCREMENT_OPTIONS: OptionNames<IncrementOptions> = { ttl: true, holding: true, signal: true };
-
-const batchesOf = batchesPerSession(commitSum);
 
 export async function increment<V, K>(ns: Namespace<V, K>, key: K, by: number, options: IncrementOptions): Promise<number> {
   const { ttl } = checkOptions('increment', options, INCREMENT_OPTIONS);
@@ -20,8 +20,7 @@ export async function increment<V, K>(ns: Namespace<V, K>, key: K, by: number, o
 }
 
 export function incrementKey(session: Session, write: Increment, options: Guard): Promise<Counter> {
-  // If a sum of amounts with the same sign does not overflow, neither does any value on the way.
-  return batchesOf(session).add(`${write.by < 0 ? '-' : '+'}${mapKeyOf(write.key)}`, write, options);
+  return session.order.add(write.key, write, options, { kind: 'increment', run: (calls, shared) => commitSum(session, calls, shared) });
 }
 
 async function commitSum(session: Session, calls: readonly BatchedCall<Increment, Counter>[], options: Guard): Promise<void> {
@@ -31,6 +30,18 @@ async function commitSum(session: Session, calls: readonly BatchedCall<Increment
   const outcome = await commit(session, claimConditions(options.holding), [{ key, by, expiry }], options);
   if (outcome.error) throw outcome.error;
   const { value: total, remainingMs } = outcome.counters[0] as Counter;
-  let value = total - by;
-  for (const call of calls) call.resolve({ value: (value += call.input.by), remainingMs });
+  // Amounts of both signs can leave the range of safe integers on the way to a total within it.
+  let value = BigInt(total) - BigInt(by);
+  for (const call of calls) {
+    value += BigInt(call.input.by);
+    if (Number.isSafeInteger(Number(value))) call.resolve({ value: Number(value), remainingMs });
+    else
+      call.reject(
+        new KvError(
+          'too-large',
+          `the increment of ${quote(key)} was applied together with others, but its own result is not a safe integer; read the key`,
+          { key, maybeApplied: true },
+        ),
+      );
+  }
 }

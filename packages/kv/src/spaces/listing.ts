@@ -1,11 +1,12 @@
 // Paginated range reads. All pages are read at the revision of the first, so a listing is a consistent snapshot.
 import type { etcdserverpb, mvccpb } from '@distrokv/proto';
 import { KvError } from '../errors.ts';
+import { successor } from '../key-range.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
 import type { Session } from '../session.ts';
 import type { Call } from '../call.ts';
 import type { Bounds, ListOptions, Listing, SkipUnreadable } from '../space.ts';
-import { BOUND_OPTIONS, type Namespace, successor, checkRevision } from './namespace.ts';
+import { BOUND_OPTIONS, type Namespace, checkRevision } from './namespace.ts';
 
 type CountOptions<K> = Bounds<K> & { readonly at?: number | undefined } & Call;
 

@@ -8,11 +8,12 @@ import { Backoff } from '@distrokv/client';
 import type { etcdserverpb, mvccpb } from '@distrokv/proto';
 import { KvError } from '../errors.ts';
 import { CancelScope } from '../cancel-scope.ts';
+import { type Range, mapKeyOf } from '../key-range.ts';
 import { checkOptions } from '../options.ts';
 import type { Call } from '../call.ts';
 import type { Bounds, Live } from '../space.ts';
 import { pages } from './listing.ts';
-import { BOUND_OPTIONS, type Namespace, type Range, mapKeyOf } from './namespace.ts';
+import { BOUND_OPTIONS, type Namespace } from './namespace.ts';
 
 const MAX_BACKOFF_MS = 10_000;
 /**

@@ -1,21 +1,13 @@
 // The namespace behind a space: its key prefix and its codecs. It translates typed keys, values and bounds into the
 // bytes of the etcd API and back.
-import { EMPTY, compareBytes, concatBytes, equalBytes, messageOf, prefixEnd, quote } from '@distrokv/base';
+import { compareBytes, concatBytes, messageOf, prefixEnd, quote } from '@distrokv/base';
 import type { mvccpb } from '@distrokv/proto';
 import { type Codec, type RangeDecoder, type InPlaceEncoder, rangeDecoderOf, inPlaceEncoderOf } from '../codecs/codec.ts';
 import { KvError } from '../errors.ts';
+import { type Range, ZERO, successor } from '../key-range.ts';
 import type { OptionNames } from '../options.ts';
 import type { Peek, Peeked, Session } from '../session.ts';
 import type { Bounds, Space } from '../space.ts';
-
-/** A half-open key range, in the form of the etcd API. */
-export interface Range {
-  readonly key: Uint8Array;
-  readonly rangeEnd: Uint8Array;
-}
-
-/** In the etcd API, a single zero byte is the smallest possible key, and means "no upper bound" as a range end. */
-const ZERO: Uint8Array = Uint8Array.of(0);
 
 /** The capacity of the lookup buffer after the prefix. Longer keys take the allocating path. */
 const LOOKUP_KEY_BYTES = 64;
@@ -101,24 +93,6 @@ export class Namespace<V, K> {
 export function checkRevision(at: number): number {
   if (!Number.isSafeInteger(at) || at < 1) throw new TypeError(`at: expected a revision of 1 or more, got ${String(at)}`);
   return at;
-}
-
-/** Returns the smallest key that is greater than `key`. */
-export function successor(key: Uint8Array): Uint8Array {
-  return concatBytes([key, ZERO]);
-}
-
-export function singleKeyRange(key: Uint8Array): Range {
-  return { key, rangeEnd: EMPTY };
-}
-
-export function isWithin({ key: start, rangeEnd }: Range, key: Uint8Array): boolean {
-  return compareBytes(start, key) <= 0 && (equalBytes(rangeEnd, ZERO) || compareBytes(key, rangeEnd) < 0);
-}
-
-/** Converts a key to a string with one character per byte, for use as a Map key. */
-export function mapKeyOf(key: Uint8Array): string {
-  return Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1');
 }
 
 function unreadable(what: string, key: Uint8Array, revision: number, cause: unknown): KvError {

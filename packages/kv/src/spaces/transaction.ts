@@ -10,6 +10,7 @@ import { compareBytes } from '@distrokv/base';
 import { mvccpb } from '@distrokv/proto';
 import { addAmounts, addToCounter, checkAmount, encodeCounter } from '../counter.ts';
 import { KvError } from '../errors.ts';
+import { successor, mapKeyOf, isWithin, singleKeyRange } from '../key-range.ts';
 import { newJobFor } from '../queue/queue.ts';
 import type { NewJob } from '../queue/send.ts';
 import { checkOptions } from '../options.ts';
@@ -30,7 +31,7 @@ import {
   unchanged,
 } from './commit.ts';
 import { type Page, pages } from './listing.ts';
-import { BOUND_OPTIONS, type Namespace, successor, mapKeyOf, isWithin, singleKeyRange, namespaceOf } from './namespace.ts';
+import { BOUND_OPTIONS, type Namespace, namespaceOf } from './namespace.ts';
 
 export async function transaction<T, V, K>(ns: Namespace<V, K>, run: (tx: Transaction<V, K>) => Promise<T>, options: Guard): Promise<T> {
   const { session } = ns;

@@ -3,13 +3,13 @@
 import { mvccpb } from '@distrokv/proto';
 import type { Guard } from '../call.ts';
 import { ConflictRetries } from '../conflict-retries.ts';
-import { type BatchedCall, batchesPerSession } from '../key-batches.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
+import type { BatchedCall } from '../order/pipeline.ts';
 import type { Session } from '../session.ts';
 import type { UpdateOptions } from '../space.ts';
 import type { Expiry } from '../ttl.ts';
 import { type Put, claimConditions, commit, unchanged } from './commit.ts';
-import { type Namespace, mapKeyOf } from './namespace.ts';
+import type { Namespace } from './namespace.ts';
 
 const UPDATE_OPTIONS: OptionNames<UpdateOptions> = { ttl: true, holding: true, signal: true };
 
@@ -22,8 +22,6 @@ interface Update {
 }
 
 type UpdateCall = BatchedCall<Update, unknown>;
-
-const batchesOf = batchesPerSession(commitUpdates);
 
 export async function update<V, K>(ns: Namespace<V, K>, key: K, change: (old: V | undefined) => V, options: UpdateOptions): Promise<V> {
   const { ttl } = checkOptions('update', options, UPDATE_OPTIONS);
@@ -38,7 +36,11 @@ export async function update<V, K>(ns: Namespace<V, K>, key: K, change: (old: V 
     // A batch runs in the asynchronous context of the call that started it, which may be another request.
     change: ns.session.env.bindContext?.(run) ?? run,
   };
-  return (await batchesOf(ns.session).add(mapKeyOf(input.key), input, options)) as V;
+  const { session } = ns;
+  return (await session.order.add(input.key, input, options, {
+    kind: 'update',
+    run: (calls, shared) => commitUpdates(session, calls, shared),
+  })) as V;
 }
 
 function checkUpdateResult(value: unknown): void {

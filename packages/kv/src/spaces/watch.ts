@@ -4,10 +4,11 @@ import { deferred } from '@distrokv/base';
 import type { etcdserverpb } from '@distrokv/proto';
 import { KvError, asKvError } from '../errors.ts';
 import { CancelScope } from '../cancel-scope.ts';
+import { type Range, singleKeyRange } from '../key-range.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
 import type { Call } from '../call.ts';
 import type { Bounds, Change, Watch } from '../space.ts';
-import { BOUND_OPTIONS, type Namespace, type Range, singleKeyRange } from './namespace.ts';
+import { BOUND_OPTIONS, type Namespace } from './namespace.ts';
 
 export type WatchOptions<K> = { readonly key?: K | undefined; readonly from?: number | undefined } & Bounds<K> & Call;
 

@@ -1,12 +1,13 @@
 // Writes outside transactions: `Space.set`, `setMany`, `delete`, `clear` and `touch`.
 import { keyspb, etcdserverpb as pb } from '@distrokv/proto';
+import { type Range, mapKeyOf, singleKeyRange } from '../key-range.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
 import type { Session } from '../session.ts';
 import type { Call, Guard } from '../call.ts';
 import type { Bounds, Pair, SetManyOptions, SetOptions } from '../space.ts';
 import type { Expiry, Ttl } from '../ttl.ts';
-import { type Condition, type Put, checkClaim, commit, claimConditions, keyChange, unchanged } from './commit.ts';
-import { BOUND_OPTIONS, type Namespace, type Range, mapKeyOf, singleKeyRange } from './namespace.ts';
+import { type Condition, type Put, type Write, checkClaim, commit, claimConditions, keyChange, unchanged } from './commit.ts';
+import { BOUND_OPTIONS, type Namespace } from './namespace.ts';
 
 const GUARD_OPTIONS: OptionNames<Guard> = { holding: true, signal: true };
 const SET_OPTIONS: OptionNames<SetOptions> = { ttl: true, ifAbsent: true, ifRevision: true, ...GUARD_OPTIONS };
@@ -18,9 +19,34 @@ export async function set<V, K>(ns: Namespace<V, K>, key: K, value: V, options: 
   const write: Put = { key: ns.encodeKey(key), value: ns.values.encode(value), expiry: ttl === 'keep' ? ttl : session.expiryOf(ttl) };
   const conditions = [...claimConditions(holding), ...revisionCondition(write.key, options)];
   if (ifAbsent === true) conditions.push(unchanged(write.key, 0));
-  if (conditions.length > 0 || ttl !== undefined) return commitPuts(session, conditions, [write], options);
-  const { header } = await session.write(options, (signal) => session.client.put(write.key, write.value, signal));
-  return header?.revision ?? 0;
+  const line = session.order.tryEnter(write.key);
+  if (line === undefined) {
+    const kind = kindOf(session, 'set', write.expiry, ifAbsent === true ? 0 : options.ifRevision);
+    return (await session.order.write(write.key, options, (call) => sendPut(session, conditions, write, call), kind)).header?.revision ?? 0;
+  }
+  let failure: unknown;
+  try {
+    return (await sendPut(session, conditions, write, options)).header?.revision ?? 0;
+  } catch (error) {
+    failure = error;
+    throw error;
+  } finally {
+    session.order.leave(line, failure);
+  }
+}
+
+function sendPut(session: Session, conditions: readonly Condition[], write: Put, call: Call): Promise<Pick<pb.PutResponse, 'header'>> {
+  if (conditions.length > 0 || write.expiry !== undefined) return commitAll(session, conditions, [write], call);
+  return session.write(call, (signal) => session.client.put(write.key, write.value, signal));
+}
+
+/**
+ * Returns the kind of a write to one key. Writes of one kind take the same path through the client and the server, so they
+ * stay in order when they are pipelined. Without the Keys service, a write first waits for the lease of its TTL.
+ */
+export function kindOf(session: Session, method: 'set' | 'delete' | 'touch', expiry: Put['expiry'], ifRevision?: number): string {
+  if (method !== 'touch' && expiry === undefined && ifRevision === undefined) return 'plain';
+  return `${method} ${ifRevision} ${session.keys.isPresent ? typeof expiry : JSON.stringify(expiry)}`;
 }
 
 export async function setMany<V, K>(ns: Namespace<V, K>, pairs: Iterable<Pair<K, V>>, options: SetManyOptions): Promise<number> {
@@ -35,14 +61,21 @@ export async function setMany<V, K>(ns: Namespace<V, K>, pairs: Iterable<Pair<K,
     const put = { key: ns.encodeKey(key), value: ns.values.encode(value), expiry };
     puts.set(mapKeyOf(put.key), put);
   }
-  return commitPuts(session, claimConditions(options.holding), [...puts.values()], options);
+  const [conditions, writes] = [claimConditions(options.holding), [...puts.values()]];
+  const keys = writes.map(({ key }) => key);
+  return (await session.order.writeAll(keys, options, () => commitAll(session, conditions, writes, options))).header?.revision ?? 0;
 }
 
-/** Returns the revision of the write. Throws if a condition does not hold. */
-export async function commitPuts(session: Session, conditions: readonly Condition[], puts: readonly Put[], call: Call): Promise<number> {
-  const outcome = await commit(session, conditions, puts, call, true);
+/** Throws if a condition does not hold. The caller is responsible for the order of its writes. */
+export async function commitAll(
+  session: Session,
+  conditions: readonly Condition[],
+  writes: readonly Write[],
+  call: Call,
+): Promise<pb.TxnResponse> {
+  const outcome = await commit(session, conditions, writes, call, true);
   if (outcome.error) throw outcome.error;
-  return outcome.response.header?.revision ?? 0;
+  return outcome.response;
 }
 
 /**
@@ -56,33 +89,57 @@ function revisionCondition(key: Uint8Array, options: { readonly ifRevision?: num
   return [unchanged(key, Number(ifRevision))];
 }
 
-export async function remove<V, K>(ns: Namespace<V, K>, key: K, options: { readonly ifRevision?: number } & Guard): Promise<boolean> {
+/** The same key in `companion` is deleted together with it. */
+export async function remove<V, K>(
+  ns: Namespace<V, K>,
+  key: K,
+  options: { readonly ifRevision?: number } & Guard,
+  companion?: Namespace<unknown, K>,
+): Promise<boolean> {
+  const { session } = ns;
   checkOptions('delete', options, { ifRevision: true, ...GUARD_OPTIONS });
   const fullKey = ns.encodeKey(key);
-  return (await deleteRange(ns.session, singleKeyRange(fullKey), revisionCondition(fullKey, options), options)) > 0;
+  const conditions = [...claimConditions(options.holding), ...revisionCondition(fullKey, options)];
+  const send = (call: Call): Promise<number> =>
+    deleteRange(session, conditions, singleKeyRange(fullKey), companion && singleKeyRange(companion.encodeKey(key)), call);
+  return (
+    (await session.order.write(fullKey, options, send, companion ? undefined : kindOf(session, 'delete', undefined, options.ifRevision))) >
+    0
+  );
 }
 
 /** Validates the bounds strictly, because a missing, misspelled or undefined bound would delete the whole space. */
-export async function clear<V, K>(ns: Namespace<V, K>, bounds: Bounds<K>, options: Guard): Promise<number> {
+export async function clear<V, K>(
+  ns: Namespace<V, K>,
+  bounds: Bounds<K>,
+  options: Guard,
+  companion?: Namespace<unknown, K>,
+): Promise<number> {
   if (typeof bounds !== 'object' || bounds === null || Array.isArray(bounds))
     throw new TypeError('clear: expected bounds, or {} for all keys');
   for (const [name, bound] of Object.entries(checkOptions('clear', bounds, BOUND_OPTIONS))) {
     if (bound === undefined) throw new TypeError(`clear: ${name} is undefined; omit it to clear without that bound`);
   }
   checkOptions('clear', options, GUARD_OPTIONS);
+  const { session } = ns;
   const range = ns.range(bounds);
-  if (range !== undefined) return deleteRange(ns.session, range, [], options);
-  await checkClaim(ns.session, options);
-  return 0;
+  if (range === undefined) return checkClaim(session, options).then(() => 0);
+  const conditions = claimConditions(options.holding);
+  return session.order.deleteRange(range, options, () => deleteRange(session, conditions, range, companion?.range(bounds), options));
 }
 
-async function deleteRange(session: Session, range: Range, extraConditions: readonly Condition[], options: Guard): Promise<number> {
-  const conditions = [...claimConditions(options.holding), ...extraConditions];
-  if (conditions.length === 0)
-    return (await session.write(options, (signal) => session.client.delete(range.key, { ...signal, rangeEnd: range.rangeEnd }))).deleted;
-  const outcome = await commit(session, conditions, [{ deleteRange: range }], options);
-  if (outcome.error) throw outcome.error;
-  const response = outcome.response.responses[0]?.response;
+/** Returns the number of keys that it has deleted in `range`. */
+async function deleteRange(
+  session: Session,
+  conditions: readonly Condition[],
+  range: Range,
+  also: Range | undefined,
+  call: Call,
+): Promise<number> {
+  if (conditions.length === 0 && also === undefined)
+    return (await session.write(call, (signal) => session.client.delete(range.key, { ...signal, rangeEnd: range.rangeEnd }))).deleted;
+  const { responses } = await commitAll(session, conditions, [{ deleteRange: range }, ...(also ? [{ deleteRange: also }] : [])], call);
+  const response = responses[0]?.response;
   return response?.case === 'responseDeleteRange' ? response.value.deleted : 0;
 }
 
@@ -90,7 +147,8 @@ export async function touch<V, K>(ns: Namespace<V, K>, key: K, ttl: Ttl, options
   checkOptions('touch', options, { signal: true });
   const expiry = ns.session.expiryOf(ttl);
   if (expiry === undefined) throw new TypeError("touch: expected a TTL such as '30m', or a Date");
-  return touchKey(ns.session, ns.encodeKey(key), expiry, options);
+  const [{ session }, fullKey] = [ns, ns.encodeKey(key)];
+  return session.order.write(fullKey, options, (call) => touchKey(session, fullKey, expiry, call), kindOf(session, 'touch', expiry));
 }
 
 /** Returns whether the key exists. Without the Keys service, the key is rewritten with the same value and a new lease. */

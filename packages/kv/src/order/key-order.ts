@@ -1,0 +1,231 @@
+// Makes the writes of one store to one key take effect in the order of their calls.
+//
+// Sending them in that order is not enough: a write may have to read first, or be refused and sent again after a later one
+// has been applied. So each key that is being written has a line. A call that finds the key idle starts at once, and the
+// others wait. To keep a busy key from costing a disk sync per call, the calls of one kind at the head of the line then run
+// as a batch, which shares a commit (`update`, `increment`) or is pipelined (`pipeline.ts`).
+//
+// A write to several keys joins the line of each. It does so in one step, so no two can wait for each other.
+import { deferred } from '@distrokv/base';
+import type { Client } from '@distrokv/client';
+import type { Env } from '@distrokv/env';
+import type { Call, Guard } from '../call.ts';
+import { KvError } from '../errors.ts';
+import { type Range, isWithin, mapKeyOf } from '../key-range.ts';
+import { type Batch, type BatchedCall, type Send, pipeline } from './pipeline.ts';
+
+/** Bounds the synchronous work of one batch. */
+const MAX_BATCH_CALLS = 1000;
+/** A request gives up as much as this before its timeout, rather than make an attempt that has no time left. */
+const EARLY_MS = 1000;
+
+/** The part of the session that the order uses. */
+interface OrderSession {
+  readonly client: Client;
+  readonly env: Env;
+  throwIfStopped(signal?: AbortSignal): void;
+  keepProcessAlive<A>(work: () => Promise<A>): Promise<A>;
+}
+
+interface QueuedCall extends BatchedCall<never, unknown> {
+  readonly batch: Batch<never, unknown>;
+  readonly sinceMs: number;
+  isRunning: boolean;
+}
+
+/** The calls that write one key. It exists for as long as one of them runs. */
+export interface Line {
+  key: Uint8Array;
+  /** Undefined unless the line is in the map. */
+  id: string | undefined;
+  /** The unsettled calls in order, apart from one that found the key idle. */
+  calls: Set<QueuedCall> | undefined;
+}
+
+export class KeyOrder {
+  readonly #session: OrderSession;
+  readonly #lines = new Map<string, Line>();
+  /** The line of a write that is the only one, which thus needs neither an allocation nor a string for its key. */
+  readonly #sole: Line = { key: new Uint8Array(0), id: undefined, calls: undefined };
+  #hasSole = false;
+  /** The range deletions in progress. */
+  readonly #ranges = new Set<{ readonly range: Range; readonly ended: Promise<unknown> }>();
+
+  constructor(session: OrderSession) {
+    this.#session = session;
+  }
+
+  /** Returns the line of an idle key, which the caller must `leave`. If the key is busy, the caller must use `write`. */
+  tryEnter(key: Uint8Array): Line | undefined {
+    if (!this.#hasSole && this.#lines.size === 0 && this.#ranges.size === 0) {
+      this.#hasSole = true;
+      this.#sole.key = key;
+      return this.#sole;
+    }
+    this.#indexSole();
+    const id = mapKeyOf(key);
+    if (this.#lines.has(id)) return undefined;
+    const line = { key, id, calls: undefined };
+    this.#lines.set(id, line);
+    const deletions = this.#ranges.size === 0 ? [] : [...this.#ranges].filter(({ range }) => isWithin(range, key));
+    if (deletions.length === 0) return line;
+    void Promise.all(deletions.map(({ ended }) => ended)).then((failures) => this.leave(line, failures.at(-1)));
+    return undefined;
+  }
+
+  /** `failure` is the error of the caller's write, if it had one. */
+  leave(line: Line, failure: unknown): void {
+    if (line.calls !== undefined) void this.#drain(line, line.calls, failure);
+    else if (line.id === undefined) this.#hasSole = false;
+    else {
+      this.#lines.delete(line.id);
+      line.id = undefined;
+    }
+  }
+
+  /** Runs a write in its turn. Writes of the same `kind` are pipelined, so each must be a single request. */
+  write<A>(key: Uint8Array, options: Guard, send: Send<A>, kind?: string): Promise<A> {
+    return this.add(key, send, options, { kind, run: pipeline } as Batch<Send<A>, A>);
+  }
+
+  /** Runs a call in its turn, in one batch with its neighbors that have the same `batch` and `holding`. */
+  add<I, R>(key: Uint8Array, input: I, options: Guard, batch: Batch<I, R>): Promise<R> {
+    this.#session.throwIfStopped(options.signal);
+    return new Promise((resolve, reject) => {
+      const { signal } = options;
+      const idle = this.tryEnter(key);
+      const line = idle ?? (this.#lines.get(mapKeyOf(key)) as Line);
+      const calls = (line.calls ??= new Set());
+      const settle = <T>(how: (outcome: T) => void, outcome: T): void => {
+        call.isSettled = true;
+        calls.delete(call);
+        signal?.removeEventListener('abort', cancel);
+        how(outcome);
+      };
+      const cancel = (): void =>
+        call.reject(new KvError('cancelled', 'the call was cancelled', { cause: signal?.reason, maybeApplied: call.isRunning }));
+      const call: QueuedCall = {
+        input: input as never,
+        options,
+        batch,
+        sinceMs: idle ? 0 : this.#session.env.clock.monotonicMs(),
+        isSettled: false,
+        isRunning: false,
+        resolve: (result) => settle(resolve, result as R),
+        reject: (error) => settle(reject, error),
+      };
+      calls.add(call);
+      if (idle) this.leave(line, undefined);
+      else signal?.addEventListener('abort', cancel);
+    });
+  }
+
+  /** Runs a write to distinct keys when it is first in the line of each. */
+  async writeAll<A>(keys: readonly Uint8Array[], options: Call, send: () => Promise<A>): Promise<A> {
+    this.#session.throwIfStopped(options.signal);
+    const ended = deferred<unknown>();
+    const hold = async (): Promise<void> => {
+      const failure = await ended.promise;
+      if (failure !== undefined) throw failure as Error;
+    };
+    const entered: Line[] = [];
+    const turns: Promise<void>[] = [];
+    for (const key of keys) {
+      const line = this.tryEnter(key);
+      if (line !== undefined) entered.push(line);
+      else turns.push(new Promise((begin, fail) => void this.write(key, options, () => (begin(), hold())).catch(fail)));
+    }
+    let failure: unknown;
+    try {
+      if (turns.length > 0) await Promise.all(turns);
+      return await send();
+    } catch (error) {
+      failure = error;
+      throw error;
+    } finally {
+      ended.resolve(failure);
+      for (const line of entered) this.leave(line, failure);
+    }
+  }
+
+  /** Runs the deletion of a range after the earlier writes to its keys, and before the later ones. */
+  deleteRange<A>(range: Range, options: Call, send: () => Promise<A>): Promise<A> {
+    this.#indexSole();
+    const busy = [...this.#lines.values()].map(({ key }) => key).filter((key) => isWithin(range, key));
+    const deleting = this.writeAll(busy, options, send);
+    const end = (failure: unknown): unknown => (this.#ranges.delete(deletion), failure);
+    const deletion = { range, ended: deleting.then(() => end(undefined), end) };
+    this.#ranges.add(deletion);
+    return deleting;
+  }
+
+  #indexSole(): void {
+    if (!this.#hasSole) return;
+    this.#hasSole = false;
+    this.#lines.set((this.#sole.id = mapKeyOf(this.#sole.key)), this.#sole);
+  }
+
+  async #drain(line: Line, calls: Set<QueuedCall>, failure: unknown): Promise<void> {
+    for (let limit = MAX_BATCH_CALLS; ; limit = Math.min(2 * limit, MAX_BATCH_CALLS)) {
+      if (failure instanceof KvError && (failure.retryable || failure.code === 'unknown-outcome')) {
+        this.#rejectOverdue(calls, failure);
+        // A single call waits out the failure for all. Batches then grow again, so that a rate limit costs linear work.
+        limit = 1;
+      }
+      const batch = nextBatch(calls, limit);
+      if (batch.length === 0) break;
+      failure = await this.#run(batch);
+      // Callers often call again at once. Waiting for them keeps them from splitting into two alternating batches.
+      if (batch.length > 1) await this.#session.keepProcessAlive(() => this.#session.env.timers.yield());
+    }
+    line.calls = undefined;
+    this.leave(line, undefined);
+  }
+
+  /** Resolves to the failure of the batch, if it had one. */
+  async #run(calls: readonly QueuedCall[]): Promise<unknown> {
+    const { batch, options } = calls[0] as QueuedCall;
+    for (const call of calls) call.isRunning = true;
+    try {
+      return await batch.run(calls, calls.length === 1 ? options : { holding: options.holding });
+    } catch (error) {
+      // Nothing was written, and a single call may be to blame.
+      const retriesAlone = calls.length > 1 && error instanceof KvError && error.code === 'too-large' && !error.maybeApplied;
+      for (const call of calls) {
+        if (call.isSettled) continue;
+        if (retriesAlone) await this.#run([call]);
+        else call.reject(error);
+      }
+      return error;
+    } finally {
+      for (const call of calls) call.isRunning = false;
+    }
+  }
+
+  /** Keeps the calls behind a failing one from each taking a whole timeout in turn. */
+  #rejectOverdue(calls: Set<QueuedCall>, failure: KvError): void {
+    const { client, env } = this.#session;
+    const timeoutMs = client.requestTimeoutMs ?? Infinity;
+    const beforeMs = env.clock.monotonicMs() - Math.max(timeoutMs / 2, timeoutMs - EARLY_MS);
+    const { code, reason } = failure.retryable ? failure : ({ code: 'unreachable', reason: undefined } as const);
+    const message = 'the write was not applied, because it timed out behind an earlier write to its key; it is safe to repeat';
+    for (const call of calls) {
+      if (call.sinceMs > beforeMs) return;
+      call.reject(new KvError(code, message, { reason, cause: failure.retryable ? failure.cause : undefined }));
+    }
+  }
+}
+
+function nextBatch(calls: ReadonlySet<QueuedCall>, limit: number): QueuedCall[] {
+  const batch: QueuedCall[] = [];
+  for (const call of calls) {
+    const [first] = batch;
+    if (first !== undefined && (batch.length === limit || !canShare(first, call))) break;
+    batch.push(call);
+  }
+  return batch;
+}
+
+function canShare(a: QueuedCall, b: QueuedCall): boolean {
+  return a.batch.kind !== undefined && a.batch.kind === b.batch.kind && a.options.holding === b.options.holding;
+}

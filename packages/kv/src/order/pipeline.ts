@@ -1,0 +1,51 @@
+// The batches in the line of a key (`key-order.ts`), and the one that sends each call as a request of its own.
+import type { Pipeline } from '@distrokv/client';
+import type { Guard } from '../call.ts';
+import { KvError } from '../errors.ts';
+
+/** One call in a batch. */
+export interface BatchedCall<I, R> {
+  readonly input: I;
+  readonly options: Guard;
+  /** True once the call has its result, or was cancelled. A retry must leave it out. */
+  isSettled: boolean;
+  resolve(result: R): void;
+  reject(error: unknown): void;
+}
+
+export interface Batch<I, R> {
+  /** Calls of the same kind may run together. Without a kind, a call runs alone. */
+  readonly kind: string | undefined;
+  /**
+   * Commits the calls and settles them. If it throws, that is the error of all that are unsettled. Otherwise those return
+   * to the line, and it resolves to the failure that kept them from being applied.
+   */
+  readonly run: (calls: readonly BatchedCall<I, R>[], options: Guard) => Promise<unknown>;
+}
+
+/** The options of a write, which must reach `Session.write`. */
+export interface WriteCall extends Guard {
+  readonly pipeline?: Pipeline | undefined;
+}
+
+export type Send<A> = (call: WriteCall) => Promise<A>;
+
+/**
+ * Sends the writes at once, on one connection, and each only once. Those that had no effect return to the line, unless a
+ * later one was applied or may have been. They then fail, because sending them again would reverse the order.
+ */
+export async function pipeline<A>(calls: readonly BatchedCall<Send<A>, A>[], options: Guard): Promise<unknown> {
+  const [first] = calls;
+  if (first !== undefined && calls.length === 1) return first.resolve(await first.input(options));
+  const shared: Pipeline = {};
+  const results = await Promise.allSettled(calls.map(async (call) => call.input({ signal: call.options.signal, pipeline: shared })));
+  const lastApplied = results.findLastIndex((result) => result.status === 'fulfilled' || (result.reason as KvError).maybeApplied);
+  let failure: KvError | undefined;
+  for (const [i, result] of results.entries()) {
+    const call = calls[i] as BatchedCall<Send<A>, A>;
+    if (result.status === 'fulfilled') call.resolve(result.value);
+    else if (i < lastApplied || !(result.reason instanceof KvError && result.reason.retryable)) call.reject(result.reason);
+    if (result.status === 'rejected' && result.reason instanceof KvError && !failure?.retryable) failure = result.reason;
+  }
+  return failure;
+}
