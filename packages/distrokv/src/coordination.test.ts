@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { deferred } from '@distrokv/base';
-import type { Client } from '@distrokv/client';
+import { type Client, ClientError } from '@distrokv/client';
 import { type Claim, type KvError, type Store, text } from '@distrokv/kv';
 import { type Fixture, setUp, track } from './test-support/store-fixture.ts';
 
@@ -200,4 +200,42 @@ test('releasing a lost lock succeeds without a server, and releasing a held one 
   await until(() => lost.signal.aborted);
   await lost.release();
   for (let i = 0; i < 2; i++) await assert.rejects(held.release(), { code: 'unreachable' });
+});
+
+test('the waits for the jobs of a queue share one watch, which ends with the last of them', async (t) => {
+  const { kv, client, until } = await setUp(t);
+  const plain = { ...client };
+  let [open, most] = [0, 0];
+  client.watch = async function* (key, options) {
+    most = Math.max(most, ++open);
+    try {
+      yield* plain.watch(key, options);
+    } finally {
+      open--;
+    }
+  };
+  const ids = await Promise.all(Array.from({ length: 50 }, () => kv.queue('q', text).send('')));
+  const waits = ids.map((id) => track(kv.queue('q', text).wait(id)));
+  for (const [i, id] of ids.entries()) {
+    await kv.queue('q', text).cancel(id);
+    await until(() => waits[i]?.state === 'resolved');
+    assert.notEqual(waits[i + 1]?.state, 'resolved');
+  }
+  await until(() => open === 0);
+  assert.equal(most, 1);
+});
+
+test('a worker whose watch is refused at a limit warns, and still runs jobs', async (t) => {
+  const { kv, client, until, warnings } = await setUp(t);
+  client.watch = () =>
+    assert.fail(new ClientError('refused', 'etcdserver: quota exceeded: user "shop" is limited to 1 watch on each member'));
+  const queue = kv.queue('q', text);
+  const done: string[] = [];
+  await using running = queue.work((value) => void done.push(value));
+  const worker = track(running.ended);
+  for (const value of ['first', 'second']) {
+    await queue.send(value);
+    await until(() => done.at(-1) === value);
+  }
+  assert.deepEqual([worker.state, done, warnings.length], ['pending', ['first', 'second'], 1]);
 });

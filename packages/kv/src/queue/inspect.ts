@@ -1,5 +1,5 @@
 // The calls that read the state of a queue: `get`, `wait`, `counts` and `list`.
-import { fromUtf8, messageOf, quote } from '@distrokv/base';
+import { messageOf, quote } from '@distrokv/base';
 import {
   DEFAULT_LANE,
   type KeyRange,
@@ -14,13 +14,13 @@ import {
 import type { Call } from '../call.ts';
 import { CancelScope } from '../cancel-scope.ts';
 import { retryTransient } from '../coordination/retry.ts';
-import { waitForChange } from '../coordination/txn-builders.ts';
 import { dateAt } from '../date.ts';
 import { KvError } from '../errors.ts';
 import { SHUTDOWN_GRACE_MS } from '../session.ts';
 import { limitOf } from '../spaces/listing.ts';
 import { type StoredJob, findJob, keyPages, readerAt, untilNotCompacted } from './find-job.ts';
 import type { QueueConfig } from './job-runner.ts';
+import { interestIn } from './job-watch.ts';
 import type { JobResult, JobState, JobStatus, QueueCounts } from './types.ts';
 
 const STATES: readonly JobState[] = ['waiting', 'delayed', 'running', 'dead'];
@@ -39,20 +39,22 @@ export async function waitForJob<T, R>(queue: QueueConfig<T, R>, id: string, opt
   using scope = new CancelScope(session.env.timers, session.closed, options.signal);
   // `close` waits for running jobs, and a job may be waiting here for one that no worker will start any more.
   const grace = session.env.timers.after(SHUTDOWN_GRACE_MS, () => scope.addParent(session.closing));
+  let interest = interestIn(session, keys, id);
   try {
     for (;;) {
-      const stored = await retryTransient(session, scope.signal, () => findJob(session, keys, id, options)).catch((error: unknown) => {
-        session.throwIfStopped(options.signal);
-        throw error;
-      });
-      const { todo, revision } = stored;
-      if (todo === undefined) return statusOf(queue, stored) ?? resultOf(queue, stored);
-      session.throwIfStopped(options.signal);
+      const stored = await retryTransient(session, scope.signal, () => findJob(session, keys, id, options));
+      if (stored.todo === undefined) return statusOf(queue, stored) ?? resultOf(queue, stored);
+      await session.keepProcessAlive(() => Promise.race([interest.changedAfter(stored.revision), scope.whenAborted]));
       scope.signal.throwIfAborted();
-      const watch = { afterRevision: revision, signal: scope.signal };
-      await session.keepProcessAlive(() => waitForChange(session.client, fromUtf8(todo.key), watch));
+      // The new interest comes first, so that the watch does not end in between.
+      using _former = interest;
+      interest = interestIn(session, keys, id);
     }
+  } catch (error) {
+    session.throwIfStopped(options.signal);
+    throw error;
   } finally {
+    interest[Symbol.dispose]();
     grace.cancel();
   }
 }

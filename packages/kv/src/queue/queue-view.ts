@@ -9,7 +9,6 @@ import { EMPTY, compareBytes, equalBytes } from '@distrokv/base';
 import { ClientError } from '@distrokv/client';
 import { type KeyRange, type QueueKeys, findLanes, mvccpb } from '@distrokv/proto';
 import { retryTransient } from '../coordination/retry.ts';
-import { asKvError } from '../errors.ts';
 import type { Session } from '../session.ts';
 import type { GlobalSlots } from './global-slots.ts';
 import { Lane, type QueuedJob } from './lane.ts';
@@ -53,22 +52,26 @@ export class QueueView {
     this.#read = ({ key, rangeEnd }, more) => retryTransient(session, signal, () => session.client.get(key, { rangeEnd, ...more, signal }));
   }
 
-  /** Loads the view and keeps it current until the signal aborts. */
+  /** Keeps the view current until the signal aborts. While the user is at its limit of watches, each retry reloads it. */
   async follow(): Promise<void> {
+    const { session, signal } = this.#options;
+    while (!signal.aborted) await retryTransient(session, signal, () => this.#loadAndWatch());
+  }
+
+  /** Resolves if the view must be loaded again. */
+  async #loadAndWatch(): Promise<void> {
     const { session, keys, signal, onChange } = this.#options;
     const { key, rangeEnd } = keys.watched;
-    while (!signal.aborted) {
-      const afterRevision = await this.#load();
-      onChange();
-      try {
-        for await (const { events } of session.client.watch(key, { rangeEnd, afterRevision, signal })) {
-          while (this.#reading !== undefined) await this.#reading;
-          for (const { type, kv } of events) if (kv !== undefined) this.#apply(kv, type === mvccpb.EventType.PUT);
-          onChange();
-        }
-      } catch (error) {
-        if (!(error instanceof ClientError && error.code === 'compacted')) throw asKvError(error);
+    const afterRevision = await this.#load();
+    onChange();
+    try {
+      for await (const { events } of session.client.watch(key, { rangeEnd, afterRevision, signal })) {
+        while (this.#reading !== undefined) await this.#reading;
+        for (const { type, kv } of events) if (kv !== undefined) this.#apply(kv, type === mvccpb.EventType.PUT);
+        onChange();
       }
+    } catch (error) {
+      if (!(error instanceof ClientError && error.code === 'compacted')) throw error;
     }
   }
 

@@ -1,0 +1,86 @@
+// The one watch that all of a store's calls of `Queue.wait` on a queue share. A job that ends or moves deletes its `todo/`
+// key, so the watch asks only for those deletions, and receives no values.
+import { deferred } from '@distrokv/base';
+import type { QueueKeys } from '@distrokv/proto';
+import { CancelScope } from '../cancel-scope.ts';
+import { retryTransient } from '../coordination/retry.ts';
+import { waitForChange } from '../coordination/txn-builders.ts';
+import type { Session } from '../session.ts';
+
+const watches = new WeakMap<Session, Map<string, JobWatch>>();
+
+/** A caller's interest in one job. Create it before reading the job, so that no later deletion can pass unnoticed. */
+export interface JobInterest extends Disposable {
+  /** Resolves when the job may have changed since it was read at `revision`. Rejects if the watch is refused for good. */
+  changedAfter(revision: number): Promise<void>;
+}
+
+interface Waiter {
+  wake(): void;
+  fail(error: unknown): void;
+}
+
+export function interestIn(session: Session, keys: QueueKeys, id: string): JobInterest {
+  const byName = watches.get(session) ?? new Map<string, JobWatch>();
+  const watch = byName.get(keys.name) ?? new JobWatch(session, keys, () => byName.delete(keys.name));
+  watches.set(session, byName.set(keys.name, watch));
+  return watch.add(id);
+}
+
+class JobWatch {
+  readonly #session: Session;
+  readonly #keys: QueueKeys;
+  readonly #onUnused: () => void;
+  /** By job ID. */
+  readonly #waiters = new Map<string, Set<Waiter>>();
+  /** Undefined until a caller has to wait. The watch reports the deletions after `revision`. */
+  #running: { readonly revision: number; readonly scope: CancelScope } | undefined;
+
+  constructor(session: Session, keys: QueueKeys, onUnused: () => void) {
+    this.#session = session;
+    this.#keys = keys;
+    this.#onUnused = onUnused;
+  }
+
+  add(id: string): JobInterest {
+    const changed = deferred<void>();
+    // The watch can fail while this caller is still reading.
+    changed.promise.catch(() => undefined);
+    const waiter: Waiter = { wake: changed.resolve, fail: changed.reject };
+    const others = this.#waiters.get(id) ?? new Set();
+    this.#waiters.set(id, others.add(waiter));
+    return {
+      changedAfter: (revision) => {
+        if (this.#running === undefined) void this.#follow(revision);
+        else if (revision < this.#running.revision) waiter.wake();
+        return changed.promise;
+      },
+      [Symbol.dispose]: () => {
+        if (others.delete(waiter) && others.size === 0) this.#waiters.delete(id);
+        if (this.#waiters.size > 0) return;
+        this.#running?.scope.abortAfter(0);
+        this.#onUnused();
+      },
+    };
+  }
+
+  async #follow(revision: number): Promise<void> {
+    const [session, keys] = [this.#session, this.#keys];
+    using scope = new CancelScope(session.env.timers, session.closed);
+    this.#running = { revision, scope };
+    const { rangeEnd } = keys.range('todo');
+    const options = { rangeEnd, only: 'delete', afterRevision: revision, signal: scope.signal } as const;
+    const watch = (): Promise<void> =>
+      waitForChange(session.client, `${keys.name}/todo/`, options, (events) => {
+        for (const { kv } of events) for (const { wake } of this.#waiters.get((kv && keys.readTodo(kv.key)?.id) ?? '') ?? []) wake();
+        return false;
+      });
+    // It ends without an error if deletions that it has not seen are compacted. Every caller must then read again.
+    const end = await retryTransient(session, scope.signal, watch).then(
+      () => (waiter: Waiter) => waiter.wake(),
+      (error: unknown) => (waiter: Waiter) => waiter.fail(error),
+    );
+    this.#running = undefined;
+    for (const waiters of this.#waiters.values()) waiters.forEach(end);
+  }
+}
