@@ -137,6 +137,7 @@ export interface Space<V, K = string> {
    *
    * const cities = kv.space('cities/', text);
    * for await (const [key, value] of cities.list({ gte: 'a', lt: 'n' })) console.log(key, value);
+   * const saints = await cities.list({ prefix: 'san' }).toArray();
    * const lastTen = await cities.list({ reverse: true, limit: 10 }).toArray();
    * ```
    */
@@ -247,8 +248,16 @@ export interface Entry<V> {
   readonly expires: Date | undefined;
 }
 
+/** The start of a key: any string for string keys, and the first parts for tuple keys. */
+export type KeyPrefix<K> = K extends string ? string : K extends readonly unknown[] ? Readonly<Partial<K>> : K;
+
 /** A range of keys within a space. Keys are compared by their encoded bytes, and an omitted bound is unlimited. */
 export interface Bounds<K> {
+  /**
+   * Only keys that start with this text or these bytes. For {@link tuple} keys, only those whose first parts are these, so
+   * `['ada']` does not match `['adam', 1]`.
+   */
+  readonly prefix?: KeyPrefix<K> | undefined;
   /** Only keys greater than this one. */
   readonly gt?: K | undefined;
   /** Only keys greater than or equal to this one. */

@@ -4,7 +4,7 @@
 // This is FoundationDB's tuple encoding, which has libraries in other languages
 // (https://github.com/apple/foundationdb/blob/main/design/tuple.md). A number is always encoded as a double and a
 // bigint as an integer. If whole numbers were encoded as integers, 1.5 would sort after 2.
-import { equalBytes, fromUtf8Strict } from '@distrokv/base';
+import { concatBytes, equalBytes, fromUtf8Strict } from '@distrokv/base';
 import type { Codec } from './codec.ts';
 import { text } from './text.ts';
 
@@ -36,7 +36,7 @@ const TRUE = 0x27;
  *
  * const scores = kv.space('scores/', text, tuple<[game: string, points: number]>());
  * await scores.set(['chess', 1200], 'ada');
- * const chess = await scores.list({ gte: ['chess', -Infinity], lte: ['chess', Infinity] }).toArray();
+ * const chess = await scores.list({ prefix: ['chess'] }).toArray();
  * ```
  */
 export function tuple<T extends readonly TuplePart[]>(): Codec<T> {
@@ -45,6 +45,14 @@ export function tuple<T extends readonly TuplePart[]>(): Codec<T> {
 
 export function isTuple(codec: Codec<unknown>): boolean {
   return codec.encode === encode;
+}
+
+/**
+ * Returns the end of the keys that add parts to `key`. No type code is 0xff, whereas a string that merely continues the last
+ * part with a zero has that byte next.
+ */
+export function afterTuples(key: Uint8Array): Uint8Array {
+  return concatBytes([key, Uint8Array.of(0xff)]);
 }
 
 function encode(parts: readonly TuplePart[]): Uint8Array {

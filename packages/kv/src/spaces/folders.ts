@@ -18,7 +18,7 @@ const SLASH = 0x2f;
 export function folders<V, K>(ns: Namespace<V, K>, options: SkipUnreadable & Call): Listing<string> {
   return listing(ns.session, async function* () {
     if (isTuple(ns.keys))
-      throw new TypeError('folders: keys of tuple() have no folders; use list or keys with bounds, such as { gte: [part] }');
+      throw new TypeError('folders: keys of tuple() have no folders; use list or keys with a prefix, such as { prefix: [part] }');
     const { signal } = checkOptions('folders', options, { onUnreadable: true, signal: true });
     for await (const folder of findFolders(ns, { signal })) {
       const name = decodeOrSkip((key) => nameOf(key, ns.prefix), folder, options);

@@ -3,6 +3,7 @@
 import { compareBytes, concatBytes, messageOf, prefixEnd, quote } from '@distrokv/base';
 import type { mvccpb } from '@distrokv/proto';
 import { type Codec, type RangeDecoder, type InPlaceEncoder, rangeDecoderOf, inPlaceEncoderOf } from '../codecs/codec.ts';
+import { afterTuples, isTuple } from '../codecs/tuple.ts';
 import { KvError } from '../errors.ts';
 import { type Range, ZERO, successor } from '../key-range.ts';
 import type { OptionNames } from '../options.ts';
@@ -12,7 +13,7 @@ import type { Bounds, Space } from '../space.ts';
 /** The capacity of the lookup buffer after the prefix. Longer keys take the allocating path. */
 const LOOKUP_KEY_BYTES = 64;
 
-export const BOUND_OPTIONS: OptionNames<Bounds<unknown>> = { gt: true, gte: true, lt: true, lte: true };
+export const BOUND_OPTIONS: OptionNames<Bounds<unknown>> = { prefix: true, gt: true, gte: true, lt: true, lte: true };
 
 export class Namespace<V, K> {
   readonly session: Session;
@@ -75,11 +76,17 @@ export class Namespace<V, K> {
   }
 
   /** Converts bounds to a key range. Returns undefined if the range is empty. */
-  range({ gt, gte, lt, lte }: Bounds<K>): Range | undefined {
+  range({ prefix, gt, gte, lt, lte }: Bounds<K>): Range | undefined {
     let start = this.prefix.length === 0 ? ZERO : this.prefix;
     let end = prefixEnd(this.prefix);
     const startAt = (key: Uint8Array): void => void (compareBytes(key, start) > 0 && (start = key));
     const endAt = (key: Uint8Array): void => void ((end === undefined || compareBytes(key, end) < 0) && (end = key));
+    if (prefix !== undefined) {
+      const first = this.encodeKey(prefix as K);
+      const last = isTuple(this.keys) ? afterTuples(first) : prefixEnd(first);
+      startAt(first);
+      if (last !== undefined) endAt(last);
+    }
     if (gte !== undefined) startAt(this.encodeKey(gte));
     if (gt !== undefined) startAt(successor(this.encodeKey(gt)));
     if (lt !== undefined) endAt(this.encodeKey(lt));

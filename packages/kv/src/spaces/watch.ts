@@ -47,8 +47,8 @@ export function watch<V, K>(ns: Namespace<V, K>, options: WatchOptions<K>): Watc
   return { ready: ready.promise, [Symbol.asyncIterator]: () => changes, [Symbol.asyncDispose]: async () => end() };
 }
 
-function watchedRange<V, K>(ns: Namespace<V, K>, { key, gt, gte, lt, lte }: WatchOptions<K>): Range {
-  const bounds = { gt, gte, lt, lte };
+function watchedRange<V, K>(ns: Namespace<V, K>, { key, prefix, gt, gte, lt, lte }: WatchOptions<K>): Range {
+  const bounds = { prefix, gt, gte, lt, lte };
   if (key !== undefined && Object.values(bounds).some((bound) => bound !== undefined))
     throw new TypeError('watch: specify either a key or bounds, not both');
   const range = key === undefined ? ns.range(bounds) : singleKeyRange(ns.encodeKey(key));
