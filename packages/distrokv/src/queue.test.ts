@@ -4,7 +4,8 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { deferred, fromUtf8, utf8 } from '@distrokv/base';
 import { ClientError } from '@distrokv/client';
-import { type Job, type JobState, PermanentError, type Queue, json, text } from '@distrokv/kv';
+import { GrpcError } from '@distrokv/grpc';
+import { type Job, type JobState, PermanentError, PostponeError, type Queue, json, text } from '@distrokv/kv';
 import { type Fixture, setUp, track } from './test-support/store-fixture.ts';
 
 interface QueueFixture extends Fixture {
@@ -394,4 +395,68 @@ test('the error for too many jobs in a transaction counts operations as the serv
     kv.transaction(async (tx) => Array.from({ length }, (_, i) => tx.send(queue, '', { id: `${i}` })));
   await assert.rejects(send(126), /it has 129, and the default limit is 128/);
   await send(125);
+});
+
+for (const ending of ['returns', 'throws', 'is postponed', 'loses its worker'] as const)
+  test(`sends during a run that ${ending} result in one follow-up, with the last value and all attempts`, async (t) => {
+    const { kv, admin, until, advance, count } = await setUp(t);
+    const queue = kv.queue('q', text);
+    const send = (value: string): Promise<string> => queue.send(value, { id: 'page', delay: '5s', onDuplicate: 'replace', followUp: true });
+    const [runs, mayEnd] = [[] as string[], deferred<void>()];
+    const handler = async (value: string, { attempt }: Job): Promise<void> => {
+      if (runs.push(`${value} ${attempt}`) > 1) return;
+      await mayEnd.promise;
+      if (ending !== 'returns') throw ending === 'throws' ? new PermanentError('failed') : new PostponeError('1h');
+    };
+    queue.work(handler, { concurrency: 2 });
+    await send('first');
+    await until(() => runs.length === 1);
+    await queue.send('other', { delay: '1h', id: 'other' });
+    for (const value of ['second', 'third']) await send(value);
+    assert.deepEqual(await queue.counts(), { waiting: 0, delayed: 1, running: 1, dead: 0, paused: false });
+    await queue.cancel('other');
+    await advance(10_000);
+    assert.deepEqual(runs, ['first 1']);
+    if (ending === 'loses its worker') await admin.leaseRevoke((await admin.get('q/busy/page')).kvs[0]?.lease ?? 0n);
+    mayEnd.resolve();
+    await until(async () => (await count('q/')) === 0);
+    assert.deepEqual(runs, ['first 1', 'third 1']);
+  });
+
+test('a follow-up runs although it replaced a claim whose response was lost', async (t) => {
+  let onClaim: (() => Promise<unknown>) | undefined;
+  const { kv, admin, until, count } = await setUp(t, async (path, send) => {
+    const response = await send();
+    if (onClaim === undefined || !path.endsWith('/Txn') || (await admin.get('q/busy/a')).count === 0) return response;
+    const replace = onClaim;
+    onClaim = undefined;
+    await replace();
+    throw new GrpcError('unavailable', 'connection reset');
+  });
+  const [queue, runs] = [kv.queue('q', text), [] as string[]];
+  await queue.send('first', { id: 'a' });
+  onClaim = () => queue.send('second', { id: 'a', onDuplicate: 'replace', followUp: true });
+  queue.work((value) => void runs.push(value));
+  await until(async () => (await count('q/')) === 0);
+  assert.deepEqual(runs, ['second']);
+  await assert.rejects(queue.send('', { id: 'a', followUp: true }), { name: 'TypeError', message: /needs onDuplicate: 'replace'/ });
+});
+
+test('a postponed job runs later, and uses no attempt', async (t) => {
+  const { kv, until, count, now, warnings } = await setUp(t);
+  const queue = kv.queue('q', text);
+  const [id, attempts, startMs] = [await queue.send(''), [] as number[], now()];
+  const endings = [() => new PostponeError('5s'), () => new Error('failed'), () => new PostponeError(new Date(now() + 5000))];
+  queue.work(
+    (_value, { attempt }) => {
+      const ending = endings[attempts.push(attempt) - 1];
+      if (ending !== undefined) throw ending();
+    },
+    { attempts: 2 },
+  );
+  await until(async () => (await queue.get(id))?.state === 'delayed');
+  assert.deepEqual([(await queue.get(id))?.attempts, (await queue.get(id))?.error], [0, undefined]);
+  await until(async () => (await count('q/')) === 0);
+  assert.deepEqual([attempts, warnings.length, now() - startMs >= 10_000], [[1, 1, 2, 2], 1, true]);
+  assert.throws(() => new PostponeError('soon' as never), { name: 'TypeError', message: /^delay: / });
 });

@@ -7,6 +7,7 @@ export type { Codec } from './codecs/codec.ts';
 export { type Duration, toMs } from './duration.ts';
 export { KvError, type KvErrorCode, type KvErrorOptions, type KvErrorReason } from './errors.ts';
 export { PermanentError } from './queue/permanent-error.ts';
+export { PostponeError } from './queue/postpone-error.ts';
 export type { Ttl, TtlClock } from './ttl.ts';
 export type { RateLimit, RateLimitOptions } from './parts/rate-limit.ts';
 export { sessionStore, type SessionStoreOptions } from './parts/session-store.ts';

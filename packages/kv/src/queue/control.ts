@@ -30,7 +30,7 @@ async function cancel(session: Session, keys: QueueKeys, id: string, options: Ca
     // If the job's key was deleted by hand, its index entry remains and would make every new job with this ID a duplicate.
     const pair = todo ?? dead ?? job;
     if (pair === undefined) return false;
-    const others = (['busy', 'tries', 'job', 'error', 'reason'] as const).map((folder) => ({ key: keys.of(folder, id) }));
+    const others = (['busy', 'tries', 'job', 'next', 'error', 'reason'] as const).map((folder) => ({ key: keys.of(folder, id) }));
     if (await writerOf(session, options).swap(pair, [{ key: pair.key }, ...others])) return pair !== job;
   }
 }

@@ -2,7 +2,7 @@
 import { equalBytes } from '@distrokv/base';
 import type { JobKey, QueueKeys, etcdserverpb } from '@distrokv/proto';
 import type { Call } from '../call.ts';
-import { put, remove } from '../coordination/txn-builders.ts';
+import { isCreatedAt, put, remove } from '../coordination/txn-builders.ts';
 import { KvError } from '../errors.ts';
 import type { Batch, BatchedCall } from '../order/pipeline.ts';
 import type { Session } from '../session.ts';
@@ -13,9 +13,11 @@ import type { QueueSendOptions } from './types.ts';
 
 export async function enqueue(session: Session, keys: QueueKeys, job: NewJob, options: QueueSendOptions): Promise<void> {
   const { id, key, value, unlessDuplicate } = job;
-  const { onDuplicate = 'ignore' } = options;
+  const { onDuplicate = 'ignore', followUp = false } = options;
   if (!['ignore', 'throw', 'replace'].includes(onDuplicate))
     throw new TypeError(`send: onDuplicate must be 'ignore', 'throw' or 'replace', got ${JSON.stringify(onDuplicate)}`);
+  if (followUp !== false && (followUp !== true || onDuplicate !== 'replace'))
+    throw new TypeError("send: followUp must be true or false, and true needs onDuplicate: 'replace'");
   if (unlessDuplicate === undefined) {
     if (onDuplicate !== 'ignore') throw new TypeError('send: onDuplicate needs the id option, which identifies the duplicate');
     return void (await session.write(options, (call) => session.client.put(key, value, call)));
@@ -24,10 +26,10 @@ export async function enqueue(session: Session, keys: QueueKeys, job: NewJob, op
   if (onDuplicate === 'replace') {
     const run: Batch<NewJob, void>['run'] = async (calls, shared) => {
       // Each job would replace the one before it, so only the last is written.
-      await replace(session, keys, (calls.at(-1) as BatchedCall<NewJob, void>).input, shared);
+      await replace(session, keys, (calls.at(-1) as BatchedCall<NewJob, void>).input, followUp, shared);
       for (const call of calls) call.resolve();
     };
-    return session.order.add(indexKey, job, options, { kind: 'replace', run });
+    return session.order.add(indexKey, job, options, { kind: `replace ${followUp}`, run });
   }
   const send = (turn: Call): Promise<etcdserverpb.TxnResponse> =>
     session.write(turn, (call) => session.client.txn({ success: [operation] }, call));
@@ -37,20 +39,26 @@ export async function enqueue(session: Session, keys: QueueKeys, job: NewJob, op
     throw new KvError('conflict', `queue ${keys.name} already has a job with the ID ${id}; nothing was sent`);
 }
 
-async function replace(session: Session, keys: QueueKeys, { id, key, value }: NewJob, options: Call): Promise<void> {
+/** A running job keeps its claim, so the job that replaces it starts only when that run has ended. */
+async function replace(session: Session, keys: QueueKeys, { id, key, value }: NewJob, followUp: boolean, options: Call): Promise<void> {
   for (;;) {
     const stored = await findJob(session, keys, id, options);
     const { todo, busy } = stored;
-    if (busy !== undefined)
+    if (busy !== undefined && !followUp)
       throw new KvError(
         'conflict',
-        `job ${id} of queue ${keys.name} is running and was not replaced; wait for it or cancel it, and send again`,
+        `job ${id} of queue ${keys.name} is running and was not replaced; pass followUp: true to run it once more afterward`,
       );
-    const compare = (['busy', 'job', 'dead'] as const).map((folder) => isModifiedAt(keys.of(folder, id), stored[folder]?.modRevision ?? 0));
+    const compare = (['job', 'dead'] as const).map((folder) => isModifiedAt(keys.of(folder, id), stored[folder]?.modRevision ?? 0));
+    compare.push(isCreatedAt(keys.of('busy', id), busy?.createRevision ?? 0));
     const success = (['tries', 'error', 'dead', 'reason', 'result'] as const).map((folder) => remove(keys.of(folder, id)));
+    const wanted = keys.readTodo(key) as JobKey;
+    // A worker that knows nothing of follow-ups deletes the key that it has claimed.
+    const job = busy && todo && equalBytes(todo.key, key) ? keys.todo(id, wanted.lane, wanted.dueMs + 1) : wanted;
+    const [position, next] = [keys.formatPosition(job), keys.of('next', id)];
     if (todo !== undefined) compare.push(isModifiedAt(todo.key, todo.modRevision));
-    if (todo !== undefined && !equalBytes(todo.key, key)) success.push(remove(todo.key));
-    success.push(put(key, value), put(keys.of('job', id), keys.formatPosition(keys.readTodo(key) as JobKey)));
+    if (todo !== undefined && !equalBytes(todo.key, job.key)) success.push(remove(todo.key));
+    success.push(put(job.key, value), put(keys.of('job', id), position), busy ? put(next, position) : remove(next));
     if ((await session.write(options, (call) => session.client.txn({ compare, success }, call))).succeeded) return;
   }
 }

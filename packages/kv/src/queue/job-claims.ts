@@ -9,8 +9,8 @@
 // neighbors may have been the cause.
 import { EMPTY } from '@distrokv/base';
 import type { Lease } from '@distrokv/client';
-import { type QueueKeys, type Tries, encodeRecord, type mvccpb, readTries } from '@distrokv/proto';
-import { firstKeyValue, get, isAbsent, put } from '../coordination/txn-builders.ts';
+import { type QueueKeys, type Tries, encodeRecord, type etcdserverpb, type mvccpb, readTries } from '@distrokv/proto';
+import { firstKeyValue, get, isAbsent, isCreatedAt, put, remove } from '../coordination/txn-builders.ts';
 import type { Session } from '../session.ts';
 import type { QueuedJob } from './lane.ts';
 import { isModifiedAt, retryOnLease } from './requests.ts';
@@ -74,18 +74,25 @@ export class JobClaims {
     });
     const [first, second] = responses.map(firstKeyValue);
     if (succeeded) return { kind: 'claimed', job: { todo, value: first?.value ?? EMPTY, busy, fence: revision, attempt, crashes, lease } };
-    if (second === undefined) return UNAVAILABLE;
     if (first?.lease === lease.id) return this.#adopt(todo, lease, first, second);
+    if (second === undefined) return UNAVAILABLE;
     return first === undefined && second.modRevision !== next.revision ? { kind: 'has-run', next: nextTry(todo, second) } : UNAVAILABLE;
   }
 
-  /** Takes over a claim that this worker made without receiving the response. */
-  async #adopt(todo: QueuedJob, lease: Lease, claim: mvccpb.KeyValue, tries: mvccpb.KeyValue): Promise<ClaimResult> {
+  /** Takes over a claim that this worker made without receiving the response, or releases it if the job was replaced. */
+  async #adopt(todo: QueuedJob, lease: Lease, claim: mvccpb.KeyValue, tries: mvccpb.KeyValue | undefined): Promise<ClaimResult> {
+    if (tries === undefined) return this.#batcher.submit(releaseClaim(this.#keys, todo.id, claim.createRevision)).then(() => UNAVAILABLE);
     const [pair] = (await this.#session.client.get(todo.key)).kvs;
     if (pair?.modRevision !== todo.modRevision) return UNAVAILABLE;
     const { attempt, crashes } = readTries(tries);
     return { kind: 'claimed', job: { todo, value: pair.value, busy: claim.key, fence: claim.createRevision, attempt, crashes, lease } };
   }
+}
+
+/** Ends a claim whose job has been replaced by a follow-up, which can then start. */
+export function releaseClaim(keys: QueueKeys, id: string, fence: number): Partial<etcdserverpb.TxnRequest> {
+  const busy = keys.of('busy', id);
+  return { compare: [isCreatedAt(busy, fence)], success: [remove(busy), remove(keys.of('next', id))] };
 }
 
 function nextTry(todo: QueuedJob, pair: mvccpb.KeyValue): NextTry {

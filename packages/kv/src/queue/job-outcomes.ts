@@ -1,15 +1,16 @@
 // Records how an attempt ended: the job is done, is due again later, is dead, or is handed back. Each acknowledgement
-// is conditional on being from the latest claim, so a late or repeated one has no effect.
+// is conditional on being from the latest claim, so a late or repeated one has no effect. It also requires the job to be
+// the one that was claimed. If a follow-up has replaced it, the outcome is discarded, and only the claim is released.
 import type { etcdserverpb } from '@distrokv/client';
 import { type Failure, type QueueKeys, type Tries, encodeRecord, isAtFirstKey, keyspb, etcdserverpb as pb } from '@distrokv/proto';
 import { isTransient, retryTransient } from '../coordination/retry.ts';
-import { isAbsent, isCreatedAt, put, remove } from '../coordination/txn-builders.ts';
+import { get, isAbsent, isCreatedAt, put, remove } from '../coordination/txn-builders.ts';
 import { type Duration, toMs } from '../duration.ts';
 import type { Expiry } from '../ttl.ts';
 import { KvError } from '../errors.ts';
 import type { Session } from '../session.ts';
 import { keyChange } from '../spaces/commit.ts';
-import type { ClaimedJob } from './job-claims.ts';
+import { type ClaimedJob, releaseClaim } from './job-claims.ts';
 import { isModifiedAt, isTooLargeError } from './requests.ts';
 import type { TxnBatcher, TxnResult } from './txn-batcher.ts';
 
@@ -58,23 +59,32 @@ export class JobOutcomes {
   }
 
   async #finish(job: FinishedJob, write: (txn: Partial<pb.TxnRequest>) => Promise<Pick<TxnResult, 'succeeded'>>): Promise<boolean> {
-    const txn = acknowledgement(job, this.#removals(job));
+    const txn = acknowledgement(this.#keys, job, this.#removals(job));
     const { succeeded } = await this.#retryingCompletion(() => write(txn));
-    if (succeeded || job.needsClaim) return succeeded;
-    // The claim has ended, but the work is done. Any later claim, cancellation or replacement has changed `tries`.
-    const compare = [isAbsent(job.busy), isModifiedAt(this.#keys.of('tries', job.todo.id), job.fence)];
+    if (succeeded) return true;
+    const release = releaseClaim(this.#keys, job.todo.id, job.fence);
+    if ((await this.#retryingCompletion(() => this.#batcher.submit(release))).succeeded || job.needsClaim) return false;
+    // The claim has ended, but the work is done.
+    const compare = [isAbsent(job.busy), isLatestClaim(this.#keys, job)];
     return (await this.#retryingCompletion(() => write({ ...txn, compare }))).succeeded;
   }
 
   /** Gives up the claim. The job keeps its place, and the run counts as neither an attempt nor a crash. */
   async handBack(job: ClaimedJob): Promise<boolean> {
-    const { todo, busy, fence, attempt, crashes } = job;
+    const txn = { compare: isCurrent(this.#keys, job), success: [remove(job.busy), this.#undoAttempt(job)] };
+    return (await this.#retrying(job, () => this.#batcher.submit(txn))).succeeded || this.#releaseSuperseded(job);
+  }
+
+  /** Makes the job due at `dueMs`. The run counts as neither an attempt nor a failure. */
+  postpone(job: ClaimedJob, dueMs: number): Promise<boolean> {
+    return this.#reschedule(job, dueMs, this.#undoAttempt(job));
+  }
+
+  #undoAttempt({ todo, attempt, crashes }: ClaimedJob): etcdserverpb.RequestOp {
     const tries = this.#keys.of('tries', todo.id);
     // After a run that was alone, the next claim adds one attempt and no crash.
     const earlier: Tries = { attempt: attempt - 1, crashes, alone: true };
-    const undo = attempt === 1 && crashes === 0 ? remove(tries) : put(tries, encodeRecord(earlier));
-    const txn = { compare: [isCreatedAt(busy, fence)], success: [remove(busy), undo] };
-    return (await this.#retrying(job, () => this.#batcher.submit(txn))).succeeded;
+    return attempt === 1 && crashes === 0 ? remove(tries) : put(tries, encodeRecord(earlier));
   }
 
   /** Rounds up to a multiple of a tenth of `keep`, so that many results share a lease. */
@@ -85,10 +95,14 @@ export class JobOutcomes {
   }
 
   requeue(job: ClaimedJob, reason: Reason, delayMs: number): Promise<boolean> {
+    return this.#reschedule(job, this.#session.env.clock.wallMs() + delayMs, this.#putFailure('error', job, reason));
+  }
+
+  #reschedule(job: ClaimedJob, atMs: number, change: etcdserverpb.RequestOp): Promise<boolean> {
     const keys = this.#keys;
     const { id, lane, dueMs } = job.todo;
-    const later = keys.todo(id, lane, Math.max(this.#session.env.clock.wallMs() + delayMs, dueMs + 1));
-    return this.#move(job, later.key, [put(keys.of('job', id), keys.formatPosition(later)), this.#putFailure('error', job, reason)]);
+    const later = keys.todo(id, lane, Math.max(atMs, dueMs + 1));
+    return this.#move(job, later.key, [put(keys.of('job', id), keys.formatPosition(later)), change]);
   }
 
   deadLetter(job: ClaimedJob, reason: Reason): Promise<boolean> {
@@ -96,7 +110,7 @@ export class JobOutcomes {
   }
 
   #removals({ todo }: ClaimedJob): Changes {
-    const folders = isAtFirstKey(todo) ? (['tries'] as const) : (['tries', 'job', 'error'] as const);
+    const folders = isAtFirstKey(todo) ? (['tries'] as const) : (['tries', 'job', 'error', 'next'] as const);
     return folders.map((folder) => remove(this.#keys.of(folder, todo.id)));
   }
 
@@ -117,15 +131,21 @@ export class JobOutcomes {
       if (!isTooLargeError(error)) throw error;
     }
     const { client } = this.#session;
-    const [claim] = (await this.#retrying(job, () => client.get(job.busy))).kvs;
-    if (claim?.createRevision !== job.fence) return false;
+    const check = { compare: isCurrent(this.#keys, job), success: [get(job.busy)] };
+    if (!(await this.#retrying(job, () => client.txn(check, { isReadOnly: true }))).succeeded) return this.#releaseSuperseded(job);
     await this.#retrying(job, () => client.put(to, job.value));
     return this.#acknowledge(job, changes);
   }
 
   async #acknowledge(job: ClaimedJob, changes: Changes): Promise<boolean> {
-    const txn = acknowledgement(job, changes);
-    return (await this.#retrying(job, () => this.#batcher.submit(txn))).succeeded;
+    const txn = acknowledgement(this.#keys, job, changes);
+    return (await this.#retrying(job, () => this.#batcher.submit(txn))).succeeded || this.#releaseSuperseded(job);
+  }
+
+  /** Follows an acknowledgement that was not applied. The worker may still have the claim, which would block the follow-up. */
+  async #releaseSuperseded(job: ClaimedJob): Promise<false> {
+    await this.#retrying(job, () => this.#batcher.submit(releaseClaim(this.#keys, job.todo.id, job.fence)));
+    return false;
   }
 
   #retrying<A>({ lease }: ClaimedJob, request: () => Promise<A>): Promise<A> {
@@ -137,8 +157,17 @@ export class JobOutcomes {
   }
 }
 
-function acknowledgement({ todo, busy, fence }: ClaimedJob, changes: Changes): Partial<etcdserverpb.TxnRequest> {
-  return { compare: [isCreatedAt(busy, fence)], success: [remove(todo.key), remove(busy), ...changes] };
+/** A claim writes `tries`, and any later claim, cancellation or replacement changes it. */
+function isLatestClaim(keys: QueueKeys, { todo, fence }: ClaimedJob): etcdserverpb.Compare {
+  return isModifiedAt(keys.of('tries', todo.id), fence);
+}
+
+function isCurrent(keys: QueueKeys, job: ClaimedJob): etcdserverpb.Compare[] {
+  return [isCreatedAt(job.busy, job.fence), isLatestClaim(keys, job)];
+}
+
+function acknowledgement(keys: QueueKeys, job: ClaimedJob, changes: Changes): Partial<etcdserverpb.TxnRequest> {
+  return { compare: isCurrent(keys, job), success: [remove(job.todo.key), remove(job.busy), ...changes] };
 }
 
 /** The lease pool wraps the client's errors, and `retryTransient` needs the original to recognize an outage. */

@@ -8,8 +8,10 @@ import type { Session } from '../session.ts';
 import type { ClaimedJob } from './job-claims.ts';
 import type { FinishedJob, JobOutcomes } from './job-outcomes.ts';
 import { PermanentError } from './permanent-error.ts';
+import { PostponeError } from './postpone-error.ts';
 import { isTooLargeError } from './requests.ts';
 import { RunningJob } from './running-job.ts';
+import { dueTimeMs } from './send.ts';
 import type { Job, WorkOptions } from './types.ts';
 
 /** The default delay after each failed attempt. The last entry applies to all further attempts. */
@@ -80,6 +82,7 @@ export class JobRunner<T, R> {
       return () => this.#complete({ ...claimed, needsClaim: usedSignal !== undefined }, result);
     } catch (error) {
       if (session.closing.aborted && isCausedByClose(error)) return () => this.#outcomes.handBack(claimed);
+      if (error instanceof PostponeError) return () => this.#outcomes.postpone(claimed, dueTimeMs(error.delay, session.env.clock.wallMs()));
       return () => this.#fail(claimed, error);
     }
   }

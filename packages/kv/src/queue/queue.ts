@@ -36,7 +36,7 @@ export function queue<T, R>(session: Session, root: Space<string>, name: string,
   const newJob = (value: T, options: SendOptions): NewJob => factory.create(values.encode(value), options);
   const instance: Queue<T, R> = {
     async send(value, options = {}) {
-      const job = newJob(value, checkOptions('send', options, { ...SEND_OPTIONS, onDuplicate: true, signal: true }));
+      const job = newJob(value, checkOptions('send', options, { ...SEND_OPTIONS, onDuplicate: true, followUp: true, signal: true }));
       await enqueue(session, keys, job, options);
       return job.id;
     },

@@ -8,7 +8,7 @@ import type { Env } from '@distrokv/env';
 import { DEFAULT_LANE, type JobKey, type QueueKeys, priorityLane } from '@distrokv/proto';
 import { isAbsent, nestedTxn, put } from '../coordination/txn-builders.ts';
 import { isDate } from '../date.ts';
-import { toMs } from '../duration.ts';
+import { type Duration, toMs } from '../duration.ts';
 import type { OptionNames } from '../options.ts';
 import type { SendOptions } from './types.ts';
 
@@ -41,7 +41,8 @@ export class JobFactory {
   /** Throws a TypeError if an option is invalid. */
   create(value: Uint8Array, { delay, priority = 0, id }: SendOptions): NewJob {
     checkPriority(priority);
-    const dueMs = Math.ceil(dueTimeMs(delay, this.#env.clock.wallMs()));
+    const nowMs = this.#env.clock.wallMs();
+    const dueMs = Math.ceil(delay === undefined ? nowMs : dueTimeMs(delay, nowMs));
     if (id !== undefined) {
       const job = this.#keys.todo(checkName('id', id), priorityLane(priority), dueMs);
       const operation = enqueueUnlessDuplicate(this.#keys, job, value);
@@ -54,8 +55,8 @@ export class JobFactory {
 }
 
 /** A date in the past means now, so that the job does not overtake those that are waiting. */
-function dueTimeMs(delay: SendOptions['delay'], nowMs: number): number {
-  if (!isDate(delay)) return nowMs + (delay === undefined ? 0 : toMs(delay, 'delay'));
+export function dueTimeMs(delay: Duration | Date, nowMs: number): number {
+  if (!isDate(delay)) return nowMs + toMs(delay, 'delay');
   if (Number.isNaN(delay.getTime())) throw new TypeError('delay: expected a duration or a valid date, got an invalid date');
   return Math.max(nowMs, delay.getTime());
 }

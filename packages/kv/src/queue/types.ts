@@ -46,11 +46,19 @@ export interface QueueSendOptions extends SendOptions, Call {
    *
    * - `ignore`: nothing is sent.
    * - `throw`: nothing is sent, and the call rejects with {@link KvError} `conflict`.
-   * - `replace`: the new job takes its place, with a full set of attempts. If it is running, this acts like `throw`.
+   * - `replace`: the new job takes its place, with a full set of attempts. If it is running, this acts like `throw`,
+   *   unless `followUp` is set.
    *
    * @defaultValue `'ignore'`
    */
   readonly onDuplicate?: 'ignore' | 'throw' | 'replace' | undefined;
+  /**
+   * With `onDuplicate: 'replace'`, also replaces a job that is running. That run goes on, but its outcome is discarded. The
+   * job then runs once more, with the last value that was sent and not before its `delay`.
+   *
+   * @defaultValue `false`
+   */
+  readonly followUp?: boolean | undefined;
 }
 
 /** A running job. It is a {@link Claim} until its handler ends, so writes can be fenced with `holding: job`. */
@@ -220,7 +228,7 @@ export interface QueueMethods<T, R> {
    * Starts a worker, which keeps the process alive until it is stopped. Any number of workers can serve one queue.
    *
    * If `handler` returns, the job is done. If it throws, the job is retried until its attempts are used up, unless the
-   * error is a {@link PermanentError}. A job can run more than once, so make the handler idempotent.
+   * error is a {@link PermanentError} or a {@link PostponeError}. A job can run more than once, so make the handler idempotent.
    *
    * @example
    * ```ts

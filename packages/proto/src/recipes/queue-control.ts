@@ -41,10 +41,19 @@ export async function readJobCounts(keys: QueueKeys, readLatest: QueueReader, no
   const count = async (range: KeyRange): Promise<number> => (await read(range, { countOnly: true })).count;
   // Waiting jobs are counted by subtraction. The server caches the count of a fixed range, whereas a range that ends
   // at the current time would be scanned on every call, past all finished jobs.
-  const later = (await findLanes(keys, read)).map((lane) => keys.laneRange(lane, nowMs() + 1));
+  const lanes = await findLanes(keys, read);
+  const dueUntilMs = nowMs();
+  const later = lanes.map((lane) => keys.laneRange(lane, dueUntilMs + 1));
   const ranges = [keys.range('todo'), keys.range('busy'), keys.range('dead'), ...later];
   const [unfinished = 0, running = 0, dead = 0, ...delayedByLane] = await Promise.all(ranges.map(count));
-  const delayed = delayedByLane.reduce((sum, each) => sum + each, 0);
+  // A job that runs while its follow-up is delayed counts as running.
+  const followUps = running === 0 ? [] : (await read(keys.range('next'))).kvs;
+  const delayedIds = followUps.flatMap(({ key, value }) => {
+    const job = keys.readPosition(keys.idIn('next', key) ?? '', value);
+    return job !== undefined && job.dueMs > dueUntilMs ? [job.id] : [];
+  });
+  const alsoRunning = await Promise.all(delayedIds.map((id) => count({ key: keys.of('busy', id), rangeEnd: EMPTY })));
+  const delayed = delayedByLane.reduce((sum, each) => sum + each, 0) - alsoRunning.filter((claims) => claims > 0).length;
   return { waiting: Math.max(0, unfinished - delayed - running), delayed, running, dead, paused: paused.kvs.length > 0 };
 }
 

@@ -38,7 +38,7 @@ export interface KeyRange {
 }
 
 /** The folders whose keys are named after a job ID or, for `schedule` and `slot`, after a schedule or a slot. */
-export type Folder = 'busy' | 'dead' | 'error' | 'job' | 'reason' | 'result' | 'schedule' | 'slot' | 'tries';
+export type Folder = 'busy' | 'dead' | 'error' | 'job' | 'next' | 'reason' | 'result' | 'schedule' | 'slot' | 'tries';
 
 export class QueueKeys {
   readonly name: string;

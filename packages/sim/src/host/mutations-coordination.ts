@@ -23,8 +23,8 @@ const mutations: readonly Mutation[] = [
   {
     name: 'a worker acknowledges a job after losing its claim',
     file: 'kv/dist/queue/job-outcomes.js',
-    find: 'compare: [isCreatedAt(busy, fence)], success: [remove(todo.key),',
-    replace: 'compare: [], success: [remove(todo.key),',
+    find: 'compare: isCurrent(keys, job), success: [remove(job.todo.key),',
+    replace: 'compare: [], success: [remove(job.todo.key),',
   },
   {
     name: 'a failed job is dropped instead of retried',

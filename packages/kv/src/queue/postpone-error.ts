@@ -1,0 +1,35 @@
+// The error with which a handler puts a job off.
+import { shareAcrossBundles } from '@distrokv/base';
+import type { Duration } from '../duration.ts';
+import { dueTimeMs } from './send.ts';
+
+/**
+ * Throw this from a queue handler to run the job again later, without using an attempt or recording a failure.
+ *
+ * @example
+ * ```ts
+ * import { PostponeError, text } from 'distrokv';
+ *
+ * kv.queue('queues/emails', text).work(async (address) => {
+ *   const { allowed, retryAfterMs } = await kv.rateLimit('limits/emails', { limit: 100, window: '1m' });
+ *   if (!allowed) throw new PostponeError(`${retryAfterMs}ms`);
+ *   console.log('sending to', address);
+ * });
+ * ```
+ */
+export class PostponeError extends Error {
+  /** The job does not start again before this time has passed, or before this date. */
+  readonly delay: Duration | Date;
+
+  static {
+    shareAcrossBundles(this, 'PostponeError');
+  }
+
+  /** @throws `TypeError` if `delay` is neither a duration nor a valid date. */
+  constructor(delay: Duration | Date) {
+    super(`the job was postponed (${String(delay)})`);
+    dueTimeMs(delay, 0);
+    this.name = 'PostponeError';
+    this.delay = delay;
+  }
+}
