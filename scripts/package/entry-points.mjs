@@ -6,6 +6,7 @@ import { existsSync, readFileSync } from 'node:fs';
 /** The modules that applications import: `distrokv` is `index`, `distrokv/lsm` is `lsm`, and so on. */
 export const libraryEntries = {
   index: 'packages/distrokv/dist/index.js',
+  cbor: 'packages/kv/dist/codecs/cbor.js',
   keyv: 'packages/keyv/dist/index.js',
   level: 'packages/abstract-level/dist/index.js',
   lsm: 'packages/lsm/dist/index.js',

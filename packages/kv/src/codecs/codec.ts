@@ -1,8 +1,8 @@
 // The codec interface, and the fast paths through which the built-in codecs avoid copies.
 
 /**
- * Converts keys or values to bytes and back. The built-in codecs are {@link text}, {@link json}, {@link bytes} and
- * {@link tuple}. Keys sort by their encoded bytes.
+ * Converts keys or values to bytes and back. The built-in codecs are {@link text}, {@link json}, {@link bytes},
+ * {@link tuple}, and `cbor` from `distrokv/cbor`. Keys sort by their encoded bytes.
  *
  * @example
  * ```ts

@@ -2,7 +2,7 @@
 // writes and reads.
 import { fromUtf8Range } from '@distrokv/base';
 import { type Codec, createCodec } from './codec.ts';
-import type { StandardSchemaV1 } from './standard-schema.ts';
+import { type StandardSchemaV1, validatorOf } from './standard-schema.ts';
 import { toUtf8 } from './to-utf8.ts';
 
 /**
@@ -58,9 +58,7 @@ export function json<T extends Json<T>>(): Codec<T>;
  */
 export function json<In, Out extends In>(schema: StandardSchemaV1<In, Out>): Codec<Out>;
 export function json<T>(schema?: StandardSchemaV1<unknown, T>): Codec<T> {
-  if (schema !== undefined && typeof schema?.['~standard']?.validate !== 'function')
-    throw new TypeError('json: expected a Standard Schema, such as one from Zod 3.24, Valibot 1 or ArkType 2');
-  const checked = (value: unknown): T => (schema === undefined ? (value as T) : validated(schema, value));
+  const checked = validatorOf('json', schema);
   const encode = (value: T): Uint8Array => {
     const text = stringify(value);
     // Validate the round-tripped value, so that the writer fails instead of a later reader.
@@ -98,15 +96,4 @@ function typeTag(value: unknown): string {
 
 function isEmpty(value: unknown): boolean {
   return typeof value === 'object' && value !== null && !Array.isArray(value) && Object.keys(value).length === 0;
-}
-
-function validated<T>(schema: StandardSchemaV1<unknown, T>, value: unknown): T {
-  const result = schema['~standard'].validate(value);
-  if (result instanceof Promise) throw new TypeError('json: asynchronous schemas are not supported');
-  if (result.issues === undefined) return result.value;
-  const issues = result.issues.map(({ message, path = [] }) => {
-    const where = path.map((part) => String(typeof part === 'object' ? part.key : part)).join('.');
-    return where === '' ? message : `${where}: ${message}`;
-  });
-  throw new TypeError(issues.join('; '));
 }

@@ -1,4 +1,4 @@
-// The subset of Standard Schema v1 (https://standardschema.dev) that the JSON codec needs to call any validation
+// The subset of Standard Schema v1 (https://standardschema.dev) that codecs need to call any validation
 // library.
 
 /**
@@ -20,4 +20,23 @@ type Result<Out> = { readonly value: Out; readonly issues?: undefined } | { read
 interface Issue {
   readonly message: string;
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
+}
+
+/** Returns a function that validates a value for the codec `name`, or throws a TypeError. Without a schema, it accepts all. */
+export function validatorOf<T>(name: string, schema: StandardSchemaV1<unknown, T> | undefined): (value: unknown) => T {
+  if (schema === undefined) return (value) => value as T;
+  if (typeof schema?.['~standard']?.validate !== 'function')
+    throw new TypeError(`${name}: expected a Standard Schema, such as one from Zod 3.24, Valibot 1 or ArkType 2`);
+  return (value) => validated(name, schema, value);
+}
+
+function validated<T>(name: string, schema: StandardSchemaV1<unknown, T>, value: unknown): T {
+  const result = schema['~standard'].validate(value);
+  if (result instanceof Promise) throw new TypeError(`${name}: asynchronous schemas are not supported`);
+  if (result.issues === undefined) return result.value;
+  const issues = result.issues.map(({ message, path = [] }) => {
+    const where = path.map((part) => String(typeof part === 'object' ? part.key : part)).join('.');
+    return where === '' ? message : `${where}: ${message}`;
+  });
+  throw new TypeError(issues.join('; '));
 }

@@ -1,0 +1,46 @@
+// The CBOR codec: what survives a round trip, and the stored bytes, which must never change.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { hex, seededRandom } from '@distrokv/base';
+import { cbor } from './cbor.ts';
+import type { StandardSchemaV1 } from './standard-schema.ts';
+
+const codec = cbor();
+const roundTrip = (value: unknown): unknown => codec.decode(codec.encode(value));
+
+test('each type has its registered tag, and is read back as it was', () => {
+  const cases: readonly (readonly [unknown, string])[] = [
+    [new Date(1_363_896_240_500), 'c1fb41d452d9ec200000'],
+    [new Map([[1, 'a']]), 'd90103a1016161'],
+    [new Set([1]), 'd901028101'],
+    [1n, 'c24101'],
+    [-(2n ** 64n) - 1n, 'c349010000000000000000'],
+    [Uint8Array.of(1, 2), 'd840420102'],
+    [{ b: [null, Number.NaN], a: undefined }, 'a2616282f6f97e006161f7'],
+  ];
+  for (const [value, stored] of cases) assert.deepEqual([hex(codec.encode(value)), roundTrip(value)], [stored, value]);
+});
+
+test('a date keeps its millisecond', () => {
+  const random = seededRandom(1);
+  for (let i = 0; i < 5000; i++) {
+    const date = new Date((2 * random.float() - 1) * (i % 2 === 0 ? 4e12 : 8.64e15));
+    assert.deepEqual(roundTrip(date), date);
+  }
+});
+
+test('a value that would not survive is rejected, and stored data cannot set a prototype', () => {
+  const cycle = new Map<string, unknown>();
+  for (const value of [undefined, { run() {} }, [Symbol('a')], Promise.resolve(), cycle.set('self', cycle), ['\ud800'], { '\ud800': 1 }])
+    assert.throws(() => codec.encode(value), { name: 'TypeError', message: /^cbor: / });
+  assert.equal(Object.getPrototypeOf(roundTrip(JSON.parse('{"__proto__":{"isAdmin":true}}'))), Object.prototype);
+  for (const damaged of [[], [0xc1, 0x60], [0x82, 0x01], [0x01, 0x01]]) assert.throws(() => codec.decode(Uint8Array.from(damaged)));
+});
+
+test('a schema validates writes and reads', () => {
+  const validate = (value: unknown) => (value instanceof Date ? { value } : { issues: [{ message: 'expected a date' }] });
+  const dates = cbor({ '~standard': { version: 1, vendor: 'test', validate } } as StandardSchemaV1<Date>);
+  assert.deepEqual(dates.decode(dates.encode(new Date(5))), new Date(5));
+  assert.throws(() => dates.encode(5 as never), /expected a date/);
+  assert.throws(() => dates.decode(codec.encode(5)), /expected a date/);
+});
