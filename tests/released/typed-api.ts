@@ -3,7 +3,10 @@
 import type { Server } from 'node:http';
 import { type RateLimit, type Store, json } from 'distrokv';
 
-export async function closeAsCallback(kv: Store, server: Server): Promise<void> {
+/** The methods of a store do not use `this`. The linter cannot know that unless they are properties. */
+type Unbound = Omit<Store, 'close'> & { close: Store['close'] };
+
+export async function closeAsCallback(kv: Unbound, server: Server): Promise<void> {
   await kv.space('users/', json<{ name: string }>()).get('ada').then(kv.close);
   const onClosed: (error?: Error) => unknown = kv.close;
   server.close(onClosed);
@@ -11,7 +14,7 @@ export async function closeAsCallback(kv: Store, server: Server): Promise<void> 
   await kv.close(options);
 }
 
-export function wrapClose(kv: Store): void {
+export function wrapClose(kv: Unbound): void {
   const { close } = kv;
   kv.close = (options) => close({ timeout: options?.timeout ?? '5s' });
 }

@@ -93,7 +93,7 @@ test('close ignores what it is passed as a callback, and declares no parameter',
   for (const value of [{ name: 'Ada' }, { name: 'job', timeout: 30 }, new Error('not running'), 'SIGTERM', null]) {
     const { kv } = await setUp(t);
     assert.equal(kv.close.length, 0);
-    await Promise.resolve(value).then(kv.close);
+    await Promise.resolve(value).then(kv.close.bind(undefined));
     await assert.rejects(kv.get('a'), { code: 'closed' });
   }
 });

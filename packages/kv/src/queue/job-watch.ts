@@ -1,6 +1,6 @@
 // The one watch that all of a store's calls of `Queue.wait` on a queue share. A job that ends or moves deletes its `todo/`
 // key, so the watch asks only for those deletions, and receives no values.
-import { deferred } from '@distrokv/base';
+import { type Deferred, deferred } from '@distrokv/base';
 import type { QueueKeys } from '@distrokv/proto';
 import { CancelScope } from '../cancel-scope.ts';
 import { retryTransient } from '../coordination/retry.ts';
@@ -15,10 +15,7 @@ export interface JobInterest extends Disposable {
   changedAfter(revision: number): Promise<void>;
 }
 
-interface Waiter {
-  wake(): void;
-  fail(error: unknown): void;
-}
+type Waiter = Deferred<void>;
 
 export function interestIn(session: Session, keys: QueueKeys, id: string): JobInterest {
   const byName = watches.get(session) ?? new Map<string, JobWatch>();
@@ -43,17 +40,16 @@ class JobWatch {
   }
 
   add(id: string): JobInterest {
-    const changed = deferred<void>();
+    const waiter = deferred<void>();
     // The watch can fail while this caller is still reading.
-    changed.promise.catch(() => undefined);
-    const waiter: Waiter = { wake: changed.resolve, fail: changed.reject };
+    waiter.promise.catch(() => undefined);
     const others = this.#waiters.get(id) ?? new Set();
     this.#waiters.set(id, others.add(waiter));
     return {
       changedAfter: (revision) => {
         if (this.#running === undefined) void this.#follow(revision);
-        else if (revision < this.#running.revision) waiter.wake();
-        return changed.promise;
+        else if (revision < this.#running.revision) waiter.resolve();
+        return waiter.promise;
       },
       [Symbol.dispose]: () => {
         if (others.delete(waiter) && others.size === 0) this.#waiters.delete(id);
@@ -72,13 +68,14 @@ class JobWatch {
     const options = { rangeEnd, only: 'delete', afterRevision: revision, signal: scope.signal } as const;
     const watch = (): Promise<void> =>
       waitForChange(session.client, `${keys.name}/todo/`, options, (events) => {
-        for (const { kv } of events) for (const { wake } of this.#waiters.get((kv && keys.readTodo(kv.key)?.id) ?? '') ?? []) wake();
+        for (const { kv } of events)
+          for (const waiter of this.#waiters.get((kv && keys.readTodo(kv.key)?.id) ?? '') ?? []) waiter.resolve();
         return false;
       });
     // It ends without an error if deletions that it has not seen are compacted. Every caller must then read again.
     const end = await retryTransient(session, scope.signal, watch).then(
-      () => (waiter: Waiter) => waiter.wake(),
-      (error: unknown) => (waiter: Waiter) => waiter.fail(error),
+      () => (waiter: Waiter) => waiter.resolve(),
+      (error: unknown) => (waiter: Waiter) => waiter.reject(error),
     );
     this.#running = undefined;
     for (const waiters of this.#waiters.values()) waiters.forEach(end);
