@@ -1,7 +1,7 @@
 // A compile-time compatibility test: uses of the typed API that compiled against the releases ac9578ca and d720c1df. It
 // is never run.
 import type { Server } from 'node:http';
-import { type RateLimit, type Store, json } from 'distrokv';
+import { type Bounds, type RateLimit, type Space, type Store, json } from 'distrokv';
 
 /** The methods of a store do not use `this`. The linter cannot know that unless they are properties. */
 type Unbound = Omit<Store, 'close'> & { close: Store['close'] };
@@ -26,4 +26,9 @@ export const stub: Pick<Store, 'rateLimit'> = {
 export async function resetAfterMs(kv: Store): Promise<number> {
   const result: RateLimit = await kv.rateLimit('limits/ada', { limit: 5, window: '1m' });
   return result.resetAfterMs;
+}
+
+export function widen<K>(bounds: Bounds<'a' | 'b'>, generic: Bounds<K>, scores: Space<string, [string, number]>): unknown[] {
+  const wider: [Bounds<string>, Bounds<unknown>, Space<unknown, unknown>] = [bounds, generic, scores];
+  return wider;
 }

@@ -209,7 +209,8 @@ for (const kind of ['distrokv', 'etcd'] as const) {
     testWithPrefix('clear deletes within its bounds, and rejects missing or invalid bounds', async (prefix) => {
       const space = kv.space(prefix, json<number>());
       for (const key of ['a', 'b', 'c']) await space.set(key, 1);
-      for (const bounds of [undefined, { gte: undefined }, { prefix: 'a' }]) await assert.rejects(space.clear(bounds as object), TypeError);
+      for (const bounds of [undefined, { gte: undefined }, { prefix: undefined }, { start: 'a' }])
+        await assert.rejects(space.clear(bounds as object), TypeError);
       assert.equal(await space.clear({ gte: 'b' }), 2);
       assert.deepEqual(await space.keys().toArray(), ['a']);
       assert.equal(await space.clear({}), 1);

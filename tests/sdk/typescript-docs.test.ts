@@ -20,6 +20,7 @@ after(() => rmSync(project, { recursive: true, force: true }));
 const withWorkspaceImports = (code: string): string =>
   code
     .replace(/'distrokv\/(lsm|server)'/g, "'@distrokv/$1'")
+    .replaceAll("'distrokv/cbor'", "'./node_modules/@distrokv/kv/dist/codecs/cbor.js'")
     .replaceAll("'distrokv/testing'", "'./node_modules/distrokv/dist/testing/index.js'");
 
 const guides = readdirSync(join(root, 'docs/guides')).map((name) => `docs/guides/${name}`);
@@ -45,6 +46,7 @@ const mistakes = {
   'an update function that returns nothing': "await kv.update('a', () => {});",
   'an async update function': "await kv.update('a', async () => 'b');",
   'a schema whose output type differs from its input type': "json((await import('zod')).z.string().transform(Number));",
+  'a prefix of the wrong type': "kv.space('a/', json(), (await import('distrokv')).tuple<[string, number]>()).list({ prefix: [1] });",
   'a job of the wrong type': "await kv.transaction(async (tx) => tx.send(kv.queue('q', json<number>()), 'text'));",
 };
 
