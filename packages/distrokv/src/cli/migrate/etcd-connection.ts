@@ -40,10 +40,13 @@ export class EtcdConnection implements EtcdSource, AsyncDisposable {
   readonly #options: ClientOptions;
   readonly #signal: AbortSignal;
   readonly #eachMember: EtcdMembers;
+  /** Unread events can fill the flow-control window of their connection, which would block every other call on it. */
+  readonly #watcher: Client;
 
   constructor(options: ClientOptions, signal: AbortSignal) {
     this.client = createClient(options);
     this.auth = createAuthClient(options);
+    this.#watcher = createClient(options);
     this.#options = options;
     this.#signal = signal;
     this.#eachMember = new EtcdMembers(this.client, options, signal);
@@ -100,7 +103,7 @@ export class EtcdConnection implements EtcdSource, AsyncDisposable {
 
   async *changesAfter(revision: number, signal: AbortSignal): AsyncGenerator<readonly mvccpb.Event[], void> {
     try {
-      for await (const { header, events } of this.client.watch(EMPTY, { prefix: true, afterRevision: revision, signal })) {
+      for await (const { header, events } of this.#watcher.watch(EMPTY, { prefix: true, afterRevision: revision, signal })) {
         this.#checkCluster(header);
         yield events;
       }
@@ -148,7 +151,7 @@ export class EtcdConnection implements EtcdSource, AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all([this.client.close(), this.auth.close(), this.#eachMember[Symbol.asyncDispose]()]);
+    await Promise.all([this.client.close(), this.auth.close(), this.#watcher.close(), this.#eachMember[Symbol.asyncDispose]()]);
   }
 }
 
