@@ -69,7 +69,9 @@ async function measure({ megabytes, size, leases, etcd }) {
   const copies = peers.map(({ name, peerUrl }) =>
     migrate(name, toFlags({ name, 'data-dir': join(directory, name), 'initial-cluster': cluster, 'initial-advertise-peer-urls': peerUrl })),
   );
-  await Promise.all(copies.map((copy) => copy.waitForOutput('ready:')));
+  // Copying takes as long as --megabytes and the machine require.
+  const untilReady = (copy) => copy.waitWhileRunning('a copy', () => copy.output().includes('ready:'), { timeoutMs: Infinity });
+  await Promise.all(copies.map(untilReady));
   const copySeconds = secondsSince(startMs);
 
   let cutOverMs;
