@@ -11,6 +11,8 @@ export { type TableFile, type TableFileOptions, TableFileWriter } from './table/
 export { VALUE_PREFIX_BYTES } from './table/value-format.ts';
 export { destroyStore } from './tools/destroy.ts';
 export type { LostKey } from './tools/lost-keys.ts';
+export type { LostRange } from './tools/lost-ranges.ts';
 export { type RepairOptions, type RepairReport, repairStore } from './tools/repair.ts';
+export { type ManifestSummary, summarizeManifest, verifyFile } from './store-files.ts';
 export { verifyStore } from './tools/verify.ts';
 export * from './released.ts';

@@ -11,6 +11,7 @@ import { BlockCursor } from '../table/block-cursor.ts';
 import { Block } from '../table/block.ts';
 import { NEWEST } from '../keys/cursor.ts';
 import { faultOf } from './fault.ts';
+import type { Gap } from './lost-ranges.ts';
 import type { PooledFile } from '../table/file-pool.ts';
 import { CRC_RESIDUE, TRAILER_BYTES, openBlock } from '../table/table-format.ts';
 import type { Table } from '../table/table.ts';
@@ -30,6 +31,12 @@ export class IntactBlocks {
   readonly lastVersions: Map<number, number> = new Map();
   /** The number of corrupt regions, each of which is one or more blocks. */
   corruptRegions = 0;
+  /** The keys around each run of corrupt regions. */
+  readonly gaps: Gap[] = [];
+  /** Set after a corrupt region, until the next intact block. */
+  #openGap: Gap | undefined;
+  /** Whether the last scan ended at something intact that is not a data block. */
+  #hasReachedIndex = false;
   readonly #file: PooledFile;
   readonly #afterChunk: () => Promise<void>;
   readonly #cursor = new BlockCursor();
@@ -57,11 +64,16 @@ export class IntactBlocks {
         const isIntact = await found.#tryRead(async () =>
           found.#accept((await found.#read(offset, byteLength)).subarray(0, byteLength), offset),
         );
-        if (isIntact !== true) found.corruptRegions++;
+        if (isIntact !== true) found.#skipRegion();
         at = offset + byteLength;
       }
     }
     await found.#scan(at, table?.dataBytes ?? file.byteLength);
+    // Without its footer, a table may have been cut off at the end of a block.
+    if (table === undefined && !found.#hasReachedIndex) found.#openGap ??= found.#gapAfterLastKey();
+    if (found.#openGap) found.gaps.push(found.#openGap);
+    const { smallestKey, largestKey } = table?.properties ?? {};
+    for (const [i, { first = smallestKey, last = largestKey }] of found.gaps.entries()) found.gaps[i] = { first, last };
     return found;
   }
 
@@ -76,10 +88,20 @@ export class IntactBlocks {
   async #scan(start: number, end: number): Promise<void> {
     for (let at = start; at < end;) {
       const length = await this.#tryRead(() => this.#acceptNext(at, end));
-      if (length === undefined) this.corruptRegions++;
+      if (length === undefined) this.#skipRegion();
+      this.#hasReachedIndex = length === 0;
       if (length === undefined || length === 0) return;
       at += length;
     }
+  }
+
+  #skipRegion(): void {
+    this.corruptRegions++;
+    this.#openGap ??= this.#gapAfterLastKey();
+  }
+
+  #gapAfterLastKey(): Gap {
+    return { first: this.blocks.length === 0 ? undefined : this.#key.slice(0, this.#keyLength) };
   }
 
   /**
@@ -115,8 +137,10 @@ export class IntactBlocks {
     const versions = new Map<number, number>();
     let key: Uint8Array = this.#key.slice(0, this.#keyLength);
     let [keyLength, version] = [this.#keyLength, this.#version];
+    let firstKey: Uint8Array | undefined;
     for (cursor.firstInBlock(block); cursor.valid; cursor.nextInBlock()) {
       const { keyBytes, keyEnd } = cursor;
+      firstKey ??= new Uint8Array(keyBytes.subarray(0, keyEnd));
       const c = compareRanges(keyBytes, 0, keyEnd, key, 0, keyLength);
       if (c < 0 || (c === 0 && cursor.version >= version)) return false;
       key = ensureCapacity(key, 0, keyEnd);
@@ -127,6 +151,8 @@ export class IntactBlocks {
     }
     [this.#key, this.#keyLength, this.#version] = [key, keyLength, version];
     for (const [id, last] of versions) this.lastVersions.set(id, Math.max(last, this.lastVersions.get(id) ?? 0));
+    if (this.#openGap) this.gaps.push({ ...this.#openGap, last: firstKey });
+    this.#openGap = undefined;
     this.blocks.push({ offset, byteLength: bytes.length });
     return true;
   }

@@ -200,6 +200,13 @@ test('a corrupt block loses only its own entries', async () => {
   assert.deepEqual([report.lostBlocks, report.lostTables, report.lostLogBytes], [1, 0, 0]);
   const rows = await assertWorks(fs);
   assert.ok(rows.length > all.length / 2, `${rows.length} of ${all.length} rows`);
+  const isNamed = (row: string): boolean => {
+    const [, space, key = ''] = /^(\w+)\/([^=]*)=/.exec(row) ?? [];
+    return (report.lostRanges ?? []).some(
+      ({ keyspace, first = utf8(key), last = utf8(key) }) => keyspace === space && fromUtf8(first) <= key && key <= fromUtf8(last),
+    );
+  };
+  assert.ok(all.every((row) => rows.includes(row) || isNamed(row)) && !all.every(isNamed), 'the lost range is narrow, and complete');
 });
 
 test('data blocks are recovered without the index, properties or footer of their SSTable', async () => {

@@ -27,6 +27,7 @@ import { MAX_KEYSPACE_ID } from '../keys/keyspace-state.ts';
 import type { VersionEdit } from '../log/version-edit.ts';
 import { type SalvagedLog, SalvagedTables, salvageManifest, salvageSegments } from './salvage.ts';
 import type { LostKey } from './lost-keys.ts';
+import { type LostRange, lostRangesOf } from './lost-ranges.ts';
 import { verifyStore, verifyWritten } from './verify.ts';
 import { DEFAULT_SEPARATE_VALUE_BYTES } from '../options.ts';
 
@@ -61,10 +62,14 @@ export interface RepairReport {
   /** The number of entries that were lost because their value file is corrupt or missing. It is absent if there are none. */
   readonly lostValues?: number;
   /**
-   * The keys whose newest value is among `lostValues`. It is absent if there are none. The keys in lost tables, blocks
-   * and WAL bytes are unknown.
+   * The keys whose newest value is among `lostValues`. It is absent if there are none. The keys in lost WAL bytes are
+   * unknown.
    */
   readonly lostKeys?: readonly LostKey[];
+  /** The ranges of keys that the lost tables and blocks may have held. It is absent if there are none. */
+  readonly lostRanges?: readonly LostRange[];
+  /** Set if the manifest was incomplete. A missing SSTable then goes unnoticed, and deleted keys may reappear. */
+  readonly lostManifest?: true;
   /** The number of WAL bytes that could not be replayed. */
   readonly lostLogBytes: number;
 }
@@ -156,6 +161,8 @@ export async function repairStore(env: Env, directory: string, { keyspaces = [] 
       lostBlocks: tables.lostBlocks,
       ...(tables.lostValues > 0 && { lostValues: tables.lostValues }),
       ...(lostKeys.length > 0 && { lostKeys }),
+      ...(tables.gaps.length > 0 && { lostRanges: lostRangesOf(tables.gaps, rebuilt) }),
+      ...(!isComplete && { lostManifest: true }),
       lostLogBytes: log.lostBytes,
     };
   } finally {

@@ -33,6 +33,7 @@ import { WAL_KIND, previousSegmentBytes, segmentNumberOf } from '../log/wal-segm
 import { ValueFile } from '../table/value-file.ts';
 import { IntactValueCursor } from './intact-values.ts';
 import { LostKeys } from './lost-keys.ts';
+import type { Gap } from './lost-ranges.ts';
 
 /** The limit applies however many SSTables the store has. */
 const MAX_OPEN_FILES = 64;
@@ -173,6 +174,7 @@ export class SalvagedTables {
   readonly lastVersions: Map<number, number> = new Map();
   readonly #valueFiles = new Map<number, ValueFile>();
   readonly lostKeys: LostKeys = new LostKeys();
+  readonly gaps: Gap[] = [];
   lostBlocks = 0;
   lostValues = 0;
   lostTables = 0;
@@ -195,10 +197,12 @@ export class SalvagedTables {
     }
     if (file === undefined || found === undefined || (table === undefined && found.blocks.length === 0)) {
       this.lostTables++;
+      this.gaps.push({});
       return;
     }
     const { blocks, lastVersions, corruptRegions } = found;
     this.#tables.push({ file, blocks });
+    this.gaps.push(...found.gaps);
     this.lostBlocks += table === undefined ? corruptRegions : table.properties.blocks - blocks.length;
     for (const [id, version] of lastVersions) this.lastVersions.set(id, Math.max(version, this.lastVersions.get(id) ?? 0));
   }
@@ -224,11 +228,17 @@ export class SalvagedTables {
   cursors(): Cursor[] {
     return this.#tables.map(
       ({ file, blocks }) =>
-        new IntactValueCursor(new IntactBlockCursor(file, blocks, () => void this.lostBlocks++), this.#valueFiles, (entry) => {
+        new IntactValueCursor(new IntactBlockCursor(file, blocks, () => this.#loseBlock()), this.#valueFiles, (entry) => {
           this.lostValues++;
           this.lostKeys.add(entry);
         }),
     );
+  }
+
+  /** Counts a block that has become unreadable during the repair. Its keys were not recorded. */
+  #loseBlock(): void {
+    this.lostBlocks++;
+    this.gaps.push({});
   }
 
   /** Returns a cursor for each table that reads no value file, and counts no losses. */
