@@ -13,6 +13,7 @@ import { checkAuthChange } from './limits.ts';
 import {
   type AuthRecords,
   FIRST_AUTH_REVISION,
+  ROOT,
   deleteRole,
   deleteUser,
   readAuthRecords,
@@ -22,9 +23,6 @@ import {
 } from './records.ts';
 import { UserPermissions } from './permissions.ts';
 import { roleBytes, userBytes } from './sizes.ts';
-
-/** The name of both the superuser and the role that grants every permission. */
-const ROOT = 'root';
 
 /** Notifications of changes. Each is called while its command is being applied, and must not throw. */
 export interface AuthListener {

@@ -1,6 +1,6 @@
 // The storage format of users and roles. The records are etcd's own protobuf messages, so they can be copied to and
 // from etcd snapshots unchanged.
-import { VarintReader, utf8 } from '@distrokv/base';
+import { EMPTY, VarintReader, fromUtf8, utf8 } from '@distrokv/base';
 import type { Keyspace, UnloggedWriter } from '@distrokv/lsm';
 import { authpb } from '@distrokv/proto';
 import { requestTooLarge } from '../api-errors.ts';
@@ -24,6 +24,11 @@ export interface AuthRecords {
 export const FIRST_AUTH_REVISION = 1;
 export const NO_AUTH: AuthRecords = { enabled: false, revision: FIRST_AUTH_REVISION, users: [], roles: [] };
 
+/** The name of both the superuser and the role that grants every permission. */
+export const ROOT = 'root';
+/** Exceeds any number of lost changes, so that no token from before a lock is current again. */
+const LOCK_REVISION_BUMP = 1_000_000_000;
+
 const STATE_KEY = utf8('auth');
 const USER_PREFIX = utf8('auth-user/');
 const ROLE_PREFIX = utf8('auth-role/');
@@ -34,18 +39,26 @@ const ROLE_PREFIX = utf8('auth-role/');
 const MAX_KEY_BYTES = 1 << 20;
 const MAX_VALUE_BYTES = 255 << 20;
 
-/** Loads the auth state. Throws `StoreError` with code `corrupt` if the state record is malformed. */
+/** Loads the auth state. Throws `StoreError` with code `corrupt` if the state record is malformed or missing. */
 export function readAuthRecords(meta: Keyspace): AuthRecords {
   const users = Array.from(scan(meta, USER_PREFIX), ({ value }) => authpb.User.decode(Buffer.from(value)));
   const roles = Array.from(scan(meta, ROLE_PREFIX), ({ value }) => authpb.Role.decode(Buffer.from(value)));
   const state = meta.getSync(STATE_KEY);
-  if (!state) return { ...NO_AUTH, users, roles };
+  if (hasLostAuthRecord(meta))
+    throw new StoreError('corrupt', 'the store has users or roles, but the record of whether authentication is enabled is missing');
+  if (!state) return NO_AUTH;
   const reader = new VarintReader(state);
   const enabled = reader.varint();
   const revision = reader.varint();
   if (!reader.ok || !reader.done || enabled > 1 || revision < FIRST_AUTH_REVISION)
     throw new StoreError('corrupt', 'failed to decode the stored auth state');
   return { enabled: enabled === 1, revision, users, roles };
+}
+
+/** Every change to a user or a role writes the state record, so only a store that never had any may lack it. */
+export function hasLostAuthRecord(meta: Keyspace): boolean {
+  const hasAny = (prefix: Uint8Array): boolean => meta.count({ prefix }) > 0;
+  return meta.getSync(STATE_KEY) === undefined && (hasAny(USER_PREFIX) || hasAny(ROLE_PREFIX));
 }
 
 /** Returns whether the auth state has ever been changed, for example by creating a user or a role. */
@@ -66,6 +79,26 @@ export function writeAuthRecords({ writer, meta }: StoreKeyspaces, records: Auth
 
 export function writeAuthState(writer: UnloggedWriter, meta: Keyspace, enabled: boolean, revision: number): void {
   writer.put(meta, STATE_KEY, varints(Number(enabled), revision));
+}
+
+/** Disables authentication in a store that is not running, even if its state record is missing. */
+export function suspendAuth({ writer, meta }: StoreKeyspaces): void {
+  writeAuthState(writer, meta, false, meta.getSync(STATE_KEY) ? readAuthRecords(meta).revision : FIRST_AUTH_REVISION);
+}
+
+/**
+ * Enables authentication, and replaces all users with a `root` that no password matches. Any of them may be an older
+ * version of itself, or may have been deleted. The roles stay, because they grant nothing without a user.
+ */
+export async function lockAuth({ writer, meta }: StoreKeyspaces): Promise<void> {
+  const { revision, users } = readAuthRecords(meta);
+  writeAuthState(writer, meta, true, revision + LOCK_REVISION_BUMP);
+  for (const { name } of users) {
+    deleteUser(writer, meta, fromUtf8(name));
+    await writer.commit();
+  }
+  writeUser(writer, meta, { name: utf8(ROOT), password: EMPTY, roles: [ROOT], options: { noPassword: false } });
+  await writer.commit();
 }
 
 /** Throws `ApiError` if the record is too large; see `writeRecord`. */

@@ -21,11 +21,12 @@ import { EMPTY, VarintReader, crc32Pure, equalBytes } from '@distrokv/base';
 import type { KeyIterator, PointReads } from '@distrokv/lsm';
 import { KEY_EXPIRY_LEASE, type keyspb } from '@distrokv/proto';
 import { StoreError } from '../errors.ts';
-import type { KeyRange } from '../key-range.ts';
+import { type KeyRange, latin1 } from '../key-range.ts';
 import { StepWork, type Steps } from '../steps.ts';
 import type { StoreKeyspaces } from '../storage/keyspaces.ts';
 import { decodeRecord, varints } from '../storage/record.ts';
-import { type Correction, leaseOf, scan, scanLeases } from '../storage/scan.ts';
+import { type Check, leaseOf, scan, scanLeases } from '../storage/scan.ts';
+import { LOST_EXPIRY_SECONDS } from './leases.ts';
 
 export interface Deadline {
   /** Whether `atMs` is a reading of the wall clock, rather than of the running clock. */
@@ -268,19 +269,22 @@ export function msUntil({ wallClock, atMs }: Deadline, now: ClockReadings): numb
 
 /**
  * Yields the corrections that restore the invariant. Either copy of a deadline restores the other. A key that has lost
- * both gets the latest possible one, because a repair should not delete data that survived.
+ * both expires after `LOST_EXPIRY_SECONDS`.
  */
-export function* checkDeadlines({ kv, expiries }: StoreKeyspaces): Iterable<Correction> {
+export function* checkDeadlines({ kv, expiries }: StoreKeyspaces): Check {
   for (const clock of [RUNNING_CLOCK, WALL_CLOCK])
     for (const { key: entry } of scan(expiries, Uint8Array.of(clock))) {
       const [deadline, key] = [entry.subarray(0, DEADLINE_BYTES), entry.subarray(DEADLINE_BYTES)];
       const byKey = expiries.getSync(lookupKey(key));
+      yield;
       if (leaseOf(kv, key) !== KEY_EXPIRY_LEASE || (byKey && !equalBytes(byKey, deadline))) yield [expiries, entry, undefined];
       else if (!byKey) yield [expiries, lookupKey(key), deadline];
     }
-  const never = indexKey({ wallClock: true, atMs: MAX_DEADLINE_MS }, EMPTY);
+  const stored = expiries.getSync(STATE_KEY) ?? varints(0, 0, 0, 0);
+  const runningMs = new VarintReader(stored).varint();
+  const soon = indexKey({ wallClock: false, atMs: runningMs + LOST_EXPIRY_SECONDS * 1000 }, EMPTY);
   for (const [key, lease] of scanLeases(kv))
-    if (lease === KEY_EXPIRY_LEASE && !expiries.getSync(lookupKey(key))) yield [expiries, lookupKey(key), never];
+    yield lease === KEY_EXPIRY_LEASE && !expiries.getSync(lookupKey(key)) ? [expiries, lookupKey(key), soon] : undefined;
   const totals = { running: 0, wall: 0, sum: 0 };
   for (const { key: lookup, value } of scan(expiries, Uint8Array.of(BY_KEY))) {
     if (leaseOf(kv, lookup.subarray(1)) !== KEY_EXPIRY_LEASE) {
@@ -288,13 +292,27 @@ export function* checkDeadlines({ kv, expiries }: StoreKeyspaces): Iterable<Corr
       continue;
     }
     const entry = indexKey(decodeDeadline(value), lookup.subarray(1));
-    if (!expiries.getSync(entry)) yield [expiries, entry, EMPTY];
+    yield expiries.getSync(entry) ? undefined : [expiries, entry, EMPTY];
     totals[entry[0] === WALL_CLOCK ? 'wall' : 'running']++;
     totals.sum = (totals.sum + crc32Pure(entry)) >>> 0;
   }
-  const stored = expiries.getSync(STATE_KEY) ?? varints(0, 0, 0, 0);
-  const counted = varints(new VarintReader(stored).varint(), totals.running, totals.wall, totals.sum);
+  const counted = varints(runningMs, totals.running, totals.wall, totals.sum);
   if (!equalBytes(stored, counted)) yield [expiries, STATE_KEY, counted];
+}
+
+/** Returns the keys that should expire, and have lost both copies of their deadline. */
+export function keysWithoutDeadline({ kv, expiries }: StoreKeyspaces): Uint8Array[] {
+  const lost = new Map<string, Uint8Array>();
+  for (const [key, lease] of scanLeases(kv))
+    if (lease === KEY_EXPIRY_LEASE && !expiries.getSync(lookupKey(key))) lost.set(latin1(key), new Uint8Array(key));
+  for (const clock of lost.size > 0 ? [RUNNING_CLOCK, WALL_CLOCK] : [])
+    for (const { key: entry } of scan(expiries, Uint8Array.of(clock))) lost.delete(latin1(entry.subarray(DEADLINE_BYTES)));
+  return [...lost.values()];
+}
+
+/** Moves a clock that a repair has set back forward to `toMs`. `checkDeadlines` must recount the totals afterward. */
+export function advanceRunningClock(spaces: StoreKeyspaces, toMs: number): void {
+  if (new Expiries(spaces).runningMs < toMs) spaces.writer.put(spaces.expiries, STATE_KEY, varints(toMs, 0, 0, 0));
 }
 
 function* readValue(keyspace: PointReads, key: Uint8Array): Steps<Uint8Array | undefined> {

@@ -25,12 +25,13 @@
 // therefore neither shortens a lease nor resets its TTL.
 import { Heap, type HeapItem, VarintReader, assert, concatBytes, crc32Pure, fromUtf8, utf8 } from '@distrokv/base';
 import { ResponseSizeLimit, responseTooLarge } from '../response-size-limit.ts';
+import { KEY_EXPIRY_LEASE } from '@distrokv/proto';
 import { ApiError } from '../api-errors.ts';
 import type { Span } from '../auth/allowed-keys.ts';
 import { StoreError } from '../errors.ts';
 import type { StoreKeyspaces } from '../storage/keyspaces.ts';
 import { varints } from '../storage/record.ts';
-import { type Correction, leaseOf, scan, scanLeases } from '../storage/scan.ts';
+import { type Check, leaseOf, scan, scanLeases } from '../storage/scan.ts';
 import { StepWork, type Steps } from '../steps.ts';
 
 /** The maximum number of milliseconds by which one tick advances the lease clock. */
@@ -294,14 +295,36 @@ export function secondsLeft(lease: Lease, clockMs: number): number {
 }
 
 /** Yields the corrections after which the index of attached keys agrees with the keys and the leases. */
-export function* checkLeaseKeys({ kv, leases, leaseKeys }: StoreKeyspaces): Iterable<Correction> {
+export function* checkLeaseKeys({ kv, leases, leaseKeys }: StoreKeyspaces): Check {
   const exists = (id: bigint): boolean => id !== 0n && leases.getSync(idBytes(id)) !== undefined;
   for (const { key: entry } of scan(leaseKeys)) {
     const id = Buffer.from(entry).readBigInt64BE(0);
-    if (!exists(id) || leaseOf(kv, entry.subarray(ID_BYTES)) !== id) yield [leaseKeys, entry, undefined];
+    yield exists(id) && leaseOf(kv, entry.subarray(ID_BYTES)) === id ? undefined : [leaseKeys, entry, undefined];
   }
   for (const [key, id] of scanLeases(kv))
-    if (exists(id) && !leaseKeys.getSync(attachmentKey(id, key))) yield [leaseKeys, attachmentKey(id, key), EMPTY_VALUE];
+    yield exists(id) && !leaseKeys.getSync(attachmentKey(id, key)) ? [leaseKeys, attachmentKey(id, key), EMPTY_VALUE] : undefined;
+}
+
+/**
+ * The time that a key has left after a repair has lost its lease or its deadline. It lets the owner renew the lease or
+ * write the key again, and still frees a lock whose holder is gone.
+ */
+export const LOST_EXPIRY_SECONDS = 600;
+
+/** Grants the leases that keys refer to but that do not exist, and returns those keys. `checkLeaseKeys` attaches them. */
+export async function grantLostLeases(spaces: StoreKeyspaces, clockMs: number): Promise<Uint8Array[]> {
+  const leases = new Leases(spaces);
+  const [lost, keys] = [new Set<bigint>(), [] as Uint8Array[]];
+  for (const [key, id] of scanLeases(spaces.kv)) {
+    if (id === 0n || id === KEY_EXPIRY_LEASE || leases.get(id)) continue;
+    lost.add(id);
+    keys.push(new Uint8Array(key));
+  }
+  for (const id of lost) {
+    leases.grant(id, LOST_EXPIRY_SECONDS, clockMs);
+    await spaces.writer.commit();
+  }
+  return keys;
 }
 
 const EMPTY_VALUE = new Uint8Array(0);

@@ -15,10 +15,10 @@ import type { Keyspace } from '@distrokv/lsm';
 import type { quotapb } from '@distrokv/proto';
 import { ApiError } from '../api-errors.ts';
 import { mix } from '../hash/mix.ts';
-import { StepWork, type Steps, runSteps } from '../steps.ts';
+import { StepWork, type Steps } from '../steps.ts';
 import type { StoreKeyspaces } from '../storage/keyspaces.ts';
 import { valueBytesOf } from '../storage/record.ts';
-import type { Correction } from '../storage/scan.ts';
+import type { Check } from '../storage/scan.ts';
 import { PrefixQuota, type Usage } from './prefix-quota.ts';
 import { PrefixTree } from './prefix-tree.ts';
 import { QUOTAS_PER_PAGE, deleteQuota, pageKey, readQuotas, usagePage, writeQuota } from './records.ts';
@@ -205,11 +205,11 @@ export class Quotas {
 const isUncounted = (quota: PrefixQuota): boolean => quota.uncountedFrom !== undefined;
 
 /** Counts the keys of every quota, and yields the usage pages that are wrong or missing. */
-export function* checkUsage({ kv, meta }: StoreKeyspaces): Iterable<Correction> {
+export function* checkUsage({ kv, meta }: StoreKeyspaces): Check {
   const quotas = readQuotas(meta, { needsUsage: false });
   for (const quota of quotas) {
     const counted = { from: quota.prefix, to: quota.uncountedFrom ?? prefixEnd(quota.prefix) };
-    ({ bytes: quota.bytes, keys: quota.keys } = runSteps(measure(kv, counted, false, () => false)));
+    ({ bytes: quota.bytes, keys: quota.keys } = yield* measure(kv, counted, false, () => false));
   }
   for (let page = 0; page * QUOTAS_PER_PAGE < quotas.length; page++) {
     const usage = usagePage(quotas, page);

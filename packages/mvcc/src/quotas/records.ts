@@ -10,7 +10,7 @@ import { hasUser } from '../auth/records.ts';
 import { StoreError } from '../errors.ts';
 import type { StoreKeyspaces } from '../storage/keyspaces.ts';
 import { varints } from '../storage/record.ts';
-import { type Correction, scan } from '../storage/scan.ts';
+import { type Check, scan } from '../storage/scan.ts';
 import { PrefixQuota } from './prefix-quota.ts';
 
 /** Page n holds the usage of the quotas from position `n * QUOTAS_PER_PAGE` on. */
@@ -86,7 +86,7 @@ export function deleteRateLimit({ writer, meta }: StoreKeyspaces, user: string):
 }
 
 /** Yields the removal of each limit whose user does not exist. */
-export function* checkRateLimits({ meta }: StoreKeyspaces): Iterable<Correction> {
+export function* checkRateLimits({ meta }: StoreKeyspaces): Check {
   for (const { key } of scan(meta, RATE_LIMIT_PREFIX))
     if (!hasUser(meta, fromUtf8(key.subarray(RATE_LIMIT_PREFIX.length)))) yield [meta, key, undefined];
 }

@@ -6,7 +6,7 @@ import type { Keyspace } from '@distrokv/lsm';
 import { StoreError } from '../errors.ts';
 import type { StoreKeyspaces } from '../storage/keyspaces.ts';
 import { varints } from '../storage/record.ts';
-import { type Correction, scan } from '../storage/scan.ts';
+import { type Check, scan } from '../storage/scan.ts';
 
 export const SLOTS_PER_PAGE = 16;
 const PREFIX = utf8('session/');
@@ -101,7 +101,7 @@ function readSlot(record: VarintReader): Slot | undefined {
 }
 
 /** Yields the removal of each page whose session does not exist. */
-export function* checkSessions({ meta }: StoreKeyspaces): Iterable<Correction> {
+export function* checkSessions({ meta }: StoreKeyspaces): Check {
   for (const { key } of scan(meta, PREFIX))
     if (meta.getSync(keyOf(new VarintReader(key, PREFIX.length).varint())) === undefined) yield [meta, key, undefined];
 }

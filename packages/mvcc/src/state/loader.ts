@@ -24,6 +24,8 @@ export interface LoadedState {
   /** The applied index that the loaded store starts with. */
   readonly index: LogIndex;
   readonly term: Term;
+  /** The feature level to record. It defaults to what the store's contents need. */
+  readonly level?: number;
 }
 
 export class StoreLoader {
@@ -76,7 +78,8 @@ export class StoreLoader {
    * Writes the cluster state and makes everything durable. Resolves to the feature level that is needed to open the
    * store.
    */
-  async finish({ members, clusterUuid, timeline, index, term, revision: at, compactRevision }: LoadedState): Promise<number> {
+  async finish(state: LoadedState): Promise<number> {
+    const { members, clusterUuid, timeline, index, term, revision: at, compactRevision } = state;
     const { cluster, spaces } = this.#state;
     const { writer, meta, kv } = spaces;
     assert(meta.getSync(STATE_KEY) === undefined, 'a store can be loaded only into an engine that has no store state');
@@ -90,7 +93,7 @@ export class StoreLoader {
       encodeState({ appliedIndex: index, appliedTerm: term, revision: revision(at), compactRevision, leaseClockMs: 0 }),
     );
     const loaded = new ReplicatedState(this.#engine);
-    const level = Math.max(...eachPart('level').map(({ run }) => run(loaded, this.#engine)));
+    const level = state.level ?? Math.max(...eachPart('level').map(({ run }) => run(loaded, this.#engine)));
     writeLevel(writer, meta, level);
     cluster.setInitialDigest(digestOf(loaded));
     if (compactRevision > 0) kv.setRetention(compactRevision);

@@ -7,7 +7,7 @@ import type { Engine } from '@distrokv/lsm';
 import { keyspb, etcdserverpb as pb, type quotapb } from '@distrokv/proto';
 import type { Command } from '../commands/table.ts';
 import { LEVEL } from '../feature-levels.ts';
-import { MAX_DEADLINE_MS } from '../leases/expiries.ts';
+import { LOST_EXPIRY_SECONDS } from '../leases/leases.ts';
 import { runSteps } from '../steps.ts';
 import { openStoreEngine } from '../storage/open-engine.ts';
 import { scan } from '../storage/scan.ts';
@@ -180,11 +180,11 @@ test('a rebuild drops what refers to lost keys and users', async () => {
   assert.equal(spaces.expiries.count(), 1, 'only the totals remain');
 });
 
-test('a rebuild keeps a key whose deadline is lost', async () => {
+test('a key whose deadline is lost still expires after a rebuild', async () => {
   const { engine, store } = await storeAfter(SETUP);
   store.spaces.writer.deleteRange(store.spaces.expiries, EMPTY, undefined);
   await rebuildState(engine);
-  assert.deepEqual(new Store(engine).expiries.get(utf8('k/expiring')), { wallClock: true, atMs: MAX_DEADLINE_MS });
+  assert.deepEqual(new Store(engine).expiries.get(utf8('k/expiring')), { wallClock: false, atMs: LOST_EXPIRY_SECONDS * 1000 });
   assert.deepEqual(checkState(engine), []);
 });
 

@@ -14,14 +14,19 @@ import { checkRateLimits } from '../quotas/records.ts';
 import { checkSessions } from '../sessions/records.ts';
 import type { StoreKeyspaces } from '../storage/keyspaces.ts';
 import { checkHistory } from '../storage/lost-changes.ts';
-import type { Correction } from '../storage/scan.ts';
+import type { Check } from '../storage/scan.ts';
 import { type ExportedState, type OnVersion, type PortableState, emptyExport } from './portable-state.ts';
 import type { ReplicatedState, StateParts } from './replicated-state.ts';
 
 /** An operation, or the reason why a part needs none. */
 type OrReason<Operation> = Operation | string;
 
+/** A keyspace and a key in it. A key that is empty or ends in a slash stands for all keys with that prefix. */
+export type RecordName = readonly [keyspace: string, key: string];
+
 interface StatePart {
+  /** Where the part is stored, which tells a repair what it may have lost. */
+  readonly records: readonly RecordName[];
   /**
    * Returns a 32-bit checksum, which is 0 while the part is unused. It is called after every log entry, so keep it up to
    * date instead of computing it here. It must be the same after a restart, and must not change once it is released.
@@ -36,10 +41,10 @@ interface StatePart {
   /** Carries the part from a backup into a new cluster. `meta` has been cleared since `state` was loaded. */
   readonly adopt: OrReason<(state: ReplicatedState, keepsHistory: boolean) => void>;
   /**
-   * Checks the records that are derived from other parts, and yields the corrections that rebuild them. Each must be
-   * written before the next is taken. It gets the keyspaces, because a damaged part may fail to load.
+   * Checks the records that are derived from other parts, and yields the corrections that rebuild them. It gets the
+   * keyspaces, because a damaged part may fail to load.
    */
-  readonly check: OrReason<(spaces: StoreKeyspaces) => Iterable<Correction>>;
+  readonly check: OrReason<(spaces: StoreKeyspaces) => Check>;
 }
 
 export type PartName = Exclude<keyof StateParts, 'spaces'>;
@@ -50,9 +55,17 @@ const OF_OLD_HISTORY = 'a write that was sent before a restore must not be appli
 const NOT_RESTORED = 'a restored cluster starts without authors';
 const NEW_SHARES = 'the tenants of a restored cluster share the space that is free then';
 
+const inMeta = (...keys: readonly string[]): RecordName[] => keys.map((key) => ['meta', key]);
+
 /** A part may depend on those before it. The order is a part of the digest, so add rows at the end. */
 const parts: Readonly<Record<PartName, StatePart>> = {
   keys: {
+    records: [
+      ['kv', ''],
+      ['changes', ''],
+      ['meta', 'state'],
+      ['meta', 'level'],
+    ],
     // Keys have a history, so their contents are hashed on demand, at a revision (hash/store-hash.ts).
     digest: ({ keys: { state } }) => mix(mix(0, state.revision), state.compactRevision),
     level: (_state, engine) => (engine.stats().valueFiles > 0 ? LEVEL.valueFiles : LEVEL.first),
@@ -68,6 +81,10 @@ const parts: Readonly<Record<PartName, StatePart>> = {
     check: checkHistory,
   },
   leases: {
+    records: [
+      ['leases', ''],
+      ['lease-keys', ''],
+    ],
     digest: ({ leases, keys }) => mix(leases.sum, keys.state.leaseClockMs),
     level: ({ leases }) => (leases.hasOwners ? LEVEL.userLimits : LEVEL.first),
     export: ({ leases, keys }, to) => {
@@ -89,6 +106,7 @@ const parts: Readonly<Record<PartName, StatePart>> = {
     check: checkLeaseKeys,
   },
   expiries: {
+    records: [['expiries', '']],
     digest: ({ expiries }) => mix(expiries.sum, expiries.runningMs),
     level: ({ expiries }) => (expiries.size > 0 ? LEVEL.keyExpiry : LEVEL.first),
     export: ({ expiries }, to, wallMs) => (to.puts = exportDeadlines(expiries, to.puts, to.leases, wallMs)),
@@ -97,6 +115,7 @@ const parts: Readonly<Record<PartName, StatePart>> = {
     check: checkDeadlines,
   },
   auth: {
+    records: inMeta('auth', 'auth-user/', 'auth-role/'),
     digest: ({ auth }) => auth.sum,
     level: ({ auth }) => (isAuthConfigured(auth.records()) ? LEVEL.auth : LEVEL.first),
     export: ({ auth }, to) => (to.auth = auth.records()),
@@ -105,6 +124,7 @@ const parts: Readonly<Record<PartName, StatePart>> = {
     check: PRIMARY,
   },
   quotas: {
+    records: inMeta('quota/', 'quota-usage/'),
     digest: ({ quotas }) => quotas.sum,
     level: ({ quotas }) => (quotas.size > 0 ? LEVEL.quotas : LEVEL.first),
     export: ({ quotas }, to) => (to.quotas = quotas.list()),
@@ -116,6 +136,7 @@ const parts: Readonly<Record<PartName, StatePart>> = {
     check: checkUsage,
   },
   rateLimits: {
+    records: inMeta('rate-limit/'),
     digest: ({ rateLimits }) => rateLimits.sum,
     level: ({ rateLimits }) =>
       rateLimits.list().reduce<number>((level, { limits }) => Math.max(level, limits ? LEVEL.userLimits : LEVEL.quotas), LEVEL.first),
@@ -128,6 +149,7 @@ const parts: Readonly<Record<PartName, StatePart>> = {
     check: checkRateLimits,
   },
   alarms: {
+    records: inMeta('alarm/'),
     digest: ({ alarms }) => alarms.sum,
     level: () => LEVEL.first,
     export: OF_OLD_CLUSTER,
@@ -136,6 +158,7 @@ const parts: Readonly<Record<PartName, StatePart>> = {
     check: PRIMARY,
   },
   cluster: {
+    records: inMeta('member/', 'removed/', 'membership', 'cluster-uuid', 'initial-digest', 'timeline'),
     digest: ({ cluster }) => cluster.sum,
     // The UUID came with the same level as authentication.
     level: ({ cluster }) => (cluster.timeline ? LEVEL.timelines : LEVEL.auth),
@@ -145,6 +168,7 @@ const parts: Readonly<Record<PartName, StatePart>> = {
     check: PRIMARY,
   },
   authors: {
+    records: inMeta('author/'),
     digest: 'healthy members differ, because a revision that an older version applied has no author',
     level: () => LEVEL.first,
     export: NOT_RESTORED,
@@ -153,6 +177,7 @@ const parts: Readonly<Record<PartName, StatePart>> = {
     check: PRIMARY,
   },
   sessions: {
+    records: inMeta('session/'),
     digest: ({ sessions }) => sessions.sum,
     level: ({ sessions }) => (sessions.size > 0 ? LEVEL.sessions : LEVEL.first),
     export: OF_OLD_HISTORY,
@@ -161,6 +186,7 @@ const parts: Readonly<Record<PartName, StatePart>> = {
     check: checkSessions,
   },
   historyUsage: {
+    records: inMeta('written/'),
     digest: 'healthy members differ, because a restart forgets the latest writes',
     level: () => LEVEL.first,
     export: NEW_SHARES,
@@ -176,6 +202,10 @@ type Column<K extends keyof StatePart> = { readonly name: PartName; readonly run
 export function eachPart<K extends keyof StatePart>(operation: K): Column<K> {
   const column = Object.entries(parts).map(([name, part]) => ({ name, run: part[operation] }));
   return column.filter(({ run }) => typeof run !== 'string') as Column<K>;
+}
+
+export function recordsByPart(): [PartName, readonly RecordName[]][] {
+  return eachPart('records').map(({ name, run }) => [name, run]);
 }
 
 /** Reads out a state that has no writer. It never yields to the event loop, so use it in a worker thread. */

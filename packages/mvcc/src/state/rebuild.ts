@@ -1,19 +1,34 @@
 // Checks and rebuilds the indexes and counters of a store that is not running, after a repair has lost some records.
 import type { Engine, LostKey } from '@distrokv/lsm';
 import { OWN_LEVEL, readLevel } from '../feature-levels.ts';
+import { StepWork, type Steps, runSteps } from '../steps.ts';
 import { keyspacesOf } from '../storage/keyspaces.ts';
 import { lastLostChanges } from '../storage/lost-changes.ts';
+import type { Correction } from '../storage/scan.ts';
 import { type PartName, eachPart } from './parts.ts';
 
 /** Returns the parts that disagree with the rest of the state. The records of a newer version are not judged. */
 export function checkState(engine: Engine): PartName[] {
+  return runSteps(checkStateSteps(engine));
+}
+
+/** Like `checkState`, in steps. */
+export function* checkStateSteps(engine: Engine): Steps<PartName[]> {
   const spaces = keyspacesOf(engine);
   if (readLevel(spaces.meta) > OWN_LEVEL) return [];
-  return eachPart('check').flatMap(({ name, run }) => {
-    const [correction] = run(spaces);
-    return correction ? [name] : [];
-  });
+  const [parts, work] = [[] as PartName[], new StepWork()];
+  for (const { name, run } of eachPart('check'))
+    for (const step of run(spaces)) {
+      if (isCorrection(step)) {
+        parts.push(name);
+        break;
+      }
+      if (step !== undefined || work.add(0)) yield step;
+    }
+  return parts;
 }
+
+const isCorrection = (step: unknown): step is Correction => Array.isArray(step);
 
 /** Returns the keys whose last change is in the history but not in the store. `rebuildState` removes that evidence. */
 export function lostKeysInHistory(engine: Engine): LostKey[] {
@@ -24,7 +39,9 @@ export function lostKeysInHistory(engine: Engine): LostKey[] {
 export async function rebuildState(engine: Engine): Promise<void> {
   const spaces = keyspacesOf(engine);
   for (const { run } of eachPart('check'))
-    for (const [keyspace, key, value] of run(spaces)) {
+    for (const step of run(spaces)) {
+      if (!isCorrection(step)) continue;
+      const [keyspace, key, value] = step;
       if (value) spaces.writer.put(keyspace, key, value);
       else spaces.writer.delete(keyspace, key);
       await spaces.writer.commit();

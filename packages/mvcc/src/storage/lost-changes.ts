@@ -4,21 +4,25 @@ import { LsmError } from '@distrokv/lsm';
 import { type Change, History, changesIn, recordKey } from './history.ts';
 import type { StoreKeyspaces } from './keyspaces.ts';
 import { varints } from './record.ts';
-import { type Correction, scan } from './scan.ts';
+import { type Check, scan } from './scan.ts';
 import { STATE_KEY, decodeState } from './state.ts';
 
 /** Yields the corrections after which the history has only changes that reads can see, at consecutive positions. */
-export function* checkHistory(spaces: StoreKeyspaces): Iterable<Correction> {
-  const isLost = lossDetector(spaces);
+export function* checkHistory(spaces: StoreKeyspaces): Check {
+  const [isLost, oldest] = [lossDetector(spaces), compactRevisionOf(spaces)];
   /** The revision of the last change that was kept, and the position of the next one in that revision. */
   let next: { at: number; position: number } | undefined;
   for (const { key, value } of scan(spaces.changes)) {
+    yield;
     const changes = [...changesIn(key, value)];
     const kept = changes.filter((change) => !isLost(change));
     const storedPosition = Buffer.from(key).readUInt32BE(8);
     next ??= { at: changes[0]?.revision ?? 0, position: storedPosition };
     const first = kept[0]?.revision ?? 0;
-    const position = first === next.at ? next.position : 0;
+    // etcd's compaction may have left gaps among the changes of its own revision.
+    const isAsStored = first <= oldest && kept.length === changes.length;
+    const position = isAsStored ? storedPosition : first === next.at ? next.position : 0;
+    if (isAsStored) next = { at: first, position };
     for (const { revision: at } of kept) next = { at, position: at === next.at ? next.position + 1 : 1 };
     if (kept.length === changes.length && position === storedPosition) continue;
     yield [spaces.changes, key, undefined];
@@ -42,10 +46,14 @@ export function lastLostChanges(spaces: StoreKeyspaces): Change[] {
   return [...lost.values()];
 }
 
-function lossDetector(spaces: StoreKeyspaces): (change: Change) => boolean {
-  const { kv, meta } = spaces;
+function compactRevisionOf({ meta }: StoreKeyspaces): number {
   const state = meta.getSync(STATE_KEY);
-  const oldest = state ? decodeState(state).compactRevision : 0;
+  return state ? decodeState(state).compactRevision : 0;
+}
+
+function lossDetector(spaces: StoreKeyspaces): (change: Change) => boolean {
+  const { kv } = spaces;
+  const oldest = compactRevisionOf(spaces);
   const history = new History(spaces);
   let repeated = { at: 0, names: new Set<string>() };
   const isLost = ({ key, revision: at }: Change): boolean => {

@@ -5,6 +5,12 @@ import { decodeRecord } from './record.ts';
 /** The value that a record should have, or undefined if it should not exist. */
 export type Correction = readonly [keyspace: Keyspace, key: Uint8Array, value: Uint8Array | undefined];
 
+/**
+ * A check of derived records. It yields each correction, which must be written before the check continues, and pauses
+ * like `Steps` in between.
+ */
+export type Check = Iterable<Correction | Promise<unknown> | undefined>;
+
 /** Yields a copy of each record whose key starts with `prefix`. Writes during the scan do not affect it. */
 export function* scan(keyspace: Keyspace, prefix?: Uint8Array): Generator<Entry, void, undefined> {
   const records = keyspace.iterator(prefix && { prefix });
