@@ -55,6 +55,7 @@ const onDemand = [
   ...within('proto/generated', ['descriptors', 'health', 'lease', 'peer', 'reflection', 'v3election', 'v3lock']).flatMap((name) =>
     name.endsWith('descriptors') ? [name] : [name, `${name}.codec`],
   ),
+  ...within('server/data-dir', ['evidence', 'losses', 'new-history', 'new-member', 'rebuild', 'replay', 'salvage-store']),
   ...within('proto/recipes', ['queue-control', 'queue-keys', 'queue-records']),
   ...within('server', ['audit', 'auth/bcrypt', 'auth/jwt', 'backup', 'etcd-snapshot', 'gateway/web-socket', 'recovery']),
   ...within('server', [

@@ -120,10 +120,15 @@ test('lsm repair removes the deadline, the lease attachment and the quota usage 
   await client.put('leased', value, { lease: id });
   await kv.set('expiring', value, { ttl: '1h' });
   await cluster.kill(0, 'SIGTERM');
-  for (const name of fs.readdirSync(db)) if (name.endsWith('.val')) fs.rmSync(join(db, name));
+  const loseValuesAndRepair = (): Promise<string> => {
+    for (const name of fs.readdirSync(db)) if (name.endsWith('.val')) fs.rmSync(join(db, name));
+    return run(['lsm', 'repair', cluster.dataDirectory(0)]);
+  };
+  // The first repair still has the whole log.
+  assert.match(await loseValuesAndRepair(), /^lost: no writes$/m);
   assert.match(
-    await run(['lsm', 'repair', cluster.dataDirectory(0)]),
-    /^lost key: "expiring" \(revision 3\)\nlost key: "leased" \(revision 2\)\nrebuilt .*: keys, leases, expiries, quotas$/m,
+    await loseValuesAndRepair(),
+    /^lost key: "expiring" \(revision 3\)\nlost key: "leased" \(revision 2\)\n.*^the revision is now \d{10,}$/ms,
   );
   assert.match(await run(['lsm', 'repair', db]), /is intact; nothing was changed/);
   await cluster.startAll();

@@ -133,6 +133,11 @@ for (const { release, checkContents, checkSettings, backupKey, snapshot } of sam
     await withServer('old', unpack(release, 'server'), [], checkAsUser);
   });
 
+  test(`${release}: a repair finds nothing wrong with its data directories`, async () => {
+    // Without --yes, the command fails if it would change anything.
+    for (const name of ['server', 'embedded']) await runCommand('repair', unpack(release, name));
+  });
+
   test(`${release}: a backup restores with its contents, users and roles`, async () => {
     const keyFlags = backupKey === undefined ? [] : ['--backup-key-file', unpack(release, backupKey)];
     await checkRestore('restore', unpack(release, 'backups'), ...keyFlags);
@@ -185,6 +190,7 @@ for (const [where, digests, copyFixture] of [
   });
 
   test(`${where}: a killed member keeps its contents, and serves health checks and metrics`, async () => {
+    await runCommand('repair', copyFixture('server-killed'));
     await withServer('old', copyFixture('server-killed'), [], async (url) => {
       const revisions = [...expected.matchAll(/^ +at (\d+) /gm)].map(([, revision]) => Number(revision));
       assertExpected(await digestServer(url, revisions));

@@ -27,7 +27,9 @@ export { OwnChannel } from './in-process-channel.ts';
 export { OWN_LEVEL } from '@distrokv/mvcc';
 
 // Internal: the offline operations behind the command line's repair, backup and snapshot commands.
-export { type RepairPosition, type Repair, type RepairPlan, prepareRepair, rebuildIndexes } from './recovery/offline-repair.ts';
+export { type Loss, describeLoss } from './data-dir/losses.ts';
+export type { RepairPosition } from './data-dir/rebuild.ts';
+export { type Repair, type RepairPlan, prepareRepair, rebuildIndexes } from './recovery/offline-repair.ts';
 export { baseBackupSize } from './backup/base-backup.ts';
 export { describeRevision } from './backup/catalog.ts';
 export { type RestorePlan, planRestore } from './backup/restore-plan.ts';

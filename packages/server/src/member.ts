@@ -218,11 +218,15 @@ export class Member {
       log,
       engine,
       isSingleMember: () => store.members.length < 2,
-      onCritical: () => void this.#trimmer.truncate(),
+      onCritical: () => {
+        void this.#trimmer.truncate();
+        if (store.isBootstrapped && !this.#stopped) void storage.discardReplaced?.();
+      },
       onFatal,
     });
     this.#space.onChange((status) => (this.#replica.diskStatus = status));
     const problems = (): readonly string[] => [
+      ...storage.problems,
       ...this.#space.problems,
       ...this.#bootstrapCheck.problems,
       ...this.#addresses.problems,
@@ -298,6 +302,7 @@ export class Member {
     const { config, storage } = this.#options;
     if (storage.store.members.length === 1 && config.backup === undefined) void this.#trimmer.truncate();
     this.#integrity.start();
+    if (storage.discardReplaced) void this.join().then(() => (this.#stopped ? undefined : storage.discardReplaced?.()));
     await this.#startBackups();
     return addresses;
   }

@@ -66,4 +66,4 @@ export {
 export {
   /** @deprecated Use `RepairPosition`. */
   type RepairPosition as Reached,
-} from './recovery/offline-repair.ts';
+} from './data-dir/rebuild.ts';

@@ -9,7 +9,7 @@
 import { type Deferred, deferred, defined, messageOf } from '@distrokv/base';
 import type { AuditLog } from './audit/log.ts';
 import { type AuditLogConfig, checkConfig, checkFirstStart } from './common/config.ts';
-import { hasStartedBefore } from './data-dir/data-directory.ts';
+import { asServerError, hasStartedBefore } from './data-dir/data-directory.ts';
 import { ServerError, removedText } from './common/errors.ts';
 import { grpcTransport } from './grpc-transport.ts';
 import type { Harness } from './harness.ts';
@@ -242,7 +242,7 @@ class ServerLifecycle {
       // even if the marker cannot be written.
       await recordCorruption(options.env, options.config, error).catch(() => false);
       await storage.close({ flush: false });
-      throw listenError(error);
+      throw listenError(this.#withRemedy(error));
     }
   }
 
@@ -287,11 +287,15 @@ class ServerLifecycle {
     this.#failStop(cause);
   }
 
+  /** The storage engine does not know that it belongs to a member, so its errors do not say how one recovers. */
+  #withRemedy(error: unknown): unknown {
+    return damagedPart(error) === undefined ? error : asServerError(error, this.#options.config.dataDirectory);
+  }
+
   #failStop(cause: unknown): void {
     const isSelfExplanatory = cause instanceof ServerError && cause.code === 'lost-data';
-    this.#failure = isSelfExplanatory
-      ? cause
-      : new ServerError('fail-stop', `member stopped after a fatal error: ${messageOf(cause)}`, { cause });
+    const reason = messageOf(this.#withRemedy(cause));
+    this.#failure = isSelfExplanatory ? cause : new ServerError('fail-stop', `member stopped after a fatal error: ${reason}`, { cause });
     const isHandled = this.#manager?.handles(this.#failure) === true;
     if (!isHandled) this.#options.logger.fatal(this.#failure.message, { error: cause });
     if (this.#hasStarted) this.#stopping ??= this.#shutDown(0);

@@ -6,42 +6,36 @@
 //
 // Data from an earlier identity stays untouched until a cluster has added the new one, or until the store that
 // replaces it is complete.
-import { type MemberId, assert, clusterId, fromUtf8, hex, hexId, memberId } from '@distrokv/base';
-import { type Env, type Logger, silentLogger } from '@distrokv/env';
+import { type MemberId, assert, clusterId, hex, hexId, memberId } from '@distrokv/base';
+import { type Env, silentLogger } from '@distrokv/env';
 import { StoreLoader } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import { isDirectory, linkTree, removeIfExists, removeTree, writeFileAtomically } from '../common/files.ts';
+import { hasMarker, readMarker, removeMarkers, writeMarker } from '../common/data-files.ts';
 import type { ListenerOptions } from '../common/listeners.ts';
-import { FIRST_INDEX, FIRST_TERM, createLog } from '../data-dir/new-member.ts';
-import { RaftLog } from '../raft-log/raft-log.ts';
-import { discardMemberData } from '../recovery/auto-recover.ts';
-import { NOT_PRESERVED, preserveFiles } from '../recovery/offline-repair.ts';
-import { type DataDirectory, openDataDirectory, versionText } from '../data-dir/data-directory.ts';
+import { type CheckedStore, checkStore } from '../data-dir/check-store.ts';
+import { type DataDirectory, openDataDirectory, raiseVersion } from '../data-dir/data-directory.ts';
 import { clusterIdOf } from '../data-dir/identity.ts';
+import { clearForNewMember, install } from '../data-dir/install.ts';
+import { UUID_BYTES } from '../data-dir/new-history.ts';
+import { FIRST_INDEX, FIRST_TERM } from '../data-dir/new-member.ts';
 import { withEngine } from '../data-dir/offline-engine.ts';
-import { FORMER_FILES, type Recovery, StagedStore, UUID_BYTES } from './staged-store.ts';
+import { keepForOperator, keepUntilServing, nextKeptPath, replacedPath } from '../data-dir/set-aside.ts';
+import { discardStaging, stagedStore } from '../data-dir/staging.ts';
+import { RaftLog } from '../raft-log/raft-log.ts';
+import { type Recovery, StagedStore } from './staged-store.ts';
 import type { Report } from './survey.ts';
 
-const NEXT_ID = 'NEXT_ID';
+const KEPT_MESSAGE = "kept the data of this member's former identity; it may hold writes that the cluster lacks";
 
 /**
  * Whether the directory has the data of an earlier identity, and what to do with it. `keep` moves it to `damaged/`.
- * `discard` moves it to `replaced-by-ID/`, until the member with that ID has received its snapshot.
+ * `discard` moves it to `replaced-by-ID/`, until the member with that ID serves.
  */
 export type FormerData = 'none' | 'keep' | 'discard';
 
 /** Call this before a member starts on the directory. */
 export async function forgetNextId({ fs }: Env, path: string): Promise<void> {
-  if ((await fs.sizeOf(`${path}/${NEXT_ID}`)) === undefined) return;
-  await fs.removeFile(`${path}/${NEXT_ID}`);
-  await fs.syncDirectory(path);
-}
-
-const replacedBy = (path: string, id: MemberId): string => `${path}/replaced-by-${hexId(id)}`;
-
-/** Call this once the member `id` has a store. */
-export async function discardReplacedData({ fs }: Env, path: string, id: MemberId): Promise<void> {
-  if (await isDirectory(fs, replacedBy(path, id))) await removeTree(fs, replacedBy(path, id));
+  if (await hasMarker(fs, path, 'NEXT_ID')) await removeMarkers(fs, path, 'NEXT_ID');
 }
 
 type Founder = Pick<Report, 'memberId' | 'peerUrls'>;
@@ -62,8 +56,7 @@ export class ApplicantDirectory {
     const directory = await openDataDirectory(env.fs, path, { walDirectory, onWait: (message) => logger.info(message) });
     const applicant = new ApplicantDirectory(options, directory, formerData);
     try {
-      const file = `${path}/${NEXT_ID}`;
-      const text = (await env.fs.sizeOf(file)) === undefined ? '' : fromUtf8(await env.fs.readFile(file, 100));
+      const text = (await readMarker(env.fs, path, 'NEXT_ID')) ?? '';
       if (/^[0-9a-f]{1,16}$/.test(text)) applicant.#id = memberId(BigInt(`0x${text}`));
       else await applicant.renewId();
       return applicant;
@@ -91,17 +84,17 @@ export class ApplicantDirectory {
   async renewId(): Promise<void> {
     const { env, config } = this.#options;
     const id = memberId(BigInt(`0x${hex(env.random.bytes(8))}`) || 1n);
-    await writeFileAtomically(env.fs, config.dataDirectory, NEXT_ID, hexId(id));
+    await writeMarker(env.fs, config.dataDirectory, 'NEXT_ID', hexId(id));
     this.#id = id;
   }
 
   /** Makes this the directory of a member of `cluster` that waits for its first snapshot. */
   async join(cluster: bigint): Promise<void> {
-    const { env } = this.#options;
+    const { env, config } = this.#options;
     await this.#clear();
     const identity = { clusterId: clusterId(cluster), memberId: this.#id };
     await (await RaftLog.open({ env, logger: silentLogger, directory: this.#directory.raft, identity, onFatal: () => {} })).close();
-    await this.#commit(1);
+    await raiseVersion(env.fs, config.dataDirectory, 1);
   }
 
   /**
@@ -115,58 +108,50 @@ export class ApplicantDirectory {
     await this.#clear();
     const members = membersOf(founders);
     const state = { members, clusterUuid: env.random.bytes(UUID_BYTES), index: FIRST_INDEX, term: FIRST_TERM };
-    const level = await withEngine(env, this.#directory.db, (engine) =>
+    await discardStaging(env.fs, config.dataDirectory);
+    await withEngine(env, stagedStore(config.dataDirectory), (engine) =>
       new StoreLoader(engine).finish({ ...state, revision: 1, compactRevision: -1 }),
     );
-    await createLog(env, config.dataDirectory, { clusterId: clusterIdOf(members.map(({ id }) => memberId(id))), memberId: this.#id });
-    return () => this.#commit(level);
-  }
-
-  /** Stages the data of the former identity for `recover`. */
-  stageFormerData(): Promise<Recovery['lineage']> {
-    return new StagedStore(this.#options).copy(this.#directory);
+    const store = await checkStore(env, config.dataDirectory, { remedy: 'check the disk' });
+    return () => this.#install(store, members);
   }
 
   /** Makes this the first member of a cluster that starts from the `StagedStore`. Former data moves to `damaged/`. */
   async recover(founders: readonly Founder[], recovery: Recovery): Promise<void> {
     const { env, config, logger } = this.#options;
-    const [staged, members] = [new StagedStore(this.#options), membersOf(founders)];
-    const level = await staged.initialize(members, recovery);
-    if (this.hasFormerData) {
-      await keepFormerData(env, logger, config.dataDirectory);
-      await this.#directory.markLevel(level);
-    } else await this.#clear();
-    await staged.install(members, this.#id);
-    await this.#commit(level);
+    const members = membersOf(founders);
+    const store = await new StagedStore(this.#options).initialize(members, recovery);
+    if (this.hasFormerData) logger.warn(KEPT_MESSAGE, { keptIn: await nextKeptPath(env.fs, config.dataDirectory) });
+    else await this.#clear();
+    await this.#install(store, members);
+  }
+
+  #install(store: CheckedStore, members: readonly pb.Member[]): Promise<void> {
+    const { env, config } = this.#options;
+    const identity = { clusterId: clusterIdOf(members.map(({ id }) => memberId(id))), memberId: this.#id };
+    return install({
+      env,
+      dataDirectory: config.dataDirectory,
+      store,
+      replaces: 'cluster',
+      log: { identity },
+      keepsOldDataFor: 'operator',
+    });
   }
 
   async #clear(): Promise<void> {
     const { env, config, logger } = this.#options;
     const path = config.dataDirectory;
-    const hasData = (await env.fs.sizeOf(`${path}/VERSION`)) !== undefined;
-    if (hasData && this.#formerData === 'keep') await keepFormerData(env, logger, path);
+    const hasData = await hasMarker(env.fs, path, 'VERSION');
+    if (hasData && this.#formerData === 'keep') logger.warn(KEPT_MESSAGE, { keptIn: await keepForOperator(env.fs, path) });
     if (hasData && this.#formerData === 'discard') {
-      const keptIn = replacedBy(path, this.#id);
-      for (const part of ['db', 'raft']) await linkTree(env.fs, `${path}/${part}`, `${keptIn}/${part}`, NOT_PRESERVED);
-      for (const directory of [keptIn, path]) await env.fs.syncDirectory(directory);
-      logger.info("keeping the data of this member's former identity until it has received a snapshot", { keptIn });
+      await keepUntilServing(env.fs, path, this.#id, true);
+      logger.info("keeping the data of this member's former identity until it serves again", { keptIn: replacedPath(path, this.#id) });
     }
-    await discardMemberData(env.fs, path);
-    for (const name of FORMER_FILES) await removeIfExists(env.fs, `${path}/${name}`);
-  }
-
-  #commit(level: number): Promise<void> {
-    const { env, config } = this.#options;
-    return writeFileAtomically(env.fs, config.dataDirectory, 'VERSION', versionText(level));
+    await clearForNewMember(env.fs, path, 'NEXT_ID');
   }
 
   release(): Promise<void> {
     return this.#directory.release();
   }
-}
-
-async function keepFormerData(env: Env, logger: Logger, path: string): Promise<void> {
-  logger.warn("kept the data of this member's former identity; it may hold writes that the cluster lacks", {
-    keptIn: await preserveFiles(env, path),
-  });
 }

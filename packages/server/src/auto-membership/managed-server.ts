@@ -13,7 +13,7 @@
 //    runs at the member's address. Silence is never a reason.
 // 4. A cluster is created or recovered only if every listed member responds, and none belongs to a cluster that could
 //    still have a quorum. It is created empty only if no member and no backup shows a trace of an earlier one.
-// 5. Data is deleted only after its cluster has removed the member and a snapshot has replaced it. Any other obsolete
+// 5. Data is deleted only after its cluster has removed the member and the member serves again. Any other obsolete
 //    data is moved aside, once a cluster has added the process or the store that replaces it is complete and verified.
 // 6. A recovered cluster assigns no revision that its predecessor may have assigned.
 //

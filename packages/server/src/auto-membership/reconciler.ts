@@ -8,7 +8,6 @@ import type { ManagedMember } from '../membership/manager.ts';
 import { appliedConfiguration } from '../replica/membership.ts';
 import { withMember, withoutMember } from '../services/cluster.ts';
 import { timelineIdOf } from '../data-dir/timeline-record.ts';
-import { discardReplacedData } from './applicant-directory.ts';
 import { Departure } from './departure.ts';
 import { addressOf } from './members-file.ts';
 import { type Change, type ClusterView, type Step, planChanges, successorsOf } from './plan-change.ts';
@@ -44,7 +43,6 @@ export class Reconciler {
   /** The commit index at the start of the previous survey. */
   #caughtUpIndex = Infinity;
   #hasLostQuorum = false;
-  #mayHoldReplacedData = true;
   #waitingFor = '';
   /** Whether the last survey found a change in progress. */
   isBusy = true;
@@ -106,8 +104,6 @@ export class Reconciler {
     this.#settling.observe(undefined);
     this.#waitingFor = '';
     await this.#survivor.cancel();
-    if (this.#mayHoldReplacedData) await discardReplacedData(this.#options.env, this.#options.config.dataDirectory, replica.id);
-    this.#mayHoldReplacedData = false;
     const steps = isJoint(applied.configuration) ? [{ text: 'completing a membership change' }] : planChanges(view);
     this.#publish(view, steps);
     if (own.isLeader) await this.#lead(member, view, steps, applied.index);

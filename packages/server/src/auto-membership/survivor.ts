@@ -6,10 +6,11 @@
 import { defined, messageOf } from '@distrokv/base';
 import type { Timeline } from '../backup/timelines.ts';
 import type { ListenerOptions } from '../common/listeners.ts';
+import type { Lineage } from '../data-dir/new-history.ts';
 import { ApplicantDirectory } from './applicant-directory.ts';
 import { BACKUP_POLL_MS, BackupCheck, isDamage } from './backup-check.ts';
 import { type RoleHost, restoreProgress } from './role.ts';
-import { type Lineage, StagedStore } from './staged-store.ts';
+import { StagedStore } from './staged-store.ts';
 
 export const RECOVERING = 'recovering from the newest remaining data';
 
@@ -112,7 +113,7 @@ export class Survivor {
     const { restored, backupEnd } = defined(this.#choice, 'the prepared recovery');
     const directory = await ApplicantDirectory.open(this.#options, 'keep');
     try {
-      const lineage = restored ?? (await directory.stageFormerData());
+      const lineage = restored ?? (await this.#staged.copy());
       await directory.recover([{ memberId: directory.id, peerUrls: this.#host.baseReport().peerUrls }], { lineage, backupEnd });
       const source = restored ? 'its backup' : "this member's data";
       this.#options.logger.warn(`restored the cluster from ${source}; later writes are lost`, { entry: lineage.parent?.index });

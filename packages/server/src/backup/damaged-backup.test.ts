@@ -1,11 +1,14 @@
 // Tests that a backup which looks healthy restores: corrupt stores are rejected, and the leader replaces lost objects.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { hex, seededRandom } from '@distrokv/base';
+import { fromUtf8, hex, seededRandom } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
+import { hostConfig } from '@distrokv/sim/world';
 import { BackupFixture } from '../test-support/backup-fixture.ts';
 import { Archive } from './archive.ts';
+import { restoreBackup } from './point-in-time-restore.ts';
 import { rebuildStore } from './rebuild.ts';
+import { readStoreRange } from './rebuilt-store.ts';
 import { planRestore } from './restore-plan.ts';
 
 const flipBit = (bytes: Uint8Array): void => void (bytes[bytes.length >> 1] = (bytes[bytes.length >> 1] ?? 0) ^ 1);
@@ -52,7 +55,14 @@ test('a restore skips a base backup of a corrupt store, and accepts it only on r
   await assert.rejects(t.rebuild(), { code: 'corrupt', message: /is corrupt \(.* at byte .*--allow-incomplete/ });
   const plan = await planRestore(target, { allowsIncomplete: true });
   const rebuilt = await t.waitFor(rebuildStore({ env, place: target, plan, directory: '/damaged', onProgress: () => Promise.resolve() }));
-  assert.match(rebuilt.shortfall ?? '', /needs "distrokv lsm repair"/);
+  assert.match(rebuilt.shortfall ?? '', /has no intact base backup/);
+
+  const member = { ...hostConfig('restored'), dataDirectory: '/restored' };
+  const restored = await t.waitFor(restoreBackup({ env, place: target, plan, member, onProgress: () => Promise.resolve() }));
+  const lost = restored.losses.flatMap((loss) => (loss.kind === 'key' ? fromUtf8(loss.key) : []));
+  const { kvs } = await t.waitFor(readStoreRange(env, '/restored/db', Uint8Array.of(0), Uint8Array.of(0)));
+  assert.deepEqual([lost.length, [...lost, ...kvs.map(({ key }) => fromUtf8(key))].sort()], [1, ['a', 'b', 'c']]);
+  assert.ok(restored.revision > rebuilt.revision, 'the revision of a store that has lost a key rises');
 });
 
 for (const [title, pattern, position, withinMs] of [

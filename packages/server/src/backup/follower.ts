@@ -68,10 +68,14 @@ export class Follower<Store> {
   /** Replaces the store with the one that `build` writes to a directory. If `build` fails, the old store stays open. */
   async replaceStore<Built>(build: (directory: string) => Promise<Built>, open: (engine: Engine, built: Built) => Store): Promise<void> {
     const { staged } = this.#directory;
-    const built = await build(staged).catch(async (error: unknown) => {
+    let built: Built;
+    try {
+      built = await build(staged);
+      await this.#directory.checkStaged();
+    } catch (error) {
       await removeTree(this.#env.fs, staged);
       throw error;
-    });
+    }
     const former = this.#open;
     this.#open = undefined;
     await former?.engine.close();

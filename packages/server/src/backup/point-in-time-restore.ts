@@ -1,21 +1,20 @@
 // Point-in-time restore: creates the data directory of a new member from a continuous backup.
 //
 // `restore-plan.ts` selects a base backup and the log segments after it. `rebuild.ts` downloads the base backup
-// straight into the member's `db` directory and replays the log up to the restore point. This file then turns that
+// into the member's staging directory and replays the log up to the restore point. This file then turns that
 // store into the initial state of a new cluster, with new membership, a new UUID and a new timeline, so that it is
 // never confused with the original.
 import { createHash } from 'node:crypto';
+import { defined } from '@distrokv/base';
 import { ReplicatedState, StoreLoader } from '@distrokv/mvcc';
-import {
-  type InitialClusterState,
-  type PopulatedStore,
-  type NewMemberOptions,
-  type Restored,
-  createMemberDirectory,
-} from '../data-dir/new-member.ts';
+import { type InitialClusterState, type NewMemberOptions, type Restored, createMemberDirectory } from '../data-dir/new-member.ts';
 import { type RebuildOptions, type RebuiltPoint, rebuildStore } from './rebuild.ts';
 import { ETCD_SOURCE } from '../data-dir/foreign-files.ts';
+import type { Loss } from '../data-dir/losses.ts';
+import { REVISION_BUMP } from '../data-dir/new-history.ts';
+import { salvageStaged } from '../data-dir/rebuild.ts';
 import { withEngine } from '../data-dir/offline-engine.ts';
+import { stagedStore } from '../data-dir/staging.ts';
 import { encodeTimeline } from '../data-dir/timeline-record.ts';
 
 /**
@@ -35,6 +34,8 @@ export interface RestoredBackup extends Restored {
   readonly timeline: string;
   /** The point that was reached. Its revision is the one in the backup, before `bumpRevision` is added. */
   readonly point: Pick<RebuiltPoint, 'position' | 'revision' | 'timeMs' | 'shortfall'>;
+  /** What a damaged store lacks. It is empty unless an incomplete result was allowed. */
+  readonly losses: readonly Loss[];
 }
 
 /**
@@ -63,11 +64,22 @@ export interface RestoredBackup extends Restored {
  *
  * @internal
  */
-export function restoreBackup(options: RestoreBackupOptions): Promise<RestoredBackup> {
-  return createMemberDirectory(options, async (initialState) => {
-    const point = await rebuildStore({ ...options, directory: `${options.member.dataDirectory}/db` });
-    return { ...(await initializeCluster(options, options.plan.cluster, initialState)), timeline: options.plan.cluster, point };
+export async function restoreBackup(options: RestoreBackupOptions): Promise<RestoredBackup> {
+  const { cluster: timeline, moment } = options.plan;
+  let result: Pick<RestoredBackup, 'point' | 'losses'> | undefined;
+  const remedy = 'restore an earlier point, or pass --allow-incomplete to give up the damaged part';
+  const restored = await createMemberDirectory(options, remedy, async (directory, initialState) => {
+    const point = await rebuildStore({ ...options, directory });
+    const losses = moment.allowsIncomplete === true ? await salvageStaged(options.env, options.member.dataDirectory) : [];
+    result = { point, losses };
+    return initializeCluster(afterLosses(options, losses), timeline, initialState);
   });
+  return { ...restored, timeline, ...defined(result, 'the restored point') };
+}
+
+/** A store that has lost records must not pass for the state at its revision, so the revision rises. */
+export function afterLosses<T extends NewMemberOptions>(options: T, losses: readonly Loss[]): T {
+  return losses.length === 0 ? options : { ...options, bumpRevision: Math.max(options.bumpRevision ?? 0, REVISION_BUMP) };
 }
 
 export interface NewClusterOptions extends NewMemberOptions {
@@ -79,15 +91,15 @@ export interface NewClusterOptions extends NewMemberOptions {
 }
 
 /**
- * Turns the store in the member's `db` directory, rebuilt from the timeline `parent`, into the initial state of a new
- * cluster.
+ * Turns the staged store, rebuilt from the timeline `parent`, into the initial state of a new cluster. Returns the
+ * revision at which that starts.
  */
 export function initializeCluster(
   { env, member, bumpRevision = 0, checksum }: NewClusterOptions,
   parent: string,
   initialState: (data: Uint8Array) => InitialClusterState,
-): Promise<PopulatedStore> {
-  return withEngine(env, `${member.dataDirectory}/db`, async (engine) => {
+): Promise<number> {
+  return withEngine(env, stagedStore(member.dataDirectory), async (engine) => {
     const old = new ReplicatedState(engine);
     const revision = old.keys.state.revision + bumpRevision;
     const compactRevision = bumpRevision > 0 ? revision : old.keys.state.compactRevision;
@@ -97,8 +109,8 @@ export function initializeCluster(
         : { origin: 'restore', parent: { id: parent, index: old.keys.state.appliedIndex } },
     );
     const state = { ...initialState(uuidSeed(checksum === undefined ? parent : `${parent}/${checksum}`, old)), timeline };
-    const level = await StoreLoader.adopt(engine, bumpRevision === 0).finish({ ...state, revision, compactRevision });
-    return { revision, level };
+    await StoreLoader.adopt(engine, bumpRevision === 0).finish({ ...state, revision, compactRevision });
+    return revision;
   });
 }
 

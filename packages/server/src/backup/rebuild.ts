@@ -164,7 +164,7 @@ async function loadBaseBackup(options: RebuildOptions, archive: Archive, restore
   }
   if (repairable === undefined) throw firstError;
   if (restorePoint.allowsIncomplete !== true) throw repairable.error;
-  const damage = `has no intact base backup, so the restored store needs "distrokv lsm repair" (${repairable.error.corruption})`;
+  const damage = `has no intact base backup (${repairable.error.corruption})`;
   return { ...(await openBaseBackup({ ...options, plan: repairable.plan }, archive, readBaseBackup)), damage };
 }
 

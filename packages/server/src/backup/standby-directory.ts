@@ -9,20 +9,27 @@
 // SIGTERM can mean a reboot or a failover, so a stopped standby is ready for both. Whichever of the standby and a server
 // opens the directory next discards the store that was meant for the other.
 import { createHash } from 'node:crypto';
-import { fromUtf8 } from '@distrokv/base';
+import { messageOf } from '@distrokv/base';
 import { type Env, type FileSystem, FsError } from '@distrokv/env';
-import { readState } from '@distrokv/mvcc';
+import { type StoreState, readState } from '@distrokv/mvcc';
+import { damagedPart } from '../common/corruption.ts';
+import { dataPath, readMarker, removeMarkers, writeMarker } from '../common/data-files.ts';
 import { ServerError } from '../common/errors.ts';
-import { linkTree, listDirectory, removeIfExists, removeTree, writeFileAtomically } from '../common/files.ts';
-import { type NewMemberOptions, checkEmpty, createMemberLog, planMember } from '../data-dir/new-member.ts';
-import { versionText } from '../data-dir/data-directory.ts';
-import { RESTORING, STAGED_STORE, STANDBY, STANDBY_RECORD } from '../data-dir/foreign-files.ts';
+import { linkTree, listDirectory, removeTree } from '../common/files.ts';
+import { type CheckedStore, RejectedStoreError, checkStore } from '../data-dir/check-store.ts';
+import { ETCD_SOURCE } from '../data-dir/foreign-files.ts';
+import type { Loss } from '../data-dir/losses.ts';
+import { type NewMemberOptions, checkEmpty, installNewMember, planMember } from '../data-dir/new-member.ts';
 import { withEngine } from '../data-dir/offline-engine.ts';
-import { type NewClusterOptions, type RestoredBackup, initializeCluster } from './point-in-time-restore.ts';
+import { salvageStaged } from '../data-dir/rebuild.ts';
+import { keepForOperator } from '../data-dir/set-aside.ts';
+import { cloneStore, discardStaging, stagedStore } from '../data-dir/staging.ts';
+import { type NewClusterOptions, type RestoredBackup, afterLosses, initializeCluster } from './point-in-time-restore.ts';
 
-const MAX_FILE_BYTES = 1 << 20;
 /** A new Raft log is much shorter than this, so the first record that a server appends lies within it. */
 const HASHED_LOG_BYTES = 64 << 10;
+
+const DAMAGE_REMEDY = 'restore from the backup, or run "distrokv backup promote --allow-incomplete" to give up the damaged part';
 
 type State = 'loading' | 'loaded' | 'staged' | 'stopped';
 
@@ -50,6 +57,14 @@ interface Contents {
   readonly record: StandbyRecord;
 }
 
+interface NewCluster {
+  readonly store: CheckedStore;
+  /** The state of the standby, and the revision at which the new cluster starts. */
+  readonly reached: StoreState;
+  readonly revision: number;
+  readonly losses: readonly Loss[];
+}
+
 const newRecord = (timeline: string): StandbyRecord => ({ timeline, index: 0, knownIndex: 0, timeMs: 0 });
 
 /**
@@ -57,20 +72,18 @@ const newRecord = (timeline: string): StandbyRecord => ({ timeline, index: 0, kn
  * `ServerError` with code `foreign-data` for one that holds anything else.
  */
 export async function inspectStandby(fs: FileSystem, path: string): Promise<Contents | undefined> {
-  const names = (await listDirectory(fs, path)).filter((name) => !['LOCK', 'lost+found', `${STANDBY}.tmp`].includes(name));
-  const read = async (name: string): Promise<string> =>
-    names.includes(name) ? fromUtf8(await fs.readFile(`${path}/${name}`, MAX_FILE_BYTES)) : '';
-  const record = parseRecord(await read(STANDBY_RECORD));
-  if (names.includes(STANDBY) && !names.includes('VERSION')) {
-    const [timeline = '', state] = (await read(STANDBY)).split('\n');
+  const names = (await listDirectory(fs, path)).filter((name) => !['LOCK', 'lost+found', 'STANDBY.tmp'].includes(name));
+  const record = parseRecord((await readMarker(fs, path, 'STANDBY.json')) ?? '');
+  if (names.includes('STANDBY') && !names.includes('VERSION')) {
+    const [timeline = '', state] = ((await readMarker(fs, path, 'STANDBY')) ?? '').split('\n');
     if (state !== 'loading' && state !== 'loaded' && state !== 'staged')
       throw new ServerError(
         'corrupt',
-        `${path}/${STANDBY} is corrupt or from a newer version; nothing was changed: choose a new directory`,
+        `${dataPath(path, 'STANDBY')} is corrupt or from a newer version; nothing was changed: choose a new directory`,
       );
     return { state, record: record ?? newRecord(timeline) };
   }
-  if (record && names.includes(STAGED_STORE) && record.logHash === (await hashLog(fs, path))) return { state: 'stopped', record };
+  if (record && names.includes('db.next') && record.logHash === (await hashLog(fs, path))) return { state: 'stopped', record };
   if (names.includes('VERSION'))
     throw new ServerError(
       'foreign-data',
@@ -120,7 +133,7 @@ export async function withStandbyDirectory<T>(
   use: (directory: StandbyDirectory) => Promise<T>,
 ): Promise<T> {
   await env.fs.makeDirectory(path);
-  const lock = await env.fs.lock(`${path}/LOCK`).catch((error: unknown) => {
+  const lock = await env.fs.lock(dataPath(path, 'LOCK')).catch((error: unknown) => {
     if (!(error instanceof FsError) || error.code !== 'locked') throw error;
     throw new ServerError('data-locked', error.message, { cause: error });
   });
@@ -134,7 +147,7 @@ export async function withStandbyDirectory<T>(
   }
 }
 
-/** A locked standby directory. The store must be closed during every call except `update`. */
+/** A locked standby directory. The store must be closed during every call except `update` and `checkStaged`. */
 export class StandbyDirectory {
   readonly db: string;
   readonly staged: string;
@@ -144,8 +157,8 @@ export class StandbyDirectory {
   #record: StandbyRecord;
 
   constructor(env: Env, path: string, { state, record }: Contents) {
-    this.db = `${path}/db`;
-    this.staged = `${path}/${STAGED_STORE}`;
+    this.db = dataPath(path, 'db');
+    this.staged = dataPath(path, 'db.next');
     this.#env = env;
     this.#path = path;
     this.#state = state;
@@ -163,7 +176,7 @@ export class StandbyDirectory {
   async update(changes: Partial<StandbyRecord>): Promise<void> {
     const record = { ...this.#record, ...changes };
     const text = JSON.stringify(record);
-    if (text !== JSON.stringify(this.#record)) await writeFileAtomically(this.#env.fs, this.#path, STANDBY_RECORD, text);
+    if (text !== JSON.stringify(this.#record)) await writeMarker(this.#env.fs, this.#path, 'STANDBY.json', text);
     this.#record = record;
   }
 
@@ -171,52 +184,87 @@ export class StandbyDirectory {
   async resume(): Promise<void> {
     const { fs } = this.#env;
     if (this.#state === 'loading') await this.#enter('loading');
-    await writeFileAtomically(fs, this.#path, RESTORING, '');
-    await this.#remove('VERSION');
+    await this.#keepServersOut();
+    await discardStaging(fs, this.#path);
     if (this.#state === 'stopped' || this.#state === 'staged') await this.installStaged();
     else await removeTree(fs, this.staged);
   }
 
-  /** Replaces `db` with the store in `staged`, which must be complete and durable. */
+  /** Throws `RejectedStoreError` if the store in `staged` is unusable. */
+  async checkStaged(): Promise<void> {
+    const options = { directory: this.staged, remedy: 'check its source and this disk, and try again' };
+    try {
+      await checkStore(this.#env, this.#path, options);
+    } finally {
+      await discardStaging(this.#env.fs, this.#path);
+    }
+  }
+
+  /** Replaces `db` with the store in `staged`, which must be durable and have passed `checkStaged`. */
   async installStaged(): Promise<void> {
     const { fs } = this.#env;
     await this.#enter('staged');
-    await removeTree(fs, `${this.#path}/raft`);
+    await removeTree(fs, dataPath(this.#path, 'raft'));
     await removeTree(fs, this.db);
     await linkTree(fs, this.staged, this.db);
     await this.#enter('loaded');
     await removeTree(fs, this.staged);
   }
 
-  /** Makes a loaded directory ready for a server, and keeps a checkpoint from which `resume` can continue. */
-  async stop(options: NewClusterOptions, shortfall: string | undefined): Promise<RestoredBackup> {
+  /**
+   * Makes a directory that has a store ready for a server, and keeps a clone from which `resume` can continue. Throws
+   * `RejectedStoreError`, having changed nothing, if the store is damaged and `salvages` is not set.
+   */
+  async stop(options: NewClusterOptions, shortfall: string | undefined, salvages = false): Promise<RestoredBackup> {
     const { fs } = this.#env;
     const { timeline, timeMs } = this.#record;
-    const { identity, initialState } = await planMember(options);
-    const reached = await withEngine(this.#env, this.db, async (engine) => {
-      await engine.checkpoint(this.staged);
-      return readState(engine);
+    const { identity } = await planMember(options);
+    const { store, reached, revision, losses } = await this.#stageNewCluster(options, salvages).catch(async (error: unknown) => {
+      await discardStaging(fs, this.#path);
+      throw damagedPart(error) === undefined ? error : new RejectedStoreError(this.#path, messageOf(error), DAMAGE_REMEDY, error);
     });
+    if (losses.length > 0) await keepForOperator(fs, this.#path);
+    await this.#keepServersOut();
+    if (this.#state === 'loaded') {
+      await cloneStore(fs, this.db, this.staged);
+      await fs.syncDirectory(this.staged);
+    }
     await this.#enter('staged');
-    const { revision, level } = await initializeCluster(options, timeline, initialState);
-    await createMemberLog(options, identity);
-    await this.update({ logHash: await hashLog(fs, this.#path) });
-    await this.#remove(STANDBY);
-    this.#state = 'stopped';
-    await writeFileAtomically(fs, this.#path, 'VERSION', versionText(level));
-    await this.#remove(RESTORING);
+    await removeTree(fs, dataPath(this.#path, 'raft'));
+    await installNewMember(options, identity, store, async () => {
+      await this.update({ logHash: await hashLog(fs, this.#path) });
+      await removeMarkers(fs, this.#path, 'STANDBY');
+      this.#state = 'stopped';
+    });
+    await removeMarkers(fs, this.#path, 'RESTORING');
     const point = { position: { index: reached.appliedIndex }, revision: reached.revision, timeMs, shortfall };
-    return { memberId: identity.memberId, revision, timeline, point };
+    return { memberId: identity.memberId, revision, timeline, point, losses };
+  }
+
+  async #stageNewCluster(options: NewClusterOptions, salvages: boolean): Promise<NewCluster> {
+    const [env, path, { timeline, index }] = [this.#env, this.#path, this.#record];
+    const isMigration = timeline.startsWith(ETCD_SOURCE);
+    await discardStaging(env.fs, path);
+    await cloneStore(env.fs, this.#state === 'loaded' ? this.db : this.staged, stagedStore(path));
+    const losses = salvages ? await salvageStaged(env, path, index) : [];
+    const reached = await withEngine(env, stagedStore(path), readState);
+    // A manifest that has lost its last edits describes an earlier state. A migration counts revisions, not entries.
+    if (!salvages && !isMigration && reached.appliedIndex < index)
+      throw new RejectedStoreError(path, `it ends at position ${reached.appliedIndex}, but had reached ${index}`, DAMAGE_REMEDY);
+    const revision = await initializeCluster(afterLosses(options, losses), timeline, (await planMember(options)).initialState);
+    // Clients are waiting for a cutover, whose store was checked when it was loaded and has been compared with etcd since.
+    const store = await checkStore(env, path, { remedy: DAMAGE_REMEDY, wasScanned: isMigration });
+    return { store, reached, revision, losses };
+  }
+
+  async #keepServersOut(): Promise<void> {
+    await writeMarker(this.#env.fs, this.#path, 'RESTORING', '');
+    await removeMarkers(this.#env.fs, this.#path, 'VERSION');
   }
 
   async #enter(state: Exclude<State, 'stopped'>): Promise<void> {
     await this.#env.fs.syncDirectory(this.#path);
-    await writeFileAtomically(this.#env.fs, this.#path, STANDBY, `${this.#record.timeline}\n${state}\n`);
+    await writeMarker(this.#env.fs, this.#path, 'STANDBY', `${this.#record.timeline}\n${state}\n`);
     this.#state = state;
-  }
-
-  async #remove(name: string): Promise<void> {
-    await removeIfExists(this.#env.fs, `${this.#path}/${name}`);
-    await this.#env.fs.syncDirectory(this.#path);
   }
 }

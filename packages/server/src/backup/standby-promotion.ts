@@ -1,7 +1,7 @@
 // Promotes a warm standby to a member of a new cluster, using only its data directory.
 import type { Env } from '@distrokv/env';
 import { ServerError } from '../common/errors.ts';
-import { type NewMemberOptions, planMember } from '../data-dir/new-member.ts';
+import type { NewMemberOptions } from '../data-dir/new-member.ts';
 import { endStandby } from '../data-dir/data-directory.ts';
 import { checkNotMigration } from '../data-dir/foreign-files.ts';
 import type { RestoredBackup } from './point-in-time-restore.ts';
@@ -17,7 +17,7 @@ export interface PromoteOptions {
   readonly dataDirectory: string;
   /** Returns the settings of the new member, given those with which the standby last ran, if it recorded them. */
   readonly settingsOf: (recorded: Omit<NewMemberOptions, 'env'> | undefined) => Omit<NewMemberOptions, 'env'>;
-  /** Whether to promote a standby that has seen writes in the backup that it has not applied. */
+  /** Whether to promote a standby that has seen writes in the backup that it has not applied, or whose store is damaged. */
   readonly allowsIncomplete?: boolean | undefined;
 }
 
@@ -45,9 +45,7 @@ export async function promoteStandby({ env, dataDirectory, settingsOf, allowsInc
       );
     const settings = settingsOf(directory.record.settings);
     const options = { ...settings, env, member: { ...settings.member, dataDirectory } };
-    await planMember(options);
-    await directory.resume();
-    const restored = await directory.stop(options, shortfall);
+    const restored = await directory.stop(options, shortfall, allowsIncomplete);
     await endStandby(env.fs, dataDirectory);
     return restored;
   });

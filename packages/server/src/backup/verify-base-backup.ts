@@ -17,7 +17,7 @@ export class CorruptStoreError extends ServerError {
   constructor(title: string, corruption: string) {
     super(
       'corrupt',
-      `${title} is corrupt (${corruption}): restore an earlier point, or pass --allow-incomplete and then run "distrokv lsm repair"`,
+      `${title} is corrupt (${corruption}): restore an earlier point, or pass --allow-incomplete to give up the damaged part`,
     );
     this.corruption = corruption;
   }

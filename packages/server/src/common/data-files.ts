@@ -14,6 +14,7 @@ export type DataFile =
   | 'VERSION'
   | 'db'
   | 'raft'
+  | 'WITNESS'
   | 'STARTS'
   | 'PEERS'
   | 'REVISION_TIMES'
@@ -32,13 +33,14 @@ export type DataFile =
   | 'db.next'
   | 'tables'
   | 'download'
+  | 'link.tmp'
   | 'damaged'
   | 'replaced-by-'
   | 'fixtures'
   | '.shared';
 
 interface Row {
-  /** `data` is the store or the log, a `marker` is a small text file, and everything else is a directory. */
+  /** `data` is the store or the log, and a `marker` is a small text file. `scratch` holds nothing that a start needs. */
   readonly kind: 'data' | 'marker' | 'scratch' | 'set-aside' | 'other';
   /** The installations after which the marker would describe something that no longer exists. */
   readonly endsWith?: readonly Replacement[];
@@ -49,6 +51,7 @@ export const DATA_FILES: Readonly<Record<DataFile, Row>> = {
   VERSION: { kind: 'marker' },
   db: { kind: 'data' },
   raft: { kind: 'data' },
+  WITNESS: { kind: 'marker', endsWith: ['store', 'member', 'cluster'] },
   STARTS: { kind: 'marker', endsWith: ['member'] },
   PEERS: { kind: 'marker', endsWith: ['cluster'] },
   REVISION_TIMES: { kind: 'marker', endsWith: ['member', 'cluster'] },
@@ -68,12 +71,16 @@ export const DATA_FILES: Readonly<Record<DataFile, Row>> = {
   'db.next': { kind: 'data' },
   tables: { kind: 'scratch' },
   download: { kind: 'scratch' },
+  'link.tmp': { kind: 'scratch' },
   damaged: { kind: 'set-aside' },
   // A member ID completes the name.
   'replaced-by-': { kind: 'set-aside' },
   fixtures: { kind: 'other' },
   '.shared': { kind: 'other' },
 };
+
+/** Begins the marker DAMAGED of a repaired member of a larger cluster. Its store has all that its log can give. */
+export const REPAIRED_PREFIX = 'repaired: ';
 
 const MAX_MARKER_BYTES = 1 << 20;
 

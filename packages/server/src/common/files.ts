@@ -60,12 +60,17 @@ export async function discardCheckpoint(fs: FileSystem, logger: Logger, director
   }
 }
 
-/** Creates a hard link. Across file systems it falls back to a copy, which appears atomically. */
+/** Whether a failed `link` means that the file system has no hard links. Each kind reports that in its own way. */
+export function isLinkRefused({ code }: FsError): boolean {
+  return code === 'unsupported' || code === 'permission' || code === 'os';
+}
+
+/** Creates a hard link. Where that is impossible it falls back to a copy, which appears atomically. */
 export async function linkOrCopy(fs: FileSystem, existing: string, path: string): Promise<void> {
   try {
     await fs.link(existing, path);
   } catch (error) {
-    if (!(error instanceof FsError) || error.code !== 'other-file-system') throw error;
+    if (!(error instanceof FsError) || (error.code !== 'other-file-system' && !isLinkRefused(error))) throw error;
     await copy(fs, existing, path);
   }
 }

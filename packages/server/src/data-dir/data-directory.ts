@@ -5,18 +5,20 @@
 //   raft/     the Raft log
 //   db/       the storage engine
 //
-// Feature levels are defined in packages/mvcc/src/feature-levels.ts.
-import { fromUtf8, messageOf, utf8 } from '@distrokv/base';
+// `common/data-files.ts` lists the other files. Feature levels are defined in packages/mvcc/src/feature-levels.ts.
+import { logIndex, messageOf, utf8 } from '@distrokv/base';
 import { type FileLock, type FileSystem, FsError, type LockOptions } from '@distrokv/env';
 import { LsmError } from '@distrokv/lsm';
 import { OWN_LEVEL } from '@distrokv/mvcc';
 import { DamageError, REJOIN_FLAGS, ServerError } from '../common/errors.ts';
-import { removeTree, writeFileAtomically } from '../common/files.ts';
-import { STAGED_STORE, STANDBY_RECORD, checkNoForeignFiles } from './foreign-files.ts';
+import { dataPath, hasMarker, readMarker, writeMarker } from '../common/data-files.ts';
+import { removeTree } from '../common/files.ts';
+import { salvageRaftLog } from '../raft-log/salvage.ts';
+import { checkNoForeignFiles } from './foreign-files.ts';
 import { damagedPart } from '../common/corruption.ts';
 import { type WalDirectory, openWalDirectory } from './wal-directory.ts';
 
-const MAX_VERSION_BYTES = 4096;
+const VERSION_REMEDY = `nothing was changed; if this version wrote it, replace its contents with the line "${versionText(OWN_LEVEL).trimEnd()}"`;
 
 export interface DataDirectory {
   readonly raft: string;
@@ -47,7 +49,7 @@ export async function openDataDirectory(
   try {
     const isOurs = await hasStartedBefore(fs, path);
     await fs.makeDirectory(path);
-    lock = await fs.lock(`${path}/LOCK`, options);
+    lock = await fs.lock(dataPath(path, 'LOCK'), options);
     // Make LOCK durable, so that if the first start is interrupted after this point, the next one recognizes the
     // directory as its own.
     if (!isOurs) await fs.syncDirectory(path);
@@ -60,8 +62,8 @@ export async function openDataDirectory(
     /** The tail of the queue that serializes `markLevel` calls. */
     let pendingMark: Promise<void> = Promise.resolve();
     return {
-      raft: `${path}/raft`,
-      db: `${path}/db`,
+      raft: dataPath(path, 'raft'),
+      db: dataPath(path, 'db'),
       walDirectory: log?.path,
       initialized: markedLevel > 0,
       markLevel(level) {
@@ -86,12 +88,18 @@ export async function openDataDirectory(
 
 /** If the locked directory is a stopped standby, removes what it kept in order to resume. */
 export async function endStandby(fs: FileSystem, path: string): Promise<void> {
-  if ((await fs.sizeOf(`${path}/${STANDBY_RECORD}`)) === undefined) return;
+  if (!(await hasMarker(fs, path, 'STANDBY.json'))) return;
   // An empty record forbids resuming, and makes the next start finish an interrupted removal.
-  await writeFileAtomically(fs, path, STANDBY_RECORD, '');
-  await removeTree(fs, `${path}/${STAGED_STORE}`);
+  await writeMarker(fs, path, 'STANDBY.json', '');
+  await removeTree(fs, dataPath(path, 'db.next'));
   await fs.syncDirectory(path);
-  await fs.removeFile(`${path}/${STANDBY_RECORD}`);
+  await fs.removeFile(dataPath(path, 'STANDBY.json'));
+}
+
+/** Like `DataDirectory.markLevel`, for a caller that is replacing the directory's store. */
+export async function raiseVersion(fs: FileSystem, path: string, level: number): Promise<void> {
+  const from = await checkVersion(fs, path);
+  if (level > from) await writeVersion(fs, path, from, level);
 }
 
 /**
@@ -100,11 +108,11 @@ export async function endStandby(fs: FileSystem, path: string): Promise<void> {
  */
 async function writeVersion(fs: FileSystem, path: string, from: number, level: number): Promise<void> {
   try {
-    return await writeFileAtomically(fs, path, 'VERSION', versionText(level));
+    return await writeMarker(fs, path, 'VERSION', versionText(level));
   } catch (error) {
     if (!(error instanceof FsError) || error.code !== 'no-space' || from === 0 || level > 9) throw error;
   }
-  const file = await fs.open(`${path}/VERSION`, 'write');
+  const file = await fs.open(dataPath(path, 'VERSION'), 'write');
   try {
     await file.write(utf8(versionText(level)), 0);
     await file.sync();
@@ -115,23 +123,36 @@ async function writeVersion(fs: FileSystem, path: string, from: number, level: n
 }
 
 /** Returns the contents of the VERSION file for a feature level. */
-export function versionText(level: number): string {
+function versionText(level: number): string {
   return `distrokv ${level}\n`;
 }
 
 /**
  * Whether a member has completed its first start in this data directory. Modifies nothing.
- * @throws `ServerError` with code `foreign-data` if the directory holds other data, or `disk` if it cannot be read.
+ * @throws `ServerError` with code `foreign-data` if the directory holds other data, `corrupt` if it has lost its
+ * VERSION file, or `disk` if it cannot be read.
  * @internal
  */
 export async function hasStartedBefore(fs: FileSystem, path: string): Promise<boolean> {
   try {
-    if ((await fs.sizeOf(`${path}/VERSION`)) !== undefined) return true;
+    if (await hasMarker(fs, path, 'VERSION')) return true;
     await checkNoForeignFiles(fs, path);
-    return false;
+    if (!(await hasUsedLog(fs, path))) return false;
+    // Another process may have completed its first start meanwhile.
+    if (await hasMarker(fs, path, 'VERSION')) return true;
+    throw new ServerError('corrupt', `${dataPath(path, 'VERSION')} is missing, but this member has data: ${VERSION_REMEDY}`);
   } catch (error) {
     throw asServerError(error, path);
   }
+}
+
+/**
+ * A first start discards what it finds, so a lost VERSION file must not be taken for one. A member writes VERSION before
+ * its first entry, and removes it only after a marker has named its successor.
+ */
+async function hasUsedLog(fs: FileSystem, path: string): Promise<boolean> {
+  if ((await hasMarker(fs, path, 'REBORN')) || (await hasMarker(fs, path, 'NEXT_ID'))) return false;
+  return (await salvageRaftLog(fs, dataPath(path, 'raft'), logIndex(Number.MAX_SAFE_INTEGER))).lastIndex > 0;
 }
 
 /** Converts a file system or storage engine error during startup to a `ServerError` that names the remedy. */
@@ -141,7 +162,7 @@ export function asServerError(error: unknown, path: string): ServerError {
     return new ServerError('data-locked', `${messageOf(error)}, or choose another --data-dir`, { cause: error });
   if (damagedPart(error) !== undefined) {
     const advice =
-      `for a single-member cluster, run "distrokv lsm repair ${path}" or restore from a snapshot or backup; ` +
+      `for a single-member cluster, run "distrokv repair ${path}" or restore from a snapshot or backup; ` +
       `otherwise move ${path} aside and start with ${REJOIN_FLAGS}; "distrokv lsm verify ${path}" lists all corruption`;
     return new DamageError('db', `${messageOf(error)}: nothing was changed; ${advice}`, { cause: error });
   }
@@ -152,15 +173,11 @@ export function asServerError(error: unknown, path: string): ServerError {
 
 /** Returns the feature level that the directory requires, or 0 if no first start has completed. */
 async function checkVersion(fs: FileSystem, path: string): Promise<number> {
-  const file = `${path}/VERSION`;
-  if ((await fs.sizeOf(file)) === undefined) return 0;
-  const text = fromUtf8(await fs.readFile(file, MAX_VERSION_BYTES));
-  const level = Number(/^distrokv (\d{1,9})\n$/.exec(text)?.[1]);
+  const text = await readMarker(fs, path, 'VERSION');
+  if (text === undefined) return 0;
+  const level = Number(/^distrokv ([1-9]\d{0,8})\n$/.exec(text)?.[1]);
   if (Number.isNaN(level))
-    throw new ServerError(
-      'corrupt',
-      `${file} is corrupt or from a newer version: nothing was changed; if this version wrote it, replace its contents with the line "${versionText(OWN_LEVEL).trimEnd()}"`,
-    );
+    throw new ServerError('corrupt', `${dataPath(path, 'VERSION')} is corrupt or from a newer version: ${VERSION_REMEDY}`);
   if (level > OWN_LEVEL)
     throw new ServerError(
       'newer-format',

@@ -1,25 +1,16 @@
 // Rejects a data directory that holds other data. A member's first start requires a directory that is empty or was left
 // by its own interrupted first start. Otherwise, pointed at an etcd data directory for example, it would serve an empty
 // store next to the real data and look healthy.
-import { fromUtf8 } from '@distrokv/base';
 import type { FileSystem } from '@distrokv/env';
+import { type DataFile, dataPath, readMarker } from '../common/data-files.ts';
 import { ServerError } from '../common/errors.ts';
 import { isDirectory, listDirectory } from '../common/files.ts';
 
-/** The marker file of a directory in which a restore is in progress. */
-export const RESTORING = 'RESTORING';
-/** The marker file, next to RESTORING, of a warm standby that follows a backup. */
-export const STANDBY = 'STANDBY';
-/** A standby's settings and progress. The standby can resume for as long as this file exists. */
-export const STANDBY_RECORD = 'STANDBY.json';
-/** The directory that holds a standby's store while `db` is being replaced or is ready for a server. */
-export const STAGED_STORE = 'db.next';
 /** The standby of `distrokv migrate` names this prefix and etcd's cluster ID in place of a timeline. */
 export const ETCD_SOURCE = 'etcd-';
-const MAX_MARKER_BYTES = 1024;
 
 /** The directory in which `--auto-tls` and `--peer-auto-tls` store generated certificates, as in etcd. */
-const AUTO_TLS_DIRECTORY = 'fixtures';
+const AUTO_TLS_DIRECTORY: DataFile = 'fixtures';
 
 /**
  * Checks a directory that has no VERSION file. Throws `ServerError` with code `foreign-data` if a member must not start
@@ -31,6 +22,7 @@ export async function checkNoForeignFiles(fs: FileSystem, path: string): Promise
   const names = (await listDirectory(fs, path)).filter(
     (name) => !name.startsWith('.') && !['lost+found', AUTO_TLS_DIRECTORY].includes(name),
   );
+  const has = (name: DataFile): boolean => names.includes(name);
   const reject = (reason: string, advice: string): never => {
     throw new ServerError('foreign-data', `data-dir: ${path} ${reason}; nothing was changed: ${advice}`);
   };
@@ -39,13 +31,13 @@ export async function checkNoForeignFiles(fs: FileSystem, path: string): Promise
       'is an etcd data directory, which has a different format',
       `stop etcd, then convert it: distrokv snapshot restore ${path}/member/snap/db --skip-hash-check --data-dir NEW_DIRECTORY`,
     );
-  if (names.includes(STANDBY)) checkNotMigration(path, fromUtf8(await fs.readFile(`${path}/${STANDBY}`, MAX_MARKER_BYTES)));
-  if (names.includes(STANDBY) || names.includes(STANDBY_RECORD))
+  if (has('STANDBY')) checkNotMigration(path, (await readMarker(fs, path, 'STANDBY')) ?? '');
+  if (has('STANDBY') || has('STANDBY.json'))
     reject(
       'is a standby that follows a backup',
       `stop "distrokv restore --follow" if it is running, and run "distrokv backup promote --data-dir ${path}"`,
     );
-  if (names.includes(RESTORING))
+  if (has('RESTORING'))
     reject('contains an unfinished restore', 'if no restore is running, remove the directory and run "distrokv snapshot restore" again');
   if (names.includes('CURRENT')) reject('is a LevelDB or RocksDB database', 'choose an empty directory');
   if (names.includes('manifest'))
@@ -54,7 +46,7 @@ export async function checkNoForeignFiles(fs: FileSystem, path: string): Promise
       "choose the server's data directory or an empty one",
     );
   // A first start creates LOCK before anything else.
-  if (names.length === 0 || (await isDirectory(fs, `${path}/LOCK`))) return;
+  if (names.length === 0 || (await isDirectory(fs, dataPath(path, 'LOCK')))) return;
   const sample = names.slice(0, 3).join(', ') + (names.length > 3 ? ', …' : '');
   reject(`is not empty and is not a DistroKV data directory (it contains ${sample})`, 'choose an empty directory');
 }

@@ -1,118 +1,143 @@
-// Installs a received Raft snapshot. It replaces the storage engine's directory `db/` and the Raft log `raft/`, which
-// restarts after the snapshot's last entry.
+// Installs a store in a data directory. Raft snapshots, rejoins, repairs, forced clusters, restores and migrations all
+// end here, and nothing else replaces `db/` or `raft/`.
 //
-// The member is stopped during the installation, and then starts on the new state as after any restart. Two directories
-// cannot be replaced atomically, so a marker file records the progress. A crash at any point leaves either the old
-// state intact, or an installation that the next start finishes:
+// Invariants:
 //
-// 1. `snapshot.in/db` and `snapshot.in/raft` are made complete and durable.
-// 2. The file INSTALL is written with the content `clear`. This is the commit point.
-// 3. `db/` and `raft/` are emptied.
-// 4. INSTALL is rewritten with the content `move`.
-// 5. Every file in `snapshot.in` is hard-linked into `db/` or `raft/`.
-// 6. The ID file is removed, so that no transfer resumes on files that now belong to the engine. Then INSTALL is
+// 1. Only a store that has passed `checkStore` is installed.
+// 2. The old data is set aside first (`set-aside.ts`).
+// 3. A crash at any point leaves either the old state intact, or an installation that the next start finishes.
+//
+// Two directories cannot be replaced atomically, so a marker file commits the member to the change:
+//
+// 1. `snapshot.in/db` and `snapshot.in/raft` are made complete and durable, and the old data is set aside.
+// 2. The file INSTALL is written. This is the commit point.
+// 3. `db/` and `raft/` are emptied, and the staged files are hard-linked into them. This step can be repeated.
+// 4. The ID file is removed, so that no transfer resumes on files that now belong to the engine. Then INSTALL is
 //    removed, and then `snapshot.in`.
-import { type LogIndex, type Term, fromUtf8, logIndex } from '@distrokv/base';
-import type { Env, FileSystem, Logger } from '@distrokv/env';
+//
+// A directory without VERSION is not a member's yet, and has nothing to lose. There, writing VERSION is the commit point.
+import { type MemberId, term } from '@distrokv/base';
+import { type Env, type FileSystem, silentLogger } from '@distrokv/env';
 import type { HardState } from '@distrokv/raft';
+import { type DataFile, type Replacement, dataFilesWhere, dataPath, hasMarker, removeMarkers, writeMarker } from '../common/data-files.ts';
 import { ServerError } from '../common/errors.ts';
+import { emptyDirectory, isDirectory, linkOrCopy, linkTree, listDirectory, removeTree } from '../common/files.ts';
 import type { LogIdentity } from '../raft-log/codec.ts';
 import { RaftLog } from '../raft-log/raft-log.ts';
-import { emptyDirectory, linkOrCopy, linkTree, listDirectory, removeTree, writeFileAtomically } from '../common/files.ts';
+import type { CheckedStore } from './check-store.ts';
+import { raiseVersion } from './data-directory.ts';
+import { keepForOperator, keepUntilServing } from './set-aside.ts';
+import { ID_FILE, MANIFEST, stagedStore, stagingDirectory } from './staging.ts';
 
-const INSTALL = 'INSTALL';
-/** The file in `snapshot.in` that identifies the snapshot being received. */
-export const ID_FILE = 'ID';
 const DIRECTORIES = ['db', 'raft'] as const;
+/** These describe the store, so they change at the same moment as it does. Other markers are removed beforehand. */
+const MARKERS_OF_STORE = dataFilesWhere(({ endsWith }) => endsWith?.includes('store') === true);
 
-export function incomingDirectory(dataDirectory: string): string {
-  return `${dataDirectory}/snapshot.in`;
-}
-
-export function incomingDb(dataDirectory: string): string {
-  return `${incomingDirectory(dataDirectory)}/db`;
-}
-
-/** Whether an installation has been committed, and must be finished on the next start. */
-export async function isInstalling(fs: FileSystem, dataDirectory: string): Promise<boolean> {
-  return (await fs.sizeOf(`${dataDirectory}/${INSTALL}`)) !== undefined;
-}
-
-export interface InstallOptions {
+export interface Installation {
   readonly env: Env;
-  readonly logger: Logger;
+  /** The caller must have it to itself, with the store and the log closed. */
   readonly dataDirectory: string;
-  readonly identity: LogIdentity;
-  /** The last durable hard state. The member's term and vote must survive the installation. */
-  readonly hardState: HardState;
-  /** The index and term of the last entry that the snapshot covers. */
-  readonly index: LogIndex;
-  readonly term: Term;
-  /** Whether to keep the existing log, which must contain that entry. Defaults to false. */
-  readonly keepsLog?: boolean;
+  /** The result of checking the staged store. */
+  readonly store: CheckedStore;
+  readonly replaces: Replacement;
+  /**
+   * The new log, which starts after the store's last entry. A member that keeps its ID must pass its hard state, because
+   * its term and vote have to survive. `keep` keeps the existing log.
+   */
+  readonly log: { readonly identity: LogIdentity; readonly hardState?: HardState } | 'keep';
+  /** The old data is kept until that member serves, or until an operator deletes it. */
+  readonly keepsOldDataFor: MemberId | 'operator';
+  /** Markers that appear together with the store. */
+  readonly markers?: Readonly<Partial<Record<DataFile, string>>>;
 }
 
-/** Performs steps 1 and 2, which commit the member to the snapshot. The store and the log must be closed. */
-export async function beginInstall(options: InstallOptions): Promise<void> {
-  const { env, dataDirectory } = options;
-  const incoming = incomingDirectory(dataDirectory);
-  const directory = `${incoming}/raft`;
-  await removeTree(env.fs, directory);
-  if (options.keepsLog === true) await linkTree(env.fs, `${dataDirectory}/raft`, directory);
-  else await createLog(options, directory);
-  await env.fs.syncDirectory(incomingDb(dataDirectory));
-  await env.fs.syncDirectory(incoming);
-  await writeFileAtomically(env.fs, dataDirectory, INSTALL, 'clear');
-}
-
-/** Creates an empty log that starts after the snapshot. */
-async function createLog({ env, logger, identity, hardState, index, term }: InstallOptions, directory: string): Promise<void> {
-  const isNewTerm = hardState.term < term;
-  const initialState = { term: isNewTerm ? term : hardState.term, vote: isNewTerm ? undefined : hardState.vote, commit: logIndex(index) };
-  const start = { previousIndex: index, previousTerm: term, hardState: initialState };
-  const onFatal = (): void => {};
-  const log = await RaftLog.open({ env, logger, directory, identity, start, onFatal });
-  await log.close();
-}
-
-/** Performs whatever remains of steps 3 to 6. Does nothing if no installation is in progress. */
-export async function finishInstall(fs: FileSystem, dataDirectory: string): Promise<void> {
-  if (!(await isInstalling(fs, dataDirectory))) return;
-  const marker = `${dataDirectory}/${INSTALL}`;
-  const step = fromUtf8(await fs.readFile(marker, 100));
-  if (step !== 'clear' && step !== 'move')
-    throw new ServerError('corrupt', `${marker}: unknown snapshot installation step ${JSON.stringify(step)}: nothing was changed`);
-  const incoming = incomingDirectory(dataDirectory);
-  if (step === 'clear') {
-    for (const name of DIRECTORIES) await resetDirectory(fs, `${dataDirectory}/${name}`);
-    await writeFileAtomically(fs, dataDirectory, INSTALL, 'move');
+/** Installs the staged store. In a new directory, `beforeVersion` runs when everything but VERSION is in place. */
+export async function install(installation: Installation, beforeVersion?: () => Promise<void>): Promise<void> {
+  const { env, dataDirectory, store } = installation;
+  if (await hasMarker(env.fs, dataDirectory, 'VERSION')) {
+    await commitInstall(installation);
+    return finishInstall(env.fs, dataDirectory);
   }
-  for (const name of DIRECTORIES) await linkAll(fs, `${incoming}/${name}`, `${dataDirectory}/${name}`);
-  await removeIdFile(fs, incoming);
-  await fs.removeFile(marker);
-  await fs.syncDirectory(dataDirectory);
-  await removeTree(fs, incoming);
+  await completeStaging(installation);
+  await moveIntoPlace(env.fs, dataDirectory);
+  await removeTree(env.fs, stagingDirectory(dataDirectory));
+  await beforeVersion?.();
+  await raiseVersion(env.fs, dataDirectory, store.level);
+}
+
+/** Performs steps 1 and 2 in a member's directory. Opening the directory's storage performs the rest. */
+export async function commitInstall(installation: Installation): Promise<void> {
+  const { env, dataDirectory, store, replaces, keepsOldDataFor } = installation;
+  const { fs } = env;
+  await completeStaging(installation);
+  if (keepsOldDataFor === 'operator') await keepForOperator(fs, dataDirectory);
+  else await keepUntilServing(fs, dataDirectory, keepsOldDataFor, replaces !== 'store');
+  await raiseVersion(fs, dataDirectory, store.level);
+  // Earlier releases continue with step 3 when they read this word.
+  await writeMarker(fs, dataDirectory, 'INSTALL', 'clear');
+}
+
+async function completeStaging({ env, dataDirectory, store, replaces, log, markers = {} }: Installation): Promise<void> {
+  const { fs } = env;
+  const staging = stagingDirectory(dataDirectory);
+  const directory = dataPath(staging, 'raft');
+  await removeTree(fs, directory);
+  if (log === 'keep') await linkTree(fs, dataPath(dataDirectory, 'raft'), directory);
+  else {
+    const { identity, hardState: old = { term: term(0), vote: undefined } } = log;
+    const hardState = { ...(old.term < store.term ? { term: store.term, vote: undefined } : old), commit: store.index };
+    const start = { previousIndex: store.index, previousTerm: store.term, hardState };
+    await (await RaftLog.open({ env, logger: silentLogger, directory, identity, start, onFatal: () => {} })).close();
+  }
+  for (const [name, text] of Object.entries(markers)) await writeMarker(fs, staging, name as DataFile, text);
+  await fs.syncDirectory(stagedStore(dataDirectory));
+  await fs.syncDirectory(staging);
+  const ended = markersEndedBy(replaces).filter((name) => !MARKERS_OF_STORE.includes(name));
+  if (ended.length > 0) await removeMarkers(fs, dataDirectory, ...ended);
+}
+
+function markersEndedBy(replacement: Replacement): DataFile[] {
+  return dataFilesWhere(({ endsWith }) => endsWith?.includes(replacement) === true);
+}
+
+/** Performs steps 3 and 4 if an installation has been committed. Throws `ServerError` if its files are gone. */
+export async function finishInstall(fs: FileSystem, dataDirectory: string): Promise<void> {
+  if (!(await hasMarker(fs, dataDirectory, 'INSTALL'))) return;
+  const staging = stagingDirectory(dataDirectory);
+  if ((await fs.sizeOf(`${stagedStore(dataDirectory)}/${MANIFEST}`)) === undefined || !(await isDirectory(fs, dataPath(staging, 'raft'))))
+    throw new ServerError(
+      'corrupt',
+      `${staging} is incomplete, so the store that it holds cannot be installed: nothing was changed; remove ${dataPath(dataDirectory, 'INSTALL')} and try again`,
+    );
+  await moveIntoPlace(fs, dataDirectory);
+  await removeMarkers(fs, dataDirectory, 'INSTALL');
+  await removeTree(fs, staging);
+}
+
+async function moveIntoPlace(fs: FileSystem, dataDirectory: string): Promise<void> {
+  const staging = stagingDirectory(dataDirectory);
+  // The directories are emptied rather than removed, because `raft` may be a link to `--wal-dir`.
+  for (const name of DIRECTORIES) {
+    await emptyDirectory(fs, dataPath(dataDirectory, name));
+    await linkTree(fs, dataPath(staging, name), dataPath(dataDirectory, name));
+  }
+  const staged = await listDirectory(fs, staging);
+  const markers = dataFilesWhere(({ kind }) => kind === 'marker').filter((name) => staged.includes(name));
+  await removeMarkers(fs, dataDirectory, ...MARKERS_OF_STORE, ...markers);
+  for (const name of markers) await linkOrCopy(fs, dataPath(staging, name), dataPath(dataDirectory, name));
+  if (markers.length > 0) await fs.syncDirectory(dataDirectory);
+  if (!staged.includes(ID_FILE)) return;
+  await fs.removeFile(`${staging}/${ID_FILE}`);
+  await fs.syncDirectory(staging);
 }
 
 /**
- * Removes the ID file, so that a later transfer does not resume on the files that a crash leaves behind. They are hard
- * links to the engine's files.
+ * Empties a directory for a new member that has no store yet. The caller must have set the old data aside, or have seen
+ * a peer's verified store. `successor` is the marker that names the new member. It stays, and shows the next start that
+ * whatever a crash leaves here is obsolete.
  */
-async function removeIdFile(fs: FileSystem, incoming: string): Promise<void> {
-  if ((await fs.sizeOf(`${incoming}/${ID_FILE}`)) === undefined) return;
-  await fs.removeFile(`${incoming}/${ID_FILE}`);
-  await fs.syncDirectory(incoming);
-}
-
-async function resetDirectory(fs: FileSystem, directory: string): Promise<void> {
-  await emptyDirectory(fs, directory);
-  await fs.makeDirectory(directory);
-  await fs.syncDirectory(directory);
-}
-
-async function linkAll(fs: FileSystem, from: string, to: string): Promise<void> {
-  await fs.makeDirectory(to);
-  const existing = new Set(await listDirectory(fs, to));
-  for (const name of await listDirectory(fs, from)) if (!existing.has(name)) await linkOrCopy(fs, `${from}/${name}`, `${to}/${name}`);
-  await fs.syncDirectory(to);
+export async function clearForNewMember(fs: FileSystem, dataDirectory: string, successor: 'REBORN' | 'NEXT_ID'): Promise<void> {
+  await removeMarkers(fs, dataDirectory, 'VERSION');
+  await removeMarkers(fs, dataDirectory, 'INSTALL', ...markersEndedBy('member').filter((name) => name !== successor));
+  for (const name of DIRECTORIES) await emptyDirectory(fs, dataPath(dataDirectory, name));
 }

@@ -8,22 +8,23 @@
 // it. VERSION is written last.
 import { createHash } from 'node:crypto';
 import { type LogIndex, type MemberId, type Term, logIndex, term } from '@distrokv/base';
-import { type Env, type FileSystem, silentLogger } from '@distrokv/env';
+import type { Env, FileSystem } from '@distrokv/env';
 import type { LoadedState } from '@distrokv/mvcc';
 import { type ServerConfig, checkFirstStart } from '../common/config.ts';
-import { versionText } from './data-directory.ts';
+import { type DataFile, dataFilesWhere, dataPath, removeMarkers } from '../common/data-files.ts';
 import { ServerError } from '../common/errors.ts';
+import { isDirectory, listDirectory, removeIfExists, removeTree } from '../common/files.ts';
 import { adoptListedUrls } from '../common/peer-urls.ts';
-import { isDirectory, listDirectory, removeIfExists, removeTree, writeFileAtomically } from '../common/files.ts';
-import { RESTORING, STANDBY, STANDBY_RECORD } from './foreign-files.ts';
-import { bootstrapOf } from './identity.ts';
 import type { LogIdentity } from '../raft-log/codec.ts';
-import { RaftLog } from '../raft-log/raft-log.ts';
+import { type CheckedStore, checkStore } from './check-store.ts';
+import { bootstrapOf } from './identity.ts';
+import { install } from './install.ts';
+import { UUID_BYTES } from './new-history.ts';
+import { stagedStore } from './staging.ts';
 import { openWalDirectory } from './wal-directory.ts';
 
 export const FIRST_INDEX: LogIndex = logIndex(1);
 export const FIRST_TERM: Term = term(1);
-const UUID_BYTES = 16;
 
 /** The options that all kinds of restore share. */
 export interface NewMemberOptions {
@@ -54,24 +55,19 @@ export interface Restored {
 /** The membership, UUID and log position that the store of a new cluster starts with. */
 export type InitialClusterState = Pick<LoadedState, 'members' | 'clusterUuid' | 'index' | 'term'>;
 
-export interface PopulatedStore {
-  /** The revision at which the new cluster starts. */
-  readonly revision: number;
-  /** The feature level that is required to read the store. */
-  readonly level: number;
-}
-
 /**
- * Creates a member's data directory. `populate` builds the store in `db`. It gets the initial cluster state by calling
- * its argument with a hash of the data, from which the UUID is derived.
+ * Creates a member's data directory. `populate` builds the store in the directory that it is given, and returns the
+ * revision at which the cluster starts. It gets the initial cluster state by calling `initialState` with a hash of the
+ * data, from which the UUID is derived. `remedy` says what to do if the store then fails its check.
  *
  * Throws `ServerError` or `FsError`, and propagates errors from `populate`. A failure removes everything that was
  * written.
  */
-export async function createMemberDirectory<T extends PopulatedStore>(
+export async function createMemberDirectory(
   options: NewMemberOptions,
-  populate: (initialState: (data: Uint8Array) => InitialClusterState) => Promise<T>,
-): Promise<Restored & Omit<T, 'level'>> {
+  remedy: string,
+  populate: (directory: string, initialState: (data: Uint8Array) => InitialClusterState) => Promise<number>,
+): Promise<Restored> {
   const { env, member } = options;
   const { fs } = env;
   const { dataDirectory } = member;
@@ -80,14 +76,13 @@ export async function createMemberDirectory<T extends PopulatedStore>(
   const existed = await isDirectory(fs, dataDirectory);
   await fs.makeDirectory(dataDirectory);
   // If two restores race for one directory, the second fails here without changing anything.
-  await (await fs.open(`${dataDirectory}/${RESTORING}`, 'create')).close();
+  await (await fs.open(dataPath(dataDirectory, 'RESTORING'), 'create')).close();
   await fs.syncDirectory(dataDirectory);
   try {
-    const { level, ...populated } = await populate(initialState);
-    await createMemberLog(options, identity);
-    await writeFileAtomically(fs, dataDirectory, 'VERSION', versionText(level));
-    await fs.removeFile(`${dataDirectory}/${RESTORING}`);
-    return { ...populated, memberId: identity.memberId };
+    const revision = await populate(stagedStore(dataDirectory), initialState);
+    await installNewMember(options, identity, await checkStore(env, dataDirectory, { remedy }));
+    await fs.removeFile(dataPath(dataDirectory, 'RESTORING'));
+    return { revision, memberId: identity.memberId };
   } catch (error) {
     // If the cleanup fails, the RESTORING file remains and keeps a server from starting.
     await cleanUp(fs, dataDirectory, existed).catch(() => {});
@@ -108,11 +103,16 @@ export async function planMember({ env, member, bumpRevision }: NewMemberOptions
   };
 }
 
-/** Like `createLog`, but honors the member's `walDirectory`. */
-export async function createMemberLog({ env, member }: NewMemberOptions, identity: LogIdentity): Promise<void> {
-  const wal = await openWalDirectory(env.fs, member.dataDirectory, member.walDirectory, {});
+/** Like `install`, in a directory that has no VERSION file. It honors the member's `walDirectory`. */
+export async function installNewMember(
+  { env, member: { dataDirectory, walDirectory } }: NewMemberOptions,
+  identity: LogIdentity,
+  store: CheckedStore,
+  beforeVersion?: () => Promise<void>,
+): Promise<void> {
+  const wal = await openWalDirectory(env.fs, dataDirectory, walDirectory, {});
   try {
-    await createLog(env, member.dataDirectory, identity);
+    await install({ env, dataDirectory, store, replaces: 'cluster', log: { identity }, keepsOldDataFor: 'operator' }, beforeVersion);
   } finally {
     await wal?.lock.release();
   }
@@ -121,17 +121,19 @@ export async function createMemberLog({ env, member }: NewMemberOptions, identit
 /** Throws `ServerError` with code `foreign-data` unless `names`, the contents of the directory, is empty. */
 export function checkEmpty(directory: string, names: readonly string[]): void {
   const directoryError = (reason: string): ServerError => new ServerError('foreign-data', `data-dir: ${directory} ${reason}`);
-  if (names.includes(STANDBY) || names.includes(STANDBY_RECORD))
-    throw directoryError('is a standby: continue it with --follow, or choose a new directory');
-  if (names.includes(RESTORING)) throw directoryError('contains an unfinished restore: if no restore is running, remove the directory');
+  const has = (name: DataFile): boolean => names.includes(name);
+  if (has('STANDBY') || has('STANDBY.json')) throw directoryError('is a standby: continue it with --follow, or choose a new directory');
+  if (has('RESTORING')) throw directoryError('contains an unfinished restore: if no restore is running, remove the directory');
   if (names.length > 0) throw directoryError('is not empty; nothing was changed: choose a new directory');
 }
 
 /** Returns the directory to its previous state. The RESTORING file, which marks it as unusable, is removed last. */
 async function cleanUp(fs: FileSystem, directory: string, existed: boolean): Promise<void> {
-  for (const name of ['VERSION', 'VERSION.tmp']) await removeIfExists(fs, `${directory}/${name}`);
-  for (const name of ['db', 'raft', 'tables', 'LOCK']) await removeTree(fs, `${directory}/${name}`);
-  await fs.removeFile(`${directory}/${RESTORING}`);
+  const markers = dataFilesWhere(({ kind }) => kind === 'marker').filter((name) => name !== 'RESTORING');
+  await removeMarkers(fs, directory, ...markers);
+  for (const name of markers) await removeIfExists(fs, `${dataPath(directory, name)}.tmp`);
+  for (const name of dataFilesWhere(({ kind }) => kind !== 'marker')) await removeTree(fs, dataPath(directory, name));
+  await fs.removeFile(dataPath(directory, 'RESTORING'));
   if (!existed) await fs.removeDirectory(directory);
 }
 
@@ -141,12 +143,4 @@ async function cleanUp(fs: FileSystem, directory: string, existed: boolean): Pro
  */
 function uuidOf({ clusterId }: LogIdentity, data: Uint8Array, bumpRevision = 0): Uint8Array {
   return createHash('sha256').update(data).update(`${clusterId} ${bumpRevision}`).digest().subarray(0, UUID_BYTES);
-}
-
-/** Creates the empty Raft log of a store whose applied index is `FIRST_INDEX`. */
-export async function createLog(env: Env, dataDirectory: string, identity: LogIdentity): Promise<void> {
-  const hardState = { term: FIRST_TERM, vote: undefined, commit: FIRST_INDEX };
-  const start = { previousIndex: FIRST_INDEX, previousTerm: FIRST_TERM, hardState };
-  const log = await RaftLog.open({ env, logger: silentLogger, directory: `${dataDirectory}/raft`, identity, start, onFatal: () => {} });
-  await log.close();
 }

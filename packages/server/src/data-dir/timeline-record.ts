@@ -11,7 +11,7 @@ import type { Store } from '@distrokv/mvcc';
  * How a timeline began. `fork` means that another cluster with the same data, such as a clone of its volumes, wrote to
  * the previous timeline.
  */
-export type TimelineOrigin = 'first-start' | 'restore' | 'snapshot-restore' | 'forced-new-cluster' | 'upgrade' | 'fork';
+export type TimelineOrigin = 'first-start' | 'restore' | 'snapshot-restore' | 'forced-new-cluster' | 'repair' | 'upgrade' | 'fork';
 
 export interface TimelineRecord {
   /** 32 hexadecimal digits. Undefined until a leader has generated the ID. */

@@ -45,11 +45,11 @@ test('installing a snapshot replaces the log in the WAL directory', async (t) =>
   await writeFileAtomically(fs, directory.raft, 'old', 'log');
   for (const part of ['db', 'raft']) {
     await fs.makeDirectory(`${data}/snapshot.in/${part}`);
-    await writeFileAtomically(fs, `${data}/snapshot.in/${part}`, 'new', part);
+    await writeFileAtomically(fs, `${data}/snapshot.in/${part}`, 'manifest', part);
   }
   await writeFileAtomically(fs, data, 'INSTALL', 'clear');
   await finishInstall(fs, data);
-  assert.deepEqual(await readdir(`${wal}/raft`), ['new']);
+  assert.deepEqual(await readdir(`${wal}/raft`), ['manifest']);
   assert.deepEqual((await readdir(data)).sort(), ['LOCK', 'db', 'raft']);
   await directory.release();
   await removeTree(fs, directory.raft);

@@ -2,6 +2,7 @@
 // data directory becomes a link to `raft` in that directory, so other code finds the log at its usual path and later
 // starts do not need the flag.
 import type { FileLock, FileSystem, LockOptions } from '@distrokv/env';
+import { dataPath } from '../common/data-files.ts';
 import { ServerError } from '../common/errors.ts';
 import { isDirectory, listDirectory } from '../common/files.ts';
 
@@ -21,7 +22,7 @@ export async function openWalDirectory(
   requested: string | undefined,
   options: LockOptions,
 ): Promise<WalDirectory | undefined> {
-  const raft = `${dataDirectory}/raft`;
+  const raft = dataPath(dataDirectory, 'raft');
   const log = await fs.linkedDirectory?.(raft);
   if (log !== undefined && !(await isDirectory(fs, log)))
     throw new ServerError('corrupt', `${log}: the Raft log of ${dataDirectory} is missing: mount its disk; nothing was changed`);

@@ -1,14 +1,9 @@
 // Restores an etcd snapshot into the data directory of a new member, like `etcdutl snapshot restore`.
 import { StoreLoader, netChanges, openStoreEngine } from '@distrokv/mvcc';
+import { dataPath } from '../common/data-files.ts';
 import { encodeTimeline } from '../data-dir/timeline-record.ts';
 import { SSTableBuilder } from './sstable-builder.ts';
-import {
-  type InitialClusterState,
-  type PopulatedStore,
-  type NewMemberOptions,
-  type Restored,
-  createMemberDirectory,
-} from '../data-dir/new-member.ts';
+import { type InitialClusterState, type NewMemberOptions, type Restored, createMemberDirectory } from '../data-dir/new-member.ts';
 import { type SnapshotContents, EtcdSnapshotReader, type OnProgress } from './reader.ts';
 
 const LEAVES_PER_STEP = 64;
@@ -63,8 +58,10 @@ export async function restoreEtcdSnapshot(options: RestoreOptions): Promise<Rest
   const { dataDirectory } = options.member;
   const snapshot = await EtcdSnapshotReader.open(options.env, options.path);
   try {
-    const directories = { directory: `${dataDirectory}/db`, scratch: `${dataDirectory}/tables` };
-    return await createMemberDirectory(options, (initialState) => loadEtcdSnapshot({ ...options, ...directories }, snapshot, initialState));
+    const scratch = dataPath(dataDirectory, 'tables');
+    return await createMemberDirectory(options, 'restore another snapshot', (directory, initialState) =>
+      loadEtcdSnapshot({ ...options, directory, scratch }, snapshot, initialState),
+    );
   } finally {
     await snapshot.close();
   }
@@ -77,12 +74,12 @@ interface LoadOptions extends Omit<RestoreOptions, 'member' | 'path'> {
   readonly scratch: string;
 }
 
-/** Verifies a snapshot and builds a durable store from it. */
+/** Verifies a snapshot and builds a durable store from it. Returns the revision at which that starts. */
 export async function loadEtcdSnapshot(
   options: LoadOptions,
   snapshot: EtcdSnapshotReader,
   initialState: (hash: Uint8Array) => InitialClusterState,
-): Promise<PopulatedStore> {
+): Promise<number> {
   const { skipHashCheck = false, onProgress } = options;
   const hash = await snapshot.checkHash(!skipHashCheck, (fraction) => onProgress(fraction * phaseEnds.hash));
   return populateStore(options, snapshot.contents(), initialState(hash));
@@ -92,7 +89,7 @@ async function populateStore(
   { env, directory, scratch, bumpRevision = 0, onProgress }: LoadOptions,
   contents: SnapshotContents,
   initialState: InitialClusterState,
-): Promise<PopulatedStore> {
+): Promise<number> {
   const { scheduledCompaction, finishedCompaction } = contents.meta();
   const compacted = Math.max(scheduledCompaction, finishedCompaction);
   const tables = await SSTableBuilder.create(env, scratch);
@@ -124,8 +121,8 @@ async function populateStore(
     await loader.commit();
     if (files.length > 0) await engine.ingest(engine.keyspace('kv'), files);
     const timeline = encodeTimeline({ origin: 'snapshot-restore' });
-    const level = await loader.finish({ ...initialState, timeline, revision, compactRevision: bumpRevision > 0 ? revision : compacted });
-    return { revision, level };
+    await loader.finish({ ...initialState, timeline, revision, compactRevision: bumpRevision > 0 ? revision : compacted });
+    return revision;
   } finally {
     await engine.close();
     await tables.close();

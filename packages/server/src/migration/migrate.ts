@@ -11,6 +11,7 @@ import type { Engine } from '@distrokv/lsm';
 import { FollowedStore } from '@distrokv/mvcc';
 import { type FollowedSource, Follower } from '../backup/follower.ts';
 import { type StandbyDirectory, inspectStandby, withStandbyDirectory } from '../backup/standby-directory.ts';
+import { dataPath } from '../common/data-files.ts';
 import { append, removeTree } from '../common/files.ts';
 import { runInSlices } from '../common/time-slices.ts';
 import { type NewMemberOptions, planMember } from '../data-dir/new-member.ts';
@@ -118,7 +119,7 @@ class Migration implements FollowedSource<FollowedStore> {
     this.#directory = directory;
     this.#follower = new Follower(options.env, directory);
     this.#feed = new ChangeFeed(options.env, options.source);
-    this.#scratch = `${options.member.dataDirectory}/download`;
+    this.#scratch = dataPath(options.member.dataDirectory, 'download');
     this.#caughtUpToMs = directory.record.timeMs;
   }
 

@@ -2,12 +2,13 @@
 // serves the same data as its peers.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { fromUtf8, utf8 } from '@distrokv/base';
+import { fromUtf8, seededRandom, utf8 } from '@distrokv/base';
 import { type MemoryFileSystem, createMemoryEnv } from '@distrokv/env';
 import { type Engine, openEngine } from '@distrokv/lsm';
 import { storeKeyspaces } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { type ServerConfig, parseInitialCluster } from '../common/config.ts';
+import { removeIfExists } from '../common/files.ts';
 import type { RunningServer } from '../running-server.ts';
 import { Members } from '../test-support/members.ts';
 
@@ -297,6 +298,63 @@ test('if all members are corrupt, startup fails and no file is removed', async (
   assert.equal(cluster.members.diskOf('n1').files().length, before);
 });
 
+const pathsOf = (disk: MemoryFileSystem, pattern: RegExp): string[] => disk.files().flatMap(({ path }) => (pattern.test(path) ? path : []));
+
+for (const hasRoom of [true, false])
+  test(`a member keeps its store until a peer has shown an intact one, ${hasRoom ? 'with' : 'without'} room for both`, async () => {
+    const cluster = await startCluster(8);
+    const { members } = cluster;
+    const acknowledged = await cluster.read('n1');
+    await members.stop(...cluster.servers.values());
+    const [disk, peers] = [members.diskOf('n1'), ['n2', 'n3']];
+    const tables = pathsOf(disk, /^\/data\/db\/.*\.sst$/);
+    corruptFile(disk, /\.raftlog$/);
+    // The staging directory holds one file at most, for as long as the old store is there.
+    disk.onOperation = ({ kind, path }) =>
+      !hasRoom &&
+      kind === 'write' &&
+      path.includes('/snapshot.in/db/') &&
+      pathsOf(disk, /snapshot\.in\/db\/|^\/data\/REBORN$/).length > 1 &&
+      pathsOf(disk, /REBORN$/).length === 0
+        ? 'no-space'
+        : undefined;
+    const intact = peers.map((name) => members.diskOf(name).copy(seededRandom(1)));
+    for (const name of peers) corruptFile(members.diskOf(name), /\.sst$/);
+    const settings = { corruptCheckMs: 0 };
+    await members.waitFor(Promise.all(peers.map((name) => cluster.startWith(name, settings))));
+    await assert.rejects(members.waitFor(cluster.startWith('n1')), /no peer supplied a snapshot.*the snapshot is corrupt/);
+    assert.deepEqual(pathsOf(disk, /^\/data\/db\/.*\.sst$/), tables);
+
+    await members.stop(...cluster.servers.values());
+    for (const [i, name] of peers.entries()) members.setDisk(name, intact[i] as MemoryFileSystem);
+    for (const name of peers) await removeIfExists(members.diskOf(name), '/data/STARTS');
+    members.forgetCommittedLog();
+    await cluster.start(...peers);
+    const starting = cluster.startWith('n1');
+    let wasSetAside = false;
+    const hook = disk.onOperation;
+    disk.onOperation = (operation) => {
+      wasSetAside ||= operation.kind === 'link' && operation.path.includes('/replaced-by-');
+      return hook(operation);
+    };
+    await members.waitFor(starting);
+    await members.time.advance(2000);
+    assert.equal(await cluster.read('n1'), acknowledged);
+    assert.equal(
+      members.warnings.some((text) => text.includes('cannot hold')),
+      !hasRoom,
+    );
+    assert.deepEqual([wasSetAside, pathsOf(disk, /replaced-by-/)], [true, []]);
+    await cluster.end();
+  });
+
+test('a member without hard links says so', async () => {
+  const members = new Members(1);
+  members.diskOf('n1').onOperation = ({ kind }) => (kind === 'link' ? 'permission' : undefined);
+  await members.stop(await members.waitFor(members.start('n1', 'http://n1:2380', 'n1=http://n1:2380')));
+  assert.match(members.warnings.join(), /has no hard links.*snapshots, backups/);
+});
+
 test('--force-new-cluster continues with one member, and cannot be repeated by accident', async () => {
   const cluster = await startCluster(6);
   const before = await cluster.read('n1');
@@ -314,6 +372,13 @@ test('--force-new-cluster continues with one member, and cannot be repeated by a
   const old = members.start('n2', 'http://n2:2380', CLUSTER);
   await members.waitFor(old);
   await cluster.put(3, 5);
+  // Nor does the new one take the old one's data when it is damaged.
+  await cluster.stop('n1');
+  const intact = members.diskOf('n1').copy(seededRandom(1));
+  corruptFile(members.diskOf('n1'), /^\/data\/db\/manifest$/);
+  await assert.rejects(members.waitFor(cluster.startWith('n1')), (error: Error) => !error.message.includes('peer supplied'));
+  members.setDisk('n1', intact);
+  await cluster.start('n1');
   await members.stop(await old);
   const channel = members.channel('n1');
   await members.waitFor(

@@ -125,25 +125,33 @@ test('repair rejects a member of a multi-member cluster and a path that is not a
   await assert.rejects(members.waitFor(prepareRepair(env, '/elsewhere')), /not a member's data directory/);
 });
 
-test('neither repair nor force-new-cluster gives up the log for a store with a corrupt block', async () => {
-  for (const names of [['n1'], ['n1', 'n2']]) {
-    const member = new SingleMember();
-    const { members } = member;
-    const cluster = names.map((name) => `${name}=http://${name}:2380`).join();
-    const servers = await members.waitFor(Promise.all(names.map((name) => members.start(name, `http://${name}:2380`, cluster))));
-    await members.waitFor(Promise.all(servers.map(({ ready }) => ready)));
-    await member.put(0, 40);
-    await members.stop(...servers);
-    const disk = members.diskOf('n1');
-    const [table] = disk
-      .files()
-      .filter(({ path }) => path.endsWith('.sst'))
-      .sort((a, b) => b.bytes - a.bytes);
-    disk.damage(table?.path ?? '', (bytes) => void bytes.fill(0xff, 0, 8));
-    const before = await members.waitFor(listDirectory(disk, '/data'));
-    const attempt =
-      names.length === 1 ? member.prepare(disk) : members.waitFor(members.start('n1', URL, cluster, { forceNewCluster: true }));
-    await assert.rejects(attempt, /\/data\/db is corrupt.*nothing was changed.*distrokv lsm repair/);
-    assert.deepEqual(await members.waitFor(listDirectory(disk, '/data')), before);
-  }
+test('force-new-cluster refuses a corrupt store, and a repaired one is served only by a new cluster', async () => {
+  const member = new SingleMember();
+  const { members } = member;
+  const cluster = `n1=${URL},n2=http://n2:2380`;
+  const servers = await members.waitFor(Promise.all(['n1', 'n2'].map((name) => members.start(name, `http://${name}:2380`, cluster))));
+  await members.waitFor(Promise.all(servers.map(({ ready }) => ready)));
+  await member.put(0, 40);
+  await members.stop(...servers);
+  const disk = members.diskOf('n1');
+  const [table] = disk
+    .files()
+    .filter(({ path }) => path.endsWith('.sst'))
+    .sort((a, b) => b.bytes - a.bytes);
+  disk.damage(table?.path ?? '', (bytes) => void bytes.fill(0xff, 0, 8));
+  const before = await members.waitFor(listDirectory(disk, '/data'));
+  const force = (): Promise<RunningServer> => members.waitFor(members.start('n1', URL, cluster, { forceNewCluster: true }));
+  await assert.rejects(force(), /\/data is corrupt \(\/data\/db.*nothing was changed.*distrokv lsm repair/);
+  assert.deepEqual(await members.waitFor(listDirectory(disk, '/data')), before);
+
+  const env = createMemoryEnv({ seed: 1, fs: disk, time: members.time });
+  const repair = await members.waitFor(prepareRepair(env, '/data', { allowsPeers: true }));
+  assert.ok(repair.plan.needsNewCluster);
+  await members.waitFor(repair.carryOut().then(() => repair.close()));
+  await assert.rejects(members.waitFor(members.start('n1', URL, cluster)), /repaired without its peers.*no peer supplied a snapshot/);
+  members.forgetCommittedLog();
+  const forced = await force();
+  await members.waitFor(forced.ready);
+  assert.deepEqual(await member.read(), expected(40));
+  await members.stop(forced);
 });

@@ -1,34 +1,31 @@
-// Offline repair of a single-member cluster with a corrupt Raft log (`distrokv repair`).
+// Offline repair of a member's data directory (`distrokv repair` and `distrokv lsm repair`).
 //
-// The repair recovers the contents of `db/` plus the contiguous log entries that follow it. The result is built next to
-// the old files, so that the operator can review the outcome before anything is replaced. It is then installed like a
-// Raft snapshot (`data-dir/install.ts`), and the old files are preserved.
+// The result is built next to the old files (`data-dir/rebuild.ts`), so that the operator can review the losses before
+// anything is replaced. What it becomes depends on the cluster:
 //
-// A member of a multi-member cluster is rejected. Its log may have lost a vote or an acknowledged entry, and its peers
-// have its data anyway.
-import { type LogIndex, type Revision, logIndex, memberId } from '@distrokv/base';
-import { type Env, silentLogger } from '@distrokv/env';
-import { type LostKey, LsmError, verifyStore } from '@distrokv/lsm';
-import { Store, StoreError, type StoreState, checkState, lostKeysInHistory, rebuildState } from '@distrokv/mvcc';
-import { type Entry, decodeConfiguration } from '@distrokv/raft';
-import { type DataDirectory, asServerError, openDataDirectory } from '../data-dir/data-directory.ts';
+// - A single member that lost nothing continues as it was.
+// - A single member that may have lost something begins a new history (`data-dir/new-history.ts`).
+// - A member of a larger cluster must not serve a store that differs from its peers', nor forget a vote. It keeps its
+//   log, and its store is marked so that the next start replaces it with a peer's. Only `--force-new-cluster` uses it.
+import { type LogIndex, logIndex } from '@distrokv/base';
+import type { Env } from '@distrokv/env';
+import type { LostKey, RepairReport } from '@distrokv/lsm';
+import { checkState, lostKeysInHistory, rebuildState } from '@distrokv/mvcc';
+import { REPAIRED_PREFIX, dataPath, hasMarker } from '../common/data-files.ts';
 import { REJOIN_FLAGS, ServerError } from '../common/errors.ts';
-import { linkTree, listDirectory, removeTree } from '../common/files.ts';
-import { clusterIdOf } from '../data-dir/identity.ts';
-import { type LogSalvage, salvageRaftLog } from '../raft-log/salvage.ts';
-import { beginInstall, finishInstall, incomingDb, incomingDirectory, isInstalling } from '../data-dir/install.ts';
+import { isDirectory, removeTree } from '../common/files.ts';
+import { checkStore } from '../data-dir/check-store.ts';
+import { asServerError, hasStartedBefore, openDataDirectory } from '../data-dir/data-directory.ts';
+import { type Installation, finishInstall, install } from '../data-dir/install.ts';
+import type { Loss } from '../data-dir/losses.ts';
+import { beginNewHistory } from '../data-dir/new-history.ts';
 import { withEngine } from '../data-dir/offline-engine.ts';
-import { replay } from '../data-dir/replay.ts';
+import { type RebuiltMember, type RepairPosition, rebuild } from '../data-dir/rebuild.ts';
+import { nextKeptPath } from '../data-dir/set-aside.ts';
+import { cloneStore, discardStaging, stagedStore } from '../data-dir/staging.ts';
 
-/**
- * A revision and log index up to which the data is complete.
- *
- * @internal
- */
-export interface RepairPosition {
-  readonly revision: Revision;
-  readonly entry: LogIndex;
-}
+/** The losses that wrong indexes reveal. The others arise only if the log is applied. */
+const INDEX_LOSSES: readonly Loss['kind'][] = ['key', 'part'];
 
 /**
  * Describes what a repair would recover and what it would lose.
@@ -36,14 +33,25 @@ export interface RepairPosition {
  * @internal
  */
 export interface RepairPlan {
-  /** One line per fault in the log. If it is empty, the log is intact and there is nothing to repair. */
+  /** One line per fault in the store or the log. If it is empty, both are intact and there is nothing to repair. */
   readonly faults: readonly string[];
-  /** The state that `db/` holds. */
+  /** Whether some of the faults are in the store. */
+  readonly isStoreDamaged: boolean;
+  /** The report of the storage engine, if its files have to be rebuilt. */
+  readonly report: RepairReport | undefined;
+  /** The state parts whose indexes or counters are wrong. */
+  readonly corrected: readonly string[];
+  readonly losses: readonly Loss[];
+  /** The state that is taken from `db/`. */
   readonly flushed: RepairPosition;
   /** The state after the repair, once the usable log entries are applied. */
   readonly repaired: RepairPosition;
   /** The last entry that the log is known to have held. Entries after `repaired.entry` up to this one are lost. */
   readonly lastEntry: LogIndex;
+  /** The revision at which a new history begins, if one does. */
+  readonly raisedRevision: number | undefined;
+  /** Whether the repaired store is served only after `--force-new-cluster`, because the member has peers. */
+  readonly needsNewCluster: boolean;
   /** The directory in which the replaced files will be preserved. */
   readonly keptIn: string;
 }
@@ -61,13 +69,10 @@ export interface Repair {
   close(): Promise<void>;
 }
 
-const PRESERVED_DIRECTORY = 'damaged';
-/** These files hold no data, and the new files need the space of the reserve. */
-export const NOT_PRESERVED: readonly string[] = ['LOCK', 'reserve'];
-
 /**
- * Locks the data directory of a stopped single-member cluster, and determines what can be recovered from its Raft log.
- * Existing files are not modified until `carryOut` is called. The caller must call `close`.
+ * Locks the data directory of a stopped member, and determines what can be recovered from its store and its Raft log.
+ * Existing files are not modified until `carryOut` is called. The caller must call `close`. A member of a multi-member
+ * cluster is rejected unless `allowsPeers` is set.
  * @throws `ServerError` with code `invalid-config` if `path` is not a data directory, `data-locked` if it is in use, or
  * `corrupt` if it cannot be repaired this way. No temporary files are left behind.
  * @example
@@ -85,49 +90,114 @@ export const NOT_PRESERVED: readonly string[] = ['LOCK', 'reserve'];
  *
  * @internal
  */
-export async function prepareRepair(env: Env, path: string): Promise<Repair> {
+export async function prepareRepair(
+  env: Env,
+  path: string,
+  { allowsPeers = false }: { readonly allowsPeers?: boolean } = {},
+): Promise<Repair> {
   const { fs } = env;
-  if ((await fs.sizeOf(`${path}/VERSION`)) === undefined) throw new ServerError('invalid-config', `${path}: not a member's data directory`);
+  if (!((await isDirectory(fs, dataPath(path, 'db'))) || (await hasMarker(fs, path, 'VERSION'))) || !(await hasStartedBefore(fs, path)))
+    throw new ServerError('invalid-config', `${path}: not a member's data directory`);
+  // Opening the directory would end the standby.
+  if (await isDirectory(fs, dataPath(path, 'db.next')))
+    throw new ServerError(
+      'foreign-data',
+      `${path} is a stopped standby: nothing was changed; run "distrokv backup promote --data-dir ${path}", which checks its store`,
+    );
   const directory = await openDataDirectory(fs, path);
+  const close = async (): Promise<void> => {
+    try {
+      await discardStaging(fs, path);
+    } finally {
+      await directory.release();
+    }
+  };
   try {
-    if (await isInstalling(fs, path))
-      throw new ServerError('corrupt', `${path}: a snapshot installation is in progress: start the member to complete it`);
-    const { plan, salvage, state, level } = await rebuild(env, path, directory);
-    const [fault] = (await verifyStore(env, incomingDb(path), { checksumsOnly: true })).faults;
-    if (fault) throw new LsmError('corrupt', `${fault.file}: ${fault.what}`);
-    const carryOut = async (): Promise<void> => {
-      await preserveFiles(env, path);
-      await directory.markLevel(level);
-      const { hardState } = salvage;
-      const identity = salvage.identity ?? identityOf(state.member);
-      await beginInstall({
-        env,
-        logger: silentLogger,
-        dataDirectory: path,
-        identity,
-        hardState,
-        index: state.appliedIndex,
-        term: state.appliedTerm,
-      });
-      await finishInstall(fs, path);
+    await finishInstall(fs, path);
+    await discardStaging(fs, path);
+    const rebuilt = await rebuild({ env, dataDirectory: path, to: stagedStore(path) });
+    if (rebuilt.hasPeers && !allowsPeers)
+      throw new ServerError(
+        'corrupt',
+        `${path} belongs to a multi-member cluster, and a repaired log could lose a vote: nothing was changed; move ${path} aside and start this member with ${REJOIN_FLAGS}; ` +
+          `if no member is intact, run "distrokv lsm repair ${path}" and start with --force-new-cluster`,
+      );
+    const { outcome, ...changes } = await stage(env, path, rebuilt);
+    const store = await checkStore(env, path, { remedy: 'restore from a backup or a snapshot' });
+    const { storeFaults, logFaults, corrected, report, flushed, reached: repaired, lastEntry } = rebuilt;
+    const ofStore = [...storeFaults, ...(await otherFaults(env, path, rebuilt))];
+    const plan = {
+      faults: [...ofStore, ...logFaults],
+      isStoreDamaged: ofStore.length > 0,
+      report,
+      corrected,
+      flushed,
+      repaired,
+      lastEntry,
     };
-    return { plan, carryOut, close: () => cleanUp(env, path, directory) };
+    return {
+      plan: { ...plan, ...outcome, keptIn: await nextKeptPath(fs, path) },
+      carryOut: () => install({ env, dataDirectory: path, store, keepsOldDataFor: 'operator', ...changes }),
+      close,
+    };
   } catch (error) {
-    await cleanUp(env, path, directory).catch(() => {});
-    throw asServerError(withRemedy(error, path), path);
+    await close().catch(() => {});
+    throw asServerError(error, path);
   }
+}
+
+/** The faults of a store whose files are intact. */
+async function otherFaults({ fs }: Env, path: string, { storeFaults, corrected, hasPeers }: RebuiltMember): Promise<string[]> {
+  const db = dataPath(path, 'db');
+  if (storeFaults.length > 0) return [];
+  if (corrected.length > 0) return [`${db}: its indexes or counters disagree with its data: ${corrected.join(', ')}`];
+  // A single member would otherwise never start again.
+  return !hasPeers && (await hasMarker(fs, path, 'DAMAGED')) ? [`${db}: it is marked as corrupt, but no corruption was found`] : [];
+}
+
+type Staged = Pick<Installation, 'replaces' | 'log' | 'markers'> & {
+  readonly outcome: Pick<RepairPlan, 'losses' | 'raisedRevision' | 'needsNewCluster'>;
+};
+
+/** Turns the rebuilt store into the one to install. See the top of this file. */
+async function stage(env: Env, path: string, rebuilt: RebuiltMember): Promise<Staged> {
+  const { identity, hardState, hasPeers, storeFaults, logFaults, losses, self, parent, lastEntry, lastTerm, knownRevision } = rebuilt;
+  const unchanged = { replaces: 'store', outcome: { losses: [], raisedRevision: undefined, needsNewCluster: false } } as const;
+  if (hasPeers && storeFaults.length + logFaults.length === 0) {
+    // Only indexes can be wrong, and the peers may well have the same ones. Uncommitted entries must stay unapplied.
+    await cloneStore(env.fs, dataPath(path, 'db'), stagedStore(path));
+    await withEngine(env, stagedStore(path), rebuildState);
+    return {
+      replaces: 'store',
+      log: 'keep',
+      outcome: { ...unchanged.outcome, losses: losses.filter(({ kind }) => INDEX_LOSSES.includes(kind)) },
+    };
+  }
+  if (!hasPeers && losses.length === 0) return { ...unchanged, log: { identity, hardState } };
+  const history = {
+    lineage: { origin: 'repair', parent },
+    members: [self],
+    index: logIndex(lastEntry + 1),
+    term: lastTerm,
+    knownRevision,
+  } as const;
+  const raisedRevision = await withEngine(env, stagedStore(path), (engine) => beginNewHistory(env, engine, history));
+  const outcome = { losses, raisedRevision, needsNewCluster: hasPeers };
+  if (!hasPeers) return { replaces: 'cluster', log: { identity, hardState }, outcome };
+  return { replaces: 'store', log: 'keep', markers: { DAMAGED: `${REPAIRED_PREFIX}it was rebuilt without its peers` }, outcome };
 }
 
 /**
  * Makes the indexes and counters of the closed store in `directory` agree with its keys, and returns the parts of the
  * state that did not, and the lost keys that the history still named. The caller must hold the store's lock.
+ * @deprecated Use `prepareRepair`, which also keeps a loss from widening access or reusing revisions.
  * @internal
  */
 export async function rebuildIndexes(env: Env, directory: string): Promise<{ parts: readonly string[]; lostKeys: readonly LostKey[] }> {
   // Opening a store changes its files, so a clone is checked.
   const clone = `${directory}.check`;
   try {
-    await cloneStore(env, directory, clone);
+    await cloneStore(env.fs, directory, clone);
     const parts = await withEngine(env, clone, checkState);
     const lostKeys = parts.includes('keys') ? await withEngine(env, clone, lostKeysInHistory) : [];
     if (parts.length > 0) await withEngine(env, directory, rebuildState);
@@ -135,122 +205,4 @@ export async function rebuildIndexes(env: Env, directory: string): Promise<{ par
   } finally {
     await removeTree(env.fs, clone);
   }
-}
-
-const nextPreservedPath = async ({ fs }: Env, path: string): Promise<string> =>
-  `${path}/${PRESERVED_DIRECTORY}/${(await listDirectory(fs, `${path}/${PRESERVED_DIRECTORY}`)).length + 1}`;
-
-/** Hard-links the files that are about to be replaced into a new directory, and returns its path. */
-export async function preserveFiles(env: Env, path: string): Promise<string> {
-  const { fs } = env;
-  const keptIn = await nextPreservedPath(env, path);
-  for (const part of ['db', 'raft']) await linkTree(fs, `${path}/${part}`, `${keptIn}/${part}`, NOT_PRESERVED);
-  await fs.syncDirectory(`${path}/${PRESERVED_DIRECTORY}`);
-  return keptIn;
-}
-
-async function cleanUp({ fs }: Env, path: string, directory: DataDirectory): Promise<void> {
-  try {
-    if (!(await isInstalling(fs, path))) await removeTree(fs, incomingDirectory(path));
-  } finally {
-    await directory.release();
-  }
-}
-
-/** Derives the identity of a single-member cluster, for when no log segment records it. */
-function identityOf(member: bigint): NonNullable<LogSalvage['identity']> {
-  const id = memberId(member);
-  return { clusterId: clusterIdOf([id]), memberId: id };
-}
-
-interface Rebuilt {
-  readonly plan: RepairPlan;
-  readonly salvage: LogSalvage;
-  readonly state: Pick<StoreState, 'appliedIndex' | 'appliedTerm'> & { readonly member: bigint };
-  readonly level: number;
-}
-
-/** Builds the repaired store in the staging directory for incoming snapshots. */
-async function rebuild(env: Env, path: string, { db, raft }: DataDirectory): Promise<Rebuilt> {
-  await cloneStore(env, db, incomingDb(path));
-  return withEngine(env, incomingDb(path), async (engine) => {
-    const store = new Store(engine);
-    checkSingleMember(store.members.length, path);
-    const flushed = positionOf(store.state);
-    const salvage = await salvageRaftLog(env.fs, raft, flushed.entry);
-    for (const { kind, data } of salvage.entries.values())
-      if (kind === 'config') checkSingleMember(decodeConfiguration(data)?.addresses.size ?? 0, path);
-    const entries = contiguousEntries(salvage, flushed.entry);
-    await replay(env, store, entries);
-    await engine.flush();
-    const { appliedIndex, appliedTerm } = store.state;
-    const faults = [...salvage.faults];
-    if (faults.length === 0 && salvage.lastIndex < appliedIndex)
-      faults.push(`${raft}: the log ends at entry ${salvage.lastIndex}, but the store has applied up to entry ${appliedIndex}`);
-    const plan = {
-      faults,
-      flushed,
-      repaired: positionOf(store.state),
-      lastEntry: logIndex(Math.max(salvage.lastIndex, appliedIndex)),
-      keptIn: await nextPreservedPath(env, path),
-    };
-    return { plan, salvage, state: { appliedIndex, appliedTerm, member: store.members[0]?.id ?? 0n }, level: store.level };
-  });
-}
-
-function positionOf({ revision, appliedIndex }: StoreState): RepairPosition {
-  return { revision, entry: appliedIndex };
-}
-
-/** Returns the entries after `applied`, up to the first gap. */
-export function contiguousEntries({ entries }: Pick<LogSalvage, 'entries'>, applied: LogIndex): Entry[] {
-  const found: Entry[] = [];
-  for (let entry = entries.get(applied + 1); entry !== undefined; entry = entries.get(entry.index + 1)) found.push(entry);
-  return found;
-}
-
-/** Clones a store. SSTables and value files are immutable, so they are hard-linked. The manifest is copied. */
-export async function cloneStore({ fs }: Env, from: string, to: string): Promise<void> {
-  await removeTree(fs, to);
-  await fs.makeDirectory(to);
-  for (const name of await listDirectory(fs, from)) {
-    if (/\.(sst|val)$/.test(name)) await fs.link(`${from}/${name}`, `${to}/${name}`);
-    if (name !== 'manifest') continue;
-    const file = await fs.open(`${to}/${name}`, 'create');
-    try {
-      await file.write(await fs.readFile(`${from}/${name}`, MAX_MANIFEST_BYTES), 0);
-      await file.sync();
-    } finally {
-      await file.close();
-    }
-  }
-}
-
-const MAX_MANIFEST_BYTES = 1 << 30;
-
-/**
- * Replaces a store corruption error with one that names the right command. The original message would name a file in
- * the temporary clone.
- */
-function withRemedy(error: unknown, path: string): unknown {
-  const isCorrupt = (error instanceof LsmError || error instanceof StoreError) && error.code === 'corrupt';
-  if (!isCorrupt) return error;
-  return new ServerError(
-    'corrupt',
-    `${path}/db is corrupt: nothing was changed; run "distrokv lsm repair ${path}" first, then run this command again`,
-    {
-      cause: error,
-    },
-  );
-}
-
-function checkSingleMember(members: number, path: string): void {
-  if (members === 1) return;
-  const remedy = `move ${path} aside and start this member with ${REJOIN_FLAGS}`;
-  throw new ServerError(
-    'corrupt',
-    members === 0
-      ? `${path}/db contains no membership: nothing was changed; restore the data directory from a backup`
-      : `${path} belongs to a multi-member cluster, and a repaired log could lose a vote: nothing was changed; ${remedy}`,
-  );
 }

@@ -13,7 +13,7 @@ const BYTES_PER_SECOND = 8 << 20;
  * about every half minute.
  */
 const MIN_PAUSE_MS = 20_000;
-const REPAIR_ADVICE = 'restore from a snapshot or backup, or run "distrokv lsm repair"';
+const REPAIR_ADVICE = 'restore from a snapshot or backup, or stop this member and run "distrokv repair" on its data directory';
 /** The first pass is delayed, because a member is busy right after startup. */
 const INITIAL_DELAY_MS = 10_000;
 /** The delay before trying again after no peer could supply a snapshot. */
@@ -31,13 +31,13 @@ export interface ScrubberOptions {
   readonly receive: (source: SnapshotSource) => Promise<LogIndex>;
 }
 
-type Corruption = Pick<Fault, 'file' | 'offset' | 'what' | 'advice'>;
+type Corruption = Pick<Fault, 'file' | 'offset' | 'what'>;
 
 function corruptionOf(error: unknown): Corruption {
-  if (error instanceof FsError) return { file: error.path, offset: 0, what: messageOf(error), advice: REPAIR_ADVICE };
-  if (!(error instanceof CorruptError)) return { file: 'the store', offset: 0, what: messageOf(error), advice: REPAIR_ADVICE };
-  const { path: file, offset, what, advice } = error;
-  return { file, offset, what, advice };
+  if (error instanceof FsError) return { file: error.path, offset: 0, what: messageOf(error) };
+  if (!(error instanceof CorruptError)) return { file: 'the store', offset: 0, what: messageOf(error) };
+  const { path: file, offset, what } = error;
+  return { file, offset, what };
 }
 
 export class Scrubber {
@@ -80,9 +80,9 @@ export class Scrubber {
   /** The problems to report in this member's status. */
   get problems(): string[] {
     if (this.#corruption === undefined) return [];
-    const { file, offset, what, advice } = this.#corruption;
+    const { file, offset, what } = this.#corruption;
     const fault = `${file} is corrupt at byte ${offset}: ${what}`;
-    if (this.#options.others().length === 0) return [`${fault}; ${advice}`];
+    if (this.#options.others().length === 0) return [`${fault}; ${REPAIR_ADVICE}`];
     return [
       `${fault}; it will be replaced with a snapshot from a peer${this.#lastFetchError && `, but no peer has supplied one yet: ${this.#lastFetchError}`}`,
     ];
@@ -126,12 +126,12 @@ export class Scrubber {
   async #replace(corruption: Corruption): Promise<void> {
     const { logger, others, borrow, receive } = this.#options;
     this.#corruption = corruption;
-    const { file, offset, what, advice } = corruption;
+    const { file, offset, what } = corruption;
     logger.error('detected a corrupt SSTable', {
       file,
       offset,
       what,
-      remedy: others().length > 0 ? 'automatic recovery from a peer' : advice,
+      remedy: others().length > 0 ? 'automatic recovery from a peer' : REPAIR_ADVICE,
     });
     for (; !this.#stopping.signal.aborted; await this.#pause(RETRY_MS)) {
       for (const other of others()) {

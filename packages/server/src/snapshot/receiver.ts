@@ -1,15 +1,15 @@
 // The receiving side of a Raft snapshot transfer. See `sender.ts` for an overview.
 //
-// The files are downloaded into a staging directory, synced, and verified against their checksums before any of the
+// The files are downloaded into a staging directory, synced, and checked (`data-dir/check-store.ts`) before any of the
 // member's own data is touched. The files of an interrupted transfer are kept, so that the next attempt can resume.
 import { type LogIndex, type Term, fromUtf8, hexId } from '@distrokv/base';
 import type { Env, File, Logger } from '@distrokv/env';
 import { GrpcError } from '@distrokv/grpc';
-import { verifyStore } from '@distrokv/lsm';
-import { Store, openStoreEngine } from '@distrokv/mvcc';
+import { verifyFile } from '@distrokv/lsm';
 import type { SnapshotFile, SnapshotSource } from '../peers/transport.ts';
 import { listDirectory, removeTree, writeFileAtomically } from '../common/files.ts';
-import { ID_FILE, incomingDb, incomingDirectory } from '../data-dir/install.ts';
+import { type CheckedStore, RejectedStoreError, checkStore } from '../data-dir/check-store.ts';
+import { ID_FILE, stagedStore, stagingDirectory } from '../data-dir/staging.ts';
 import { ReadAhead } from './read-ahead.ts';
 
 /**
@@ -17,20 +17,15 @@ import { ReadAhead } from './read-ahead.ts';
  * and delay the Raft log of a member that is still serving.
  */
 const BYTES_PER_SYNC = 8 << 20;
+const SENDER_REMEDY = 'if the sender does not recover by itself, stop it and run "distrokv lsm repair" on its data directory';
 const VALID_FILE_NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$/;
 
 /**
- * A Raft snapshot that has been completely received and verified.
+ * A Raft snapshot that has been completely received, and has passed its check.
  *
  * @internal
  */
-export interface ReceivedSnapshot {
-  /** The index of the last entry that the snapshot covers. */
-  readonly index: LogIndex;
-  readonly term: Term;
-  /** The feature level that is required to read the snapshot. */
-  readonly level: number;
-}
+export type ReceivedSnapshot = CheckedStore;
 
 export interface SnapshotReceiverOptions {
   readonly env: Env;
@@ -68,15 +63,31 @@ export class SnapshotReceiver {
       logger.info('received a snapshot', { index: snapshot.index, files: source.files.length });
       received = isNeeded(snapshot.index, snapshot.term);
       if (received) onReceived(snapshot);
-      else await removeTree(env.fs, incomingDirectory(this.#options.dataDirectory));
+      else await removeTree(env.fs, stagingDirectory(this.#options.dataDirectory));
       return snapshot.index;
     } finally {
       this.#busy = received; // Stay busy to protect the files that are about to be installed.
     }
   }
 
+  /** Verifies the checksums of a snapshot on a disk that has room for only one of its files. Rejects like `receive`. */
+  async verifyWithoutKeeping(source: SnapshotSource): Promise<void> {
+    const { env, dataDirectory } = this.#options;
+    try {
+      await this.#prepareDirectory(source);
+      for (const [i, file] of source.files.entries()) {
+        await this.#download({ id: source.id, files: [file], read: (_, offset, length) => source.read(i, offset, length) });
+        const [fault] = await verifyFile(env, `${this.#db}/${file.name}`);
+        if (fault) throw corruptSnapshot(`${file.name}: ${fault.what}`);
+        await env.fs.removeFile(`${this.#db}/${file.name}`);
+      }
+    } finally {
+      await removeTree(env.fs, stagingDirectory(dataDirectory));
+    }
+  }
+
   get #db(): string {
-    return incomingDb(this.#options.dataDirectory);
+    return stagedStore(this.#options.dataDirectory);
   }
 
   /** Prepares the staging directory. Keeps only the files from an earlier transfer of the same checkpoint. */
@@ -86,7 +97,7 @@ export class SnapshotReceiver {
     const names = new Set(files.map(({ name }) => name));
     if (names.size !== files.length || ![...names].every((name) => VALID_FILE_NAME.test(name)))
       throw new GrpcError('invalid-argument', 'the snapshot has invalid or duplicate file names');
-    const directory = incomingDirectory(dataDirectory);
+    const directory = stagingDirectory(dataDirectory);
     const idFile = `${directory}/${ID_FILE}`;
     const isSame = (await fs.sizeOf(idFile)) !== undefined && fromUtf8(await fs.readFile(idFile, 100)) === hexId(id);
     if (!isSame) await removeTree(fs, directory);
@@ -127,26 +138,20 @@ export class SnapshotReceiver {
     }
   }
 
-  /** Reads and verifies all files. A corrupt snapshot is deleted, so that the next attempt does not resume from it. */
+  /** A snapshot that fails its check is deleted, so that the next attempt does not resume from it. */
   async #verify(): Promise<ReceivedSnapshot> {
     const { env, dataDirectory } = this.#options;
     try {
-      const { faults } = await verifyStore(env, this.#db, { checksumsOnly: true });
-      const [fault] = faults;
-      if (fault) throw new GrpcError('data-loss', `the snapshot is corrupt: ${fault.file}: ${fault.what}`);
-      const engine = await openStoreEngine({ env, directory: this.#db, directoryIsLocked: true });
-      try {
-        const { state, isBootstrapped, level } = new Store(engine);
-        if (!isBootstrapped) throw new GrpcError('data-loss', 'the snapshot contains no cluster membership');
-        return { index: state.appliedIndex, term: state.appliedTerm, level };
-      } finally {
-        await engine.close();
-      }
+      return await checkStore(env, dataDirectory, { remedy: SENDER_REMEDY });
     } catch (error) {
-      await removeTree(env.fs, incomingDirectory(dataDirectory));
-      throw error;
+      await removeTree(env.fs, stagingDirectory(dataDirectory));
+      throw error instanceof RejectedStoreError ? corruptSnapshot(error.reason) : error;
     }
   }
+}
+
+function corruptSnapshot(reason: string): GrpcError {
+  return new GrpcError('data-loss', `the snapshot is corrupt: ${reason}; ${SENDER_REMEDY}`);
 }
 
 /** Runs one sync at a time beside the transfer, so that the link does not idle while the disk works. */

@@ -9,8 +9,8 @@
 // 1. The sender offers the checkpoint's file list, and serves the chunks that the receiver requests
 //    (`peers/snapshot-stream.ts`, `read-ahead.ts`).
 // 2. The receiver stages and verifies the files (`receiver.ts`).
-// 3. The follower stops, replaces its store and log, and restarts (`install.ts`). Replication then resumes after the
-//    snapshot's last entry.
+// 3. The follower stops, replaces its store and log, and restarts (`data-dir/install.ts`). Replication then resumes
+//    after the snapshot's last entry.
 //
 // Followers that need a snapshot at about the same time share one checkpoint. It is kept for a while after use, so that
 // an interrupted transfer can resume. The log must retain the entries after the checkpoint (`neededAfter`), or the

@@ -77,6 +77,7 @@ const VOTE = memberId(0xabcn);
 /** Opens the storage of a member that has entries 1 to 10 of term 2 in its log, and has voted in term 5. */
 async function openFollower(env: MemoryEnv): Promise<Storage> {
   const storage = await openStorage({ config, env, logger: silentLogger, onFatal });
+  await storage.directory.markLevel(1);
   const entries = Array.from({ length: 10 }, (_, i): Entry => ({ index: logIndex(i + 1), term: term(2), kind: 'noop', data: utf8('') }));
   await new Promise<void>((onDurable) =>
     storage.log.write({ hardState: { term: term(5), vote: VOTE, commit: logIndex(3) }, entries, onDurable }),

@@ -12,23 +12,29 @@
 // interrupted one left. A received Raft snapshot is also installed here, while the store is closed
 // (`data-dir/install.ts`).
 //
-// This file only detects corruption. `recovery/auto-recover.ts` wraps it to repair a member from its peers.
-import { defined, hexId } from '@distrokv/base';
+// This file only detects damage (`missing-data.ts`). `recovery/auto-recover.ts` wraps it to repair a member from its peers.
+import { defined, hexId, messageOf } from '@distrokv/base';
 import type { Env, Logger } from '@distrokv/env';
 import { type Engine, isShortage } from '@distrokv/lsm';
 import { Store, openStoreEngine } from '@distrokv/mvcc';
 import type { ServerConfig } from '../common/config.ts';
 import { type DataDirectory, asServerError, openDataDirectory } from '../data-dir/data-directory.ts';
-import { REJOIN_FLAGS, ServerError, removedText } from '../common/errors.ts';
+import { ServerError } from '../common/errors.ts';
 import { type Bootstrap, bootstrapOf } from '../data-dir/identity.ts';
 import { budgetOf } from '../common/memory-budget.ts';
 import { IncarnationRegistry } from '../peers/handshake.ts';
 import type { LogIdentity } from '../raft-log/codec.ts';
 import { RaftLog, type RaftLogOptions } from '../raft-log/raft-log.ts';
 import { appliedConfiguration } from '../replica/membership.ts';
-import { emptyDirectory, removeTree } from '../common/files.ts';
+import { dataPath } from '../common/data-files.ts';
+import { emptyDirectory, isDirectory, removeIfExists } from '../common/files.ts';
+import { checkLogEnd, checkLogMatchesStore, checkManifest, missingLog } from './missing-data.ts';
 import { checkRestoredIdentity } from './restored-identity.ts';
-import { beginInstall, finishInstall, incomingDirectory } from '../data-dir/install.ts';
+import { probeHardLinks } from '../data-dir/hard-links.ts';
+import { commitInstall, finishInstall } from '../data-dir/install.ts';
+import { discardReplacedData, hasReplacedData } from '../data-dir/set-aside.ts';
+import { ID_FILE, discardStaging, stagingDirectory } from '../data-dir/staging.ts';
+import { WitnessRecorder, readWitness } from '../data-dir/witness.ts';
 import type { ReceivedSnapshot } from '../snapshot/receiver.ts';
 
 const FINAL_FLUSH_TIMEOUT_MS = 10_000;
@@ -43,6 +49,13 @@ export interface Storage {
   readonly store: Store;
   readonly log: RaftLog;
   readonly greetings: IncarnationRegistry;
+  /** The problems to report in the member's status, one line each. */
+  readonly problems: readonly string[];
+  /**
+   * Set if the data that the store has replaced is still there. It deletes that data, and never rejects. Call it once the
+   * member serves, or needs the space and has a store.
+   */
+  readonly discardReplaced: (() => Promise<void>) | undefined;
   /** Closes the storage and arranges for the received snapshot to replace the store the next time it is opened. */
   install(snapshot: ReceivedSnapshot): Promise<void>;
   /** Closes the storage. With `flush`, it first flushes the memtables if the engine is still able to. */
@@ -98,45 +111,79 @@ export async function openStorage(options: StorageOptions): Promise<Storage> {
     logger.warn('wal-dir: ignored because it applies only at the first start; the Raft log stays in its current location', {
       log: directory.walDirectory ?? directory.raft,
     });
-  const opened: { engine?: Engine; log?: RaftLog } = {};
+  const opened: OpenedParts = {};
   const close = ({ flush }: { flush: boolean }): Promise<void> =>
     runAllSteps(
       async () => {
         if (flush && opened.engine) await finalFlush(opened.engine, env);
       },
+      () => opened.witness?.stop({ flush }),
+      () => opened.discarding,
       async () => opened.log?.close(),
       async () => opened.engine?.close(),
       () => directory.release(),
     );
-  const install = async ({ index, term, level }: ReceivedSnapshot): Promise<void> => {
+  const install = async (snapshot: ReceivedSnapshot): Promise<void> => {
+    const { index, term } = snapshot;
     const log = defined(opened.log, 'the Raft log');
     if (index < log.firstIndex() - 1) {
       // This can happen to a snapshot fetched to replace a corrupt store: the entries that follow it were truncated in
       // the meantime.
       logger.warn('discarded a snapshot that is older than the start of the Raft log', { index, logBegins: log.firstIndex() });
-      await removeTree(env.fs, incomingDirectory(path));
+      await discardStaging(env.fs, path);
       return close({ flush: true });
     }
     const keepsLog = log.termAt(index) === term;
     try {
-      await directory.markLevel(level);
       await runAllSteps(
+        () => opened.witness?.stop({ flush: false }),
+        () => opened.discarding,
         () => log.close(),
         async () => opened.engine?.close(),
       );
       const { identity, hardState } = log;
-      await beginInstall({ env, logger, dataDirectory: path, identity, hardState, index, term, keepsLog });
+      const newLog = keepsLog ? 'keep' : { identity, hardState };
+      await directory.markLevel(snapshot.level);
+      await commitInstall({
+        env,
+        dataDirectory: path,
+        store: snapshot,
+        replaces: 'store',
+        log: newLog,
+        keepsOldDataFor: identity.memberId,
+      });
     } finally {
       await directory.release();
     }
   };
   try {
     await finishInstall(env.fs, path);
-    return { directory, ...(await openParts(options, directory, opened)), install, close };
+    // Only the transfer of a snapshot can resume. Anything else is what a crash has left.
+    const staging = stagingDirectory(path);
+    if ((await isDirectory(env.fs, staging)) && (await env.fs.sizeOf(`${staging}/${ID_FILE}`)) === undefined)
+      await discardStaging(env.fs, path);
+    const parts = await openParts(options, directory, opened);
+    const { memberId } = parts.log.identity;
+    const [problem, hasReplaced] = await Promise.all([probeHardLinks(env.fs, path), hasReplacedData(env.fs, path, memberId)]);
+    if (problem !== undefined) logger.warn(problem);
+    const discardReplaced = (): Promise<void> =>
+      (opened.discarding ??= discardReplacedData(env.fs, path, memberId).catch((error: unknown) =>
+        logger.warn('failed to delete the replaced data; will retry on the next start', { reason: messageOf(error) }),
+      ));
+    opened.witness = new WitnessRecorder({ env, logger, dataDirectory: path, ...parts });
+    const problems = problem === undefined ? [] : [problem];
+    return { directory, ...parts, problems, discardReplaced: hasReplaced ? discardReplaced : undefined, install, close };
   } catch (error) {
     await close({ flush: false }).catch(() => {});
     throw asServerError(error, path);
   }
+}
+
+interface OpenedParts {
+  engine?: Engine;
+  log?: RaftLog;
+  witness?: WitnessRecorder;
+  discarding?: Promise<void>;
 }
 
 /** Runs every step in order, even if some fail, and then throws the first failure. */
@@ -174,26 +221,31 @@ function finalFlush(engine: Engine, env: Env): Promise<void> {
 async function openParts(
   options: StorageOptions,
   directory: DataDirectory,
-  opened: { engine?: Engine; log?: RaftLog },
+  opened: OpenedParts,
 ): Promise<{ engine: Engine; store: Store; log: RaftLog; greetings: IncarnationRegistry }> {
   const { config, env, logger, join } = options;
+  const path = config.dataDirectory;
   const joins = config.initialClusterState === 'existing' ? join : undefined;
   // An interrupted first start acknowledged nothing, and its leftovers must not keep the member from joining.
   if (joins && !directory.initialized) for (const part of [directory.db, directory.raft]) await emptyDirectory(env.fs, part);
   const bootstrap = bootstrapOf(config);
   // A joining member starts empty and receives a snapshot from the leader.
   const initialMembers = joins || directory.initialized ? undefined : bootstrap.members;
-  const opening = openStore(options, directory, initialMembers, opened);
-  const identity = joins && (() => opening.then(joins));
+  const newIdentity = joins ? (): Promise<LogIdentity> => opening.then(joins) : bootstrap.identity;
+  const openingLog = openLog(options, directory, directory.initialized ? missingLog(path) : newIdentity, opened);
+  const checked = directory.initialized ? checkManifest(env, path, directory, openingLog) : Promise.resolve();
+  const opening: ReturnType<typeof openStore> = checked.then(() => openStore(options, directory, initialMembers, opened));
   const parts = [
     opening,
-    openLog(options, directory, identity ?? bootstrap.identity, opened),
+    openingLog,
     IncarnationRegistry.open({ fs: env.fs, logger, random: env.random, dataDirectory: config.dataDirectory }),
   ] as const;
   // Wait for all parts, so that a failure does not leak one that is still opening.
   await Promise.allSettled(parts);
   const [{ engine, store }, log, incarnations] = await Promise.all(parts);
-  checkLogMatchesStore(store, log, config.dataDirectory);
+  if (directory.initialized) checkLogEnd(log, (await readWitness(env.fs, path, log.identity))?.index ?? 0, path);
+  else await removeIfExists(env.fs, dataPath(path, 'WITNESS'));
+  checkLogMatchesStore(store, log, path);
   appliedConfiguration(store); // Decode the membership now, so that corruption is thrown where it triggers recovery.
   checkOwnership(store, log, config);
   checkRestoredIdentity(store, log, config);
@@ -208,7 +260,7 @@ async function openStore(
   { config, env, logger, sizes: { memtableBytes, separateValueBytes } = {}, onFatal }: StorageOptions,
   { db }: DataDirectory,
   initialMembers: Bootstrap['members'] | undefined,
-  opened: { engine?: Engine; log?: RaftLog },
+  opened: OpenedParts,
 ): Promise<{ engine: Engine; store: Store }> {
   const engine = await openStoreEngine({
     env,
@@ -231,7 +283,7 @@ async function openLog(
   { config, env, logger, sizes, onFatal }: StorageOptions,
   { raft }: DataDirectory,
   identity: RaftLogOptions['identity'],
-  opened: { log?: RaftLog },
+  opened: OpenedParts,
 ): Promise<RaftLog> {
   return (opened.log = await RaftLog.open({
     env,
@@ -266,22 +318,4 @@ function checkOwnership(store: Store, log: RaftLog, config: ServerConfig): void 
     'invalid-config',
     `${config.dataDirectory} is the data directory of member ${self.name} (${self.peerURLs.join(',')}), but this member is configured as ${config.name} (${urls.join(',')}): give each member its own directory; a new member starts with an empty one`,
   );
-}
-
-/** Checks that the log continues from the store's applied index, and that the member has not been removed. */
-function checkLogMatchesStore(store: Store, log: RaftLog, path: string): void {
-  const { appliedIndex } = store.state;
-  // A joining member that is still waiting for its snapshot.
-  if (!store.isBootstrapped && log.lastIndex() === 0) return;
-  if (!store.isBootstrapped)
-    throw new ServerError(
-      'corrupt',
-      `${path}/db contains no membership, but this member has run before: move ${path} aside and start with ${REJOIN_FLAGS}`,
-    );
-  if (store.isRemoved(log.identity.memberId)) throw new ServerError('removed', removedText(path));
-  if (appliedIndex < log.firstIndex() - 1 || appliedIndex > log.lastIndex())
-    throw new ServerError(
-      'corrupt',
-      `${path}: the store has applied up to entry ${appliedIndex}, but the log has entries ${log.firstIndex()} to ${log.lastIndex()}: raft/ and db/ do not belong together`,
-    );
 }

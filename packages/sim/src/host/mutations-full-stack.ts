@@ -145,10 +145,10 @@ const mutations: readonly Mutation[] = [
     scenario: 'low-space',
   },
   {
-    name: 'repair: lost puts stay in the history',
-    file: 'mvcc/dist/state/parts.js',
-    find: 'check: checkHistory',
-    replace: 'check: PRIMARY',
+    name: 'repair: the history continues after a loss',
+    file: 'server/dist/recovery/offline-repair.js',
+    find: 'losses.length === 0',
+    replace: 'true',
     scenario: 'repair',
   },
   {

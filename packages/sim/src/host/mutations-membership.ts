@@ -79,7 +79,7 @@ const mutations: readonly Mutation[] = [
   },
   {
     name: 'a recovery does not raise the revision',
-    file: `${directory}/staged-store.js`,
+    file: 'server/dist/data-dir/new-history.js',
     find: 'Math.max(known + REVISION_BUMP, byClock)',
     replace: 'readState(engine).revision',
     scenario: 'auto-recovery',

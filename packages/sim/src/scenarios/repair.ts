@@ -1,16 +1,16 @@
 // The scenario for two runbooks, on a single member that holds values of mixed sizes. First a value file is corrupted or
-// lost, and the operator runs `lsm repair`. Then the store reaches its quota, and the operator follows etcd's procedure
+// lost, and the operator runs `distrokv repair`. Then the store reaches its quota, and the operator follows etcd's procedure
 // for NOSPACE. It checks that:
 //
 // - the repair lists exactly the keys whose current value is gone,
-// - the indexes and the history agree with the remaining keys, and later puts to the lost keys stay, and
+// - no revision is used twice after a loss,
+// - the indexes agree with the remaining keys, and later puts to the lost keys stay, and
 // - the space is back when `defrag` returns, and puts succeed once the alarm is disarmed.
 import { fromUtf8, utf8 } from '@distrokv/base';
 import { createMemoryEnv } from '@distrokv/env';
 import { GrpcError } from '@distrokv/grpc';
-import { repairStore } from '@distrokv/lsm';
 import { keyspb, etcdserverpb as pb } from '@distrokv/proto';
-import { type StorageSizes, rebuildIndexes } from '@distrokv/server';
+import { type StorageSizes, prepareRepair } from '@distrokv/server';
 import { checkIndexes } from '../checkers/settled.ts';
 import { pick, range } from '../random-choice.ts';
 import { Violation } from '../violation.ts';
@@ -18,7 +18,7 @@ import { untilHealthy } from '../world/health.ts';
 import type { Machine } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
 
-const SIZES: StorageSizes = { memtableBytes: 64 << 10, segmentBytes: 128 << 10, recentBytes: 128 << 10 };
+const SIZES: StorageSizes = { memtableBytes: 64 << 10, segmentBytes: 128 << 10, recentBytes: 128 << 10, keptEntries: 1 };
 const QUOTA_BYTES = 1 << 20;
 /** The sizes lie on both sides of the threshold for value files. */
 const VALUE_BYTES = [8, 900, 1200, 4000, 20_000];
@@ -47,6 +47,7 @@ async function loseValues(world: World, machine: Machine): Promise<void> {
     } else await put(world, machine, key, pick(random, [0n, id]));
   }
   const before = await revisions(machine);
+  const { revision } = machine.store.state;
   await machine.stop();
   machine.disconnect();
   const listed = await damageAndRepair(world, machine);
@@ -56,10 +57,8 @@ async function loseValues(world: World, machine: Machine): Promise<void> {
   const lost = [...before.keys()].filter((key) => after.get(key) !== before.get(key));
   if (listed.join() !== lost.join()) throw new Violation('repair', `the repair listed [${listed.join()}], but lost [${lost.join()}]`);
   await checkIndexes([machine]);
-  const { history, state } = machine.store.keys;
-  for (const change of history.between(1, state.revision))
-    if (history.event(change, false, 0).type !== 0)
-      throw new Violation('repair', `the put at revision ${change.revision} is replayed as a delete`);
+  if (lost.length > 0 && machine.store.state.compactRevision <= revision)
+    throw new Violation('repair', `the history before revision ${revision} has changed, but does not count as compacted`);
   await machine.channel.unary(pb.Maintenance.methods.hashKV, { revision: 0 });
 
   for (const key of lost) await put(world, machine, key);
@@ -71,7 +70,7 @@ async function loseValues(world: World, machine: Machine): Promise<void> {
 }
 
 /** Returns the keys that the repair reports as lost. */
-async function damageAndRepair({ random, time, trace }: World, machine: Machine): Promise<string[]> {
+async function damageAndRepair({ random, time, trace, raftCheckers }: World, machine: Machine): Promise<string[]> {
   const { fs } = machine.disk;
   const { path, bytes } = pick(
     random,
@@ -82,10 +81,11 @@ async function damageAndRepair({ random, time, trace }: World, machine: Machine)
   if (at === undefined) await fs.removeFile(path);
   else fs.damage(path, (contents) => void ((contents[at] as number) ^= 1));
   const env = createMemoryEnv({ seed: random.uint32(), fs, time });
-  const directory = `${machine.config.dataDirectory}/db`;
-  const { lostKeys = [] } = await repairStore(env, directory);
-  await rebuildIndexes(env, directory);
-  return lostKeys.map(({ key }) => fromUtf8(key));
+  const repair = await prepareRepair(env, machine.config.dataDirectory);
+  if (repair.plan.faults.length > 0) await repair.carryOut();
+  await repair.close();
+  raftCheckers.clear();
+  return repair.plan.losses.flatMap((loss) => (loss.kind === 'key' ? fromUtf8(loss.key) : []));
 }
 
 async function runOutOfSpace(world: World, machine: Machine): Promise<void> {

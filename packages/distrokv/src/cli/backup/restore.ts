@@ -4,6 +4,7 @@ import {
   type RestorePlan,
   type RestoredBackup,
   describeMark,
+  describeLoss,
   findLastChange,
   formatPosition,
   formatTime,
@@ -15,6 +16,7 @@ import { dirname } from 'node:path';
 import { textToBytes } from '../byte-text.ts';
 import { CommandError, usage } from '../errors.ts';
 import type { Host } from '../host.ts';
+import { goQuote } from '../output/escape.ts';
 import { formatSize } from '../output/format.ts';
 import { withProgress } from '../snapshot/progress.ts';
 import { type NewMember, type RestoreFlags, newMember } from '../snapshot/restore.ts';
@@ -110,14 +112,16 @@ interface Outcome {
 export function reportRestored(host: Host, { target: { member }, restored, isJson }: Outcome): void {
   const { point, timeline, revision } = restored;
   const { name, dataDirectory, initialCluster } = member;
+  const losses = restored.losses.map((loss) => describeLoss(loss, goQuote));
   if (isJson) {
     const fields = { timeline, position: formatPosition(point.position), revision, time: formatTime(point.timeMs), dataDir: dataDirectory };
-    return host.stdout.write(`${JSON.stringify({ ...fields, incomplete: point.shortfall })}\n`);
+    return host.stdout.write(`${JSON.stringify({ ...fields, incomplete: point.shortfall, ...(losses.length > 0 && { losses }) })}\n`);
   }
   const others = initialCluster.map((each) => each.name).filter((each) => each !== name);
   const lines = [
     `restored revision ${revision} to ${dataDirectory}`,
     `from timeline ${timeline} at ${describePoint(point)}`,
+    ...losses,
     others.length === 0
       ? 'start this member with the same --name and --data-dir; it forms a single-member cluster'
       : `start this member with the same --name and --data-dir; then start ${others.join(' and ')} on empty data directories with --initial-cluster-state existing`,

@@ -47,14 +47,14 @@ export function addLsmCommands(program: Command, host: Host): void {
     });
   lsm
     .command('repair')
-    .description('rebuild a corrupt store from its intact data; the original files are kept in DIR/lost')
+    .description('rebuild a corrupt store from its intact data; the original files are kept')
     .argument('<dir>', 'directory of the store, or the data directory of a member')
     .option(
       '--keyspace <name=mode...>',
-      'name and versioning mode (caller or latest) of each keyspace, in creation order; needed only if the manifest is lost',
+      'name and versioning mode (caller or latest) of each keyspace, in creation order; needed only if the manifest is lost, and never for a member',
     )
     .action(async (directory: string, flags: { keyspace?: string[] }, command: Command) => {
-      const [{ runRepair }, store, format] = await Promise.all([import('./verify.ts'), resolveStore(directory), formatOf(command, host)]);
+      const [{ runRepair }, store, format] = await Promise.all([import('./repair.ts'), resolveStore(directory), formatOf(command, host)]);
       await runRepair(host, store, flags.keyspace, format);
     });
   lsm

@@ -46,6 +46,7 @@ test('repair reports what is recoverable and what is lost, asks for confirmation
   const done = await run([data, '--yes']);
   assert.deepEqual([done.code, done.err], [0, '']);
   assert.match(done.out, /\nrepair complete: start the member as usual\nthe old files are in .*\/damaged\/1; .*: rm -r .*\/damaged\/1\n$/);
+  assert.match(done.out, /\nthe revision is now \d{10,}\n/);
   assert.deepEqual(await readFile(join(data, 'damaged', '1', 'raft', basename(log))), bytes);
   assert.match((await run([data])).out, /the Raft log is intact; nothing was changed\n$/);
   const wrongDirectory = await run([directory]);

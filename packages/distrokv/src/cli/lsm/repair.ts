@@ -1,0 +1,99 @@
+// The `lsm repair` command, which rebuilds a store from its intact data. The store of a member is repaired together with
+// the rest of its data directory, because a loss concerns its revisions, its users and its backup too.
+import { basename, dirname, resolve } from 'node:path';
+import { type Env, type FileLock, createNodeEnv } from '@distrokv/env';
+import { type KeyspaceOptions, type RepairReport, repairStore } from '@distrokv/lsm';
+import { usage } from '../errors.ts';
+import type { Host } from '../host.ts';
+import { goQuote } from '../output/escape.ts';
+import { type LsmFormat, toJson } from './json.ts';
+import { lockPaths } from './locks.ts';
+
+const NOTHING_REBUILT: RepairReport = {
+  faults: [],
+  lostDirectory: undefined,
+  tables: 0,
+  entries: 0,
+  lostTables: 0,
+  lostBlocks: 0,
+  lostLogBytes: 0,
+};
+
+export async function runRepair(host: Host, directory: string, keyspaces: readonly string[] | undefined, format: LsmFormat): Promise<void> {
+  const options = keyspaces === undefined ? {} : { keyspaces: keyspaces.map(parseKeyspace) };
+  const env = createNodeEnv();
+  const names = await env.fs.readDirectory(directory);
+  if (await isOfMember(env, resolve(directory), names)) return repairMember(host, env, directory, format);
+  // Do not leave a lock file in a directory that has no store. `repairStore` reports that error.
+  const isStore = names.some((name) => name === 'manifest' || /\.(sst|val|wal)$/.test(name));
+  const locks: FileLock[] = [];
+  try {
+    for (const path of isStore ? await lockPaths(env.fs, directory) : []) locks.push(await env.fs.lock(path));
+    const report = await repairStore(env, directory, options);
+    if (format === 'json') host.stdout.write(`${toJson(report)}\n`);
+    else host.stdout.write(report.faults.length === 0 ? `${directory} is intact; nothing was changed\n` : describeReport(report));
+  } finally {
+    for (const lock of locks) await lock.release();
+  }
+}
+
+/** The store of a member or a standby has no WAL, because the Raft log serves as one. VERSION may be what is lost. */
+async function isOfMember({ fs }: Env, store: string, names: readonly string[]): Promise<boolean> {
+  if (basename(store) !== 'db' || names.some((name) => name.endsWith('.wal'))) return false;
+  const siblings = await fs.readDirectory(dirname(store)).catch((): string[] => []);
+  return ['VERSION', 'raft', 'STANDBY'].some((name) => siblings.includes(name));
+}
+
+function describeReport(report: RepairReport): string {
+  const { entries, tables, lostDirectory, lostKeys = [], lostTables, lostBlocks, lostValues, lostLogBytes } = report;
+  return [
+    `repaired: entries ${entries}, tables ${tables}\n`,
+    `lost: tables ${lostTables}, blocks in other tables ${lostBlocks}, ${lostValues === undefined ? '' : `values ${lostValues}, `}WAL bytes ${lostLogBytes}\n`,
+    `the original files are in ${lostDirectory}; keep them until you have checked the data and taken a backup\n`,
+    ...lostKeys.map(({ key, keyspace, version }) => `lost key: ${goQuote(key)} (keyspace ${keyspace}, version ${version})\n`),
+    lostTables + lostBlocks + lostLogBytes > 0
+      ? 'keys that are not listed may be lost too, because their names were in the lost data\n'
+      : '',
+  ].join('');
+}
+
+async function repairMember(host: Host, env: Env, store: string, format: LsmFormat): Promise<void> {
+  const [{ prepareRepair }, text] = await Promise.all([import('@distrokv/server'), import('../repair/report.ts')]);
+  const path = dirname(resolve(store));
+  const repair = await prepareRepair(env, path, { allowsPeers: true });
+  try {
+    const { plan } = repair;
+    // If only its log is corrupt, a single member is left to `distrokv repair`, which asks first.
+    const acts = plan.isStoreDamaged || plan.needsNewCluster;
+    if (format === 'json') {
+      const lostKeys = plan.losses.flatMap((loss) =>
+        loss.kind === 'key' ? { keyspace: 'kv', key: new Uint8Array(loss.key), version: loss.revision } : [],
+      );
+      const fields = {
+        lostDirectory: `${plan.keptIn}/db`,
+        lostKeys: lostKeys.length > 0 ? lostKeys : undefined,
+        rebuilt: plan.corrected.length > 0 ? plan.corrected : undefined,
+        losses: text.describeLosses(plan),
+        revision: plan.raisedRevision,
+      };
+      host.stdout.write(`${toJson({ ...(plan.report ?? NOTHING_REBUILT), ...(acts && fields) })}\n`);
+      if (acts) await repair.carryOut();
+    } else if (acts) {
+      host.stdout.write(text.describePlan(plan, path));
+      await repair.carryOut();
+      host.stdout.write(text.describeCompletion(plan));
+    } else {
+      host.stdout.write(`${store} is intact; nothing was changed\n`);
+      if (plan.faults.length > 0) host.stdout.write(`the Raft log is corrupt: run "distrokv repair ${text.shellQuote(path)}"\n`);
+    }
+  } finally {
+    await repair.close();
+  }
+}
+
+function parseKeyspace(text: string): KeyspaceOptions {
+  const [, name, versions] = /^(.+)=(caller|latest)$/.exec(text) ?? [];
+  if (name === undefined || (versions !== 'caller' && versions !== 'latest'))
+    throw usage(`--keyspace: invalid value ${JSON.stringify(text)}: expected NAME=caller or NAME=latest`);
+  return { name, versions };
+}

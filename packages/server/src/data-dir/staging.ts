@@ -1,0 +1,48 @@
+// The staging directory, `snapshot.in`, in which every new store is built or received, and checked, before it is
+// installed. It is inside the data directory, so its files can be hard-linked to and from `db/`.
+import { type FileSystem, FsError } from '@distrokv/env';
+import { dataPath } from '../common/data-files.ts';
+import { linkOrCopy, listDirectory, removeTree } from '../common/files.ts';
+
+/** The file in the staging directory that identifies a Raft snapshot, so that its transfer can resume. */
+export const ID_FILE = 'ID';
+export const MANIFEST = 'manifest';
+const MAX_MANIFEST_BYTES = 1 << 30;
+
+export function stagingDirectory(dataDirectory: string): string {
+  return dataPath(dataDirectory, 'snapshot.in');
+}
+
+export function stagedStore(dataDirectory: string): string {
+  return dataPath(stagingDirectory(dataDirectory), 'db');
+}
+
+/** Removes whatever is staged, unless its installation has been committed. */
+export async function discardStaging(fs: FileSystem, dataDirectory: string): Promise<void> {
+  if ((await fs.sizeOf(dataPath(dataDirectory, 'INSTALL'))) === undefined) await removeTree(fs, stagingDirectory(dataDirectory));
+}
+
+/**
+ * Clones a store. SSTables and value files are immutable, so they are hard-linked. The manifest is copied, unless it
+ * cannot be read: the clone then lacks it, as the original effectively does.
+ */
+export async function cloneStore(fs: FileSystem, from: string, to: string): Promise<void> {
+  await removeTree(fs, to);
+  await fs.makeDirectory(to);
+  for (const name of await listDirectory(fs, from)) {
+    if (/\.(sst|val)$/.test(name)) await linkOrCopy(fs, `${from}/${name}`, `${to}/${name}`);
+    if (name !== MANIFEST) continue;
+    const bytes = await fs.readFile(`${from}/${name}`, MAX_MANIFEST_BYTES).catch((error: unknown) => {
+      if (error instanceof FsError && error.code === 'io') return undefined;
+      throw error;
+    });
+    if (bytes === undefined) continue;
+    const file = await fs.open(`${to}/${name}`, 'create');
+    try {
+      await file.write(bytes, 0);
+      await file.sync();
+    } finally {
+      await file.close();
+    }
+  }
+}
