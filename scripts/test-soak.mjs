@@ -8,8 +8,9 @@ import { Failure, log, run } from './processes.mjs';
 import { testSources } from './test-files.mjs';
 
 const defaults = { seeds: 1_000, mutations: 500, scale: 3 };
+const SWEEP_TIMEOUT_MS = 3 * 3_600_000;
 
-const HELP = `npm run soak -- [OPTION…]   run the simulator and the randomized tests from a fresh seed, then every mutation
+const HELP = `npm run soak -- [OPTION…]   run the simulator and the randomized tests from a fresh seed, the whole damage sweep, and every mutation
 
   --from N        first seed (default: random)
   --seeds N       number of simulator seeds (default ${defaults.seeds})
@@ -46,6 +47,12 @@ export async function runSoak({ root, node }, args) {
     const env = { DISTROKV_TEST_SEED: `${from}`, DISTROKV_TEST_SCALE: `${scale}` };
     await step(`DISTROKV_TEST_SEED=${from} DISTROKV_TEST_SCALE=${scale} npm test -- NAME…`, ['test', ...files], env);
   }
+  // The whole sweep takes longer than the runner allows a file by default.
+  if (scale > 0)
+    await step('DISTROKV_TEST_SWEEP=all npm test -- damage-sweep', ['test', 'damage-sweep', `--test-timeout=${SWEEP_TIMEOUT_MS}`], {
+      DISTROKV_TEST_SEED: `${from}`,
+      DISTROKV_TEST_SWEEP: 'all',
+    });
   // Mutations keep their fixed seeds. With fresh ones, a rarely triggered mutation could survive by chance.
   if (mutations > 0) await simulate('--mutations', `${mutations}`);
   if (failed.length > 0) throw new Failure(`these steps failed:\n${failed.map((label) => `  ${label}`).join('\n')}`);
