@@ -10,7 +10,9 @@
 // acknowledges PINGs keeps the read for its share of the timeout. Writes are never hedged, because they could be
 // applied twice. An idempotent write can opt in by being sent as a read (see `CallKind`).
 //
-// Each endpoint gets at most one attempt, and all attempts share one deadline. Losing attempts are not cancelled; their
+// A member that is unfit refuses a call. It serves the same call if that comes back, so it is tried once more, last.
+//
+// Otherwise each endpoint gets at most one attempt, and all attempts share one deadline. Losing attempts are not cancelled; their
 // results are ignored.
 import type { Clock, Timers } from '@distrokv/env';
 import { type CallOptions, type Channel, GrpcError } from '@distrokv/grpc';
@@ -80,6 +82,8 @@ export class HedgedCall<A> implements Hedgeable {
   /** The kind of the last attempt. A numbered write is a plain one on a route that may drop its number. */
   #kind: CallKind;
   #failures: ClientError[] | undefined;
+  /** The endpoints that have refused the call. */
+  #refusedBy: Route[] | undefined;
   #inFlight = 0;
   #isConnecting = false;
   #isSettled = false;
@@ -113,14 +117,16 @@ export class HedgedCall<A> implements Hedgeable {
   }
 
   #attempt(route: Route, nowMs: number, remainingMs: number): void {
-    const { signal, kind, pipeline } = this.#options;
+    const { signal, kind, pipeline, pinnedRoute } = this.#options;
     if (pipeline !== undefined) route = pipeline.route ??= route;
     this.#kind = kind === 'numbered-write' && !route.keepsNumbers ? 'write' : kind;
+    const hasAlternative = pinnedRoute === undefined && this.#dispatcher.canFailOver && this.#refusedBy?.includes(route) !== true;
+    const failsIfRefused = hasAlternative || pipeline !== undefined;
     this.#tried.push(route);
     this.#inFlight++;
     this.dueMs = nowMs + UNRESPONSIVE_MS;
     route.onCallStart(nowMs);
-    this.#send(route.channel, signal === undefined ? { timeoutMs: remainingMs } : { timeoutMs: remainingMs, signal }).then(
+    this.#send(route.channel, { timeoutMs: remainingMs, failsIfRefused, ...(signal && { signal }) }).then(
       (response) => {
         route.onCallEnd(true);
         this.#dispatcher.reportSuccess(route);
@@ -149,7 +155,11 @@ export class HedgedCall<A> implements Hedgeable {
     }
     if (decision !== 'retry' || this.#options.pipeline !== undefined) this.#fail(failure);
     else {
-      (this.#failures ??= []).push(failure);
+      if (!error.wasRefused || this.#refusedBy?.includes(route) === true) (this.#failures ??= []).push(failure);
+      else {
+        (this.#refusedBy ??= []).push(route);
+        this.#tried.splice(this.#tried.indexOf(route), 1);
+      }
       this.#tryNext(this.#dispatcher.clock.monotonicMs());
     }
   }

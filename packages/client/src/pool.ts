@@ -323,7 +323,8 @@ export class Pool implements Dispatcher, Disposable {
     const credentials = await (this.tokenSource && unlessCancelled(this.tokenSource.metadata(), options.signal));
     let stream: ClientStream<Q, A>;
     try {
-      stream = route.channel.stream(method, credentials ? { ...options, metadata: { ...options.metadata, ...credentials } } : options);
+      const metadata = { ...options.metadata, ...credentials };
+      stream = route.channel.stream(method, { ...options, metadata, failsIfRefused: this.canFailOver });
     } catch (error) {
       throw translateError(error);
     }

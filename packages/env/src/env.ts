@@ -95,6 +95,8 @@ export interface Clock {
    * Returns milliseconds since the Unix epoch. The value can jump, so use it for display and not to measure durations.
    */
   wallMs(): number;
+  /** Returns the CPU time that all threads of the process have used. Absent if computation takes no time on this clock. */
+  cpuMs?(): number;
 }
 
 export interface Timer {

@@ -19,6 +19,7 @@ export { SimulatedTime } from './memory/time.ts';
 export { readCrlFile } from './node/certificates/crl-file.ts';
 export { normalizePem } from './node/certificates/pem.ts';
 export { hasExpired, createSelfSignedCertificate } from './node/certificates/self-signed.ts';
+export { type Validity, validitiesOf } from './node/certificates/validity.ts';
 export { nodeZlib } from './node/builtin.ts';
 export { createNodeEnv, type NodeEnvOptions } from './node/env.ts';
 export { allowManyListeners } from './node/abort-signal.ts';

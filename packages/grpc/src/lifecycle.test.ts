@@ -1,5 +1,7 @@
 // Tests startup, shutdown and reconnection of servers and channels.
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { connect as connectHttp2 } from 'node:http2';
 import { createServer as createTcpServer, type AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { createChannel, createServer, GrpcError } from './index.ts';
@@ -142,4 +144,19 @@ test('the channel transparently replaces a connection that has run out of stream
   );
   for (let i = 0; i < 4; i++) assert.deepEqual(await channel.unary(Echo.methods.unary, echoRequest(i)), echoResponse(i));
   assert.ok(peers.size >= 4, `${peers.size} connections, at three calls per connection`);
+});
+
+test('a held connection is answered at once if its client sends a request without waiting', async (t) => {
+  const server = createServer({ onHttp2: (exchange) => exchange.respond([':status', '204'], true) });
+  server.holdConnections(() => new Promise(() => {}));
+  const { port } = await server.listen({ host: '127.0.0.1', port: 0 });
+  const [channel, session] = [createChannel(`127.0.0.1:${port}`), connectHttp2(`http://127.0.0.1:${port}`)];
+  t.after(() => {
+    channel.close();
+    session.destroy();
+    return server.close({ graceMs: 0 });
+  });
+  channel.ready().catch(() => undefined);
+  const [headers] = (await once(session.request({ ':path': '/livez' }), 'response')) as [Record<string, unknown>];
+  assert.deepEqual([headers[':status'], channel.isReady], [204, false]);
 });

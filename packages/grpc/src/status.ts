@@ -38,6 +38,7 @@ export type ConnectionFailure = TlsFailure | 'tls' | 'handshake-timeout' | 'stop
 export interface GrpcErrorOptions extends CodedErrorOptions {
   readonly connectionFailure?: ConnectionFailure | undefined;
   readonly neverSent?: boolean;
+  readonly wasRefused?: boolean;
   /** An encoded google.rpc.Status, sent as `grpc-status-details-bin`. It is omitted if it exceeds 4 KiB. */
   readonly details?: Uint8Array;
 }
@@ -49,6 +50,8 @@ export class GrpcError extends CodedError<StatusName> {
    * to retry on any server.
    */
   readonly neverSent: boolean;
+  /** True if the call had a connection, which turned it away unprocessed. It implies `neverSent`. */
+  readonly wasRefused: boolean;
   /** The encoded google.rpc.Status that accompanied the status, if any. */
   readonly details: Uint8Array | undefined;
   /** Refines `unavailable` when the connection failed for one of the known reasons. It is never sent on the wire. */
@@ -57,6 +60,7 @@ export class GrpcError extends CodedError<StatusName> {
   constructor(code: StatusName, message: string, options: GrpcErrorOptions = {}) {
     super(code, message, options);
     this.neverSent = options.neverSent ?? false;
+    this.wasRefused = options.wasRefused ?? false;
     this.details = options.details;
     this.connectionFailure = options.connectionFailure;
   }

@@ -39,6 +39,15 @@ export interface ServerCall {
   readonly memory?: MessageMemory;
   /** The timeout that the client set for the whole call, if any. */
   readonly timeoutMs: number | undefined;
+  /** When that timeout ends, on the server's monotonic clock. */
+  readonly deadlineMs?: number | undefined;
+  /** The HTTP/2 connection of the call, if it has one. */
+  readonly connection?: CallConnection | undefined;
+  /**
+   * Resets the stream with REFUSED_STREAM, which promises that the call has had no effect, so that the client may retry
+   * it. The call is then canceled for the handler. Only a call on a connection that has not responded can be refused.
+   */
+  refuse?(): void;
   /**
    * Aborts when the client cancels, the deadline passes or the connection closes, but not because the handler
    * completed. It is created on first access.
@@ -61,6 +70,16 @@ export interface ServerCall {
    * @throws GrpcError `invalid-argument` if a name or value is invalid.
    */
   setTrailers(metadata: MetadataInit): void;
+}
+
+/** A handler's view of the connection that a call arrived on. */
+export interface CallConnection {
+  /** See `ServerCall.peer`. */
+  readonly peer: string;
+  /** When the server answered the client's preface, on its monotonic clock. */
+  readonly openedMs: number;
+  /** Sends GOAWAY. The client starts no further calls on the connection, which closes when those in flight have ended. */
+  drain(): void;
 }
 
 /** A handler's view of a streaming call. */
@@ -307,10 +326,11 @@ export interface Server {
    */
   listen(address: ListenAddress): Promise<Listening>;
   /**
-   * Leaves the preface of new HTTP/2 connections unanswered until `released` resolves. A client that balances over
-   * several servers sends no calls on such a connection. One that is held for 10 s is closed.
+   * Calls `hold` with the address of each new HTTP/2 connection, and leaves its preface unanswered until the returned promise, if any,
+   * resolves. A gRPC client sends no calls on such a connection. A client that sends a request anyway, as browsers and
+   * probes do, is answered at once. A connection that is held for 10 s is closed.
    */
-  holdConnections(released: Promise<void>): void;
+  holdConnections(hold: (peer: string) => Promise<void> | undefined): void;
   /** Stops accepting calls, waits up to `graceMs` (default 1000) for those in flight, and then cancels the rest. */
   close(options?: { readonly graceMs?: number }): Promise<void>;
 }
@@ -379,6 +399,13 @@ export interface CallOptions {
    * @defaultValue false
    */
   readonly waitForReady?: boolean;
+  /**
+   * Whether a call that the server has refused fails with `unavailable` and `wasRefused`, instead of being sent again on
+   * this channel. It suits a caller that has another server to try.
+   *
+   * @defaultValue false
+   */
+  readonly failsIfRefused?: boolean;
   /**
    * Enables zero-copy sends on a stream. Large byte fields are not copied, so the caller must not modify them until
    * they have been written.

@@ -99,3 +99,14 @@ export function startsLikeHttp2(bytes: Uint8Array): 'no' | 'unsure' | 'yes' {
   for (let i = 0; i < n; i++) if (bytes[i] !== PREFACE[i]) return 'no';
   return n === PREFACE.length ? 'yes' : 'unsure';
 }
+
+/** A preface with the frames that usually follow it is under 100 bytes. */
+const MAX_HANDSHAKE_BYTES = 1024;
+
+/** Whether the bytes that a server has received, which start with the preface, do not include a request yet. */
+export function isOnlyHandshake(bytes: Uint8Array): boolean {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  for (let at = PREFACE.length; at + 4 <= bytes.length; at += FRAME_HEADER_BYTES + (view.getUint32(at) >>> 8))
+    if (bytes[at + 3] === FrameType.headers) return false;
+  return bytes.length <= MAX_HANDSHAKE_BYTES;
+}

@@ -12,3 +12,8 @@ test('an error from another realm, as under Jest, is recognized by its code', ()
   const other: unknown = runInNewContext("Object.assign(new Error('too slow'), { code: 'ETIME' })");
   assert.match(fromNode(other, 'stat', 'file').message, /file: too slow$/);
 });
+
+test('a read-only volume is named as such', () => {
+  const error = fromNode(Object.assign(new Error('read-only file system'), { code: 'EROFS' }), 'open', 'file');
+  assert.deepEqual([error.code, error.message], ['permission', 'cannot open file: read-only file system: mount the volume read-write']);
+});

@@ -35,6 +35,7 @@ export function isMissing(thrown: unknown): boolean {
 /** Converts an error from node:fs into an FsError. `verb` and `path` describe the failed operation. */
 export function fromNode(thrown: unknown, verb: string, path: string): FsError {
   const code = codes[codeOf(thrown)] ?? 'os';
+  if (isErrno(thrown, 'EROFS')) return fsError(code, verb, path, 'read-only file system: mount the volume read-write', thrown);
   return fsError(code, verb, path, code === 'os' ? messageOf(thrown) : undefined, thrown);
 }
 

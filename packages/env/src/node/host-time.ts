@@ -21,3 +21,8 @@ export function monotonicMs(): number {
 export function wallMs(): number {
   return HostDate.now();
 }
+
+export function cpuMs(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1000;
+}

@@ -129,7 +129,8 @@ export abstract class Call implements Expirable {
 
   onReset(reset: StreamReset, connectionFailure?: ConnectionFailure): void {
     this.stream = undefined;
-    if (reset.unprocessed && this.isRetryable && !this.#headersReceived && this.#attempts < MAX_ATTEMPTS) this.owner.dispatch(this);
+    const mayRetry = this.isRetryable && !this.#headersReceived && this.#attempts < MAX_ATTEMPTS && this.#options.failsIfRefused !== true;
+    if (reset.unprocessed && mayRetry) this.owner.dispatch(this);
     else this.end(statusOfReset(reset, connectionFailure));
   }
 
@@ -162,10 +163,12 @@ export abstract class Call implements Expirable {
 
 /** Maps a stream reset to a status ("gRPC over HTTP/2", section "Errors"). */
 function statusOfReset({ code, by, unprocessed, message }: StreamReset, connectionFailure: ConnectionFailure | undefined): GrpcError {
-  if (by === 'connection') return new GrpcError('unavailable', message, { neverSent: unprocessed, connectionFailure });
+  if (by === 'connection')
+    return new GrpcError('unavailable', message, { neverSent: unprocessed, wasRefused: unprocessed, connectionFailure });
   const status: StatusName = resetCodes[code] ?? 'internal';
   return new GrpcError(status, `the stream was reset with ${errorName(code)}${message === '' ? '' : `: ${message}`}`, {
     neverSent: unprocessed,
+    wasRefused: unprocessed,
   });
 }
 

@@ -10,7 +10,7 @@
 // and calls fail fast with `unavailable` unless they set `waitForReady`. Those errors have `neverSent` set, which tells
 // the caller that even a write is safe to retry.
 //
-// The channel itself retries only unary calls that the server provably did not process (see call.ts). Failover between
+// The channel itself retries only calls that the server provably did not process (see call.ts). Failover between
 // members and hedging belong to the `client` package.
 import { messageOf } from '@distrokv/base';
 import { type Env, type Socket, type Timer, createNodeEnv, socketPathOf } from '@distrokv/env';

@@ -9,6 +9,8 @@ import { Call, type CallOwner, type StreamOpener } from './call.ts';
 
 /** Matches the default high-water mark of an HTTP/2 stream's send queue. */
 const MAX_PENDING_BYTES = 1 << 20;
+/** A stream that has sent more than this before its first response is not retried. */
+const MAX_REPLAY_BYTES = 64 << 10;
 
 export class StreamCall extends Call implements ClientStream<unknown, unknown> {
   readonly responses: Inbox<unknown>;
@@ -16,6 +18,9 @@ export class StreamCall extends Call implements ClientStream<unknown, unknown> {
   /** Requests sent before the stream was opened. */
   #pending: Uint8Array[] = [];
   #pendingBytes = 0;
+  /** Copies of the requests so far, until the first response. The originals go back to the buffer pool. */
+  #replay: Uint8Array[] | undefined = [];
+  #replayBytes = 0;
   #halfClosed = false;
   readonly #zeroCopy: boolean;
 
@@ -31,7 +36,7 @@ export class StreamCall extends Call implements ClientStream<unknown, unknown> {
   }
 
   protected override get isRetryable(): boolean {
-    return false;
+    return this.#replay !== undefined;
   }
 
   protected override onOpen(connection: StreamOpener): void {
@@ -39,7 +44,7 @@ export class StreamCall extends Call implements ClientStream<unknown, unknown> {
     if (stream === undefined) return;
     this.stream = stream;
     let isWritable = true;
-    for (const bytes of this.#pending) isWritable = stream.sendData(bytes);
+    for (const bytes of this.#replay?.map((copy) => copy.slice()) ?? this.#pending) isWritable = stream.sendData(bytes);
     this.#pending = [];
     if (this.#halfClosed) stream.sendData(EMPTY, true);
     if (isWritable) this.#outbox.drained();
@@ -55,6 +60,9 @@ export class StreamCall extends Call implements ClientStream<unknown, unknown> {
   }
 
   #sendChunk(bytes: Uint8Array): boolean {
+    this.#replayBytes += bytes.length;
+    if (this.#replayBytes <= MAX_REPLAY_BYTES) this.#replay?.push(new Uint8Array(bytes));
+    else if (this.#replay !== undefined) [this.#pending, this.#replay] = [this.stream === undefined ? this.#replay : [], undefined];
     if (this.stream !== undefined) return this.stream.sendData(bytes);
     this.#pending.push(bytes);
     this.#pendingBytes += bytes.length;
@@ -62,6 +70,7 @@ export class StreamCall extends Call implements ClientStream<unknown, unknown> {
   }
 
   override onData(bytes: Uint8Array): void {
+    this.#replay = undefined;
     if (bytes.length > 0) this.responses.push(bytes);
   }
 
@@ -81,6 +90,7 @@ export class StreamCall extends Call implements ClientStream<unknown, unknown> {
 
   protected override onEnd(error: GrpcError | undefined): void {
     this.#pending = [];
+    this.#replay = undefined;
     this.#outbox.close(error ?? new GrpcError('cancelled', 'the call has ended'));
     this.responses.close(error);
   }

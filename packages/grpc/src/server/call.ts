@@ -1,11 +1,11 @@
 // The server-side base class of unary and streaming calls. It implements the `ServerCall` that handlers see, enforces
 // the deadline, records metrics, and sends the response headers and trailers.
-import { messageOf } from '@distrokv/base';
+import { assert, messageOf } from '@distrokv/base';
 import { ErrorCode, type HeaderBlock, type HeaderList, type Stream } from '@distrokv/http2';
 import type { MessageType } from '@distrokv/proto';
 import { Encoded } from '../encoded.ts';
 import { GrpcError, StatusCode } from '../status.ts';
-import type { Metadata, MetadataInit, ServerCall } from '../types.ts';
+import type { CallConnection, Metadata, MetadataInit, ServerCall } from '../types.ts';
 import type { BufferPool } from '../wire/buffer-pool.ts';
 import type { Deadlines, Expirable } from '../wire/deadlines.ts';
 import { frame } from '../wire/framing.ts';
@@ -21,6 +21,7 @@ export interface CallHost {
   readonly peerCommonName: string | undefined;
   readonly isOwnProcess?: boolean;
   readonly isOnConnection?: boolean;
+  readonly connection?: CallConnection;
   readonly isBacklogged?: boolean;
   readonly deadlines: Deadlines;
   readonly maxReceiveBytes: number;
@@ -35,6 +36,7 @@ export interface CallHost {
 /** State that handlers rarely use is created lazily. In particular, most calls never need an AbortController. */
 export abstract class Call implements ServerCall, Expirable {
   bucket: Set<Expirable> | undefined = undefined;
+  readonly deadlineMs: number | undefined;
   protected readonly host: CallHost;
   protected readonly request: CallRequest;
   protected readonly stream: Stream;
@@ -59,7 +61,7 @@ export abstract class Call implements ServerCall, Expirable {
     this.host = host;
     this.request = request;
     this.stream = stream;
-    if (request.timeoutMs !== undefined) host.deadlines.add(this, request.timeoutMs);
+    this.deadlineMs = request.timeoutMs === undefined ? undefined : host.deadlines.add(this, request.timeoutMs);
   }
 
   /** Receives a chunk of the request body. `bytes` is borrowed and valid only until this method returns. */
@@ -93,6 +95,10 @@ export abstract class Call implements ServerCall, Expirable {
 
   get isOnConnection(): boolean {
     return this.host.isOnConnection === true;
+  }
+
+  get connection(): CallConnection | undefined {
+    return this.host.connection;
   }
 
   get isBacklogged(): boolean {
@@ -140,6 +146,14 @@ export abstract class Call implements ServerCall, Expirable {
     if (this.done) return;
     this.fail(error);
     this.cancel(); // The handler may still be running.
+  }
+
+  refuse(): void {
+    if (this.done) return;
+    assert(this.connection !== undefined && !this.headersSent, 'only a call on a connection that has not responded can be refused');
+    this.markDone(StatusCode.unavailable);
+    this.stream.reset(ErrorCode.refusedStream);
+    this.cancel();
   }
 
   /**

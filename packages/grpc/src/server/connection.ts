@@ -11,10 +11,11 @@ import {
   Http2Error,
   type Stream,
   createServerConnection,
+  isOnlyHandshake,
   startsLikeHttp2,
 } from '@distrokv/http2';
 import { GrpcError } from '../status.ts';
-import type { ServerOptions } from '../types.ts';
+import type { CallConnection, ServerOptions } from '../types.ts';
 import type { BufferPool } from '../wire/buffer-pool.ts';
 import type { Deadlines } from '../wire/deadlines.ts';
 import type { SharedFrames } from '../wire/shared-frames.ts';
@@ -42,8 +43,8 @@ export interface ConnectionHost extends TransportHost {
   readonly deadlines: Deadlines;
   readonly sharedFrames: SharedFrames;
   readonly newConnections: Set<NewConnection>;
-  /** Whether new HTTP/2 connections have to wait. See `Server.holdConnections`. */
-  isHolding(): boolean;
+  /** See `Server.holdConnections`. */
+  hold(peer: string): Promise<void> | undefined;
   readonly connections: Set<ServerConnection>;
   /** Connections that have ended at the HTTP/2 level and are waiting for the client to close the socket. */
   readonly lingering: Set<ServerConnection>;
@@ -77,16 +78,17 @@ export class NewConnection implements SocketEvents {
     const received = this.#received.length === 1 ? bytes : concatBytes(this.#received);
     const isHttp2 = startsLikeHttp2(received);
     if (isHttp2 === 'no') this.#handOffToHttp1(received);
-    else if (isHttp2 === 'yes' && this.#host.isHolding()) {
-      this.#isHeld = true;
-      this.#socket.pause();
-    } else if (isHttp2 === 'yes') this.#handOffToHttp2(received);
+    else if (isHttp2 === 'yes' && !(isOnlyHandshake(received) && this.#hold())) this.#handOffToHttp2(received);
   }
 
-  release(): void {
-    if (!this.#isHeld) return;
-    this.#socket.resume();
-    this.#handOffToHttp2(concatBytes(this.#received));
+  /** Returns whether the connection is held. */
+  #hold(): boolean {
+    if (this.#isHeld) return true;
+    const released = this.#host.hold(this.#socket.remote);
+    void released?.then(() => {
+      if (this.#host.newConnections.has(this)) this.#handOffToHttp2(concatBytes(this.#received));
+    });
+    return (this.#isHeld = released !== undefined);
   }
 
   onDrain(): void {
@@ -131,7 +133,7 @@ export class NewConnection implements SocketEvents {
 type StreamContext = Call | Http2Exchange;
 
 /** An HTTP/2 connection. It creates a call for each new stream and routes the stream's events to it. */
-export class ServerConnection implements ConnectionHandler<StreamContext>, CallHost {
+export class ServerConnection implements ConnectionHandler<StreamContext>, CallHost, CallConnection {
   readonly peer: string;
   readonly peerCommonName: string | undefined;
   readonly deadlines: Deadlines;
@@ -139,6 +141,8 @@ export class ServerConnection implements ConnectionHandler<StreamContext>, CallH
   readonly memory: BufferPool;
   readonly partialRequests: PartialRequestBudget;
   readonly isOnConnection = true;
+  readonly connection: CallConnection = this;
+  readonly openedMs: number;
   readonly isOwnProcess: boolean;
   readonly #host: ConnectionHost;
   readonly #address: AddressState;
@@ -161,7 +165,8 @@ export class ServerConnection implements ConnectionHandler<StreamContext>, CallH
     this.memory = host.buffers;
     this.partialRequests = host.partialRequests;
     this.#connection = createServerConnection<StreamContext>(this, host.http2, address);
-    this.#connection.tick(host.env.clock.monotonicMs());
+    this.openedMs = host.env.clock.monotonicMs();
+    this.#connection.tick(this.openedMs);
     this.#transport = new Transport(socket, this.#connection, host, () => this.#onSocketClosed(), address);
     host.connections.add(this);
     socket.open(this.#transport);

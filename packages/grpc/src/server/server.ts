@@ -74,7 +74,7 @@ class GrpcServer implements Server, LocalServer {
   #onConnectionRemoved: () => void = () => {};
   readonly #addresses: AddressLimiter;
   #lastTickMs: number;
-  #isHolding = false;
+  #hold: (peer: string) => Promise<void> | undefined = () => undefined;
 
   constructor(options: ServerOptions) {
     const env = options.env ?? createNodeEnv();
@@ -90,7 +90,7 @@ class GrpcServer implements Server, LocalServer {
       buffers,
       sharedFrames: new SharedFrames(buffers),
       newConnections: new Set(),
-      isHolding: () => this.#isHolding,
+      hold: (peer) => this.#hold(peer),
       connections: new Set(),
       lingering: new Set(),
       requests: new WeakMap(),
@@ -184,12 +184,8 @@ class GrpcServer implements Server, LocalServer {
     }
   }
 
-  holdConnections(released: Promise<void>): void {
-    this.#isHolding = true;
-    void released.then(() => {
-      this.#isHolding = false;
-      for (const connection of [...this.#host.newConnections]) connection.release();
-    });
+  holdConnections(hold: (peer: string) => Promise<void> | undefined): void {
+    this.#hold = hold;
   }
 
   close({ graceMs = DEFAULT_GRACE_MS }: { readonly graceMs?: number } = {}): Promise<void> {

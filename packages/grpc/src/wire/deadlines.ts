@@ -35,7 +35,8 @@ export class Deadlines {
     return this.#clock.monotonicMs();
   }
 
-  add(item: Expirable, timeoutMs: number): void {
+  /** Returns the deadline, in whole milliseconds. */
+  add(item: Expirable, timeoutMs: number): number {
     const key = Math.ceil((this.#clock.monotonicMs() + timeoutMs) / BUCKET_MS);
     let bucket = this.#buckets.get(key);
     if (bucket === undefined) {
@@ -45,6 +46,7 @@ export class Deadlines {
     bucket.add(item);
     item.bucket = bucket;
     if (key < this.#armedKey) this.#arm(key);
+    return key * BUCKET_MS;
   }
 
   remove(item: Expirable): void {
