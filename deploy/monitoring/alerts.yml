@@ -25,6 +25,17 @@ groups:
         for: 1m
         annotations:
           { summary: 'Member {{ $labels.instance }} has no leader and cannot serve writes: it is partitioned, or quorum is lost' }
+      - alert: DistroKVMemberUnfit
+        expr: distrokv_unfit == 1
+        for: 1m
+        annotations: { summary: 'Member {{ $labels.instance }} is unfit ({{ $labels.problem }}): run distrokv status' }
+      - alert: DistroKVCertificateExpires
+        expr: distrokv_certificate_expiring == 1
+        annotations: { summary: 'The certificate in {{ $labels.file }} of {{ $labels.instance }} is about to expire' }
+      - alert: DistroKVClockOffset
+        expr: abs(distrokv_peer_clock_offset_seconds) > 1
+        for: 10m
+        annotations: { summary: 'The clock of {{ $labels.instance }} differs from that of a peer by more than a second' }
       - alert: DistroKVVoterAbsent
         expr: distrokv_membership_absent_voters > 0
         annotations: { summary: 'Member {{ $labels.instance }} has not reached a voter for over 5 minutes: run distrokv status' }

@@ -9,7 +9,7 @@ import { deferred, utf8 } from '@distrokv/base';
 import { createNodeEnv, silentLogger } from '@distrokv/env';
 import { parseEndpointUrls, serverDefaults, startServer } from '@distrokv/server';
 import { createAuthority, createCertificate, type Pem } from '../support/certificates.ts';
-import { freePorts, temporaryDirectory } from '../support/cluster.ts';
+import { TestCluster, freePorts, temporaryDirectory } from '../support/cluster.ts';
 
 test('certificates are checked against the CRL, the allowed names and hostnames, and the source address', async (t) => {
   const directory = temporaryDirectory();
@@ -86,4 +86,22 @@ test('if a certificate has several common names, the last one is the user name',
   const client = await network.connect({ host: '127.0.0.1', port: listener.port, tls: { identity, ca, protocols } });
   t.after(() => client.destroy());
   assert.equal(await name.promise, 'alice');
+});
+
+test('a member warns of a certificate that expires, until it has been replaced', async () => {
+  const directory = temporaryDirectory();
+  const [certFile, keyFile] = [path.join(directory, 'n1.crt'), path.join(directory, 'n1.key')];
+  const install = async (years: [number, number]): Promise<void> => {
+    const { cert, key } = await createCertificate('CN=n1', { years });
+    await Promise.all([writeFile(certFile, cert), writeFile(keyFile, key)]);
+  };
+  await install([2020, 2021]);
+  await using cluster = await TestCluster.start(1, ['--peer-cert-file', certFile, '--peer-key-file', keyFile]);
+  assert.match(cluster.process(0).output, /the certificate in \S+n1.crt expired at 2021/);
+  const metric = async (): Promise<string | undefined> =>
+    /^distrokv_certificate_expiring\S+ (\d)/m.exec(await (await fetch(`http://${cluster.endpoint(0)}/metrics`)).text())?.[1];
+  assert.equal(await metric(), '1');
+  await install([2020, 2120]);
+  await cluster.process(0).waitForOutput('reloaded TLS certificates');
+  assert.equal(await metric(), '0');
 });

@@ -1,12 +1,15 @@
 // Tests graceful shutdown (SIGTERM) under load. A member completes the calls that it has accepted, the remaining calls
 // fail in a way that is safe to retry on another member, and no acknowledged write is lost.
 import assert from 'node:assert/strict';
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import fs from 'node:fs';
 import { type TestContext, test } from 'node:test';
 import { fromUtf8, utf8 } from '@distrokv/base';
 import { createChannel, GrpcError } from '@distrokv/grpc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { Api } from '../support/api.ts';
-import { TestCluster } from '../support/cluster.ts';
+import { TestCluster, distrokv, freePorts, temporaryDirectory } from '../support/cluster.ts';
 import { findLeader } from '../support/verify.ts';
 
 const WRITERS = 200;
@@ -76,3 +79,25 @@ for (const role of ['leader', 'follower']) {
     await assertKeysExist(cluster.endpoint(cluster.members.find((each) => each !== member) as number), acked);
   });
 }
+
+test('a member exits although nothing reads its log', { skip: process.platform === 'win32' && 'needs a FIFO' }, async (t) => {
+  const directory = temporaryDirectory();
+  execFileSync('mkfifo', [`${directory}/log`]);
+  const log = fs.openSync(`${directory}/log`, fs.constants.O_RDWR | fs.constants.O_NONBLOCK);
+  const [client, peer] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`) as [string, string];
+  const flags = ['--data-dir', `${directory}/data`, '--listen-client-urls', client, '--listen-peer-urls', peer];
+  const server = spawn(process.execPath, [distrokv, 'server', ...flags], { stdio: ['ignore', 'pipe', log] });
+  t.after(() => {
+    server.kill('SIGKILL');
+    fs.closeSync(log);
+    fs.rmSync(directory, { recursive: true, force: true });
+  });
+  await once(server.stdout ?? assert.fail(), 'data');
+  const filler = fs.openSync(`${directory}/log`, fs.constants.O_WRONLY | fs.constants.O_NONBLOCK);
+  assert.throws(() => {
+    for (;;) fs.writeSync(filler, '\n');
+  }, /EAGAIN/);
+  fs.closeSync(filler);
+  server.kill('SIGTERM');
+  assert.deepEqual(await once(server, 'exit'), [0, null]);
+});

@@ -123,7 +123,8 @@ export class Candidate {
 export function handlePreVote(member: MemberState, hasLeader: boolean, request: PreVote): void {
   const granted = request.term >= member.term && !hasLeader && member.log.isUpToDate(request.lastLogTerm, request.lastLogIndex);
   const { id: from, term, outbox } = member;
-  outbox.send({ kind: 'pre-vote-response', from, to: request.from, term, granted, askedInTerm: request.term });
+  const response = { kind: 'pre-vote-response', from, to: request.from, term, granted, askedInTerm: request.term } as const;
+  outbox.send(request.term === 0 && hasLeader && member.fitness.hasWorkingLeader ? { ...response, hasLeader } : response);
 }
 
 /**

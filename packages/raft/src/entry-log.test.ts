@@ -36,7 +36,7 @@ class Model {
         this.term++;
         return this.#append(random.between(this.log.commit + 1, this.entries.length + 1), random);
       case 2:
-        if (this.log.hasUnwritten) this.writes.push(this.log.beginWrite(0));
+        if (this.log.hasUnwritten) this.writes.push(this.log.beginWrite());
         return;
       case 3:
         return this.#persist(random);

@@ -141,13 +141,13 @@ export class EntryLog {
     return this.#tail.writing;
   }
 
-  /** The tick at which the oldest in-flight write was issued. */
-  get writingSinceTick(): number | undefined {
-    return this.#tail.writingSinceTick;
+  /** The id of the last write that is durable, or 0. */
+  get durableWriteId(): number {
+    return this.#tail.durableWriteId;
   }
 
-  beginWrite(tick: number): { readonly id: number; readonly entries: readonly Entry[] } {
-    return this.#tail.beginWrite(tick);
+  beginWrite(): { readonly id: number; readonly entries: readonly Entry[] } {
+    return this.#tail.beginWrite();
   }
 
   /** Records that write `id` and all earlier writes are durable. They must already be visible in the storage. */

@@ -127,7 +127,7 @@ export class Follower {
       term: member.term,
       readRound: heartbeat.readRound,
       quietMs: member.limits.lease?.quietMs ?? 0,
-      ...(member.fitness && { fitness: member.fitness }),
+      ...(member.fitness.report && { fitness: member.fitness.report }),
     });
     return undefined;
   }

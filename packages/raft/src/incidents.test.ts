@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { memberId, seededRandom } from '@distrokv/base';
-import type { Entry, Fitness } from './messages.ts';
+import type { Entry } from './messages.ts';
 import { Cluster, ELECTION_TICKS } from './test-support/cluster.ts';
 import { Solo, append, entry, heartbeat, only } from './test-support/solo.ts';
-import type { Handover, Ready } from './types.ts';
+import type { Handover, Ready, SelfReport } from './types.ts';
 
 const applied = ({ committed }: Ready): number[] => committed.map(({ index }) => index);
 const tenBytes = (index: number): Entry => ({ ...entry(index, 1), data: new Uint8Array(10) });
@@ -81,10 +81,10 @@ test('a pre-candidate that goes first but cannot win grants pre-votes again afte
 });
 
 /** Returns the handovers that member 1 wants in 45 election timeouts. A member without fitness runs an older version. */
-function handovers(...members: readonly (Partial<Fitness> | undefined)[]): Handover[] {
+function handovers(...members: readonly (Partial<SelfReport> | undefined)[]): Handover[] {
   const cluster = ledByFirst(members.length);
   for (const [i, fitness] of members.entries())
-    if (fitness) cluster.node(i + 1).running.fitness = { priority: 1, syncMs: 2, canLead: true, ...fitness };
+    if (fitness) cluster.node(i + 1).running.selfReport = { priority: 1, syncMs: 2, stallMs: 0, canLead: true, ...fitness };
   return Array.from({ length: 45 * ELECTION_TICKS }).flatMap(() => {
     cluster.tickAll();
     return cluster.node(1).running.takeHandover() ?? [];

@@ -5,6 +5,7 @@ export type { RaftErrorCode } from './errors.ts';
 export { MemoryLog } from './memory-log.ts';
 export * from './configuration.ts';
 export { decodeConfiguration, encodeConfiguration } from './configuration-codec.ts';
+export { FIT } from './fitness.ts';
 export type * from './messages.ts';
 export { DEFAULT_PRIORITY } from './placement.ts';
 export { isQuorum } from './quorum.ts';

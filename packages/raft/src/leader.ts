@@ -23,12 +23,13 @@ import type { Configuration } from './configuration.ts';
 import { dataBytes } from './entry-size.ts';
 import { LeaderLease } from './leader-lease.ts';
 import type { MemberState } from './member-state.ts';
-import type { AppendEntriesResponse, Entry, EntryKind, HeartbeatResponse, Message } from './messages.ts';
+import type { AppendEntriesResponse, Entry, EntryKind, HeartbeatResponse, Message, Survey } from './messages.ts';
 import { Placement } from './placement.ts';
 import { Progress } from './progress.ts';
 import { isQuorum, quorumValue } from './quorum.ts';
 import { ReadIndexQueue } from './read-index-queue.ts';
 import type { PendingRead } from './read-index-queue.ts';
+import { takeSurvey } from './survey.ts';
 import type { ConfigurationResult, Handover, ProposeResult, ReadIndexResult, Rejection } from './types.ts';
 
 /**
@@ -57,7 +58,6 @@ export class Leader {
   /** The number of ticks since the election. */
   #ticks = 0;
   #ticksSinceHeartbeat = 0;
-  #commitAtLastTick = Infinity;
   #transfer: { readonly to: MemberId; readonly endsAtTick: number } | undefined;
   /**
    * Proposals that followers forwarded during a leadership transfer. A follower treats them as in flight until it sees
@@ -134,12 +134,9 @@ export class Leader {
     return voter === this.leader ? this.#ticks : (this.#followers.get(voter)?.lastContactTick ?? 0);
   }
 
-  /**
-   * Whether this member should remain leader: it can reach a quorum, its disk is not stalled, and it has not been
-   * removed.
-   */
+  /** Whether this member may remain leader: it can reach a quorum, and it has not been removed. */
   get canLead(): boolean {
-    return this.hasQuorum && !this.#member.isDiskStalled && !this.isRemoved;
+    return this.hasQuorum && !this.isRemoved;
   }
 
   /**
@@ -295,21 +292,11 @@ export class Leader {
     if (isJoint(configuration) && this.#canReconfigure) this.#appendConfiguration(leaveJoint(configuration));
   }
 
-  /**
-   * Promotes the joining members that have caught up: they have responded recently and have every entry that was
-   * committed at the previous tick. They must also have this term's first entry. Otherwise, if nothing was committed at
-   * that tick, an empty log would qualify, and a member that has yet to start would enlarge the quorum.
-   */
+  /** Promotes the joining members that have caught up. */
   #maybePromoteJoining(): void {
-    const { log, configuration } = this.#member;
-    const catchUpIndex = Math.max(this.#commitAtLastTick, this.firstIndex);
-    this.#commitAtLastTick = log.commit;
+    const { configuration } = this.#member;
     if (configuration.joining.length === 0 || isJoint(configuration) || !this.#canReconfigure) return;
-    const isReady = (follower: Progress | undefined): boolean =>
-      follower !== undefined &&
-      follower.match >= catchUpIndex &&
-      this.#ticks - follower.lastContactTick <= 2 * this.#member.limits.heartbeatTicks;
-    const ready = configuration.joining.filter((id) => isReady(this.#followers.get(id)));
+    const ready = configuration.joining.filter((id) => this.placement.mayVote(id, this.firstIndex));
     if (ready.length > 0) this.#appendConfiguration(admit(configuration, ready));
   }
 
@@ -453,14 +440,16 @@ export class Leader {
       this.#reads.nextRound();
       this.#lease.startRound(this.#reads.round);
     }
-    this.#broadcastHeartbeat();
+    const survey = takeSurvey(this.#member, this.#followers, this.#ticks);
+    if (survey !== undefined) this.#member.fitness.surveyed(survey);
+    this.#broadcastHeartbeat(survey);
   }
 
-  #broadcastHeartbeat(): void {
+  #broadcastHeartbeat(survey?: Survey): void {
     const { id: from, term, log, outbox } = this.#member;
     for (const [to, { match }] of this.#followers) {
       const leaderCommit = match < log.commit ? match : log.commit;
-      outbox.send({ kind: 'heartbeat', from, to, term, leaderCommit, readRound: this.#reads.round });
+      outbox.send({ kind: 'heartbeat', from, to, term, leaderCommit, readRound: this.#reads.round, ...(survey && { survey }) });
     }
   }
 

@@ -6,7 +6,8 @@ import type { Configuration } from './configuration.ts';
 import { ConfigurationHistory } from './configuration-history.ts';
 import { RaftError } from './errors.ts';
 import { EntryLog } from './entry-log.ts';
-import type { Entry, Fitness } from './messages.ts';
+import { FitnessJudge } from './fitness.ts';
+import type { Entry } from './messages.ts';
 import { limitsOf } from './options.ts';
 import type { Limits } from './options.ts';
 import { Outbox } from './outbox.ts';
@@ -45,9 +46,10 @@ export class MemberState {
   #hardStateWriteId = 0;
   /** See `Raft.persistCommit`. The next `takeHardState` resets it. */
   isCommitWanted = false;
+  /** See `Ready.probesDisk`. */
+  isDiskProbeWanted = false;
   /** Starts at a random multiple of 2^20, so that contexts are very unlikely to repeat across restarts. */
   #readContext: number;
-  #ticks = 0;
   #electionElapsed = 0;
   #ticksSinceLeader = Infinity;
   /** The member does not vote or campaign before this time, which is measured on the clock of `limits.lease`. */
@@ -55,7 +57,7 @@ export class MemberState {
   #randomizedTimeoutTicks = 0;
   /** Lengthens the election timeout, so that another member campaigns first. */
   hasLowPriority = false;
-  fitness: Fitness | undefined;
+  readonly fitness: FitnessJudge = new FitnessJudge(this);
   #isLeaderDown = false;
 
   constructor(options: RaftOptions) {
@@ -205,7 +207,7 @@ export class MemberState {
 
   /** Starts a write of the unwritten entries. `hardState` is the result of the preceding `takeHardState` call. */
   beginWrite(hardState: HardState | undefined): { readonly id: number; readonly entries: readonly Entry[] } {
-    const write = this.log.beginWrite(this.#ticks);
+    const write = this.log.beginWrite();
     if (hardState !== undefined) this.#hardStateWriteId = write.id;
     return write;
   }
@@ -213,21 +215,6 @@ export class MemberState {
   /** Returns whether the current term and vote are durable, given that write `id` is. */
   isVoteDurable(id: number): boolean {
     return !this.hardStateChanged && id >= this.#hardStateWriteId;
-  }
-
-  /**
-   * Whether a write has been in flight for an election timeout. Such a member must not lead: its heartbeats would
-   * suppress elections while its clients wait (hashicorp/raft #503, #614). A sole voter is exempt, because no other
-   * member could take over.
-   */
-  get isDiskStalled(): boolean {
-    const { writingSinceTick } = this.log;
-    return this.#votingPeers.length > 0 && writingSinceTick !== undefined && this.#ticks - writingSinceTick >= this.limits.electionTicks;
-  }
-
-  /** Advances the logical clock by one tick. */
-  tick(): void {
-    this.#ticks++;
   }
 
   /**

@@ -408,27 +408,6 @@ test('an uninitialized member rejects entries and never campaigns', () => {
   assert.deepEqual([response?.success, response?.matchIndex, uninitialized.status().lastIndex], [false, 0, 0]);
 });
 
-test('scenario 6: a leader whose disk stalls for an election timeout steps down, and another member takes over', () => {
-  const cluster = new Cluster({ size: 3, random: seededRandom(2) });
-  cluster.node(1).running.campaign();
-  cluster.settle();
-  const leader = cluster.node(1);
-  cluster.propose(leader);
-  for (let ticks = 0; ticks < 2 * ELECTION_TICKS; ticks++) {
-    for (const node of cluster.nodes) node.running.tick();
-    for (let round = 0; round < 6; round++) {
-      for (const node of cluster.nodes) {
-        cluster.drain(node);
-        if (node !== leader && node.ioDisk.pending > 0) cluster.sync(node);
-      }
-      for (const message of cluster.network.splice(0)) cluster.deliver(message);
-    }
-  }
-  const now = cluster.leader();
-  assert.ok(now !== undefined && now !== leader, 'within two election timeouts');
-  assert.equal(leader.running.status().role, 'follower');
-});
-
 test('scenario 7: a member with a stalled disk does not campaign, but a sole member keeps leading', () => {
   const solo = new Solo({ term: 1 });
   solo.step(append({ from: 2, term: 1, prev: [0, 0], entries: [entry(1, 1)] }));

@@ -45,6 +45,8 @@ export interface PreVoteResponse extends Envelope {
   readonly granted: boolean;
   /** The term of the `PreVote` request. The response applies to an election in the following term. */
   readonly askedInTerm: Term;
+  /** In response to a pre-vote for term 0: whether the sender is in contact with a leader. See fitness.ts. */
+  readonly hasLeader?: boolean;
 }
 
 /** The arguments of the RequestVote RPC (Raft §5.2, §5.4.1). */
@@ -102,6 +104,8 @@ export interface Heartbeat extends Envelope {
   readonly leaderCommit: LogIndex;
   /** The latest read round in this leader's term, or 0 if there has been none. */
   readonly readRound: number;
+  /** Only periodic heartbeats have one, and only if the leader's version and driver take part. */
+  readonly survey?: Survey;
 }
 
 export interface HeartbeatResponse extends Envelope {
@@ -117,7 +121,42 @@ export interface HeartbeatResponse extends Envelope {
   readonly fitness?: Fitness;
 }
 
-/** A member's own account of how well it would lead. It affects leadership transfers, and never a vote. */
+/**
+ * Why a member is unfit.
+ *
+ * - `isolated`: it cannot reach a quorum, or cannot reach the leader that the others have.
+ * - `lagging`: it has not applied entries that were committed an election timeout ago.
+ * - `starved`: its process is often kept from running.
+ * - `stalled-disk`: a write to its log takes an election timeout or longer.
+ * - `stalled-quorum`: the member itself works, but too few others can make a write durable.
+ */
+export type Problem = 'isolated' | 'lagging' | 'starved' | 'stalled-disk' | 'stalled-quorum';
+
+/** What a member measures about itself. Lower is better. */
+export interface Vitals {
+  /** The duration of the log's write in flight or of its last one, whichever is longer. */
+  readonly diskTicks: number;
+  /** See `SelfReport`. */
+  readonly stallMs: number;
+  /** For how long the member has known of a committed entry without applying it. */
+  readonly lagTicks: number;
+}
+
+/** The leader's summary of the members' reports. */
+export interface Survey {
+  /** The leader's commit index, which may be beyond the recipient's log. */
+  readonly commit: LogIndex;
+  /** For each vital, the lowest value that a quorum stays within. Undefined unless a quorum reports vitals. */
+  readonly majority: Vitals | undefined;
+  /** The lowest `syncMs` of any voter, or 0 if none is known. */
+  readonly fastestSyncMs: number;
+  /** The members that the leader does not hear. */
+  readonly silent: readonly MemberId[];
+  /** The members that are silent or report a problem. */
+  readonly unfit: readonly MemberId[];
+}
+
+/** A member's own account of its fitness. It affects leadership transfers and promotions, and never a vote. */
 export interface Fitness {
   /** Healthy members with a higher number are preferred. */
   readonly priority: number;
@@ -125,6 +164,10 @@ export interface Fitness {
   readonly syncMs: number;
   /** False while the member should not be given leadership, for example because it is stopping. */
   readonly canLead: boolean;
+  /** Undefined if the sender's version measures none. */
+  readonly vitals: Vitals | undefined;
+  readonly problem: Problem | undefined;
+  readonly hasSlowDisk: boolean;
 }
 
 /** Tells the target of a leadership transfer to start an election immediately (dissertation §3.10). */

@@ -1,15 +1,16 @@
-// Leader placement: the leader's judgment of which member should lead instead of it.
+// Leader placement: which member should lead instead of this leader, and which joining member may vote.
 //
-// Elections ignore priorities, because a rule that withholds votes can leave a cluster without a leader. Instead, each
-// member describes itself in its heartbeat responses, and whoever won the election transfers leadership in two cases:
+// Elections ignore fitness and priorities, because a rule that withholds votes can leave a cluster without a leader.
+// Instead, each member sends its verdict on itself (fitness.ts) in its heartbeat responses, and whoever won the election
+// transfers leadership to a healthy voter in three cases:
 //
-// - Its disk has stayed much slower than that of a healthy voter.
+// - The leader has a problem, so that its heartbeats only suppress an election (hashicorp/raft #503, #614).
+// - Its disk has stayed much slower than another voter's.
 // - A voter with a higher priority has been healthy for a long time, which a flapping member never is.
 //
-// A transfer suspends writes, for an election timeout if it fails. The target must therefore be nearly up to date, and
-// attempts are far apart.
+// Without a healthy voter, the leader stays. A transfer suspends writes, for an election timeout if it fails. The target
+// must therefore be nearly up to date, and attempts are far apart.
 import type { LogIndex, MemberId } from '@distrokv/base';
-import { votesIn } from './configuration.ts';
 import type { MemberState } from './member-state.ts';
 import type { Fitness } from './messages.ts';
 import type { Progress } from './progress.ts';
@@ -17,33 +18,28 @@ import type { Handover, SlowDisk } from './types.ts';
 
 /** The priority of a member that reports none. */
 export const DEFAULT_PRIORITY = 1;
-/** A disk is slow if its syncs take longer than both `SLOW_MIN_MS` and this multiple of the fastest voter's. */
-const SLOW_FACTOR = 4;
-const SLOW_MIN_MS = 50;
-/** How many election timeouts a disk must stay slow before it counts. */
-const SLOW_TIMEOUTS = 3;
-/** How many election timeouts a preferred member must stay healthy, and how many pass between two attempts. */
-const STABLE_TIMEOUTS = 30;
 
-/** For how many consecutive ticks a member has been in each condition. */
-interface Streaks {
-  readonly healthy: number;
-  readonly slow: number;
-}
-
-const NO_STREAKS: Streaks = { healthy: 0, slow: 0 };
+/** For each reason, in election timeouts: how long the target must have been healthy, and the pause after an attempt. */
+const TIMEOUTS: Readonly<Record<Handover['reason'], { readonly healthy: number; readonly pause: number }>> = {
+  unfit: { healthy: 0, pause: 3 },
+  'slow-disk': { healthy: 3, pause: 30 },
+  priority: { healthy: 30, pause: 30 },
+};
+/** A joining member may vote once its disk is at most this many election timeouts behind the commit index. */
+const JOIN_LAG_TIMEOUTS = 3;
 
 /** An instance belongs to one leader and term. */
 export class Placement {
   readonly #member: MemberState;
   readonly #followers: ReadonlyMap<MemberId, Progress>;
-  #streaks = new Map<MemberId, Streaks>();
+  /** For how many consecutive ticks each follower has been healthy. */
+  #healthyTicks = new Map<MemberId, number>();
   /** A healthy follower is at most this far behind, with its responses and with its log. */
   readonly #maxLagTicks: number;
-  /** The commit index at each of the last `#maxLagTicks` ticks, oldest first. */
+  /** The commit index at each of the latest ticks, oldest first. */
   readonly #commits: LogIndex[] = [];
   #ticks = 0;
-  #nextAttemptTick = 0;
+  #lastAttemptTick = -Infinity;
 
   constructor(member: MemberState, followers: ReadonlyMap<MemberId, Progress>) {
     this.#member = member;
@@ -53,24 +49,22 @@ export class Placement {
 
   /** `ticks` is the leader's count, to which `Progress.lastContactTick` refers. */
   tick(ticks: number): void {
-    const { id: leader, peers, log } = this.#member;
+    const { peers, log, limits } = this.#member;
     this.#ticks = ticks;
-    if (this.#commits.push(log.commit) > this.#maxLagTicks) this.#commits.shift();
-    const streaks = new Map<MemberId, Streaks>();
-    for (const id of [leader, ...peers]) {
-      const { healthy, slow } = this.#streaksOf(id);
-      streaks.set(id, { healthy: this.#isHealthy(id) ? healthy + 1 : 0, slow: this.#isSlow(id) ? slow + 1 : 0 });
-    }
-    this.#streaks = streaks;
+    if (this.#commits.push(log.commit) > JOIN_LAG_TIMEOUTS * limits.electionTicks) this.#commits.shift();
+    this.#healthyTicks = new Map(peers.map((id) => [id, this.#isHealthy(id) ? (this.#healthyTicks.get(id) ?? 0) + 1 : 0]));
   }
 
   /** A member that restarts quickly may never look unhealthy at a tick. */
   peerDown(id: MemberId): void {
-    this.#streaks.delete(id);
+    this.#healthyTicks.delete(id);
   }
 
   get slowDisks(): SlowDisk[] {
-    return [...this.#streaks.keys()].filter((id) => this.#staysSlow(id)).map((id) => ({ id, syncMs: this.#syncMsOf(id) }));
+    return [this.#member.id, ...this.#member.peers].flatMap((id) => {
+      const fitness = this.#fitnessOf(id);
+      return fitness?.hasSlowDisk === true ? [{ id, syncMs: fitness.syncMs }] : [];
+    });
   }
 
   /** Returns the best of the followers in `candidates`: by health, then by priority, and then by match index. */
@@ -84,55 +78,49 @@ export class Placement {
 
   /** Returns the transfer that is due, if any, and counts it as attempted. */
   takeHandover(): Handover | undefined {
-    if (this.#ticks < this.#nextAttemptTick) return undefined;
-    const { id: leader, votingPeers, limits } = this.#member;
-    const isStable = (id: MemberId, timeouts: number): boolean =>
-      this.#fitnessOf(id) !== undefined && this.#streaksOf(id).healthy >= timeouts * limits.electionTicks;
-    const isPreferred = (id: MemberId): boolean => this.#priorityOf(id) > this.#priorityOf(leader) && isStable(id, STABLE_TIMEOUTS);
-    const isSlow = this.#staysSlow(leader);
-    const to = this.best(votingPeers.filter((id) => (isSlow ? isStable(id, SLOW_TIMEOUTS) : isPreferred(id))));
+    const { id: leader, votingPeers, limits, fitness } = this.#member;
+    const isUnfit = fitness.shouldHandOver;
+    const reason = isUnfit ? 'unfit' : fitness.verdict.hasSlowDisk ? 'slow-disk' : 'priority';
+    const { healthy, pause } = TIMEOUTS[reason];
+    if (this.#ticks - this.#lastAttemptTick < pause * limits.electionTicks) return undefined;
+    const isBetter = (id: MemberId): boolean =>
+      (this.#healthyTicks.get(id) ?? 0) > healthy * limits.electionTicks &&
+      (isUnfit || this.#fitnessOf(id) !== undefined) &&
+      (reason !== 'priority' || this.#priorityOf(id) > this.#priorityOf(leader));
+    const to = this.best(votingPeers.filter(isBetter));
     if (to === undefined) return undefined;
-    this.#nextAttemptTick = this.#ticks + STABLE_TIMEOUTS * limits.electionTicks;
-    return { to, reason: isSlow ? 'slow-disk' : 'priority' };
+    this.#lastAttemptTick = this.#ticks;
+    return { to, reason };
+  }
+
+  /**
+   * Whether a joining member can contribute to a quorum. It may be slow or distant, but it must respond, be fit, and keep
+   * up. It must also have the entry at `firstIndex`, or an empty log would qualify while nothing is committed.
+   */
+  mayVote(id: MemberId, firstIndex: LogIndex): boolean {
+    const progress = this.#followers.get(id);
+    if (progress === undefined || !this.#isResponsive(progress) || progress.fitness?.problem !== undefined) return false;
+    return progress.match >= Math.max(firstIndex, this.#commits[0] ?? 0);
   }
 
   #isHealthy(id: MemberId): boolean {
     const progress = this.#followers.get(id);
-    if (progress === undefined || !this.#isResponsive(progress) || progress.match < (this.#commits[0] ?? 0)) return false;
-    return progress.fitness?.canLead !== false && !this.#isSlow(id);
+    const recentCommit = this.#commits.at(-this.#maxLagTicks) ?? this.#commits[0] ?? 0;
+    return progress !== undefined && this.#isResponsive(progress) && progress.match >= recentCommit && progress.fitness?.canLead !== false;
   }
 
   #isResponsive({ lastContactTick }: Progress): boolean {
     return this.#ticks - lastContactTick <= this.#maxLagTicks;
   }
 
-  #isSlow(id: MemberId): boolean {
-    const { id: leader, peers, configuration } = this.#member;
-    const syncMs = this.#syncMsOf(id);
-    const isMuchFaster = (other: MemberId): boolean => this.#syncMsOf(other) > 0 && SLOW_FACTOR * this.#syncMsOf(other) < syncMs;
-    return syncMs > SLOW_MIN_MS && [leader, ...peers].some((other) => votesIn(configuration, other) && isMuchFaster(other));
-  }
-
-  #staysSlow(id: MemberId): boolean {
-    return this.#streaksOf(id).slow >= SLOW_TIMEOUTS * this.#member.limits.electionTicks;
-  }
-
   /** Returns undefined for a member that is silent, or whose version reports nothing. */
   #fitnessOf(id: MemberId): Fitness | undefined {
-    if (id === this.#member.id) return this.#member.fitness;
+    if (id === this.#member.id) return this.#member.fitness.report;
     const progress = this.#followers.get(id);
     return progress !== undefined && this.#isResponsive(progress) ? progress.fitness : undefined;
   }
 
   #priorityOf(id: MemberId): number {
     return this.#fitnessOf(id)?.priority ?? DEFAULT_PRIORITY;
-  }
-
-  #syncMsOf(id: MemberId): number {
-    return this.#fitnessOf(id)?.syncMs ?? 0;
-  }
-
-  #streaksOf(id: MemberId): Streaks {
-    return this.#streaks.get(id) ?? NO_STREAKS;
   }
 }

@@ -29,7 +29,7 @@ import { Follower, rejectStaleLeader } from './follower.ts';
 import { validateMessage } from './message-validation.ts';
 import { Leader } from './leader.ts';
 import { MemberState } from './member-state.ts';
-import type { Fitness, Message, PreVote } from './messages.ts';
+import type { Message, PreVote } from './messages.ts';
 import type {
   ConfigurationResult,
   Handover,
@@ -39,9 +39,11 @@ import type {
   ReadIndexResult,
   Ready,
   Rejection,
+  SelfReport,
   SlowDisk,
   SoftState,
   TransferResult,
+  Verdict,
 } from './types.ts';
 
 const NO_MATCH_INDEXES: ReadonlyMap<MemberId, LogIndex> = new Map();
@@ -67,7 +69,7 @@ export class Raft {
    * Advances the logical clock by one tick. Election timeouts, heartbeats and check-quorum are all driven from here.
    */
   tick(): void {
-    this.#member.tick();
+    this.#member.fitness.tick(this.#role.role === 'leader');
     if (this.#role.role !== 'leader') {
       if (this.#member.tickElection()) this.campaign();
       else if (this.#role.role === 'candidate') this.#role.tick();
@@ -117,7 +119,8 @@ export class Raft {
   }
 
   get #canCampaign(): boolean {
-    return this.#member.isPromotable && !this.#member.isDiskStalled;
+    const { isPromotable, votingPeers, fitness } = this.#member;
+    return isPromotable && !(fitness.isWriteOverdue && votingPeers.length > 0);
   }
 
   #maybeBecomeCandidate(preCandidate: PreCandidate): void {
@@ -161,9 +164,19 @@ export class Raft {
     this.#member.resetElectionTimer();
   }
 
-  /** Sets what this member tells the leader about itself. See placement.ts. */
-  set fitness(fitness: Fitness) {
-    this.#member.fitness = fitness;
+  /** Sets what the next tick judges this member by. Until it is set, the member counts as fit and reports nothing. */
+  set selfReport(report: SelfReport) {
+    this.#member.fitness.selfReport = report;
+  }
+
+  /** This member's fitness as of the last tick. See fitness.ts. */
+  get verdict(): Verdict {
+    return this.#member.fitness.verdict;
+  }
+
+  /** The members that the leader last found silent or unfit. */
+  get unfitMembers(): readonly MemberId[] {
+    return this.#member.fitness.unfitMembers;
   }
 
   /** Returns the transfer that this leader should start now, if any. Call it after each tick. */
@@ -188,6 +201,7 @@ export class Raft {
   }
 
   #stepWellFormed(message: Message): Rejection | undefined {
+    this.#member.fitness.received(message);
     if (message.kind === 'pre-vote') return this.#stepPreVote(message);
     if (message.term < this.#member.term && message.kind !== 'pre-vote-response') return this.#stepStale(message);
     // Leader stickiness: while there is an active leader, ignore a vote request without adopting its term (dissertation
@@ -338,11 +352,12 @@ export class Raft {
 
   /** Returns whether `ready` would return any work. */
   hasReady(): boolean {
-    const { log, outbox, hardStateChanged, isCommitWanted, hasNewConfiguration } = this.#member;
+    const { log, outbox, hardStateChanged, isCommitWanted, isDiskProbeWanted, hasNewConfiguration } = this.#member;
     return (
       !outbox.empty ||
       hardStateChanged ||
       isCommitWanted ||
+      isDiskProbeWanted ||
       log.hasUnwritten ||
       log.hasCommitted ||
       hasNewConfiguration ||
@@ -354,19 +369,21 @@ export class Raft {
   /** Returns the accumulated work. See `Ready` for how the driver must process it. */
   ready(): Ready {
     if (this.#role.role === 'leader') this.#role.flush();
-    const { log, outbox } = this.#member;
+    const { log, outbox, isDiskProbeWanted: probesDisk } = this.#member;
+    this.#member.isDiskProbeWanted = false;
     const softState = this.#softStateChanged ? this.#currentSoftState() : undefined;
     if (softState !== undefined) this.#softState = softState;
     const hardState = this.#member.takeHardState(log.hasUnwritten);
     // Messages that require durability must also wait for earlier writes. If there is nothing new to write, an empty
     // write orders them after those.
-    const mustWrite = hardState !== undefined || log.hasUnwritten || (outbox.hasAfterPersist && log.writing);
+    const mustWrite = hardState !== undefined || log.hasUnwritten || probesDisk || (outbox.hasAfterPersist && log.writing);
     const write = mustWrite ? this.#member.beginWrite(hardState) : { id: 0, entries: [] };
     const { messages, afterPersist, readStates, snapshots } = outbox.take();
     return {
       writeId: write.id,
       hardState,
       entries: write.entries,
+      probesDisk,
       messages: mustWrite ? messages : [...messages, ...afterPersist],
       messagesAfterPersist: mustWrite ? afterPersist : [],
       committed: log.takeCommitted(),

@@ -1,7 +1,7 @@
 // The types of the interface between the Raft core and its driver: options, storage, the Ready batch and results.
 import type { LogIndex, MemberId, Random, Term } from '@distrokv/base';
 import type { Configuration } from './configuration.ts';
-import type { Entry, Message } from './messages.ts';
+import type { Entry, Fitness, Message, Problem } from './messages.ts';
 
 /**
  * The state that must be durable before a member responds to requests (Raft figure 2, persistent state), plus the
@@ -107,10 +107,28 @@ export interface ApplyAhead {
   readonly allows: (entry: Entry) => boolean;
 }
 
+/** What only the driver knows about a member's fitness. See fitness.ts. */
+export interface SelfReport extends Pick<Fitness, 'priority' | 'syncMs' | 'canLead'> {
+  /** How long an event has recently had to wait, on average, because the process was kept from running. */
+  readonly stallMs: number;
+}
+
+/** A member's judgment of itself. It is the same object for as long as nothing changes. */
+export interface Verdict {
+  /** Undefined if the member is fit. */
+  readonly problem: Problem | undefined;
+  /** Whether clients are likely to be better off with another member. It implies a problem. */
+  readonly stepsAside: boolean;
+  /** Whether the problem seems to be over, but has returned too often for the member to rely on that yet. */
+  readonly isRecovering: boolean;
+  /** Whether its syncs stay much slower than another voter's. Such a member serves well, but should not lead. */
+  readonly hasSlowDisk: boolean;
+}
+
 /** A leadership transfer that the leader should start. See placement.ts. */
 export interface Handover {
   readonly to: MemberId;
-  readonly reason: 'slow-disk' | 'priority';
+  readonly reason: 'unfit' | 'slow-disk' | 'priority';
 }
 
 /** A member whose disk has stayed much slower than a voter's. */
@@ -161,6 +179,8 @@ export interface Ready {
   /** Set if the term or vote has changed, or if a newer commit index is written along with `entries` or on request. */
   readonly hardState: HardState | undefined;
   readonly entries: readonly Entry[];
+  /** Asks for a sync even if the write is empty, to find out whether an idle disk still works. */
+  readonly probesDisk: boolean;
   readonly messages: readonly Message[];
   readonly messagesAfterPersist: readonly Message[];
   /** Committed entries, each exactly once and in log order. Without `applyAhead`, they are locally durable. */

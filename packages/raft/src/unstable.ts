@@ -14,7 +14,6 @@ import type { Entry } from './messages.ts';
 
 interface Write {
   readonly id: number;
-  readonly startedAtTick: number;
   /** When this write completes, the current log is durable up to this index. */
   lastIndex: LogIndex;
 }
@@ -54,9 +53,9 @@ export class UnstableTail {
     return this.#writes.length > 0;
   }
 
-  /** The tick at which the oldest in-flight write was issued. */
-  get writingSinceTick(): number | undefined {
-    return this.#writes[0]?.startedAtTick;
+  /** The id of the last write that is durable, or 0. */
+  get durableWriteId(): number {
+    return this.#lastWriteId - this.#writes.length;
   }
 
   /** Whether the storage holds, or may yet receive, entries that have been replaced. */
@@ -90,10 +89,10 @@ export class UnstableTail {
   }
 
   /** Starts a write of the entries that no earlier write includes, and returns them with the write's id. */
-  beginWrite(tick: number): { readonly id: number; readonly entries: readonly Entry[] } {
+  beginWrite(): { readonly id: number; readonly entries: readonly Entry[] } {
     const entries = this.#entries.slice(this.#writtenIndex - this.#stableIndex);
     this.#writtenIndex = this.lastIndex;
-    this.#writes.push({ id: ++this.#lastWriteId, startedAtTick: tick, lastIndex: this.#writtenIndex });
+    this.#writes.push({ id: ++this.#lastWriteId, lastIndex: this.#writtenIndex });
     return { id: this.#lastWriteId, entries };
   }
 

@@ -57,12 +57,13 @@ export function clientPorts({ config, env, logger }: ListenerOptions): ClientTra
     addService: (service, handlers) => server.addService(service, handlers),
     connectLocally: (target) => server.connectLocally(target),
     accept: (socket) => server.accept(socket),
-    holdConnections: (released) => server.holdConnections(released),
+    holdConnections: (hold) => server.holdConnections(hold),
     addHttp(handler, { forMonitors } = { forMonitors: false }) {
       http.add(handler);
       if (forMonitors) monitoring.add(handler);
     },
     observeHttp: (observer) => void (http.onResponse = observer),
+    certificates: () => tls?.certificates ?? [],
     async listen() {
       tls = config.clientTls && (await TlsFiles.open(env, config.clientTls));
       const addresses = await listenOn([{ server, urls: listenClientUrls }, ...httpPorts], config, tls, logger);

@@ -160,6 +160,7 @@ export class Member {
       electionMs: config.electionMs,
       leaseReads: config.leaseReads,
       leaderPriority: config.leaderPriority,
+      stalls: options.stalls,
       requestTimeoutMs: config.requestTimeoutMs,
       slowApplyMs: config.slowApplyMs,
       maxCommandBytes: config.maxRequestBytes,
@@ -255,6 +256,7 @@ export class Member {
         partialRequestBytes: () => this.#clients.arrivingBytes?.() ?? 0,
         unsentBytes: () => this.#clients.unsentBytes?.() ?? 0,
       },
+      certificates: () => [...(this.#clients.certificates?.() ?? []), ...(this.#peers.certificates?.() ?? [])],
       backups: () => this.#backups,
       membership: manager,
       onFatal,
@@ -291,7 +293,6 @@ export class Member {
     await this.#services.load();
     await this.#services.serveHttp(this.#clients);
     await this.#peers.listen();
-    this.#clients.holdConnections?.(this.#replica.welcomesClients);
     const addresses = await this.#clients.listen();
     this.#replica.start();
     void this.#startParticipating();
@@ -407,7 +408,7 @@ export class Member {
     const servicesStopped = this.#services.stop();
     this.#addresses.stop();
     await this.#services.lastTicks();
-    if (graceMs > 0) await this.#replica.transferBeforeStop();
+    if (graceMs > 0) await this.#replica.leadership.transferBeforeStop();
     await this.#clients.close({ graceMs });
     await this.#backups?.stop(graceMs > 0 ? BACKUP_TAIL_MS : 0);
     this.#options.manager?.attach(undefined);

@@ -1,6 +1,7 @@
 // Creates a member's gRPC services and background tasks, registers the services on the client transport, and starts and
 // stops them with the member.
 import { deferred } from '@distrokv/base';
+import type { Timer } from '@distrokv/env';
 import type { peer } from '@distrokv/proto';
 import type { Dashboard } from './dashboard/dashboard.ts';
 import { StatusReporter } from './dashboard/status-reporter.ts';
@@ -12,6 +13,7 @@ import { AdmissionController } from './services/admission/controller.ts';
 import { authHandlers } from './services/auth.ts';
 import { browseHandlers } from './services/browse.ts';
 import { ClusterService } from './services/cluster.ts';
+import { logAdvanceWarnings } from './services/tasks/advance-warnings.ts';
 import { AutoCompactor } from './services/tasks/auto-compactor.ts';
 import { Compactor } from './services/tasks/compactor.ts';
 import type { ServiceContext } from './services/context.ts';
@@ -35,6 +37,7 @@ import { TrafficService } from './services/usage/traffic.ts';
 import { WatchService } from './services/watch.ts';
 import { Chain, type ServiceHandlers } from './services/pipeline/chain.ts';
 import { type ClientService, clientServices } from './services/pipeline/methods.ts';
+import { Redirector } from './services/pipeline/redirector.ts';
 import { RangePipeline } from './services/read/range-pipeline.ts';
 
 /** How long shutdown waits for the last ticks, in case the disk is full or stalled. */
@@ -57,10 +60,11 @@ export class Services {
   readonly #statusReporter: StatusReporter;
   readonly #traffic: TrafficService;
   #dashboard: Dashboard | undefined;
+  #warningTimer: Timer | undefined;
   readonly #stopping = new AbortController();
 
-  constructor(member: Omit<ServiceContext, 'admission'>) {
-    const context = { ...member, admission: new AdmissionController(member) };
+  constructor(member: Omit<ServiceContext, 'admission' | 'redirector'>) {
+    const context = { ...member, admission: new AdmissionController(member), redirector: new Redirector(member) };
     this.#context = context;
     this.cluster = new ClusterService(context);
     this.#statusReporter = new StatusReporter(context.env.clock, context.replica);
@@ -81,7 +85,7 @@ export class Services {
 
   serve(clients: ClientTransport): void {
     const context = this.#context;
-    const { audit, replica } = context;
+    const { audit, redirector, replica } = context;
     const stopping = this.#stopping.signal;
     const kv = kvHandlers(context, this.#ranges, this.#compactor);
     const internal = this.#chain.internalCalls(kv, this.#lease.handlers);
@@ -106,6 +110,8 @@ export class Services {
       'grpc.health.v1.Health': healthHandlers(replica, stopping),
     };
     for (const service of clientServices) clients.addService(service, this.#chain.serve(service, handlers[service.typeName]));
+    redirector.start();
+    clients.holdConnections?.((peer) => redirector.hold(peer));
     if (audit !== undefined) clients.observeHttp?.((request, response) => audit.onHttpResponse(request, response));
     if (clients.counts !== undefined) this.#traffic.observe(clients.counts);
   }
@@ -145,6 +151,7 @@ export class Services {
     this.#autoCompactor.start();
     this.#formatUpgrade.start();
     this.#quotaCounter.start();
+    this.#warningTimer = logAdvanceWarnings(this.#context);
     this.#dashboard?.start();
   }
 
@@ -164,6 +171,8 @@ export class Services {
    */
   stop(): Promise<void> {
     this.#stopping.abort(serverStopped());
+    this.#context.redirector.stop();
+    this.#warningTimer?.cancel();
     this.#dashboard?.stop();
     this.keyExpiry.stop();
     this.#nospace.stop();

@@ -13,8 +13,5 @@ export async function main(argv: readonly string[]): Promise<void> {
   } catch (error) {
     host.stderr.write(`distrokv: internal error, please report it: ${error instanceof Error ? error.stack : String(error)}\n`);
   }
-  // Flush the output, which a slow reader may not have consumed yet. Then exit explicitly, so that open handles such as
-  // an IPC channel cannot keep the process alive.
-  await Promise.all([process.stdout, process.stderr].map(async (stream) => new Promise((resolve) => stream.write('', resolve))));
-  process.exit(code);
+  await host.exit(code);
 }

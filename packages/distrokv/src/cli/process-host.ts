@@ -24,7 +24,18 @@ const duplicateSignalMs = 500;
  */
 const resetSemiSpaceFlags = ['--min-semi-space-size=0', '--max-semi-space-size=0'];
 
-export function createProcessHost(): Host {
+/** A server that has stopped must exit even if nothing reads its log. */
+const logFlushMs = 2000;
+
+export interface ProcessHost extends Host {
+  /**
+   * Flushes the output, which a slow reader may not have consumed yet. Then exits explicitly, so that open handles such
+   * as an IPC channel cannot keep the process alive.
+   */
+  exit(code: number): Promise<never>;
+}
+
+export function createProcessHost(): ProcessHost {
   if (isDetachedFromTerminal()) process.on('SIGHUP', () => {});
   let isServer = false;
   const onOutputError = (error: NodeJS.ErrnoException): void => {
@@ -71,6 +82,11 @@ export function createProcessHost(): Host {
       return searchSrv(resolveSrv, name, await readSearchRules());
     },
     nowMs: () => performance.now(),
+    async exit(code) {
+      if (isServer) setTimeout(() => process.exit(code), logFlushMs);
+      await Promise.all([process.stdout, process.stderr].map(async (stream) => new Promise((resolve) => stream.write('', resolve))));
+      process.exit(code);
+    },
   };
 }
 

@@ -11,11 +11,11 @@ export const splitVote: Lesson = {
     'A four-member cluster loses its leader. A candidate needs three votes, but only three members remain, and two of them have voted for themselves.',
   answer:
     'Election timeouts are randomized. Before it tries again, each member waits a random time between one and two election timeouts. Sooner or later, one member times out far enough ahead of the others to collect their votes before they become candidates.',
-  scene: { setting: { seed: 11, members: 4, delayMs: [15, 25] }, faults: [{ kind: 'kill', machine: 2, downMs: ENDLESS_MS, atMs: 2051 }] },
-  fromMs: 3375,
+  scene: { setting: { seed: 17, members: 4, delayMs: [15, 25] }, faults: [{ kind: 'kill', machine: 3, downMs: ENDLESS_MS, atMs: 1776 }] },
+  fromMs: 3100,
   speed: 0.12,
   goal: {
-    byMs: 4875,
+    byMs: 4600,
     isReached(recording) {
       const led = recording.leaders.map(({ value }) => value.term);
       const split = [...candidatesByTerm(recording)].filter(([term, members]) => members.size > 1 && !led.includes(term));

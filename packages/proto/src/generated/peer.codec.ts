@@ -12,6 +12,7 @@ import type {
   CompareResponse,
   Entry,
   Fitness,
+  FitnessSurvey,
   Follower,
   Heartbeat,
   HeartbeatResponse,
@@ -46,6 +47,8 @@ import type {
   SurveyRequest,
   SurveyResponse,
   TimeoutNow,
+  UnfitMember,
+  Vitals,
 } from './peer.ts';
 
 export function createSurveyRequest(fields: Partial<SurveyRequest>): SurveyRequest {
@@ -545,17 +548,29 @@ export function readPingRequest(r: Reader, end: number, _before: PingRequest): P
 
 export function writePingRequest(_w: Writer, _m: PingRequest): void {}
 
-export function createPingResponse(_fields: Partial<PingResponse>): PingResponse {
-  return {};
+export function createPingResponse(fields: Partial<PingResponse>): PingResponse {
+  return { wallMs: fields.wallMs ?? 0 };
 }
 
-export function readPingResponse(r: Reader, end: number, _before: PingResponse): PingResponse {
-  while (r.at < end) r.unknown(r.tag(), []);
+export function readPingResponse(r: Reader, end: number, before: PingResponse): PingResponse {
+  let { wallMs } = before;
+  while (r.at < end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8:
+        wallMs = r.uint64Number();
+        break;
+      default:
+        r.unknown(tag, [1]);
+    }
+  }
   r.leave(end);
-  return {};
+  return { wallMs };
 }
 
-export function writePingResponse(_w: Writer, _m: PingResponse): void {}
+export function writePingResponse(w: Writer, m: PingResponse): void {
+  if (m.wallMs !== 0) w.int64Number(8, m.wallMs);
+}
 
 export function createPeerBatch(fields: Partial<PeerBatch>): PeerBatch {
   return { messages: fields.messages ?? noItems, hello: fields.hello };
@@ -1359,13 +1374,13 @@ export function writePreVote(w: Writer, m: PreVote): void {
 }
 
 export function createPreVoteResponse(fields: Partial<PreVoteResponse>): PreVoteResponse {
-  return { granted: fields.granted ?? false, askedInTerm: fields.askedInTerm ?? 0 };
+  return { granted: fields.granted ?? false, askedInTerm: fields.askedInTerm ?? 0, hasLeader: fields.hasLeader ?? false };
 }
 
 export const emptyPreVoteResponse: PreVoteResponse = createPreVoteResponse({});
 
 export function readPreVoteResponse(r: Reader, end: number, before: PreVoteResponse): PreVoteResponse {
-  let { granted, askedInTerm } = before;
+  let { granted, askedInTerm, hasLeader } = before;
   while (r.at < end) {
     const tag = r.tag();
     switch (tag) {
@@ -1375,15 +1390,19 @@ export function readPreVoteResponse(r: Reader, end: number, before: PreVoteRespo
       case 16:
         askedInTerm = r.uint64Number();
         break;
+      case 24:
+        hasLeader = r.bool();
+        break;
       default:
-        r.unknown(tag, [1, 2]);
+        r.unknown(tag, [1, 2, 3]);
     }
   }
   r.leave(end);
-  return { granted, askedInTerm };
+  return { granted, askedInTerm, hasLeader };
 }
 
 export function writePreVoteResponse(w: Writer, m: PreVoteResponse): void {
+  if (m.hasLeader) w.bool(24, m.hasLeader);
   if (m.askedInTerm !== 0) w.int64Number(16, m.askedInTerm);
   if (m.granted) w.bool(8, m.granted);
 }
@@ -1484,13 +1503,13 @@ export function writeAppendEntriesResponse(w: Writer, m: AppendEntriesResponse):
 }
 
 export function createHeartbeat(fields: Partial<Heartbeat>): Heartbeat {
-  return { leaderCommit: fields.leaderCommit ?? 0, readRound: fields.readRound ?? 0 };
+  return { leaderCommit: fields.leaderCommit ?? 0, readRound: fields.readRound ?? 0, survey: fields.survey };
 }
 
 export const emptyHeartbeat: Heartbeat = createHeartbeat({});
 
 export function readHeartbeat(r: Reader, end: number, before: Heartbeat): Heartbeat {
-  let { leaderCommit, readRound } = before;
+  let { leaderCommit, readRound, survey } = before;
   while (r.at < end) {
     const tag = r.tag();
     switch (tag) {
@@ -1500,17 +1519,140 @@ export function readHeartbeat(r: Reader, end: number, before: Heartbeat): Heartb
       case 16:
         readRound = r.uint64Number();
         break;
+      case 26:
+        survey = readFitnessSurvey(r, r.enter(), survey ?? emptyFitnessSurvey);
+        break;
+      default:
+        r.unknown(tag, [1, 2, 3]);
+    }
+  }
+  r.leave(end);
+  return { leaderCommit, readRound, survey };
+}
+
+export function writeHeartbeat(w: Writer, m: Heartbeat): void {
+  if (m.survey !== undefined) {
+    const end = w.mark();
+    writeFitnessSurvey(w, m.survey);
+    w.close(26, end);
+  }
+  if (m.readRound !== 0) w.int64Number(16, m.readRound);
+  if (m.leaderCommit !== 0) w.int64Number(8, m.leaderCommit);
+}
+
+export function createFitnessSurvey(fields: Partial<FitnessSurvey>): FitnessSurvey {
+  return {
+    commit: fields.commit ?? 0,
+    majority: fields.majority,
+    fastestSyncMs: fields.fastestSyncMs ?? 0,
+    unfit: fields.unfit ?? noItems,
+  };
+}
+
+export const emptyFitnessSurvey: FitnessSurvey = createFitnessSurvey({});
+
+export function readFitnessSurvey(r: Reader, end: number, before: FitnessSurvey): FitnessSurvey {
+  let { commit, majority, fastestSyncMs, unfit } = before;
+  while (r.at < end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8:
+        commit = r.uint64Number();
+        break;
+      case 18:
+        majority = readVitals(r, r.enter(), majority ?? emptyVitals);
+        break;
+      case 24:
+        fastestSyncMs = r.uint64Number();
+        break;
+      case 34:
+        unfit = append(unfit, readUnfitMember(r, r.enter(), emptyUnfitMember));
+        break;
+      default:
+        r.unknown(tag, [1, 2, 3, 4]);
+    }
+  }
+  r.leave(end);
+  return { commit, majority, fastestSyncMs, unfit };
+}
+
+export function writeFitnessSurvey(w: Writer, m: FitnessSurvey): void {
+  for (let i = m.unfit.length - 1; i >= 0; i--) {
+    const end = w.mark();
+    writeUnfitMember(w, m.unfit[i] as UnfitMember);
+    w.close(34, end);
+  }
+  if (m.fastestSyncMs !== 0) w.int64Number(24, m.fastestSyncMs);
+  if (m.majority !== undefined) {
+    const end = w.mark();
+    writeVitals(w, m.majority);
+    w.close(18, end);
+  }
+  if (m.commit !== 0) w.int64Number(8, m.commit);
+}
+
+export function createUnfitMember(fields: Partial<UnfitMember>): UnfitMember {
+  return { id: fields.id ?? 0n, isSilent: fields.isSilent ?? false };
+}
+
+export const emptyUnfitMember: UnfitMember = createUnfitMember({});
+
+export function readUnfitMember(r: Reader, end: number, before: UnfitMember): UnfitMember {
+  let { id, isSilent } = before;
+  while (r.at < end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8:
+        id = r.uint64();
+        break;
+      case 16:
+        isSilent = r.bool();
+        break;
       default:
         r.unknown(tag, [1, 2]);
     }
   }
   r.leave(end);
-  return { leaderCommit, readRound };
+  return { id, isSilent };
 }
 
-export function writeHeartbeat(w: Writer, m: Heartbeat): void {
-  if (m.readRound !== 0) w.int64Number(16, m.readRound);
-  if (m.leaderCommit !== 0) w.int64Number(8, m.leaderCommit);
+export function writeUnfitMember(w: Writer, m: UnfitMember): void {
+  if (m.isSilent) w.bool(16, m.isSilent);
+  if (m.id !== 0n) w.int64(8, m.id);
+}
+
+export function createVitals(fields: Partial<Vitals>): Vitals {
+  return { diskTicks: fields.diskTicks ?? 0, stallMs: fields.stallMs ?? 0, lagTicks: fields.lagTicks ?? 0 };
+}
+
+export const emptyVitals: Vitals = createVitals({});
+
+export function readVitals(r: Reader, end: number, before: Vitals): Vitals {
+  let { diskTicks, stallMs, lagTicks } = before;
+  while (r.at < end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8:
+        diskTicks = r.uint64Number();
+        break;
+      case 16:
+        stallMs = r.uint64Number();
+        break;
+      case 24:
+        lagTicks = r.uint64Number();
+        break;
+      default:
+        r.unknown(tag, [1, 2, 3]);
+    }
+  }
+  r.leave(end);
+  return { diskTicks, stallMs, lagTicks };
+}
+
+export function writeVitals(w: Writer, m: Vitals): void {
+  if (m.lagTicks !== 0) w.int64Number(24, m.lagTicks);
+  if (m.stallMs !== 0) w.int64Number(16, m.stallMs);
+  if (m.diskTicks !== 0) w.int64Number(8, m.diskTicks);
 }
 
 export function createHeartbeatResponse(fields: Partial<HeartbeatResponse>): HeartbeatResponse {
@@ -1552,13 +1694,20 @@ export function writeHeartbeatResponse(w: Writer, m: HeartbeatResponse): void {
 }
 
 export function createFitness(fields: Partial<Fitness>): Fitness {
-  return { priority: fields.priority ?? 0, syncMs: fields.syncMs ?? 0, canLead: fields.canLead ?? false };
+  return {
+    priority: fields.priority ?? 0,
+    syncMs: fields.syncMs ?? 0,
+    canLead: fields.canLead ?? false,
+    vitals: fields.vitals,
+    problem: fields.problem ?? 0,
+    hasSlowDisk: fields.hasSlowDisk ?? false,
+  };
 }
 
 export const emptyFitness: Fitness = createFitness({});
 
 export function readFitness(r: Reader, end: number, before: Fitness): Fitness {
-  let { priority, syncMs, canLead } = before;
+  let { priority, syncMs, canLead, vitals, problem, hasSlowDisk } = before;
   while (r.at < end) {
     const tag = r.tag();
     switch (tag) {
@@ -1571,15 +1720,31 @@ export function readFitness(r: Reader, end: number, before: Fitness): Fitness {
       case 24:
         canLead = r.bool();
         break;
+      case 34:
+        vitals = readVitals(r, r.enter(), vitals ?? emptyVitals);
+        break;
+      case 40:
+        problem = r.int32();
+        break;
+      case 48:
+        hasSlowDisk = r.bool();
+        break;
       default:
-        r.unknown(tag, [1, 2, 3]);
+        r.unknown(tag, [1, 2, 3, 4, 5, 6]);
     }
   }
   r.leave(end);
-  return { priority, syncMs, canLead };
+  return { priority, syncMs, canLead, vitals, problem, hasSlowDisk };
 }
 
 export function writeFitness(w: Writer, m: Fitness): void {
+  if (m.hasSlowDisk) w.bool(48, m.hasSlowDisk);
+  if (m.problem !== 0) w.int32(40, m.problem);
+  if (m.vitals !== undefined) {
+    const end = w.mark();
+    writeVitals(w, m.vitals);
+    w.close(34, end);
+  }
   if (m.canLead) w.bool(24, m.canLead);
   if (m.syncMs !== 0) w.int64Number(16, m.syncMs);
   if (m.priority !== 0) w.uint32(8, m.priority);

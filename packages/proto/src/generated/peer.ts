@@ -30,6 +30,27 @@ export const EntryKind: { readonly NOOP: 0; readonly COMMAND: 1; readonly CONFIG
   CONFIG: 2,
 };
 
+/**
+ * Why a member is unfit. A receiver treats an unknown value as LAGGING.
+ * This enum is open: a newer version may send values that are not listed here.
+ */
+export type FitnessProblem = number;
+export const FitnessProblem: {
+  readonly FIT: 0;
+  readonly ISOLATED: 1;
+  readonly LAGGING: 2;
+  readonly STARVED: 3;
+  readonly STALLED_DISK: 4;
+  readonly STALLED_QUORUM: 5;
+} = {
+  FIT: 0,
+  ISOLATED: 1,
+  LAGGING: 2,
+  STARVED: 3,
+  STALLED_DISK: 4,
+  STALLED_QUORUM: 5,
+};
+
 /** The request of `Peer.Survey`. */
 export interface SurveyRequest {
   /** The caller's encoded MemberReport. */
@@ -245,13 +266,16 @@ export const PingRequest: GeneratedType<PingRequest> = messageType(
 );
 
 /** The response of `Peer.Ping`. */
-export type PingResponse = Readonly<Record<string, never>>;
+export interface PingResponse {
+  /** The sender's wall clock, in milliseconds since the Unix epoch. 0 in older versions. */
+  readonly wallMs: number;
+}
 export const PingResponse: GeneratedType<PingResponse> = messageType(
   'distrokv.peer.PingResponse',
   codec.createPingResponse,
   codec.readPingResponse,
   codec.writePingResponse,
-  {},
+  { wallMs: 1 },
 );
 
 /**
@@ -598,13 +622,15 @@ export interface PreVoteResponse {
   readonly granted: boolean;
   /** The term of the PreVote request. */
   readonly askedInTerm: number;
+  /** In response to a pre-vote for term 0: whether the sender is in contact with a leader. */
+  readonly hasLeader: boolean;
 }
 export const PreVoteResponse: GeneratedType<PreVoteResponse> = messageType(
   'distrokv.peer.PreVoteResponse',
   codec.createPreVoteResponse,
   codec.readPreVoteResponse,
   codec.writePreVoteResponse,
-  { granted: 1, askedInTerm: 2 },
+  { granted: 1, askedInTerm: 2, hasLeader: 3 },
 );
 
 /** The arguments of the AppendEntries RPC (Raft §5.3). */
@@ -649,14 +675,55 @@ export interface Heartbeat {
   readonly leaderCommit: number;
   /** The latest read index round, or 0 if there has been none. */
   readonly readRound: number;
+  /** Only in periodic heartbeats, and absent from older versions. */
+  readonly survey: FitnessSurvey | undefined;
 }
 export const Heartbeat: GeneratedType<Heartbeat> = messageType(
   'distrokv.peer.Heartbeat',
   codec.createHeartbeat,
   codec.readHeartbeat,
   codec.writeHeartbeat,
-  { leaderCommit: 1, readRound: 2 },
+  { leaderCommit: 1, readRound: 2, survey: 3 },
 );
+
+/** The leader's summary of the members' fitness. See `Survey` in packages/raft/src/messages.ts. */
+export interface FitnessSurvey {
+  readonly commit: number;
+  readonly majority: Vitals | undefined;
+  readonly fastestSyncMs: number;
+  readonly unfit: readonly UnfitMember[];
+}
+export const FitnessSurvey: GeneratedType<FitnessSurvey> = messageType(
+  'distrokv.peer.FitnessSurvey',
+  codec.createFitnessSurvey,
+  codec.readFitnessSurvey,
+  codec.writeFitnessSurvey,
+  { commit: 1, majority: 2, fastestSyncMs: 3, unfit: 4 },
+);
+
+export interface UnfitMember {
+  readonly id: bigint;
+  /** The leader does not hear the member. */
+  readonly isSilent: boolean;
+}
+export const UnfitMember: GeneratedType<UnfitMember> = messageType(
+  'distrokv.peer.UnfitMember',
+  codec.createUnfitMember,
+  codec.readUnfitMember,
+  codec.writeUnfitMember,
+  { id: 1, isSilent: 2 },
+);
+
+export interface Vitals {
+  readonly diskTicks: number;
+  readonly stallMs: number;
+  readonly lagTicks: number;
+}
+export const Vitals: GeneratedType<Vitals> = messageType('distrokv.peer.Vitals', codec.createVitals, codec.readVitals, codec.writeVitals, {
+  diskTicks: 1,
+  stallMs: 2,
+  lagTicks: 3,
+});
 
 export interface HeartbeatResponse {
   /** Echoes the heartbeat's `read_round`. */
@@ -677,20 +744,24 @@ export const HeartbeatResponse: GeneratedType<HeartbeatResponse> = messageType(
   { readRound: 1, quietMs: 2, fitness: 3 },
 );
 
-/** How well the sender would lead. The leader chooses the target of a leadership transfer by it. */
+/** The sender's judgment of itself. The leader chooses the target of a leadership transfer by it. */
 export interface Fitness {
   /** The sender's --leader-priority. */
   readonly priority: number;
   /** The recent sync latency of the Raft log, or 0 if it is unknown. */
   readonly syncMs: number;
   readonly canLead: boolean;
+  /** These are absent from older versions. */
+  readonly vitals: Vitals | undefined;
+  readonly problem: FitnessProblem;
+  readonly hasSlowDisk: boolean;
 }
 export const Fitness: GeneratedType<Fitness> = messageType(
   'distrokv.peer.Fitness',
   codec.createFitness,
   codec.readFitness,
   codec.writeFitness,
-  { priority: 1, syncMs: 2, canLead: 3 },
+  { priority: 1, syncMs: 2, canLead: 3, vitals: 4, problem: 5, hasSlowDisk: 6 },
 );
 
 /** Tells the target of a leadership transfer to start an election immediately (Raft dissertation §3.10). */

@@ -8,7 +8,7 @@
 // cluster, and replaying the Raft log adds none. Keys that expire or go with their lease belong to no member's call,
 // so every member logs their removal.
 import { hexId } from '@distrokv/base';
-import { Encoded, type ServerCall } from '@distrokv/grpc';
+import { Encoded, GrpcError, type ServerCall } from '@distrokv/grpc';
 import { ApiError, type Auth, type Store, owned } from '@distrokv/mvcc';
 import type { etcdserverpb as pb } from '@distrokv/proto';
 import type { Authenticator, Credentials } from '../auth/authenticator.ts';
@@ -100,7 +100,8 @@ export class Auditor {
       // These callbacks are registered first, so they run before those that send the response.
       result.then(
         (response) => end(call, kept, user, undefined, response),
-        (error: unknown) => end(call, kept, user, failureOf(error), undefined),
+        // The client sends a refused stream again, and that attempt gets the line.
+        (error: unknown) => (error instanceof GrpcError && error.wasRefused) || end(call, kept, user, failureOf(error), undefined),
       );
       return result;
     };

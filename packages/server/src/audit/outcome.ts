@@ -1,6 +1,7 @@
 // Determines the outcome of a call from what its handler returned or threw.
 import { type Encoded, GrpcError, type StatusName } from '@distrokv/grpc';
 import { ApiError, type ApiErrorCode } from '@distrokv/mvcc';
+import { promisesNoEffect } from '../replica/errors.ts';
 import type { Outcome } from './line-format.ts';
 
 const DENIALS: ReadonlySet<ApiErrorCode> = new Set<ApiErrorCode>([
@@ -19,8 +20,6 @@ const REJECTIONS: ReadonlySet<StatusName> = new Set<StatusName>([
   'out-of-range',
   'unimplemented',
 ]);
-/** These share their statuses with errors that follow a proposal. Clients tell them apart by message, too. */
-const NOT_PROPOSED = /^etcdserver: (no leader|too many requests)/;
 
 export interface Failure {
   readonly outcome: Exclude<Outcome, 'ok'>;
@@ -33,7 +32,7 @@ export function failureOf(thrown: unknown): Failure {
   while (cause instanceof GrpcError) ({ cause } = cause);
   if (cause instanceof ApiError) return { outcome: DENIALS.has(cause.code) ? 'denied' : 'failed', error: cause.code };
   if (!(thrown instanceof GrpcError)) return { outcome: 'unknown', error: 'unknown' };
-  return { outcome: REJECTIONS.has(thrown.code) || NOT_PROPOSED.test(thrown.message) ? 'failed' : 'unknown', error: thrown.code };
+  return { outcome: REJECTIONS.has(thrown.code) || promisesNoEffect(thrown) ? 'failed' : 'unknown', error: thrown.code };
 }
 
 const sources = new WeakMap<object, object>();

@@ -136,7 +136,7 @@ export class Reconciler {
   /** Transfers leadership to a voter that stays. A failed transfer is repeated after the next survey. */
   async #handOver({ replica }: ManagedMember, view: ClusterView): Promise<void> {
     const successor = replica.leadership.bestOf(successorsOf(view));
-    if (successor !== undefined) await replica.moveLeader(successor).catch(() => {});
+    if (successor !== undefined) await replica.leadership.moveTo(successor).catch(() => {});
   }
 
   /** Handles a member that has no data yet, or whose cluster has lost its quorum for good. */

@@ -74,3 +74,20 @@ test('warnings are rate-limited, and together account for every stall', async ()
   );
   assert.ok(before <= 40);
 });
+
+test('only repeated stalls without CPU time count as starvation', async () => {
+  const starvedMsAfter = async (count: number, cpuShare: number): Promise<number> => {
+    const time = new SimulatedTime();
+    let offsetMs = 0;
+    const clock = { monotonicMs: () => time.monotonicMs() + offsetMs, wallMs: () => 0, cpuMs: () => cpuShare * offsetMs };
+    const stalls = new StallDetector({ env: { timers: time.timers, clock }, logger: silentLogger, heartbeatMs: HEARTBEAT_MS });
+    stalls.start();
+    for (let i = 0; i < count; i++) {
+      offsetMs += 200;
+      await time.advance(HEARTBEAT_MS / 4);
+    }
+    return stalls.starvedMs;
+  };
+  assert.deepEqual([await starvedMsAfter(1, 0), await starvedMsAfter(10, 1)], [0, 0]);
+  assert.ok((await starvedMsAfter(3, 0)) > 25);
+});

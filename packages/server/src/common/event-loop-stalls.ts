@@ -3,12 +3,19 @@
 // All of a member's work shares one event loop, so a stall longer than the heartbeat interval is a bug: peers hear
 // nothing during it, and after an election timeout they start an election. The detector measures how late a periodic
 // timer fires. This catches stalls of any cause, including a suspended process and an overloaded host.
+//
+// It also estimates how starved the process is, for the judgment of the member's fitness. The time that the process
+// spends working does not count there, up to a limit: a member that is busy with its clients is not a faulty one.
 import type { Env, Logger, Timer } from '@distrokv/env';
 
 /** The minimum interval between warnings, so that logging adds no load to an overloaded host. */
 const LOG_INTERVAL_MS = 1000;
 /** A stall is underestimated by at most the interval between two samples. */
 const SAMPLES_PER_HEARTBEAT = 4;
+/** The number of samples that `starvedMs` covers. They span more time the longer the stalls are. */
+const RECENT_SAMPLES = 20;
+/** CPU time excuses a stall for up to this many heartbeat intervals. */
+const BUSY_HEARTBEATS = 3;
 
 export interface StallDetectorOptions {
   readonly env: Pick<Env, 'clock' | 'timers'>;
@@ -21,6 +28,9 @@ export class StallDetector {
   readonly #periodMs: number;
   #timer: Timer | undefined;
   #lastMs = 0;
+  #lastCpuMs = 0;
+  readonly #recentMs = new Float64Array(RECENT_SAMPLES);
+  #samples = 0;
   #maxMs = 0;
   #count = 0;
   #lastLoggedMs = -Infinity;
@@ -42,9 +52,20 @@ export class StallDetector {
     return this.#count;
   }
 
+  /**
+   * The mean time for which an event has recently had to wait for the process to run. The longest stall is left out,
+   * because a single pause is over by the time that it is noticed.
+   */
+  get starvedMs(): number {
+    let [sum, sumOfSquares, longest] = [0, 0, 0];
+    for (const ms of this.#recentMs) [sum, sumOfSquares, longest] = [sum + ms, sumOfSquares + ms * ms, Math.max(longest, ms)];
+    return Math.floor((sumOfSquares - longest * longest) / (2 * (sum + RECENT_SAMPLES * this.#periodMs)));
+  }
+
   start(): void {
     const { clock, timers } = this.#options.env;
     this.#lastMs = clock.monotonicMs();
+    this.#lastCpuMs = clock.cpuMs?.() ?? 0;
     this.#timer = timers.every(this.#periodMs, () => this.#sample(clock.monotonicMs()));
   }
 
@@ -55,6 +76,7 @@ export class StallDetector {
   #sample(nowMs: number): void {
     const stallMs = nowMs - this.#lastMs - this.#periodMs;
     this.#lastMs = nowMs;
+    this.#recordStarvation(stallMs);
     this.#maxMs = Math.max(this.#maxMs, stallMs);
     if (stallMs <= this.#options.heartbeatMs) return;
     this.#count++;
@@ -64,5 +86,13 @@ export class StallDetector {
     this.#options.logger.warn('event loop stalled', { ms: Math.round(stallMs), ...extraFields });
     this.#lastLoggedMs = nowMs;
     this.#unloggedStalls = 0;
+  }
+
+  #recordStarvation(stallMs: number): void {
+    const { env, heartbeatMs } = this.#options;
+    const cpuMs = env.clock.cpuMs?.() ?? 0;
+    const busyMs = Math.min(cpuMs - this.#lastCpuMs, BUSY_HEARTBEATS * heartbeatMs);
+    this.#lastCpuMs = cpuMs;
+    this.#recentMs[this.#samples++ % RECENT_SAMPLES] = Math.max(0, stallMs - busyMs);
   }
 }

@@ -14,6 +14,7 @@ import {
   readCrlFile,
 } from '@distrokv/env';
 import type { ListenTls } from '@distrokv/grpc';
+import { type ExpiringFile, bundleExpiry, chainExpiry } from './certificate-expiry.ts';
 import { ServerError } from './errors.ts';
 
 /** The size limit for each file. It is enough for a CRL of 100,000 certificates. */
@@ -82,6 +83,7 @@ export class TlsFiles {
   /** Parsed from `#contents.crl`. */
   #revoked: RevocationList | undefined;
   #pollTimer: Timer | undefined;
+  #certificates: readonly ExpiringFile[] | undefined;
   #isReloading = false;
   #lastLoggedReason = '';
 
@@ -123,6 +125,17 @@ export class TlsFiles {
     };
   }
 
+  /** The validity of the certificates in use. */
+  get certificates(): readonly ExpiringFile[] {
+    const { cert, clientCert, ca } = this.#contents;
+    const { certFile, clientCertFile = '', trustedCaFile = '' } = this.#config;
+    return (this.#certificates ??= [
+      chainExpiry(certFile, cert),
+      clientCert && chainExpiry(clientCertFile, clientCert),
+      ca && bundleExpiry(trustedCaFile, ca),
+    ].filter((file) => file !== undefined));
+  }
+
   get #rules(): CertificateRules {
     const { allowedNames, allowedHostnames } = this.#config;
     const revoked = this.#revoked;
@@ -153,6 +166,7 @@ export class TlsFiles {
       this.#revoked = await parseCrl(current, this.#config);
       this.#contents = current;
       onChange();
+      this.#certificates = undefined;
       this.#lastLoggedReason = '';
       logger.info('reloaded TLS certificates', { file: this.#config.certFile });
     } catch (error) {

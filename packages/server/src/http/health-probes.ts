@@ -28,10 +28,12 @@ async function servesLocalReads(context: ServiceContext): Promise<string | undef
   return isEnablingAuth ? 'authentication is not enabled yet' : serializable(context);
 }
 
+/** A read succeeds on a member whose disk hangs, and even in a cluster that cannot commit, so fitness counts too. */
 async function linearizable({ replica }: ServiceContext): Promise<string | undefined> {
   try {
-    await replica.linearize();
-    return undefined;
+    while (replica.fitness.problem === undefined && (await replica.linearizeOrRecall()) !== undefined);
+    const { problem } = replica.fitness;
+    return problem === undefined ? undefined : `this member ${problem}`;
   } catch (error) {
     return messageOf(error);
   }
@@ -40,8 +42,10 @@ async function linearizable({ replica }: ServiceContext): Promise<string | undef
 const notCorrupt = async ({ store }: ServiceContext): Promise<string | undefined> =>
   store.alarms.list(pb.AlarmType.CORRUPT).length > 0 ? 'alarm activated: CORRUPT' : undefined;
 
-const notLearner = async ({ replica }: ServiceContext): Promise<string | undefined> =>
-  replica.isLearner ? 'not supported for learner' : undefined;
+async function notLearner({ replica }: ServiceContext): Promise<string | undefined> {
+  if (replica.status.configuration.joining.includes(replica.id)) return 'this member is catching up, and does not vote yet';
+  return replica.isLearner ? 'not supported for learner' : undefined;
+}
 
 const livez: Checks = { serializable_read: serializable };
 const readyz: Checks = {

@@ -109,14 +109,14 @@ test('a joining member reports that it listens at a different address than its p
   await members.time.advance(20_000);
   const line = 'n2: no peer has connected to this member: peers dial it at http://n2:1, and it listens at http://n2:2 (--listen-peer-urls)';
   assert.deepEqual(
-    members.warnings.filter((each) => each.startsWith('n2: ')),
+    members.warnings.filter((each) => each.startsWith('n2: ') && !each.includes('cannot reach the leader')),
     [line],
   );
   await members.stop(lost);
   const found = await members.waitFor(members.start('n2', urlOf('n2', 1), cluster, joins));
   await members.waitFor(found.ready);
   await members.time.advance(20_000);
-  assert.equal(members.warnings.filter((each) => each.startsWith('n2: ')).length, 1);
+  assert.equal(members.warnings.filter((each) => each.startsWith('n2: ') && !each.includes('cannot reach the leader')).length, 1);
   await members.stop(found, first);
 });
 

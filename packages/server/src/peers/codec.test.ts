@@ -4,6 +4,7 @@ import { EMPTY, logIndex, memberId, seededRandom, term, utf8 } from '@distrokv/b
 import { GrpcError } from '@distrokv/grpc';
 import { ProtoError, peer as pb } from '@distrokv/proto';
 import { type Message, configurationOf } from '@distrokv/raft';
+import { PROBLEMS } from '../replica/fitness.ts';
 import { fromPeerMessage, toPeerMessage } from './codec.ts';
 
 const envelope = { from: memberId((1n << 64n) - 1n), to: memberId(2n), term: term(7) };
@@ -30,7 +31,21 @@ const messages: readonly Message[] = [
   },
   { ...envelope, kind: 'heartbeat', leaderCommit: logIndex(3), readRound: 12 },
   { ...envelope, kind: 'heartbeat-response', readRound: 12, quietMs: 800 },
-  { ...envelope, kind: 'heartbeat-response', readRound: 12, quietMs: 0, fitness: { priority: 0, syncMs: 200, canLead: true } },
+  ...[undefined, ...PROBLEMS].map((problem): Message => ({
+    ...envelope,
+    kind: 'heartbeat-response',
+    readRound: 12,
+    quietMs: 0,
+    fitness: { priority: 0, syncMs: 200, canLead: true, vitals: { diskTicks: 1, stallMs: 2, lagTicks: 3 }, problem, hasSlowDisk: true },
+  })),
+  {
+    ...envelope,
+    kind: 'heartbeat',
+    leaderCommit: logIndex(3),
+    readRound: 12,
+    survey: { commit: logIndex(4), majority: undefined, fastestSyncMs: 2, silent: [memberId(5n)], unfit: [memberId(5n), memberId(6n)] },
+  },
+  { ...envelope, kind: 'pre-vote-response', granted: false, askedInTerm: term(0), hasLeader: true },
   { ...envelope, kind: 'propose', commands: [utf8('a'), utf8('bc')] },
   { ...envelope, kind: 'propose-configuration', basis: logIndex(3), target: configurationOf([memberId(2n), memberId(3n)], [memberId(4n)]) },
   { ...envelope, kind: 'read-index', context: 2 ** 52 },

@@ -3,7 +3,16 @@
 import { type LogIndex, type Term, logIndex, memberId, term, unreachable } from '@distrokv/base';
 import { GrpcError } from '@distrokv/grpc';
 import { peer as pb } from '@distrokv/proto';
-import { type Entry, type EntryKind, type Message, decodeConfiguration, encodeConfiguration } from '@distrokv/raft';
+import {
+  type Entry,
+  type EntryKind,
+  type Fitness,
+  type Message,
+  type Problem,
+  type Survey,
+  decodeConfiguration,
+  encodeConfiguration,
+} from '@distrokv/raft';
 
 type Body = NonNullable<pb.PeerMessage['body']>;
 
@@ -13,6 +22,14 @@ const kindNumbers: Readonly<Record<EntryKind, number>> = {
   config: pb.EntryKind.CONFIG,
 };
 const kindNames: readonly EntryKind[] = ['noop', 'command', 'config'];
+const problemNumbers: Readonly<Record<Problem, number>> = {
+  isolated: pb.FitnessProblem.ISOLATED,
+  lagging: pb.FitnessProblem.LAGGING,
+  starved: pb.FitnessProblem.STARVED,
+  'stalled-disk': pb.FitnessProblem.STALLED_DISK,
+  'stalled-quorum': pb.FitnessProblem.STALLED_QUORUM,
+};
+const problemNames = new Map(Object.entries(problemNumbers).map(([name, number]) => [number, name as Problem]));
 
 export function toPeerMessage(message: Message): pb.PeerMessage {
   return { from: message.from, to: message.to, term: message.term, body: bodyOf(message) };
@@ -23,7 +40,7 @@ function bodyOf(m: Message): Body {
     case 'pre-vote':
       return { case: 'preVote', value: { lastLogIndex: m.lastLogIndex, lastLogTerm: m.lastLogTerm } };
     case 'pre-vote-response':
-      return { case: 'preVoteResponse', value: { granted: m.granted, askedInTerm: m.askedInTerm } };
+      return { case: 'preVoteResponse', value: { granted: m.granted, askedInTerm: m.askedInTerm, hasLeader: m.hasLeader === true } };
     case 'request-vote':
       return { case: 'requestVote', value: { lastLogIndex: m.lastLogIndex, lastLogTerm: m.lastLogTerm, byTransfer: m.byTransfer } };
     case 'request-vote-response':
@@ -38,9 +55,15 @@ function bodyOf(m: Message): Body {
       return { case: 'appendEntriesResponse', value: { success, matchIndex, conflictIndex, conflictTerm } };
     }
     case 'heartbeat':
-      return { case: 'heartbeat', value: { leaderCommit: m.leaderCommit, readRound: m.readRound } };
+      return {
+        case: 'heartbeat',
+        value: { leaderCommit: m.leaderCommit, readRound: m.readRound, survey: m.survey && fromSurvey(m.survey) },
+      };
     case 'heartbeat-response':
-      return { case: 'heartbeatResponse', value: { readRound: m.readRound, quietMs: m.quietMs, fitness: m.fitness } };
+      return {
+        case: 'heartbeatResponse',
+        value: { readRound: m.readRound, quietMs: m.quietMs, fitness: m.fitness && fromFitness(m.fitness) },
+      };
     case 'timeout-now':
       return { case: 'timeoutNow', value: {} };
     case 'propose':
@@ -77,6 +100,7 @@ export function fromPeerMessage(message: pb.PeerMessage): Message | undefined {
         kind: 'pre-vote-response',
         granted: body.value.granted,
         askedInTerm: checked(body.value.askedInTerm, term),
+        ...(body.value.hasLeader && { hasLeader: true }),
       };
     case 'requestVote':
       return { from, to, term: inTerm, kind: 'request-vote', ...lastEntry(body.value), byTransfer: body.value.byTransfer };
@@ -110,7 +134,7 @@ export function fromPeerMessage(message: pb.PeerMessage): Message | undefined {
       };
     }
     case 'heartbeat': {
-      const { leaderCommit, readRound } = body.value;
+      const { leaderCommit, readRound, survey } = body.value;
       return {
         from,
         to,
@@ -118,6 +142,7 @@ export function fromPeerMessage(message: pb.PeerMessage): Message | undefined {
         kind: 'heartbeat',
         leaderCommit: index(leaderCommit),
         readRound: checked(readRound),
+        ...(survey && { survey: toSurvey(survey) }),
       };
     }
     case 'heartbeatResponse':
@@ -128,7 +153,7 @@ export function fromPeerMessage(message: pb.PeerMessage): Message | undefined {
         kind: 'heartbeat-response',
         readRound: checked(body.value.readRound),
         quietMs: checked(body.value.quietMs),
-        ...(body.value.fitness && { fitness: body.value.fitness }),
+        ...(body.value.fitness && { fitness: toFitness(body.value.fitness) }),
       };
     case 'timeoutNow':
       return { from, to, term: inTerm, kind: 'timeout-now' };
@@ -159,6 +184,31 @@ export function fromPeerMessage(message: pb.PeerMessage): Message | undefined {
 
 function lastEntry({ lastLogIndex, lastLogTerm }: pb.PreVote): { readonly lastLogIndex: LogIndex; readonly lastLogTerm: Term } {
   return { lastLogIndex: index(lastLogIndex), lastLogTerm: checked(lastLogTerm, term) };
+}
+
+function fromFitness({ priority, syncMs, canLead, vitals, problem, hasSlowDisk }: Fitness): pb.Fitness {
+  return {
+    priority,
+    syncMs,
+    canLead,
+    vitals,
+    problem: problem === undefined ? pb.FitnessProblem.FIT : problemNumbers[problem],
+    hasSlowDisk,
+  };
+}
+
+function toFitness({ priority, syncMs, canLead, vitals, problem, hasSlowDisk }: pb.Fitness): Fitness {
+  const name = problem === pb.FitnessProblem.FIT ? undefined : (problemNames.get(problem) ?? 'lagging');
+  return { priority, syncMs, canLead, vitals, problem: name, hasSlowDisk };
+}
+
+function fromSurvey({ commit, majority, fastestSyncMs, silent, unfit }: Survey): pb.FitnessSurvey {
+  return { commit, majority, fastestSyncMs, unfit: unfit.map((id) => ({ id, isSilent: silent.includes(id) })) };
+}
+
+function toSurvey({ commit, majority, fastestSyncMs, unfit }: pb.FitnessSurvey): Survey {
+  const silent = unfit.filter(({ isSilent }) => isSilent).map(({ id }) => memberId(id));
+  return { commit: index(commit), majority, fastestSyncMs, silent, unfit: unfit.map(({ id }) => memberId(id)) };
 }
 
 function toEntry(entry: pb.Entry): Entry {

@@ -1,4 +1,4 @@
-// Traffic counters for one peer, and the round-trip time, which is measured with a ping every few seconds.
+// Traffic counters for one peer, and the round-trip time and clock offset, which a ping measures every few seconds.
 import { Histogram, exponentialBounds } from '@distrokv/base';
 import type { Env } from '@distrokv/env';
 import { type Channel, GrpcError } from '@distrokv/grpc';
@@ -19,11 +19,16 @@ export class TrafficCounters {
   /** The duration of successful snapshot transfers, in seconds. */
   readonly snapshots: Histogram = new Histogram(exponentialBounds(0.1, 2, 10));
   readonly roundTrips: Histogram = new Histogram(exponentialBounds(0.0001, 2, 16));
+  /** See `PeerTraffic`. */
+  clockOffsetMs = 0;
 
   async measureRoundTrip({ clock }: Env, channel: Channel): Promise<void> {
     const startMs = clock.monotonicMs();
     try {
-      await channel.unary(pb.Peer.methods.ping, {}, { timeoutMs: PING_TIMEOUT_MS });
+      const { wallMs } = await channel.unary(pb.Peer.methods.ping, {}, { timeoutMs: PING_TIMEOUT_MS });
+      // The peer read its clock at some moment of the round trip.
+      const [endMs, tookMs] = [clock.wallMs(), clock.monotonicMs() - startMs];
+      this.clockOffsetMs = wallMs === 0 ? 0 : wallMs - Math.min(endMs, Math.max(endMs - tookMs, wallMs));
     } catch (error) {
       // An older version responds with UNIMPLEMENTED, which measures the round trip just as well.
       if (!(error instanceof GrpcError && error.code === 'unimplemented')) return;

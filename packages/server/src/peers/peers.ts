@@ -117,7 +117,7 @@ export class Peers implements PeerSender {
         await withGrpcStatus(this.#options.onPromote(memberId(request.memberId)));
         return {};
       },
-      ping: () => ({}),
+      ping: () => ({ wallMs: Math.round(this.#options.env.clock.wallMs()) }),
       ...(this.#options.onSurvey && { survey: this.#options.onSurvey }),
       observe: (request) => {
         if (this.#options.onObserve === undefined) throw new GrpcError('unimplemented', 'this member does not support Observe');
@@ -234,7 +234,7 @@ export class Peers implements PeerSender {
   get traffic(): PeerTraffic[] {
     return [...this.#outbound].map(([member, { connectedSinceMs, queuedBytes, traffic }]) => {
       const { sentBytes, receivedBytes, lostMessages, roundTrips, disconnects, snapshotsUnderWay, snapshotFailures, snapshots } = traffic;
-      const messages = { sentBytes, receivedBytes, queuedBytes, lostMessages, roundTrips };
+      const messages = { sentBytes, receivedBytes, queuedBytes, lostMessages, roundTrips, clockOffsetMs: traffic.clockOffsetMs };
       return {
         member,
         isConnected: connectedSinceMs !== undefined,

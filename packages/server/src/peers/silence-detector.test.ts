@@ -41,7 +41,7 @@ async function connect({ olderReceiver = false } = {}) {
   const receiver = await talkers.start(2, olderReceiver ? 'http://b:2' : 'http://b:1');
   const older = createServer({ env: createMemoryEnv({ seed: 3, time, network, host: 'b' }) });
   older.addService(pb.Peer, {
-    ping: () => ({}),
+    ping: () => ({ wallMs: 0 }),
     async exchange(stream) {
       stream.send({ messages: [], hello: pb.PeerHello.create({ clusterId: 7n, memberId: 2n, formatVersion: 1 }) });
       for await (const _ of stream.requests);

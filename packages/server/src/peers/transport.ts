@@ -5,6 +5,7 @@ import type { ClusterId, Histogram, LogIndex, MemberId } from '@distrokv/base';
 import type { Channel, Server, ServerCounts } from '@distrokv/grpc';
 import type { peer as pb } from '@distrokv/proto';
 import type { Message } from '@distrokv/raft';
+import type { ExpiringFile } from '../common/certificate-expiry.ts';
 import type { CallLatency } from '../common/call-latency.ts';
 import type { HttpHandler, HttpObserver } from '../common/http-types.ts';
 import type { PeerRejection, Greeting } from './handshake.ts';
@@ -235,6 +236,8 @@ export interface PeerTraffic {
   readonly lostMessages: number;
   /** Round-trip times in seconds. */
   readonly roundTrips: Histogram;
+  /** By how much the peer's wall clock is certainly ahead of this member's. 0 if it is unknown. */
+  readonly clockOffsetMs: number;
   /** The number of times that the connection was lost. */
   readonly disconnects: number;
   /**
@@ -282,6 +285,8 @@ export interface PeerTransport extends PeerSender {
   observe?(member: MemberId, request: pb.ObserveRequest): Promise<pb.ObserveResponse>;
   /** Requests a peer's state hash. Rejects with GrpcError. */
   compare?(peer: MemberId, comparison: Comparison): Promise<StateHash>;
+  /** Returns the validity of the certificates in use. Absent from transports without ports. */
+  certificates?(): readonly ExpiringFile[];
   /** Forwards a request to promote a learner to the leader. */
   promote(leader: MemberId, learner: MemberId): Promise<void>;
   close(): Promise<void>;
@@ -314,7 +319,9 @@ export interface ClientTransport extends Pick<Server, 'addService'> {
   /** See `OwnServer.accept`. Absent from transports that do not support embedding. */
   accept?(socket: Socket): void;
   /** See `Server.holdConnections`. Absent from transports without ports. */
-  holdConnections?(released: Promise<void>): void;
+  holdConnections?(hold: (peer: string) => Promise<void> | undefined): void;
+  /** Returns the validity of the certificates in use. Absent from transports without ports. */
+  certificates?(): readonly ExpiringFile[];
   /** Starts listening, and returns the client addresses as "host:port". */
   listen(): Promise<string[]>;
   /** Stops accepting calls, and cancels those that have not finished after `graceMs`. */

@@ -47,6 +47,8 @@ import { SyncLatency } from './sync-latency.ts';
 export interface LogWrite {
   readonly hardState: HardState | undefined;
   readonly entries: readonly Entry[];
+  /** Syncs even if the write is empty. Such a sync has nothing to write, so it does not count in the statistics. */
+  readonly probesDisk?: boolean;
   /** Called once the write is durable. */
   readonly onDurable: () => void;
 }
@@ -168,7 +170,7 @@ export class RaftLog implements LogStorage {
 
   /** The recent latency of syncs, or 0 if it is unknown. See `sync-latency.ts`. */
   get syncMs(): number {
-    return this.#syncLatency.estimateMs(this.#env.clock.monotonicMs());
+    return this.#syncLatency.estimateMs;
   }
 
   /**
@@ -341,10 +343,12 @@ export class RaftLog implements LogStorage {
 
   async #syncAndReport(appended: AppendedWrite[]): Promise<void> {
     if (appended.some((p) => p.location !== undefined)) {
-      this.#syncLatency.begin(this.#env.clock.monotonicMs());
+      const startMs = this.#env.clock.monotonicMs();
       await this.#writer.sync();
-      this.syncs.observe(this.#syncLatency.end(this.#env.clock.monotonicMs()) / 1000);
-    }
+      const tookMs = this.#env.clock.monotonicMs() - startMs;
+      this.#syncLatency.record(tookMs);
+      this.syncs.observe(tookMs / 1000);
+    } else if (appended.some(({ write }) => write.probesDisk)) await this.#writer.sync();
     for (const { write, location } of appended) if (location) this.#state.addBatch(write, location);
     // Run the callbacks only after the state is fully updated, because they read the log.
     for (const { write } of appended) write.onDurable();

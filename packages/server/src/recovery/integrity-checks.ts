@@ -37,7 +37,7 @@ export class IntegrityChecks {
       ...options,
       periodMs,
       borrow: async ({ targets }) => {
-        await replica.transferBeforeStop(); // This member is about to restart, so it should not be the leader.
+        await replica.leadership.transferBeforeStop(); // This member is about to restart, so it should not be the leader.
         return await borrow(targets, log.identity, logIndex(lastTruncatedIndex()));
       },
       receive: (source) => receiver.receive(source, (index) => index >= lastTruncatedIndex()),

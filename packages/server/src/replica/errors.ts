@@ -50,3 +50,20 @@ export class NotReady extends GrpcError {
     super('unavailable', `etcdserver: no leader has brought this member up to date yet: ${remedy}`, EXPECTED_ERROR);
   }
 }
+
+/** The member is unfit (`fitness.ts`), and the request had no effect. The message begins like that of `NotReady`. */
+export const steppedAside = (problem: string, wasRefused: boolean): GrpcError =>
+  new GrpcError('unavailable', `etcdserver: no leader can be reached in time, so use another member: this one ${problem}`, {
+    ...EXPECTED_ERROR,
+    wasRefused,
+  });
+
+/** Whether an error tells the client that its request had no effect, and may be sent again. */
+export function promisesNoEffect(error: unknown): boolean {
+  return error instanceof GrpcError && /^etcdserver: (no leader|too many requests)/.test(error.message);
+}
+
+/** Rethrows the error of a later step of a request whose earlier steps have taken effect. */
+export function afterEffect(error: unknown): never {
+  throw promisesNoEffect(error) ? timedOut() : error;
+}

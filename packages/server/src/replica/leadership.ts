@@ -1,17 +1,22 @@
 // Moves leadership away from this member: on request, before it stops, when its disk is full, and when the Raft core
-// finds a better leader (packages/raft/src/placement.ts). It also tells the core how fit this member is to lead.
+// finds a better leader (packages/raft/src/placement.ts). It also tells the core what it cannot measure itself.
 import { type MemberId, hexId } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import { DEFAULT_PRIORITY, type Raft, type TransferResult, isQuorum } from '@distrokv/raft';
+import { DEFAULT_PRIORITY, type Handover, type Raft, type TransferResult, isQuorum } from '@distrokv/raft';
 import { badLeaderTransferee, notLeader, timedOutLeaderTransfer } from './errors.ts';
 import type { ReplicaOptions } from './options.ts';
 
 /** The interval for checking whether a leadership transfer has completed. */
 const TRANSFER_POLL_MS = 10;
+const BETTER_MEMBER: Readonly<Record<Handover['reason'], string>> = {
+  unfit: 'a fit member',
+  'slow-disk': 'a member with a faster disk',
+  priority: 'a member with a higher leader priority',
+};
 
 export interface LeadershipOptions extends Pick<
   ReplicaOptions,
-  'env' | 'logger' | 'log' | 'store' | 'peers' | 'electionMs' | 'leaderPriority'
+  'env' | 'logger' | 'log' | 'store' | 'peers' | 'electionMs' | 'leaderPriority' | 'stalls'
 > {
   readonly id: MemberId;
   readonly raft: Raft;
@@ -28,18 +33,27 @@ export class Leadership {
     this.#options = options;
   }
 
-  /** Called on every tick. `isServing` says that the member is up to date and accepts writes. */
-  tick(isServing: boolean): void {
-    const { id, raft, log, peers, logger, transfer, leaderPriority: priority = DEFAULT_PRIORITY } = this.#options;
+  /** Called before every tick. `isServing` says that the member is up to date and accepts writes. */
+  report(isServing: boolean): void {
+    const { id, raft, log, stalls, leaderPriority: priority = DEFAULT_PRIORITY } = this.#options;
     // A target that cannot win its election would depose the leader for nothing.
-    const reachesQuorum = isQuorum(raft.status().configuration, (voter) => voter === id || peers.levelOf?.(voter) !== undefined);
-    const canLead = isServing && reachesQuorum && !this.#isStopping && !this.#diskFullMembers().has(id);
-    raft.fitness = { priority, syncMs: log.syncMs, canLead };
+    const canLead = isServing && this.isConnectedToQuorum && !this.#isStopping && !this.#diskFullMembers().has(id);
+    raft.selfReport = { priority, syncMs: log.syncMs, stallMs: stalls?.starvedMs ?? 0, canLead };
+  }
+
+  /** Called after every tick. */
+  handOverIfDue(): void {
+    const { raft, logger, transfer } = this.#options;
     const handover = raft.takeHandover();
     if (handover === undefined) return;
-    const advantage = handover.reason === 'priority' ? 'a higher leader priority' : 'a faster disk';
-    logger.info(`transferring leadership to a member with ${advantage}`, { to: this.#nameOf(handover.to) });
+    logger.info(`transferring leadership to ${BETTER_MEMBER[handover.reason]}`, { to: this.#nameOf(handover.to) });
     transfer(handover.to);
+  }
+
+  /** A connection outlives a partition for a while, but not the process at its other end. */
+  get isConnectedToQuorum(): boolean {
+    const { id, raft, peers } = this.#options;
+    return isQuorum(raft.status().configuration, (voter) => voter === id || peers.levelOf?.(voter) !== undefined);
   }
 
   /** The members whose disks stay much slower than a voter's. Only the leader knows them. */
@@ -54,7 +68,10 @@ export class Leadership {
     );
   }
 
-  /** See `Replica.moveLeader`. */
+  /**
+   * Transfers leadership to `target`, and resolves once it is the leader. Rejects with GrpcError: `failed-precondition`
+   * if this member is not the leader or the target is invalid, and `unknown` on a timeout.
+   */
   async moveTo(target: MemberId): Promise<void> {
     const { id, leader, transfer, electionMs } = this.#options;
     if (target === id && leader() === id) return;
@@ -64,7 +81,10 @@ export class Leadership {
     if (!(await this.#waitFor(() => leader() === target, 2 * electionMs))) throw timedOutLeaderTransfer();
   }
 
-  /** See `Replica.transferBeforeStop`. */
+  /**
+   * If this member is the leader, transfers leadership to an up-to-date follower, so that stopping causes no election
+   * delay. Prefers followers that have disk space. Waits for at most one election timeout.
+   */
   async transferBeforeStop(): Promise<void> {
     const { id, raft, leader, transfer, isStopped, electionMs } = this.#options;
     this.#isStopping = true;
@@ -73,7 +93,7 @@ export class Leadership {
     await this.#waitFor(() => leader() !== undefined && leader() !== id, electionMs);
   }
 
-  /** See `Replica.transferToMemberWithSpace`. */
+  /** If this member is the leader, starts a transfer to a follower without a NOSPACE alarm, if there is one. */
   transferToMemberWithSpace(): void {
     const { raft, transfer, isStopped } = this.#options;
     const successor = isStopped() ? undefined : raft.successor(this.#diskFullMembers());

@@ -4,6 +4,7 @@ import type { Env, Logger } from '@distrokv/env';
 import type { Store } from '@distrokv/mvcc';
 import type { Configuration, Message } from '@distrokv/raft';
 import type { ServerConfig } from '../common/config.ts';
+import type { StallDetector } from '../common/event-loop-stalls.ts';
 import type { RaftLog } from '../raft-log/raft-log.ts';
 
 /**
@@ -37,6 +38,7 @@ export interface ReplicaOptions {
   readonly requestTimeoutMs?: number | undefined;
   readonly slowApplyMs?: number | undefined;
   readonly leaderPriority?: number | undefined;
+  readonly stalls?: Pick<StallDetector, 'starvedMs'> | undefined;
   readonly holdsFeatureLevel?: boolean | undefined;
   /** Larger commands are rejected. */
   readonly maxCommandBytes: number;

@@ -7,6 +7,8 @@
 // log. Once an entry of a later term has been applied, every unapplied proposal of term t is therefore lost for good.
 //
 // Such proposals are submitted again, so clients see a delay instead of an error, and no command is applied twice.
+//
+// Invariant: at most one submission of a proposal can still be applied, and `Pending.term` is its term.
 import { EMPTY, Histogram, type MemberId, type Term, assert, exponentialBounds, isYieldForced } from '@distrokv/base';
 import { type Command, type CommandResult, LogCommand, addsData, requestTooLarge } from '@distrokv/mvcc';
 import type { ProposeResult } from '@distrokv/raft';
@@ -255,11 +257,14 @@ export class Proposals {
       if (pending.term !== undefined && pending.term < term) this.#submit(sequence, pending);
   }
 
-  /** Marks proposals that the transport never sent to the leader as unsubmitted. */
-  markUnsent(payloads: readonly Uint8Array[]): void {
+  /**
+   * Marks proposals that the transport never sent to the leader of `term` as unsubmitted. The report may arrive after
+   * `termApplied` has submitted them again, and then says nothing about that submission.
+   */
+  markUnsent(payloads: readonly Uint8Array[], term: Term): void {
     for (const payload of payloads) {
       const pending = this.#pending.get(new ProposalReader(payload).sequence);
-      if (pending?.payload === payload) this.#setTerm(pending, undefined);
+      if (pending?.payload === payload && pending.term === term) this.#setTerm(pending, undefined);
     }
   }
 
@@ -281,6 +286,13 @@ export class Proposals {
    */
   failUnsubmitted(error: Error): void {
     for (const [sequence, pending] of [...this.#pending]) if (pending.term === undefined) this.#reject(sequence, error);
+  }
+
+  /** Fails the proposals that were submitted at least `ageMs` ago, ahead of their deadline. They may still be applied. */
+  abandonSubmitted(ageMs: number): void {
+    const { now, timeoutMs } = this.#options;
+    for (const [sequence, { term, expiresMs }] of this.#pending)
+      if (term !== undefined && expiresMs - timeoutMs + ageMs <= now()) this.#reject(sequence, timedOut());
   }
 
   /** Fails the proposals that have passed their deadline. They may still be applied. */

@@ -19,8 +19,12 @@ import { timedOut } from './errors.ts';
 /** A read index request without a response is retried after this time, as in etcd. */
 const RETRY_MS = 500;
 
+/** The result of a wait that `recall` has ended. The read is not linearizable yet. */
+export type Recalled = 'recalled';
+
 /** The reads that arrived in one event-loop iteration. They share a promise and a deadline. */
-interface ReaderGroup extends Deferred<void> {
+interface ReaderGroup extends Deferred<Recalled | undefined> {
+  readonly isRecallable: boolean;
   readonly expiresMs: number;
   count: number;
 }
@@ -69,15 +73,25 @@ export class ReadBarrier {
    * Resolves once a read of the local store is linearizable as of this call. The caller must schedule a `flush` in this
    * event-loop iteration.
    */
-  wait(): Promise<void> {
-    this.#openGroup ??= this.#newGroup();
+  wait(isRecallable = false): Promise<Recalled | undefined> {
+    if (this.#openGroup?.isRecallable !== isRecallable) this.#openGroup = this.#newGroup(isRecallable);
     this.#openGroup.count++;
     return this.#openGroup.promise;
   }
 
-  #newGroup(): ReaderGroup {
+  /** Ends the recallable waits, so that their reads can go to another member. */
+  recall(): void {
+    this.#openGroup = undefined;
+    for (const group of [...this.#queued, ...(this.#round?.readers ?? []), ...this.#awaitingApply.flatMap(({ readers }) => readers)]) {
+      if (!group.isRecallable) continue;
+      group.count = 0;
+      group.resolve('recalled');
+    }
+  }
+
+  #newGroup(isRecallable: boolean): ReaderGroup {
     const { now, timeoutMs } = this.#options;
-    const readers: ReaderGroup = { ...deferred<void>(), expiresMs: now() + timeoutMs, count: 0 };
+    const readers: ReaderGroup = { ...deferred<Recalled | undefined>(), isRecallable, expiresMs: now() + timeoutMs, count: 0 };
     this.#queued.push(readers);
     return readers;
   }
@@ -115,7 +129,7 @@ export class ReadBarrier {
 
   #serve(readers: readonly ReaderGroup[]): void {
     this.#options.onServed();
-    for (const group of readers) group.resolve();
+    for (const group of readers) group.resolve(undefined);
   }
 
   /** Abandons the round in flight and starts a new one, because the leader has changed or the response is overdue. */

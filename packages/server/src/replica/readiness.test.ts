@@ -239,9 +239,11 @@ test('a member that restarts without a quorum serves local reads, and ends its w
 
   const token = await cluster.login('n1');
   await cluster.call('n1', pb.KV.methods.put, { key: KEY, value: utf8('secret') }, token);
-  cluster.isolate('n3', false);
-  // Requests without a token keep coming while the member finds the leader and catches up.
+  // Requests without a token keep coming while the member finds the leader and catches up. The first one comes back
+  // after it was refused, so the member keeps the connection.
   const channel = cluster.channel('n3');
+  await cluster.members.waitFor(outcome(channel, pb.Lease.methods.leaseGrant));
+  cluster.isolate('n3', false);
   const grants: Promise<string>[] = [];
   for (let ms = 0; ms < 3000; ms += 10) {
     grants.push(outcome(channel, pb.Lease.methods.leaseGrant));

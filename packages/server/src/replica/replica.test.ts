@@ -161,7 +161,7 @@ test('leadership moves to the requested member or stays, and commands proposed d
   const replicas = await started(3, 6);
   const old = replicas.leader() as number;
   const [next, other] = replicas.ids.filter((id) => id !== old) as [number, number];
-  const move = (from: number, to: number): Promise<void> => replicas.member(from).replica.moveLeader(memberId(BigInt(to)));
+  const move = (from: number, to: number): Promise<void> => replicas.member(from).replica.leadership.moveTo(memberId(BigInt(to)));
   await assert.rejects(move(next, other), { code: 'failed-precondition', message: 'etcdserver: not leader' });
   await assert.rejects(move(old, 99), { code: 'failed-precondition', message: 'etcdserver: bad leader transferee' });
   await move(old, old);
@@ -186,7 +186,7 @@ test('a leader transfers leadership before it stops, so writes continue without 
   const old = replicas.leader() as number;
   const follower = replicas.ids.find((id) => id !== old) as number;
   await replicas.time.advance(500);
-  const handedOver = replicas.member(old).replica.transferBeforeStop();
+  const handedOver = replicas.member(old).replica.leadership.transferBeforeStop();
   await replicas.time.advance(50);
   await handedOver;
   await replicas.crash(old);
@@ -198,10 +198,10 @@ test('a leader transfers leadership before it stops, so writes continue without 
 test('the leadership transfer before stopping has no effect on a single member or a follower', async () => {
   const alone = new Replicas(1, 1);
   await alone.start(1);
-  await alone.member(1).replica.transferBeforeStop();
+  await alone.member(1).replica.leadership.transferBeforeStop();
   const replicas = await started(3, 8);
   const leader = replicas.leader();
-  for (const id of replicas.ids) if (id !== leader) await replicas.member(id).replica.transferBeforeStop();
+  for (const id of replicas.ids) if (id !== leader) await replicas.member(id).replica.leadership.transferBeforeStop();
   assert.equal(replicas.leader(), leader);
 });
 

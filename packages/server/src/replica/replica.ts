@@ -40,15 +40,17 @@ import { noLeader, serverStopped, tooManyRequests } from './errors.ts';
 import { LeaderlessTimer } from './leaderless-timer.ts';
 import { Leadership } from './leadership.ts';
 import { FeatureLevels } from './feature-levels.ts';
-import { LEADERLESS_ELECTIONS, LOW_DISK_WINDOW_BYTES, MAX_BACKLOG, MAX_BATCH_BYTES, MAX_IN_FLIGHT, REQUEST_TIMEOUT_MS } from './limits.ts';
+import { Fitness, NOT_PARTICIPATING } from './fitness.ts';
+import { STRANDED_ELECTIONS, LOW_DISK_WINDOW_BYTES, MAX_BACKLOG, MAX_BATCH_BYTES, MAX_IN_FLIGHT, REQUEST_TIMEOUT_MS } from './limits.ts';
 import { describeRole } from './describe-role.ts';
 import { ReplicationRecorder } from './replication-recorder.ts';
 import { appliedConfiguration } from './membership.ts';
 import { MembershipChanges, type MembershipPlan } from './membership-changes.ts';
 import type { DiskStatus, ReplicaOptions } from './options.ts';
+import { Outages } from './outages.ts';
 import { Proposals } from './proposals.ts';
 import { type Author, type Origin, Proposer } from './proposer.ts';
-import { ReadBarrier } from './read-barrier.ts';
+import { ReadBarrier, type Recalled } from './read-barrier.ts';
 import { Readiness, mustBeDurableToApply } from './readiness.ts';
 
 const CLUSTER_UUID_BYTES = 16;
@@ -58,6 +60,8 @@ export class Replica {
   readonly id: MemberId;
   readonly leaderless: LeaderlessTimer;
   readonly leadership: Leadership;
+  readonly fitness: Fitness;
+  readonly outages: Outages;
   readonly #options: ReplicaOptions;
   readonly #raft: Raft;
   readonly #proposals: Proposals;
@@ -72,8 +76,6 @@ export class Replica {
   #softState: SoftState;
   #diskStatus: DiskStatus = 'ample';
   #isLearner = false;
-  /** When a leader was last known, or when this member started. */
-  #leaderSeenMs: number;
   #tickTimer: Timer | undefined;
   #lastTickMs = Infinity;
   /** The number of heartbeats that this member, as the leader, sent more than one heartbeat interval late. */
@@ -82,7 +84,6 @@ export class Replica {
   #isParticipating = false;
   #stopped = false;
   #inheritedIndex: LogIndex;
-  readonly #leaderlessListeners: (() => void)[] = [];
   readonly #leaderListeners: ((leader: MemberId | undefined) => void)[] = [];
 
   constructor(options: ReplicaOptions) {
@@ -112,10 +113,13 @@ export class Replica {
       ...(leaseReads && { lease: { now, tickMs: heartbeatMs, maxDrift: leaseReads.maxDrift } }),
     });
     this.#softState = this.#raft.status();
-    this.#leaderSeenMs = now();
     this.#inheritedIndex = log.lastIndex();
     this.#readiness = new Readiness(store, log);
     this.leaderless = new LeaderlessTimer(now);
+    this.fitness = new Fitness(options.logger);
+    this.outages = new Outages(electionMs);
+    this.outages.onLeaderless(() => this.#failWithoutLeader());
+    this.outages.onStranded(() => this.#proposals.abandonSubmitted(STRANDED_ELECTIONS * electionMs));
     this.leadership = new Leadership({
       ...options,
       id: this.id,
@@ -272,11 +276,24 @@ export class Replica {
 
   /** Resolves once a read of the local store is linearizable. See `read-barrier.ts`. */
   linearize(): Promise<void> {
+    return this.#linearize(false) as Promise<void>;
+  }
+
+  /** Like `linearize`, but `recallReads` also ends the wait. */
+  linearizeOrRecall(): Promise<Recalled | void> {
+    return this.#linearize(true);
+  }
+
+  #linearize(isRecallable: boolean): Promise<Recalled | void> {
     if (this.#stopped) return Promise.reject(serverStopped());
     if (this.isCurrent) return RESOLVED;
-    const ready = this.#readBarrier.wait();
+    const ready = this.#readBarrier.wait(isRecallable);
     this.#scheduleFlush();
     return ready;
+  }
+
+  recallReads(): void {
+    this.#readBarrier.recall();
   }
 
   /** Changes the cluster's membership. See `membership-changes.ts`. */
@@ -319,22 +336,6 @@ export class Replica {
   }
 
   /**
-   * Transfers leadership to `target`, and resolves once it is the leader. Rejects with GrpcError: `failed-precondition`
-   * if this member is not the leader or the target is invalid, and `unknown` on a timeout.
-   */
-  moveLeader(target: MemberId): Promise<void> {
-    return this.leadership.moveTo(target);
-  }
-
-  /**
-   * If this member is the leader, transfers leadership to an up-to-date follower, so that stopping causes no election
-   * delay. Prefers followers that have disk space. Waits for at most one election timeout.
-   */
-  transferBeforeStop(): Promise<void> {
-    return this.leadership.transferBeforeStop();
-  }
-
-  /**
    * Updates the disk status. A member with a full disk rejects commands that add data, and lets other members campaign
    * first.
    */
@@ -346,13 +347,6 @@ export class Replica {
       if (status === 'full')
         for (const queue of [this.#proposals, this.proposer.queues]) queue.rejectGrowingCommands(new ApiError('no-space'));
     });
-  }
-
-  /**
-   * If this member is the leader, starts a leadership transfer to a follower without a NOSPACE alarm, if there is one.
-   */
-  transferToMemberWithSpace(): void {
-    this.leadership.transferToMemberWithSpace();
   }
 
   #transfer(to: MemberId): TransferResult {
@@ -392,7 +386,7 @@ export class Replica {
    * retries the rest by itself.
    */
   unsent(messages: readonly Message[]): void {
-    for (const message of messages) if (message.kind === 'propose') this.#proposals.markUnsent(message.commands);
+    for (const message of messages) if (message.kind === 'propose') this.#proposals.markUnsent(message.commands, message.term);
   }
 
   get leader(): MemberId | undefined {
@@ -413,6 +407,11 @@ export class Replica {
 
   get status(): RaftStatus {
     return this.#raft.status();
+  }
+
+  /** The members that the leader last found silent or unfit. */
+  get unfitMembers(): readonly MemberId[] {
+    return this.#raft.unfitMembers;
   }
 
   /** The highest feature level whose commands and files every member is known to support. */
@@ -458,11 +457,6 @@ export class Replica {
     this.#leaderListeners.push(listener);
   }
 
-  /** Adds a listener that is called on every tick once there has been no leader for several election timeouts. */
-  onLeaderless(listener: () => void): void {
-    this.#leaderlessListeners.push(listener);
-  }
-
   // The main loop. Input from one event-loop iteration is passed to the core together, and the resulting work is done
   // together.
 
@@ -486,6 +480,7 @@ export class Replica {
   }
 
   #tick(sinceStartMs: number): void {
+    this.leadership.report(this.isReady && this.#diskStatus !== 'full' && this.#raft.backlog <= MAX_BACKLOG);
     if (this.#isParticipating) this.#raft.tick();
     if (this.#softState.leader !== undefined) this.#proposals.submitPending();
     this.#proposals.flush(); // Even if the disk hangs, batched commands must get a deadline.
@@ -493,23 +488,27 @@ export class Replica {
     this.#readBarrier.tick();
     this.#readiness.tick(sinceStartMs, this.#options.electionMs);
     this.#levels.poll();
-    this.leadership.tick(this.isReady && this.#diskStatus !== 'full' && this.#raft.backlog <= MAX_BACKLOG);
+    this.leadership.handOverIfDue();
     this.#processReady();
-    this.#checkLeaderless();
+    this.#checkFitness(sinceStartMs);
   }
 
-  #checkLeaderless(): void {
-    const { env, electionMs, heartbeatMs } = this.#options;
-    const now = env.clock.monotonicMs();
-    if (this.#softState.leader === this.id && now - this.#lastTickMs > 2 * heartbeatMs) this.lateHeartbeats++;
-    this.#lastTickMs = now;
-    if (this.#softState.leader !== undefined) this.#leaderSeenMs = now;
-    if (now - this.#leaderSeenMs < LEADERLESS_ELECTIONS * electionMs) return;
+  #checkFitness(sinceStartMs: number): void {
+    const { electionMs, heartbeatMs } = this.#options;
+    if (this.leader === this.id && sinceStartMs - this.#lastTickMs > 2 * heartbeatMs) this.lateHeartbeats++;
+    this.#lastTickMs = sinceStartMs;
+    this.fitness.update(this.#isParticipating || sinceStartMs < electionMs ? this.#raft.verdict : NOT_PARTICIPATING);
+    // While the others are down, clients have nowhere to go, and their requests may yet complete.
+    const { problem, isRecovering } = this.fitness.verdict;
+    const isCutOff = problem === 'isolated' && !isRecovering && this.leadership.isConnectedToQuorum;
+    this.outages.tick(sinceStartMs, this.leader !== undefined, isCutOff);
+  }
+
+  #failWithoutLeader(): void {
     this.#readiness.leaderless(this.#raft.status());
     this.#proposals.failUnsubmitted(noLeader());
     this.proposer.queues.failQueued(noLeader());
     this.#readBarrier.failUnconfirmed(noLeader());
-    for (const listener of this.#leaderlessListeners) listener();
   }
 
   #processReady(): void {
@@ -524,10 +523,15 @@ export class Replica {
     if (this.recorder.isArmed && this.#softState.role === 'leader' && ready.entries[0] !== undefined)
       this.recorder.begin(ready.entries[0].index);
     if (ready.writeId > 0) {
-      const { writeId, hardState, entries, messagesAfterPersist } = ready;
+      const { writeId, hardState, entries, probesDisk, messagesAfterPersist } = ready;
       const first = entries[0]?.index;
       if (first !== undefined && first <= this.#inheritedIndex) this.#inheritedIndex = logIndex(first - 1);
-      this.#options.log.write({ hardState, entries, onDurable: () => this.#guard(() => this.#persisted(writeId, messagesAfterPersist)) });
+      this.#options.log.write({
+        hardState,
+        entries,
+        probesDisk,
+        onDurable: () => this.#guard(() => this.#persisted(writeId, messagesAfterPersist)),
+      });
     }
     this.#applier.add(ready.committed);
     if (ready.configuration) {

@@ -9,7 +9,7 @@ import { etcdserverpb as pb } from '@distrokv/proto';
 import type { Configuration, TargetConfiguration } from '@distrokv/raft';
 import { parseEndpointUrl, serverDefaults } from '../common/config.ts';
 import { toListedUrls } from '../common/peer-urls.ts';
-import { noLeader } from '../replica/errors.ts';
+import { afterEffect, noLeader } from '../replica/errors.ts';
 import type { JoinedAs } from '../peers/transport.ts';
 import { type ServiceContext, header } from './context.ts';
 import { countActiveVoters, hasStartedQuorum, majorityOf } from './reconfig-checks.ts';
@@ -33,16 +33,16 @@ export class ClusterService {
   get handlers(): ServiceHandlers<typeof pb.Cluster> {
     const context = this.#context;
     // The headers of this service carry no revision, as in etcd.
-    const body = () => ({ header: header(context, 0), members: context.store.members });
+    const body = () => ({ header: header(context, 0), members: listedMembers(context) });
     return {
       memberList: () => pb.MemberListResponse.create(body()),
       memberAdd: async (request) => {
         const id = await this.#add(request.peerURLs, request.isLearner);
-        return pb.MemberAddResponse.create({ ...body(), member: context.store.members.find((m) => m.id === id) });
+        return pb.MemberAddResponse.create({ ...body(), member: listedMembers(context).find((m) => m.id === id) });
       },
       memberRemove: async (request) => {
         await this.#remove(memberId(request.id));
-        await this.clearAlarms(request.id);
+        await this.clearAlarms(request.id).catch(afterEffect);
         return pb.MemberRemoveResponse.create(body());
       },
       memberUpdate: async (request) => {
@@ -139,14 +139,15 @@ export class ClusterService {
     if (leader === undefined) throw noLeader();
     if (leader !== self) {
       await peers.promote(leader, id);
-      await replica.linearize(); // The member list in the response must reflect the promotion.
+      await replica.linearize().catch(afterEffect); // The member list in the response must reflect the promotion.
       return;
     }
     const promote = (current: Configuration): TargetConfiguration => {
       if (!current.addresses.has(id)) throw new ApiError('member-not-found');
-      if (!current.learners.includes(id)) throw new ApiError('not-learner');
+      if (!current.learners.includes(id) && !current.joining.includes(id)) throw new ApiError('not-learner');
       const { match, lastIndex } = replica.status;
-      if ((match.get(id) ?? 0) < PROMOTION_READY_RATIO * lastIndex) throw new ApiError('learner-not-ready');
+      if ((match.get(id) ?? 0) < PROMOTION_READY_RATIO * lastIndex || replica.unfitMembers.includes(id))
+        throw new ApiError('learner-not-ready');
       this.#checkMayVote(current);
       return withMember(current, id, 'voter', current.addresses.get(id) ?? []);
     };
@@ -254,9 +255,20 @@ export class ClusterService {
     if (!hasStartedQuorum(this.#context, remaining, 0)) throw new ApiError('not-enough-started-members');
     // The member is down, so no quorum depends on it.
     if (id !== self && peers.connectedSinceMs(id) === undefined) return;
-    const active = countActiveVoters(this.#context, current.voters);
-    if (active - 1 < majorityOf(current.voters.length - 1)) throw new ApiError('unhealthy');
+    const active = countActiveVoters(this.#context, remaining);
+    if (active < majorityOf(remaining.length)) throw new ApiError('unhealthy');
   }
+}
+
+/**
+ * A member that runs and is still catching up does not vote, so it is listed as a learner. One that has not started is
+ * listed as it was added, as in etcd.
+ */
+function listedMembers({ replica, store }: ServiceContext): readonly pb.Member[] {
+  const { joining } = replica.status.configuration;
+  return store.members.map((member) =>
+    member.name !== '' && joining.includes(memberId(member.id)) ? { ...member, isLearner: true } : member,
+  );
 }
 
 function checkUrls(peerURLs: readonly string[]): void {

@@ -10,6 +10,7 @@ import type { ContinuousBackup } from '../backup/continuous-backup.ts';
 import type { Authentication } from '../auth/authentication.ts';
 import type { Credentials } from '../auth/authenticator.ts';
 import type { Principal } from '../auth/principal.ts';
+import type { ExpiringFile } from '../common/certificate-expiry.ts';
 import type { ServerConfig } from '../common/config.ts';
 import type { DiskSpace } from '../storage/disk-space.ts';
 import type { StallDetector } from '../common/event-loop-stalls.ts';
@@ -20,6 +21,7 @@ import type { MembershipManager } from '../membership/manager.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { PeerTransport } from '../peers/transport.ts';
 import type { AdmissionController, ClientTraffic } from './admission/controller.ts';
+import type { Redirector } from './pipeline/redirector.ts';
 
 /** The parts of a member that its services use. */
 export interface ServiceContext {
@@ -37,9 +39,11 @@ export interface ServiceContext {
   readonly audit?: Auditor | undefined;
   readonly space: Pick<DiskSpace, 'availableBytes' | 'freeBytes' | 'isFull' | 'onChange' | 'problem' | 'reserve' | 'volumeBytes'>;
   /** Event-loop stalls of the process. Undefined if several members share a process, as in the simulator. */
-  readonly stalls: Pick<StallDetector, 'count' | 'maxMs'> | undefined;
+  readonly stalls: Pick<StallDetector, 'count' | 'maxMs' | 'starvedMs'> | undefined;
   readonly traffic: ClientTraffic;
   readonly admission: AdmissionController;
+  readonly redirector: Redirector;
+  readonly certificates: () => readonly ExpiringFile[];
   /** Returns undefined if backups are not configured. */
   readonly backups: () => Pick<ContinuousBackup, 'ages' | 'failures' | 'losses'> | undefined;
   /** Returns the problems that this member has detected with its disk, data, backups or peers, one line each. */

@@ -49,13 +49,10 @@ export class ElectionService {
     const queue = this.#queue(name, call);
     const waiter = await queue.enqueue(lease, value);
     const leader = { name, key: waiter.key, rev: waiter.revision, lease: waiter.lease };
-    try {
+    await queue.leaveOnFailure(waiter, async () => {
       if (waiter.existing && !equalBytes(waiter.existing.value, value)) await this.#proclaim({ leader, value }, call);
       if (!(await queue.wait(waiter, signals))) throw new GrpcError('unknown', 'election: session is expired');
-    } catch (error) {
-      await queue.leave(waiter);
-      throw error;
-    }
+    });
     return { header: waiter.header, leader };
   }
 
@@ -84,6 +81,7 @@ export class ElectionService {
     const slot = this.#watches.take(userOf(this.#context, call));
     if (slot instanceof ApiError) throw slot;
     using _counted = slot;
+    using _movable = this.#context.redirector.trackStream(call, (error) => call.abort(error));
     for await (const leader of this.#queue(name, call).leaders([call.signal, this.#stopping]))
       if (!call.send(leader)) await call.writable();
   }

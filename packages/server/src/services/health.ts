@@ -9,17 +9,22 @@ import { clientServices } from './pipeline/methods.ts';
 const SERVING: health.HealthCheckResponse = { status: health.ServingStatus.SERVING };
 const NOT_SERVING: health.HealthCheckResponse = { status: health.ServingStatus.NOT_SERVING };
 
-/** All services are SERVING while the member is ready and `stopping` has not aborted. */
+/** All services are SERVING while the member is ready and fit, and `stopping` has not aborted. */
 export function healthHandlers(
-  replica: Pick<Replica, 'isReady' | 'onReadinessChange'>,
+  replica: Pick<Replica, 'fitness' | 'isReady' | 'onReadinessChange'>,
   stopping: AbortSignal,
 ): ServiceHandlers<typeof health.Health> {
   const known = new Set(['', ...clientServices.filter((service) => service !== health.Health).map(({ typeName }) => typeName)]);
-  const current = (): health.HealthCheckResponse => (replica.isReady ? SERVING : NOT_SERVING);
+  const current = (): health.HealthCheckResponse => (replica.isReady && replica.fitness.problem === undefined ? SERVING : NOT_SERVING);
   const watchers = new Set<{ send(response: health.HealthCheckResponse): unknown }>();
-  replica.onReadinessChange(() => {
-    for (const call of watchers) call.send(current());
-  });
+  let announced = current();
+  const announce = (): void => {
+    if (current() === announced) return;
+    announced = current();
+    for (const call of watchers) call.send(announced);
+  };
+  replica.onReadinessChange(announce);
+  replica.fitness.onChange(announce);
   return {
     check: ({ service }) => {
       if (!known.has(service)) throw new GrpcError('not-found', `unknown service ${JSON.stringify(service)}`);

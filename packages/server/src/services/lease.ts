@@ -77,7 +77,7 @@ export class LeaseService {
   }
 
   async #keepAlive(call: KeepAliveCall): Promise<void> {
-    const { auth, env, replica } = this.#context;
+    const { auth, env, redirector, replica } = this.#context;
     if (replica.leader === undefined) throw noLeader();
     const caughtUp = auth.authenticator.catchUp(call);
     if (caughtUp !== undefined) await caughtUp;
@@ -93,6 +93,7 @@ export class LeaseService {
       withHeader: (response) => withHeader(this.#context, response),
     });
     this.#pipelines.add(pipeline);
+    using _movable = redirector.trackStream(call, (error) => pipeline.interrupt(error));
     try {
       await pipeline.run();
     } finally {

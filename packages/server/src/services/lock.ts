@@ -25,12 +25,9 @@ export function lockHandlers(context: ServiceContext, kv: InternalCalls, stoppin
 
 async function lock(queue: WaitQueue, lease: bigint, signals: AbortSignals): Promise<v3lockpb.LockResponse> {
   const waiter = await queue.enqueue(lease, EMPTY_VALUE);
-  try {
+  return queue.leaveOnFailure(waiter, async () => {
     const header = await queue.wait(waiter, signals);
     if (!header) throw new GrpcError('unknown', 'mutex: session is expired');
     return { header, key: waiter.key };
-  } catch (error) {
-    await queue.leave(waiter);
-    throw error;
-  }
+  });
 }

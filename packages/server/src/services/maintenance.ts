@@ -10,6 +10,7 @@ import { dataPath } from '../common/data-files.ts';
 import { budgetOf } from '../common/memory-budget.ts';
 import { type ServiceContext, header, withHeader } from './context.ts';
 import { capacityWarning, quotaOf } from './quota.ts';
+import { advanceWarnings } from './tasks/advance-warnings.ts';
 import type { Compactor } from './tasks/compactor.ts';
 import { downgrade } from './downgrade.ts';
 import type { ServiceHandlers } from './pipeline/chain.ts';
@@ -47,7 +48,7 @@ export function maintenanceHandlers(
   return {
     status: () => status(context),
     moveLeader: async ({ targetID }) => {
-      await context.replica.moveLeader(memberId(targetID));
+      await context.replica.leadership.moveTo(memberId(targetID));
       return pb.MoveLeaderResponse.create({}); // The response has no header, as in etcd.
     },
     downgrade: (request) => ({ header: header(context, store.state.revision), version: downgrade(request, ETCD_API_VERSION) }),
@@ -67,7 +68,8 @@ async function defragment(compactor: Compactor): Promise<pb.DefragmentResponse> 
 }
 
 function status(context: ServiceContext): pb.StatusResponse {
-  const { store, replica } = context;
+  const { config, store, replica } = context;
+  const { problem } = replica.fitness;
   const [quotaBytes, warning] = [quotaOf(context), capacityWarning(context)];
   const raft = replica.status;
   const size = store.sizeBytes;
@@ -84,10 +86,11 @@ function status(context: ServiceContext): pb.StatusResponse {
     raftIndex: raft.commit,
     raftTerm: raft.term,
     raftAppliedIndex: raft.applied,
-    isLearner: replica.isLearner,
+    isLearner: replica.isLearner || raft.configuration.joining.includes(raft.id),
     warnings: [
       ...context.auth.warnings,
       ...replica.leadership.warnings,
+      ...advanceWarnings(context).values(),
       ...(warning === undefined ? [] : [warning]),
       ...(context.membership?.status.warnings ?? []),
     ],
@@ -95,6 +98,7 @@ function status(context: ServiceContext): pb.StatusResponse {
     olderMembers: [...replica.olderMembers],
     errors: [
       ...(raft.leader === undefined ? ['etcdserver: no leader'] : []),
+      ...(problem === undefined ? [] : [`member ${config.name} ${problem}`]),
       ...activeAlarms(context).map(alarmText),
       ...context.problems(),
     ],

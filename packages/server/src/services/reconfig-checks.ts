@@ -17,10 +17,11 @@ export function hasStartedQuorum({ store }: ServiceContext, voters: readonly Mem
   return started >= majorityOf(total);
 }
 
-/** Counts the voters that have been connected for `MIN_CONNECTED_MS`, including this member. */
-export function countActiveVoters({ env, peers, memberId }: ServiceContext, voters: readonly MemberId[]): number {
+/** Counts the fit voters that have been connected for `MIN_CONNECTED_MS`, including this member. */
+export function countActiveVoters({ env, peers, memberId, replica }: ServiceContext, voters: readonly MemberId[]): number {
   const cutoffMs = env.clock.monotonicMs() - MIN_CONNECTED_MS;
-  return voters.filter((id) => id === memberId || (peers.connectedSinceMs(id) ?? Infinity) <= cutoffMs).length;
+  const isConnected = (id: MemberId): boolean => id === memberId || (peers.connectedSinceMs(id) ?? Infinity) <= cutoffMs;
+  return voters.filter((id) => isConnected(id) && !replica.unfitMembers.includes(id)).length;
 }
 
 export function majorityOf(count: number): number {

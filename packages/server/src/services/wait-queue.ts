@@ -14,6 +14,7 @@ import {
   type mvccpb,
   remove,
 } from '@distrokv/proto';
+import { afterEffect } from '../replica/errors.ts';
 import { type ServiceContext, header } from './context.ts';
 import { type AbortSignals, EventReader } from './event-reader.ts';
 import type { InternalCalls } from './pipeline/chain.ts';
@@ -82,6 +83,21 @@ export class WaitQueue {
       return (await this.first(waiter.header.revision)).kv?.createRevision === waiter.revision;
     } catch (error) {
       if (isCompacted(error)) return false;
+      throw error;
+    }
+  }
+
+  /**
+   * Runs the rest of a call that has enqueued `waiter`, and deletes its key if that fails. If the key may remain, the
+   * error does not say that the call had no effect.
+   */
+  async leaveOnFailure<T>(waiter: Waiter, work: () => Promise<T>): Promise<T> {
+    const { redirector } = this.#context;
+    using _waiting = redirector.trackWait(this.#call);
+    try {
+      return await work();
+    } catch (error) {
+      if (!redirector.hasAbandoned(this.#call)) await this.leave(waiter).catch(afterEffect);
       throw error;
     }
   }

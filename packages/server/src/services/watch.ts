@@ -69,7 +69,7 @@ export class WatchService {
     context.replica.onReadinessChange((isReady) => {
       if (!isReady) for (const stream of this.#streams) stream.readinessLost();
     });
-    context.replica.onLeaderless(() => {
+    context.replica.outages.onLeaderless(() => {
       for (const stream of this.#streams) stream.leaderLost();
     });
   }
@@ -90,6 +90,7 @@ export class WatchService {
   async #serve(call: Call): Promise<void> {
     const stream = new WatchStream(this.#context, call, this);
     this.#streams.add(stream);
+    using _movable = this.#context.redirector.trackStream(call, (error) => stream.move(error));
     try {
       await stream.run();
     } finally {
@@ -155,6 +156,7 @@ interface Watch {
   /** Counts the watch toward its user's limit. */
   readonly slot: Disposable;
   readonly request: pb.WatchCreateRequest;
+  readonly createdRevision: number;
   /**
    * The watcher's `givenAt` at the last progress timer. If it is unchanged at the next one, the watcher has been idle.
    */
@@ -220,6 +222,20 @@ class WatchStream implements WatchSink {
     this.#resumeReading();
     this.#flushNow();
     this.#ended.reject(error);
+  }
+
+  /**
+   * Ends the stream so that its client resumes it on another member. A watcher resumes after the last revision that it
+   * was told of, so an idle one is first told how far it has got, if the history before that has been compacted.
+   */
+  move(error: GrpcError): void {
+    const { state, watches } = this.#context.store;
+    for (const [watchId, { watcher, request, createdRevision }] of this.#watches) {
+      const toldRevision = watcher.givenAt > createdRevision ? watcher.givenAt : request.startRevision || createdRevision;
+      if (toldRevision <= state.compactRevision && watches.isCurrent(watcher))
+        this.#send({ header: header(this.#context, watches.revision), watchId });
+    }
+    this.end(error);
   }
 
   leaderLost(): void {
@@ -302,7 +318,7 @@ class WatchStream implements WatchSink {
       onRevoked: (error) => this.end(error),
     });
     const watcher = store.watches.create(options, this, id);
-    this.#watches.set(id, { watcher, slot, request: authorized, lastDeliveryRevision: watcher.givenAt });
+    this.#watches.set(id, { watcher, slot, request: authorized, createdRevision: revision, lastDeliveryRevision: watcher.givenAt });
     if (request.progressNotify) this.#startProgress();
     this.#send({ header: header(this.#context, revision), watchId: id, created: true });
   }

@@ -51,7 +51,7 @@ async function connect(mib: number, mibPerSecond: number) {
   const receiver = new SnapshotReceiver({ ...common, dataDirectory: '/data', isNeeded: () => true, onReceived: () => {} });
   const server = createServer({ env, http2: SNAPSHOT_WINDOW });
   server.addService(pb.Peer, {
-    ping: () => ({}),
+    ping: () => ({ wallMs: 0 }),
     snapshot: (stream) => receiveSnapshot(stream, checkHello, (source) => receiver.receive(source)),
     borrow: (stream) => lendSnapshot(stream, checkHello, (index) => sender.lend(index)),
   });

@@ -1,9 +1,9 @@
 // Conveniences for tests that run complete members on the simulator's `World`, under its Raft safety checker. Hosts are
 // addressed by name, and the test holds the handle of each server.
-import { deferred, fromUtf8, seededRandom, utf8 } from '@distrokv/base';
+import { seededRandom } from '@distrokv/base';
 import { type MemoryFileSystem, type SimulatedTime, silentLogger } from '@distrokv/env';
 import type { Channel } from '@distrokv/grpc';
-import { type Machine, World, hostConfig } from '@distrokv/sim/world';
+import { type Machine, World, hostConfig, httpStatus } from '@distrokv/sim/world';
 import type { ServerConfig } from '../common/config.ts';
 import type { RunningServer } from '../running-server.ts';
 
@@ -76,17 +76,8 @@ export class Members {
    * Sends an HTTP/1.1 request without a body, such as "GET /health", to a member's client port. Returns the status
    * code.
    */
-  async httpStatus(name: string, request: string): Promise<number> {
-    const socket = await this.waitFor(this.world.network.sockets.at('client').connect({ host: name, port: 2379 }));
-    const head = deferred<string>();
-    const onClose = (): void => head.reject(new Error(`${request}: the connection closed without a response`));
-    socket.open({ onData: (bytes) => head.resolve(fromUtf8(bytes)), onDrain: () => {}, onEnd: onClose, onClose });
-    socket.write(utf8(`${request} HTTP/1.1\r\nHost: ${name}:2379\r\nContent-Length: 0\r\n\r\n`));
-    try {
-      return Number((await this.waitFor(head.promise)).split(' ')[1]);
-    } finally {
-      socket.destroy();
-    }
+  httpStatus(name: string, request: string): Promise<number> {
+    return this.waitFor(httpStatus(this.world, { name }, request));
   }
 
   /**

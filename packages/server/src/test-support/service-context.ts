@@ -5,17 +5,22 @@ import { type AdmissionContext, AdmissionController } from '../services/admissio
 import type { ServiceContext } from '../services/context.ts';
 import { kvHandlers } from '../services/kv.ts';
 import { Chain, type InternalCalls, type ServiceHandlers } from '../services/pipeline/chain.ts';
+import { Redirector } from '../services/pipeline/redirector.ts';
 import { RangePipeline } from '../services/read/range-pipeline.ts';
 import type { Compactor } from '../services/tasks/compactor.ts';
 
 /** `parts` needs only what the service under test uses. */
 export function serviceContext(parts: object): ServiceContext {
-  return { ...parts, admission: new AdmissionController(parts as AdmissionContext) } as ServiceContext;
+  return {
+    ...parts,
+    admission: new AdmissionController(parts as AdmissionContext),
+    redirector: new Redirector(parts as ServiceContext),
+  } as ServiceContext;
 }
 
 /** Returns a chain without an expiry barrier. */
 export function chainOf(context: ServiceContext): Chain {
-  return new Chain(context, { isBehind: () => false, catchUp: () => Promise.resolve() });
+  return new Chain({ ...context, redirector: new Redirector(context) }, { isBehind: () => false, catchUp: () => Promise.resolve() });
 }
 
 /** The KV service as other services call it, and its `handlers` as a transport calls them. */

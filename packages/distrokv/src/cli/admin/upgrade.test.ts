@@ -18,6 +18,7 @@ test('the upgrade order puts the leader last and omits upgraded members', () => 
   assert.deepEqual(upgradeOrder(fresh), { problems: [], order: ['n2', 'n3', 'n1'], hasFewVoters: false, hasMixedVersions: false });
   const partlyUpgraded = [member(1n, {}), member(2n, { olderMembers: ['n1', 'n3'] }), member(3n, {})];
   assert.deepEqual(upgradeOrder(partlyUpgraded).order, ['n3', 'n1']);
+  assert.deepEqual(upgradeOrder(partlyUpgraded, true).order, ['n2']);
 });
 
 test('an unreachable, lagging or failing member blocks the upgrade', () => {

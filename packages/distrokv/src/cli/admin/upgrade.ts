@@ -22,7 +22,7 @@ export interface MemberState {
   readonly unstartedPeerUrls?: string;
 }
 
-export async function runUpgradeCheck(host: Host, globals: Globals): Promise<void> {
+export async function runUpgradeCheck(host: Host, globals: Globals, isRollback = false): Promise<void> {
   await withClient(diagnostic(globals), 'simple', async (client) => {
     const { members } = await listMembers(host, client);
     const states = members.map(async ({ id, name, peerURLs, clientURLs, isLearner }): Promise<MemberState> => {
@@ -30,7 +30,7 @@ export async function runUpgradeCheck(host: Host, globals: Globals): Promise<voi
       const status = await Promise.any(requests).catch(() => undefined);
       return { id, name: name || hexId(id), isLearner, status, ...(name === '' && { unstartedPeerUrls: peerURLs.join() }) };
     });
-    const { problems, order, hasFewVoters, hasMixedVersions } = upgradeOrder(await Promise.all(states));
+    const { problems, order, hasFewVoters, hasMixedVersions } = upgradeOrder(await Promise.all(states), isRollback);
     if (globals.format === 'json') {
       host.stdout.write(`${JSON.stringify({ ok: problems.length === 0, problems, next: order, begun: hasMixedVersions })}\n`);
       if (problems.length > 0) throw new CommandError('failed', 'it is not safe to stop a member now');
@@ -38,8 +38,9 @@ export async function runUpgradeCheck(host: Host, globals: Globals): Promise<voi
     }
     if (problems.length > 0) throw new CommandError('failed', `it is not safe to stop a member now: ${problems.join('; ')}`);
     host.stdout.write(
-      `All members are reachable and up to date: it is safe to stop one.\n${hasMixedVersions ? 'Next' : 'Upgrade order'}: ${order.join(', then ')}. Run this check again after each member.\n`,
+      `All members are reachable and up to date: it is safe to stop one.\n${hasMixedVersions ? 'Next' : `${isRollback ? 'Rollback' : 'Upgrade'} order`}: ${order.join(', then ')}. Run this check again after each member.\n`,
     );
+    if (hasMixedVersions && !isRollback) host.stdout.write('If you are rolling back, run this check with --rollback.\n');
     if (hasFewVoters) host.stdout.write('With fewer than three voting members, the cluster is unavailable while one of them is stopped.\n');
   });
 }
@@ -47,7 +48,7 @@ export async function runUpgradeCheck(host: Host, globals: Globals): Promise<voi
 export interface UpgradeOrder {
   readonly problems: readonly string[];
   /**
-   * The members that still run an older version, or all members if the upgrade has not begun. The leader comes last.
+   * The members that do not run the target version yet, or all members if the change has not begun. The leader comes last.
    */
   readonly order: readonly string[];
   readonly hasFewVoters: boolean;
@@ -55,7 +56,7 @@ export interface UpgradeOrder {
   readonly hasMixedVersions: boolean;
 }
 
-export function upgradeOrder(members: readonly MemberState[]): UpgradeOrder {
+export function upgradeOrder(members: readonly MemberState[], isRollback = false): UpgradeOrder {
   const statuses = members.flatMap(({ status }) => status ?? []);
   const applied = Math.max(0, ...statuses.map(({ raftAppliedIndex }) => raftAppliedIndex));
   const problems = members.flatMap(({ name, status, unstartedPeerUrls }) => {
@@ -67,7 +68,7 @@ export function upgradeOrder(members: readonly MemberState[]): UpgradeOrder {
   const leader = statuses.find((status) => status.leader !== 0n)?.leader;
   const notUpgraded = new Set(statuses.flatMap(({ olderMembers }) => olderMembers));
   const remaining = members.filter(
-    ({ name, unstartedPeerUrls }) => unstartedPeerUrls === undefined && (notUpgraded.size === 0 || notUpgraded.has(name)),
+    ({ name, unstartedPeerUrls }) => unstartedPeerUrls === undefined && (notUpgraded.size === 0 || notUpgraded.has(name) !== isRollback),
   );
   const order = [...remaining.filter(({ id }) => id !== leader), ...remaining.filter(({ id }) => id === leader)].map(({ name }) => name);
   return {

@@ -52,10 +52,11 @@ function addUpgrade(program: Command, host: Host): void {
     .command('upgrade')
     .description('check readiness for a rolling upgrade')
     .command('check')
-    .description('check whether it is safe to stop a member now, and print the upgrade order');
-  check.action(async () => {
+    .description('check whether it is safe to stop a member now, and print the upgrade order')
+    .option('--rollback', 'list the members that still run the newer version instead');
+  check.action(async (flags: { readonly rollback?: boolean }) => {
     const [{ runUpgradeCheck }, { readGlobals }] = await Promise.all([import('../admin/upgrade.ts'), import('./globals.ts')]);
-    await runUpgradeCheck(host, readGlobals(check, host));
+    await runUpgradeCheck(host, readGlobals(check, host), flags.rollback === true);
   });
 }
 

@@ -3,6 +3,8 @@
 import { hexId } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { ContinuousBackup } from '../../backup/continuous-backup.ts';
+import { expiryWarning } from '../../common/certificate-expiry.ts';
+import { PROBLEMS } from '../../replica/fitness.ts';
 import { activeAlarms, alarmName } from '../../services/alarms.ts';
 import type { MembershipStatus } from '../../membership/manager.ts';
 import type { ServiceContext } from '../../services/context.ts';
@@ -120,6 +122,28 @@ function* distrokvMetrics(context: ServiceContext): Iterable<Metric> {
   const names = new Set(context.store.members.map(({ id, name }) => name || hexId(id)));
   const slowDisks = [...names].map((member): Sample => [Number(slow.includes(member)), { member }]);
   yield gauge('distrokv_slow_member', 'On the leader, 1 for each member whose disk stays much slower than that of a voter.', slowDisks);
+  const { verdict, stepAsides } = replica.fitness;
+  const problems = PROBLEMS.map((problem): Sample => [Number(problem === verdict.problem), { problem }]);
+  yield gauge('distrokv_unfit', '1 for the problem, if any, that makes this member unfit to serve.', problems);
+  yield counter(
+    'distrokv_step_asides_total',
+    'Total number of times that this member began to send its clients to the others.',
+    stepAsides,
+  );
+  const { redirected } = context.redirector;
+  yield counter('distrokv_redirected_calls_total', 'Total number of calls and streams that were sent to other members.', redirected);
+  const nowMs = context.env.clock.wallMs();
+  const expiring = new Map(context.certificates().map((file) => [file.path, expiryWarning(file, nowMs) !== undefined]));
+  yield gauge(
+    'distrokv_certificate_expiring',
+    '1 for each certificate file that has expired or is about to.',
+    [...expiring].map(([file, isExpiring]): Sample => [Number(isExpiring), { file }]),
+  );
+  yield gauge(
+    'distrokv_peer_clock_offset_seconds',
+    'By how much the clock of each peer is ahead of the clock of this member.',
+    (context.peers.traffic?.() ?? []).map(({ member, clockOffsetMs }): Sample => [clockOffsetMs / 1000, { peer: hexId(member) }]),
+  );
   yield gauge('distrokv_raft_term', 'Current Raft term of this member.', term);
   yield counter(
     'distrokv_raft_rejected_messages_total',

@@ -1,6 +1,6 @@
 // The chain that every call passes through, whether it comes from gRPC, the gateway, this process or another service:
 //
-//     member → validation → caller and access → rate limit → expiry and read barriers → handler → audit
+//     fitness → member → validation → caller and access → rate limit → expiry and read barriers → handler → audit
 //
 // Each link takes its rule from the method's row in `methods.ts`. Access is checked after any wait, so a handler starts
 // in the state that authorized it. The chain also repeats an attempt that had no effect, copies a borrowed request
@@ -16,6 +16,7 @@ import { failureOf } from '../../audit/outcome.ts';
 import type { Credentials } from '../../auth/authenticator.ts';
 import type { Principal } from '../../auth/principal.ts';
 import { NotReady, noLeader, notSupportedForLearner } from '../../replica/errors.ts';
+import type { Recalled } from '../../replica/read-barrier.ts';
 import { type ServiceContext, statusOf } from '../context.ts';
 import { logInForCall } from '../login.ts';
 import type { ExpiryTask } from '../tasks/expiry.ts';
@@ -51,9 +52,11 @@ export interface InternalCalls {
 interface Endpoint extends Policy<unknown, unknown> {
   readonly handler: (request: unknown, call: ServerCall, principal: Principal | undefined) => unknown;
   readonly isInternal: boolean;
+  readonly encode: (request: unknown) => Uint8Array;
 }
 
 const NEVER_ABORTED = new AbortController().signal;
+const RECALLED = new Error('the member stepped aside while the call waited at the read barrier');
 
 export class Chain {
   readonly rateLimiter: RateLimiter;
@@ -112,6 +115,11 @@ export class Chain {
     const authRevision = store.auth.revision;
     let result: unknown;
     try {
+      if (context.redirector.isActive && valueOf(endpoint.whenUnfit, request) !== 'serves') {
+        const kept = owned(request);
+        const trial = context.redirector.intercept(call, endpoint.whenUnfit === 'moves' ? undefined : endpoint.encode(kept));
+        if (trial !== undefined) return trial.then(() => this.#attempt(endpoint, kept, call, cost, mayCatchUp));
+      }
       if (mayCatchUp) this.#checkMember(endpoint, request, call);
       endpoint.validate?.(request, config.maxTxnOps);
       const barrier = replica.isCurrent ? 'none' : valueOf(endpoint.barrier, request);
@@ -119,11 +127,14 @@ export class Chain {
       if (cost > 0) this.rateLimiter.take(call, principal);
       cost = 0;
       // The expiry barrier includes the read barrier.
-      const wait = this.#expiryBarrier(endpoint, request, call) ?? (barrier === 'none' ? undefined : replica.linearize());
+      const wait = this.#expiryBarrier(endpoint, request, call) ?? (barrier === 'none' ? undefined : replica.linearizeOrRecall());
       if (wait === undefined) result = endpoint.handler(request, call, principal);
       else {
         request = owned(request);
-        result = wait.then(() => endpoint.handler(request, call, authorize(context, endpoint, request, call)));
+        result = wait.then((recalled) => {
+          if (recalled !== undefined) throw RECALLED;
+          return endpoint.handler(request, call, authorize(context, endpoint, request, call));
+        });
       }
     } catch (error) {
       request = owned(request);
@@ -131,6 +142,7 @@ export class Chain {
     }
     if (!(result instanceof Promise)) return Promise.resolve(result);
     return result.catch((error: unknown) => {
+      if (error === RECALLED) return this.#attempt(endpoint, request, call, cost, mayCatchUp);
       // A borrowed request has been overwritten by now, but the log has a copy of a rejected write.
       if (isBorrowed(request) && error instanceof StaleCallerError) ({ request } = error);
       // A method that the chain does not authorize may have had an effect. Its internal calls are repeated one by one.
@@ -150,12 +162,13 @@ export class Chain {
   }
 
   /** Returns a promise if the leader is behind with deleting an expired key that the request could observe. */
-  #expiryBarrier(endpoint: Endpoint, request: unknown, call: ServerCall): Promise<void> | undefined {
+  #expiryBarrier(endpoint: Endpoint, request: unknown, call: ServerCall): Promise<Recalled | void> | undefined {
     const { expiry } = endpoint;
     if (expiry === 'none' || !this.#expiry.isBehind() || !this.#expiry.isBehind(expiry(request, undefined))) return undefined;
     const context = this.#context;
     const kept = owned(request);
-    return context.replica.linearize().then(() => {
+    return context.replica.linearizeOrRecall().then((recalled): Recalled | Promise<Recalled | void> => {
+      if (recalled !== undefined) return recalled;
       const ranges = expiry(kept, authorize(context, endpoint, kept, call));
       return this.#expiry.catchUp(ranges, call, context.admission.flowOf(call));
     });
@@ -212,6 +225,7 @@ function endpointOf(context: ServiceContext, method: Method<unknown, unknown>, h
   const access = takesStream(method) ? 'delegated' : policy.access;
   return {
     servedBy,
+    whenUnfit: isInternal ? 'serves' : policy.whenUnfit,
     borrow,
     validate,
     access,
@@ -224,6 +238,7 @@ function endpointOf(context: ServiceContext, method: Method<unknown, unknown>, h
     routes,
     handler: lasting(context, policy, handler as Endpoint['handler']),
     isInternal,
+    encode: (request) => method.request.encode(request),
   } as Endpoint;
 }
 

@@ -21,20 +21,34 @@ type Rows<S extends Service> = {
 };
 
 // The kinds of methods. A row starts from one, and states the remaining columns.
-const WRITE = { servedBy: 'voters', borrow: undefined, validate: undefined, acceptsPassword: false, cost: 1, barrier: 'none' } as const;
+const WRITE = {
+  servedBy: 'voters',
+  whenUnfit: 'refuses',
+  borrow: undefined,
+  validate: undefined,
+  acceptsPassword: false,
+  cost: 1,
+  barrier: 'none',
+} as const;
 const NUMBERED = { ...WRITE, isNumbered: true } as const;
 const READ = { ...WRITE, barrier: 'read' } as const;
 /** A serializable read may be stale, so a learner serves it, and it passes no barrier. */
-const RANGE = { ...READ, servedBy: ifSerializable('members', 'voters'), barrier: ifSerializable('none', 'read') } as const;
+const RANGE = {
+  ...READ,
+  servedBy: ifSerializable('members', 'voters'),
+  whenUnfit: ifSerializable('serves', 'refuses'),
+  barrier: ifSerializable('none', 'read'),
+} as const;
 const LEGACY = { ...WRITE, access: 'delegated', expiry: 'none', routes: [] } as const;
 const RECIPE = { ...WRITE, access: 'as-client', expiry: 'none' } as const;
 const KEYLESS = { ...WRITE, cost: 0, expiry: 'none', keys: undefined } as const;
 const QUERY = { ...KEYLESS, barrier: 'read' } as const;
-const LOCAL = { ...KEYLESS, servedBy: 'members' } as const;
+const LOCAL = { ...KEYLESS, servedBy: 'members', whenUnfit: 'serves' } as const;
 const DIAGNOSTIC = { ...LOCAL, access: loggedIn, acceptsPassword: true } as const;
 const ADMIN = { ...KEYLESS, access: root } as const;
+const MEMBER_ADMIN = { ...ADMIN, whenUnfit: 'serves' } as const;
 const CLUSTER_ADMIN = { ...ADMIN, barrier: 'recheck' } as const;
-const PROBE = { ...KEYLESS, servedBy: 'always', access: 'anyone', audit: audit.read(), routes: [] } as const;
+const PROBE = { ...KEYLESS, servedBy: 'always', whenUnfit: 'serves', access: 'anyone', audit: audit.read(), routes: [] } as const;
 
 function ifSerializable<const T>(then: T, otherwise: T): (request: { readonly serializable: boolean }) => T {
   return ({ serializable }) => (serializable ? then : otherwise);
@@ -93,6 +107,7 @@ export const kvRows: Rows<typeof pb.KV> = {
     borrow: mvcc.readTxn,
     validate: mvcc.checkTxn,
     access: ({ rights }, request) => rights.checkTxn(request),
+    whenUnfit: (request) => (mvcc.isReadOnlyTxn(request) && mvcc.isSerializableTxn(request) ? 'serves' : 'refuses'),
     barrier: (request) => (mvcc.isReadOnlyTxn(request) && !mvcc.isSerializableTxn(request) ? 'read' : 'none'),
     expiry: observed.byTxn,
     keys: { mayRead: true, accessOf: txnAccess },
@@ -135,6 +150,7 @@ const keysRows: Rows<typeof keyspb.Keys> = {
 export const watchRows: Rows<typeof pb.Watch> = {
   watch: {
     ...LOCAL,
+    whenUnfit: 'moves',
     access: ({ rights }, { requestUnion: union }) => union?.case === 'createRequest' && rights.checkRead(union.value),
     keys: reads(({ requestUnion: union }) => (union?.case === 'createRequest' ? union.value.key : undefined)),
     audit: audit.read(), // A denied watch leaves its stream open, so the service reports it to `Auditor.denied`.
@@ -156,7 +172,7 @@ export const leaseRows: Rows<typeof pb.Lease> = {
   // A revocation is free, because it releases locks that others await.
   leaseRevoke: { ...LEASE_WRITE, cost: 0, audit: audit.write(audit.lease), routes: ['lease/revoke', 'kv/lease/revoke'] },
   // Renewals change no key, and would make up most of a typical audit log.
-  leaseKeepAlive: { ...LEASE_WRITE, cost: 0, throughout: loggedIn, audit: audit.read(), routes: ['lease/keepalive'] },
+  leaseKeepAlive: { ...LEASE_WRITE, whenUnfit: 'moves', cost: 0, throughout: loggedIn, audit: audit.read(), routes: ['lease/keepalive'] },
   leaseTimeToLive: { ...LEASE_READ, audit: audit.read(audit.lease), routes: ['lease/timetolive', 'kv/lease/timetolive'] },
   leaseLeases: { ...LEASE_READ, audit: audit.read(), routes: ['lease/leases', 'kv/lease/leases'] },
 };
@@ -166,6 +182,7 @@ const clusterRows: Rows<typeof pb.Cluster> = {
     ...QUERY,
     access: loggedIn,
     acceptsPassword: true,
+    whenUnfit: ({ linearizable }) => (linearizable ? 'refuses' : 'serves'),
     barrier: ({ linearizable }) => (linearizable ? 'read' : 'none'),
     audit: audit.read(),
     routes: ['cluster/member/list'],
@@ -185,11 +202,15 @@ const maintenanceRows: Rows<typeof pb.Maintenance> = {
     audit: audit.alarm,
     routes: ['maintenance/alarm'],
   },
-  defragment: { ...ADMIN, audit: audit.admin(), routes: ['maintenance/defragment'] },
-  hash: { ...ADMIN, audit: audit.admin(), routes: ['maintenance/hash'] },
-  hashKV: { ...ADMIN, acceptsPassword: true, audit: audit.admin(), routes: ['maintenance/hashkv'] },
+  defragment: { ...MEMBER_ADMIN, audit: audit.admin(), routes: ['maintenance/defragment'] },
+  hash: { ...MEMBER_ADMIN, audit: audit.admin(), routes: ['maintenance/hash'] },
+  hashKV: { ...MEMBER_ADMIN, acceptsPassword: true, audit: audit.admin(), routes: ['maintenance/hashkv'] },
   snapshot: { ...LOCAL, access: root, throughout: root, audit: audit.admin(), routes: ['maintenance/snapshot'] },
-  moveLeader: { ...ADMIN, audit: audit.admin(({ targetID: id }) => audit.member({ id })), routes: ['maintenance/transfer-leadership'] },
+  moveLeader: {
+    ...MEMBER_ADMIN,
+    audit: audit.admin(({ targetID: id }) => audit.member({ id })),
+    routes: ['maintenance/transfer-leadership'],
+  },
   downgrade: { ...ADMIN, audit: audit.downgrade, routes: ['maintenance/downgrade'] },
 };
 
@@ -255,7 +276,14 @@ const electionRows: Rows<typeof v3electionpb.Election> = {
   proclaim: { ...RECIPE, keys: writes(leaderKeyOf), audit: audit.delegating(audit.key('put', leaderKeyOf)), routes: ['election/proclaim'] },
   resign: { ...RECIPE, keys: writes(leaderKeyOf), audit: audit.delegating(audit.key('delete', leaderKeyOf)), routes: ['election/resign'] },
   leader: { ...RECIPE, keys: reads(nameOf), audit: audit.read(audit.named), routes: ['election/leader'] },
-  observe: { ...RECIPE, throughout: readsQueue, keys: reads(nameOf), audit: audit.read(audit.named), routes: ['election/observe'] },
+  observe: {
+    ...RECIPE,
+    whenUnfit: 'moves',
+    throughout: readsQueue,
+    keys: reads(nameOf),
+    audit: audit.read(audit.named),
+    routes: ['election/observe'],
+  },
 };
 
 const legacyRows: Rows<typeof kvservice.KVService> = {

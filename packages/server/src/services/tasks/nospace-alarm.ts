@@ -163,7 +163,7 @@ export class NospaceAlarm {
     )
       return;
     this.#lastTransferMs = nowMs;
-    replica.transferToMemberWithSpace();
+    replica.leadership.transferToMemberWithSpace();
   }
 
   #propose(action: pb.AlarmAction): void {

@@ -1,0 +1,127 @@
+// Tests that unmodified clients leave a member that has lost its peers: etcd's Go client, grpc-js and the SDK.
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { type Socket, connect as dial, createServer } from 'node:net';
+import path from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import * as grpc from '@grpc/grpc-js';
+import * as protoLoader from '@grpc/proto-loader';
+import { connect } from 'distrokv';
+import { Api } from '../support/api.ts';
+import { TestCluster, freePorts, repository } from '../support/cluster.ts';
+import { unless } from '../support/programs.ts';
+
+const PUTS = 20;
+
+async function untilStatus(endpoint: string, status: number): Promise<void> {
+  while ((await fetch(`http://${endpoint}/readyz`)).status !== status) await sleep(50);
+}
+
+/** Moves the peer port of the first member behind a relay. Returns the function that cuts the member off. */
+async function behindRelay(t: TestContext, cluster: TestCluster): Promise<() => Promise<void>> {
+  const [port] = await freePorts(1);
+  await cluster.kill(0, 'SIGTERM');
+  const sockets: Socket[] = [];
+  let isCut = false;
+  const relay = createServer((from) => {
+    const to = dial(port as number, '127.0.0.1');
+    for (const [a, b] of [[from, to] as const, [to, from] as const]) {
+      sockets.push(a.setNoDelay());
+      a.on('error', () => b.destroy()).on('data', (bytes) => isCut || b.write(bytes));
+    }
+  }).listen(Number(new URL(cluster.peerUrl(0)).port), '127.0.0.1');
+  t.after(() => {
+    relay.close();
+    for (const socket of sockets) socket.destroy();
+  });
+  await cluster.launch(0, ['--listen-peer-urls', `http://127.0.0.1:${port}`]).waitForOutput('ready to serve client requests');
+  return async () => {
+    isCut = true;
+    await untilStatus(cluster.endpoint(0), 503);
+    for (const member of [1, 2]) await untilStatus(cluster.endpoint(member), 200);
+  };
+}
+
+async function redirectedBy(endpoint: string): Promise<number> {
+  const metrics = await (await fetch(`http://${endpoint}/metrics`)).text();
+  return Number(/^distrokv_redirected_calls_total (\d+)/m.exec(metrics)?.[1]);
+}
+
+/** Returns a function that puts through a grpc-js client with this load balancing policy. */
+function grpcJs(t: TestContext, endpoints: readonly string[], policy: string): (key: string) => Promise<unknown> {
+  const definition = protoLoader.loadSync('rpc.proto', { includeDirs: [path.join(repository, 'packages/proto/proto')] });
+  const KV = (grpc.loadPackageDefinition(definition)['etcdserverpb'] as grpc.GrpcObject)['KV'] as grpc.ServiceClientConstructor;
+  const options = {
+    'grpc.service_config': JSON.stringify({ loadBalancingConfig: [{ [policy]: {} }] }),
+    'grpc.use_local_subchannel_pool': 1,
+  };
+  const client = new KV(`ipv4:${endpoints.join()}`, grpc.credentials.createInsecure(), options);
+  t.after(() => client.close());
+  return (key) => promisify(client['put'] as (request: object, done: () => void) => void).call(client, { key: Buffer.from(key) });
+}
+
+test('grpc-js and the SDK leave a member that is cut off, and a client without another endpoint learns why', async (t) => {
+  await using cluster = await TestCluster.start(3);
+  const cutOff = await behindRelay(t, cluster);
+  await using store = await connect(cluster.endpoints);
+  const clients = {
+    round_robin: grpcJs(t, cluster.endpoints, 'round_robin'),
+    pick_first: grpcJs(t, cluster.endpoints, 'pick_first'),
+    sdk: (key: string) => store.set(key, ''),
+  };
+  const alone = grpcJs(t, [cluster.endpoint(0)], 'pick_first');
+  for (const put of [alone, ...Object.values(clients)]) for (let i = 0; i < PUTS; i++) await put('before');
+  await cutOff();
+  for (const [name, put] of Object.entries(clients)) for (let i = 0; i < PUTS; i++) await put(`${name}/${i}`);
+  assert.ok((await redirectedBy(cluster.endpoint(0))) > 0);
+  await assert.rejects(alone('after'), /UNAVAILABLE: etcdserver: (no leader|request timed out)/);
+
+  const response = await fetch(`http://${cluster.endpoint(0)}/v3/kv/put`, { method: 'POST', body: '{"key":"YQ=="}' });
+  assert.equal(response.status, 503);
+  assert.match(await response.text(), /use another member: this one cannot reach the leader/);
+});
+
+// `etcd grpc-proxy` is a long-lived user of the Go client, which passes each put on without repeating it.
+test(
+  "etcd's Go client leaves a member that is cut off, with its writes and its watches",
+  { skip: unless('etcd', 'etcdctl') },
+  async (t) => {
+    await using cluster = await TestCluster.start(3);
+    const cutOff = await behindRelay(t, cluster);
+    const run = (program: string, ...args: string[]): ReturnType<typeof spawn> => {
+      const child = spawn(program, [...args, `--endpoints=${cluster.endpoints.join()}`], { stdio: ['ignore', 'pipe', 'ignore'] });
+      const exited = once(child, 'exit');
+      t.after(() => (child.kill('SIGKILL'), exited));
+      return child;
+    };
+    const address = `127.0.0.1:${(await freePorts(1))[0]}`;
+    run(
+      'etcd',
+      'grpc-proxy',
+      'start',
+      `--listen-addr=${address}`,
+      `--advertise-client-url=${address}`,
+      `--data-dir=${cluster.directory}/proxy`,
+    );
+    const watched = Array.from({ length: 6 }, () => ({ text: '' }));
+    for (const each of watched)
+      run('etcdctl', 'watch', '--prefix', 'k/', '--rev=1').stdout?.on('data', (bytes) => (each.text += String(bytes)));
+    const keysOf = ({ text }: { text: string }): string[] => text.split('\n').filter((line) => line.startsWith('k/'));
+    const untilWatched = async (count: number): Promise<void> => {
+      while (watched.some((each) => keysOf(each).length < count)) await sleep(50);
+    };
+    using api = new Api(address);
+    const keys = Array.from({ length: 2 * PUTS }, (_, i) => `k/${i}`);
+    while (!(await api.put('up', '').then(Boolean, () => false))) await sleep(100);
+    for (const key of keys.slice(0, PUTS)) await api.put(key, '');
+    await untilWatched(PUTS);
+    await cutOff();
+    for (const key of keys.slice(PUTS)) await api.put(key, '');
+    await untilWatched(keys.length);
+    for (const each of watched) assert.deepEqual(keysOf(each), keys);
+    assert.ok((await redirectedBy(cluster.endpoint(0))) > 0);
+  },
+);
