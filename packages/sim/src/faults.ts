@@ -51,6 +51,9 @@ export type Fault = { readonly atMs: number } & (
       readonly both: boolean;
       readonly forMs: number;
     }
+  /** The process runs for 10 ms between stops of `stopMs`. */
+  | { readonly kind: 'starve'; readonly machine: number; readonly stopMs: number; readonly forMs: number }
+  | { readonly kind: 'hang-disk'; readonly machine: number; readonly forMs: number }
   | { readonly kind: 'clog'; readonly from: number; readonly to: number; readonly forMs: number }
   | { readonly kind: 'slow-disk'; readonly machine: number; readonly callMs: number; readonly forMs: number }
   | {
@@ -148,6 +151,10 @@ export function describeFault(fault: Fault): string {
       return `partition ${fault.from.map(name).join()} ${fault.both ? '⇹' : '⇸'} ${fault.to.map(name).join()} for ${seconds(fault.forMs)}`;
     case 'clog':
       return `hold back messages from ${name(fault.from)} to ${name(fault.to)} for ${seconds(fault.forMs)}`;
+    case 'starve':
+      return `starve ${name(fault.machine)} of CPU for ${seconds(fault.forMs)}`;
+    case 'hang-disk':
+      return `hang the disk of ${name(fault.machine)} for ${seconds(fault.forMs)}`;
     case 'slow-disk':
       return `add ${fault.callMs} ms of disk latency on ${name(fault.machine)} for ${seconds(fault.forMs)}`;
     case 'disk-trouble':

@@ -17,6 +17,7 @@ import { Violation } from './violation.ts';
 import type { Client } from './workload/client.ts';
 import type { Operation } from './workload/operations.ts';
 import type { Machine } from './world/machine.ts';
+import { statusesOf } from './world/health.ts';
 import { linksOf } from './world/partition-links.ts';
 import type { Nemesis } from './world/nemesis.ts';
 import { ignoreStatus } from './world/session.ts';
@@ -191,9 +192,12 @@ export class LivenessPhase {
    * Returns whether no alarm has been active for `ALARM_DELAY_MS`. It disarms the alarms of members outside the core,
    * as an operator would, so that the core can continue without them.
    */
-  #areAlarmsCleared(): boolean {
+  async #areAlarmsCleared(): Promise<boolean> {
     const { world } = this.#options;
     const { leader, operator } = world;
+    // A member that still counts its disk as full has no alarm if the proposal for it was lost.
+    const statuses = await statusesOf(world, this.#members);
+    const isAnyFull = statuses.some((status) => status?.errors.some((error) => error.includes('is full')));
     const alarms = leader?.process?.running?.storage.store.alarms.list(pb.AlarmType.NONE) ?? [];
     const healed = new Set(this.#members.map(({ process }) => process?.running?.member.id));
     for (const { memberID, alarm } of alarms)
@@ -201,7 +205,7 @@ export class LivenessPhase {
         world.spawn(() =>
           operator.unary(leader, pb.Maintenance.methods.alarm, { action: pb.AlarmAction.DEACTIVATE, memberID, alarm }).catch(ignoreStatus),
         );
-    this.#pollsWithoutAlarm = leader !== undefined && alarms.length === 0 ? this.#pollsWithoutAlarm + 1 : 0;
+    this.#pollsWithoutAlarm = leader !== undefined && alarms.length === 0 && !isAnyFull ? this.#pollsWithoutAlarm + 1 : 0;
     return this.#pollsWithoutAlarm * POLL_MS > ALARM_DELAY_MS;
   }
 

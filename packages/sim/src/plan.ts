@@ -104,7 +104,8 @@ export function drawPlan(
 ): Plan {
   const durationMs = seededRandom(seed + 0.625 * 2 ** 32).chance(0.02) ? LONG_RUN_FACTOR * baseDurationMs : baseDurationMs;
   const basePlan = withLeaseReads(seededRandom(seed + 0.125 * 2 ** 32), drawWithFaultScenarios(seed, durationMs));
-  const plan = withOperatorErrors(seededRandom(seed + 0.375 * 2 ** 32), basePlan, operatorErrors);
+  const grayPlan = withGrayFailures(seededRandom(seed + 0.4375 * 2 ** 32), basePlan);
+  const plan = withOperatorErrors(seededRandom(seed + 0.375 * 2 ** 32), grayPlan, operatorErrors);
   const api = drawApi(seededRandom(seed + 0.75 * 2 ** 32), durationMs, features);
   const rolesRandom = seededRandom(seed + 0.875 * 2 ** 32);
   const yieldsRandom = seededRandom(seed + 0.0625 * 2 ** 32);
@@ -116,6 +117,19 @@ export function drawPlan(
     .slice(0, api && (api.programs.length > 0 ? 1 : 2))
     .map((script) => (features.includes('large-values') ? withLargeValues(valuesRandom, script) : script));
   return { ...plan, features, yields, roles, scripts, api: api && yields ? withCompactionRaces(yieldsRandom, api, durationMs) : api };
+}
+
+/** Adds hung disks or starvation to one plan in five. Each failure hits one, two or all machines. */
+function withGrayFailures(random: Random, plan: Plan): Plan {
+  if (!random.chance(0.2)) return plan;
+  const faults = [...plan.faults];
+  for (let atMs = 6000 * random.float(); atMs < plan.durationMs; atMs += 4000 + 8000 * random.float()) {
+    const [forMs, stopMs, isHung] = [random.between(1000, 8000), pick(random, [90, 190, 490]), random.chance(0.5)];
+    const machines = shuffled(random, range(plan.members));
+    for (const machine of pick(random, [[LEADER], machines.slice(0, 1), machines.slice(0, 2), machines]))
+      faults.push(isHung ? { kind: 'hang-disk', atMs, machine, forMs } : { kind: 'starve', atMs, machine, stopMs, forMs });
+  }
+  return { ...plan, faults: faults.sort((a, b) => a.atMs - b.atMs) };
 }
 
 /**

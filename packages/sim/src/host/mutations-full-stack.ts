@@ -188,7 +188,7 @@ const mutations: readonly Mutation[] = [
   },
   {
     name: 'audit: a write that timed out is logged as failed',
-    file: 'server/dist/audit/outcome.js',
+    file: 'server/dist/replica/errors.js',
     find: 'no leader|too many requests',
     replace: 'no leader|too many requests|request timed out',
     scenario: 'audit',

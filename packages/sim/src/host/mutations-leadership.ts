@@ -19,8 +19,8 @@ export const leadershipMutations: readonly Mutation[] = [
   {
     name: 'leadership: a leader with a slow disk keeps leading',
     file: 'raft/dist/placement.js',
-    find: 'const isSlow = this.#staysSlow(leader);',
-    replace: 'const isSlow = false;',
+    find: 'fitness.verdict.hasSlowDisk ?',
+    replace: 'false ?',
     scenario: 'slow-disk',
   },
   {
@@ -54,8 +54,8 @@ export const leadershipMutations: readonly Mutation[] = [
   {
     name: 'leadership: leadership returns to a flapping member',
     file: 'raft/dist/placement.js',
-    find: 'isStable(id, STABLE_TIMEOUTS)',
-    replace: 'isStable(id, 1)',
+    find: 'priority: { healthy: 30,',
+    replace: 'priority: { healthy: 1,',
     scenario: 'leader-priority',
   },
 ];

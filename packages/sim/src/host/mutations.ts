@@ -7,6 +7,7 @@
 import type { Mutation, Patch } from './mutation-types.ts';
 import { operatorErrorMutations } from './mutations-operator-errors.ts';
 import { apiMutations } from './mutations-api.ts';
+import { grayMutations } from './mutations-gray.ts';
 import { leadershipMutations } from './mutations-leadership.ts';
 import { keyMutations } from './mutations-keys.ts';
 import { quotaMutations } from './mutations-quotas.ts';
@@ -17,6 +18,8 @@ import { settleMutations } from './mutations-settle.ts';
 import { featureMutations } from './mutations-features.ts';
 import { tenantMutations } from './mutations-tenants.ts';
 import { yieldMutations } from './mutations-yield.ts';
+
+const LOG_SYNC = 'await this.#writer.sync();\n            const tookMs';
 
 /**
  * Limits each AppendEntries message to one entry, as happens when entries are large. Otherwise a follower with a
@@ -177,18 +180,18 @@ export const mutations: readonly Mutation[] = [
     replace: '',
   },
   // --- The Raft log on disk ---
-  { name: 'does not sync the Raft log', file: 'server/dist/raft-log/raft-log.js', find: 'await this.#writer.sync();', replace: '' },
+  { name: 'does not sync the Raft log', file: 'server/dist/raft-log/raft-log.js', find: LOG_SYNC, replace: 'const tookMs' },
   {
     name: 'reports a write as durable before fsync completes',
     file: 'server/dist/raft-log/raft-log.js',
-    find: 'await this.#writer.sync();',
-    replace: 'this.#writer.sync().catch(() => {});',
+    find: LOG_SYNC,
+    replace: 'this.#writer.sync().catch(() => {}); const tookMs',
   },
   {
     name: 'ignores a failed fsync',
     file: 'server/dist/raft-log/raft-log.js',
-    find: 'await this.#writer.sync();',
-    replace: 'await this.#writer.sync().catch(() => {});',
+    find: LOG_SYNC,
+    replace: 'await this.#writer.sync().catch(() => {}); const tookMs',
   },
   {
     name: 'does not recover its term and vote',
@@ -230,7 +233,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'reads skip the read barrier',
     file: 'server/dist/replica/replica.js',
-    find: 'const ready = this.#readBarrier.wait();',
+    find: 'const ready = this.#readBarrier.wait(isRecallable);',
     replace: 'const ready = Promise.resolve();',
   },
   {
@@ -313,6 +316,7 @@ export const mutations: readonly Mutation[] = [
   ...apiMutations,
   ...keyMutations,
   ...leadershipMutations,
+  ...grayMutations,
   ...quotaMutations,
   ...coordinationMutations,
   ...yieldMutations,

@@ -12,11 +12,12 @@
 // - standby.ts: a standby keeps what it has reported, and can be promoted without the backup target.
 // - copies.ts: processes on copies of the volumes do not affect the original cluster.
 // - leadership.ts: clients notice neither one slow disk nor, for long, a crashed leader, and the preferred member leads.
+// - gray.ts: clients leave a member that is half alive, its probes say so, and no put is applied twice.
 // - low-space.ts: automatic history compaction prevents rejected writes, and keeps the last hour.
 // - membership.ts: automatic membership loses no write, never forms a second cluster, and converges.
 // - tenants.ts: a careless tenant neither fails nor delays a quiet one, and a revoked watch ends.
 //
-// The world checks Raft's invariants and every fail-stop, and at the end each member's derived state is checked.
+// The world checks Raft's invariants and every fail-stop, a witness checks linearizability, and at the end each member's derived state is checked.
 import { seededRandom } from '@distrokv/base';
 import { checkIndexes } from '../checkers/settled.ts';
 import { pick } from '../random-choice.ts';
@@ -26,9 +27,12 @@ import { accessScenario } from './access.ts';
 import { auditScenario } from './audit.ts';
 import { backupClonesScenario, backupFaultsScenario, backupWeeksScenario } from './backup.ts';
 import { copiesScenario } from './copies.ts';
+import { Balancer } from '../workload/balancer.ts';
+import { Witness } from '../workload/witness.ts';
 import { World } from '../world/world.ts';
 import { crashedLeaderScenario, leaderPriorityScenario, slowDiskScenario } from './leadership.ts';
 import { exactlyOnceScenario } from './exactly-once.ts';
+import { frozenLeaderScenario, grayScenario } from './gray.ts';
 import { lowSpaceScenario } from './low-space.ts';
 import { standbyScenario } from './standby.ts';
 import { autoRecoveryScenario, membershipScenario } from './membership.ts';
@@ -48,6 +52,8 @@ export type ScenarioName =
   | 'slow-disk'
   | 'crashed-leader'
   | 'leader-priority'
+  | 'gray'
+  | 'frozen-leader'
   | 'burst-after-stall'
   | 'large-requests'
   | 'backup-faults'
@@ -58,7 +64,7 @@ export type ScenarioName =
   | 'membership'
   | 'tenants';
 
-const SCENARIOS: Readonly<Record<ScenarioName, (cluster: World) => Promise<void>>> = {
+const SCENARIOS: Readonly<Record<ScenarioName, (cluster: World, seed: number) => Promise<void>>> = {
   access: accessScenario,
   audit: auditScenario,
   'auto-recovery': autoRecoveryScenario,
@@ -70,6 +76,8 @@ const SCENARIOS: Readonly<Record<ScenarioName, (cluster: World) => Promise<void>
   'slow-disk': slowDiskScenario,
   'crashed-leader': crashedLeaderScenario,
   'leader-priority': leaderPriorityScenario,
+  gray: grayScenario,
+  'frozen-leader': frozenLeaderScenario,
   'burst-after-stall': burstAfterStallScenario,
   'large-requests': largeRequestsScenario,
   'backup-faults': backupFaultsScenario,
@@ -80,6 +88,11 @@ const SCENARIOS: Readonly<Record<ScenarioName, (cluster: World) => Promise<void>
   membership: membershipScenario,
   tenants: tenantsScenario,
 };
+
+/** The witness stops after this long, so that it does not dominate a scenario that spans hours. */
+const WITNESS_MS = 60_000;
+/** The gray scenario has witnesses of its own. The others compare restored stores with a model of every write. */
+const UNWITNESSED: readonly ScenarioName[] = ['gray', 'backup-faults', 'backup-clones', 'backup-weeks', 'standby'];
 
 export const SCENARIO_NAMES = Object.keys(SCENARIOS) as readonly ScenarioName[];
 
@@ -114,6 +127,8 @@ export function scenarioOf(seed: number): ScenarioName | undefined {
   if (seed % 200 === 112) return 'slow-disk';
   if (seed % 200 === 114) return 'crashed-leader';
   if (seed % 200 === 116) return 'leader-priority';
+  if (seed % 200 === 118) return 'frozen-leader';
+  if (seed % 25 === 19) return 'gray';
   if (seed % 10 === 0) return STRESS[(seed / 10) % STRESS.length];
   if (seed % 10 === 5) return BACKUP[((seed - 5) / 10) % BACKUP.length];
   if (seed % 200 === 68) return 'auto-recovery';
@@ -135,10 +150,25 @@ export async function runScenario(name: ScenarioName, seed: number, keepsLines =
     socketDelayMs: name === 'large-requests' || name === 'tenants' ? 0.01 : 1,
   });
   await world.run(async () => {
-    await SCENARIOS[name](world);
+    let isOver = false;
+    const witnessed = UNWITNESSED.includes(name) ? undefined : witness(world, () => isOver);
+    await SCENARIOS[name](world, seed);
+    isOver = true;
+    await witnessed;
     world.yields.stop();
     await checkIndexes(world.machines.filter(({ disk }) => !disk.isCorrupt));
   });
   const { violation, time, trace } = world;
   return { violation, hash: trace.hash, lines: [...trace.lines], simulatedMs: time.monotonicMs() };
+}
+
+/** Checks linearizability beside a scenario, through the members that it starts with. */
+async function witness(world: World, isOver: () => boolean): Promise<void> {
+  await world.sleep(1);
+  using balancer = new Balancer(world, world.machines);
+  const client = new Witness(world, 'r/witness/');
+  const endMs = world.time.monotonicMs() + WITNESS_MS;
+  await client.run(balancer, 250, () => isOver() || world.time.monotonicMs() > endMs);
+  world.trace.note('check', `the witness completed ${client.answered} operations`);
+  client.check();
 }

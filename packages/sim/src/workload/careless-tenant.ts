@@ -16,7 +16,8 @@ export type Habit = (typeof HABITS)[number];
 const KEY_TTL_MS = 1000;
 const LEASE_TTL = 3;
 /** Above the lease IDs of the other clients. */
-const FIRST_LEASE = 1_000_000;
+/** Above the lease IDs of the applications. */
+const FIRST_LEASE = 100_000_000;
 const WATCH_MS = 1000;
 const LOGIN_TIMEOUT_MS = 3000;
 

@@ -1,6 +1,6 @@
 // A machine's simulated disk. Its files outlive processes, its operations have latency, and the nemesis can make it
 // fail, fill up or corrupt data.
-import { type Random, seededRandom } from '@distrokv/base';
+import { type Random, deferred, seededRandom } from '@distrokv/base';
 import { type CrashMode, type FsErrorCode, type FsOperation, type FsOperationKind, MemoryFileSystem, type Timer } from '@distrokv/env';
 import { EventGate } from './event-gate.ts';
 import type { TimeSource } from './machine-time.ts';
@@ -72,6 +72,13 @@ export class MachineDisk {
     const user = this.#user;
     user.hangsUntil = until;
     void until.then(() => (user.hangsUntil = undefined));
+  }
+
+  /** Blocks the disk operations of the current process until the returned function is called. */
+  hangUntilHealed(): () => void {
+    const healed = deferred<void>();
+    this.hang(healed.promise);
+    return () => healed.resolve();
   }
 
   /** The current process's next file sync never completes, while its other operations do. */

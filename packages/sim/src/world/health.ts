@@ -42,7 +42,7 @@ export async function untilHealthy(world: World): Promise<void> {
 
 const isLeader = (status: pb.StatusResponse | undefined): boolean => status !== undefined && status.leader === status.header?.memberId;
 
-function statusesOf({ operator }: World, machines: readonly Machine[]): Promise<(pb.StatusResponse | undefined)[]> {
+export function statusesOf({ operator }: World, machines: readonly Machine[]): Promise<(pb.StatusResponse | undefined)[]> {
   return Promise.all(
     machines.map((machine) => operator.unary(machine, pb.Maintenance.methods.status, {}, STATUS_TIMEOUT_MS).catch(ignoreStatus)),
   );

@@ -2,3 +2,4 @@
 export type { Machine } from './machine.ts';
 export { hostConfig } from './member-config.ts';
 export { World } from './world.ts';
+export { httpStatus } from './probes.ts';

@@ -1,7 +1,15 @@
 // A simulated machine: a disk and a clock, which persist across restarts, and the server process that currently runs on
 // it, if any.
 import { type Random, seededRandom, utf8 } from '@distrokv/base';
-import { type CrashMode, type FileSystem, type Logger, MemoryFileSystem, type MemoryNetwork, createMemoryEnv } from '@distrokv/env';
+import {
+  type CrashMode,
+  type FileSystem,
+  type Logger,
+  MemoryFileSystem,
+  type MemoryNetwork,
+  type Timer,
+  createMemoryEnv,
+} from '@distrokv/env';
 import { type Channel, createChannel } from '@distrokv/grpc';
 import {
   type BackupSettings,
@@ -266,6 +274,25 @@ export class Machine {
     gate?.pause();
     await this.#options.time.timers.sleep(ms);
     gate?.resume();
+  }
+
+  /** Lets the current process run for only `runMs` between stops of `stopMs`, until the returned function is called. */
+  starve(runMs: number, stopMs: number): () => void {
+    const { timers } = this.#options.time;
+    const gate = this.#process?.gate;
+    let timer: Timer;
+    const stop = (): void => {
+      gate?.pause();
+      timer = timers.after(stopMs, () => {
+        gate?.resume();
+        timer = timers.after(runMs, stop);
+      });
+    };
+    stop();
+    return () => {
+      timer.cancel();
+      gate?.resume();
+    };
   }
 
   silencePeerConnections(): void {

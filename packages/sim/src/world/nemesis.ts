@@ -112,6 +112,10 @@ export class Nemesis {
         for (const [from, to] of linksOf({ from: fault.from.map(this.#index), to: fault.to.map(this.#index), both: fault.both }))
           this.#healAfter(fault.forMs, network.cut(from, to));
         return;
+      case 'starve':
+        return this.#healAfter(fault.forMs, this.#machine(fault.machine).starve(10, fault.stopMs));
+      case 'hang-disk':
+        return this.#healAfter(fault.forMs, this.#machine(fault.machine).disk.hangUntilHealed());
       case 'clog':
         return network.clog(this.#index(fault.from), fault.to, fault.forMs);
       case 'slow-disk': {

@@ -1,5 +1,5 @@
-// The network as seen by one simulated server process. A paused process receives its socket events when it resumes, and
-// a dead process never receives them.
+// The network as seen by one simulated server process. A paused process does not read its sockets, so their buffers
+// fill up. It receives its socket events when it resumes, and a dead process never receives them.
 import {
   type ConnectOptions,
   type ListenOptions,
@@ -116,6 +116,8 @@ class GatedSocket implements Socket {
   readonly #gate: EventGate;
   readonly #onClosed: () => void;
   #isClosed = false;
+  /** Whether the process itself has stopped reading. */
+  #isPaused = false;
   #events: SocketEvents | undefined;
 
   constructor(socket: Socket, gate: EventGate, onClosed: () => void) {
@@ -132,7 +134,12 @@ class GatedSocket implements Socket {
       if (!this.isSilent) this.#gate.enter(event);
     };
     this.#socket.open({
-      onData: (bytes) => deliver(() => this.#events?.onData(bytes)),
+      onData: (bytes) => {
+        deliver(() => this.#events?.onData(bytes));
+        if (!this.#gate.isPaused) return;
+        this.#socket.pause();
+        this.#gate.enter(() => this.#isPaused || this.#socket.resume());
+      },
       onDrain: () => deliver(() => this.#events?.onDrain()),
       onEnd: () => deliver(() => this.#events?.onEnd()),
       onClose: (error) => deliver(() => this.#closed(error)),
@@ -148,10 +155,12 @@ class GatedSocket implements Socket {
   }
 
   pause(): void {
+    this.#isPaused = true;
     this.#socket.pause();
   }
 
   resume(): void {
+    this.#isPaused = false;
     this.#socket.resume();
   }
 
