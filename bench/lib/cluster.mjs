@@ -78,12 +78,13 @@ export async function allocateAddresses(count) {
 /**
  * Starts one member, with its data in `directory/NAME`, and returns without waiting for it. Disposal kills it.
  *
+ * @param options.address May have a `gid`, the group to run in.
  * @param options.peers The addresses of the initial cluster, including this member's.
  * @param options.flags Flags that add to or replace the defaults.
  * @param options.tls The result of `createMutualTls`, to secure client and peer connections.
  */
 export function startMember(serverCommand, { directory, address, peers = [address], flags = {}, tls }) {
-  const { name, clientPort, peerPort, peerUrl } = address;
+  const { name, clientPort, peerPort, peerUrl, gid } = address;
   const secured = (url) => (tls === undefined ? url : url.replace(/^http:/, 'https:'));
   const args = toFlags({
     name,
@@ -99,7 +100,7 @@ export function startMember(serverCommand, { directory, address, peers = [addres
     ...flags,
   });
   fs.mkdirSync(directory, { recursive: true });
-  const child = startProcess([...serverCommand, ...args], join(directory, `${name}.log`));
+  const child = startProcess([...serverCommand, ...args], join(directory, `${name}.log`), {}, gid);
   const endpoint = `127.0.0.1:${clientPort}`;
   const connect = () => openChannel(endpoint, { tls: tls?.client });
 

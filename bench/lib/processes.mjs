@@ -44,9 +44,9 @@ function track(child) {
 }
 
 /** Starts a program with its stdout and stderr in `logFile`. Disposal kills it. */
-export function startProcess([program, ...args], logFile, env = {}) {
+export function startProcess([program, ...args], logFile, env = {}, gid) {
   const log = fs.openSync(logFile, 'w');
-  const child = spawn(program, args, { stdio: ['ignore', log, log], env: { ...process.env, ...env } });
+  const child = spawn(program, args, { stdio: ['ignore', log, log], env: { ...process.env, ...env }, gid });
   fs.closeSync(log);
   const exited = track(child);
   const output = () => fs.readFileSync(logFile, 'utf8');

@@ -1,6 +1,6 @@
 // The README's summary of the `fleet` benchmark.
 import { formatTable, serverMedians } from '../../lib/report.mjs';
-import { hasBothServers } from './phases.mjs';
+import { GRAY_PHASES, affectedPercent, hasBothServers } from './phases.mjs';
 
 const ROWS = [
   ['capacity', 'perSecond', 'Requests per second at capacity'],
@@ -19,5 +19,7 @@ export function formatHeadline(rows) {
     label,
     ...serverMedians(rows[phase], metric),
   ]);
+  for (const [phase, what] of Object.entries(GRAY_PHASES))
+    if (hasBothServers(rows[phase])) lines.push([`${what}: requests failed or over 250 ms (%)`, ...affectedPercent(rows[phase])]);
   return lines.length === 0 ? undefined : formatTable(['Measurement', 'DistroKV', 'etcd'], lines);
 }

@@ -1,4 +1,6 @@
 // The phases of the `fleet` benchmark, which go-client/fleet/main.go knows by the same names.
+import { serversOf } from '../../lib/report.mjs';
+import { medianOf } from '../../lib/statistics.mjs';
 
 /** Maps each phase, in the order of a round, to the lines of its label in the chart. */
 export const PHASES = {
@@ -13,6 +15,20 @@ export const PHASES = {
   'restart-leader': ['Leader', 'restarts'],
   'kill-leader': ['Leader', 'crashes'],
 };
+
+/** The phases in which a member is half alive. They follow the others. */
+export const GRAY_PHASES = {
+  'hung-follower': "A follower's disk hangs",
+  'hung-leader': "The leader's disk hangs",
+  'cut-follower': 'A follower loses its peers',
+  'cut-leader': 'The leader loses its peers',
+  'starved-follower': 'A follower gets 5% of a CPU',
+  'starved-leader': 'The leader gets 5% of a CPU',
+};
+
+/** Returns the median share of requests that failed or took over 250 ms, for each server. */
+export const affectedPercent = (rounds) =>
+  serversOf(rounds).map((server) => medianOf(rounds, (round) => (100 * round[server].affected) / round[server].requests));
 
 /** A phase records its slowest request in each time slot of this length. */
 export const SLOT_MS = 250;

@@ -151,7 +151,9 @@ type phase struct {
 	pending   sync.WaitGroup
 	latencies []float64
 	failures  int
-	begin     time.Time
+	// affected counts the requests that failed or took over 250 ms.
+	affected int
+	begin    time.Time
 	// slowest is the longest latency, in milliseconds, of the requests that were due in each time slot.
 	slowest []float64
 }
@@ -169,6 +171,9 @@ func (p *phase) measure(start time.Time, request func(context.Context) error) {
 	p.slowest[i] = max(p.slowest[i], latency)
 	if err != nil {
 		p.failures++
+	}
+	if err != nil || latency > 250 {
+		p.affected++
 	}
 }
 
@@ -235,7 +240,7 @@ func main() {
 		p.pending.Wait()
 		slices.Sort(p.latencies)
 		n := len(p.latencies)
-		json.NewEncoder(os.Stdout).Encode(map[string]any{"requests": n, "perSecond": float64(n-p.failures) / seconds, "failures": p.failures,
+		json.NewEncoder(os.Stdout).Encode(map[string]any{"requests": n, "perSecond": float64(n-p.failures) / seconds, "failures": p.failures, "affected": p.affected,
 			"p50": p.latencies[n/2], "p99": p.latencies[n*99/100], "max": p.latencies[n-1], "jobSeconds": jobSeconds, "slowest": p.slowest})
 	}
 }

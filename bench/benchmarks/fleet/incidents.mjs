@@ -1,0 +1,83 @@
+// The incidents of the `fleet` benchmark. Each starts with its phase, and resolves with the function that ends it.
+import { execFileSync } from 'node:child_process';
+import { networkInterfaces } from 'node:os';
+import { join } from 'node:path';
+import { sleep } from '../../lib/async.mjs';
+import { startProcess } from '../../lib/processes.mjs';
+
+const SLOW_SYNC_MS = 200;
+const HUNG_SYNC_MS = 10_000;
+const STARVATION = [
+  ['SIGSTOP', 190],
+  ['SIGCONT', 10],
+];
+/** How far into its phase the leader is stopped. */
+const STOP_AFTER_MS = 1000;
+
+/** The firewall rules of `cut-…` must not reach a real network. Setting them, and the members' groups, needs root. */
+export const canCutOff = process.getuid?.() === 0 && Object.keys(networkInterfaces()).join() === 'lo';
+
+/** The group that a member runs in, by which the firewall tells its sockets from the others'. */
+export const groupOf = ({ peerPort }) => peerPort;
+
+const onEachRole = (name, incident) =>
+  Object.fromEntries(
+    ['follower', 'leader'].map((role) => [`${name}-${role}`, async (cluster) => incident(cluster, await cluster.findMember(role))]),
+  );
+
+export const incidents = {
+  ...onEachRole('slow', (cluster, member) => delaySyncs(cluster, member, SLOW_SYNC_MS)),
+  ...onEachRole('hung', (cluster, member) => delaySyncs(cluster, member, HUNG_SYNC_MS)),
+  ...onEachRole('starved', (_, member) => starve(member)),
+  ...onEachRole('cut', cutOff),
+  async 'restart-leader'(cluster) {
+    const leader = await cluster.findMember('leader');
+    const restarted = stopSoon(leader, 'SIGTERM').then(() => cluster.restart(leader));
+    return () => restarted;
+  },
+  async 'kill-leader'(cluster) {
+    const leader = await cluster.findMember('leader');
+    const killed = stopSoon(leader, 'SIGKILL');
+    return () => killed.then(() => cluster.restart(leader));
+  },
+};
+
+const stopSoon = (member, signal) => sleep(STOP_AFTER_MS).then(() => member.stop(signal));
+
+function delaySyncs({ directory }, { pid }, ms) {
+  const command = `strace -f -qq -o /dev/null -e trace=fdatasync,fsync -e inject=fdatasync,fsync:delay_exit=${ms * 1000} -p ${pid}`;
+  const tracer = startProcess(command.split(' '), join(directory, 'strace.log'));
+  return async () => {
+    // strace exits at once if it may not attach.
+    await tracer.assertRunning();
+    await tracer.stop();
+  };
+}
+
+/** Lets a member run for 10 ms in every 200, as a CPU limit does. */
+function starve({ pid }) {
+  let isOver = false;
+  const loop = async () => {
+    for (let i = 0; !isOver || i % STARVATION.length !== 0; i++) {
+      const [signal, ms] = STARVATION[i % STARVATION.length];
+      process.kill(pid, signal);
+      await sleep(ms);
+    }
+  };
+  const looping = loop();
+  return () => {
+    isOver = true;
+    return looping;
+  };
+}
+
+/** Drops the packets between a member and its peers. Clients still reach it. */
+function cutOff({ members, addresses }, member) {
+  const address = addresses[members.indexOf(member)];
+  const ports = `{ ${addresses.map(({ peerPort }) => peerPort).join(', ')} }`;
+  const marks = `meta skgid ${groupOf(address)} tcp dport ${ports} ct mark set 1; tcp dport ${address.peerPort} ct mark set 1`;
+  const output = `chain out { type filter hook output priority 0; ${marks}; }`;
+  const input = 'chain in { type filter hook input priority 0; ct mark 1 drop; }';
+  execFileSync('nft', ['-f', '-'], { input: `table inet cut { ${output}; ${input}; }\n` });
+  return () => void execFileSync('nft', ['delete', 'table', 'inet', 'cut']);
+}
