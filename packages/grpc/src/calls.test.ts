@@ -258,6 +258,34 @@ test('requests arrive intact with zero-copy sends (sendsLasting)', async (t) => 
   assert.deepEqual(await toArray(call.responses), [echoResponse(2_170_010)]);
 });
 
+test('streams that nobody reads block no other call, and each holds only its own window', async (t) => {
+  const sent: number[] = [];
+  let onBlocked = (): void => {};
+  const { channel } = await createPair(t, {
+    unary: ({ limit }) => ({ ...large, count: limit }),
+    async spread({ limit: index }, call) {
+      for (let n = 1; n <= 100; n++) {
+        sent[index] = n;
+        if (call.send(large)) continue;
+        onBlocked();
+        await call.writable();
+      }
+    },
+  });
+  // Together, their windows exceed the connection's.
+  const unread = [];
+  for (let i = 0; i < 8; i++) {
+    const call = channel.stream(spread);
+    call.send(echoRequest(i));
+    call.finish();
+    unread.push(call);
+    await new Promise<void>((resolve) => (onBlocked = resolve));
+  }
+  for (let i = 0; i < 50; i++) assert.equal((await channel.unary(unary, echoRequest(i), { timeoutMs: 60_000 })).count, i);
+  assert.ok(Math.max(...sent) < 30, `the handlers sent ${sent.join(', ')} messages of 100 kB without being read`);
+  for (const call of unread) assert.equal((await toArray(call.responses)).length, 100);
+});
+
 test('a handler gets backpressure from a slow client', async (t) => {
   const [full, drained] = [createLatch<number>(), createLatch()];
   const { channel } = await createPair(t, {

@@ -208,8 +208,20 @@ export class ConnectionCore<Context> implements StreamHost<Context>, SenderEvent
     );
   }
 
-  /** Returns `bytes` of credit to the connection's receive window. */
+  /** Deducts a DATA frame from the connection's receive window. A client returns the credit at once (receive-window.ts). */
+  receiveConnection(bytes: number): void {
+    if (!this.window.tryReceive(bytes))
+      throw Http2Error.protocol(ErrorCode.flowControlError, 'DATA exceeds the connection flow-control window');
+    if (!this.isServer) this.#returnConnectionCredit(bytes);
+  }
+
+  /** Reports that `bytes` have been read or discarded. A server returns their credit only now. */
   consumeConnection(bytes: number): void {
+    if (this.isServer) this.#returnConnectionCredit(bytes);
+    else this.notifyOutput();
+  }
+
+  #returnConnectionCredit(bytes: number): void {
     if (this.closed) return;
     const increment = this.window.consume(bytes);
     if (increment > 0) this.sender.output.windowUpdate(0, increment);

@@ -54,7 +54,8 @@ export interface ConnectionOptions {
    */
   readonly maxStreamWindowBytes?: number;
   /**
-   * Initial receive window of the connection, in bytes. The window bounds the unconsumed data of all streams together.
+   * Initial receive window of the connection, in bytes. On a server, the window bounds the unconsumed data of all streams
+   * together. On a client, it bounds only the data in flight, so that an unread stream does not stall the others.
    *
    * @defaultValue 1 MiB
    */

@@ -14,8 +14,11 @@
 // it left unread. It never shrinks.
 //
 // An application that assembles a large message must consume each chunk as it arrives. If it waits for the whole
-// message, a message larger than the window deadlocks. Streams that are not being read can also use up the connection
-// window and stall the other streams.
+// message, a message larger than the window deadlocks.
+//
+// The connection's window is different on the two sides. A client returns its credit as soon as the data arrives, so
+// that a stream that is not being read cannot stall the others. Its memory is bounded by the windows of the streams,
+// which it opens itself. A server does not choose how many streams it has, so it withholds the connection's credit too.
 
 /**
  * The receive window of one stream or of the connection.

@@ -185,8 +185,7 @@ export class Receiver<Context> implements FrameSink {
     if (this.#blockStreamId !== 0) throw protocolError('expected a CONTINUATION frame for the incomplete field block');
     if (!this.#control.settingsReceived) throw protocolError('expected SETTINGS as the first frame');
     if (id === 0) throw protocolError('DATA on stream 0');
-    if (!core.window.tryReceive(length))
-      throw Http2Error.protocol(ErrorCode.flowControlError, 'DATA exceeds the connection flow-control window');
+    core.receiveConnection(length);
     const padded = (flags & Flag.padded) !== 0;
     if (padded && length === 0) throw frameSizeError('DATA frame too short for its Pad Length field');
     this.#dataEndsStream = (flags & Flag.endStream) !== 0;
