@@ -21,7 +21,8 @@ export function resolveWorkerEntry(name: string, importer: string | undefined): 
   hasWarned = true;
   emitWarning(
     `DistroKV is running flushes and compactions on the main thread because its worker files are missing from the bundle. ` +
-      'To use worker threads, mark the package as external: --packages=external for esbuild, or ssr.external for Vite.',
+      'To use worker threads, mark the package as external (--external:distrokv for esbuild, externals for webpack, ssr.external for ' +
+      "Vite), or add './node_modules/distrokv/**' to outputFileTracingIncludes for Next.js.",
     { type: 'DistroKVWarning', code: 'DISTROKV_NO_THREAD' },
   );
   return undefined;
