@@ -1,6 +1,6 @@
 // File system errors. Both implementations create them here, so that a failure has the same message on a real disk and
 // in memory.
-import { CodedError, type CodedErrorOptions } from '@distrokv/base';
+import { CodedError, type CodedErrorOptions, shareAcrossBundles } from '@distrokv/base';
 
 /** The kind of failure. `os` covers every operating system error that has no code of its own. */
 export type FsErrorCode =
@@ -21,6 +21,10 @@ export type FsErrorCode =
 
 /** A failed file operation. Branch on `code`. `path` is the affected file, which the message also names. */
 export class FsError extends CodedError<FsErrorCode> {
+  static {
+    shareAcrossBundles(this, 'FsError');
+  }
+
   readonly path: string;
 
   constructor(code: FsErrorCode, path: string, message: string, options: CodedErrorOptions = {}) {

@@ -1,5 +1,5 @@
 // The error classes and codes that log files and the storage engine share.
-import { CodedError } from '@distrokv/base';
+import { CodedError, shareAcrossBundles } from '@distrokv/base';
 
 /**
  * The `code` of an `LsmError`:
@@ -32,7 +32,11 @@ export type LsmErrorCode = 'corrupt' | 'newer-format' | 'no-space' | 'too-many-f
  * }
  * ```
  */
-export class LsmError extends CodedError<LsmErrorCode> {}
+export class LsmError extends CodedError<LsmErrorCode> {
+  static {
+    shareAcrossBundles(this, 'LsmError');
+  }
+}
 
 /** The remedy that is shown to an operator who has corrupt files. */
 export const REPAIR_ADVICE: string =
@@ -40,6 +44,10 @@ export const REPAIR_ADVICE: string =
 
 /** An `LsmError` with code `corrupt` that identifies the file and the position of the corruption. */
 export class CorruptError extends LsmError {
+  static {
+    shareAcrossBundles(this, 'CorruptError');
+  }
+
   /** The path of the corrupt file. */
   readonly path: string;
   /** The byte offset in the file at which the corruption was detected. */

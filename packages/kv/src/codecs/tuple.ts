@@ -43,8 +43,12 @@ export function tuple<T extends readonly TuplePart[]>(): Codec<T> {
   return { encode, decode: (bytes) => decode(bytes) as unknown as T };
 }
 
-export function isTuple(codec: Codec<unknown>): boolean {
-  return codec.encode === encode;
+/** Marks `encode` with a registered symbol, so that a store also recognizes the codec of another copy of the package. */
+const TUPLE = Symbol.for('distrokv.tuple');
+Object.defineProperty(encode, TUPLE, { value: true });
+
+export function isTuple(codec: { readonly encode: object }): boolean {
+  return TUPLE in codec.encode;
 }
 
 /**

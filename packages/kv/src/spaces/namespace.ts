@@ -106,16 +106,16 @@ function unreadable(what: string, key: Uint8Array, revision: number, cause: unkn
   return new KvError('unreadable', `cannot decode ${what} ${quote(key)}: ${messageOf(cause)}`, { key, revision, cause });
 }
 
-const namespaces = new WeakMap<object, unknown>();
+/** A registered symbol, because a store that outlives a hot reload meets a new copy of the package. */
+const NAMESPACE = Symbol.for('distrokv.namespace');
 
 /** Records the namespace of a space, for `Transaction.in`. */
 export function registerSpace<S extends object>(space: S, ns: unknown): S {
-  namespaces.set(space, ns);
-  return space;
+  return Object.defineProperty(space, NAMESPACE, { value: ns });
 }
 
 export function namespaceOf<V, K>(space: Space<V, K>): Namespace<V, K> {
-  const ns = namespaces.get(space) as Namespace<V, K> | undefined;
+  const ns = (space as { readonly [NAMESPACE]?: Namespace<V, K> } | undefined)?.[NAMESPACE];
   if (ns === undefined) throw new TypeError('expected a space that was created by a store');
   return ns;
 }

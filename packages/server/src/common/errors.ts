@@ -1,4 +1,4 @@
-import { CodedError, type CodedErrorOptions } from '@distrokv/base';
+import { CodedError, type CodedErrorOptions, shareAcrossBundles } from '@distrokv/base';
 
 /**
  * The reason why a server failed to start, or stopped.
@@ -32,6 +32,10 @@ export type ServerErrorCode =
 
 /** The error with which a server fails to start, or stops. Branch on `code`, which is a {@link ServerErrorCode}. */
 export class ServerError extends CodedError<ServerErrorCode> {
+  static {
+    shareAcrossBundles(this, 'ServerError');
+  }
+
   constructor(code: ServerErrorCode, message: string, options: CodedErrorOptions = {}) {
     super(code, message, options);
   }
