@@ -5,6 +5,7 @@ import { resolve } from 'node:path';
 import { builtinModules } from 'node:module';
 import { rolldown } from 'rolldown';
 import { minifySync } from 'rolldown/utils';
+import { workerEntries } from './entry-points.mjs';
 import { moduleSet } from './module-set.mjs';
 import { plainMembers } from './plain-members.mjs';
 import { thinMap } from './thin-map.mjs';
@@ -25,7 +26,8 @@ const peerBasics = within('server/peers', ['address', 'handshake', 'transport'])
  * another what most commands need.
  */
 const chunks = {
-  client: ['base', 'env/node', 'http2', 'grpc/client', 'proto', 'client', 'distrokv/open', 'distrokv/version'],
+  // `byte-size` would otherwise join `commands`, and an embedded store would load the CLI with it.
+  client: ['base', 'env/node', 'http2', 'grpc/client', 'proto', 'client', ...within('distrokv', ['byte-size', 'open', 'version'])],
   commands: [
     ...within('distrokv/cli', ['program', 'process-host', 'runtime/gc-flags', 'runtime/gc-scheduler', 'kv/kv', 'kv/lease-id']),
     ...within('distrokv/cli', ['host', 'integer', 'ports', 'dns-search', 'client/variables', 'output/record', 'output/simple']),
@@ -49,8 +51,6 @@ const chunks = {
 /** Modules that join a chunk only through imports: clients do not need them, or members need them only on demand. */
 const onDemand = [
   'base/checksum',
-  // `distrokv server` loads this before it re-executes itself, and would otherwise compile the client chunk twice.
-  'env/node/cgroup-memory',
   ...within('env', ['memory', 'node/lock', 'node/certificates/crl', 'node/certificates/crl-file', 'node/certificates/self-signed']),
   ...within('proto/generated', ['descriptors', 'health', 'lease', 'peer', 'reflection', 'v3election', 'v3lock']).flatMap((name) =>
     name.endsWith('descriptors') ? [name] : [name, `${name}.codec`],
@@ -80,7 +80,16 @@ export async function bundle(root, folder, entryFiles) {
     // ES module builds can be tree-shaken. The CommonJS build of the AWS SDK would bring every operation of S3.
     resolve: { mainFields: ['module', 'main'], conditionNames: ['module', 'node', 'import', 'default'] },
     external: [/^node:/, ...builtinModules, ...Object.keys(peerDependencies)],
-    plugins: [compiledByTypeScript, plainMembers(root), builtinsByCall, minifiedLibraries, inAscii, thinMaps],
+    plugins: [
+      compiledByTypeScript,
+      plainMembers(root),
+      builtinsByCall,
+      requireWithoutUrl,
+      prefixedWorkers,
+      minifiedLibraries,
+      inAscii,
+      thinMaps,
+    ],
     experimental: { chunkOptimization: { avoidRedundantChunkLoads: false } },
     // A chunk stays one file even if part of it is imported dynamically, and a slow machine is no reason to warn.
     checks: { ineffectiveDynamicImport: false, bundlerTimings: false },
@@ -93,7 +102,7 @@ export async function bundle(root, folder, entryFiles) {
     const { output } = await build.write({
       dir: folder,
       format: 'esm',
-      entryFileNames: '[name].js',
+      entryFileNames: ({ name }) => `${name in workerEntries ? WORKER_PREFIX : ''}${name}.js`,
       chunkFileNames: 'part-[name].js',
       codeSplitting: {
         groups: [
@@ -151,6 +160,26 @@ const builtinsByCall = {
     // This chunk runs first for every entry point. No line moves, so the source maps stay valid.
     return { code: name === 'rolldown-runtime' ? nodeCheck + taken : taken, map: null };
   },
+};
+
+/**
+ * An application's CommonJS bundle has no `import.meta.url`. The bundled libraries require only built-in modules and
+ * optional ones, so any path will do instead.
+ */
+const requireWithoutUrl = {
+  name: 'require-without-url',
+  renderChunk: (code) => ({ code: code.replace(/(?<=createRequire\(import\.meta\.url)(?=\))/g, ' ?? process.execPath'), map: null }),
+};
+
+/**
+ * In an application's bundle, a worker's entry file is looked up among the application's files, which may well include a
+ * `background-worker.js` of its own.
+ */
+const WORKER_PREFIX = 'distrokv-';
+
+const prefixedWorkers = {
+  name: 'prefixed-workers',
+  renderChunk: (code) => ({ code: code.replaceAll('resolveWorkerEntry("', `$&${WORKER_PREFIX}`), map: null }),
 };
 
 /** These chunks are almost all library code that few applications load, so size matters more than readability. */

@@ -10,10 +10,10 @@ import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { createCertificate, createCrl } from '../support/certificates.ts';
 import { freePorts, repository, temporaryDirectory } from '../support/cluster.ts';
+import { installPackage, packPackage } from '../support/package.ts';
 import { unless } from '../support/programs.ts';
 
 const temporary = temporaryDirectory();
-const packageDirectory = path.join(temporary, 'package');
 const projectDirectory = path.join(temporary, 'user');
 const installed = path.join(projectDirectory, 'node_modules/distrokv');
 after(() => fs.rmSync(temporary, { recursive: true }));
@@ -26,7 +26,6 @@ interface Manifest {
   readonly scripts: Readonly<Record<string, string>>;
   readonly dependencies?: object;
   readonly optionalDependencies?: object;
-  readonly peerDependencies: Readonly<Record<string, string>>;
 }
 
 const manifest = (): Manifest => JSON.parse(fs.readFileSync(path.join(installed, 'package.json'), 'utf8')) as Manifest;
@@ -39,20 +38,11 @@ function run(file: string, ...args: string[]): string {
 }
 
 before(async () => {
-  fs.mkdirSync(packageDirectory);
-  fs.mkdirSync(projectDirectory);
-  const script = pathToFileURL(path.join(repository, 'scripts/package/package.mjs')).href;
-  const { writeWholePackage } = (await import(script)) as { readonly writeWholePackage: (root: string, folder: string) => Promise<void> };
-  await writeWholePackage(repository, packageDirectory);
-  fs.writeFileSync(path.join(projectDirectory, 'package.json'), '{ "private": true, "type": "module" }');
-  const npm = (cwd: string, ...args: string[]): string =>
-    execFileSync('npm', args, { cwd, encoding: 'utf8', shell: process.platform === 'win32' });
-  const tarball = path.join(packageDirectory, npm(packageDirectory, 'pack', '--silent').trim());
+  const tarball = await packPackage(path.join(temporary, 'package'));
   assert.ok(fs.statSync(tarball).size < 2.5e6, `the tarball is ${fs.statSync(tarball).size} bytes`);
-  npm(projectDirectory, 'install', '--offline', '--no-audit', '--no-fund', tarball);
-  // The peer dependencies are optional, so a user would install them separately.
-  for (const name of Object.keys(manifest().peerDependencies))
-    fs.symlinkSync(path.join(repository, 'node_modules', name), path.join(projectDirectory, 'node_modules', name));
+  fs.mkdirSync(projectDirectory);
+  fs.writeFileSync(path.join(projectDirectory, 'package.json'), '{ "private": true, "type": "module" }');
+  installPackage(projectDirectory, tarball);
 });
 
 test('the package has no dependencies and no install scripts', () => {
@@ -108,22 +98,49 @@ test('the installed CLI runs', () => {
   assert.match(run('node_modules/.bin/distrokv', 'version'), /^distrokv version: \d+\.\d+\.\d+\n/);
 });
 
-/** Returns `file` and all files in dist/ that it imports statically, directly or indirectly. */
-function staticImportClosure(file: string): string[] {
+const STATIC_IMPORT = /^import .*"\.\/(.+)";$/gm;
+const ANY_IMPORT = /(?:\bfrom ?|\bimport[ (]?)["`]\.\/([\w-]+\.js)["`]/g;
+
+/** Returns `file` and all files in dist/ that it imports, directly or indirectly. */
+function importClosure(file: string, imports = STATIC_IMPORT): string[] {
   const loaded = new Set([file]);
   for (const each of loaded) {
     const code = fs.readFileSync(path.join(installed, 'dist', each), 'utf8');
-    for (const [, part = ''] of code.matchAll(/^import .*"\.\/(.+)";$/gm)) loaded.add(part);
+    for (const [, part = ''] of code.matchAll(imports)) loaded.add(part);
   }
   return [...loaded].sort();
 }
 
 test('importing `distrokv` loads neither the storage engine nor the CLI', () => {
-  assert.deepEqual(staticImportClosure('index.js'), ['index.js', 'part-client.js', 'part-kv.js', 'part-rolldown-runtime.js']);
+  assert.deepEqual(importClosure('index.js'), ['index.js', 'part-client.js', 'part-kv.js', 'part-rolldown-runtime.js']);
+});
+
+/** Returns the code of every file that an application can load, even through a dynamic import. */
+function libraryCode(): string {
+  const files = new Set(entryPoints().flatMap((name) => importClosure(`${name === '.' ? 'index' : path.basename(name)}.js`, ANY_IMPORT)));
+  assert.ok(files.has('part-server.js') && files.has('part-web-socket.js'));
+  return [...files].map((file) => fs.readFileSync(path.join(installed, 'dist', file), 'utf8')).join('');
+}
+
+test('no entry point can load code of the CLI', () => {
+  // The bundler starts each module with a comment that names it.
+  const cliModule = /^\/\/ (packages\/distrokv\/dist\/(cli\/|program-file)|node_modules\/(commander|pino)\/).*/gm;
+  assert.match(fs.readFileSync(path.join(installed, 'dist/part-commands.js'), 'utf8'), cliModule);
+  assert.equal(libraryCode().match(cliModule), null);
+});
+
+test('no entry point depends on `import.meta`, which a CommonJS bundle lacks', () => {
+  const withFallback = /resolveWorkerEntry\("[\w.-]+", import\.meta\.url\)|import\.meta\.url \?\? /g;
+  assert.equal(
+    libraryCode()
+      .replace(withFallback, '')
+      .match(/import\.meta.*/g),
+    null,
+  );
 });
 
 test('an embedded store that listens on no port does not load the code for client ports', () => {
-  const loaded = staticImportClosure('part-open-member.js');
+  const loaded = importClosure('part-open-member.js');
   assert.ok(loaded.includes('part-server.js'));
   assert.ok(fs.existsSync(path.join(installed, 'dist', 'part-ports.js')));
   assert.ok(!loaded.includes('part-ports.js'));
@@ -132,7 +149,7 @@ test('an embedded store that listens on no port does not load the code for clien
 test('the CRL parser is loaded only for a CRL, and works', async () => {
   const files = fs.readdirSync(path.join(installed, 'dist')).filter((file) => file.endsWith('.js'));
   assert.deepEqual(
-    files.filter((file) => staticImportClosure(file).includes('part-crl.js')),
+    files.filter((file) => importClosure(file).includes('part-crl.js')),
     ['part-crl.js'],
   );
   const issuer = await createCertificate('CN=ca', { isCa: true });
@@ -147,7 +164,7 @@ test('the CRL parser is loaded only for a CRL, and works', async () => {
 
 test('only the code that sends S3 requests loads the AWS SDK', () => {
   const files = fs.readdirSync(path.join(installed, 'dist')).filter((file) => file.endsWith('.js'));
-  assert.deepEqual(files.filter((file) => staticImportClosure(file).includes('part-aws-sdk.js')).sort(), [
+  assert.deepEqual(files.filter((file) => importClosure(file).includes('part-aws-sdk.js')).sort(), [
     'part-aws-sdk.js',
     'part-s3-bucket.js',
   ]);
@@ -262,11 +279,6 @@ async function bundle(name: string): Promise<void> {
   await build.close();
 }
 
-test('a single-file bundle, which lacks the worker file, still writes and flushes on the main thread', async () => {
-  await bundle('writer.js');
-  assert.deepEqual(JSON.parse(run('bundled/writer.js', 'bundled/store')), { threads: 0, keys: 40, hasFlushed: true });
-});
-
 /** Makes an embedded store do work that normally runs on worker threads: a large etcd snapshot and a password hash. */
 const serverProgram = `
 import { createAuthClient, open, snapshot } from 'distrokv';
@@ -282,7 +294,7 @@ await kv.close();
 console.log(bytes > 1_000_000);
 `;
 
-test('a single-file bundle also serves snapshots and hashes passwords', async () => {
+test('a single-file bundle, which lacks the worker files, serves snapshots and hashes passwords', async () => {
   fs.writeFileSync(path.join(projectDirectory, 'served.js'), serverProgram);
   await bundle('served.js');
   const [port] = await freePorts(1);
