@@ -68,7 +68,8 @@ function filesIn(folder: string): string[] {
   return readdirSync(join(root, folder), { withFileTypes: true }).flatMap((entry) => {
     const path = `${folder}/${entry.name}`;
     if (path === './docs/api') return [];
-    if (entry.isDirectory()) return /^(node_modules|dist|generated|\.git|\.cache|.*\.distrokv)$/.test(entry.name) ? [] : filesIn(path);
+    if (entry.isDirectory())
+      return /^(node_modules|dist|generated|\.git|\.cache|\.next|.*\.distrokv)$/.test(entry.name) ? [] : filesIn(path);
     return [path.replace(/^\.\//, '')];
   });
 }
@@ -132,7 +133,7 @@ for (const name of packages) {
 }
 
 test('every dependency is pinned to an exact version', () => {
-  for (const folder of ['.', 'scripts', ...packages.map((name) => `packages/${name}`)]) {
+  for (const folder of ['.', 'scripts', 'tests/hosts/frameworks', ...packages.map((name) => `packages/${name}`)]) {
     const { dependencies, devDependencies, optionalDependencies } = readJson<Manifest>(folder, 'package.json');
     for (const [name, version] of Object.entries({ ...dependencies, ...devDependencies, ...optionalDependencies })) {
       assert.match(version, /^\d+\.\d+\.\d+$/, `${name} in ${folder}`);
@@ -173,8 +174,9 @@ test('the lockfile lists the optional dependencies of every platform, as `npm ci
   }
 });
 
-test('the lockfile contains no registry URLs', () => {
-  assert.doesNotMatch(readText('package-lock.json'), /"resolved": "http/);
+test('the lockfiles contain no registry URLs', () => {
+  for (const folder of ['.', 'scripts/api-docs', 'tests/hosts/frameworks'])
+    assert.doesNotMatch(readText(`${folder}/package-lock.json`), /"resolved": "http/, folder);
 });
 
 test('no source file exceeds 600 lines', () => {
