@@ -398,7 +398,7 @@ export interface Transaction<V, K = string> {
   /** Buffers the deletion of a key. */
   delete(key: K): void;
   /** Enqueues a job if, and only if, the transaction commits. The queue must belong to the same store. */
-  send<T, R>(queue: Queue<T, R>, value: NoInfer<T>, options?: SendOptions): void;
+  send<T, R = unknown>(queue: Queue<T, R>, value: NoInfer<T>, options?: SendOptions): void;
   /**
    * Returns a handle to the same transaction in another space of the same store.
    *
