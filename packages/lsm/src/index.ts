@@ -1,5 +1,38 @@
 // The entry point of `distrokv/lsm`: an embedded key-value store built on a log-structured merge tree.
-export type * from './engine.ts';
+export type {
+  Codec,
+  Engine,
+  EngineOptions,
+  EngineStats,
+  Entry,
+  ExternalLog,
+  Fault,
+  IngestReport,
+  KeyIterator,
+  KeyValue,
+  Keyspace,
+  KeyspaceOptions,
+  MemoryUse,
+  Peek,
+  PointReads,
+  PutParts,
+  RangeOptions,
+  SampleOptions,
+  SampledVersion,
+  Snapshot,
+  TableSummary,
+  TreeState,
+  UnloggedWriter,
+  ValueSeparation,
+  VerifyOptions,
+  VerifyProgress,
+  VerifyReport,
+  VersionIterator,
+  VersionMode,
+  VersionsOptions,
+  WalMode,
+  WriteBatch,
+} from './engine.ts';
 export { CorruptError, LsmError, type LsmErrorCode, isShortage } from './errors.ts';
 export { type DumpedPiece, dumpFile } from './tools/dump.ts';
 export { type LevelSummary, type StoreSummary, type UnreadableTable, inspectStore } from './tools/inspect.ts';
@@ -15,4 +48,5 @@ export type { LostRange } from './tools/lost-ranges.ts';
 export { type RepairOptions, type RepairReport, repairStore } from './tools/repair.ts';
 export { type ManifestSummary, summarizeManifest, verifyFile } from './store-files.ts';
 export { verifyStore } from './tools/verify.ts';
-export * from './released.ts';
+export { LogWriter, MAX_LOG_BYTES, RECORD_HEADER_BYTES, copyRange, readLog, recordAt } from './released.ts';
+export type { LogContents, LogKind } from './released.ts';

@@ -1,7 +1,27 @@
 // The entry point `distrokv/server`: `startServer`, its configuration and its errors.
-export * from './common/config.ts';
-export * from './common/errors.ts';
-export type * from './running-server.ts';
+export {
+  checkConfig,
+  checkFirstStart,
+  parseEndpointUrl,
+  parseEndpointUrls,
+  parseInitialCluster,
+  serverDefaults,
+  signMethods,
+} from './common/config.ts';
+export type {
+  AuditLogConfig,
+  AutoCompaction,
+  AutoMembershipConfig,
+  DashboardAccess,
+  EndpointUrl,
+  InitialMember,
+  JwtConfig,
+  ServerConfig,
+  TracingConfig,
+} from './common/config.ts';
+export { DamageError, REJOIN_FLAGS, ServerError, removedText } from './common/errors.ts';
+export type { ServerErrorCode } from './common/errors.ts';
+export type { OwnServer, RunningServer, StartOptions } from './running-server.ts';
 export type { TlsConfig } from './common/tls-files.ts';
 export { startHarnessedServer, startServer } from './start.ts';
 export { DEFAULT_MEMORY_BYTES, LEAST_MEMORY_BYTES } from './common/memory-budget.ts';
@@ -9,7 +29,7 @@ export { ETCD_API_VERSION } from './services/maintenance.ts';
 export { Archive, type ArchiveOptions } from './backup/archive.ts';
 export { DirectoryBackupTarget } from './backup/directory-target.ts';
 export { keyIdOf, parseBackupKeys } from './backup/encryption-keys.ts';
-export type * from './common/backup-target.ts';
+export type { BackupPlace, BackupSettings, ScanOptions, StoredObject } from './common/backup-target.ts';
 
 // Internal: the components of a member, for the simulator, the embedded store and the command line.
 export type { Harness } from './harness.ts';
@@ -19,7 +39,26 @@ export { damagedPart } from './common/corruption.ts';
 export { type RecoveryOptions, recordCorruption, openStorageWithRecovery } from './recovery/auto-recover.ts';
 export { openStorage, type Storage, type StorageOptions, type StorageSizes } from './storage/storage.ts';
 export type { ReceivedSnapshot } from './snapshot/receiver.ts';
-export type * from './peers/transport.ts';
+export type {
+  Borrow,
+  ClientTransport,
+  Comparison,
+  JoinedAs,
+  LentSnapshot,
+  MAX_READ_AHEAD_BYTES,
+  MovedPeer,
+  PeerAddress,
+  PeerDirectory,
+  PeerOptions,
+  PeerTraffic,
+  PeerTransport,
+  SnapshotFile,
+  SnapshotSource,
+  Standing,
+  StateHash,
+  Transport,
+  currentTargetsOf,
+} from './peers/transport.ts';
 export { urlOf } from './peers/address.ts';
 export { hasStartedBefore } from './data-dir/data-directory.ts';
 export { bootstrapOf } from './data-dir/identity.ts';
@@ -65,4 +104,17 @@ export { ExternalSorter } from './etcd-snapshot/external-sorter.ts';
 export type { Restored } from './data-dir/new-member.ts';
 export { type RestoreOptions, restoreEtcdSnapshot } from './etcd-snapshot/restore.ts';
 
-export * from './released.ts';
+export {
+  FolderPlace,
+  clusterFolder,
+  copyHash,
+  copyStatus,
+  described,
+  noteDamage,
+  openMended,
+  rangeIn,
+  restoreCopy,
+  sizeOfCopy,
+  writeCopy,
+} from './released.ts';
+export type { CopyHash, CopyStatus, MendingOptions, Moment, Reached } from './released.ts';
