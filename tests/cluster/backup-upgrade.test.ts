@@ -22,6 +22,7 @@ for (const [creator, writer] of [
   ['cbb3d05', '53872517'],
   ['53872517', '53872517'],
   ['ac9578ca', 'ac9578ca'],
+  ['d720c1df', 'd720c1df'],
 ] as const)
   test(`a cluster created by ${creator} and backed up by ${writer} keeps a readable backup across the upgrade`, async (t) => {
     const [first, last] = [releasedProgram(creator), releasedProgram(writer)];
@@ -43,7 +44,7 @@ for (const [creator, writer] of [
     const [oldDirectory = ''] = fs.readdirSync(target);
     while ((await run('backup', 'get', target, 'before')) !== 'before\n') await sleep(500);
     // A backup in the current layout continues without a new base backup, so no log line shows that it has resumed.
-    const hasCurrentLayout = writer === 'ac9578ca';
+    const hasCurrentLayout = writer !== '53872517';
     await backUp(distrokv, 'after', hasCurrentLayout ? 'ready to serve client requests' : BASE_BACKUP_DONE);
     if (hasCurrentLayout) while ((await run('backup', 'get', target, 'after')) !== 'after\n') await sleep(500);
     await cluster.kill(0, 'SIGTERM');

@@ -5,9 +5,10 @@ import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { after, test } from 'node:test';
-import { type Store, connect, open } from 'distrokv';
+import { type OpenOptions, type Store, connect, open } from 'distrokv';
 import { checkContents as check53872517 } from '../released/53872517/check.ts';
 import { checkContents as checkAc9578ca } from '../released/ac9578ca/check.ts';
+import { checkContents as checkD720c1df } from '../released/d720c1df/check.ts';
 import { Distrokv, freePorts, repository, temporaryDirectory } from '../support/cluster.ts';
 import { type PublicInterface, formatInterface, parseInterface, readInterface } from '../support/public-interface.ts';
 import { digestEngine, digestLevel, digestServer } from '../support/data-digest.ts';
@@ -25,6 +26,7 @@ for (const [release, file] of [
   ['cbb3d05', 'interface.txt'],
   ['53872517', '53872517/interface.txt'],
   ['ac9578ca', 'ac9578ca/interface.txt'],
+  ['d720c1df', 'd720c1df/interface.txt'],
 ] as const)
   test(`${release}: every export, command and flag still exists`, async () => {
     const current = await readInterface(repository);
@@ -58,7 +60,7 @@ async function statusOf(url: string, request: RequestInit): Promise<number> {
 }
 
 test('every released HTTP route and metric still exists', async () => {
-  const lists = ['53872517/http.txt', 'ac9578ca/http.txt'].map(readList);
+  const lists = ['53872517/http.txt', 'ac9578ca/http.txt', 'd720c1df/http.txt'].map(readList);
   const namesOf = (title: string): Set<string> =>
     new Set(lists.flatMap((list) => [...(list.get(title) ?? assert.fail(`http.txt has no section ${title}`))]));
   await withServer('new', path.join(temporary, 'routes'), ['--enable-pprof'], async (url) => {
@@ -94,26 +96,45 @@ interface Sample {
   readonly checkContents: (kv: Store) => Promise<void>;
   /** Checks what only the member has, and the embedded store lacks. */
   readonly checkSettings?: (kv: Store, url: string) => Promise<void>;
+  /** The user whose role covers the contents. Its password is its name and "-secret". The default is `app`. */
+  readonly user?: string;
+  readonly openOptions?: OpenOptions;
   readonly backupKey?: string;
   readonly snapshot?: string;
 }
 
 async function checkLimits(kv: Store, url: string): Promise<void> {
   await assert.rejects(kv.set('app/limited/second', '2'), /quota/);
-  assert.match(
-    await runCommand('--endpoints', url, '--command-timeout', '60s', '--user', 'root:root-secret', 'rate-limit', 'list'),
-    /54,?321/,
-  );
+  assert.match(await runAsRoot(url, 'rate-limit', 'list'), /54,?321/);
+}
+
+async function checkTenant(_kv: Store, url: string): Promise<void> {
+  const tenants = await runAsRoot(url, 'tenant', 'list', '-w', 'json');
+  for (const limit of [54321, 77, 88]) assert.match(tenants, new RegExp(`\\b${limit}\\b`));
+  assert.match(await runAsRoot(url, 'lease', 'list'), /found [1-9]/);
+}
+
+function runAsRoot(url: string, ...args: string[]): Promise<string> {
+  return runCommand('--endpoints', url, '--command-timeout', '60s', '--user', 'root:root-secret', ...args);
 }
 
 const samples: readonly Sample[] = [
   { release: '53872517', checkContents: check53872517 },
   { release: 'ac9578ca', checkContents: checkAc9578ca, checkSettings: checkLimits, backupKey: 'backup.key', snapshot: 'snapshot.db' },
+  {
+    release: 'd720c1df',
+    checkContents: checkD720c1df,
+    checkSettings: checkTenant,
+    user: 'shop',
+    openOptions: { shared: true },
+    backupKey: 'backup.key',
+    snapshot: 'snapshot.db',
+  },
 ];
 
-for (const { release, checkContents, checkSettings, backupKey, snapshot } of samples) {
+for (const { release, checkContents, checkSettings, user = 'app', openOptions, backupKey, snapshot } of samples) {
   const checkAsUser = async (url: string): Promise<void> => {
-    await using kv = await connect(url, { user: 'app', password: 'app-secret' });
+    await using kv = await connect(url, { user, password: `${user}-secret`, connectTimeout: '60s', requestTimeout: '60s' });
     await checkContents(kv);
     await assert.rejects(kv.get('private/key'), { code: 'refused' });
     await checkSettings?.(kv, url);
@@ -125,7 +146,7 @@ for (const { release, checkContents, checkSettings, backupKey, snapshot } of sam
   };
 
   test(`${release}: an embedded store opens with all its contents`, async () => {
-    await using kv = await open(unpack(release, 'embedded'));
+    await using kv = await open(unpack(release, 'embedded'), openOptions);
     await checkContents(kv);
   });
 

@@ -6,21 +6,21 @@ import path from 'node:path';
 import { repository } from './cluster.ts';
 
 /** The released commits, oldest first. */
-export const releases = ['cbb3d05', '53872517', 'ac9578ca'] as const;
+export const releases = ['cbb3d05', '53872517', 'ac9578ca', 'd720c1df'] as const;
 export type Release = (typeof releases)[number];
 
 const cache = path.join(repository, '.cache');
 
-/**
- * Returns the path of a release's `distrokv` script, or a skip reason if the commit is unavailable. The release is
- * compiled on first use and cached in .cache.
- */
+/** Returns the path of a release's `distrokv` script, or a skip reason if the commit is unavailable. */
 export function releasedProgram(commit: Release): { readonly program: string } | { readonly missing: string } {
   const missing = missingReason(commit);
-  if (missing !== undefined) return { missing };
-  const directory = path.join(cache, `release-${commit}`);
-  const program = path.join(directory, 'main.mjs');
-  if (fs.existsSync(directory)) return { program };
+  return missing === undefined ? { program: path.join(buildRelease(commit), 'main.mjs') } : { missing };
+}
+
+/** Returns the directory that contains a release's compiled `packages/`. It is built on first use and cached in .cache. */
+export function buildRelease(commit: Release): string {
+  const directory = path.join(cache, `built-${commit}`);
+  if (fs.existsSync(directory)) return directory;
   fs.mkdirSync(cache, { recursive: true });
   const staging = fs.mkdtempSync(path.join(cache, 'released-'));
   try {
@@ -29,12 +29,13 @@ export function releasedProgram(commit: Release): { readonly program: string } |
   } catch (error) {
     fs.rmSync(staging, { recursive: true });
     // Test files run concurrently, so another one may have compiled the release in the meantime.
-    if (!fs.existsSync(program)) throw error;
+    if (!fs.existsSync(directory)) throw error;
   }
-  return { program };
+  return directory;
 }
 
-function missingReason(commit: Release): string | undefined {
+/** Returns a skip reason if the commit is unavailable. */
+export function missingReason(commit: Release): string | undefined {
   const { status, stderr, error } = spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: repository, encoding: 'utf8' });
   if (status === 0) return undefined;
   return `install git, and use a full clone for the earlier releases: ${commit}: ${error?.message ?? stderr.trim()}`;
@@ -55,8 +56,11 @@ function compile(commit: Release, directory: string): void {
   const generated = path.join(directory, 'packages/dashboard/src/generated');
   fs.mkdirSync(generated, { recursive: true });
   fs.writeFileSync(path.join(generated, 'page.ts'), "export const html = '', style = '', script = '', chapters = {};\n");
+  const projects = ['distrokv', 'abstract-level', 'keyv', 'unstorage']
+    .map((name) => `packages/${name}`)
+    .filter((project) => fs.existsSync(path.join(directory, project)));
   const tsc = path.join(repository, 'node_modules/typescript/bin/tsc');
-  execFileSync(process.execPath, [tsc, '-b', '--noCheck', '--sourceMap', 'false', '--declarationMap', 'false', 'packages/distrokv'], {
+  execFileSync(process.execPath, [tsc, '-b', '--noCheck', '--sourceMap', 'false', '--declarationMap', 'false', ...projects], {
     cwd: directory,
     stdio: 'inherit',
   });
