@@ -38,6 +38,7 @@ export const defaultEndToEndTests = [
   'tests/repo/conventions.test.ts',
   'tests/repo/test-tiers.test.ts',
   'tests/sdk/leader-failure.test.ts',
+  'tests/types/report.test.ts',
 ];
 
 export const isQuick = (file) => file.startsWith('packages/') && quickPackages.includes(file.split('/')[1]);
