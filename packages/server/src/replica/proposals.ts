@@ -63,6 +63,7 @@ export interface ProposalsOptions {
   readonly session: number;
   readonly timeoutMs: number;
   readonly now: () => number;
+  readonly term: () => Term;
   /** Returns the limit on the bytes that are submitted but not yet applied. One proposal is always allowed. */
   readonly windowBytes: () => number;
   readonly propose: (payloads: readonly Uint8Array[]) => ProposeResult;
@@ -175,7 +176,9 @@ export class Proposals {
     };
     this.#waitingBytes += payload.length - byteLength;
     this.#pending.set(sequence, pending);
-    this.#submit(sequence, pending);
+    // It must not overtake a proposal that has yet to be submitted in this term, because clients pipeline their writes.
+    const previous = this.#pending.get(sequence - 1);
+    if (previous === undefined || previous.term === this.#options.term()) this.#submit(sequence, pending);
   }
 
   #submit(sequence: number, pending: Pending): void {
@@ -253,8 +256,8 @@ export class Proposals {
    * longer be applied.
    */
   termApplied(term: Term): void {
-    for (const [sequence, pending] of [...this.#pending])
-      if (pending.term !== undefined && pending.term < term) this.#submit(sequence, pending);
+    for (const pending of this.#pending.values()) if (pending.term !== undefined && pending.term < term) this.#setTerm(pending, undefined);
+    this.submitPending();
   }
 
   /**
@@ -274,8 +277,10 @@ export class Proposals {
    */
   submitPending(): void {
     this.#isWindowFull = false;
+    const term = this.#options.term();
     for (const [sequence, pending] of [...this.#pending]) {
-      if (pending.term !== undefined) continue;
+      if (pending.term === term) continue;
+      if (pending.term !== undefined) return; // The rest follow it when `termApplied` has submitted it again.
       this.#submit(sequence, pending);
       if (this.#isWindowFull) return;
     }

@@ -136,6 +136,7 @@ export class Replica {
       session: env.random.uint32(),
       timeoutMs,
       now,
+      term: () => this.#raft.status().term,
       windowBytes: () => (this.#diskStatus === 'ample' ? inFlightBytes : LOW_DISK_WINDOW_BYTES),
       propose: (payloads) => this.#raft.propose(payloads),
     });
