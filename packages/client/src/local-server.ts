@@ -5,7 +5,10 @@ import { type Channel, createChannel } from '@distrokv/grpc';
 
 /** @internal */
 export interface LocalServer {
-  /** Resolves with a connection to the current server, and waits if there is none. */
+  /**
+   * Resolves with a connection to the current server, and waits if there is none. If there will never be one again, it rejects
+   * with an error whose `reason` is `stopped`.
+   */
   connect(): Promise<Socket>;
   /** Whether the last `connect` rejected. Calls then fail instead of waiting. */
   readonly hasFailed: boolean;

@@ -86,8 +86,10 @@ export function toClientError(error: GrpcError, { endpoint, kind, timeoutMs, abo
 
 const READ_IT_BACK = 'the write may have been applied: read it back before you repeat it';
 
-function reasonsOf({ code, message, neverSent, connectionFailure }: GrpcError): ClientError['reasons'] {
+function reasonsOf({ code, message, neverSent, connectionFailure, cause }: GrpcError): ClientError['reasons'] {
   if (connectionFailure !== undefined) return [connectionFailure];
+  // See `LocalServer.connect`.
+  if (cause instanceof Error && 'reason' in cause && cause.reason === 'stopped') return ['stopped'];
   // An error with etcd's prefix is the server's response, whatever its status.
   return code === 'deadline-exceeded' && !neverSent && !message.startsWith(SERVER_PREFIX) ? ['response-timeout'] : [];
 }

@@ -26,6 +26,7 @@ export class Route {
   /** When the last call started. */
   #lastUsedMs = -Infinity;
   #probedMs = -Infinity;
+  #hasRespondedSinceProbe = true;
   #hasBeenUsed = false;
   readonly #isLocal: boolean;
   #usesNumbers = false;
@@ -95,8 +96,10 @@ export class Route {
 
   /** Sends a PING, or returns true if the last one is overdue and no call has had a response either. */
   probeForSilence(nowMs: number): boolean {
-    if (!this.channel.isReady) return nowMs - this.#probedMs >= UNRESPONSIVE_MS && this.#isUnresponsive(nowMs);
+    if (!this.channel.isReady)
+      return nowMs - this.#probedMs >= UNRESPONSIVE_MS && (!this.#hasRespondedSinceProbe || this.#isUnresponsive(nowMs));
     this.#probedMs = nowMs;
+    this.#hasRespondedSinceProbe = false;
     this.channel.doubt();
     return false;
   }
@@ -120,7 +123,7 @@ export class Route {
 
   onCallEnd(hasResponse: boolean): void {
     this.#inFlight--;
-    if (hasResponse) this.#hasResponded = true;
+    if (hasResponse) this.#hasResponded = this.#hasRespondedSinceProbe = true;
   }
 
   markFailed(nowMs: number): void {

@@ -111,7 +111,8 @@ export async function* watch(pool: Pool, key: BytesLike, options: WatchOptions):
       // A member fails the stream if authentication is enabled after the watch was created.
       if (error instanceof GrpcError)
         tokenExpired = (await pool.tokenSource?.invalidateIfRejected(error.message, sentMetadata ?? {})) === true;
-      if (!tokenExpired && !isTransient(error)) throw routed?.translateError(error) ?? error;
+      const failure = routed?.translateError(error) ?? error;
+      if (!tokenExpired && !isTransient(failure)) throw failure;
     } finally {
       routed?.end();
     }
@@ -165,10 +166,7 @@ async function checkNotRolledBack(pool: Pool, key: Uint8Array, highestRevision: 
   throw new ClientError('compacted', message, { compactRevision: revision + 1 });
 }
 
-/** Whether a retry, on another member or later, may succeed. */
+/** Whether a retry, on another member or later, may succeed. etcd cancels its watches when it shuts down. */
 function isTransient(error: unknown): boolean {
-  if (error instanceof ClientError) return isTemporaryFailure(error);
-  if (!(error instanceof GrpcError)) return false;
-  const { code } = error;
-  return code === 'unavailable' || code === 'cancelled' || code === 'internal' || code === 'unknown' || code === 'deadline-exceeded';
+  return isTemporaryFailure(error) || (error instanceof ClientError && error.code === 'refused' && error.status === 'cancelled');
 }

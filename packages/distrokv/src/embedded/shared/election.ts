@@ -90,6 +90,8 @@ export class Election implements LocalServer {
       owner = new Owner(this.#context, await env.fs.lock(`${directory}/LOCK`, { graceMs: 0 }));
     } catch (error) {
       if (error instanceof FsError && error.code === 'locked') return error;
+      if (error instanceof FsError && error.code === 'not-found')
+        throw new KvError('unreachable', `the data directory was removed: ${error.message}`, { reason: 'stopped', cause: error });
       throw error;
     }
     try {

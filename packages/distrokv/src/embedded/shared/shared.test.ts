@@ -6,8 +6,9 @@ import { connect as connectSocket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { reservePort } from '@distrokv/env';
-import { connect, createAuthClient, open } from '../../index.ts';
+import { type KvError, connect, createAuthClient, open } from '../../index.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'dkv-'));
 after(() => rmSync(root, { recursive: true, force: true }));
@@ -96,4 +97,21 @@ test('a shared and an unshared store exclude each other, and other mistakes are 
   writeFileSync(join(foreign, 'notes.txt'), '');
   await assert.rejects(open(foreign, shared), { code: 'refused', message: /is not a DistroKV data directory/ });
   assert.deepEqual(readdirSync(foreign), ['notes.txt']);
+});
+
+test('a store whose directory was removed reports that it has stopped, whether or not it is shared', { timeout }, async () => {
+  const check = async (isShared: boolean): Promise<void> => {
+    const directory = join(root, `removed-${isShared}`);
+    await using kv = await open(directory, { shared: isShared });
+    rmSync(directory, { recursive: true });
+    let error: KvError | undefined;
+    for (; error?.reason !== 'stopped'; await sleep(100))
+      error = await kv.set('a', '').then(
+        () => undefined,
+        (failure: KvError) => failure,
+      );
+    assert.equal(error.retryable, false);
+    await assert.rejects(kv.watch().ready, { reason: 'stopped', message: /close it, and open it again$/ });
+  };
+  await Promise.all([check(false), check(true)]);
 });
