@@ -4,6 +4,7 @@
 // cause conflicts. Conflicts with other processes are retried with jittered exponential backoff, until a time budget is
 // used up.
 import { deferred, hex } from '@distrokv/base';
+import { isPassing } from './errors.ts';
 import type { Session } from './session.ts';
 
 const RETRY_BUDGET_MS = 10_000;
@@ -55,18 +56,22 @@ export class ConflictRetries implements Disposable {
     const { env, keyLocks: turns } = this.#session;
     this.#unlock();
     const id = hex(key);
-    const predecessor = turns.get(id);
+    const { tail: predecessor, waiters = new Set<() => void>() } = turns.get(id) ?? {};
     const released = deferred<void>();
     const tail = predecessor === undefined ? released.promise : predecessor.then(() => released.promise);
-    turns.set(id, tail);
+    turns.set(id, { tail, waiters });
     this.#key = id;
     this.#unlock = () => {
       released.resolve();
-      if (turns.get(id) === tail) turns.delete(id);
+      if (turns.get(id)?.tail === tail) turns.delete(id);
     };
     if (predecessor !== undefined) {
       const waitStartMs = env.clock.monotonicMs();
-      await this.#session.keepProcessAlive(() => this.#session.awaitShared(predecessor, { signal }));
+      const turn = new Promise<void>((begin) => {
+        waiters.add(begin);
+        void predecessor.then(() => (waiters.delete(begin), begin()));
+      });
+      await this.#session.keepProcessAlive(() => this.#session.awaitShared(turn, { signal }));
       this.#startMs += env.clock.monotonicMs() - waitStartMs;
     }
     const timer = env.timers.after(MAX_KEY_HOLD_MS, () => released.resolve());
@@ -75,6 +80,11 @@ export class ConflictRetries implements Disposable {
       timer.cancel();
       unlock();
     };
+  }
+
+  /** Reports the caller's error. In an outage, all waiters go ahead at once, instead of each taking a timeout in turn. */
+  fail(error: unknown): void {
+    if (this.#key !== undefined && isPassing(error)) for (const begin of this.#session.keyLocks.get(this.#key)?.waiters ?? []) begin();
   }
 
   [Symbol.dispose](): void {

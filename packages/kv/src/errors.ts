@@ -80,6 +80,7 @@ export class KvError extends CodedError<KvErrorCode> {
 
 /** Matches the server's errors for a request that exceeds one of its limits. */
 const TOO_LARGE = /too large|larger than max|too many operations/;
+const FUTURE_REVISION = /required revision is a future revision/;
 const COMPACTED = /revision has been compacted/;
 
 /** Converts a ClientError to a KvError with the same outcome, and returns any other error unchanged. */
@@ -105,6 +106,22 @@ export function throwAfterEffect(error: unknown): never {
     revision,
     maybeApplied: true,
   });
+}
+
+/**
+ * For a read at a revision that the store itself has reported, and not the caller. If that lies in the future, the store was
+ * restored, which has discarded the revision as a compaction would.
+ */
+export function orRolledBack(error: unknown): unknown {
+  if (!(error instanceof KvError && error.code === 'refused' && FUTURE_REVISION.test(error.message))) return error;
+  return new KvError('compacted', 'the store was rolled back during the read, for example by a restore; read again', {
+    cause: error.cause,
+  });
+}
+
+/** Whether a call has failed because of an outage or an overload, with or without an effect. */
+export function isPassing(error: unknown): error is KvError {
+  return error instanceof KvError && (error.retryable || error.code === 'unknown-outcome');
 }
 
 function soleKeyOf({ request }: ClientError): Uint8Array | undefined {

@@ -16,6 +16,7 @@ interface LeaseSession {
   readonly client: Client;
   readonly env: Env;
   read<A>(options: Call, request: () => Promise<A>): Promise<A>;
+  timeoutUntil(deadlineMs: number): number;
   awaitShared<A>(shared: Promise<A>, options: Call): Promise<A>;
 }
 
@@ -100,7 +101,10 @@ export class LeasePool {
 
   /** Retries once if the outcome is unknown. A duplicate lease is harmless. */
   async #requestLease(seconds: number): Promise<bigint> {
-    const request = async (): Promise<bigint> => (await this.#session.read({}, () => this.#session.client.leaseGrant(seconds))).id;
+    const session = this.#session;
+    const deadlineMs = session.env.clock.monotonicMs() + (session.client.requestTimeoutMs ?? Infinity);
+    const request = async (): Promise<bigint> =>
+      (await session.read({}, () => session.client.leaseGrant(seconds, { timeoutMs: session.timeoutUntil(deadlineMs) }))).id;
     try {
       return await request();
     } catch (error) {

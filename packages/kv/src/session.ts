@@ -16,8 +16,10 @@ interface SignalOption {
   readonly signal?: AbortSignal;
   readonly isExactlyOnce?: boolean;
   readonly pipeline?: Pipeline | undefined;
+  readonly timeoutMs?: number;
 }
 
+const MIN_TIMEOUT_MS = 1000;
 const NO_SIGNAL: SignalOption = {};
 const EXACTLY_ONCE: SignalOption = { isExactlyOnce: true };
 
@@ -63,8 +65,8 @@ export class Session {
   readonly overdue: AbortSignal;
   /** Aborts with a KvError `closed` once `close` has finished the accepted calls. Requests fail from then on. */
   readonly closed: AbortSignal;
-  /** For each contended key, in hex, the tail of the local queue of writers. See `ConflictRetries`. */
-  readonly keyLocks: Map<string, Promise<void>> = new Map();
+  /** For each contended key, in hex, the local queue of writers. See `ConflictRetries`. */
+  readonly keyLocks: Map<string, { readonly tail: Promise<void>; readonly waiters: Set<() => void> }> = new Map();
   /** See `StoreParts.rehearses`. */
   readonly rehearses: boolean;
   readonly #peek: Peek;
@@ -154,18 +156,26 @@ export class Session {
     return this.#call(options, true, request);
   }
 
-  async #call<A>({ signal, pipeline }: WriteCall, isWrite: boolean, request: (signal: SignalOption) => Promise<A>): Promise<A> {
+  async #call<A>({ signal, pipeline, deadlineMs }: WriteCall, isWrite: boolean, request: (signal: SignalOption) => Promise<A>): Promise<A> {
     this.throwIfStopped(signal);
     const { stay } = this.env;
     stay?.begin();
     try {
-      if (signal === undefined && pipeline === undefined) return await request(isWrite ? EXACTLY_ONCE : NO_SIGNAL);
-      return await request({ ...(signal && { signal: allowManyListeners(signal) }), isExactlyOnce: isWrite, pipeline });
+      if (signal === undefined && pipeline === undefined && deadlineMs === undefined)
+        return await request(isWrite ? EXACTLY_ONCE : NO_SIGNAL);
+      const remaining = deadlineMs !== undefined && { timeoutMs: this.timeoutUntil(deadlineMs) };
+      return await request({ ...(signal && { signal: allowManyListeners(signal) }), ...remaining, isExactlyOnce: isWrite, pipeline });
     } catch (error) {
       throw asKvError(error);
     } finally {
       stay?.end();
     }
+  }
+
+  /** Returns the timeout of a further request of a call. It leaves a healthy cluster the time to respond. */
+  timeoutUntil(deadlineMs: number): number {
+    const leastMs = Math.min(MIN_TIMEOUT_MS, this.client.requestTimeoutMs ?? Infinity);
+    return Math.max(leastMs, Math.ceil(deadlineMs - this.env.clock.monotonicMs()));
   }
 
   /** Keeps the process from exiting until `work` settles or `close` ends. */

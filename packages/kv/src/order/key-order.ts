@@ -10,7 +10,7 @@ import { deferred } from '@distrokv/base';
 import type { Client } from '@distrokv/client';
 import type { Env } from '@distrokv/env';
 import type { Call, Guard } from '../call.ts';
-import { KvError } from '../errors.ts';
+import { KvError, isPassing } from '../errors.ts';
 import { type Range, isWithin, mapKeyOf } from '../key-range.ts';
 import { type Batch, type BatchedCall, type Send, pipeline } from './pipeline.ts';
 
@@ -166,15 +166,20 @@ export class KeyOrder {
   }
 
   async #drain(line: Line, calls: Set<QueuedCall>, failure: unknown): Promise<void> {
+    const timeoutMs = this.#session.client.requestTimeoutMs ?? Infinity;
     for (let limit = MAX_BATCH_CALLS; ; limit = Math.min(2 * limit, MAX_BATCH_CALLS)) {
-      if (failure instanceof KvError && (failure.retryable || failure.code === 'unknown-outcome')) {
-        this.#rejectOverdue(calls, failure);
+      const passing = isPassing(failure) ? failure : undefined;
+      if (passing !== undefined) {
+        this.#rejectWaitingFor(Math.max(timeoutMs / 2, timeoutMs - EARLY_MS), calls, passing);
         // A single call waits out the failure for all. Batches then grow again, so that a rate limit costs linear work.
         limit = 1;
       }
       const batch = nextBatch(calls, limit);
-      if (batch.length === 0) break;
-      failure = await this.#run(batch);
+      const [first] = batch;
+      if (first === undefined) break;
+      const running = this.#run(batch, passing && first.sinceMs + timeoutMs);
+      if (calls.size > batch.length) this.#rejectWaitingFor(timeoutMs, calls, undefined);
+      failure = await running;
       // Callers often call again at once. Waiting for them keeps them from splitting into two alternating batches.
       if (batch.length > 1) await this.#session.keepProcessAlive(() => this.#session.env.timers.yield());
     }
@@ -183,11 +188,12 @@ export class KeyOrder {
   }
 
   /** Resolves to the failure of the batch, if it had one. */
-  async #run(calls: readonly QueuedCall[]): Promise<unknown> {
+  async #run(calls: readonly QueuedCall[], deadlineMs?: number): Promise<unknown> {
     const { batch, options } = calls[0] as QueuedCall;
     for (const call of calls) call.isRunning = true;
     try {
-      return await batch.run(calls, calls.length === 1 ? options : { holding: options.holding });
+      const { signal, holding } = options;
+      return await batch.run(calls, { signal: calls.length === 1 ? signal : undefined, holding, deadlineMs });
     } catch (error) {
       // Nothing was written, and a single call may be to blame.
       const retriesAlone = calls.length > 1 && error instanceof KvError && error.code === 'too-large' && !error.maybeApplied;
@@ -202,16 +208,14 @@ export class KeyOrder {
     }
   }
 
-  /** Keeps the calls behind a failing one from each taking a whole timeout in turn. */
-  #rejectOverdue(calls: Set<QueuedCall>, failure: KvError): void {
-    const { client, env } = this.#session;
-    const timeoutMs = client.requestTimeoutMs ?? Infinity;
-    const beforeMs = env.clock.monotonicMs() - Math.max(timeoutMs / 2, timeoutMs - EARLY_MS);
-    const { code, reason } = failure.retryable ? failure : ({ code: 'unreachable', reason: undefined } as const);
-    const message = 'the write was not applied, because it timed out behind an earlier write to its key; it is safe to repeat';
+  /** Keeps the calls behind slow or failing ones from each taking a whole timeout in turn. */
+  #rejectWaitingFor(ms: number, calls: Set<QueuedCall>, failure: KvError | undefined): void {
+    const beforeMs = this.#session.env.clock.monotonicMs() - ms;
+    const { code = 'unreachable', reason, cause } = failure?.retryable ? failure : {};
+    const message = 'the write was not applied, because it timed out behind earlier writes to its key; it is safe to repeat';
     for (const call of calls) {
       if (call.sinceMs > beforeMs) return;
-      call.reject(new KvError(code, message, { reason, cause: failure.retryable ? failure.cause : undefined }));
+      if (!call.isRunning) call.reject(new KvError(code, message, { reason, cause }));
     }
   }
 }

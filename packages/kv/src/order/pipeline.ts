@@ -20,12 +20,14 @@ export interface Batch<I, R> {
    * Commits the calls and settles them. If it throws, that is the error of all that are unsettled. Otherwise those return
    * to the line, and it resolves to the failure that kept them from being applied.
    */
-  readonly run: (calls: readonly BatchedCall<I, R>[], options: Guard) => Promise<unknown>;
+  readonly run: (calls: readonly BatchedCall<I, R>[], options: WriteCall) => Promise<unknown>;
 }
 
-/** The options of a write, which must reach `Session.write`. */
+/** The options of a write, which must reach `Session.read` and `Session.write`. */
 export interface WriteCall extends Guard {
   readonly pipeline?: Pipeline | undefined;
+  /** For a call that has spent some of its timeout in the line, the monotonic time at which that ends. */
+  readonly deadlineMs?: number | undefined;
 }
 
 export type Send<A> = (call: WriteCall) => Promise<A>;
@@ -34,7 +36,7 @@ export type Send<A> = (call: WriteCall) => Promise<A>;
  * Sends the writes at once, on one connection, and each only once. Those that had no effect return to the line, unless a
  * later one was applied or may have been. They then fail, because sending them again would reverse the order.
  */
-export async function pipeline<A>(calls: readonly BatchedCall<Send<A>, A>[], options: Guard): Promise<unknown> {
+export async function pipeline<A>(calls: readonly BatchedCall<Send<A>, A>[], options: WriteCall): Promise<unknown> {
   const [first] = calls;
   if (first !== undefined && calls.length === 1) return first.resolve(await first.input(options));
   const shared: Pipeline = {};

@@ -17,11 +17,11 @@ export async function setPaused(session: Session, { paused }: QueueKeys, isPause
 }
 
 export function cancelJob(session: Session, keys: QueueKeys, id: string, options: Call): Promise<boolean> {
-  return session.order.write(keys.of('job', id), options, () => cancel(session, keys, id, options));
+  return session.order.write(keys.of('job', id), options, (call) => cancel(session, keys, id, call));
 }
 
 export function retryJob(session: Session, keys: QueueKeys, id: string, options: Call): Promise<boolean> {
-  return session.order.write(keys.of('job', id), options, () => retry(session, keys, id, options));
+  return session.order.write(keys.of('job', id), options, (call) => retry(session, keys, id, call));
 }
 
 async function cancel(session: Session, keys: QueueKeys, id: string, options: Call): Promise<boolean> {

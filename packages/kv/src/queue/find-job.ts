@@ -1,9 +1,8 @@
 // Finds everything that the store holds about one job, given its ID.
-import { EMPTY } from '@distrokv/base';
 import { DEFAULT_LANE, type JobKey, type KeyRange, type QueueKeys, type mvccpb } from '@distrokv/proto';
 import type { Call } from '../call.ts';
 import { firstKeyValue, get } from '../coordination/txn-builders.ts';
-import { KvError } from '../errors.ts';
+import { KvError, orRolledBack } from '../errors.ts';
 import { successor } from '../key-range.ts';
 import type { Session } from '../session.ts';
 import type { ReadRange } from './requests.ts';
@@ -27,7 +26,7 @@ export interface StoredJob extends Readonly<Record<(typeof FOLDERS)[number], Pai
   readonly todo: (JobKey & mvccpb.KeyValue) | undefined;
 }
 
-/** Returns a reader for a caller's request, at `revision` or by default at the current revision. */
+/** Returns a reader for one of a caller's many requests, at `revision` or by default at the current revision. */
 export function readerAt(session: Session, options: Call, revision = 0): ReadRange {
   return ({ key, rangeEnd }, more) =>
     session.readInBulk(options, (call) => session.client.get(key, { rangeEnd, revision, ...more, ...call }));
@@ -39,7 +38,8 @@ export async function untilNotCompacted<A>(read: () => Promise<A>): Promise<A> {
     try {
       return await read();
     } catch (error) {
-      if (!(error instanceof KvError && error.code === 'compacted')) throw error;
+      const failure = orRolledBack(error);
+      if (!(failure instanceof KvError && failure.code === 'compacted')) throw error;
     }
   }
 }
@@ -55,25 +55,29 @@ export async function* keyPages(read: ReadRange, range: KeyRange): AsyncGenerato
   }
 }
 
-/** `seenAt` is a key that the job recently had. It saves a scan for a job of release 53872517. */
-export function findJob(session: Session, keys: QueueKeys, id: string, options: Call, seenAt?: JobKey): Promise<StoredJob> {
+/** A listing passes `listed`, and then waits out a rate limit. Its `seenAt` saves a scan for a job of release 53872517. */
+export function findJob(
+  session: Session,
+  keys: QueueKeys,
+  id: string,
+  options: Call,
+  listed?: { readonly seenAt: JobKey | undefined },
+): Promise<StoredJob> {
   if (typeof (id as unknown) !== 'string') throw new TypeError(`id: expected a string, got ${typeof id}`);
+  const request: Session['read'] = (call, send) => (listed ? session.readInBulk(call, send) : session.read(call, send));
   return untilNotCompacted(async () => {
     const success = FOLDERS.map((folder) => get(keys.of(folder, id)));
-    const { header, responses } = await session.readInBulk(options, (call) =>
-      session.client.txn({ success }, { ...call, isReadOnly: true }),
-    );
+    const { header, responses } = await request(options, (call) => session.client.txn({ success }, { ...call, isReadOnly: true }));
     const [job, busy, tries, error, dead, reason, result] = responses.map(firstKeyValue);
     const revision = header?.revision ?? 0;
-    const read = readerAt(session, options, revision);
     const readTodo = async (at: JobKey | undefined): Promise<StoredJob['todo']> => {
-      const pair = at && (await read({ key: at.key, rangeEnd: EMPTY })).kvs[0];
+      const pair = at && (await request(options, (call) => session.client.get(at.key, { revision, ...call }))).kvs[0];
       return pair && { ...at, ...pair };
     };
-    let todo = await readTodo(job === undefined ? (seenAt ?? firstKeyOf(keys, id)) : keys.readPosition(id, job.value));
+    let todo = await readTodo(job === undefined ? (listed?.seenAt ?? firstKeyOf(keys, id)) : keys.readPosition(id, job.value));
     // Release 53872517 sends and requeues jobs without recording their keys.
     if (todo === undefined && dead === undefined && (tries !== undefined || RELEASED_ID.test(id)))
-      todo = await readTodo(await scanFor(keys, id, read));
+      todo = await readTodo(await scanFor(keys, id, readerAt(session, options, revision)));
     return { id, revision, todo, job, busy, tries, error, dead, reason, result };
   });
 }

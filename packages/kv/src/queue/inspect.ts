@@ -73,7 +73,7 @@ export async function* listJobs<T, R>(
   const { session, keys } = queue;
   const find = (key: Uint8Array): Promise<StoredJob> => {
     const todo = keys.readTodo(key);
-    return findJob(session, keys, todo?.id ?? keys.idIn('busy', key) ?? keys.idIn('dead', key) ?? '', options, todo);
+    return findJob(session, keys, todo?.id ?? keys.idIn('busy', key) ?? keys.idIn('dead', key) ?? '', options, { seenAt: todo });
   };
   let remaining = limitOf(options);
   for (const range of await rangesOf(queue, state, options)) {

@@ -69,7 +69,7 @@ export async function schedule(
   const key = keys.of('schedule', checkName('name', name));
   const firstMs = nextTimeMs({ cron, timeZone }, session.env.clock.wallMs());
   if (firstMs === undefined) throw new TypeError(`schedule: the cron expression ${JSON.stringify(cron)} matches no future time`);
-  await session.order.write(key, options, () => store(session, key, { cron, timeZone, priority, nextMs: firstMs, value }, options));
+  await session.order.write(key, options, (call) => store(session, key, { cron, timeZone, priority, nextMs: firstMs, value }, call));
 }
 
 /** An unchanged expression keeps its next time. */

@@ -2,7 +2,7 @@
 import { EMPTY } from '@distrokv/base';
 import { type BrowseOptions, ClientError } from '@distrokv/client';
 import type { etcdserverpb } from '@distrokv/proto';
-import { KvError } from '../errors.ts';
+import { KvError, orRolledBack } from '../errors.ts';
 import type { Session } from '../session.ts';
 import type { Call } from '../call.ts';
 
@@ -31,7 +31,7 @@ export async function* browsePages<A extends Page, T>(
     try {
       response = await session.readInBulk(options, (signal) => request({ start, revision, ...signal }));
     } catch (error) {
-      if (start.length > 0 || !isUnimplemented(error)) throw error;
+      if (start.length > 0 || !isUnimplemented(error)) throw at === 0 ? orRolledBack(error) : error;
       unsupportedSessions.add(session);
       return false;
     }

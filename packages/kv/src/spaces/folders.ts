@@ -2,7 +2,7 @@
 import { equalBytes, fromUtf8Strict, prefixEnd, quote } from '@distrokv/base';
 import type { BrowseOptions, browse } from '@distrokv/client';
 import { isTuple } from '../codecs/tuple.ts';
-import { KvError } from '../errors.ts';
+import { KvError, orRolledBack } from '../errors.ts';
 import { type Range, successor } from '../key-range.ts';
 import { checkOptions } from '../options.ts';
 import type { Call } from '../call.ts';
@@ -41,7 +41,11 @@ async function* skipScan<V, K>(ns: Namespace<V, K>, options: Call): AsyncGenerat
   let folder: Uint8Array | undefined;
   for (;;) {
     const request = { rangeEnd: range.rangeEnd, limit: SCAN_PAGE_KEYS, keysOnly: true, revision };
-    const { kvs, more, header } = await session.readInBulk(options, (signal) => session.client.get(range.key, { ...request, ...signal }));
+    const { kvs, more, header } = await session
+      .readInBulk(options, (signal) => session.client.get(range.key, { ...request, ...signal }))
+      .catch((error: unknown) => {
+        throw orRolledBack(error);
+      });
     if (revision === 0) revision = header?.revision ?? 0;
     for (const { key } of kvs) {
       if (folder !== undefined && startsWith(key, folder)) continue;

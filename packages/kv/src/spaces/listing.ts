@@ -1,6 +1,6 @@
 // Paginated range reads. All pages are read at the revision of the first, so a listing is a consistent snapshot.
 import type { etcdserverpb, mvccpb } from '@distrokv/proto';
-import { KvError } from '../errors.ts';
+import { KvError, orRolledBack } from '../errors.ts';
 import { successor } from '../key-range.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
 import type { Session } from '../session.ts';
@@ -110,7 +110,8 @@ export async function* pages<V, K>(ns: Namespace<V, K>, options: ListOptions<K>,
     try {
       page = await session.readInBulk(options, (signal) => session.client.get(key, { ...request, ...signal }));
     } catch (error) {
-      if (!(error instanceof KvError && error.code === 'no-answer' && request.limit > FALLBACK_PAGE_KEYS)) throw error;
+      if (!(error instanceof KvError && error.code === 'no-answer' && request.limit > FALLBACK_PAGE_KEYS))
+        throw at === undefined ? orRolledBack(error) : error;
       pageSize = FALLBACK_PAGE_KEYS;
       continue;
     }

@@ -1,7 +1,7 @@
 // Reads by key: `Space.get`, `getMany` and `entry`.
 import { KEY_EXPIRY_LEASE, type mvccpb, etcdserverpb as pb } from '@distrokv/proto';
 import { dateAt } from '../date.ts';
-import { KvError } from '../errors.ts';
+import { KvError, orRolledBack } from '../errors.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
 import type { Call } from '../call.ts';
 import type { Session } from '../session.ts';
@@ -66,7 +66,7 @@ export async function readKeys(
       if (revision === 0) revision = header?.revision ?? 0;
     } catch (error) {
       // The server may have a lower limit, or the values may be large.
-      if (!(error instanceof KvError && error.code === 'too-large' && requests.length > 1)) throw error;
+      if (!(error instanceof KvError && error.code === 'too-large' && requests.length > 1)) throw at === 0 ? orRolledBack(error) : error;
       chunkKeys = Math.ceil(requests.length / 2);
     }
   }

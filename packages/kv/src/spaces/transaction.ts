@@ -9,7 +9,7 @@
 import { compareBytes } from '@distrokv/base';
 import { mvccpb } from '@distrokv/proto';
 import { addAmounts, addToCounter, checkAmount, encodeCounter } from '../counter.ts';
-import { KvError } from '../errors.ts';
+import { KvError, orRolledBack } from '../errors.ts';
 import { successor, mapKeyOf, isWithin, singleKeyRange } from '../key-range.ts';
 import { newJobFor } from '../queue/queue.ts';
 import type { NewJob } from '../queue/send.ts';
@@ -44,7 +44,12 @@ export async function transaction<T, V, K>(ns: Namespace<V, K>, run: (tx: Transa
   for (;;) {
     session.throwIfStopped(options.signal);
     const attempt = new Attempt(session, options);
-    const { result, error: fault } = await attempt.execute(() => run(attempt.in(ns)));
+    const { result, error: fault } = await attempt
+      .execute(() => run(attempt.in(ns)))
+      .catch((error: unknown) => {
+        retries.fail(error);
+        throw error;
+      });
     if (fault === undefined) return result;
     if (fault.code === 'lost' || !(await retries.next(options.signal, fault.key))) throw fault;
   }
@@ -182,8 +187,9 @@ class Attempt {
       this.#revision.catch(() => undefined);
       return await first;
     } catch (error) {
-      if (error instanceof KvError && error.code === 'compacted') this.#compactedError = error;
-      throw error;
+      const failure = orRolledBack(error);
+      if (failure instanceof KvError && failure.code === 'compacted') this.#compactedError = failure;
+      throw failure;
     } finally {
       this.#throwIfEnded();
     }
