@@ -7,13 +7,14 @@ import { parseArgs } from 'node:util';
 import { Failure, log, run } from './processes.mjs';
 import { testSources } from './test-files.mjs';
 
-const defaults = { seeds: 1_000, mutations: 500, scale: 3 };
+const defaults = { seeds: 1_000, mutations: 500, scale: 3, calls: 1 };
 const SWEEP_TIMEOUT_MS = 3 * 3_600_000;
 
-const HELP = `npm run soak -- [OPTION…]   run the simulator and the randomized tests from a fresh seed, the whole damage sweep, and every mutation
+const HELP = `npm run soak -- [OPTION…]   run the simulator and the randomized tests from a fresh seed, the whole sweeps of damage and of calls, and every mutation
 
   --from N        first seed (default: random)
   --seeds N       number of simulator seeds (default ${defaults.seeds})
+  --calls N       number of whole sweeps of calls against failures (default ${defaults.calls})
   --scale N       multiplier for the iterations of randomized tests (default ${defaults.scale})
   --mutations N   number of seeds within which each mutation must be detected (default ${defaults.mutations})
 
@@ -28,8 +29,8 @@ export async function runSoak({ root, node }, args) {
     process.stdout.write(HELP);
     return;
   }
-  const { from, seeds, scale, mutations } = { from: randomInt(1_000_000, 1_000_000_000), ...defaults, ...parseNumbers(args) };
-  log(`to repeat this run: npm run soak -- --from ${from} --seeds ${seeds} --scale ${scale} --mutations ${mutations}`);
+  const { from, seeds, calls, scale, mutations } = { from: randomInt(1_000_000, 1_000_000_000), ...defaults, ...parseNumbers(args) };
+  log(`to repeat this run: npm run soak -- --from ${from} --seeds ${seeds} --calls ${calls} --scale ${scale} --mutations ${mutations}`);
   const failed = [];
   const step = async (label, command, env) => {
     log(label);
@@ -42,6 +43,7 @@ export async function runSoak({ root, node }, args) {
   // The simulator ends a campaign normally on Ctrl-C, which must not start the next step.
   process.once('SIGINT', () => setImmediate(() => process.exit(130)));
   if (seeds > 0) await simulate('--from', `${from}`, '--seeds', `${seeds}`);
+  for (let i = 0; i < calls; i++) await simulate('--from', `${from + i}`, '--sweep', 'all');
   if (scale > 0) {
     const files = testSources(root).filter((file) => readsSeed.test(readFileSync(join(root, file), 'utf8')));
     const env = { DISTROKV_TEST_SEED: `${from}`, DISTROKV_TEST_SCALE: `${scale}` };

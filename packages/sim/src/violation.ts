@@ -18,6 +18,7 @@ export type CheckerName =
   | 'raft'
   | 'repair'
   | 'space'
+  | 'sweep'
   | 'roles'
   | 'order'
   | 'watch'

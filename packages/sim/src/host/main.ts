@@ -1,4 +1,4 @@
-// The entry point of `npm run sim`. It replays one seed, runs a campaign of many seeds, or runs the mutation tests.
+// The entry point of `npm run sim`. It replays one seed, or runs a campaign of many seeds, the mutation tests or the sweep.
 import { writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
@@ -6,11 +6,13 @@ import { runCampaign } from './campaign.ts';
 import { mutations } from './mutations.ts';
 import { type MutationResult, isApplicable, runMutations } from './mutation-runner.ts';
 import { preloadServer } from './preload.ts';
+import { runSweep } from './sweep-runner.ts';
 import { OPERATOR_ERROR_KINDS } from '../operator-error-plan.ts';
 import type { OperatorErrorKind } from '../faults.ts';
 import { SCENARIO_NAMES, type ScenarioName, runScenario, scenarioOf } from '../scenarios/run.ts';
 import { FEATURE_NAMES, type FeatureName } from '../features/names.ts';
 import { shrinkPlan } from '../shrink.ts';
+import { startingWith } from '../sweep/sweep.ts';
 import { drawPlan } from '../plan.ts';
 import {
   describeFailure,
@@ -32,9 +34,10 @@ Usage:
   npm run sim -- --seed N        replay one seed and print its plan, timeline and verdict; a failure is shrunk first
   npm run sim -- --seeds N       run a campaign of N seeds on all cores
   npm run sim -- --mutations N   apply each known bug to a copy of the code, and run up to N seeds until it is detected
+  npm run sim -- --sweep TEXT    run the sweep of calls against failures: "all", or the cells whose names start with TEXT
 
 Options:
-  --from N               first seed of a campaign or mutation test (default 1)
+  --from N               first seed of a campaign or mutation test, or the seed of a sweep (default 1)
   --seconds N            simulated duration of the fault phase (default 30)
   --bug TEXT             test only the mutations whose name contains TEXT
   --operator-errors A,B  inject only these kinds of operator error
@@ -50,12 +53,13 @@ Options:
 
 Aliases: --planted (--mutations), --accidents (--operator-errors), --whole (--no-shrink), --film (--record).
 
-Exit status: 0 on success, 1 if a seed failed or a mutation survived or could not be applied, 2 for invalid arguments.`;
+Exit status: 0 on success, 1 if a seed or a cell failed or a mutation survived or could not be applied, 2 for invalid arguments.`;
 
 interface Arguments {
   readonly seed: number | undefined;
   readonly seeds: number | undefined;
   readonly seedsPerMutation: number | undefined;
+  readonly sweep: string | undefined;
   readonly bug: string;
   readonly from: number;
   readonly seconds: number;
@@ -160,12 +164,23 @@ async function runMutationTests(maxSeeds: number, { from, seconds, workers, bug 
   return results.every(({ seeds }) => seeds !== undefined) && stale.length === 0;
 }
 
+async function runSweepCells(text: string, seed: number): Promise<boolean> {
+  let failures = 0;
+  const cells = await runSweep({ seed, ...startingWith(text === 'all' ? '' : text) }, ({ name, violation }) => {
+    failures++;
+    print(`FAILED  ${name}: ${violation}`);
+  });
+  print(`${cells} cells of the sweep with seed ${seed}, ${failures} failed`);
+  return failures === 0 && cells > 0;
+}
+
 function parse(): Arguments | 'help' {
   const { values } = parseArgs({
     options: {
       seed: { type: 'string' },
       seeds: { type: 'string' },
       mutations: { type: 'string' },
+      sweep: { type: 'string' },
       bug: { type: 'string', default: '' },
       from: { type: 'string', default: '1' },
       seconds: { type: 'string', default: '30' },
@@ -187,14 +202,15 @@ function parse(): Arguments | 'help' {
       film: { type: 'boolean', default: false },
     },
   });
-  const { seed, seeds, bug, from, seconds, workers, stop, messages, quiet } = values;
+  const { seed, seeds, sweep, bug, from, seconds, workers, stop, messages, quiet } = values;
   const seedsPerMutation = values.mutations ?? values.planted;
-  if (values.help || [seed, seeds, seedsPerMutation].every((each) => each === undefined)) return 'help';
+  if (values.help || [seed, seeds, seedsPerMutation, sweep].every((each) => each === undefined)) return 'help';
   const parseNatural = (name: string, text: string): number => {
     if (/^\d{1,15}$/.test(text)) return Number(text);
     throw new TypeError(`--${name} must be a non-negative integer, got ${JSON.stringify(text)}`);
   };
   return {
+    sweep,
     bug,
     stop,
     messages,
@@ -252,6 +268,7 @@ async function main(): Promise<number> {
     print(HELP);
     return 0;
   }
+  if (options.sweep !== undefined) return (await runSweepCells(options.sweep, options.from)) ? 0 : 1;
   if (options.seedsPerMutation !== undefined) return (await runMutationTests(options.seedsPerMutation, options)) ? 0 : 1;
   const passed = options.seed === undefined ? await campaign(options.seeds ?? 0, options) : await replay(options.seed, options);
   return passed ? 0 : 1;

@@ -1,0 +1,116 @@
+// Runs one cell of the sweep: some calls of one row, and one failure at one of their requests, on a new cluster.
+import { Violation } from '../violation.ts';
+import { range } from '../random-choice.ts';
+import { World } from '../world/world.ts';
+import { type CallRecord, checkCalls } from './checks.ts';
+import { type Failure, TOPICS } from './failures.ts';
+import { APP, type Row, type Scene } from './row.ts';
+import { Site, TIMEOUT_MS } from './site.ts';
+
+export interface Cell {
+  readonly row: Row;
+  /** Whether the server has only the etcd API. */
+  readonly isEtcd: boolean;
+  readonly count: number;
+  /** Without one, the run only finds out which requests the calls make. */
+  readonly failure: Failure | undefined;
+  /** The number of the request at which it strikes. */
+  readonly at: number;
+  /** How many requests one call makes without a failure. */
+  readonly requestsAlone: number;
+  readonly seed: number;
+}
+
+export interface CellReport {
+  readonly violation: string | undefined;
+  /** The paths of the requests until the last call ended. */
+  readonly requests: readonly string[];
+}
+
+/** A failure with a `heal` lasts this long, unless all calls end sooner. */
+const FAILURE_MS = 2 * TIMEOUT_MS + 3000;
+/** A lock may have to wait until the lease of a holder that was lost has expired. */
+const MAX_WAIT_MS = 120_000;
+/** How long a request that the store has given up on gets to take effect after all. */
+const LATE_MS = 5000;
+const RETRY_MS = 200;
+
+export async function runCell(cell: Cell): Promise<CellReport> {
+  const world = new World({ seed: cell.seed, usesGrpc: true });
+  const site = new Site(world, cell.failure?.members ?? 1);
+  let requests: readonly string[] = [];
+  await world.run(async () => {
+    requests = await play(site, cell);
+    await site.close();
+  });
+  return { violation: world.violation?.message, requests };
+}
+
+async function play(site: Site, cell: Cell): Promise<readonly string[]> {
+  const { row, failure, count, at } = cell;
+  const { world, link } = site;
+  const nowMs = (): number => world.time.monotonicMs();
+  failure?.configure?.(site);
+  await site.start();
+  link.isEtcd = site.bypass.isEtcd = cell.isEtcd;
+  const scene = sceneOf(site, cell);
+  if (!row.isCold) await site.kv.set('warm', '');
+  const call = await row.prepare(scene);
+  site.retained.push(call);
+  site.bypass.isEtcd = false;
+  const revision = (await site.root.get(APP)).header?.revision ?? 0;
+  const strike = await failure?.arrange(site);
+
+  let struckMs: number | undefined;
+  link.arm(strike === undefined ? -1 : at, async (request) => {
+    const error = await strike?.(request).catch((cause: unknown) => world.spawn(() => Promise.reject(cause as Error)));
+    struckMs = nowMs();
+    return error;
+  });
+  const calls: CallRecord[] = [];
+  let [unfinished, requests] = [count, link.requests];
+  for (const i of range(count)) {
+    const end = (error: unknown): void => {
+      calls[i] = { error, endMs: nowMs() };
+      if (--unfinished === 0) requests = [...link.requests];
+    };
+    call(i).then(
+      () => end(undefined),
+      (error: unknown) => end(error ?? 'undefined'),
+    );
+  }
+  await world.until(MAX_WAIT_MS, () => unfinished === 0 || nowMs() - (struckMs ?? Infinity) >= FAILURE_MS, 'the calls did not end');
+  // The failure must not strike at a request of the background, once the calls are over.
+  link.arm(-1, async () => undefined);
+  if (struckMs !== undefined) await failure?.heal?.(site);
+  await world.until(
+    MAX_WAIT_MS,
+    () => unfinished === 0,
+    () => `${unfinished} calls did not end after the failure`,
+  );
+  if (calls.some(({ error }) => error !== undefined)) await world.sleep(LATE_MS);
+  const changes = await Promise.all([...new Set([world, link.cluster])].map((cluster) => site.changesAfter(revision, cluster)));
+  const wrong = calls.find(({ error }) => error instanceof Violation);
+  if (wrong !== undefined) throw wrong.error as Violation;
+  checkCalls(cell, { calls, changes, struckMs, requests: requests.length });
+  await site.kv.close({ timeout: '1s' });
+  return requests;
+}
+
+function sceneOf(site: Site, { failure, count }: Cell): Scene {
+  const { world } = site;
+  return {
+    kv: site.kv,
+    other: site.storeOn(site.client(site.bypass, 'root')),
+    count,
+    // A signal takes a call off its fastest path, so only the failure that needs one has it.
+    call: failure?.topic === TOPICS.cancelled ? { signal: site.cancellation.signal } : {},
+    sleep: (ms) => world.sleep(ms),
+    async persist(work) {
+      for (; ; await world.sleep(RETRY_MS)) {
+        const [result] = await Promise.allSettled([work()]);
+        if (result.status === 'fulfilled') return result.value;
+      }
+    },
+  };
+}

@@ -1,0 +1,177 @@
+// The rows for the calls of a queue, and for each way in which a worker can end a job.
+import {
+  type Job,
+  KvError,
+  PermanentError,
+  PostponeError,
+  type Queue,
+  type QueueSendOptions,
+  type Store,
+  type WorkOptions,
+  text,
+} from '@distrokv/kv';
+import { range } from '../random-choice.ts';
+import { APP, type Row, type RowsOf, type Scene, expect, mark, marksUnder } from './row.ts';
+
+type Jobs = Queue<string>;
+
+const ID = 'job';
+const POLL_MS = 200;
+const CRON = { cron: '0 0 1 1 *' };
+const queueOf = (kv: Store): Jobs => kv.queue(`${APP}queue`, text);
+
+/** The states in which another process can leave the job `ID` before the calls. */
+const STATES = {
+  absent: async () => undefined,
+  waiting: ({ other }) => queueOf(other).send('value', { id: ID }),
+  async running(scene) {
+    await STATES.waiting(scene);
+    await new Promise((started) => queueOf(scene.other).work(() => new Promise(() => started(undefined))));
+  },
+  async dead(scene) {
+    await STATES.waiting(scene);
+    await using _worker = queueOf(scene.other).work(() => Promise.reject(new PermanentError('failed')));
+    await queueOf(scene.other).wait(ID);
+  },
+  paused: ({ other }) => queueOf(other).pause(),
+  scheduled: ({ other }) => queueOf(other).schedule(ID, 'value', CRON),
+} satisfies Record<string, (scene: Scene) => Promise<unknown>> as Record<State, (scene: Scene) => Promise<unknown>>;
+
+type State = 'absent' | 'waiting' | 'running' | 'dead' | 'paused' | 'scheduled';
+
+function on(
+  state: State,
+  kind: Row['kind'],
+  run: (queue: Jobs, call: Scene['call'], i: number) => Promise<unknown>,
+  more: Partial<Row> = {},
+): Row {
+  const prepare = async (scene: Scene): ReturnType<Row['prepare']> => {
+    await STATES[state](scene);
+    const queue = queueOf(scene.kv);
+    return (i) => run(queue, scene.call, i);
+  };
+  return { kind, prepare, ...more };
+}
+
+function send(variant: string, state: State, options: QueueSendOptions, more: Partial<Row> = {}): Row {
+  return on(state, 'write', (queue, call, i) => queue.send(mark(i), { ...options, ...call }), {
+    variant,
+    effects: marksUnder('queue/todo/'),
+    ...more,
+  });
+}
+
+/** One worker gets a job for each call, and a call ends when the queue is empty or the worker has ended. */
+function work(
+  variant: string,
+  handler: (job: Job, runs: number) => unknown,
+  options: WorkOptions & { readonly hasResults?: true } = {},
+): Row {
+  const { hasResults, ...workOptions } = options;
+  return {
+    variant,
+    kind: 'background',
+    isInvisible: true,
+    async prepare({ kv, other, count, call, sleep, persist }) {
+      await Promise.all(range(count).map((i) => queueOf(other).send(mark(i))));
+      const runs = new Map<string, number>();
+      const run = async (value: string, job: Job): Promise<string> => {
+        await handler(job, runs.set(value, (runs.get(value) ?? 0) + 1).get(value) as number);
+        return value;
+      };
+      const drain = async (): Promise<void> => {
+        const queue = hasResults ? kv.queue(`${APP}queue`, text, { results: text }) : queueOf(kv);
+        const worker = queue.work(run, { concurrency: count, ttl: '30s', ...workOptions, ...call });
+        let hasEnded = false;
+        const ended = worker.ended.finally(() => (hasEnded = true));
+        ended.catch(() => undefined);
+        while (!hasEnded && (await persist(() => other.count({ prefix: `${APP}queue/todo/` }))) > 0) await sleep(POLL_MS);
+        if (!hasEnded) return expect(runs.size, count);
+        await ended;
+        throw new KvError(call.signal?.aborted ? 'cancelled' : 'closed', 'the worker has stopped', { maybeApplied: true });
+      };
+      let draining: Promise<void> | undefined;
+      return () => (draining ??= drain());
+    },
+  };
+}
+
+function failOnce(error: () => Error): (job: Job, runs: number) => void {
+  return (_job, runs) => {
+    if (runs === 1) throw error();
+  };
+}
+
+const DEBOUNCE = { id: ID, delay: '1h', onDuplicate: 'replace' } as const;
+const LAST_WINS = { isOrdered: true, isOverwritten: true } as const;
+
+export const QUEUE_ROWS: RowsOf<Jobs> = {
+  send: [
+    send('with a generated ID', 'absent', {}),
+    send('with an ID', 'absent', { id: ID, onDuplicate: 'throw' }, { errors: ['conflict'] }),
+    send('in place of a job', 'waiting', DEBOUNCE, LAST_WINS),
+    send('as a follow-up', 'running', { ...DEBOUNCE, followUp: true }, LAST_WINS),
+  ],
+  work: [
+    work('on jobs that succeed', () => undefined),
+    work('with results and a global limit', () => undefined, { hasResults: true, globalConcurrency: 50 }),
+    work(
+      'on jobs that fail once',
+      failOnce(() => new Error('failed')),
+    ),
+    work('on jobs that die', () => Promise.reject(new PermanentError('failed'))),
+    work(
+      'on jobs that are postponed',
+      failOnce(() => new PostponeError('100ms')),
+    ),
+  ],
+  wait: [
+    {
+      kind: 'background',
+      isInvisible: true,
+      async prepare({ kv, other, count, call, sleep, persist }) {
+        const ids = await Promise.all(range(count).map(() => queueOf(other).send('value')));
+        return async (i) => {
+          const id = ids[i] as string;
+          let hasEnded = false;
+          // A restore brings the job back.
+          const cancel = async (): Promise<void> => {
+            for (await sleep(500); !hasEnded; await sleep(10_000)) await persist(() => queueOf(other).cancel(id));
+          };
+          void cancel();
+          expect(
+            await queueOf(kv)
+              .wait(id, call)
+              .finally(() => (hasEnded = true)),
+            undefined,
+          );
+        };
+      },
+    },
+  ],
+  get: [on('waiting', 'read', async (queue, call) => expect((await queue.get(ID, call))?.value, 'value'))],
+  counts: [on('running', 'read', async (queue, call) => expect((await queue.counts(call)).dead, 0), { isBulk: true })],
+  list: [on('waiting', 'read', async (queue, call) => expect((await queue.list('waiting', call).toArray()).length, 1), { isBulk: true })],
+  cancel: [on('waiting', 'write', (queue, call) => queue.cancel(ID, call))],
+  retry: [on('dead', 'write', (queue, call) => queue.retry(ID, call))],
+  pause: [on('absent', 'write', (queue, call) => queue.pause(call))],
+  resume: [on('paused', 'write', (queue, call) => queue.resume(call))],
+  schedule: [
+    on('absent', 'write', (queue, call, i) => queue.schedule(ID, mark(i), { ...CRON, ...call }), {
+      effects: marksUnder('queue/schedule/'),
+      isOrdered: true,
+    }),
+  ],
+  unschedule: [on('scheduled', 'write', (queue, call) => queue.unschedule(ID, call))],
+  schedules: [on('scheduled', 'read', async (queue, call) => expect((await queue.schedules(call)).length, 1))],
+};
+
+/** The other calls of this space are those of any other. */
+export const DEAD_LETTER_ROWS: RowsOf<Pick<Jobs['dead'], 'delete' | 'clear'>> = {
+  delete: [on('dead', 'write', (queue, call) => queue.dead.delete(ID, call))],
+  clear: [on('dead', 'write', (queue, call) => queue.dead.clear({}, call))],
+};
+
+export const JOB_ROWS: RowsOf<Job> = {
+  progress: [work('from each job', (job) => job.progress(50))],
+};

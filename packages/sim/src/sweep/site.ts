@@ -1,0 +1,108 @@
+// The cluster of one cell of the sweep, with authentication, and the stores and clients that use it.
+import { defined, fromUtf8 } from '@distrokv/base';
+import { type Client, type ClientOptions, createClient, mvccpb } from '@distrokv/client';
+import { type Env, createMemoryEnv } from '@distrokv/env';
+import { type Store, storeOn } from '@distrokv/kv';
+import type { Method } from '@distrokv/proto';
+import { USER, enableAuthentication } from '../features/auth.ts';
+import { untilHealthy, untilLeader } from '../world/health.ts';
+import type { Machine } from '../world/machine.ts';
+import type { World } from '../world/world.ts';
+import { Link } from './link.ts';
+import { APP, type Change } from './row.ts';
+
+/** The timeout of the store's requests, which is the default. */
+export const TIMEOUT_MS = 5000;
+const SIZES = { memtableBytes: 1 << 20, segmentBytes: 256 << 10 };
+const END_KEY = `${APP}~end`;
+
+export class Site {
+  readonly world: World;
+  /** The way of the store under test. */
+  readonly link: Link;
+  /** The way of everything else, which never fails by itself. */
+  readonly bypass: Link;
+  /** Cancels the calls under test. */
+  readonly cancellation: AbortController = new AbortController();
+  /** A lock that is garbage collected is released, at a time that no seed determines. */
+  readonly retained: unknown[] = [];
+  readonly #clients: Client[] = [];
+  #started: { readonly kv: Store; readonly root: Client } | undefined;
+
+  /** Adds the machines without starting them. */
+  constructor(world: World, members: number) {
+    this.world = world;
+    this.link = new Link(world);
+    this.bypass = new Link(world);
+    while (world.machines.length < members) world.addMachine(members, SIZES, {}, { isIdeal: true });
+  }
+
+  async start(): Promise<void> {
+    for (const machine of this.world.machines) machine.start();
+    await untilHealthy(this.world);
+    await enableAuthentication(this.world);
+    // This is what `connect` does.
+    const client = this.client(this.link, USER);
+    await client.memberList({ serializable: true });
+    this.#started = { kv: this.storeOn(client), root: this.client(this.bypass, 'root') };
+  }
+
+  /** The store under test. */
+  get kv(): Store {
+    return defined(this.#started, 'a started site').kv;
+  }
+
+  get root(): Client {
+    return defined(this.#started, 'a started site').root;
+  }
+
+  client(link: Link, user: typeof USER | 'root'): Client {
+    const { name: username, password } = (user === USER ? this.world.user : this.world.operator).credentials ?? { name: '', password: '' };
+    const endpoints = this.world.machines.map(({ name }) => `${name}:2379`);
+    const options: ClientOptions = { endpoints, username, password, env: this.#env(), waitsOutOutages: true };
+    const client = createClient({ ...options, channelTo: (target) => link.channelTo(target) });
+    this.#clients.push(client);
+    return client;
+  }
+
+  storeOn(client: Client): Store {
+    return storeOn(client, { env: this.#env(), close: () => client.close() });
+  }
+
+  /** Makes a call as root for which the client has no method. */
+  async call<Q, A>(method: Method<Q, A, 'unary'>, request: Q): Promise<A> {
+    const { cluster } = this.bypass;
+    return cluster.operator.unary(cluster.leader ?? (await untilLeader(cluster)), method, request);
+  }
+
+  get leader(): Machine {
+    return this.world.leader ?? (this.world.machines[0] as Machine);
+  }
+
+  /** Returns the changes under `APP` that a cluster has made after `revision`. */
+  async changesAfter(revision: number, cluster: World): Promise<Change[]> {
+    const client = this.client(new Link(cluster), 'root');
+    await client.put(END_KEY, '');
+    const changes: Change[] = [];
+    for await (const { events } of client.watch(APP, { prefix: true, afterRevision: revision }))
+      for (const { type, kv } of events) {
+        const { key, value, modRevision, lease } = kv as mvccpb.KeyValue;
+        if (fromUtf8(key) === END_KEY) return changes;
+        changes.push({
+          key: fromUtf8(key),
+          value: type === mvccpb.EventType.PUT ? fromUtf8(value) : undefined,
+          revision: modRevision,
+          lease,
+        });
+      }
+    return changes;
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#clients.map((client) => client.close()));
+  }
+
+  #env(): Env {
+    return createMemoryEnv({ seed: this.world.random.uint32(), time: this.world.time });
+  }
+}

@@ -1,0 +1,179 @@
+// The rows for the calls on keys: those of a space, a transaction, a live map and the store for sessions.
+import { type Live, type Space, type Transaction, sessionStore, text } from '@distrokv/kv';
+import { range } from '../random-choice.ts';
+import { APP, type Row, type RowsOf, type Scene, counterAt, expect, mark, marksUnder } from './row.ts';
+
+const KEY = `${APP}key`;
+/** More than the first page of a listing. */
+const ITEMS = range(101).map((i): [string, string] => [`item/${String(i).padStart(3, '0')}`, 'value']);
+const NAMES = ITEMS.map(([key]) => key);
+
+/** A read of a space that has `ITEMS`, of which the first has a TTL. */
+function read(run: (space: Space<string>, call: Scene['call']) => Promise<unknown>, wanted: unknown, more: Partial<Row> = {}): Row {
+  return {
+    kind: 'read',
+    async prepare({ kv, other, call }) {
+      await other.space(APP, text).setMany(ITEMS.map(([key, value], i) => [key, value, i === 0 ? { ttl: '1d' } : {}]));
+      return async () => expect(await run(kv.space(APP, text), call), wanted);
+    },
+    ...more,
+  };
+}
+
+/** A write to `KEY`, which exists if there is an `initial` value. */
+function write(run: (scene: Scene, i: number) => Promise<unknown>, more: Partial<Row> & { readonly initial?: string } = {}): Row {
+  return {
+    kind: 'write',
+    async prepare(scene) {
+      if (more.initial !== undefined) await scene.other.set(KEY, more.initial);
+      return (i) => run(scene, i);
+    },
+    ...more,
+  };
+}
+
+/** It may first wait for one that it has conflicted with. */
+function transaction(
+  run: (tx: Transaction<string>, i: number, scene: Scene) => Promise<unknown>,
+  effects: NonNullable<Row['effects']>,
+): Row {
+  return write((scene, i) => scene.kv.transaction((tx) => run(tx, i, scene), scene.call), { effects, errors: ['conflict'], timeouts: 2 });
+}
+
+const IN_ORDER = { effects: marksUnder('key'), isOrdered: true } as const;
+/** After a timeout, a listing tries once more with a small page. */
+const LISTING = { isBulk: true, timeouts: 2 } as const;
+
+export const SPACE_ROWS: RowsOf<Space<string>, 'space'> = {
+  get: [read((space, call) => space.get('item/001', call), 'value')],
+  getMany: [read(async (space, call) => new Set(await space.getMany([...NAMES, ...NAMES], call)).size, 1)],
+  entry: [read(async (space, call) => (await space.entry('item/000', call)).expires !== undefined, true)],
+  count: [read((space, call) => space.count(call), ITEMS.length)],
+  list: [read((space, call) => space.list(call).toArray(), ITEMS, LISTING)],
+  keys: [read((space, call) => space.keys({ prefix: 'item/', ...call }).toArray(), NAMES, LISTING)],
+  folders: [read((space, call) => space.folders(call).toArray(), ['item/'], { isBulk: true })],
+  search: [read((space, call) => space.search('100', call).toArray(), ITEMS.slice(100), LISTING)],
+  set: [
+    write(({ kv, call }, i) => kv.set(KEY, mark(i), call), { ...IN_ORDER, isCold: true }),
+    write(({ kv, call }, i) => kv.set(KEY, mark(i), { ttl: '1h', ...call }), { ...IN_ORDER, variant: 'with a TTL' }),
+    write(({ kv, call }, i) => kv.set(KEY, mark(i), { ifAbsent: true, ...call }), {
+      ...IN_ORDER,
+      variant: 'if absent',
+      errors: ['conflict'],
+    }),
+    write(({ kv, call }, i) => (i % 3 === 0 ? kv.update(KEY, () => mark(i), call) : kv.set(KEY, mark(i), call)), {
+      ...IN_ORDER,
+      variant: 'between updates',
+    }),
+    {
+      ...IN_ORDER,
+      variant: 'holding a lock',
+      kind: 'write',
+      errors: ['lost'],
+      async prepare({ kv, call }) {
+        const holding = await kv.lock(`${APP}lock`);
+        return (i) => kv.set(KEY, mark(i), { holding, ...call });
+      },
+    },
+  ],
+  setMany: [write(({ kv, call }, i) => kv.setMany([[KEY, mark(i)], [`${APP}other/${i}`, '']], call), IN_ORDER)], // prettier-ignore
+  increment: [write(({ kv, call }) => kv.increment(KEY, 1, { ttl: '1h', ...call }), { effects: counterAt('key') })],
+  update: [write(({ kv, call }, i) => kv.update(KEY, (old = '') => old + mark(i), call), IN_ORDER)],
+  delete: [write(({ kv, call }) => kv.delete(KEY, call), { initial: '' })],
+  clear: [write(({ kv, call }) => kv.clear({ prefix: KEY }, call), { initial: '' })],
+  touch: [write(async ({ kv, call }) => expect(await kv.touch(KEY, '1h', call), true), { initial: '' })],
+  transaction: [transaction(async (tx, i) => tx.set(KEY, ((await tx.get(KEY)) ?? '') + mark(i)), marksUnder('key'))],
+  watch: [
+    {
+      kind: 'wait',
+      async prepare({ kv, other, call }) {
+        const from = await other.set(KEY, 'value');
+        return async () => {
+          await using watch = kv.watch({ key: KEY, from, ...call });
+          for await (const change of watch) return expect(change.type === 'set' && change.value, 'value');
+        };
+      },
+    },
+  ],
+  live: [
+    read(
+      async (space, call) => {
+        await using live = await space.live(call);
+        return [...live];
+      },
+      ITEMS,
+      LISTING,
+    ),
+  ],
+};
+
+/** `set` is in the row of `Space.transaction`, and the other writes are buffered in the same way. */
+export const TRANSACTION_ROWS: RowsOf<Transaction<string>, 'set' | 'delete' | 'in'> = {
+  get: [read((space, call) => space.transaction(async (tx) => [await tx.get('item/001'), await tx.get('none')], call), ['value', null])],
+  list: [
+    {
+      ...transaction(async (tx, i) => tx.set(KEY, ((await tx.list({ prefix: KEY }))[0]?.[1] ?? '') + mark(i)), marksUnder('key')),
+      isBulk: true,
+      timeouts: 4,
+    },
+  ],
+  increment: [transaction(async (tx) => tx.increment(KEY), counterAt('key'))],
+  send: [transaction(async (tx, i, { kv }) => tx.send(kv.queue(`${APP}queue`, text), mark(i)), marksUnder('queue/todo/'))],
+};
+
+function onLiveMap(kind: Row['kind'], run: (live: Live<string, string>, scene: Scene) => Promise<unknown>): Row {
+  return {
+    kind,
+    async prepare(scene) {
+      const live = await scene.kv.space(APP, text).live();
+      await live.sync();
+      await scene.other.set(KEY, 'value');
+      return () => run(live, scene);
+    },
+  };
+}
+
+export const LIVE_ROWS: RowsOf<Live<string, string>, keyof ReadonlyMap<string, string>> = {
+  sync: [onLiveMap('wait', async (live, { call }) => expect(await live.sync(call).then(() => live.get('key')), 'value'))],
+  changes: [
+    onLiveMap('wait', async (live, { call }) => {
+      const stop = new AbortController();
+      // The loop makes no request of its own, so it meets the failures of `sync`.
+      const first = live
+        .changes(stop)
+        [Symbol.asyncIterator]()
+        .next()
+        .catch(() => undefined);
+      await live.sync(call).finally(() => stop.abort());
+      await first;
+    }),
+  ],
+};
+
+type Done = (error: unknown, result?: unknown) => void;
+
+interface Sessions {
+  get(id: string, done: Done): void;
+  set(id: string, data: object, done: Done): void;
+  touch(id: string, data: object, done: Done): void;
+}
+
+function onSessions(run: (store: Sessions, i: number, done: Done) => void, more: Partial<Row>): Row {
+  return {
+    kind: 'write',
+    async prepare({ kv, other }) {
+      await other.set(KEY, JSON.stringify({ cookie: { expires: '2030-01-01T00:00:00.000Z' } }), { ttl: '1h' });
+      const store = sessionStore({ Store: Object as unknown as new () => Sessions }, kv, { prefix: APP });
+      return (i) => new Promise((resolve, reject) => run(store, i, (error, result) => (error ? reject(error as Error) : resolve(result))));
+    },
+    isUncancellable: true,
+    ...more,
+  };
+}
+
+/** Its other methods are calls of a space. */
+export const SESSION_STORE_ROWS: RowsOf<Sessions> = {
+  get: [onSessions((store, _i, done) => store.get('key', done), { kind: 'read' })],
+  set: [onSessions((store, i, done) => store.set('key', { mark: mark(i) }, done), IN_ORDER)],
+  touch: [onSessions((store, _i, done) => store.touch('key', {}, done), { isInvisible: true })],
+};

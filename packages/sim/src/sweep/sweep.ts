@@ -1,0 +1,125 @@
+// The sweep of calls against failures. Every call of the typed API (the tables of rows) meets every failure (`failures.ts`)
+// at each of its requests, alone and as one of 100 at once, on DistroKV and on a server with only the etcd API.
+//
+// A run without a failure finds the requests, so the sweep follows the code. `checks.ts` has what must hold in each cell.
+import { crc32Pure, messageOf, utf8 } from '@distrokv/base';
+import { range } from '../random-choice.ts';
+import { type Cell, type CellReport, runCell } from './cell.ts';
+import { FAILURES, TOPICS, type Topic } from './failures.ts';
+import { DEAD_LETTER_ROWS, JOB_ROWS, QUEUE_ROWS } from './queue-rows.ts';
+import type { Row } from './row.ts';
+import { LIVE_ROWS, SESSION_STORE_ROWS, SPACE_ROWS, TRANSACTION_ROWS } from './space-rows.ts';
+import { LEAD_ROWS, STORE_ROWS } from './store-rows.ts';
+
+const TABLES: Readonly<Record<string, Readonly<Record<string, readonly Row[]>>>> = {
+  kv: { ...SPACE_ROWS, ...STORE_ROWS },
+  tx: TRANSACTION_ROWS,
+  live: LIVE_ROWS,
+  sessions: SESSION_STORE_ROWS,
+  lead: LEAD_ROWS,
+  queue: QUEUE_ROWS,
+  dead: DEAD_LETTER_ROWS,
+  job: JOB_ROWS,
+};
+
+export const ROWS: ReadonlyMap<string, Row> = new Map(
+  Object.entries(TABLES).flatMap(([object, table]) =>
+    Object.entries(table).flatMap(([method, rows]) =>
+      rows.map((row) => [`${object}.${method}${row.variant ? ` ${row.variant}` : ''}`, row] as const),
+    ),
+  ),
+);
+
+const MANY = 100;
+/** Of the requests of many calls, the failure strikes at each that one call alone has, and at these fractions of all. */
+const FRACTIONS = [0.25, 0.5, 0.75, 1];
+
+export interface SweepOptions {
+  /** Varies the timing within each cell. */
+  readonly seed: number;
+  /** Whether to run the cells of a row at all. */
+  readonly includesRow?: (name: string) => boolean;
+  /** Whether to run a cell. */
+  readonly includes?: (name: string) => boolean;
+  /** Returns what has been thrown outside any call since it was last called. */
+  readonly takeUncaught: () => Promise<readonly unknown[]>;
+}
+
+export interface CellResult {
+  readonly name: string;
+  readonly violation: string | undefined;
+}
+
+/** Selects the cells whose names start with `start`. */
+export function startingWith(start: string): Pick<SweepOptions, 'includes' | 'includesRow'> {
+  const includes = (name: string): boolean => name.startsWith(start);
+  return { includes, includesRow: (name) => includes(name) || start.startsWith(`${name} on `) };
+}
+
+/** Yields the result of each cell. The modules that the server imports lazily must be loaded; see host/preload.ts. */
+export async function* sweep(options: SweepOptions): AsyncGenerator<CellResult, void, undefined> {
+  for (const [name, row] of ROWS) {
+    if (options.includesRow?.(name) === false) continue;
+    let requests: string | undefined;
+    for (const isEtcd of [false, true]) {
+      const run = runner(options, `${name} on ${isEtcd ? 'etcd' : 'DistroKV'}`, { row, isEtcd });
+      const alone = await run(1, undefined, 0, Infinity);
+      // A read that needs none of DistroKV's extensions would only repeat its cells.
+      if (row.kind === 'read' && requests === alone.requests.join()) continue;
+      requests = alone.requests.join();
+      yield* sweepRow(options, row, isEtcd, alone, run);
+    }
+  }
+}
+
+type Run = ReturnType<typeof runner>;
+type Result = CellReport & CellResult;
+
+async function* sweepRow(
+  { includes }: SweepOptions,
+  row: Row,
+  isEtcd: boolean,
+  alone: Result,
+  run: Run,
+): AsyncGenerator<CellResult, void, undefined> {
+  const many = await run(MANY, undefined, 0, alone.requests.length);
+  yield* [alone, many].filter(({ name, violation }) => violation !== undefined || includes?.(name) !== false);
+  const first = range(alone.requests.length);
+  const later = FRACTIONS.map((fraction) => Math.ceil(fraction * many.requests.length) - 1);
+  const positions = [...new Set([...first, ...later])].filter((at) => at >= 0 && at < many.requests.length);
+  for (const [failure, { topic }] of Object.entries(FAILURES)) {
+    if (!canMeet(row, isEtcd, topic)) continue;
+    for (const [count, places] of [
+      [1, first],
+      [MANY, positions],
+    ] as const)
+      // prettier-ignore
+      for (const at of places) if (includes?.(run.nameOf(count, failure, at)) !== false) yield await run(count, failure, at, alone.requests.length);
+  }
+}
+
+/** etcd has no numbers to drop. The requests of background work are small, and the refusal for size is only injected. */
+function canMeet(row: Row, isEtcd: boolean, topic: Topic): boolean {
+  if (topic === TOPICS.cancelled) return !row.isUncancellable;
+  return !(topic === TOPICS.proxy && isEtcd) && !(topic === TOPICS.size && row.kind === 'background');
+}
+
+/** Returns a function that runs the cells of one row on one server. A cell's name determines its seed. */
+function runner({ seed, takeUncaught }: SweepOptions, prefix: string, setting: Pick<Cell, 'row' | 'isEtcd'>) {
+  const nameOf = (count: number, failure: string | undefined, at: number): string =>
+    `${prefix}, ${count === 1 ? 'alone' : `${count} at once`}, ${failure === undefined ? 'no failure' : `${failure} at request ${at + 1}`}`;
+  const run = async (count: number, failure: string | undefined, at: number, requestsAlone: number): Promise<Result> => {
+    const name = nameOf(count, failure, at);
+    const report = await runCell({
+      ...setting,
+      count,
+      failure: FAILURES[failure ?? ''],
+      at,
+      requestsAlone,
+      seed: crc32Pure(utf8(name), seed) >>> 0,
+    });
+    const [uncaught] = await takeUncaught();
+    return { name, ...report, ...(uncaught !== undefined && { violation: `thrown outside any call: ${messageOf(uncaught)}` }) };
+  };
+  return Object.assign(run, { nameOf });
+}
