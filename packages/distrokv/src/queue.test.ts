@@ -460,3 +460,17 @@ test('a postponed job runs later, and uses no attempt', async (t) => {
   assert.deepEqual([attempts, warnings.length, now() - startMs >= 10_000], [[1, 1, 2, 2], 1, true]);
   assert.throws(() => new PostponeError('soon' as never), { name: 'TypeError', message: /^delay: / });
 });
+
+test('a call on one job gives up at a rate limit after its timeout, and a listing does not', async (t) => {
+  let isLimited = false;
+  const { kv, until } = await setUp(t, (path, send) =>
+    isLimited && path.endsWith('/Txn') ? Promise.reject(new GrpcError('resource-exhausted', 'etcdserver: too many requests')) : send(),
+  );
+  const queue = kv.queue('q', text);
+  const id = await queue.send('');
+  isLimited = true;
+  const [listing, ...calls] = [queue.list('waiting').toArray(), queue.get(id), queue.cancel(id)].map(track);
+  await until(() => calls.every(({ state }) => state === 'refused'));
+  isLimited = false;
+  await until(() => listing?.state === 'resolved');
+});

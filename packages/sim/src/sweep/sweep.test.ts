@@ -29,10 +29,10 @@ test('a sample of the calls meets a sample of the failures', async () => {
 /** Each has shown a fault that no other test covers. */
 const REGRESSIONS = [
   'kv.keys on DistroKV, alone, restore',
+  'kv.rateLimit on etcd, alone, crash of the only member',
   'kv.rateLimit on etcd, alone, no leader',
   'kv.transaction on DistroKV, 100 at once, crash of the only member',
   'lead.proclaim on DistroKV, 100 at once, rate limit',
-  'queue.get on DistroKV, 100 at once, rate limit',
   'queue.send with an ID on DistroKV, 100 at once, dead connection to one',
   'queue.send with an ID on DistroKV, 100 at once, no leader',
   'queue.wait on DistroKV, alone, restore',
