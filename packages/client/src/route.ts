@@ -85,7 +85,6 @@ export class Route {
     if (!this.#needsProof) return;
     const { generation } = this.channel;
     this.#proof = { generation, keepsNumbers: await probeNumbers(this.channel) };
-    if (this.#needsProof) await this.#prove();
   }
 
   /** Called when a call got no response. The connection may be dead, so the next call first verifies it. */

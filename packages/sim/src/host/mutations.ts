@@ -245,8 +245,8 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'resubmits all pending proposals when a leader is known',
     file: 'server/dist/replica/proposals.js',
-    find: 'if (pending.term !== undefined)\n                continue;\n            this.#submit(sequence, pending);',
-    replace: 'this.#submit(sequence, pending);',
+    find: 'if (pending.term === term)\n                continue;\n            if (pending.term !== undefined)',
+    replace: 'if (false)',
   },
   {
     name: 'reports a definite failure for a proposal that may still commit',
