@@ -59,7 +59,8 @@ async function acquire(slots: Slots, acquireOptions: AcquireOptions): Promise<Ta
     using scope = new CancelScope(session.env.timers, signal, lease.signal);
     const contender = { lease, signal: scope.signal };
     const taken =
-      (mustWait ? undefined : (await takeFree(slots, contender)).taken) ?? (await takeAfterWaiting(slots, contender, acquireOptions));
+      (mustWait ? undefined : (await takeFree(slots, contender, new Set())).taken) ??
+      (await takeAfterWaiting(slots, contender, acquireOptions));
     lease.signal.throwIfAborted();
     return { ...taken, signal: lossSignal(slots, taken, lease), release: () => lease.revoke() };
   } catch (error) {
@@ -102,14 +103,23 @@ async function takeAfterWaiting(slots: Slots, contender: Contender, acquireOptio
   }
 }
 
-/** Takes any free slot. Without `taken`, all slots were in use at `revision`. */
-async function takeFree(slots: Slots, contender: Contender): Promise<{ readonly taken?: Taken; readonly revision: number }> {
+/**
+ * Takes any free slot. Without `taken`, all slots were in use at `revision`, or are in `lost`. A caller outside the queue passes
+ * that to try each slot only once, or a burst of callers would all race for every slot that is released.
+ */
+async function takeFree(
+  slots: Slots,
+  contender: Contender,
+  lost?: Set<number>,
+): Promise<{ readonly taken?: Taken; readonly revision: number }> {
   for (;;) {
     const { free, revision } = await readSlots(slots, contender.signal);
-    const slot = free[slots.session.env.random.below(Math.max(1, free.length))];
+    const untried = free.filter((slot) => lost?.has(slot) !== true);
+    const slot = untried[slots.session.env.random.below(Math.max(1, untried.length))];
     if (slot === undefined) return { revision };
     const taken = await tryToTake(slots, slot, contender);
     if (taken) return { taken, revision };
+    lost?.add(slot);
   }
 }
 

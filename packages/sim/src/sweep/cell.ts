@@ -103,6 +103,7 @@ function sceneOf(site: Site, { failure, count }: Cell): Scene {
     kv: site.kv,
     other: site.storeOn(site.client(site.bypass, 'root')),
     count,
+    mayRollBack: failure?.topic === TOPICS.restored,
     // A signal takes a call off its fastest path, so only the failure that needs one has it.
     call: failure?.topic === TOPICS.cancelled ? { signal: site.cancellation.signal } : {},
     sleep: (ms) => world.sleep(ms),

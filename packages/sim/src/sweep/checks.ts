@@ -34,7 +34,7 @@ const SLACK_MS = 1500;
 /** A cancelled lock waits for half a second to leave its queue. */
 const CANCELLATION_MS = 1000;
 /** A call may make this many times the requests that it makes alone, for example to wait for a lock or to recover a response. */
-const MAX_OVERHEAD = 6;
+const MAX_OVERHEAD = 4;
 /** The further requests of a call that backs off while a failure lasts, on each member. Calls in one line share them. */
 const MAX_RETRIES = 50;
 /** The errors after which the same call can succeed without anyone's help. */

@@ -183,7 +183,7 @@ export const FAILURES: Readonly<Record<string, Failure>> = {
   'limit on watches': userLimit(
     TOPICS.quota,
     { maxWatches: 1 },
-    (client) => new Promise((onCreated, fail) => client.watch('filler', { only: 'delete', onCreated }).next().catch(fail)),
+    (client) => new Promise((onCreated, fail) => void client.watch('filler', { only: 'delete', onCreated }).next().catch(fail)),
   ),
   'quota of keys': quota({ maxKeys: 1 }),
   'quota of bytes': quota({ maxBytes: 1 }),

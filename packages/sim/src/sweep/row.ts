@@ -13,6 +13,8 @@ export interface Scene {
   readonly other: Store;
   /** How many calls are made at once. */
   readonly count: number;
+  /** Whether a restore may undo what the calls have written. */
+  readonly mayRollBack: boolean;
   /** The options that every call passes on, if it takes any. */
   readonly call: { readonly signal?: AbortSignal };
   readonly sleep: (ms: number) => Promise<void>;
@@ -25,7 +27,6 @@ export interface Change {
   readonly key: string;
   /** Undefined for a deletion. */
   readonly value: string | undefined;
-  readonly revision: number;
   readonly lease: bigint;
 }
 

@@ -86,12 +86,11 @@ export class Site {
     const changes: Change[] = [];
     for await (const { events } of client.watch(APP, { prefix: true, afterRevision: revision }))
       for (const { type, kv } of events) {
-        const { key, value, modRevision, lease } = kv as mvccpb.KeyValue;
+        const { key, value, lease } = kv as mvccpb.KeyValue;
         if (fromUtf8(key) === END_KEY) return changes;
         changes.push({
           key: fromUtf8(key),
           value: type === mvccpb.EventType.PUT ? fromUtf8(value) : undefined,
-          revision: modRevision,
           lease,
         });
       }

@@ -1,5 +1,5 @@
 // The rows for the calls that a store adds to a space: locks, elections, semaphores, `once`, rate limits and `close`.
-import type { Lead, Lock, LockOptions, Space, Store } from '@distrokv/kv';
+import { KvError, type Lead, type Lock, type LockOptions, type Space, type Store } from '@distrokv/kv';
 import { Violation } from '../violation.ts';
 import { APP, type Row, type RowsOf, type Scene, counterAt, expect, mark, marksUnder } from './row.ts';
 
@@ -64,8 +64,8 @@ export const STORE_ROWS: RowsOf<Store, keyof Space<string> | 'queue'> = {
       kind: 'wait',
       errors: ['lost'],
       takesLeases: true,
-      async prepare({ kv, call }) {
-        let [runs, doubts] = [0, 0];
+      async prepare({ kv, call, mayRollBack }) {
+        let [runs, doubts] = [0, Number(mayRollBack)];
         return async () => {
           let hasRun = false;
           const job = async (): Promise<void> => {
@@ -75,7 +75,7 @@ export const STORE_ROWS: RowsOf<Store, keyof Space<string> | 'queue'> = {
           await kv.once(NAME, job, { keep: '1h', ...call }).then(
             (ran) => expect(ran, hasRun),
             (error: unknown) => {
-              if (hasRun) expect((doubts++, (error as { maybeApplied?: boolean }).maybeApplied), true);
+              if (hasRun && error instanceof KvError) expect((doubts++, error.maybeApplied), true);
               throw error;
             },
           );
