@@ -127,7 +127,8 @@ export async function checkClaim(session: Session, options: Guard): Promise<void
 
 /**
  * Resolves with the outcome, which includes a failed condition. Rejects if the request itself fails. With `isBulk`, puts
- * are exempt from the server's limit on the operations of a transaction, if it has the Keys service.
+ * are exempt from the server's limit on the operations of a transaction, if it has the Keys service. A caller that has its own
+ * `retries` must pass them, because it may hold only one local lock at a time.
  */
 export async function commit(
   session: Session,
@@ -135,6 +136,7 @@ export async function commit(
   writes: readonly Write[],
   call: Call,
   isBulk = false,
+  retries?: ConflictRetries,
 ): Promise<Outcome> {
   const changes: keyspb.KeyChange[] = [];
   const others: PlainWrite[] = [];
@@ -147,7 +149,7 @@ export async function commit(
   if (changes.length === 0) return commitWithLeases(session, conditions, others, call);
   const txn = conditions.length + others.length === 0 ? undefined : toTxn(conditions, others);
   const response = await session.keys.write({ txn, changes }, call);
-  if (response === undefined) return commitWithSwaps(session, conditions, writes, call);
+  if (response === undefined) return commitWithSwaps(session, conditions, writes, call, retries);
   if (!response.succeeded) return explainFailure(conditions, response);
   const counters = response.results
     .filter((_, i) => changes[i]?.kind === keyspb.KeyChangeKind.INCREMENT)
@@ -167,10 +169,17 @@ export function keyChange(
 type PlainWrite = Exclude<Write, Increment>;
 
 /** The fallback for increments: reads the counters, and writes their new values if they are unchanged. */
-async function commitWithSwaps(session: Session, conditions: readonly Condition[], writes: readonly Write[], call: Call): Promise<Outcome> {
+async function commitWithSwaps(
+  session: Session,
+  conditions: readonly Condition[],
+  writes: readonly Write[],
+  call: Call,
+  outer: ConflictRetries | undefined,
+): Promise<Outcome> {
   const increments = writes.filter((write) => 'by' in write);
   const others = writes.filter((write): write is PlainWrite => !('by' in write));
-  using retries = new ConflictRetries(session);
+  using own = new ConflictRetries(session);
+  const retries = outer ?? own;
   for (;;) {
     const stored = await readKeys(
       session,
@@ -187,7 +196,8 @@ async function commitWithSwaps(session: Session, conditions: readonly Condition[
     const allConditions = [...conditions, ...swaps.map(({ condition }) => condition)];
     const outcome = await commitWithLeases(session, allConditions, [...others, ...swaps.map(({ put }) => put)], call);
     if (!outcome.error) return { ...outcome, counters: swaps.map(({ value }) => ({ value, remainingMs: undefined })) };
-    if (!swaps.some(({ condition }) => condition === outcome.condition) || !(await retries.next(call.signal))) return outcome;
+    if (!swaps.some(({ condition }) => condition === outcome.condition) || !(await retries.next(call.signal, outcome.error.key)))
+      return outcome;
   }
 }
 

@@ -57,6 +57,8 @@ class LiveMap<V, K> implements Live<K, V> {
   /** The revision that the map reflects. */
   #revision = 0;
   #requestProgress: () => void = () => undefined;
+  /** How often the watch has been created. */
+  #connections = 0;
   /** The undelivered keys of each `changes` loop. */
   readonly #readers = new Set<Map<string, K>>();
   /** Resolves at the next change. */
@@ -118,6 +120,7 @@ class LiveMap<V, K> implements Live<K, V> {
     const { key, rangeEnd } = this.#range;
     const onCreated = (_: number, requestProgress: () => void): void => {
       this.stale = false;
+      this.#connections++;
       this.#requestProgress = requestProgress;
       // A `sync` call may already be waiting.
       requestProgress();
@@ -172,12 +175,19 @@ class LiveMap<V, K> implements Live<K, V> {
       if (this.#lifetime.signal.aborted) throw new KvError('closed', 'the live map was disposed of');
     };
     throwIfStopped();
-    const before = this.#revision;
-    const { header } = await session.read({ signal }, (call) => session.client.get(this.#range.key, { countOnly: true, ...call }));
-    if ((header?.revision ?? 0) < before) await this.reload({ signal });
-    const isBehind = (): boolean => this.#revision < (header?.revision ?? 0);
+    let [target, readAt] = [Infinity, -1];
+    const isBehind = (): boolean => this.#revision < target;
     const startedMs = session.env.clock.monotonicMs();
     while (isBehind()) {
+      // A new connection may lead to a restored store, which would never reach the target.
+      if (readAt !== this.#connections) {
+        const before = this.#revision;
+        readAt = this.#connections;
+        const { header } = await session.read({ signal }, (call) => session.client.get(this.#range.key, { countOnly: true, ...call }));
+        target = Math.min(target, header?.revision ?? 0);
+        if ((header?.revision ?? 0) < before) await this.reload({ signal });
+        continue;
+      }
       session.checkGrace(startedMs);
       this.#requestProgress();
       using interval = this.#createScope(this.#lifetime.signal, signal);

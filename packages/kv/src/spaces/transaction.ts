@@ -45,7 +45,7 @@ export async function transaction<T, V, K>(ns: Namespace<V, K>, run: (tx: Transa
     session.throwIfStopped(options.signal);
     const attempt = new Attempt(session, options);
     const { result, error: fault } = await attempt
-      .execute(() => run(attempt.in(ns)))
+      .execute(() => run(attempt.in(ns)), retries)
       .catch((error: unknown) => {
         retries.fail(error);
         throw error;
@@ -77,7 +77,7 @@ class Attempt {
     this.#options = options;
   }
 
-  async execute<T>(run: () => Promise<T>): Promise<AttemptResult<T>> {
+  async execute<T>(run: () => Promise<T>, retries: ConflictRetries): Promise<AttemptResult<T>> {
     let result: T;
     try {
       result = await run();
@@ -94,7 +94,14 @@ class Attempt {
       return { result };
     }
     const conditions = [...claimConditions(this.#options.holding), ...this.#keysRead.values(), ...this.#rangesRead];
-    const { error: fault } = await commit(this.#session, conditions, [...this.#writes.values(), ...this.#jobs.values()], this.#options);
+    const { error: fault } = await commit(
+      this.#session,
+      conditions,
+      [...this.#writes.values(), ...this.#jobs.values()],
+      this.#options,
+      false,
+      retries,
+    );
     return fault === undefined ? { result } : { error: fault };
   }
 

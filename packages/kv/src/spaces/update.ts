@@ -58,7 +58,7 @@ async function commitUpdates(session: Session, calls: readonly UpdateCall[], opt
     const { put, settle } = runChanges(key, stored, calls);
     if (put === undefined) return settle();
     const conditions = [...claimConditions(options.holding), unchanged(key, stored?.modRevision ?? 0, false)];
-    const outcome = await commit(session, conditions, [put], options);
+    const outcome = await commit(session, conditions, [put], options, false, retries);
     if (!outcome.error) return settle();
     if (outcome.error.code !== 'conflict' || !(await retries.next(options.signal))) throw outcome.error;
     [stored] = outcome.found;

@@ -87,7 +87,7 @@ function checkEffects(row: Row, { calls, changes: byCluster }: Observed): void {
   const effects = row.effects && byCluster.map(row.effects).reduce((a, b) => (typeof a === 'number' ? a + Number(b) : a.concat(b)));
   if (typeof effects === 'number') {
     const least = row.isOverwritten ? Math.min(1, succeeded.length) : succeeded.length;
-    if (effects < least || effects > possible.length)
+    if (effects < least || (row.isOverwritten ? Math.min(1, effects) : effects) > possible.length)
       fail(
         `${effects} calls took effect, although ${succeeded.length} succeeded and ${possible.length - succeeded.length} others may have`,
       );

@@ -34,9 +34,11 @@ const REGRESSIONS = [
   'kv.semaphore on DistroKV, 100 at once, lost response',
   'kv.transaction on DistroKV, 100 at once, crash of the only member',
   'lead.proclaim on DistroKV, 100 at once, rate limit',
+  'live.sync on DistroKV, 100 at once, restore',
   'queue.send with an ID on DistroKV, 100 at once, dead connection to one',
   'queue.send with an ID on DistroKV, 100 at once, no leader',
   'queue.wait on DistroKV, alone, restore',
+  'tx.increment on etcd, 100 at once, no failure',
 ];
 
 for (const start of isFullRun ? REGRESSIONS : []) test(start, () => expectPass({ seed: 1, ...startingWith(start) }, 1));
