@@ -38,6 +38,10 @@ const commands = {
     action: (context, args) => runScript(context, 'bench/main.mjs', args),
   },
   'docs:api': { description: 'generate the API reference in docs/api/', action: generateApiDocs },
+  'docs:excerpts': {
+    description: 'copy the code that the course quotes from the source',
+    action: (context, args) => runScript(context, 'course/dist/source/main.js', args),
+  },
   build: { description: 'install dependencies and compile changed files', action: async () => {} },
   lint: { description: 'check formatting, lint rules and import rules', action: lint },
   format: {
@@ -68,7 +72,7 @@ export async function main([name, ...args]) {
   if (name === 'prepare') return withSetupLock(root, () => prepare(root));
   const command = name === undefined ? undefined : commands[name];
   if (command === undefined) {
-    const lines = Object.entries(commands).map(([each, { description }]) => `  ${each.padEnd(12)}${description}`);
+    const lines = Object.entries(commands).map(([each, { description }]) => `  ${each.padEnd(15)}${description}`);
     throw new Failure(`${name === undefined ? 'missing command' : `unknown command "${name}"`}:\n${lines.join('\n')}`);
   }
   await withSetupLock(root, async () => {

@@ -32,8 +32,9 @@ export const slowUnitTests = [
   'packages/sim/src/mutation.test.ts',
 ];
 
-/** `npm test` runs only these test files in tests/. */
+/** `npm test` runs only these test files outside packages/. */
 export const defaultEndToEndTests = [
+  'course/src/source/excerpts.test.ts',
   'tests/cluster/kill.test.ts',
   'tests/repo/conventions.test.ts',
   'tests/repo/test-tiers.test.ts',

@@ -67,7 +67,7 @@ function readText(file: string): string {
 function filesIn(folder: string): string[] {
   return readdirSync(join(root, folder), { withFileTypes: true }).flatMap((entry) => {
     const path = `${folder}/${entry.name}`;
-    if (path === './docs/api') return [];
+    if (path === './docs/api' || path === './lab-work') return [];
     if (entry.isDirectory())
       return /^(node_modules|dist|generated|\.git|\.cache|\.next|.*\.distrokv)$/.test(entry.name) ? [] : filesIn(path);
     return [path.replace(/^\.\//, '')];
