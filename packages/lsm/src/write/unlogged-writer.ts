@@ -75,6 +75,11 @@ export class EngineUnloggedWriter implements UnloggedWriter {
     this.#write(keyspace, version);
   }
 
+  deleteLate(keyspace: Keyspace, key: Uint8Array, version: number): void {
+    this.#entry.set(key, undefined);
+    this.#write(keyspace, version, false);
+  }
+
   deleteRange(keyspace: Keyspace, from: Uint8Array, to: Uint8Array | undefined, version?: number): void {
     const { memtables, flusher } = this.#options;
     const state = this.#checkedState(keyspace, version);
@@ -159,10 +164,10 @@ export class EngineUnloggedWriter implements UnloggedWriter {
   }
 
   /** Inserts `#entry` into the memtable. */
-  #write(keyspace: Keyspace, version: number | undefined): void {
+  #write(keyspace: Keyspace, version: number | undefined, isInOrder = true): void {
     const { memtables } = this.#options;
     const entry = this.#entry;
-    const state = this.#checkedState(keyspace, version);
+    const state = this.#checkedState(keyspace, version, isInOrder);
     const { keyLength, valueLength } = entry;
     checkKey(keyLength);
     checkValue(valueLength);
@@ -174,12 +179,12 @@ export class EngineUnloggedWriter implements UnloggedWriter {
     this.#afterWrite(state, entry.version, keyLength + valueLength);
   }
 
-  #checkedState(keyspace: Keyspace, version: number | undefined): KeyspaceState {
+  #checkedState(keyspace: Keyspace, version: number | undefined, isInOrder = true): KeyspaceState {
     const { owner, health } = this.#options;
     health.checkWritable();
     const state = stateOf(keyspace, owner);
     checkVersion(state, version);
-    if (version !== undefined) state.checkVersionOrder(version);
+    if (version !== undefined && isInOrder) state.checkVersionOrder(version);
     return state;
   }
 
