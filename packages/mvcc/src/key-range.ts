@@ -40,3 +40,27 @@ export function latin1(bytes: Uint8Array): string {
 export function rangeId({ single, from, to }: KeyRange): string {
   return `${single ? 1 : 0}:${from.length}:${latin1(from)}${to === undefined ? '' : `:${latin1(to)}`}`;
 }
+
+/** A range, or a span, which is never a single key. */
+type Interval = Pick<KeyRange, 'from' | 'to'> & { readonly single?: boolean };
+
+/** An empty range may count as overlapping. */
+export function overlaps(a: Interval, b: Interval): boolean {
+  return startsBeforeEnd(a, b) && startsBeforeEnd(b, a);
+}
+
+function startsBeforeEnd({ from }: Interval, other: Interval): boolean {
+  return other.single === true ? compareBytes(from, other.from) <= 0 : other.to === undefined || compareBytes(from, other.to) < 0;
+}
+
+/** Returns the smallest range that covers both. It is never a single key, and shares no memory with them. */
+export function union(a: KeyRange, b: KeyRange): KeyRange {
+  const [first, second] = [a, b].map(({ single, from, to }) => (single ? keyAfter(from) : to));
+  const to = first === undefined || second === undefined ? undefined : compareBytes(first, second) > 0 ? first : second;
+  return { single: false, from: new Uint8Array(compareBytes(a.from, b.from) < 0 ? a.from : b.from), to: to && new Uint8Array(to) };
+}
+
+/** Returns the key that directly follows `key`. */
+export function keyAfter(key: Uint8Array): Uint8Array {
+  return Buffer.concat([key, Uint8Array.of(0)]);
+}

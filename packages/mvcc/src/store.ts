@@ -15,20 +15,23 @@
 //
 // Invariants:
 // 1. Commands are applied in log order, each exactly once. All `apply` calls for an entry and its `commit(index)` form
-//    one atomic write in the engine, including the state record.
+//    one atomic write in the engine, including the state record. While a deletion is pending, later entries join that write.
 // 2. The revision increases by one for each command that changes a key (for lease expiry, for each lease that has
 //    keys), and at no other time, except that `raise-revision` skips revisions and compacts them.
 // 3. A key changes at most once per revision. `checkTxn` rejects transactions that would violate this.
 // 4. A rejected command changes nothing.
-import { type LogIndex, type Revision, type Term, assert } from '@distrokv/base';
+import { type Deferred, type LogIndex, type Revision, type Term, assert, deferred } from '@distrokv/base';
 import type { Engine } from '@distrokv/lsm';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { CommandWrites } from './apply/command-writes.ts';
 import type { LogSlice } from './apply/command.ts';
+import { Deletions } from './apply/deletions.ts';
+import { KeyDeletes } from './apply/key-deletes.ts';
+import type { Remainder } from './apply/remainder.ts';
 import { KeyMetadataCache } from './apply/key-metadata-cache.ts';
 import type { Removal } from './apply/removal.ts';
 import { StateMachine } from './apply/state-machine.ts';
-import type { ApplyOptions } from './apply/write-txn.ts';
+import type { ApplyOptions } from './commands/definition.ts';
 import { CallerCheck } from './auth/check-caller.ts';
 import type { Command, CommandResult } from './commands/table.ts';
 import type { BorrowedTxn } from './fast-path/compare-and-swap.ts';
@@ -61,7 +64,9 @@ export class Store extends ReplicatedState {
   readonly reads: Reads;
   /** Delivers applied changes to this member's watchers. */
   readonly watches: WatchHub;
-  readonly access: CallerCheck = new CallerCheck(this.auth, this.leases);
+  /** The large deletes that finish in the background. */
+  readonly deletions: Deletions = new Deletions(this, () => this.#deletionEnded());
+  readonly access: CallerCheck = new CallerCheck(this.auth, this.leases, this.deletions);
   readonly counts: StoreCounts = new StoreCounts();
   readonly digests: RecentDigests = new RecentDigests();
   readonly reclaimer: Reclaimer;
@@ -70,9 +75,15 @@ export class Store extends ReplicatedState {
   readonly #engine: Engine;
   readonly #machine: StateMachine;
   readonly #writes: CommandWrites;
+  readonly #deletes: KeyDeletes;
   readonly #retention: Retention;
   /** The compaction revision as of the last committed entry; the history before it has been deleted. */
   #historyTrimmedTo = Math.max(0, this.state.compactRevision);
+  #isEntryOpen = false;
+  /** Whether the engine's open write holds entries that have been committed. */
+  #isWriteShared = false;
+  /** Set while a checkpoint waits for the engine's atomic write to end. */
+  #writeEnd: Deferred<void> | undefined;
   #onTick: () => void = () => {};
   #onCompact: () => void = () => {};
 
@@ -90,10 +101,12 @@ export class Store extends ReplicatedState {
       revision: state.revision,
       compactRevision: () => state.compactRevision,
       revisionBytes: answerBytes,
+      incomplete: () => this.deletions.pending,
     });
     this.#retention = new Retention(this.spaces.kv, state.compactRevision, () => this.#onCompact());
     this.reads = new Reads({
       retention: this.#retention,
+      deletions: this.deletions,
       kv: this.spaces.kv,
       history,
       turnover,
@@ -106,9 +119,16 @@ export class Store extends ReplicatedState {
       answerBytes,
     });
 
-    this.#writes = new CommandWrites(this, this.access, turnover, metadataCache, this.counts, () => this.watches.isWatched);
+    const { access, counts, deletions, reads } = this;
+    const writes = new CommandWrites(this, access, turnover, metadataCache, counts, {
+      hasWatchers: () => this.watches.isWatched,
+      // An atomic write must end for a checkpoint, and holds only a few compactions.
+      mayDefer: () => deletions.hasRunner && this.#writeEnd === undefined && state.compactRevision <= this.#historyTrimmedTo,
+    });
+    const deletes = new KeyDeletes({ state: this, writes, deletions, gaps: reads.caches.gaps, counts });
+    [this.#writes, this.#deletes] = [writes, deletes];
     const onTick = (): void => this.#onTick();
-    this.#machine = new StateMachine(this, { state, reads: this.reads, writes: this.#writes, counts: this.counts, onTick }, this.access);
+    this.#machine = new StateMachine(this, { state, reads, writes, deletes, deletions, counts, onTick }, access, this.#retention);
   }
 
   /** False until `bootstrap` has written the initial members. */
@@ -144,7 +164,7 @@ export class Store extends ReplicatedState {
    * step has run.
    */
   applyInSteps(command: Command, options?: ApplyOptions): Work<CommandResult> {
-    this.internals.isEntryOpen = true;
+    this.#isEntryOpen = this.internals.isEntryOpen = true;
     return this.#machine.apply(command, options);
   }
 
@@ -153,8 +173,13 @@ export class Store extends ReplicatedState {
    * proposed it. The response is complete only if `isAwaited` is set.
    */
   applyLogged(slice: LogSlice, proposed: Command | undefined, isAwaited: boolean): Work<CommandResult> {
-    this.internals.isEntryOpen = true;
+    this.#isEntryOpen = this.internals.isEntryOpen = true;
     return this.#machine.applyLogged(slice, proposed, isAwaited);
+  }
+
+  /** Whoever gives `deletions` a runner must call this after each command that has returned steps, even if they threw. */
+  takeRemainder(): Remainder | undefined {
+    return this.#machine.takeRemainder();
   }
 
   /**
@@ -169,15 +194,34 @@ export class Store extends ReplicatedState {
     state.appliedTerm = term;
     writer.put(meta, STATE_KEY, encodeState(state));
     this.endEntry();
-    this.digests.record(this);
+    this.#isEntryOpen = false;
+    const isComplete = this.deletions.pending.length === 0;
+    this.digests.record(this, isComplete);
     const isCompacted = state.compactRevision > this.#historyTrimmedTo;
     if (isCompacted) this.#trimHistory(state.compactRevision);
     this.watches.publish(this.#writes.take(), state.revision);
     // This must follow `publish`, which reads the entry's changes at revisions that the same entry may have compacted.
     if (isCompacted) this.#retention.compacted(state.compactRevision);
-    const stall = writer.commit();
+    this.#isWriteShared = !isComplete;
+    return isComplete ? this.#endWrite() : writer.spill();
+  }
+
+  #endWrite(): Promise<void> | undefined {
+    const stall = this.spaces.writer.commit();
+    this.#isWriteShared = false;
     this.internals.endEntry();
+    this.#writeEnd?.resolve();
+    this.#writeEnd = undefined;
     return stall;
+  }
+
+  #deletionEnded(): void {
+    this.watches.onComplete();
+    if (this.#isEntryOpen || this.deletions.pending.length > 0) return;
+    this.endEntry();
+    this.digests.record(this);
+    // The next entry's commit meets the same stall, or the same failure.
+    this.#endWrite()?.catch(() => {});
   }
 
   /** Runs once per entry, however many compactions it has, because one atomic write holds only a few range tombstones. */
@@ -215,7 +259,7 @@ export class Store extends ReplicatedState {
 
   /** Evaluates the compare of a compare-and-swap on the applied state, or returns undefined if that would have to wait. */
   holds(txn: BorrowedTxn): boolean | undefined {
-    return this.#writes.holds(txn);
+    return this.deletions.pending.length > 0 && this.deletions.covers(txn.put.key) ? undefined : this.#writes.holds(txn);
   }
 
   /**
@@ -223,7 +267,7 @@ export class Store extends ReplicatedState {
    * the lease, if a user has. The log entry is still being applied, so the listener must not throw.
    */
   onRemoval(listener: (removal: Removal, revision: number, user: string | undefined) => void): void {
-    this.#writes.onRemoval = (removal) => listener(removal, this.state.revision + 1, this.authors.user);
+    this.#deletes.onRemoval = listener;
   }
 
   /** Sets the listener that is called after each lease tick that was not ignored. */
@@ -254,7 +298,9 @@ export class Store extends ReplicatedState {
    * Creates a standalone checkpoint of the store in `directory`, as of the last committed entry. See
    * `Engine.checkpoint`.
    */
-  checkpoint(directory: string): Promise<void> {
+  async checkpoint(directory: string): Promise<void> {
+    if (this.#isWriteShared)
+      await Promise.all([(this.#writeEnd ??= deferred()).promise, ...this.deletions.pending.map(({ ended }) => ended)]);
     return this.#engine.checkpoint(directory);
   }
 

@@ -2,14 +2,15 @@
 // next revision, appends it to the history, and updates the lease index and the usage of quotas. The next revision is
 // invisible to readers until the command ends.
 //
-// Every put of every command goes through `put`, which enforces the quotas of prefixes.
+// Every put of every command goes through `put`, which enforces the quotas of prefixes. A delete of many keys
+// leaves most of them to a `Deletion` (deletions.ts).
 import { EMPTY, type Revision, assert, revision } from '@distrokv/base';
 import type { Peek, PutParts } from '@distrokv/lsm';
 import { KEY_EXPIRY_LEASE, type mvccpb, etcdserverpb as pb } from '@distrokv/proto';
 import { type ResponseSizeLimit, keyValueBytes } from '../response-size-limit.ts';
 import type { StoreCounts } from '../store-counts.ts';
-import type { Change, History } from '../storage/history.ts';
-import { type KeyRange, isEmptyRange, keyRange } from '../key-range.ts';
+import { type Change, History } from '../storage/history.ts';
+import type { KeyRange } from '../key-range.ts';
 import type { StoreKeyspaces } from '../storage/keyspaces.ts';
 import { type KeyMetadataCache, NOT_CACHED } from './key-metadata-cache.ts';
 import type { Expiries } from '../leases/expiries.ts';
@@ -20,15 +21,12 @@ import type { BorrowedTxn } from '../fast-path/compare-and-swap.ts';
 import { type PlannedPut, QuotaCheck } from '../quotas/quota-check.ts';
 import type { Quotas } from '../quotas/quotas.ts';
 import { keyValue } from '../read/range.ts';
-import { RecordHead, decodeRecord } from '../storage/record.ts';
+import { RecordHead } from '../storage/record.ts';
 import type { ReplicatedState } from '../state/replicated-state.ts';
-import { StepWork, type Steps, type Work } from '../steps.ts';
+import type { Steps, Work } from '../steps.ts';
 import { type TxnPath, revisionHeader } from '../txn.ts';
-import { Removal } from './removal.ts';
+import { Deletion } from './deletions.ts';
 import type { Turnover } from '../read/turnover.ts';
-
-/** Receives the key-value pair that a delete removes. */
-type PrevKvCollector = (previous: mvccpb.KeyValue) => void;
 
 /**
  * The maximum number of changes of one log entry that are buffered for watchers. Watchers read the rest from the
@@ -45,6 +43,8 @@ const MAX_BUFFERED_KEY_BYTES = 2 << 20;
 export interface Changes {
   readonly list: readonly Change[];
   readonly missedFrom: number;
+  /** The list also lacks the changes that were left to these, whether or not they have ended. */
+  readonly deletions?: readonly Pick<Deletion, 'range' | 'revision'>[];
 }
 
 export const NO_CHANGES: Changes = { list: [], missedFrom: Infinity };
@@ -76,6 +76,7 @@ export class CommandWrites {
   #isWatched = false;
   #buffered: Change[] = [];
   #bufferedBytes = 0;
+  readonly #deferred: Deletion[] = [];
   /** The first revision whose changes are not all buffered. */
   #missedFrom = Infinity;
   readonly #head = new RecordHead();
@@ -93,8 +94,9 @@ export class CommandWrites {
     restEnd: 0,
   };
   readonly #hasWatchers: () => boolean;
-  /** See `Store.onRemoval`. */
-  onRemoval: ((removal: Removal) => void) | undefined;
+  readonly mayDefer: () => boolean;
+  /** What the current command leaves to be done in the background. */
+  deletion: Deletion | undefined;
 
   constructor(
     { spaces, keys, leases, expiries, quotas }: ReplicatedState,
@@ -102,8 +104,9 @@ export class CommandWrites {
     turnover: Turnover,
     cache: KeyMetadataCache,
     counts: StoreCounts,
-    hasWatchers: () => boolean,
+    { hasWatchers, mayDefer }: { readonly hasWatchers: () => boolean; readonly mayDefer: () => boolean },
   ) {
+    this.mayDefer = mayDefer;
     this.#cache = cache;
     this.#counts = counts;
     this.#spaces = spaces;
@@ -121,6 +124,7 @@ export class CommandWrites {
     this.#baseRevision = before;
     this.#count = 0;
     this.#isPlanned = false;
+    this.deletion = undefined;
   }
 
   /** The number of changes that the current command has made. */
@@ -130,10 +134,10 @@ export class CommandWrites {
 
   /** The revision that the command itself reads at. It includes the command's own changes, once there are any. */
   get visibleRevision(): Revision {
-    return this.#count > 0 ? this.#nextRevision : this.#baseRevision;
+    return this.#count > 0 ? this.nextRevision : this.#baseRevision;
   }
 
-  get #nextRevision(): Revision {
+  get nextRevision(): Revision {
     return revision(this.#baseRevision + 1);
   }
 
@@ -143,6 +147,11 @@ export class CommandWrites {
    * them from the history.
    */
   take(): Changes {
+    const changes = this.#take();
+    return this.#deferred.length === 0 ? changes : { ...changes, deletions: this.#deferred.splice(0) };
+  }
+
+  #take(): Changes {
     const [first, list, missedFrom] = [this.#firstRevision, this.#buffered, this.#missedFrom];
     if (first === 0) return NO_CHANGES;
     this.#firstRevision = 0;
@@ -224,7 +233,7 @@ export class CommandWrites {
    * become the new one.
    */
   #write(slot: number, lease: bigint): Revision {
-    const at = this.#nextRevision;
+    const at = this.nextRevision;
     const head = this.#head;
     const parts = this.#parts;
     const { key, keyStart, keyEnd } = parts;
@@ -341,93 +350,55 @@ export class CommandWrites {
     if (head.version === 0) head.clear();
   }
 
-  /**
-   * Deletes a range. With `nonBlocking`, a step may yield a promise for disk I/O. If the previous values exceed
-   * `sizeLimit`, the keys are still deleted and the response contains none of them.
-   */
-  *deleteRange(request: pb.DeleteRangeRequest, nonBlocking: boolean, sizeLimit: ResponseSizeLimit): Steps<pb.DeleteRangeResponse> {
-    const range = keyRange(request.key, request.rangeEnd);
-    if (range.single) return this.deleteKey(request, sizeLimit);
-    this.#counts.deletes++;
-    const prevKvs: mvccpb.KeyValue[] = [];
-    const collect = (previous: mvccpb.KeyValue): void => {
-      sizeLimit.add(keyValueBytes(previous));
-      if (sizeLimit.isOver) prevKvs.length = 0;
-      else prevKvs.push(previous);
-    };
-    const before = this.#count;
-    if (!isEmptyRange(range)) yield* this.#deleteAll(range, nonBlocking, request.prevKv ? collect : undefined);
-    return { header: revisionHeader(this.visibleRevision), deleted: this.#count - before, prevKvs };
-  }
-
-  /** Like `deleteRange` for a single key, which needs no steps. */
+  /** Deletes a single key, which needs no steps. */
   deleteKey({ key, prevKv }: pb.DeleteRangeRequest, sizeLimit: ResponseSizeLimit): pb.DeleteRangeResponse {
-    this.#counts.deletes++;
     const previous = this.#previousOf({ key, prevKv, ignoreValue: false }, this.#cache.find(key, 0, key.length));
     if (previous) sizeLimit.add(keyValueBytes(previous));
     const deleted = this.#head.version > 0 ? 1 : 0;
-    if (deleted > 0) this.#delete(this.#nextRevision, key, this.#head.lease, this.#head.valueBytes);
+    if (deleted > 0) this.delete(key, this.#head.lease, this.#head.valueBytes);
     return { header: revisionHeader(this.visibleRevision), deleted, prevKvs: previous && !sizeLimit.isOver ? [previous] : [] };
   }
 
-  /** Deletes the keys attached to a lease, in key order. */
-  *deleteLeased(lease: bigint, nonBlocking: boolean): Steps<void> {
-    const at = this.#nextRevision;
-    const removal = this.onRemoval && new Removal(lease);
-    const deleteKey = (key: Uint8Array): Promise<void> | undefined => {
-      removal?.add(key);
-      // The lease index has no sizes, so the record is read, but only if a quota needs it.
-      const hasQuota = this.#quotas.find(key, 0, key.length) !== undefined;
-      if (hasQuota) this.#previousOf({ key, prevKv: false, ignoreValue: false }, this.#cache.find(key, 0, key.length));
-      this.#delete(at, key, lease, hasQuota ? this.#head.valueBytes : 0);
-      return this.spill(nonBlocking);
-    };
-    yield* this.#leases.eachKeyOf(lease, deleteKey);
-    if (removal?.count) this.onRemoval?.(removal);
+  valueBytesOf(key: Uint8Array): number {
+    this.#previousOf({ key, prevKv: false, ignoreValue: false }, this.#cache.find(key, 0, key.length));
+    return this.#head.valueBytes;
   }
 
-  #delete(at: Revision, key: Uint8Array, lease: bigint, valueBytes: number): void {
+  /** Deletes a key that exists. */
+  delete(key: Uint8Array, lease: bigint, valueBytes: number): void {
+    const at = this.nextRevision;
     this.#spaces.writer.delete(this.#spaces.kv, key, at);
-    this.#quotas.charge(key, 0, key.length, -(key.length + valueBytes), -1);
-    this.#cache.clear(key);
-    this.#counts.newKeys--;
+    this.#forget(key, lease, valueBytes);
     this.#turnover.add(at, -1, key, 0, key.length);
-    this.#moveLease(key, lease, 0n);
     this.#recordChange(at, key, 0, key.length);
   }
 
-  /**
-   * Deletes each key as the scan reaches it; the iterator does not see these deletes. Collecting the keys first would
-   * take several times the memory of their tombstones.
-   */
-  *#deleteAll(range: KeyRange, nonBlocking: boolean, collect: PrevKvCollector | undefined): Steps<void> {
-    const at = this.#nextRevision;
-    const deleteKey = (key: Uint8Array, version: number, bytes: Uint8Array, recordBytes: number): void => {
-      const record = decodeRecord(bytes);
-      collect?.(keyValue(key, version, { ...record, value: Buffer.from(record.value) }));
-      this.#delete(at, key, record.lease, record.value.length + recordBytes - bytes.length);
-    };
-    const work = new StepWork();
-    const found = this.#spaces.kv.iterator({
-      gte: range.from,
-      ...(range.to && { lt: range.to }),
-      keysOnly: collect === undefined,
-      patient: nonBlocking,
-    });
-    try {
-      for (let has = found.advance(); has !== false; has = found.advance()) {
-        if (has !== true) {
-          yield has;
-          continue;
-        }
-        const { key, valuePrefix: value } = found;
-        deleteKey(Buffer.from(key), found.version, value, found.valueLength);
-        const spilling = this.spill(nonBlocking);
-        if (work.add(key.length + value.length) || spilling !== undefined) yield spilling;
-      }
-    } finally {
-      found.close();
+  /** Leaves `sweep` to the command's deletion, which it creates if necessary. The command must have made a change. */
+  defer(range: KeyRange, sweep: Steps<void>): Deletion {
+    assert(this.#count > 0, 'only a command whose revision is certain may defer its deletes');
+    if (this.deletion === undefined) {
+      this.#history.endEntry();
+      this.deletion = new Deletion(this.nextRevision, range, new History(this.#spaces), this.#count);
+      this.#turnover.omit(this.deletion);
+      this.#deferred.push(this.deletion);
     }
+    this.deletion.add(range, sweep);
+    return this.deletion;
+  }
+
+  /** Like `delete`, for a sweep that has been deferred. Other commands may have been applied since. */
+  deleteLate(deletion: Deletion, key: Uint8Array, lease: bigint, valueBytes: number): void {
+    this.#spaces.writer.deleteLate(this.#spaces.kv, key, deletion.revision);
+    this.#forget(key, lease, valueBytes);
+    this.#turnover.addOmitted(key);
+    deletion.record(key);
+  }
+
+  #forget(key: Uint8Array, lease: bigint, valueBytes: number): void {
+    this.#quotas.charge(key, 0, key.length, -(key.length + valueBytes), -1);
+    this.#cache.clear(key);
+    this.#counts.newKeys--;
+    this.#moveLease(key, lease, 0n);
   }
 
   #moveLease(key: Uint8Array, from: bigint, to: bigint): void {
@@ -441,6 +412,7 @@ export class CommandWrites {
 
   /** Records a change of the key `bytes[start, end)` in the history and, if needed, in the buffer for watchers. */
   #recordChange(at: Revision, bytes: Uint8Array, start: number, end: number): void {
+    if (this.deletion !== undefined) return this.deletion.addPut(new Uint8Array(bytes.subarray(start, end)));
     this.#history.write(at, this.#count++, bytes, start, end);
     if (this.#firstRevision === 0) {
       this.#firstRevision = at;

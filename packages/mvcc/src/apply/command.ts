@@ -51,6 +51,13 @@ export class LogCommand {
     return this;
   }
 
+  /** Returns the command, which is decoded again if its request was borrowed. */
+  decode(): Command {
+    if (this.command !== undefined) return this.command;
+    const bytes = Buffer.allocUnsafe(this.byteLength);
+    return decodeCommand(bytes, 0, this.writeTo(bytes, 0));
+  }
+
   /** Writes the command at offset `at` and returns the offset after it. */
   writeTo(into: Uint8Array, at: number): number {
     let tagAt = copyRange(this.#caller, 0, this.#caller.length, into, at);

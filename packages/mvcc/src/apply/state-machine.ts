@@ -1,20 +1,21 @@
 // Applies commands. Each one passes the same stages, which its row in the command table fills in:
 //
-//   feature level → authorization → write session → alarms → effect (whose puts check prefix quotas) → new revision
+//   earlier deletions → feature level → authorization → write session → alarms → effect (whose puts check prefix quotas) → new revision
 import { type Deferred, deferred, revision } from '@distrokv/base';
 import type { keyspb } from '@distrokv/proto';
 import type { CallerCheck } from '../auth/check-caller.ts';
 import { type Caller, CallerReader } from '../auth/commands.ts';
-import type { ApplyContext, CommandDefinition } from '../commands/definition.ts';
+import type { ApplyOptions, ApplyContext, CommandDefinition } from '../commands/definition.ts';
 import { applyNumbered } from '../commands/sessions.ts';
 import { type Command, type CommandResult, commands, definitionOf } from '../commands/table.ts';
 import { BorrowedTxn } from '../fast-path/compare-and-swap.ts';
 import { BorrowedPut } from '../fast-path/put.ts';
 import { LEVEL, readLevel, writeLevel } from '../feature-levels.ts';
+import type { Retention } from '../read/retention.ts';
 import type { StateParts } from '../state/replicated-state.ts';
 import { type Steps, type Work, after, afterWait } from '../steps.ts';
 import { type LogSlice, WriteIdReader, decodeCommand, unguarded } from './command.ts';
-import type { ApplyOptions } from './write-txn.ts';
+import { Remainder } from './remainder.ts';
 
 const BLOCKING: ApplyOptions = { patient: false, isAwaited: true };
 const AWAITED: ApplyOptions = { patient: true, isAwaited: true };
@@ -36,9 +37,20 @@ export class StateMachine {
   #commandEnd: Deferred<void> | undefined;
   /** `StoreCounts.writtenBytes` as of the last revision. */
   #writtenBytes = 0;
+  #remainder: Remainder | undefined;
 
-  constructor(parts: StateParts, rest: Omit<ApplyContext, keyof StateParts | 'endRevision'>, access: CallerCheck) {
-    this.#context = { ...parts, ...rest, endRevision: () => this.#endRevision(undefined) };
+  constructor(
+    parts: StateParts,
+    rest: Omit<ApplyContext, keyof StateParts | 'endRevision' | 'addToRemainder'>,
+    access: CallerCheck,
+    retention: Retention,
+  ) {
+    this.#context = {
+      ...parts,
+      ...rest,
+      endRevision: () => this.#endRevision(undefined),
+      addToRemainder: (part) => (this.#remainder ??= new Remainder(retention.hold())).add(part),
+    };
     this.#access = access;
     this.level = readLevel(parts.spaces.meta);
   }
@@ -62,6 +74,13 @@ export class StateMachine {
     return this.#run(definitionOf(kind), request, command.kind === 'guarded' ? command.by : undefined, writeId, options);
   }
 
+  /** See `Store.takeRemainder`. */
+  takeRemainder(): Remainder | undefined {
+    const remainder = this.#remainder;
+    this.#remainder = undefined;
+    return remainder;
+  }
+
   #run<Q, R>(
     row: CommandDefinition<Q, R>,
     request: Q,
@@ -69,6 +88,9 @@ export class StateMachine {
     id: keyspb.WriteId | undefined,
     options: ApplyOptions,
   ): Work<R> {
+    const { deletions } = this.#context;
+    const affecting = deletions.pending.length === 0 ? deletions.pending : deletions.affecting(row.scope(request), row.addedBytes(request));
+    if (affecting.length > 0) return after(deletions.finish(affecting), () => this.#run(row, request, caller, id, options));
     this.#raiseLevel(Math.max(row.level, caller === undefined ? LEVEL.first : LEVEL.auth, id === undefined ? LEVEL.first : LEVEL.sessions));
     this.#context.authors.user = caller?.name;
     this.#context.sessions.user = caller?.name ?? '';
@@ -98,13 +120,14 @@ export class StateMachine {
   }
 
   readonly #endRevision = <R>(result: R): R => {
-    const { authors, counts, historyUsage, rateLimits, state, writes } = this.#context;
+    const { authors, counts, deletions, historyUsage, rateLimits, state, writes } = this.#context;
     if (writes.count > 0) {
       state.revision = revision(state.revision + 1);
       authors.record(state.revision);
       const bytes = counts.writtenBytes - this.#writtenBytes;
       this.#writtenBytes += bytes;
       if (authors.user !== undefined && rateLimits.of(authors.user)) historyUsage.record(authors.user, state.revision, bytes);
+      if (writes.deletion !== undefined) deletions.start(writes.deletion);
     }
     writes.begin(state.revision);
     this.#commandEnd?.resolve();
@@ -114,6 +137,8 @@ export class StateMachine {
 
   /** See `Store.betweenCommands`. */
   *betweenCommands(): Steps<void> {
-    while (this.#context.writes.count > 0 || this.#context.quotas.isMidCount) yield (this.#commandEnd ??= deferred()).promise;
+    const { deletions, quotas, writes } = this.#context;
+    while (writes.count > 0 || quotas.isMidCount || deletions.pending.length > 0)
+      yield deletions.pending[0]?.ended ?? (this.#commandEnd ??= deferred()).promise;
   }
 }

@@ -1,22 +1,20 @@
 // Executes the operations of a transaction that is being applied from the log. Each operation sees the writes of the
-// operations before it.
+// operations before it. A long range is read after the command has ended, at a revision that has the same keys.
+import { type Revision, isYieldForced, revision } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import { type ResponseSizeLimit, keyValueBytes } from '../response-size-limit.ts';
-import type { CommandWrites } from './command-writes.ts';
+import type { ApplyContext, ApplyOptions } from '../commands/definition.ts';
 import { StoreLimitError } from '../errors.ts';
-import type { Reads } from '../read/reads.ts';
+import { type KeyRange, keyRange, overlaps } from '../key-range.ts';
+import { type ResponseSizeLimit, keyValueBytes, responseTooLarge } from '../response-size-limit.ts';
 import { type Steps, type Work, afterWait, isSteps } from '../steps.ts';
-import type { TxnView } from '../txn.ts';
+import { rangeOf } from '../txn-parts.ts';
+import { type TxnPath, type TxnView, forEachOp, revisionHeader } from '../txn.ts';
 
-export interface ApplyOptions {
-  /** Non-blocking mode: a step may yield a promise instead of blocking the event loop on disk I/O. */
-  readonly patient: boolean;
-  /** Whether a client is waiting for the response. If not, reads that only serve the response are skipped. */
-  readonly isAwaited: boolean;
-}
-
+export const TXN_TOO_LARGE = 'the transaction was applied; read less data in it';
 /** The placeholder for a range whose result will not be sent. */
 const SKIPPED_RANGE = pb.RangeResponse.create();
+/** The ranges of a transaction read about 500 keys while it is applied. */
+const MAX_READ_STEPS = 2;
 
 export class WriteTxn implements TxnView {
   /**
@@ -24,15 +22,22 @@ export class WriteTxn implements TxnView {
    * error after the last operation.
    */
   readonly sizeLimit: ResponseSizeLimit;
-  readonly #reads: Reads;
-  readonly #writes: CommandWrites;
+  readonly #context: ApplyContext;
   readonly #options: ApplyOptions;
+  readonly #path: TxnPath;
+  readonly #moreKeys: readonly { readonly key: Uint8Array }[];
+  #writeCount = 0;
+  #readSteps = 0;
+  /** The keys of all writes of the command, in order. */
+  #written: KeyRange[] | undefined;
 
-  constructor(reads: Reads, writes: CommandWrites, options: ApplyOptions) {
-    this.sizeLimit = reads.newRoom();
-    this.#reads = reads;
-    this.#writes = writes;
+  /** The command writes `moreKeys` after the operations of `path`. */
+  constructor(context: ApplyContext, options: ApplyOptions, path: TxnPath, moreKeys: readonly { readonly key: Uint8Array }[]) {
+    this.sizeLimit = context.reads.newRoom();
+    this.#context = context;
     this.#options = options;
+    this.#path = path;
+    this.#moreKeys = moreKeys;
   }
 
   get #buildsResponse(): boolean {
@@ -41,12 +46,74 @@ export class WriteTxn implements TxnView {
 
   range(request: pb.RangeRequest): Work<pb.RangeResponse> {
     if (!this.#buildsResponse) return SKIPPED_RANGE;
+    if (request.rangeEnd.length > 0 || this.#context.writes.deletion !== undefined) return unlessTooLarge(this.#rangeInSteps(request));
     try {
-      const response = this.#reads.rangeToApply(request, this.#writes.visibleRevision, this.#options.patient, this.sizeLimit);
+      const response = this.#read(request);
       return isSteps(response) ? unlessTooLarge(response) : response;
     } catch (error) {
       return skipIfTooLarge(error);
     }
+  }
+
+  #read(request: pb.RangeRequest): Work<pb.RangeResponse> {
+    const { reads, writes } = this.#context;
+    return reads.rangeToApply(request, writes.visibleRevision, this.#options.patient, this.sizeLimit);
+  }
+
+  *#rangeInSteps(request: pb.RangeRequest): Steps<pb.RangeResponse> {
+    const { deletion } = this.#context.writes;
+    const isBeingDeleted = deletion !== undefined && overlaps(deletion.range, keyRange(request.key, request.rangeEnd));
+    const early = isBeingDeleted || this.#readSteps >= MAX_READ_STEPS ? this.#postpone(request) : undefined;
+    if (early !== undefined) return early;
+    if (isBeingDeleted) yield* deletion.run();
+    const { bytes, count } = this.sizeLimit;
+    const read = this.#read(request);
+    if (!isSteps(read)) return read;
+    for (let step = read.next(), mayPostpone = true; ; step = read.next()) {
+      if (step.done === true) return step.value;
+      if (step.value === undefined && mayPostpone && (++this.#readSteps >= MAX_READ_STEPS || isYieldForced('slice'))) {
+        const postponed = this.#postpone(request);
+        mayPostpone = false;
+        if (postponed !== undefined) {
+          read.return(SKIPPED_RANGE);
+          this.sizeLimit.goBack(bytes, count);
+          return postponed;
+        }
+      }
+      yield step.value;
+    }
+  }
+
+  /** Returns a response that the command's remainder fills in, or undefined if the range must be read now. */
+  #postpone(request: pb.RangeRequest): pb.RangeResponse | undefined {
+    const { deletions, reads, writes } = this.#context;
+    const at = this.#options.patient && deletions.hasRunner ? this.#revisionFor(request) : undefined;
+    if (at === undefined) return undefined;
+    const response = pb.RangeResponse.create({ header: revisionHeader(writes.visibleRevision) });
+    const { sizeLimit } = this;
+    this.#context.addToRemainder(function* (hasRoom) {
+      const { kvs, more, count } = yield* unlessTooLarge(reads.rangeAfterCommand(request, at, sizeLimit, hasRoom));
+      if (sizeLimit.isOver) throw responseTooLarge(sizeLimit.mostBytes, TXN_TOO_LARGE);
+      Object.assign(response, { kvs, more, count });
+    });
+    return response;
+  }
+
+  /** There is no such revision if the command writes in the range both before and after it reads it. */
+  #revisionFor(request: pb.RangeRequest): Revision | undefined {
+    const { writes } = this.#context;
+    const before = revision(writes.nextRevision - 1);
+    if (request.revision > 0 || writes.count === 0) return before;
+    const range = keyRange(request.key, request.rangeEnd);
+    const isInRange = (this.#written ??= this.#listWrites()).map((written) => overlaps(written, range));
+    if (!isInRange.slice(0, this.#writeCount).includes(true)) return before;
+    return isInRange.includes(true, this.#writeCount) ? undefined : writes.nextRevision;
+  }
+
+  #listWrites(): KeyRange[] {
+    const ranges: KeyRange[] = [];
+    forEachOp(this.#path, (op) => void (op.case !== 'requestRange' && ranges.push(rangeOf(op))));
+    return [...ranges, ...this.#moreKeys.map(({ key }) => ({ single: true, from: key, to: undefined }))];
   }
 
   /**
@@ -54,20 +121,19 @@ export class WriteTxn implements TxnView {
    * put therefore lets the engine spill first.
    */
   put(request: pb.PutRequest): Work<pb.PutResponse> {
-    return afterWait(this.#writes.spill(this.#options.patient), () => this.#put(request));
+    this.#writeCount++;
+    return afterWait(this.#context.writes.spill(this.#options.patient), () => this.#put(request));
   }
 
   #put(request: pb.PutRequest): pb.PutResponse {
-    const response = this.#writes.put(this.#buildsResponse ? request : withoutPrevKv(request));
+    const response = this.#context.writes.put(this.#buildsResponse ? request : withoutPrevKv(request));
     if (response.prevKv) this.sizeLimit.add(keyValueBytes(response.prevKv));
     return response;
   }
 
-  deleteRange(given: pb.DeleteRangeRequest): Work<pb.DeleteRangeResponse> {
-    const request = this.#buildsResponse ? given : withoutPrevKv(given);
-    return request.rangeEnd.length === 0
-      ? this.#writes.deleteKey(request, this.sizeLimit)
-      : this.#writes.deleteRange(request, this.#options.patient, this.sizeLimit);
+  deleteRange(request: pb.DeleteRangeRequest): Work<pb.DeleteRangeResponse> {
+    this.#writeCount++;
+    return this.#context.deletes.range(this.#buildsResponse ? request : withoutPrevKv(request), this.#options.patient, this.sizeLimit);
   }
 }
 

@@ -46,6 +46,8 @@ export class Auth {
   #revision: number;
   #byteLength = 0;
   #recordsSum = 0;
+  /** A role with thousands of permissions is costly to encode. */
+  readonly #checksums = new WeakMap<authpb.User | authpb.Role, number>();
   readonly #listeners: Partial<AuthListener>[] = [];
 
   /** Loads the auth state from the storage engine. */
@@ -295,17 +297,20 @@ export class Auth {
   }
 
   #putRole(name: string, role: authpb.Role): void {
-    writeRole(this.#spaces.writer, this.#spaces.meta, role);
+    const encoded = writeRole(this.#spaces.writer, this.#spaces.meta, role);
     this.#count(this.#roles.get(name), -1);
-    this.#count(role, 1);
+    this.#count(role, 1, encoded);
     this.#roles.set(name, role);
   }
 
-  #count(record: authpb.User | authpb.Role | undefined, sign: 1 | -1): void {
+  #count(record: authpb.User | authpb.Role | undefined, sign: 1 | -1, encoded?: Uint8Array): void {
     if (record === undefined) return;
     const isUser = 'roles' in record;
     this.#byteLength += sign * (isUser ? userBytes(record) : roleBytes(record));
-    this.#recordsSum = (this.#recordsSum + sign * crc32Pure(isUser ? authpb.User.encode(record) : authpb.Role.encode(record))) | 0;
+    const checksum =
+      this.#checksums.get(record) ?? crc32Pure(encoded ?? (isUser ? authpb.User.encode(record) : authpb.Role.encode(record)));
+    this.#checksums.set(record, checksum);
+    this.#recordsSum = (this.#recordsSum + sign * checksum) | 0;
   }
 
   /** `affected` are the users whose permissions may have changed. */

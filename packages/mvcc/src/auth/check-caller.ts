@@ -4,9 +4,11 @@
 import { EMPTY } from '@distrokv/base';
 import type { etcdserverpb as pb } from '@distrokv/proto';
 import { ApiError } from '../api-errors.ts';
+import type { Deletions } from '../apply/deletions.ts';
 import { isBorrowed, owned } from '../fast-path/borrowed.ts';
 import type { Lease, Leases } from '../leases/leases.ts';
 import type { Steps, Work } from '../steps.ts';
+import type { Span } from './allowed-keys.ts';
 import type { Auth } from './auth.ts';
 import type { Caller } from './commands.ts';
 import type { UserPermissions } from './permissions.ts';
@@ -32,10 +34,12 @@ export class CallerCheck {
   nonBlocking = false;
   readonly #auth: Auth;
   readonly #leases: Leases;
+  readonly #deletions: Deletions;
   /** For each lease, the permissions that were last found to cover all of its keys. This saves a scan for every put. */
   readonly #covering = new WeakMap<Lease, UserPermissions>();
 
-  constructor(auth: Auth, leases: Leases) {
+  constructor(auth: Auth, leases: Leases, deletions: Deletions) {
+    this.#deletions = deletions;
     this.#auth = auth;
     this.#leases = leases;
   }
@@ -73,11 +77,19 @@ export class CallerCheck {
 
   *#scan(ids: readonly bigint[], permissions: UserPermissions | undefined): Steps<void> {
     for (const id of new Set(ids)) {
-      if (id !== 0n && (yield* this.#leases.hasKeyIn(id, permissions?.forbidden('write') ?? ALL_KEYS, this.nonBlocking)))
+      if (id !== 0n && (yield* this.#hasKeyIn(id, permissions?.forbidden('write') ?? ALL_KEYS)))
         throw new ApiError(this.caller === undefined ? 'user-empty' : 'permission-denied');
       const lease = this.#leases.get(id);
       if (lease !== undefined && permissions !== undefined) this.#covering.set(lease, permissions);
     }
+  }
+
+  *#hasKeyIn(id: bigint, spans: readonly Span[]): Steps<boolean> {
+    const isExact = this.#deletions.pending.length === 0;
+    const hasKey = yield* this.#leases.hasKeyIn(id, spans, this.nonBlocking);
+    if (!hasKey || isExact) return hasKey;
+    yield* this.#deletions.finishForLease(id);
+    return yield* this.#leases.hasKeyIn(id, spans, this.nonBlocking);
   }
 }
 

@@ -111,8 +111,11 @@ export function deleteUser(writer: UnloggedWriter, meta: Keyspace, name: string)
 }
 
 /** Throws `ApiError` if the record is too large; see `writeRecord`. */
-export function writeRole(writer: UnloggedWriter, meta: Keyspace, role: authpb.Role): void {
-  writeRecord(writer, meta, Buffer.concat([ROLE_PREFIX, role.name]), authpb.Role.encode(role));
+/** Returns the record. */
+export function writeRole(writer: UnloggedWriter, meta: Keyspace, role: authpb.Role): Uint8Array {
+  const record = authpb.Role.encode(role);
+  writeRecord(writer, meta, Buffer.concat([ROLE_PREFIX, role.name]), record);
+  return record;
 }
 
 export function deleteRole(writer: UnloggedWriter, meta: Keyspace, name: string): void {

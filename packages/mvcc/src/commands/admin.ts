@@ -2,12 +2,11 @@
 import { concatBytes, quote, revision, utf8 } from '@distrokv/base';
 import { etcdserverpb as pb, quotapb } from '@distrokv/proto';
 import { ApiError } from '../api-errors.ts';
-import type { ApplyOptions } from '../apply/write-txn.ts';
 import { type AuthChange, decodeAuthChange, encodeAuthChange } from '../auth/commands.ts';
 import { LEVEL } from '../feature-levels.ts';
 import type { Steps } from '../steps.ts';
 import { revisionHeader } from '../txn.ts';
-import type { ApplyContext, CommandDefinition } from './definition.ts';
+import { type ApplyOptions, type ApplyContext, type CommandDefinition, everything, noKeys } from './definition.ts';
 
 /** Leaves ample room below 2^53 for later writes. */
 const MAX_RAISED_REVISION = 2 ** 48;
@@ -46,6 +45,7 @@ export const adminCommands: {
     authorize: (check) => check.root(),
     addedBytes: () => 0,
     ifCorrupt: 'apply',
+    scope: noKeys,
     apply: changeAuth,
   },
   authenticate: {
@@ -56,6 +56,7 @@ export const adminCommands: {
     authorize: 'proposer-only',
     addedBytes: () => 0,
     ifCorrupt: 'apply',
+    scope: noKeys,
     apply: authenticate,
   },
   quota: {
@@ -67,6 +68,7 @@ export const adminCommands: {
     authorize: (check, { change }) => change && check.root(),
     addedBytes: () => 0,
     ifCorrupt: 'apply',
+    scope: everything,
     apply: changeQuota,
   },
   'user-limits': {
@@ -77,6 +79,7 @@ export const adminCommands: {
     authorize: (check) => check.root(),
     addedBytes: () => 0,
     ifCorrupt: 'apply',
+    scope: noKeys,
     apply: setRateLimit,
   },
   alarm: {
@@ -87,6 +90,7 @@ export const adminCommands: {
     authorize: 'proposer-only',
     addedBytes: () => 0,
     ifCorrupt: 'apply',
+    scope: noKeys,
     apply: ({ alarms, state }, request) => ({ header: revisionHeader(state.revision), alarms: alarms.handle(request) }),
   },
   'member-attributes': {
@@ -97,6 +101,7 @@ export const adminCommands: {
     authorize: 'proposer-only',
     addedBytes: () => 0,
     ifCorrupt: 'apply',
+    scope: noKeys,
     apply: ({ cluster }, member) => cluster.setAttributes(member),
   },
   timeline: {
@@ -107,6 +112,7 @@ export const adminCommands: {
     authorize: 'proposer-only',
     addedBytes: () => 0,
     ifCorrupt: 'apply',
+    scope: everything,
     apply: ({ cluster }, record) => cluster.setTimeline(record),
   },
   'separate-values': {
@@ -117,6 +123,7 @@ export const adminCommands: {
     authorize: 'proposer-only',
     addedBytes: () => 0,
     ifCorrupt: 'apply',
+    scope: everything,
     apply: () => undefined,
   },
   'raise-revision': {
@@ -127,6 +134,7 @@ export const adminCommands: {
     authorize: (check) => check.root(),
     addedBytes: () => 0,
     ifCorrupt: 'reject',
+    scope: everything,
     apply: raiseRevision,
   },
 };

@@ -1,14 +1,16 @@
 // What a row of the command table (table.ts) must state, and the parts of the store that it may use.
 import type { Summarizer } from '@distrokv/proto';
 import type { CommandWrites } from '../apply/command-writes.ts';
-import type { ApplyOptions } from '../apply/write-txn.ts';
+import type { Deletions, Scope } from '../apply/deletions.ts';
+import type { KeyDeletes } from '../apply/key-deletes.ts';
+import type { Remainder } from '../apply/remainder.ts';
 import type { CallerCheck } from '../auth/check-caller.ts';
 import type { Reads } from '../read/reads.ts';
 import type { StateParts } from '../state/replicated-state.ts';
 import type { Work } from '../steps.ts';
 import type { StoreCounts } from '../store-counts.ts';
 
-/** Members of all versions must apply a command alike, so a released row may change only its `lane`. */
+/** Members of all versions must apply a command alike, so a released row may change only its `lane` and `scope`. */
 export interface CommandDefinition<Request, Result> {
   /** The first byte of the command in the log. Tags are never reused. */
   readonly tag: number;
@@ -30,6 +32,8 @@ export interface CommandDefinition<Request, Result> {
   readonly addedBytes: (request: Request) => number;
   /** Whether the command is rejected under a CORRUPT alarm. */
   readonly ifCorrupt: 'reject' | 'apply';
+  /** The keys that it depends on, apart from those of leases. It waits for the deletions that affect them (apply/deletions.ts). */
+  readonly scope: (request: Request) => Scope;
   /** Must be deterministic, and may throw `ApiError` only before it changes anything. Its key changes form one revision. */
   readonly apply: (context: ApplyContext, request: Request, options: ApplyOptions) => Work<Result>;
   /** What a write session remembers. Without this, the command is rejected if it has a number. */
@@ -41,9 +45,23 @@ export interface ApplyContext extends StateParts {
   readonly state: StateParts['keys']['state'];
   readonly reads: Reads;
   readonly writes: CommandWrites;
+  readonly deletes: KeyDeletes;
+  readonly deletions: Deletions;
   readonly counts: StoreCounts;
+  /** Leaves a part of the response to be filled in after the command has ended. */
+  readonly addToRemainder: Remainder['add'];
   /** Makes the key changes so far visible, before the command ends. */
   readonly endRevision: () => void;
   /** Called after each lease tick that was not ignored. */
   readonly onTick: () => void;
 }
+
+export interface ApplyOptions {
+  /** Non-blocking mode: a step may yield a promise instead of blocking the event loop on disk I/O. */
+  readonly patient: boolean;
+  /** Whether a client is waiting for the response. If not, reads that only serve the response are skipped. */
+  readonly isAwaited: boolean;
+}
+
+export const noKeys = (): Scope => [];
+export const everything = (): Scope => 'everything';

@@ -3,16 +3,17 @@ import { EMPTY, quote, utf8 } from '@distrokv/base';
 import { KEY_EXPIRY_LEASE, changesSummary, keyspb, etcdserverpb as pb } from '@distrokv/proto';
 import { ApiError } from '../api-errors.ts';
 import { Removal } from '../apply/removal.ts';
-import type { ApplyOptions } from '../apply/write-txn.ts';
 import { leasesOf } from '../auth/check-caller.ts';
+import { type KeyRange, keyRange } from '../key-range.ts';
+import { rangesOfWrite } from '../txn-parts.ts';
 import { LEVEL } from '../feature-levels.ts';
 import { type ClockReadings, type Deadline, MAX_DEADLINE_MS, msUntil } from '../leases/expiries.ts';
 import type { PlannedPut } from '../quotas/quota-check.ts';
 import { StepWork, type Steps, type Work, after, isSteps } from '../steps.ts';
 import { decodeRecord } from '../storage/record.ts';
 import { revisionHeader } from '../txn.ts';
-import type { ApplyContext, CommandDefinition } from './definition.ts';
-import { PUT_OVERHEAD_BYTES, prepareTxn, runTxn, txnBytes, withoutCopies } from './kv.ts';
+import type { ApplyContext, ApplyOptions, CommandDefinition } from './definition.ts';
+import { PUT_OVERHEAD_BYTES, prepareTxn, runTxn, txnBytes, withScans } from './kv.ts';
 
 const { INCREMENT, TOUCH } = keyspb.KeyChangeKind;
 /** A sign and the 16 digits of the largest safe integer. */
@@ -42,12 +43,13 @@ export const keysCommands: {
 } = {
   write: {
     tag: 16,
-    codec: withoutCopies(keyspb.WriteCommand),
+    codec: withScans(keyspb.WriteCommand, ({ request }) => request?.txn, withTxn),
     level: LEVEL.keyExpiry,
     lane: 'fair',
     authorize: (check, command) => check.keys(command, leasesOf(command.request?.txn ?? NO_TXN)),
     addedBytes: writeBytes,
     ifCorrupt: 'reject',
+    scope: writeScope,
     apply: write,
     outcome,
   },
@@ -59,6 +61,7 @@ export const keysCommands: {
     authorize: (check, command) => check.keys(command, []),
     addedBytes: () => 0,
     ifCorrupt: 'reject',
+    scope: writeScope,
     apply: writeTouches,
     outcome,
   },
@@ -70,9 +73,18 @@ export const keysCommands: {
     authorize: 'proposer-only',
     addedBytes: () => 0,
     ifCorrupt: 'reject',
+    scope: ({ keys }) => keys.map(({ key }) => keyRange(key, EMPTY)),
     apply: expire,
   },
 };
+
+export function withTxn(command: keyspb.WriteCommand, txn: pb.TxnRequest): keyspb.WriteCommand {
+  return { ...command, request: { changes: command.request?.changes ?? [], txn } };
+}
+
+function writeScope({ request }: keyspb.WriteCommand): KeyRange[] {
+  return request === undefined ? [] : rangesOfWrite(request);
+}
 
 /** Even a write without a put is rejected under a NOSPACE alarm. */
 function writeBytes({ request }: keyspb.WriteCommand): number {
@@ -107,7 +119,8 @@ function write(context: ApplyContext, command: keyspb.WriteCommand, options: App
     after(sumsOf(context, path.succeeded ? changes : []), (sums) => {
       const results: keyspb.KeyChangeResult[] = [];
       const checking = writes.plan(path, options.patient, () => plannedPuts(changes, sums));
-      const work = after(checking, () => runTxn(context, path, options, changeAll(context, changes, sums, command, results, options)));
+      const more = { changes, work: changeAll(context, changes, sums, command, results, options) };
+      const work = after(checking, () => runTxn(context, path, options, more));
       return after(work, (response) => ({ ...response, results }));
     }),
   );
@@ -200,21 +213,22 @@ function put(context: ApplyContext, key: Uint8Array, value: Uint8Array | undefin
 }
 
 /** Deletes, in one revision, the listed keys whose deadline has not changed since the command was proposed. */
-function* expire(context: ApplyContext, { fromMs, toMs, keys }: keyspb.ExpireCommand, { patient }: ApplyOptions): Steps<undefined> {
-  const { expiries, reads, writes } = context;
+function* expire(context: ApplyContext, { fromMs, toMs, keys }: keyspb.ExpireCommand): Steps<undefined> {
+  const { authors, counts, deletes, expiries, reads, writes } = context;
   expiries.tick(fromMs, toMs);
   const work = new StepWork(4);
   const sizeLimit = reads.newRoom();
-  const removal = writes.onRemoval && new Removal(undefined);
+  const removal = deletes.onRemoval && new Removal(undefined);
   for (const { key, wallClock, atMs } of keys) {
     const current = expiries.get(key);
     if (current?.atMs === atMs && current.wallClock === wallClock) {
-      yield* writes.deleteRange({ key, rangeEnd: EMPTY, prevKv: false }, patient, sizeLimit);
+      counts.deletes++;
+      writes.deleteKey({ key, rangeEnd: EMPTY, prevKv: false }, sizeLimit);
       removal?.add(key);
     }
     if (work.add(key.length)) yield;
   }
-  if (removal?.count) writes.onRemoval?.(removal);
+  if (removal?.count) deletes.onRemoval?.(removal, writes.nextRevision, authors.user);
   return undefined;
 }
 

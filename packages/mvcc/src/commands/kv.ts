@@ -1,16 +1,20 @@
 // The commands of etcd's KV service. A transaction is applied in two phases: one that may reject it, and one that
 // writes. See txn.ts.
+import { EMPTY, concatBytes } from '@distrokv/base';
 import { type MessageType, deleteSummary, etcdserverpb as pb, putSummary, txnSummary } from '@distrokv/proto';
 import { ApiError } from '../api-errors.ts';
-import { type ApplyOptions, WriteTxn, withoutPrevKv } from '../apply/write-txn.ts';
+import { TXN_TOO_LARGE, WriteTxn, withoutPrevKv } from '../apply/write-txn.ts';
 import { leasesOf } from '../auth/check-caller.ts';
 import { BorrowedTxn } from '../fast-path/compare-and-swap.ts';
 import { putBytes } from '../fast-path/put.ts';
+import { decodeScans, encodeScans } from '../compare.ts';
+import { keyRange } from '../key-range.ts';
+import { rangesOfTxn } from '../txn-parts.ts';
 import { LEVEL } from '../feature-levels.ts';
-import { responseTooLarge } from '../response-size-limit.ts';
-import { type Steps, type Work, after } from '../steps.ts';
+import { type ResponseSizeLimit, responseTooLarge } from '../response-size-limit.ts';
+import { type Work, after } from '../steps.ts';
 import { type TxnPath, forEachOp, revisionHeader, runPath } from '../txn.ts';
-import type { ApplyContext, CommandDefinition } from './definition.ts';
+import { type ApplyOptions, type ApplyContext, type CommandDefinition, everything } from './definition.ts';
 
 /** etcd's estimate of the size of a put beyond its key and value. */
 export const PUT_OVERHEAD_BYTES = 256;
@@ -30,6 +34,7 @@ export const kvCommands: {
     authorize: (check, request) => check.keys(request, [request.lease]),
     addedBytes: (request) => PUT_OVERHEAD_BYTES + putBytes(request),
     ifCorrupt: 'reject',
+    scope: ({ key }) => [keyRange(key, EMPTY)],
     apply: put,
     outcome: putSummary,
   },
@@ -41,17 +46,23 @@ export const kvCommands: {
     authorize: (check, request) => check.keys(request, []),
     addedBytes: () => 0,
     ifCorrupt: 'reject',
+    scope: ({ key, rangeEnd }) => [keyRange(key, rangeEnd)],
     apply: deleteRange,
     outcome: deleteSummary,
   },
   txn: {
     tag: 3,
-    codec: withoutCopies(pb.TxnRequest),
+    codec: withScans(
+      pb.TxnRequest,
+      (request) => request,
+      (_request, scanned) => scanned,
+    ),
     level: LEVEL.first,
     lane: 'fair',
     authorize: (check, request) => check.keys(request, leasesOf(request)),
     addedBytes: txnBytes,
     ifCorrupt: 'reject',
+    scope: rangesOfTxn,
     apply: txn,
     outcome: txnSummary,
   },
@@ -63,13 +74,32 @@ export const kvCommands: {
     authorize: 'proposer-only',
     addedBytes: () => 0,
     ifCorrupt: 'reject',
+    scope: everything,
     apply: compact,
   },
 };
 
-/** Returns a codec that decodes large fields as views into the log entry. */
-export function withoutCopies<T>(type: MessageType<T>): CommandDefinition<T, never>['codec'] {
-  return { encode: (request, headroom) => type.encode(request, headroom), decode: (body) => type.decode(body, true) };
+/**
+ * Returns the codec of a request that may hold a transaction, whose scans (compare.ts) follow it. Large fields are decoded
+ * as views into the log entry.
+ */
+export function withScans<T>(
+  type: MessageType<T>,
+  txnOf: (request: T) => pb.TxnRequest | undefined,
+  withTxn: (request: T, txn: pb.TxnRequest) => T,
+): CommandDefinition<T, never>['codec'] {
+  return {
+    encode(request, headroom) {
+      const [body, scans] = [type.encode(request, headroom), encodeScans(txnOf(request))];
+      return scans.length === 0 ? body : concatBytes([body, scans]);
+    },
+    decode(body) {
+      const request = type.decode(body, true);
+      const plain = txnOf(request);
+      const scanned = plain && decodeScans(plain, body);
+      return scanned === undefined || scanned === plain ? request : withTxn(request, scanned);
+    },
+  };
 }
 
 function put(context: ApplyContext, request: pb.PutRequest, { isAwaited }: ApplyOptions): pb.PutResponse {
@@ -82,12 +112,27 @@ function checkPut({ leases, spaces }: ApplyContext, request: pb.PutRequest): voi
   if ((request.ignoreValue || request.ignoreLease) && !spaces.kv.prefixes.peekSync(request.key)) throw new ApiError('key-not-found');
 }
 
-function* deleteRange(context: ApplyContext, request: pb.DeleteRangeRequest, options: ApplyOptions): Steps<pb.DeleteRangeResponse> {
+function deleteRange(context: ApplyContext, request: pb.DeleteRangeRequest, options: ApplyOptions): Work<pb.DeleteRangeResponse> {
   const sizeLimit = context.reads.newRoom();
-  const response = yield* context.writes.deleteRange(options.isAwaited ? request : withoutPrevKv(request), options.patient, sizeLimit);
+  return after(context.deletes.range(options.isAwaited ? request : withoutPrevKv(request), options.patient, sizeLimit), (response) => {
+    endWithin(context, options, sizeLimit, 'the keys were deleted; delete fewer keys at a time, or omit prev_kv');
+    return response;
+  });
+}
+
+/** Ends the revision. Throws `StoreLimitError`, now or from the remainder, if the response is too large. */
+function endWithin(context: ApplyContext, { isAwaited }: ApplyOptions, sizeLimit: ResponseSizeLimit, advice: string): void {
+  const { deletion } = context.writes;
+  const check = (): void => {
+    if (sizeLimit.isOver) throw responseTooLarge(sizeLimit.mostBytes, advice);
+  };
   context.endRevision();
-  if (sizeLimit.isOver) throw responseTooLarge(sizeLimit.mostBytes, 'the keys were deleted; delete fewer keys at a time, or omit prev_kv');
-  return response;
+  check();
+  if (deletion === undefined || !isAwaited) return;
+  context.addToRemainder(function* () {
+    yield deletion.ended;
+    check();
+  });
 }
 
 function txn(context: ApplyContext, request: pb.TxnRequest, options: ApplyOptions): Work<pb.TxnResponse> {
@@ -113,15 +158,19 @@ export function prepareTxn(context: ApplyContext, request: pb.TxnRequest, option
   });
 }
 
-/** Executes a prepared and planned path, and then `moreWrites`, in one revision. */
-export function runTxn(context: ApplyContext, path: TxnPath, options: ApplyOptions, moreWrites?: Work<void>): Work<pb.TxnResponse> {
-  const view = new WriteTxn(context.reads, context.writes, options);
+interface MoreWrites {
+  readonly changes: readonly { readonly key: Uint8Array }[];
+  readonly work: Work<void>;
+}
+
+/** Executes a prepared and planned path, and then `more`, in one revision. */
+export function runTxn(context: ApplyContext, path: TxnPath, options: ApplyOptions, more?: MoreWrites): Work<pb.TxnResponse> {
+  const view = new WriteTxn(context, options, path, more?.changes ?? []);
   const finish = (responses: readonly pb.ResponseOp[]): pb.TxnResponse => {
-    context.endRevision();
-    if (view.sizeLimit.isOver) throw responseTooLarge(view.sizeLimit.mostBytes, 'the transaction was applied; read less data in it');
+    endWithin(context, options, view.sizeLimit, TXN_TOO_LARGE);
     return { header: revisionHeader(context.state.revision), succeeded: path.succeeded, responses };
   };
-  return after(runPath(path, view), moreWrites === undefined ? finish : (responses) => after(moreWrites, () => finish(responses)));
+  return after(runPath(path, view), more === undefined ? finish : (responses) => after(more.work, () => finish(responses)));
 }
 
 /** Estimates the space that the larger branch takes. */

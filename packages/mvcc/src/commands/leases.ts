@@ -2,13 +2,12 @@
 import { assert, quote, utf8 } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { ApiError } from '../api-errors.ts';
-import type { ApplyOptions } from '../apply/write-txn.ts';
 import { LEVEL } from '../feature-levels.ts';
 import { type LeaseEnd, type LeaseTick, decodeEnd, decodeTick, encodeEnd, encodeTick } from '../leases/commands.ts';
 import { LEASES_PER_TICK, MAX_LEASE_TTL, MAX_TICK_MS } from '../leases/leases.ts';
 import type { Steps } from '../steps.ts';
 import { revisionHeader } from '../txn.ts';
-import type { ApplyContext, CommandDefinition } from './definition.ts';
+import { type ApplyContext, type ApplyOptions, type CommandDefinition, noKeys } from './definition.ts';
 
 /** etcd's estimate of the size of a lease, which counts against the quota. */
 const LEASE_BYTES = 64;
@@ -34,6 +33,7 @@ export const leaseCommands: {
     authorize: 'proposer-only',
     addedBytes: () => LEASE_BYTES,
     ifCorrupt: 'reject',
+    scope: noKeys,
     apply: grant,
   },
   'lease-revoke': {
@@ -44,6 +44,7 @@ export const leaseCommands: {
     authorize: (check, { id }) => check.leases([id]),
     addedBytes: () => 0,
     ifCorrupt: 'reject',
+    scope: noKeys,
     apply: revoke,
   },
   'lease-renew': {
@@ -55,6 +56,7 @@ export const leaseCommands: {
     authorize: (check, { id }) => check.caller && check.leases([id]),
     addedBytes: () => 0,
     ifCorrupt: 'apply',
+    scope: noKeys,
     apply: renew,
   },
   'lease-tick': {
@@ -65,6 +67,7 @@ export const leaseCommands: {
     authorize: 'proposer-only',
     addedBytes: () => 0,
     ifCorrupt: 'apply',
+    scope: noKeys,
     apply: tick,
   },
   'lease-end': {
@@ -75,6 +78,7 @@ export const leaseCommands: {
     authorize: 'proposer-only',
     addedBytes: () => 0,
     ifCorrupt: 'apply',
+    scope: noKeys,
     apply: endLeases,
   },
 };
@@ -115,7 +119,7 @@ function* revoke(context: ApplyContext, { id }: pb.LeaseRevokeRequest, options: 
 
 /** Deletes all keys of a lease in one revision, then removes the lease. A lease without keys creates no revision. */
 function* endLease(context: ApplyContext, id: bigint, options: ApplyOptions): Steps<void> {
-  yield* context.writes.deleteLeased(id, options.patient);
+  yield* context.deletes.leased(id, options.patient);
   context.endRevision();
   context.leases.remove(id);
 }

@@ -5,7 +5,7 @@ import { ApiError } from '../api-errors.ts';
 import { StoreLimitError } from '../errors.ts';
 import { LEVEL } from '../feature-levels.ts';
 import { type Steps, type Work, isSteps } from '../steps.ts';
-import type { ApplyContext, CommandDefinition } from './definition.ts';
+import { type ApplyContext, type CommandDefinition, everything, noKeys } from './definition.ts';
 
 /** The kind byte of a command that is prefixed with its `WriteId`. */
 export const NUMBERED = 22;
@@ -17,6 +17,7 @@ const SHARED: Omit<CommandDefinition<unknown, unknown>, 'tag' | 'codec' | 'apply
   authorize: (check, request) => check.keys(request, []),
   addedBytes: () => 0,
   ifCorrupt: 'reject',
+  scope: noKeys,
 };
 
 export const sessionCommands: {
@@ -25,7 +26,7 @@ export const sessionCommands: {
   readonly 'close-session': CommandDefinition<keyspb.WriteSession, undefined>;
 } = {
   'open-session': { ...SHARED, tag: 23, codec: keyspb.WriteSession, apply: ({ sessions }, { id }) => sessions.open(id) },
-  'resolve-write': { ...SHARED, tag: 24, codec: keyspb.WriteId, apply: ({ sessions }, id) => sessions.resolve(id) },
+  'resolve-write': { ...SHARED, tag: 24, codec: keyspb.WriteId, scope: everything, apply: ({ sessions }, id) => sessions.resolve(id) },
   'close-session': {
     ...SHARED,
     level: LEVEL.closedSessions,
@@ -37,7 +38,7 @@ export const sessionCommands: {
 
 /** Runs `apply` if the session admits the write. One that changes nothing leaves no outcome, as it is safe to repeat. */
 export function applyNumbered<Q, R>(
-  { sessions, state }: ApplyContext,
+  { deletions, sessions, state }: ApplyContext,
   { outcome }: CommandDefinition<Q, R>,
   request: Q,
   id: keyspb.WriteId,
@@ -48,8 +49,15 @@ export function applyNumbered<Q, R>(
   const before = state.revision;
   return onceApplied(apply, (result) => {
     if (state.revision === before && outcome.mayChangeWithoutRevision?.(request) !== true) return;
-    const summary = [state.revision];
-    sessions.remember(session, id, result !== undefined && outcome.summarize(request, result, summary) ? summary : []);
+    const at = state.revision;
+    const summarize = (): number[] => {
+      const summary: number[] = [at];
+      return result !== undefined && outcome.summarize(request, result, summary) ? summary : [];
+    };
+    sessions.remember(session, id, summarize());
+    // The number of deleted keys is not known yet.
+    const deletion = deletions.pending.at(-1);
+    if (at > before && deletion?.revision === at) deletion.whenDone(() => sessions.amend(session, id, summarize()));
   });
 }
 

@@ -29,6 +29,7 @@ import { KEY_EXPIRY_LEASE } from '@distrokv/proto';
 import { ApiError } from '../api-errors.ts';
 import type { Span } from '../auth/allowed-keys.ts';
 import { StoreError } from '../errors.ts';
+import { type KeyRange, keyAfter } from '../key-range.ts';
 import type { StoreKeyspaces } from '../storage/keyspaces.ts';
 import { varints } from '../storage/record.ts';
 import { type Check, leaseOf, scan, scanLeases } from '../storage/scan.ts';
@@ -235,6 +236,19 @@ export class Leases {
       }
     }
     return false;
+  }
+
+  /** Returns the range from the first key of a lease to its last, or undefined if it has none. */
+  rangeOf(id: bigint): KeyRange | undefined {
+    const [from, last] = [false, true].map((reverse) => {
+      const keys = this.#spaces.leaseKeys.iterator({ prefix: idBytes(id), reverse });
+      try {
+        return keys.next() ? Buffer.from(keys.key.subarray(ID_BYTES)) : undefined;
+      } finally {
+        keys.close();
+      }
+    });
+    return from && last && { single: false, from, to: keyAfter(last) };
   }
 
   /** Removes a lease. The caller is responsible for deleting and detaching its keys. */

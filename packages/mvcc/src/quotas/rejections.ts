@@ -3,7 +3,7 @@
 /** Only this many tenants are remembered: those that were turned away most recently. */
 export const MAX_NAMED_TENANTS = 50;
 
-export type UserLimit = 'requests' | 'write_rate' | 'history_bytes' | 'leases' | 'lease_ttl' | 'watches';
+export type UserLimit = 'requests' | 'write_rate' | 'history_bytes' | 'leases' | 'lease_ttl' | 'watches' | 'memory' | 'connections';
 export type PrefixLimit = 'bytes' | 'keys';
 
 export class Rejections<Limit extends string> {

@@ -2,14 +2,20 @@
 // only applied revisions; making them linearizable is the server's job.
 //
 // A read runs in steps, and commands may be applied between them. The read still sees the revision that was current
-// when it was created, even across a history compaction (see retention.ts).
+// when it was created, even across a history compaction (see retention.ts). It first waits for
+// any large delete that is still under way in its keys (apply/deletions.ts).
 import { EMPTY, type Revision, revision } from '@distrokv/base';
 import { type Keyspace, LsmError } from '@distrokv/lsm';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { ResponseSizeLimit } from '../response-size-limit.ts';
 import { ApiError } from '../api-errors.ts';
+import type { Deletions } from '../apply/deletions.ts';
+import type { Span } from '../auth/allowed-keys.ts';
+import { type CompareContext, scanCompares } from '../compare.ts';
+import { keyRange } from '../key-range.ts';
+import { rangesOfTxn } from '../txn-parts.ts';
 import { type StoreHash, hashStore } from '../hash/store-hash.ts';
-import type { History } from '../storage/history.ts';
+import type { Change, History } from '../storage/history.ts';
 import type { StoreCounts } from '../store-counts.ts';
 import { RangeSummaries } from './range-summaries.ts';
 import { SegmentCounts } from './segment-counts.ts';
@@ -53,6 +59,7 @@ export interface ReadsOptions {
   readonly history: History;
   readonly turnover: Turnover;
   readonly retention: Retention;
+  readonly deletions: Deletions;
   /** The store's live state object. */
   readonly state: StoreState;
   readonly counts: StoreCounts;
@@ -82,6 +89,7 @@ export class Reads {
   readonly #options: ReadsOptions;
   readonly #kv: Keyspace;
   readonly #retention: Retention;
+  readonly #deletions: Deletions;
   readonly #state: StoreState;
   readonly #caches: RangeCaches;
   /** The result object that `peek` reuses. */
@@ -92,6 +100,7 @@ export class Reads {
     this.#options = options;
     this.#kv = options.kv;
     this.#retention = options.retention;
+    this.#deletions = options.deletions;
     this.#state = options.state;
     this.#caches = { summaries: new RangeSummaries(turnover), segments: new SegmentCounts(turnover), gaps: new Gaps(turnover) };
   }
@@ -109,8 +118,9 @@ export class Reads {
     if (requested > 0 && requested < state.compactRevision) throw new ApiError('compacted');
   }
 
-  /** Looks up the key `key[0, keyEnd)` in memory. Returns undefined if that would take a disk read. */
+  /** Looks up the key `key[0, keyEnd)` in memory. Returns undefined if that would have to wait. */
   peek(key: Uint8Array, keyEnd: number): Peeked | undefined {
+    if (this.#deletions.pending.length > 0 && this.#deletions.covers(key.subarray(0, keyEnd))) return undefined;
     const found = this.#kv.peek(key, this.#state.revision, keyEnd);
     if (found === 'unread') return undefined;
     this.#options.counts.ranges++;
@@ -144,8 +154,9 @@ export class Reads {
     this.#options.counts.ranges++;
     const at = request.revision > 0 ? revision(request.revision) : this.#state.revision;
     const { summaries, segments, gaps } = this.#caches;
-    const steps = this.#retention.pin(
+    const steps = this.#pin(
       rangeSteps(this.#kv, request, { at, summaries, segments, gaps, nonBlocking: true, room: this.newRoom(), hasRoom, valueMemory }),
+      this.#waitForRange(request, at),
     );
     // The header carries the revision that was current at the call, whichever revision was read. With a later one, a
     // client that starts a watch from the header's revision would miss the changes in between.
@@ -167,7 +178,7 @@ export class Reads {
     const headerRevision = this.#state.revision;
     const at = request.revision > 0 ? revision(request.revision) : headerRevision;
     return {
-      chunks: rangeChunks(this.#kv, request, at, maxBytes, this.#caches, { valueMemory }),
+      chunks: this.#chunks(request, at, maxBytes, { valueMemory }),
       toResponse: (result) => responseOf(headerRevision, result),
     };
   }
@@ -181,7 +192,7 @@ export class Reads {
     this.checkRevision(request.revision);
     const headerRevision = this.#state.revision;
     const at = request.revision > 0 ? revision(request.revision) : headerRevision;
-    const passes = [{ measure }, { valueMemory }].map((options) => rangeChunks(this.#kv, request, at, maxBytes, this.#caches, options));
+    const passes = [{ measure }, { valueMemory }].map((options) => this.#chunks(request, at, maxBytes, options));
     const close = (): void => passes.forEach((chunks) => chunks.return(undefined as never));
     // The first step only opens the iterator, which pins the current state of the store.
     for (const chunks of passes) chunks.next();
@@ -189,21 +200,42 @@ export class Reads {
     return { first, second, toResponse: (last) => responseOf(headerRevision, last), close };
   }
 
-  /** Runs a custom scan that is pinned to revision `requested`, or to the latest revision for 0. */
+  #chunks(request: pb.RangeRequest, at: Revision, maxBytes: number, options: ChunkOptions): RangeChunks {
+    const chunks = rangeChunks(this.#kv, request, at, maxBytes, this.#caches, options);
+    const wait = this.#waitForRange(request, at);
+    return wait === undefined ? chunks : chunksAfter(wait, this.#retention, chunks);
+  }
+
+  #waitForRange({ key, rangeEnd }: pb.RangeRequest, at: Revision): Promise<unknown> | undefined {
+    return this.#deletions.pending.length === 0 ? undefined : this.#deletions.waitFor([keyRange(key, rangeEnd)], at);
+  }
+
+  #waitForTxn(request: pb.TxnRequest): Promise<unknown> | undefined {
+    return this.#deletions.pending.length === 0 ? undefined : this.#deletions.waitFor(rangesOfTxn(request), this.#state.revision);
+  }
+
+  /** `steps` must not have started. */
+  #pin<T>(steps: Steps<T>, wait: Promise<unknown> | undefined): Steps<T> {
+    return this.#retention.pin(afterWait(wait, () => steps) as Steps<T>);
+  }
+
+  /** Runs a custom scan of `spans` that is pinned to revision `requested`, or to the latest revision for 0. */
   walk<T>(
     requested: number,
     steps: (kv: Keyspace, at: Revision, gaps: Gaps) => Steps<T>,
+    spans: readonly Span[] = [ALL_KEYS],
   ): { readonly revision: Revision; readonly steps: Steps<T> } {
     this.checkRevision(requested);
     this.#options.counts.ranges++;
     const now = this.#state.revision;
-    return { revision: now, steps: this.#retention.pin(steps(this.#kv, requested > 0 ? revision(requested) : now, this.#caches.gaps)) };
+    const at = requested > 0 ? revision(requested) : now;
+    return { revision: now, steps: this.#pin(steps(this.#kv, at, this.#caches.gaps), this.#deletions.waitFor(spans, at)) };
   }
 
   /** Measures the folders under a prefix at the revision at the time of the call. */
   usage(query: UsageQuery): Steps<UsageByFolder> {
     const window = { from: Math.max(0, this.#state.compactRevision), to: this.#state.revision };
-    return this.#retention.pin(usageSteps(this.#kv, window, query));
+    return this.#pin(usageSteps(this.#kv, window, query), this.#deletions.waitFor(query.spans, window.to));
   }
 
   /**
@@ -219,6 +251,9 @@ export class Reads {
       if (requested > now) throw new ApiError('future-revision');
       this.checkRevision(requested);
       const hashRevision = requested > 0 ? requested : now;
+      const wait = this.#deletions.waitFor([ALL_KEYS], hashRevision);
+      if (wait !== undefined) yield wait;
+      if (this.#state.compactRevision !== compactRevision) continue;
       try {
         const from = of === 'keys' ? hashRevision : compactRevision;
         const hash = yield* hashStore(this.#kv, this.#options.history, { from, to: hashRevision });
@@ -231,7 +266,7 @@ export class Reads {
 
   /** Runs a transaction that satisfies `isReadOnlyTxn`. All of its reads see the revision at the time of the call. */
   readOnlyTxn(request: pb.TxnRequest, hasRoom?: RoomCheck): Steps<pb.TxnResponse> {
-    return this.#asOfNow((now) => after(this.#pathOf(request, now.revision), (path) => this.#readPath(path, now, hasRoom)));
+    return this.#asOfNow(request, (now) => after(this.#pathOf(request, now.revision), (path) => this.#readPath(path, now, hasRoom)));
   }
 
   /**
@@ -240,6 +275,7 @@ export class Reads {
    * the cache so that the transaction can later be applied without waiting.
    */
   wouldOnlyRead(request: pb.TxnRequest): boolean | Promise<boolean> {
+    if (this.#waitForTxn(request) !== undefined) return false;
     const path = this.pathToApply(request, NON_BLOCKING);
     if (!isSteps(path)) return onlyReads(path);
     const first = path.next();
@@ -272,7 +308,7 @@ export class Reads {
    */
   txnIfItOnlyReads(request: pb.TxnRequest, hasRoom?: RoomCheck): Steps<pb.TxnResponse | undefined> {
     this.#options.checkTxn(request);
-    return this.#asOfNow((now) =>
+    return this.#asOfNow(request, (now) =>
       after(this.#pathOf(request, now.revision), (path) => (onlyReads(path) ? this.#readPath(path, now, hasRoom) : undefined)),
     );
   }
@@ -290,12 +326,22 @@ export class Reads {
    * The caller has checked permissions against this very state, so the read must not see a later one, however late its
    * first step runs.
    */
-  #asOfNow<T>(read: (now: Bounds) => Work<T>): Steps<T> {
-    return this.#retention.pin(inSteps(read, { revision: this.#state.revision, compactRevision: this.#state.compactRevision }));
+  #asOfNow<T>(request: pb.TxnRequest, read: (now: Bounds) => Work<T>): Steps<T> {
+    const { revision: at, compactRevision } = this.#state;
+    return this.#pin(inSteps(read, { revision: at, compactRevision }), this.#waitForTxn(request));
+  }
+
+  /** Scans the ranges of a transaction's compares, so that applying it need not (compare.ts). */
+  scanCompares(request: pb.TxnRequest): Steps<pb.TxnRequest> {
+    return this.#asOfNow(request, (now) => scanCompares(this.#comparing(now.revision), request));
+  }
+
+  #comparing(at: Revision): CompareContext {
+    return { kv: this.#kv, at, nonBlocking: NON_BLOCKING, gaps: this.#caches.gaps };
   }
 
   #pathOf(request: pb.TxnRequest, at: Revision): Work<TxnPath> {
-    return choosePath({ kv: this.#kv, at, nonBlocking: NON_BLOCKING }, request);
+    return choosePath(this.#comparing(at), request);
   }
 
   #readPath(path: TxnPath, now: Bounds, hasRoom: RoomCheck | undefined): Work<pb.TxnResponse> {
@@ -330,7 +376,22 @@ export class Reads {
 
   /** Evaluates the compares of a transaction that is about to be applied. */
   pathToApply(request: pb.TxnRequest, nonBlocking: boolean): Work<TxnPath> {
-    return choosePath({ kv: this.#kv, at: this.#state.revision, nonBlocking, headOf: this.#options.headOf }, request);
+    const [{ headOf }, { gaps }] = [this.#options, this.#caches];
+    return choosePath({ kv: this.#kv, at: this.#state.revision, nonBlocking, headOf, gaps, changesSince: this.#changesSince }, request);
+  }
+
+  readonly #changesSince = (since: number): Iterable<Change> | undefined => {
+    const { history } = this.#options;
+    if (since < this.#state.compactRevision || since > this.#state.revision) return undefined;
+    history.endEntry(); // Makes the changes of the current log entry readable.
+    return history.between(since + 1, this.#state.revision);
+  };
+
+  /** Like `rangeToApply`, once the command has ended. The caller must have kept revision `at` readable. */
+  *rangeAfterCommand(request: pb.RangeRequest, at: Revision, sizeLimit: ResponseSizeLimit, hasRoom?: RoomCheck): Steps<pb.RangeResponse> {
+    yield this.#waitForRange(request, at);
+    const work = this.#rangeResponse(request, at, NON_BLOCKING, sizeLimit, hasRoom);
+    return isSteps(work) ? yield* work : work;
   }
 
   #rangeResponse(
@@ -349,6 +410,15 @@ export class Reads {
 }
 
 const NON_BLOCKING = true;
+const ALL_KEYS: Span = { from: EMPTY, to: undefined };
+
+/** As with any chunks, the first step pins the revision. */
+function* chunksAfter(wait: Promise<unknown>, retention: Retention, chunks: RangeChunks): RangeChunks {
+  using _ = retention.hold();
+  yield undefined;
+  yield wait;
+  return yield* chunks;
+}
 
 function rejectWrite(): never {
   throw new Error('a read-only transaction must not write');

@@ -46,15 +46,30 @@ export class Retention {
   }
 
   *#pinned<T>(steps: Steps<T>): Steps<T> {
-    const epoch = this.#epochs.at(-1) as Epoch;
-    epoch.reads++;
+    const epoch = this.#enter();
     try {
       yield;
       return yield* steps;
     } finally {
-      epoch.reads--;
-      this.#advance();
+      this.#leave(epoch);
     }
+  }
+
+  /** Like `pin`, until the result is disposed of, which must happen once. */
+  hold(): Disposable {
+    const epoch = this.#enter();
+    return { [Symbol.dispose]: () => this.#leave(epoch) };
+  }
+
+  #enter(): Epoch {
+    const epoch = this.#epochs.at(-1) as Epoch;
+    epoch.reads++;
+    return epoch;
+  }
+
+  #leave(epoch: Epoch): void {
+    epoch.reads--;
+    this.#advance();
   }
 
   #advance(): void {

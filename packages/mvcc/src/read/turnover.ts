@@ -2,9 +2,10 @@
 // they know about one revision to another. Updates are not logged, because they change neither a count nor a gap, so
 // the cost of a move follows the turnover of keys rather than the size of the range or the rate of writes.
 //
-// Invariant: the log holds every creation and deletion after revision `#coveredFrom`, in the order of their revisions.
+// Invariant: the log holds every creation and deletion after revision `#coveredFrom`, in the order of their revisions,
+// except in the ranges that it lists as omitted.
 import { type Revision, compareRanges, copyRange } from '@distrokv/base';
-import { type KeyRange, latin1 } from '../key-range.ts';
+import { type KeyRange, latin1, overlaps } from '../key-range.ts';
 import type { Steps } from '../steps.ts';
 
 /** The log takes at most 4 MiB, enough for about 70,000 keys of ordinary length. A chunk is read in one step. */
@@ -14,12 +15,19 @@ const MAX_CHUNKS = 64;
 const MAX_KEY_BYTES = 16 << 10;
 /** An entry is a revision (float64), the key's length (int16, negative for a deletion) and the key. */
 const HEADER_BYTES = 10;
+const MAX_OMISSIONS = 64;
 
 interface Chunk {
   readonly bytes: Uint8Array;
   readonly view: DataView;
   length: number;
   lastRevision: number;
+}
+
+/** A revision whose deletions in a range are not logged. */
+interface Omission {
+  readonly revision: Revision;
+  readonly range: KeyRange;
 }
 
 /** Receives a key `bytes[start, end)`, and 1 if it appears or -1 if it disappears. */
@@ -29,6 +37,7 @@ export class Turnover {
   readonly #state: { readonly revision: Revision };
   #chunks: Chunk[] = [];
   #coveredFrom: number;
+  readonly #omissions: Omission[] = [];
   #lastRevision = 0;
   #onChange: Visitor | undefined;
 
@@ -70,6 +79,17 @@ export class Turnover {
     chunk.lastRevision = at;
   }
 
+  /** Declares that some deletions will be passed to `addOmitted`, in any order. The range may grow until the revision is complete. */
+  omit(omission: Omission): void {
+    this.#lastRevision = omission.revision;
+    if (this.#omissions.push(omission) <= MAX_OMISSIONS) return;
+    this.#coveredFrom = Math.max(this.#coveredFrom, (this.#omissions.shift() as Omission).revision);
+  }
+
+  addOmitted(deletedKey: Uint8Array): void {
+    this.#onChange?.(-1, deletedKey, 0, deletedKey.length);
+  }
+
   /**
    * Returns by how much the number of keys in the range differs at `to` from that at `from`. Either revision may be the
    * earlier. Returns undefined if the log does not reach back far enough.
@@ -93,7 +113,8 @@ export class Turnover {
   *#visit(range: KeyRange, from: number, to: number, visit: Visitor): Steps<boolean> {
     const [first, last, direction] = from < to ? [from, to, 1] : [to, from, -1];
     if (first === last) return true;
-    if (first < this.#coveredFrom) return false;
+    const isOmitted = ({ revision, range: omitted }: Omission): boolean => first < revision && revision <= last && overlaps(range, omitted);
+    if (first < this.#coveredFrom || this.#omissions.some(isOmitted)) return false;
     // Entries are never overwritten, so this list stays valid between steps.
     const chunks = this.#chunks.filter(({ lastRevision }) => lastRevision > first);
     for (const [i, { bytes, view, length }] of chunks.entries()) {
@@ -111,7 +132,7 @@ export class Turnover {
   }
 
   #addChunk(): Chunk {
-    if (this.#chunks.length === MAX_CHUNKS) this.#coveredFrom = (this.#chunks.shift() as Chunk).lastRevision;
+    if (this.#chunks.length === MAX_CHUNKS) this.#coveredFrom = Math.max(this.#coveredFrom, (this.#chunks.shift() as Chunk).lastRevision);
     const bytes = new Uint8Array(CHUNK_BYTES);
     const chunk = { bytes, view: new DataView(bytes.buffer), length: 0, lastRevision: 0 };
     this.#chunks.push(chunk);

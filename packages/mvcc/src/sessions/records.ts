@@ -21,6 +21,8 @@ export interface Page {
   readonly session: WriteSession;
   readonly key: Uint8Array;
   readonly slots: (Slot | undefined)[];
+  /** The applied index at its last write. */
+  usedAt: number;
   checksum: number;
   isDirty: boolean;
 }
@@ -53,7 +55,7 @@ export function deleteSession({ writer, meta }: StoreKeyspaces, { id, pages }: W
 }
 
 export function addPage(session: WriteSession, position: number): Page {
-  const page = { session, key: keyOf(session.id, position), slots: [], checksum: 0, isDirty: false };
+  const page = { session, key: keyOf(session.id, position), slots: [], usedAt: 0, checksum: 0, isDirty: false };
   session.pages.set(position, page);
   return page;
 }
@@ -63,7 +65,7 @@ export function writePage({ writer, meta }: StoreKeyspaces, page: Page): void {
   let numbers = 1;
   for (const slot of page.slots) numbers += 2 + (slot?.summary?.length ?? 0);
   if (numbers * MAX_VARINT_BYTES > scratch.length) scratch = new Uint8Array(numbers * MAX_VARINT_BYTES);
-  let at = writeVarint(scratch, 0, page.session.usedAt);
+  let at = writeVarint(scratch, 0, page.usedAt);
   for (const slot of page.slots) {
     const summary = slot?.summary;
     at = writeVarint(scratch, writeVarint(scratch, at, slot?.sequence ?? 0), summary === undefined ? 0 : summary.length + 1);
@@ -84,6 +86,7 @@ export function readSessions(meta: Keyspace): Map<number, WriteSession> {
     if (name.done) sessions.set(id, { id, user: fromUtf8(value.subarray(record.at)), pages: new Map(), checksum, usedAt, bytes: 0 });
     else if (session !== undefined) {
       const page = addPage(session, name.varint());
+      page.usedAt = usedAt;
       page.checksum = checksum;
       session.usedAt = Math.max(session.usedAt, usedAt);
       while (!record.done) page.slots.push(readSlot(record));

@@ -46,6 +46,7 @@ export class WriteSessions {
   readonly #byId: Map<number, WriteSession>;
   readonly #dirty: Page[] = [];
   #bytes = 0;
+  #endedIndex = -1;
 
   /** Loads the sessions from the storage engine. `state` is the store's live state. */
   constructor(spaces: StoreKeyspaces, state: { readonly appliedIndex: number }) {
@@ -90,6 +91,15 @@ export class WriteSessions {
     this.#fill(session, id, fits ? summary : []);
   }
 
+  /** Corrects the numbers that `remember` has recorded, unless they have been forgotten. Their count must be the same. */
+  amend(session: WriteSession, id: keyspb.WriteId, summary: readonly number[]): void {
+    const [page, slot] = [session.pages.get(pageOf(id.slot)), slotOf(session, id)];
+    if (this.#byId.get(session.id) !== session || page === undefined || slot?.sequence !== id.sequence) return;
+    if (slot.summary?.length !== summary.length) return;
+    page.slots[id.slot % SLOTS_PER_PAGE] = { sequence: id.sequence, summary };
+    this.#markDirty(page);
+  }
+
   /** Returns the outcome of a write. If it has none yet, it never will. Throws `ApiError` if it has been forgotten. */
   resolve(id: keyspb.WriteId): keyspb.WriteOutcome {
     const slot = slotOf(this.#sessionOf(id), id);
@@ -115,7 +125,10 @@ export class WriteSessions {
       this.sum += page.checksum;
     }
     const { appliedIndex } = this.#state;
-    const oldest = appliedIndex % EXPIRY_PERIOD_ENTRIES === 0 ? this.#leastRecentlyUsed() : undefined;
+    // The end of a deletion ends the last entry a second time.
+    const isDue = appliedIndex % EXPIRY_PERIOD_ENTRIES === 0 && appliedIndex !== this.#endedIndex;
+    this.#endedIndex = appliedIndex;
+    const oldest = isDue ? this.#leastRecentlyUsed() : undefined;
     if (oldest !== undefined && appliedIndex - oldest.usedAt > MAX_IDLE_ENTRIES) this.#remove(oldest);
   }
 
@@ -131,10 +144,14 @@ export class WriteSessions {
     this.#charge(session, bytesOf(filled) + (page === undefined ? PAGE_BYTES : -bytesOf(page.slots[slot % SLOTS_PER_PAGE])));
     page ??= addPage(session, pageOf(slot));
     page.slots[slot % SLOTS_PER_PAGE] = filled;
+    this.#markDirty(page);
+    page.usedAt = session.usedAt = this.#state.appliedIndex;
+    this.#evict();
+  }
+
+  #markDirty(page: Page): void {
     if (!page.isDirty) this.#dirty.push(page);
     page.isDirty = true;
-    session.usedAt = this.#state.appliedIndex;
-    this.#evict();
   }
 
   #count(session: WriteSession): void {

@@ -17,11 +17,12 @@ export class RecentDigests {
   #firstIndex = 1;
   #lastIndex = 0;
 
-  record(state: ReplicatedState): void {
+  /** A state is not complete while a deletion is pending. */
+  record(state: ReplicatedState, isComplete = true): void {
     const index = state.keys.state.appliedIndex;
     if (index > this.#lastIndex + 1) this.#firstIndex = index;
     this.#lastIndex = index;
-    this.#ring[index % REMEMBERED_ENTRIES] = digestOf(state);
+    this.#ring[index % REMEMBERED_ENTRIES] = isComplete ? digestOf(state) : 0;
   }
 
   /** Returns the digest after the log entry `index`, or 0 if this member does not know it. */

@@ -5,6 +5,8 @@ import type { Steps } from '../steps.ts';
 
 /** The approximate number of bytes that are encoded in one step. */
 const PART_BYTES = 1 << 20;
+/** A small batch ends with the revision that takes it to this size. */
+export const SMALL_BATCH_BYTES: number = 16 << 10;
 
 export class EventBatch {
   /** At least one event. The events are in order and cover whole revisions. */
@@ -23,6 +25,14 @@ export class EventBatch {
   /** The encoded `events` field of a WatchResponse. Concatenating it with the other fields gives a complete message. */
   get encoded(): Uint8Array {
     return (this.#encoded ??= pb.WatchResponse.encode(pb.WatchResponse.create({ events: this.events })));
+  }
+
+  /** Whether a watcher that prefers small batches could get these same events in one. */
+  get isSmallest(): boolean {
+    const last = this.events.at(-1)?.kv?.modRevision;
+    let bytes = 0;
+    for (const event of this.events) if (event.kv?.modRevision === last || (bytes += eventBytes(event)) >= SMALL_BATCH_BYTES) break;
+    return bytes < SMALL_BATCH_BYTES;
   }
 
   /** Returns a batch of the events at or after `revision`, or undefined if there are none. */

@@ -37,7 +37,7 @@ export class EventCollector {
   add(event: mvccpb.Event): number {
     const revision = event.kv?.modRevision ?? 0;
     const bytes = eventBytes(event);
-    if (revision >= this.tooLargeAt) return bytes;
+    if (revision >= this.missedFrom) return bytes;
     if (revision !== this.#revision) {
       this.#revision = revision;
       this.#countBefore = this.#events.length;
@@ -60,7 +60,7 @@ export class EventCollector {
    * revision.
    */
   miss(revision: number): void {
-    if (this.missedFrom < Infinity) return;
+    if (revision >= this.missedFrom) return;
     assert(revision >= this.#revision, 'events must be collected in revision order');
     this.missedFrom = revision;
     if (revision > this.#revision) return;

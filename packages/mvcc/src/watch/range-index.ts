@@ -1,97 +1,118 @@
-// An index that finds the watched ranges that contain a key. Identical ranges share an entry. The entries are kept in
-// an array sorted by start key, which is treated as a balanced interval tree (Cormen et al., section 14.3): each node
-// knows the largest end key in its subtree, so a search skips subtrees that cannot match.
+// A map from ranges to items that finds the ranges that contain a key. It is an interval tree (Cormen et al., section
+// 14.3): nodes are ordered by range, and each knows the largest end in its subtree, so a search skips subtrees that
+// cannot match. It stays balanced as a treap, in which a parent has a higher random priority than its children.
 //
-// The tree is static. New entries go into a short list that is scanned linearly, and the tree is rebuilt when that list
-// grows long or when most entries have been removed.
-import { EMPTY, compareBytes } from '@distrokv/base';
-import { type KeyRange, isInRange, rangeId } from '../key-range.ts';
+// Keys are strings with one character per byte, which sort like the bytes and take a quarter of the memory of a buffer.
+import { mix } from '../hash/mix.ts';
 
-interface Entry<T> extends KeyRange {
-  readonly id: string;
-  readonly items: Set<T>;
+/** The end of a range without an upper bound. It sorts after every key. */
+export const UNBOUNDED = '\u0100';
+
+interface Node<T> {
+  readonly from: string;
+  readonly to: string;
+  readonly priority: number;
+  item: T;
+  maxEnd: string;
+  left: Tree<T>;
+  right: Tree<T>;
 }
 
-/** The tree is rebuilt once more than this many entries are waiting outside it. */
-const MAX_RECENT = 32;
+type Tree<T> = Node<T> | undefined;
 
 export class RangeIndex<T> {
-  readonly #byId = new Map<string, Entry<T>>();
-  #tree: Entry<T>[] = [];
-  /** For each node of `#tree`, the largest end key in its subtree. */
-  #maxEnds: (Uint8Array | undefined)[] = [];
-  #recent: Entry<T>[] = [];
-  /** The number of entries that have become empty since the last rebuild. */
-  #dead = 0;
+  #root: Tree<T>;
+  #added = 0;
 
-  /** The number of entries, including empty ones that the next rebuild will drop. */
-  get entries(): number {
-    return this.#tree.length + this.#recent.length;
+  get(from: string, to: string): T | undefined {
+    return this.#nodeOf(from, to)?.item;
   }
 
-  add(range: KeyRange, item: T): void {
-    const id = rangeId(range);
-    let entry = this.#byId.get(id);
-    if (!entry) {
-      entry = { id, single: false, from: range.from, to: range.to, items: new Set() };
-      this.#byId.set(id, entry);
-      this.#recent.push(entry);
-    }
-    entry.items.add(item);
+  set(from: string, to: string, item: T): void {
+    const node = this.#nodeOf(from, to);
+    if (node !== undefined) node.item = item;
+    else
+      this.#root = insert(this.#root, {
+        from,
+        to,
+        priority: mix(1, ++this.#added) >> 2,
+        item,
+        maxEnd: to,
+        left: undefined,
+        right: undefined,
+      });
   }
 
-  remove(range: KeyRange, item: T): void {
-    const entry = this.#byId.get(rangeId(range));
-    if (!entry?.items.delete(item) || entry.items.size > 0) return;
-    this.#byId.delete(entry.id);
-    if (++this.#dead > MAX_RECENT && 2 * this.#dead > this.entries) this.#rebuild();
+  delete(from: string, to: string): void {
+    this.#root = remove(this.#root, from, to);
   }
 
-  /** Calls `visit` with the items of each range that contains the key. */
-  find(key: Uint8Array, visit: (items: ReadonlySet<T>) => void): void {
-    if (this.#recent.length > MAX_RECENT) this.#rebuild();
-    for (const entry of this.#recent) if (isInRange(entry, key)) visit(entry.items);
-    this.#findIn(0, this.#tree.length, key, visit);
+  /** Calls `visit` with the item of each range that contains the key. */
+  find(key: string, visit: (item: T) => void): void {
+    findIn(this.#root, key, visit);
   }
 
-  #findIn(start: number, end: number, key: Uint8Array, visit: (items: ReadonlySet<T>) => void): void {
-    while (start < end) {
-      const middle = (start + end) >> 1;
-      const maxEnd = this.#maxEnds[middle];
-      if (maxEnd !== undefined && compareBytes(maxEnd, key) <= 0) return;
-      this.#findIn(start, middle, key, visit);
-      const entry = this.#tree[middle] as Entry<T>;
-      if (compareBytes(entry.from, key) > 0) return;
-      if (entry.items.size > 0 && isInRange(entry, key)) visit(entry.items);
-      start = middle + 1;
+  *values(): Iterable<T> {
+    const stack = [this.#root];
+    while (stack.length > 0) {
+      const node = stack.pop();
+      if (node === undefined) continue;
+      stack.push(node.right, node.left);
+      yield node.item;
     }
   }
 
-  #rebuild(): void {
-    this.#tree = [...this.#byId.values()].sort((a, b) => compareBytes(a.from, b.from));
-    this.#recent = [];
-    this.#dead = 0;
-    this.#maxEnds = Array.from({ length: this.#tree.length });
-    this.#computeMaxEnd(0, this.#tree.length);
-  }
-
-  /**
-   * Fills in `#maxEnds` for a subtree and returns its largest end key. The result is undefined for an unbounded range,
-   * and the empty key for an empty subtree.
-   */
-  #computeMaxEnd(start: number, end: number): Uint8Array | undefined {
-    if (start >= end) return EMPTY;
-    const middle = (start + end) >> 1;
-    const maxEnd = laterEnd(
-      (this.#tree[middle] as Entry<T>).to,
-      laterEnd(this.#computeMaxEnd(start, middle), this.#computeMaxEnd(middle + 1, end)),
-    );
-    this.#maxEnds[middle] = maxEnd;
-    return maxEnd;
+  #nodeOf(from: string, to: string): Tree<T> {
+    let node = this.#root;
+    while (node !== undefined && (node.from !== from || node.to !== to)) node = isBefore(from, to, node) ? node.left : node.right;
+    return node;
   }
 }
 
-function laterEnd(a: Uint8Array | undefined, b: Uint8Array | undefined): Uint8Array | undefined {
-  if (a === undefined || b === undefined) return undefined;
-  return compareBytes(a, b) >= 0 ? a : b;
+function isBefore(from: string, to: string, node: Node<unknown>): boolean {
+  return from === node.from ? to < node.to : from < node.from;
+}
+
+function findIn<T>(tree: Tree<T>, key: string, visit: (item: T) => void): void {
+  for (let node = tree; node !== undefined && key < node.maxEnd; node = node.right) {
+    findIn(node.left, key, visit);
+    if (key < node.from) return;
+    if (key < node.to) visit(node.item);
+  }
+}
+
+function insert<T>(tree: Tree<T>, node: Node<T>): Node<T> {
+  if (tree === undefined) return node;
+  if (isBefore(node.from, node.to, tree)) {
+    const child = insert(tree.left, node);
+    return child.priority > tree.priority ? link(child, child.left, link(tree, child.right, tree.right)) : link(tree, child, tree.right);
+  }
+  const child = insert(tree.right, node);
+  return child.priority > tree.priority ? link(child, link(tree, tree.left, child.left), child.right) : link(tree, tree.left, child);
+}
+
+function remove<T>(tree: Tree<T>, from: string, to: string): Tree<T> {
+  if (tree === undefined) return undefined;
+  const { left, right } = tree;
+  if (tree.from === from && tree.to === to) return merge(left, right);
+  return isBefore(from, to, tree) ? link(tree, remove(left, from, to), right) : link(tree, left, remove(right, from, to));
+}
+
+/** Every range of `left` must sort before those of `right`. */
+function merge<T>(left: Tree<T>, right: Tree<T>): Tree<T> {
+  if (left === undefined || right === undefined) return left ?? right;
+  return left.priority > right.priority
+    ? link(left, left.left, merge(left.right, right))
+    : link(right, merge(left, right.left), right.right);
+}
+
+function link<T>(node: Node<T>, left: Tree<T>, right: Tree<T>): Node<T> {
+  node.left = left;
+  node.right = right;
+  node.maxEnd = laterEnd(laterEnd(node.to, left), right);
+  return node;
+}
+
+function laterEnd(end: string, tree: Tree<unknown>): string {
+  return tree !== undefined && tree.maxEnd > end ? tree.maxEnd : end;
 }

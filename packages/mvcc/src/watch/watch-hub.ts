@@ -20,14 +20,13 @@ import { FairQueue, assert, isYieldForced } from '@distrokv/base';
 import type { mvccpb } from '@distrokv/proto';
 import { type Changes, NO_CHANGES } from '../apply/command-writes.ts';
 import type { Change, History } from '../storage/history.ts';
-import { isInRange } from '../key-range.ts';
+import type { KeyRange } from '../key-range.ts';
 import type { Steps } from '../steps.ts';
-import type { EventBatch } from './event-batch.ts';
+import { type EventBatch, SMALL_BATCH_BYTES } from './event-batch.ts';
 import { EventCollector } from './event-collector.ts';
 import { WatchGroups } from './group-registry.ts';
 import { type WatchedRanges, watchedRanges } from './watched-ranges.ts';
-import { WatchIndex } from './watch-index.ts';
-import { type WatchGroup, type WatchOptions, type WatchSink, Watcher } from './watcher.ts';
+import { type WatchGroup, type WatchOptions, type WatchSink, Watcher, overlapping } from './watcher.ts';
 
 /**
  * The budget for delivering a log entry immediately. Each change costs one unit, plus one per KiB of its events.
@@ -50,17 +49,20 @@ export interface WatchHubOptions {
   readonly compactRevision: () => number;
   /** The size limit for the events of one revision. Exceeding it cancels the watchers that match those events. */
   readonly revisionBytes: number;
+  /** The ranges in which the events of a revision are not all in the history yet. Their watchers wait for `onComplete`. */
+  readonly incomplete: () => readonly { readonly range: KeyRange }[];
 }
 
 export class WatchHub {
   readonly #options: WatchHubOptions;
   readonly #groups = new WatchGroups();
-  /** The groups that have synced watchers, indexed by key range. */
-  readonly #synced = new WatchIndex<WatchGroup>();
   /** The watchers that are behind and whose sinks can accept events. Their flows are served round-robin. */
   readonly #queue = new FairQueue<Watcher>();
+  /** The watchers that are behind in a range that is incomplete. */
+  #waiting: Watcher[] = [];
   /** The remaining steps of the slice of history that is being read. */
   #catchUpSteps: Steps<void> | undefined;
+  #servedSink: WatchSink | undefined;
   #revision: number;
   #size = 0;
   #syncedCount = 0;
@@ -79,7 +81,7 @@ export class WatchHub {
 
   /** Whether there is any synced watcher. */
   get isWatched(): boolean {
-    return this.#synced.size > 0;
+    return this.#syncedCount > 0;
   }
 
   /** The number of watchers. */
@@ -110,8 +112,7 @@ export class WatchHub {
   /** Creates a watcher. `tag` identifies it in calls to the sink. */
   create(options: WatchOptions, sink: WatchSink, tag = 0): Watcher {
     this.#size++;
-    const next = options.startRevision > 0 ? options.startRevision : this.#revision + 1;
-    const watcher = new Watcher(options, this.#groups.join(options), sink, tag, next);
+    const watcher = new Watcher(options.startRevision, this.#groups.join(options), sink, tag, this.#revision);
     if (watcher.next > this.#revision) this.#sync(watcher);
     else {
       watcher.group.addBehind(watcher);
@@ -125,7 +126,7 @@ export class WatchHub {
     if (watcher.state === 'synced') this.#unsync(watcher);
     else watcher.group.leaveBehind(watcher);
     watcher.state = 'ended';
-    this.#groups.leave(watcher.group, watcher.options);
+    this.#groups.leave(watcher.group);
     this.#size--;
   }
 
@@ -134,9 +135,13 @@ export class WatchHub {
     for (const watcher of watchers) if (watcher.state === 'behind') this.#enqueue(watcher);
   }
 
+  onComplete(): void {
+    this.resume(this.#waiting.splice(0));
+  }
+
   /** Returns whether the watcher is synced and the store has reached its start revision. */
   isCurrent(watcher: Watcher): boolean {
-    return watcher.state === 'synced' && watcher.options.startRevision <= this.#revision;
+    return watcher.state === 'synced' && watcher.startRevision <= this.#revision;
   }
 
   // --- Delivery to synced watchers. ---
@@ -152,7 +157,7 @@ export class WatchHub {
   }
 
   /** Collects the events of each matching group in its `gathered` field, and returns those groups. */
-  #collect({ list, missedFrom }: Changes): readonly WatchGroup[] {
+  #collect({ list, missedFrom, deletions = [] }: Changes): readonly WatchGroup[] {
     const affected: WatchGroup[] = [];
     const collectorOf = (group: WatchGroup): EventCollector => {
       if (group.gathered === undefined) {
@@ -161,15 +166,20 @@ export class WatchHub {
       }
       return group.gathered;
     };
+    for (const { revision, range } of deletions) {
+      const overlaps = overlapping(range);
+      for (const group of this.#groups.all()) if (group.hasSynced && overlaps(group)) collectorOf(group).miss(revision);
+    }
     let cost = 0;
     for (const change of list) {
       if (cost >= ENTRY_COST) {
-        this.#synced.find(change.key, (group) => collectorOf(group).miss(change.revision));
+        this.#groups.find(change.key, (group) => void (group.hasSynced && collectorOf(group).miss(change.revision)));
         continue;
       }
       const event = this.#eventOf(change);
       let bytes = 0;
-      this.#synced.find(change.key, (group) => {
+      this.#groups.find(change.key, (group) => {
+        if (!group.hasSynced) return;
         const found = event(group.prevKv);
         if (group.wants(found)) bytes = Math.max(bytes, collectorOf(group).add(found));
       });
@@ -188,7 +198,7 @@ export class WatchHub {
     group.gathered = undefined;
     collector.end();
     const { batches, missedFrom } = collector;
-    for (const sinkGroup of group.crews.list()) {
+    for (const sinkGroup of group.crews()) {
       for (const [i, batch] of batches.entries()) {
         if (sinkGroup.watchers.length === 0) break;
         sinkGroup.givenAt = this.#revision;
@@ -238,7 +248,7 @@ export class WatchHub {
       if (hasStarted) {
         watcher.givenAt = this.#revision;
         group.unsync(watcher);
-        group.crews.join(watcher);
+        group.addStarted(watcher);
       }
       if (next <= this.#revision) this.#fallBehind(watcher, next);
     }
@@ -279,9 +289,15 @@ export class WatchHub {
       const first = this.#queue.next();
       if (!first) return false;
       this.#catchUpSteps = this.#serve(first);
+      this.#servedSink = first.sink;
     }
     if (this.#catchUpSteps.next().done === true) this.#catchUpSteps = undefined;
     return true;
+  }
+
+  /** Charges the time of the last step to the sink whose turn it was. */
+  chargeStep(ms: number): void {
+    this.#servedSink?.charge?.(ms);
   }
 
   /**
@@ -295,7 +311,8 @@ export class WatchHub {
     if (first.next < compacted) {
       this.remove(first);
       first.sink.compacted(first, compacted);
-    } else if (first.sink.hasRoom) yield* this.#readFor(this.#batchOf(first));
+    } else if (this.#isIncomplete(first)) this.#waiting.push(first);
+    else if (first.sink.hasRoom) yield* this.#readFor(this.#batchOf(first));
     else first.sink.park(first);
   }
 
@@ -304,11 +321,19 @@ export class WatchHub {
    * history scan.
    */
   #batchOf(first: Watcher): Watcher[] {
-    const isNear = ({ state, next, sink }: Watcher): boolean =>
-      state === 'behind' && next >= first.next && next < first.next + SLICE_REVISIONS && sink.hasRoom;
+    const isNear = (watcher: Watcher): boolean => {
+      const { state, next, sink } = watcher;
+      return (
+        state === 'behind' && next >= first.next && next < first.next + SLICE_REVISIONS && sink.hasRoom && !this.#isIncomplete(watcher)
+      );
+    };
     const batch = [first, ...this.#queue.extract(isNear, MAX_DELIVERIES - 1)];
     for (const watcher of batch) watcher.isQueued = false;
     return batch;
+  }
+
+  #isIncomplete({ group }: Watcher): boolean {
+    return this.#options.incomplete().some(({ range }) => overlapping(range)(group));
   }
 
   *#readFor(watchers: readonly Watcher[]): Steps<void> {
@@ -327,14 +352,14 @@ export class WatchHub {
    */
   *#readGroups(watchers: readonly Watcher[]): Steps<{ readonly groups: Groups; readonly endRevision: number }> {
     const groups = new Map(watchers.map(({ group }) => [group, new EventCollector(this.#options.revisionBytes)] as const));
-    const find = finderOf(groups);
-    const from = (watchers[0] as Watcher).next;
+    const { next: from, sink } = watchers[0] as Watcher;
+    const maxBytes = sink.prefersSmallBatches === true ? SMALL_BATCH_BYTES : Infinity;
     assert(from >= this.#options.compactRevision(), 'history must not be read before the compaction revision');
     const to = Math.min(this.#revision, from + SLICE_REVISIONS - 1);
     let revision = 0;
-    let [cost, costOfStep] = [0, 0];
+    let [cost, costOfStep, totalBytes] = [0, 0, 0];
     for (const change of this.#options.history.between(from, to)) {
-      if (change.revision !== revision && cost >= SLICE_COST) return endAll(groups, change.revision);
+      if (change.revision !== revision && (cost >= SLICE_COST || totalBytes >= maxBytes)) return endAll(groups, change.revision);
       revision = change.revision;
       if (costOfStep >= SLICE_COST) {
         yield;
@@ -348,11 +373,14 @@ export class WatchHub {
       }
       const event = this.#eventOf(change);
       let bytes = 0;
-      find(change.key, ([group, collector]) => {
+      this.#groups.find(change.key, (group) => {
+        const collector = groups.get(group);
+        if (collector === undefined) return;
         const found = event(group.prevKv);
         if (group.wants(found)) bytes = Math.max(bytes, collector.add(found));
       });
       const costOfChange = isYieldForced('step') ? SLICE_COST : 1 + (bytes >> 10);
+      totalBytes += bytes;
       cost += costOfChange;
       costOfStep += costOfChange;
     }
@@ -395,16 +423,13 @@ export class WatchHub {
     watcher.state = 'synced';
     const { group } = watcher;
     group.leaveBehind(watcher);
-    if (!group.hasSynced) this.#synced.add(group.range, group);
     if (watcher.next > this.#revision + 1) group.addEarly(watcher);
-    else group.crews.join(watcher);
+    else group.addStarted(watcher);
   }
 
   #unsync(watcher: Watcher): void {
     this.#syncedCount--;
-    const { group } = watcher;
-    group.unsync(watcher);
-    if (!group.hasSynced) this.#synced.remove(group.range, group);
+    watcher.group.unsync(watcher);
   }
 }
 
@@ -413,17 +438,8 @@ function isEnded({ state }: Watcher): boolean {
 }
 
 type Groups = ReadonlyMap<WatchGroup, EventCollector>;
-type Find = (key: Uint8Array, visit: (group: readonly [WatchGroup, EventCollector]) => void) => void;
 
 function endAll(groups: Groups, endRevision: number): { readonly groups: Groups; readonly endRevision: number } {
   for (const collector of groups.values()) collector.end();
   return { groups, endRevision };
-}
-
-function finderOf(groups: Groups): Find {
-  const [only] = groups;
-  if (groups.size === 1 && only) return (key, visit) => void (isInRange(only[0].range, key) && visit(only));
-  const index = new WatchIndex<readonly [WatchGroup, EventCollector]>();
-  for (const group of groups) index.add(group[0].range, group);
-  return (key, visit) => index.find(key, visit);
 }

@@ -6,8 +6,8 @@ import { type KeyRange, isEmptyRange, isInRange, keyRange } from '../key-range.t
 import { StoreFixture } from '../test-support/fixture.ts';
 import { compare, del, put, txn } from '../test-support/requests.ts';
 import { RecordingSink, SharedSink, checkHistory, showEvent, watch } from '../test-support/watching.ts';
-import { RangeIndex } from './range-index.ts';
-import type { WatchOptions, Watcher } from './watcher.ts';
+import { WatchGroups } from './group-registry.ts';
+import type { WatchGroup, WatchOptions, Watcher } from './watcher.ts';
 
 const key = (text: string, end = ''): KeyRange => keyRange(utf8(text), utf8(end));
 const SEEDS = Number(process.env['DISTROKV_TEST_SEEDS'] ?? (process.env['DISTROKV_TEST_TIER'] === 'default' ? 4 : 12));
@@ -289,34 +289,21 @@ test('a sink that cancels all its watchers during a delivery does not affect oth
   assert.deepEqual([watches.size, ownWatchers.map(({ state }) => state)], [20, ['ended', 'ended', 'ended', 'ended']]);
 });
 
-test('the range index matches a linear search', () => {
+test('the registry finds the same groups as a linear search', () => {
   const random = seededRandom(3);
-  const index = new RangeIndex<number>();
-  const list = new Map<number, KeyRange>();
-  const text = (): string => String.fromCharCode(97 + random.below(26)) + String.fromCharCode(97 + random.below(26));
+  const groups = new WatchGroups();
+  const joined: WatchGroup[] = [];
+  const text = (): string => String.fromCharCode(97 + random.below(6)) + String.fromCharCode(97 + random.below(6));
   for (let i = 0; i < 3000; i++) {
-    if (random.chance(0.6)) {
-      const range = key(text(), random.chance(0.1) ? '\0' : text());
-      if (isEmptyRange(range)) continue;
-      index.add(range, i);
-      list.set(i, range);
-    } else {
-      const [found] = [...list].slice(random.below(Math.max(1, list.size)));
-      if (found) {
-        index.remove(found[1], found[0]);
-        list.delete(found[0]);
-      }
-    }
+    const range = key(text(), ['', '\0'][random.below(5)] ?? text());
+    if (random.chance(i < 1500 ? 0.4 : 0.7)) joined.splice(random.below(joined.length + 1), 1).forEach((group) => groups.leave(group));
+    else if (!isEmptyRange(range)) joined.push(groups.join(watch(range, { prevKv: random.chance(0.5), noPut: random.chance(0.5) })));
     const at = utf8(text());
-    const got: number[] = [];
-    index.find(at, (items) => got.push(...items));
-    assert.deepEqual(
-      got.sort((a, b) => a - b),
-      [...list]
-        .filter(([, range]) => isInRange(range, at))
-        .map(([n]) => n)
-        .sort((a, b) => a - b),
-    );
+    const found: WatchGroup[] = [];
+    groups.find(at, (group) => found.push(group));
+    const expected = new Set(joined.filter((group) => isInRange(group.range, at)));
+    assert.ok(found.length === expected.size && found.every((group) => expected.has(group)));
+    assert.equal([...groups.all()].length, new Set(joined).size);
   }
 });
 
@@ -337,16 +324,6 @@ test("a watcher that is removed during another watcher's catch-up stays removed"
   assert.equal(removed.state, 'ended');
   await f.put(put('a', '2'));
   assert.deepEqual([second.responses.length, watches.size], [0, 1]);
-});
-
-test('the range index drops removed ranges even if it is never searched', () => {
-  const index = new RangeIndex<string>();
-  for (let i = 0; i < 1000; i++) {
-    const range = key(`a${i}`, 'b');
-    index.add(range, 'x');
-    index.remove(range, 'x');
-  }
-  assert.ok(index.entries < 100, `${index.entries} entries`);
 });
 
 test('a client with many lagging watchers does not make another client wait for all of them', async () => {

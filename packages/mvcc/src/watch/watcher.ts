@@ -1,10 +1,13 @@
 // Watchers and the groups that they belong to. A `Watcher` is in one `WatchGroup` for its range and options, and while
 // it is synced, in that group's `SinkGroup` for its sink. These classes refer to each other, so they share a file.
+//
+// A member may have a million idle watchers, each in groups of its own, so these objects are kept small.
 import { assert } from '@distrokv/base';
 import type { mvccpb } from '@distrokv/proto';
-import type { KeyRange } from '../key-range.ts';
+import { type KeyRange, latin1 } from '../key-range.ts';
 import type { EventBatch } from './event-batch.ts';
 import type { EventCollector } from './event-collector.ts';
+import { UNBOUNDED } from './range-index.ts';
 
 export interface WatchOptions {
   readonly range: KeyRange;
@@ -21,6 +24,10 @@ export interface WatchSink {
   readonly flow?: string;
   /** Whether the sink can accept more events now. False applies backpressure. */
   readonly hasRoom: boolean;
+  /** Whether the sink is short of memory, so that its watchers should catch up in small batches. */
+  readonly prefersSmallBatches?: boolean;
+  /** Receives the time that a step of catching up has taken on behalf of its watchers. */
+  charge?(ms: number): void;
   /**
    * Called when backpressure has blocked a watcher. Pass the watcher to `WatchHub.resume` once the sink can accept
    * events again.
@@ -49,7 +56,10 @@ export interface WatchSink {
 export type WatcherState = 'synced' | 'behind' | 'ended';
 
 export class Watcher {
-  readonly options: WatchOptions;
+  /** See `WatchOptions`. */
+  readonly startRevision: number;
+  /** The hub's revision when the watcher was created. */
+  readonly createdAt: number;
   readonly group: WatchGroup;
   readonly sink: WatchSink;
   /** Identifies the watcher to its sink. */
@@ -67,12 +77,17 @@ export class Watcher {
   isQueued = false;
   #deliveredAt = 0;
 
-  constructor(options: WatchOptions, group: WatchGroup, sink: WatchSink, tag: number, next: number) {
-    this.options = options;
+  constructor(startRevision: number, group: WatchGroup, sink: WatchSink, tag: number, createdAt: number) {
+    this.startRevision = startRevision;
+    this.createdAt = createdAt;
     this.group = group;
     this.sink = sink;
     this.tag = tag;
-    this.next = next;
+    this.next = startRevision > 0 ? startRevision : createdAt + 1;
+  }
+
+  get options(): WatchOptions {
+    return { ...this.group.filter, startRevision: this.startRevision };
   }
 
   /** The store's revision at the last delivery to this watcher or its sink group, or 0 if there has been none. */
@@ -87,19 +102,23 @@ export class Watcher {
 
 export type WatchFilter = Pick<WatchOptions, 'range' | 'prevKv' | 'noPut' | 'noDelete'>;
 
+const [PREV_KV, NO_PUT, NO_DELETE] = [1, 2, 4];
+
 /**
  * The watchers with the same range and options. They receive the same events, so matching, filtering and encoding
  * happen once per group.
  */
 export class WatchGroup {
-  readonly range: KeyRange;
-  readonly prevKv: boolean;
-  readonly #noPut: boolean;
-  readonly #noDelete: boolean;
+  /** The keys, in the notation of range-index.ts. `to` is undefined for a single key. */
+  readonly from: string;
+  readonly to: string | undefined;
+  readonly flags: number;
+  /** The next group with the same keys. */
+  sibling: WatchGroup | undefined;
   /** The number of watchers in the group, in any state but `ended`. */
   size = 0;
   /** The synced watchers that have reached their start revision, and so receive every new event. */
-  readonly crews: SinkGroups = new SinkGroups();
+  #crews: SinkGroup | Map<WatchSink, SinkGroup> | undefined;
   /** The synced watchers whose start revision is in the future. */
   #future: Set<Watcher> | undefined;
   #behind: Set<Watcher> | undefined;
@@ -107,14 +126,41 @@ export class WatchGroup {
   gathered: EventCollector | undefined;
 
   constructor({ range, prevKv, noPut, noDelete }: WatchFilter) {
-    this.range = range;
-    this.prevKv = prevKv;
-    this.#noPut = noPut;
-    this.#noDelete = noDelete;
+    this.from = latin1(range.from);
+    this.to = range.single ? undefined : range.to === undefined ? UNBOUNDED : latin1(range.to);
+    this.flags = (prevKv ? PREV_KV : 0) | (noPut ? NO_PUT : 0) | (noDelete ? NO_DELETE : 0);
+  }
+
+  get prevKv(): boolean {
+    return (this.flags & PREV_KV) !== 0;
+  }
+
+  get range(): KeyRange {
+    const to = this.to === undefined || this.to === UNBOUNDED ? undefined : Buffer.from(this.to, 'latin1');
+    return { single: this.to === undefined, from: Buffer.from(this.from, 'latin1'), to };
+  }
+
+  get filter(): WatchFilter {
+    return { range: this.range, prevKv: this.prevKv, noPut: (this.flags & NO_PUT) !== 0, noDelete: (this.flags & NO_DELETE) !== 0 };
+  }
+
+  /** Returns a copy of the sink groups, because sinks may cancel watchers while the caller iterates. */
+  crews(): readonly SinkGroup[] {
+    return this.#crews instanceof Map ? [...this.#crews.values()] : this.#crews === undefined ? [] : [this.#crews];
+  }
+
+  /** Adds a synced watcher that has reached its start revision. */
+  addStarted(watcher: Watcher): void {
+    const crews = this.#crews;
+    const known = crews instanceof Map ? crews.get(watcher.sink) : crews;
+    if (known?.sink === watcher.sink) return known.add(watcher);
+    const crew = new SinkGroup(watcher);
+    if (crews === undefined) this.#crews = crew;
+    else this.#crews = (crews instanceof Map ? crews : new Map([[crews.sink, crews]])).set(crew.sink, crew);
   }
 
   get hasSynced(): boolean {
-    return this.crews.size > 0 || this.early.size > 0;
+    return this.#crews !== undefined || this.early.size > 0;
   }
 
   get early(): ReadonlySet<Watcher> {
@@ -131,7 +177,7 @@ export class WatchGroup {
   }
 
   leaveBehind(watcher: Watcher): void {
-    this.#behind?.delete(watcher);
+    if (this.#behind?.delete(watcher) === true && this.#behind.size === 0) this.#behind = undefined;
   }
 
   /** Adds a synced watcher whose start revision lies beyond the next revision. */
@@ -140,13 +186,23 @@ export class WatchGroup {
   }
 
   unsync(watcher: Watcher): void {
-    if (watcher.crew) this.crews.leave(watcher);
-    else this.#future?.delete(watcher);
+    const { crew } = watcher;
+    if (crew === undefined) return void this.#future?.delete(watcher);
+    crew.remove(watcher);
+    if (crew.watchers.length > 0) return;
+    if (this.#crews instanceof Map && this.#crews.size > 1) this.#crews.delete(crew.sink);
+    else this.#crews = undefined;
   }
 
   wants(event: mvccpb.Event): boolean {
-    return event.type === 1 ? !this.#noDelete : !this.#noPut;
+    return (this.flags & (event.type === 1 ? NO_DELETE : NO_PUT)) === 0;
   }
+}
+
+/** Returns a test of whether a group watches any key of `range`, which must not be a single key. */
+export function overlapping(range: KeyRange): (group: WatchGroup) => boolean {
+  const [start, end] = [latin1(range.from), range.to === undefined ? UNBOUNDED : latin1(range.to)];
+  return ({ from, to }) => from < end && (to === undefined ? start <= from : start < to);
 }
 
 const NONE: ReadonlySet<Watcher> = new Set();
@@ -158,15 +214,16 @@ const NONE: ReadonlySet<Watcher> = new Set();
 export class SinkGroup {
   readonly sink: WatchSink;
   /** The watchers, in no particular order. A sink group is removed when it becomes empty. */
-  readonly watchers: Watcher[] = [];
+  readonly watchers: Watcher[];
   #tags: readonly number[] | undefined;
   /** The store's revision at the last delivery, or 0 if there has been none. */
   givenAt = 0;
-  /** The index of this group in `SinkGroups`. */
-  place = 0;
 
-  constructor(sink: WatchSink) {
-    this.sink = sink;
+  constructor(first: Watcher) {
+    this.sink = first.sink;
+    this.watchers = [first];
+    first.crew = this;
+    first.place = 0;
   }
 
   /**
@@ -176,69 +233,23 @@ export class SinkGroup {
     return (this.#tags ??= this.watchers.map(({ tag }) => tag));
   }
 
-  /** Invalidates `tags`. Call it after modifying `watchers`. */
-  changed(): void {
+  add(watcher: Watcher): void {
+    watcher.place = this.watchers.push(watcher) - 1;
+    watcher.crew = this;
     this.#tags = undefined;
-  }
-}
-
-/** With more sink groups than this, lookups use a map instead of a linear scan. */
-const MAX_SCANNED = 8;
-
-export class SinkGroups {
-  readonly #groups: SinkGroup[] = [];
-  /** Created lazily, because most watch groups have a single watcher. */
-  #bySink: Map<WatchSink, SinkGroup> | undefined;
-
-  get size(): number {
-    return this.#groups.length;
-  }
-
-  /** Returns a copy of the list, because sinks may cancel watchers while the caller iterates. */
-  list(): readonly SinkGroup[] {
-    return [...this.#groups];
-  }
-
-  join(watcher: Watcher): void {
-    const group = this.#find(watcher.sink) ?? this.#add(watcher.sink);
-    watcher.place = group.watchers.push(watcher) - 1;
-    watcher.crew = group;
-    group.changed();
   }
 
   /** Removes a watcher in constant time by moving the last watcher into its slot. */
-  leave(watcher: Watcher): void {
-    const { crew: group, place } = watcher;
-    assert(group?.watchers[place] === watcher, 'a watcher must be at its recorded index in its sink group');
-    const last = group.watchers.pop() as Watcher;
+  remove(watcher: Watcher): void {
+    const { place } = watcher;
+    assert(this.watchers[place] === watcher, 'a watcher must be at its recorded index in its sink group');
+    const last = this.watchers.pop() as Watcher;
     if (last !== watcher) {
-      group.watchers[place] = last;
+      this.watchers[place] = last;
       last.place = place;
     }
-    group.changed();
-    watcher.givenAt = group.givenAt;
+    this.#tags = undefined;
+    watcher.givenAt = this.givenAt;
     watcher.crew = undefined;
-    if (group.watchers.length === 0) this.#remove(group);
-  }
-
-  #find(sink: WatchSink): SinkGroup | undefined {
-    return this.#bySink ? this.#bySink.get(sink) : this.#groups.find((group) => group.sink === sink);
-  }
-
-  #add(sink: WatchSink): SinkGroup {
-    const group = new SinkGroup(sink);
-    group.place = this.#groups.push(group) - 1;
-    if (this.#bySink) this.#bySink.set(sink, group);
-    else if (this.#groups.length > MAX_SCANNED) this.#bySink = new Map(this.#groups.map((each) => [each.sink, each]));
-    return group;
-  }
-
-  #remove(group: SinkGroup): void {
-    const last = this.#groups.pop() as SinkGroup;
-    if (last !== group) {
-      this.#groups[group.place] = last;
-      last.place = group.place;
-    }
-    this.#bySink?.delete(group.sink);
   }
 }

@@ -6,6 +6,8 @@ import { append, type Reader } from '../reader.ts';
 import type { Writer } from '../writer.ts';
 import type {
   CloseSessionResponse,
+  CompareScan,
+  CompareScans,
   DueKey,
   ExpireCommand,
   ExpiriesRequest,
@@ -454,6 +456,72 @@ export function writeWriteCommand(w: Writer, m: WriteCommand): void {
     const end = w.mark();
     writeWriteRequest(w, m.request);
     w.close(10, end);
+  }
+}
+
+export function createCompareScan(fields: Partial<CompareScan>): CompareScan {
+  return { position: fields.position ?? 0, revision: fields.revision ?? 0, holds: fields.holds ?? false, key: fields.key ?? EMPTY };
+}
+
+export const emptyCompareScan: CompareScan = createCompareScan({});
+
+export function readCompareScan(r: Reader, end: number, before: CompareScan): CompareScan {
+  let { position, revision, holds, key } = before;
+  while (r.at < end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8:
+        position = r.uint32();
+        break;
+      case 16:
+        revision = r.int64Number();
+        break;
+      case 24:
+        holds = r.bool();
+        break;
+      case 34:
+        key = r.bytes();
+        break;
+      default:
+        r.unknown(tag, [1, 2, 3, 4]);
+    }
+  }
+  r.leave(end);
+  return { position, revision, holds, key };
+}
+
+export function writeCompareScan(w: Writer, m: CompareScan): void {
+  if (m.key.length > 0) w.bytes(34, m.key);
+  if (m.holds) w.bool(24, m.holds);
+  if (m.revision !== 0) w.int64Number(16, m.revision);
+  if (m.position !== 0) w.uint32(8, m.position);
+}
+
+export function createCompareScans(fields: Partial<CompareScans>): CompareScans {
+  return { scans: fields.scans ?? noItems };
+}
+
+export function readCompareScans(r: Reader, end: number, before: CompareScans): CompareScans {
+  let { scans } = before;
+  while (r.at < end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8010:
+        scans = append(scans, readCompareScan(r, r.enter(), emptyCompareScan));
+        break;
+      default:
+        r.unknown(tag, [1001]);
+    }
+  }
+  r.leave(end);
+  return { scans };
+}
+
+export function writeCompareScans(w: Writer, m: CompareScans): void {
+  for (let i = m.scans.length - 1; i >= 0; i--) {
+    const end = w.mark();
+    writeCompareScan(w, m.scans[i] as CompareScan);
+    w.close(8010, end);
   }
 }
 

@@ -212,6 +212,36 @@ export const WriteCommand: GeneratedType<WriteCommand> = messageType(
   { request: 1, wallMs: 2, runningMs: 3, marginMs: 4 },
 );
 
+/** What the proposer of a command found when it scanned the range of a compare. */
+export interface CompareScan {
+  /** The position of the compare among all compares of the transaction, depth first. */
+  readonly position: number;
+  readonly revision: number;
+  /** Whether every key in the range matched at that revision. */
+  readonly holds: boolean;
+  /** If so, the first key, or empty if there was none. Otherwise a key that did not match. */
+  readonly key: Uint8Array;
+}
+export const CompareScan: GeneratedType<CompareScan> = messageType(
+  'distrokv.CompareScan',
+  codec.createCompareScan,
+  codec.readCompareScan,
+  codec.writeCompareScan,
+  { position: 1, revision: 2, holds: 3, key: 4 },
+);
+
+/** Follows a TxnRequest or a WriteCommand in the log, as a field that is unknown to both. */
+export interface CompareScans {
+  readonly scans: readonly CompareScan[];
+}
+export const CompareScans: GeneratedType<CompareScans> = messageType(
+  'distrokv.CompareScans',
+  codec.createCompareScans,
+  codec.readCompareScans,
+  codec.writeCompareScans,
+  { scans: 1001 },
+);
+
 /** A key and the deadline that the proposer of an ExpireCommand saw. */
 export interface DueKey {
   readonly key: Uint8Array;
