@@ -32,6 +32,8 @@ export interface Network {
    * addresses and omits this.
    */
   resolve?(host: string): Promise<readonly string[]>;
+  /** How many more connections the listeners of this process can accept without the reserve. Absent if there is no limit. */
+  freeConnections?(): number;
 }
 
 export interface ListenOptions {
@@ -46,6 +48,10 @@ export interface ListenOptions {
   readonly tls?: ServerTls;
   /** With `tls`, also accepts plaintext connections on the same port. Defaults to false. */
   readonly plainToo?: boolean;
+  /** Whether its connections may use a part of the file descriptors that the process reserves. Defaults to false. */
+  readonly usesReserve?: boolean;
+  /** Called when a connection arrives and the process has no descriptor for it. It may close another, and return its address. */
+  readonly makeRoom?: () => string | undefined;
   /** Called for each connection that is rejected, for example because its TLS handshake failed or timed out. */
   readonly onRefused?: (remote: string, error: Error) => void;
 }

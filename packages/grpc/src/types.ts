@@ -41,6 +41,8 @@ export interface ServerCall {
   readonly timeoutMs: number | undefined;
   /** When that timeout ends, on the server's monotonic clock. */
   readonly deadlineMs?: number | undefined;
+  /** The size of a unary call's request. */
+  readonly requestBytes?: number;
   /** The HTTP/2 connection of the call, if it has one. */
   readonly connection?: CallConnection | undefined;
   /**
@@ -80,6 +82,28 @@ export interface CallConnection {
   readonly openedMs: number;
   /** Sends GOAWAY. The client starts no further calls on the connection, which closes when those in flight have ended. */
   drain(): void;
+  /** Closes the connection at once. Its calls are canceled. */
+  drop(): void;
+  /** Whether it has no calls. */
+  readonly isIdle: boolean;
+  /** The bytes that have left their streams and wait for the socket. */
+  readonly unsentBytes: number;
+  owner: ConnectionOwner | undefined;
+}
+
+/** Whoever a handler holds responsible for a connection. */
+export interface ConnectionOwner {
+  /** Receives the time spent on the connection's input and output, which includes handlers up to their first wait. */
+  readonly charge: ((ms: number) => void) | undefined;
+  onClose(): void;
+}
+
+/** Limits the memory of a unary request that arrives in pieces. */
+export interface ArrivingBudget {
+  /** Called as the request grows. An error that it throws fails the call. */
+  grow(previousBytes: number, bytes: number): void;
+  /** Called once, when the request is complete or the call has ended. */
+  release(bytes: number): void;
 }
 
 /** A handler's view of a streaming call. */
@@ -101,6 +125,10 @@ export interface ServerStream<Request, Response> extends ServerCall {
   sendFramed(messages: Uint8Array): boolean;
   /** The buffer pool for messages that are sent as `Encoded`. */
   readonly memory: MessageMemory;
+  /** The bytes in the queue. */
+  readonly unsentBytes?: number;
+  /** Discards the queue and cancels the call. The client sees the status `internal`. */
+  reset?(): void;
   /**
    * Resolves when the queue can accept more messages. Rejects with GrpcError `cancelled` if the call has ended, and
    * that rejection need not be handled.
@@ -188,6 +216,12 @@ export interface ServerOptions {
   readonly timeCalls?: boolean;
   /** Called when a unary call ends. */
   readonly onUnaryEnd?: (call: EndedCall) => void;
+  /**
+   * Whether its connections may use the file descriptors that other servers of the process must leave free.
+   *
+   * @defaultValue false
+   */
+  readonly usesReserve?: boolean;
   /** Overrides for the HTTP/2 settings and limits. */
   readonly http2?: ConnectionOptions;
   /** Abuse limits that all connections from one address share. */
@@ -331,6 +365,8 @@ export interface Server {
    * probes do, is answered at once. A connection that is held for 10 s is closed.
    */
   holdConnections(hold: (peer: string) => Promise<void> | undefined): void;
+  /** Calls `budgetFor` for each unary request that arrives in pieces. Its result applies in addition to `maxArrivingBytes`. */
+  budgetArrivingRequests(budgetFor: (call: ServerCall) => ArrivingBudget | undefined): void;
   /** Stops accepting calls, waits up to `graceMs` (default 1000) for those in flight, and then cancels the rest. */
   close(options?: { readonly graceMs?: number }): Promise<void>;
 }

@@ -21,27 +21,21 @@ import { rotatingLookup, resolveHost, remoteAddressOf } from './addresses.ts';
 import { nodeNet, nodeTls } from './builtin.ts';
 import { saveChains } from './certificates/chain.ts';
 import { createCertificateCheck } from './certificates/rules.ts';
+import { connectionGuard, freeConnections } from './connection-budget.ts';
 import { setImmediate } from './host-time.ts';
 import { SocketWriter } from './socket-writer.ts';
 import { MAX_SOCKET_PATH_BYTES, removeIfStale } from './unix-socket.ts';
 import { clientTlsOptions, secureServerOptions, tlsStateOf, trustIntermediates } from './tls.ts';
-import { mostFiles } from './usage.ts';
 
 /** The time that a client has to complete its TLS handshake. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 const KEEPALIVE_MS = 30_000;
 /** The length of the accept queue. The host may cap it. */
 const BACKLOG = 4096;
-/**
- * The fraction of the file descriptor limit that incoming connections cannot use. It is reserved for files and outgoing
- * connections.
- */
-const RESERVED_FD_FRACTION = 1 / 4;
-const MAX_RESERVED_FDS = 1024;
 
-export const nodeNetwork: Network = { listen, connect: (options) => connect(options, false), resolve: resolveHost };
+export const nodeNetwork: Network = { listen, connect: (options) => connect(options, false), resolve: resolveHost, freeConnections };
 /** Like `nodeNetwork`, but outgoing connections do not keep the process alive. */
-export const unrefNetwork: Network = { listen, connect: (options) => connect(options, true), resolve: resolveHost };
+export const unrefNetwork: Network = { ...nodeNetwork, connect: (options) => connect(options, true) };
 
 interface CreatedServer {
   readonly server: NodeServer;
@@ -136,15 +130,12 @@ async function listen(options: ListenOptions, onConnection: (socket: Socket) => 
   if (reusePort && !canReusePort)
     throw new NetError('os', `sharing a port (SO_REUSEPORT) requires Node 22.12 or later, but this is ${process.versions.node}`);
   const { server: primary, setTls } = tls === undefined ? plainServer(onConnection) : secureServer(tls, onRefused, onConnection);
-  const server = plainToo && tls !== undefined ? sniffingServer(primary, plainServer(onConnection).server) : primary;
-  const maxFiles = await mostFiles();
-  if (maxFiles !== undefined) {
-    const limit = (server.maxConnections = maxFiles - Math.min(MAX_RESERVED_FDS, Math.ceil(maxFiles * RESERVED_FD_FRACTION)));
-    const reason = `reached ${limit} connections with an open file limit of ${maxFiles}: raise the limit (ulimit -n) or close some connections`;
-    server.on('drop', (from) =>
-      onRefused?.(hostAndPort(from?.remoteAddress ?? 'unknown', from?.remotePort ?? 0), new NetError('too-many', reason)),
-    );
-  }
+  const inner = plainToo && tls !== undefined ? sniffingServer(primary, plainServer(onConnection).server) : primary;
+  const admits = await connectionGuard(options);
+  const server = nodeNet().createServer(
+    serverOptions,
+    (socket) => admits(socket, () => remoteOf(socket)) && inner.emit('connection', socket),
+  );
   const path = pathOf(host);
   // Go treats both wildcard addresses as dual-stack. Omitting the host makes Node do the same, with a fallback to IPv4.
   const target = path !== undefined ? { path } : host === '0.0.0.0' || host === '::' ? { port } : { host, port };

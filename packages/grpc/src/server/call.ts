@@ -5,7 +5,7 @@ import { ErrorCode, type HeaderBlock, type HeaderList, type Stream } from '@dist
 import type { MessageType } from '@distrokv/proto';
 import { Encoded } from '../encoded.ts';
 import { GrpcError, StatusCode } from '../status.ts';
-import type { CallConnection, Metadata, MetadataInit, ServerCall } from '../types.ts';
+import type { ArrivingBudget, CallConnection, Metadata, MetadataInit, ServerCall } from '../types.ts';
 import type { BufferPool } from '../wire/buffer-pool.ts';
 import type { Deadlines, Expirable } from '../wire/deadlines.ts';
 import { frame } from '../wire/framing.ts';
@@ -28,6 +28,7 @@ export interface CallHost {
   readonly memory: BufferPool;
   /** Absent for in-process calls, whose requests arrive complete. */
   readonly partialRequests?: PartialRequestBudget;
+  arrivingBudgetOf?(call: ServerCall): ArrivingBudget | undefined;
   onUnexpectedError(error: unknown, path: string): void;
   /** See `ServerStream`. Absent for in-process calls, which have no connection. */
   onConnectionData?(listener: () => void): () => void;

@@ -15,7 +15,7 @@ import {
   startsLikeHttp2,
 } from '@distrokv/http2';
 import { GrpcError } from '../status.ts';
-import type { CallConnection, ServerOptions } from '../types.ts';
+import type { ArrivingBudget, CallConnection, ConnectionOwner, ServerCall, ServerOptions } from '../types.ts';
 import type { BufferPool } from '../wire/buffer-pool.ts';
 import type { Deadlines } from '../wire/deadlines.ts';
 import type { SharedFrames } from '../wire/shared-frames.ts';
@@ -45,6 +45,8 @@ export interface ConnectionHost extends TransportHost {
   readonly newConnections: Set<NewConnection>;
   /** See `Server.holdConnections`. */
   hold(peer: string): Promise<void> | undefined;
+  /** See `Server.budgetArrivingRequests`. */
+  arrivingBudgetOf(call: ServerCall): ArrivingBudget | undefined;
   readonly connections: Set<ServerConnection>;
   /** Connections that have ended at the HTTP/2 level and are waiting for the client to close the socket. */
   readonly lingering: Set<ServerConnection>;
@@ -144,6 +146,10 @@ export class ServerConnection implements ConnectionHandler<StreamContext>, CallH
   readonly connection: CallConnection = this;
   readonly openedMs: number;
   readonly isOwnProcess: boolean;
+  /** The last tick at which it had a call, or had had one since the tick before. */
+  busyMs: number;
+  #hasHadCall = false;
+  #owner: ConnectionOwner | undefined;
   readonly #host: ConnectionHost;
   readonly #address: AddressState;
   readonly #connection: Connection;
@@ -165,7 +171,7 @@ export class ServerConnection implements ConnectionHandler<StreamContext>, CallH
     this.memory = host.buffers;
     this.partialRequests = host.partialRequests;
     this.#connection = createServerConnection<StreamContext>(this, host.http2, address);
-    this.openedMs = host.env.clock.monotonicMs();
+    this.openedMs = this.busyMs = host.env.clock.monotonicMs();
     this.#connection.tick(this.openedMs);
     this.#transport = new Transport(socket, this.#connection, host, () => this.#onSocketClosed(), address);
     host.connections.add(this);
@@ -189,6 +195,7 @@ export class ServerConnection implements ConnectionHandler<StreamContext>, CallH
   }
 
   onHeaders(stream: Stream<StreamContext>, headers: HeaderList, endStream: boolean): void {
+    this.#hasHadCall = true;
     const request = this.#requestOf(headers);
     const { rejection, route } = request;
     if (rejection !== undefined || route === undefined) this.#handleUnrouted(stream, request, headers, endStream);
@@ -247,6 +254,7 @@ export class ServerConnection implements ConnectionHandler<StreamContext>, CallH
 
   onClose(error: Http2Error | undefined): void {
     if (error !== undefined && error.code === 'protocol') this.#host.options.onBadConnection?.(this.peer, error);
+    this.#owner?.onClose();
     this.#host.lingering.add(this);
     this.#host.connections.delete(this);
     this.#transport.end();
@@ -257,11 +265,45 @@ export class ServerConnection implements ConnectionHandler<StreamContext>, CallH
     return this.#connection.queuedBytes > 0;
   }
 
+  /** The bytes in the queues of its streams. */
+  get queuedBytes(): number {
+    return this.#connection.queuedBytes;
+  }
+
   get unsentBytes(): number {
-    return this.#transport.unsentBytes;
+    return this.#connection.closed ? 0 : this.#transport.unsentBytes - this.queuedBytes;
+  }
+
+  get isIdle(): boolean {
+    return this.#connection.openStreams === 0;
+  }
+
+  get owner(): ConnectionOwner | undefined {
+    return this.#owner;
+  }
+
+  set owner(owner: ConnectionOwner | undefined) {
+    this.#owner = owner;
+    this.#transport.charge = owner?.charge;
+    if (this.#connection.closed) owner?.onClose();
+  }
+
+  arrivingBudgetOf(call: ServerCall): ArrivingBudget | undefined {
+    return this.#host.arrivingBudgetOf(call);
+  }
+
+  drop(): void {
+    this.#transport.destroy('the server is short of resources');
+  }
+
+  /** Whether it has had no call since `sinceMs`. */
+  isIdleSince(sinceMs: number): boolean {
+    return this.isIdle && !this.#hasHadCall && this.busyMs <= sinceMs;
   }
 
   tick(nowMs: number, afterStall: boolean): void {
+    if (this.#hasHadCall || !this.isIdle) this.busyMs = nowMs;
+    this.#hasHadCall = false;
     this.#transport.tick(nowMs, afterStall);
   }
 

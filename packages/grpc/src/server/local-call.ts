@@ -66,6 +66,7 @@ class LocalCallHandle implements LocalCall {
   cancel(): void {
     if (this.#stream.closed) return this.#call.release();
     this.#stream.closed = true;
+    this.#stream.queuedBytes = 0;
     this.#call.cancel();
   }
 }
@@ -109,6 +110,7 @@ class LocalStream implements Stream {
   }
 
   reset(): void {
+    this.queuedBytes = 0;
     this.#end(new GrpcError('internal', 'the call was reset'));
   }
 

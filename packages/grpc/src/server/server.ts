@@ -22,6 +22,7 @@ import { LocalChannel } from '../local/channel.ts';
 import { LocalConnection } from '../local/connection.ts';
 import { GrpcError, type StatusName } from '../status.ts';
 import type {
+  ArrivingBudget,
   Channel,
   Handlers,
   ListenAddress,
@@ -31,6 +32,7 @@ import type {
   LocalCaller,
   LocalServer,
   Server,
+  ServerCall,
   ServerOptions,
 } from '../types.ts';
 import { BufferPool } from '../wire/buffer-pool.ts';
@@ -46,6 +48,8 @@ import { Router } from './router.ts';
 
 const DEFAULT_MAX_RECEIVE_BYTES = 4 << 20;
 const DEFAULT_GRACE_MS = 1000;
+/** A connection that has had no call for this long gives way to a new one when file descriptors run out. */
+const MIN_IDLE_MS = 2000;
 /** During shutdown, how long to wait after the last call for clients to read GOAWAY and close their sockets. */
 const CLOSE_LINGER_MS = 250;
 
@@ -75,6 +79,7 @@ class GrpcServer implements Server, LocalServer {
   readonly #addresses: AddressLimiter;
   #lastTickMs: number;
   #hold: (peer: string) => Promise<void> | undefined = () => undefined;
+  #budgetFor: (call: ServerCall) => ArrivingBudget | undefined = () => undefined;
 
   constructor(options: ServerOptions) {
     const env = options.env ?? createNodeEnv();
@@ -91,6 +96,7 @@ class GrpcServer implements Server, LocalServer {
       sharedFrames: new SharedFrames(buffers),
       newConnections: new Set(),
       hold: (peer) => this.#hold(peer),
+      arrivingBudgetOf: (call) => this.#budgetFor(call),
       connections: new Set(),
       lingering: new Set(),
       requests: new WeakMap(),
@@ -118,7 +124,7 @@ class GrpcServer implements Server, LocalServer {
 
   get unsentBytes(): number {
     let sum = 0;
-    for (const { unsentBytes } of this.#host.connections) sum += unsentBytes;
+    for (const { queuedBytes, unsentBytes } of this.#host.connections) sum += queuedBytes + unsentBytes;
     return sum;
   }
 
@@ -172,6 +178,8 @@ class GrpcServer implements Server, LocalServer {
           reusePort: address.reusePort === true,
           ...(address.tls !== undefined && { tls: withProtocols(address.tls, options) }),
           plainToo: address.plainToo === true,
+          usesReserve: options.usesReserve === true,
+          makeRoom: () => this.#dropIdleConnection(),
           onRefused: (remote, error) => options.onBadConnection?.(remote, error),
         },
         (socket) => this.accept(socket),
@@ -186,6 +194,21 @@ class GrpcServer implements Server, LocalServer {
 
   holdConnections(hold: (peer: string) => Promise<void> | undefined): void {
     this.#hold = hold;
+  }
+
+  budgetArrivingRequests(budgetFor: (call: ServerCall) => ArrivingBudget | undefined): void {
+    this.#budgetFor = budgetFor;
+  }
+
+  /** Closes the oldest connection that has been idle for a while, and returns its address. */
+  #dropIdleConnection(): string | undefined {
+    const sinceMs = this.#host.env.clock.monotonicMs() - MIN_IDLE_MS;
+    for (const connection of this.#host.connections) {
+      if (!connection.isIdleSince(sinceMs)) continue;
+      connection.drop();
+      return connection.peer;
+    }
+    return undefined;
   }
 
   close({ graceMs = DEFAULT_GRACE_MS }: { readonly graceMs?: number } = {}): Promise<void> {

@@ -1,6 +1,6 @@
 // The server side of a client-streaming, server-streaming or bidirectional call. All three look the same on the wire,
 // so they share the bidirectional implementation.
-import type { Stream } from '@distrokv/http2';
+import { ErrorCode, type Stream } from '@distrokv/http2';
 import { Encoded } from '../encoded.ts';
 import { Inbox } from '../inbox.ts';
 import { Outbox } from '../outbox.ts';
@@ -82,6 +82,15 @@ export class StreamCall extends Call implements ServerStream<unknown, unknown> {
 
   writable(): Promise<void> {
     return this.#outbox.writable();
+  }
+
+  get unsentBytes(): number {
+    return this.stream.queuedBytes;
+  }
+
+  reset(): void {
+    this.stream.reset(ErrorCode.internalError);
+    this.cancel();
   }
 
   stopWindowGrowth(): void {

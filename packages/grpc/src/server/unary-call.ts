@@ -3,6 +3,7 @@
 import { assert } from '@distrokv/base';
 import type { Stream } from '@distrokv/http2';
 import { GrpcError } from '../status.ts';
+import type { ArrivingBudget } from '../types.ts';
 import { MessageBuffer, PREFIX_BYTES, decodeRequest, isOneMessage, tooLarge } from '../wire/framing.ts';
 import { Call, type CallHost } from './call.ts';
 import { ChunkedResponse, StreamChunkWriter } from './chunked-response.ts';
@@ -12,11 +13,13 @@ import type { Route } from './router.ts';
 type UnaryRoute = Extract<Route, { kind: 'unary' }>;
 
 export class UnaryCall extends Call {
+  requestBytes = 0;
   readonly #route: UnaryRoute;
   /** Allocated only off the fast path, as when the request is compressed or arrives in several chunks. */
   #buffer: MessageBuffer | undefined;
   /** The buffered bytes that are charged to the `PartialRequestBudget`. */
   #reservedBytes = 0;
+  #budget: ArrivingBudget | undefined;
   /** Set only for a `ChunkedResponse`. */
   #writer: StreamChunkWriter | undefined;
   /** The request, which the method's observer gets again with the response. */
@@ -59,7 +62,9 @@ export class UnaryCall extends Call {
       // Reject a body that is too long to be a single request without waiting for its end.
       if (buffer.hasMessage && buffer.bytes > this.host.maxReceiveBytes + PREFIX_BYTES) throw requestCountError(this.path, 'more than one');
       const before = this.#reservedBytes;
+      if (before === 0) this.#budget ??= this.host.arrivingBudgetOf?.(this);
       this.host.partialRequests?.grow(before, (this.#reservedBytes = buffer.bytes));
+      this.#budget?.grow(before, buffer.bytes);
       return;
     }
     const message = buffer.next();
@@ -77,10 +82,12 @@ export class UnaryCall extends Call {
 
   #releaseBuffer(): void {
     this.host.partialRequests?.release(this.#reservedBytes);
+    this.#budget?.release(this.#reservedBytes);
     this.#buffer = undefined;
   }
 
   #serve(message: Uint8Array, isOwned: boolean): void {
+    this.requestBytes = message.length;
     this.counts.received++;
     this.counts.receivedBytes += message.length;
     const { method, handler } = this.#route;

@@ -43,6 +43,8 @@ export class Transport implements SocketEvents {
   readonly connection: Connection;
   /** The error that closed the socket, if any. It is set before the connection is notified. */
   socketError: Error | undefined = undefined;
+  /** Receives the time that reading and writing take. */
+  charge: ((ms: number) => void) | undefined = undefined;
   readonly #host: TransportHost;
   readonly #onSocketClosed: () => void;
   readonly #throttle: ReadThrottle | undefined;
@@ -92,9 +94,12 @@ export class Transport implements SocketEvents {
       this.#deferInput(this.#throttle, bytes);
       return;
     }
+    const { charge } = this;
+    const startMs = charge === undefined ? 0 : this.#host.env.clock.monotonicMs();
     this.#receiving = true;
     this.connection.receive(bytes);
     this.#receiving = false;
+    charge?.(this.#host.env.clock.monotonicMs() - startMs);
     this.flush();
     if (this.connection.congested && !this.#paused) {
       this.#paused = true;
@@ -149,6 +154,8 @@ export class Transport implements SocketEvents {
 
   /** Writes pending output until the socket is full. `isLast` means that no more output is expected from this event. */
   flush(isLast: boolean = false): void {
+    const { charge } = this;
+    const startMs = charge === undefined ? 0 : this.#host.env.clock.monotonicMs();
     this.#flushScheduled = false;
     if (this.#buffersInSocket.length > 0 && this.socket.waitingBytes === 0) this.#recycle();
     while (!this.#socketFull) {
@@ -167,6 +174,7 @@ export class Transport implements SocketEvents {
       if (this.#deferredInput === undefined) this.socket.resume();
     }
     if (this.#ending && !this.#socketFull) this.socket.end();
+    charge?.(this.#host.env.clock.monotonicMs() - startMs);
   }
 
   /** Returns buffers to the pool once the socket has written everything. */
