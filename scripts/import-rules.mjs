@@ -47,6 +47,7 @@ const layersByPackage = {
     ['backup'],
     ['migration'],
     ['audit'],
+    ['admission'],
     ['services'],
     ['observability'],
     ['gateway'],

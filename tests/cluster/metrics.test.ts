@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { after, before, describe, test } from 'node:test';
 import { createClient } from '@distrokv/client';
+import { createCertificate } from '../support/certificates.ts';
 import { Distrokv, TestCluster, freePorts, temporaryDirectory } from '../support/cluster.ts';
 import { RealEtcd } from '../support/etcd.ts';
 import { installEtcdHint } from '../support/programs.ts';
@@ -185,14 +186,18 @@ describe('the metrics of a three-member cluster', () => {
 
   test('match docs/reference/metrics.md, and include every metric that the alerts and the dashboard in deploy/monitoring use', async () => {
     const { types } = await Metrics.scrape(cluster.endpoints[0]);
-    // Some metrics are only exported with automatic membership or an audit log, or after a base backup or a rejection.
+    // Some metrics are only exported with automatic membership, an audit log or TLS, or after a base backup or a rejection.
     const directory = temporaryDirectory();
-    const [client, peer] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+    const [client, peer, secure] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
     writeFileSync(`${directory}/members`, `default=http://${peer}`);
     writeFileSync(`${directory}/secret`, 'the secret of this test');
     mkdirSync(`${directory}/backup`);
     const files = ['--members-file=members', '--peer-secret-file=secret', '--backup-to=backup', '--audit-log-dir=audit'];
-    const member = new Distrokv(['server', `--listen-client-urls=http://${client}`, `--listen-peer-urls=http://${peer}`, ...files], {
+    const { cert, key } = await createCertificate('member');
+    writeFileSync(`${directory}/cert`, cert);
+    writeFileSync(`${directory}/key`, key);
+    const urls = [`--listen-client-urls=http://${client},https://${secure}`, `--listen-peer-urls=http://${peer}`];
+    const member = new Distrokv(['server', ...urls, ...files, '--cert-file=cert', '--key-file=key'], {
       cwd: directory,
     });
     try {

@@ -122,7 +122,7 @@ class SignatureChecks {
     if (node.type === 'TSDeclareFunction' && !isTypeOnly) this.#call(subject, `call ${label}`, name, node);
     else if (node.type === 'VariableDeclaration' && !isTypeOnly) {
       // A constant without an annotation has a literal type, such as a version, and may change its value.
-      const type = (node.declarations[0]?.id as { readonly typeAnnotation?: ESTree.TSTypeAnnotation | null }).typeAnnotation;
+      const type = (node.declarations[0]?.id as { readonly typeAnnotation?: ESTree.TSTypeAnnotation | null } | undefined)?.typeAnnotation;
       this.#add(`read ${label}`, fn([], '', type ? this.#print(released, type.typeAnnotation) : 'unknown', name));
     } else if (node.type === 'TSTypeAliasDeclaration') {
       const { parameters, args } = this.#generics(released, node);

@@ -58,6 +58,7 @@ export function clientPorts({ config, env, logger }: ListenerOptions): ClientTra
     connectLocally: (target) => server.connectLocally(target),
     accept: (socket) => server.accept(socket),
     holdConnections: (hold) => server.holdConnections(hold),
+    budgetArrivingRequests: (budgetFor) => server.budgetArrivingRequests(budgetFor),
     addHttp(handler, { forMonitors } = { forMonitors: false }) {
       http.add(handler);
       if (forMonitors) monitoring.add(handler);

@@ -34,7 +34,7 @@ export type { BackupPlace, BackupSettings, ScanOptions, StoredObject } from './c
 // Internal: the components of a member, for the simulator, the embedded store and the command line.
 export type { Harness } from './harness.ts';
 export { Member, type MemberOptions } from './member.ts';
-export { clientServices } from './services/pipeline/methods.ts';
+export { type ClientService, clientServices } from './services/pipeline/methods.ts';
 export { damagedPart } from './common/corruption.ts';
 export { type RecoveryOptions, recordCorruption, openStorageWithRecovery } from './recovery/auto-recover.ts';
 export { openStorage, type Storage, type StorageOptions, type StorageSizes } from './storage/storage.ts';

@@ -179,6 +179,8 @@ function recordKinds(t: TestContext): ReadonlySet<string> {
   const applyLogged = Reflect.get(Store.prototype, 'applyLogged');
   Store.prototype.applyLogged = function (slice, known, isAwaited) {
     record(decodeCommand(slice.data, slice.start, slice.end));
+    // Otherwise it takes megabytes of sessions until closing one needs a command.
+    if (!this.sessions.isCrowded) Object.defineProperty(this.sessions, 'isCrowded', { value: true });
     return applyLogged.call(this, slice, known, isAwaited);
   };
   t.after(() => (Store.prototype.applyLogged = applyLogged));
@@ -206,7 +208,7 @@ for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
     await prepare(client);
     await client.touchWithoutSpace();
     // This request has no field that could be extreme.
-    await client.call(keyspb.Keys.methods.openSession);
+    await client.call(keyspb.Keys.methods.closeSession, await client.call(keyspb.Keys.methods.openSession));
     // With limits, a rate limit is a command of its own. An extreme value in one field leaves the rate invalid.
     const largest = Number.MAX_SAFE_INTEGER;
     const limits = { maxLeases: largest, maxLeaseTtl: largest, maxWatches: largest, maxWriteRate: largest };

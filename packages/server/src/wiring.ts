@@ -9,7 +9,7 @@ import { serverStopped } from './replica/errors.ts';
 import { MaintenanceMetrics } from './services/maintenance-metrics.ts';
 import type { ClientTransport } from './peers/transport.ts';
 import { legacyKvHandlers } from './services/legacy-kv.ts';
-import { AdmissionController } from './services/admission/controller.ts';
+import { AdmissionController } from './admission/controller.ts';
 import { authHandlers } from './services/auth.ts';
 import { browseHandlers } from './services/browse.ts';
 import { ClusterService } from './services/cluster.ts';
@@ -29,7 +29,6 @@ import { lockHandlers } from './services/lock.ts';
 import { maintenanceHandlers } from './services/maintenance.ts';
 import { NospaceAlarm } from './services/tasks/nospace-alarm.ts';
 import { quotaHandlers } from './services/prefix-quotas.ts';
-import { Quota } from './services/quota.ts';
 import { QuotaCounter } from './services/tasks/quota-counter.ts';
 import { memberUsageHandlers } from './services/usage/member-usage.ts';
 import { prefixesHandler } from './services/usage/prefixes.ts';
@@ -69,7 +68,6 @@ export class Services {
     this.cluster = new ClusterService(context);
     this.#statusReporter = new StatusReporter(context.env.clock, context.replica);
     this.#nospace = new NospaceAlarm(context);
-    context.replica.proposer.space = new Quota(context, this.#nospace);
     this.#compactor = new Compactor(context);
     this.#autoCompactor = new AutoCompactor(context);
     this.#formatUpgrade = new FormatUpgrade(context);
@@ -97,11 +95,11 @@ export class Services {
       'etcdserverpb.Maintenance': maintenanceHandlers(context, this.#maintenanceMetrics, this.#compactor),
       'etcdserverpb.Auth': authHandlers(context),
       'v3lockpb.Lock': lockHandlers(context, internal, stopping),
-      'v3electionpb.Election': new ElectionService(context, internal, this.#watch.limiter, stopping).handlers,
+      'v3electionpb.Election': new ElectionService(context, internal, stopping).handlers,
       'proto.KVService': legacyKvHandlers(internal),
       'distrokv.Browse': browseHandlers(context),
       'distrokv.Keys': keysHandlers(context, this.keyExpiry),
-      'distrokv.Quotas': quotaHandlers(context, this.#watch.limiter),
+      'distrokv.Quotas': quotaHandlers(context),
       'distrokv.Usage': {
         ...memberUsageHandlers(context),
         prefixes: prefixesHandler(context),
@@ -112,6 +110,7 @@ export class Services {
     for (const service of clientServices) clients.addService(service, this.#chain.serve(service, handlers[service.typeName]));
     redirector.start();
     clients.holdConnections?.((peer) => redirector.hold(peer));
+    clients.budgetArrivingRequests?.((call) => context.admission.arrivingBudgetOf(call));
     if (audit !== undefined) clients.observeHttp?.((request, response) => audit.onHttpResponse(request, response));
     if (clients.counts !== undefined) this.#traffic.observe(clients.counts);
   }
@@ -135,7 +134,6 @@ export class Services {
       cluster: this.cluster,
       statusReporter: this.#statusReporter,
       traffic: this.#traffic,
-      rateLimiter: this.#chain.rateLimiter,
     });
   }
 
@@ -172,6 +170,7 @@ export class Services {
   stop(): Promise<void> {
     this.#stopping.abort(serverStopped());
     this.#context.redirector.stop();
+    this.#context.admission.stop();
     this.#warningTimer?.cancel();
     this.#dashboard?.stop();
     this.keyExpiry.stop();

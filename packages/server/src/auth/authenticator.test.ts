@@ -3,7 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Auth } from '@distrokv/mvcc';
 import { anonymousCall } from '../test-support/anonymous-call.ts';
-import { type Credentials, Authenticator } from './authenticator.ts';
+import { Authenticator } from './authenticator.ts';
+import type { Credentials } from '../common/credentials.ts';
 import type { TokenOwner, Tokens } from './tokens.ts';
 
 const OLD = { message: 'etcdserver: revision of auth store is old' };

@@ -1,15 +1,9 @@
 // Resolves the credentials of a call to a principal. Credentials are ignored while authentication is disabled.
-import type { ServerCall } from '@distrokv/grpc';
 import { ApiError, type Auth } from '@distrokv/mvcc';
 import type { Replica } from '../replica/replica.ts';
 import type { TokenOwner, Tokens } from './tokens.ts';
+import type { Credentials } from '../common/credentials.ts';
 import { Principal } from './principal.ts';
-
-/** The parts of a call that identify the caller. */
-export interface Credentials extends Pick<ServerCall, 'isOwnProcess' | 'metadata' | 'peerCommonName'>, Partial<Pick<ServerCall, 'peer'>> {
-  /** Set for a long call that remains its user's after its token has expired. See `revocations.ts`. */
-  tracked?: { readonly user: string | undefined } | undefined;
-}
 
 export interface AuthenticatorOptions {
   readonly auth: Auth;

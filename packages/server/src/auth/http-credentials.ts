@@ -1,5 +1,5 @@
 // Extracts the credentials of an HTTP request. Only the token in the Authorization header counts.
-import type { Credentials } from './authenticator.ts';
+import type { Credentials } from '../common/credentials.ts';
 import type { HttpRequest } from '../common/http-types.ts';
 
 export function credentialsOf({ headers }: HttpRequest): Credentials {

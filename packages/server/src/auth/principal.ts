@@ -7,8 +7,6 @@ export class Principal implements Caller {
   readonly name: string;
   /** The auth revision at which the permissions were read. */
   readonly revision: number;
-  /** Identifies the user to the admission controller. It never equals the address of a connection. */
-  readonly flow: string;
   readonly #auth: Auth;
   /** Whether the token has an older auth revision. Such a token identifies the user but grants no access to keys. */
   readonly #isStale: boolean;
@@ -17,7 +15,6 @@ export class Principal implements Caller {
 
   constructor(auth: Auth, name: string, isStale = false) {
     this.name = name;
-    this.flow = `user ${name}`;
     this.revision = auth.revision;
     this.#auth = auth;
     this.#isStale = isStale;
@@ -41,9 +38,10 @@ export class Principal implements Caller {
     return this.#permissions?.isRoot === true;
   }
 
-  /** Throws if the caller is anonymous. */
+  /** Throws if the caller is anonymous, or if its certificate or token names a user that does not exist. */
   checkKnown(): void {
     if (this.name === '') throw new ApiError('user-empty');
+    if (this.#permissions === undefined) throw new ApiError('permission-denied');
   }
 
   checkRoot(): void {

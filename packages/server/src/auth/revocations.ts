@@ -8,7 +8,8 @@
 // entry is published to watchers. It therefore sees nothing that was written after the revocation, however far it or
 // its member lags. A Raft snapshot skips commands, but installing one ends all calls of the member.
 import { ApiError, type Auth } from '@distrokv/mvcc';
-import type { Authenticator, Credentials } from './authenticator.ts';
+import type { Authenticator } from './authenticator.ts';
+import type { Credentials } from '../common/credentials.ts';
 import { Principal } from './principal.ts';
 
 /** A call that is being tracked. Dispose of it when the call ends. */

@@ -62,6 +62,7 @@ export function createGrpcServer(
   const rejections = new RejectedConnectionLog(env, logger, port);
   return createServer({
     env,
+    usesReserve: port !== 'clients',
     onUnexpectedError: (error, path) => logger.error('request handler failed', { path, error }),
     onBadConnection(remote, error) {
       // TCP health checks disconnect during the handshake, which does not deserve a warning.

@@ -45,6 +45,10 @@ export interface MemoryBudget {
   readonly maxResponseBytes: number;
   /** Reads in progress and their unsent responses, of which one flow gets at most half. Further reads wait or are streamed. */
   readonly readBytes: number;
+  /** The connections, calls and requests of tenants, of which one gets at most half. Further calls are refused. */
+  readonly callBytes: number;
+  /** Watch events that clients have not read, of which one flow gets at most half. Further events are read from the history later. */
+  readonly eventBytes: number;
   /** The rows that are sorted in memory at a time while an etcd snapshot is written. */
   readonly snapshotSortBytes: number;
 }
@@ -65,6 +69,8 @@ export function budgetOf(limitBytes: number = DEFAULT_MEMORY_BYTES): MemoryBudge
     responseQueueBytes: proposalQueueBytes,
     maxResponseBytes: isLowered ? Math.floor(available / 3) : MAX_RANGE_BYTES,
     readBytes: Math.floor(available / 4),
+    callBytes: Math.floor(available / 4),
+    eventBytes: Math.floor(available / 8),
     snapshotSortBytes: Math.min(MAX_SNAPSHOT_SORT_BYTES, Math.floor(available / 8)),
   };
 }

@@ -27,12 +27,17 @@ export class TokenBucket {
 
   /**
    * Takes `count` tokens even if they are missing, and returns the milliseconds until the bucket is out of debt. Debt
-   * beyond the capacity is forgiven, which bounds the wait.
+   * beyond `maxDebt` is forgiven, which bounds the wait.
    */
-  charge(count: number, nowMs: number): number {
+  charge(count: number, nowMs: number, maxDebt: number = this.#capacity): number {
     this.#refill(nowMs);
-    this.#tokens = Math.max(-this.#capacity, this.#tokens - count);
+    this.#tokens = Math.max(-maxDebt, this.#tokens - count);
     return Math.max(0, (-1000 * this.#tokens) / this.#perSecond);
+  }
+
+  /** As of its last use. */
+  get isInDebt(): boolean {
+    return this.#tokens < 0;
   }
 
   #refill(nowMs: number): void {

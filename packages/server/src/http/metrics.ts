@@ -23,7 +23,6 @@ import { type ServiceContext, principalOf } from '../services/context.ts';
 import { budgetParts } from '../services/usage/member-usage.ts';
 import type { TrafficService } from '../services/usage/traffic.ts';
 import type { RangePipeline } from '../services/read/range-pipeline.ts';
-import type { RateLimiter } from '../services/pipeline/rate-limiter.ts';
 import type { WatchService } from '../services/watch.ts';
 import type { ClientTransport } from '../peers/transport.ts';
 import { isReadMethod, methodNotAllowed } from '../common/http-responses.ts';
@@ -37,7 +36,6 @@ export interface MetricsSources {
   readonly clients: Pick<ClientTransport, 'callTimes' | 'counts'>;
   readonly events: ServerEvents;
   readonly maintenanceMetrics: MaintenanceMetrics;
-  readonly rateLimiter: Pick<RateLimiter, 'refused'>;
   readonly traffic: Pick<TrafficService, 'local'>;
 }
 
@@ -80,7 +78,7 @@ function hasFullAccess(context: ServiceContext, request: HttpRequest): boolean {
 }
 
 async function gather(
-  { context, ranges, watch, compactor, clients, events, maintenanceMetrics, rateLimiter }: MetricsSources,
+  { context, ranges, watch, compactor, clients, events, maintenanceMetrics }: MetricsSources,
   keys: KeyCount,
   scrapes: { readonly inFlight: number; readonly total: number },
 ): Promise<Metric[]> {
@@ -91,7 +89,7 @@ async function gather(
     ...maintenanceMetrics.metrics(),
     ...storeMetrics({ store, ranges, watch, compactor }, keyCount),
     ...(context.audit?.log.metrics() ?? []),
-    ...quotaMetrics(store, rateLimiter),
+    ...quotaMetrics(store, context.admission.rateLimited),
     ...etcdPlaceholderMetrics(),
     ...engineMetrics(engine.stats()),
     ...budgetMetrics(budgetParts(context)),

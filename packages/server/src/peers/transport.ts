@@ -320,6 +320,8 @@ export interface ClientTransport extends Pick<Server, 'addService'> {
   accept?(socket: Socket): void;
   /** See `Server.holdConnections`. Absent from transports without ports. */
   holdConnections?(hold: (peer: string) => Promise<void> | undefined): void;
+  /** Absent from transports without ports. */
+  readonly budgetArrivingRequests?: Server['budgetArrivingRequests'];
   /** Returns the validity of the certificates in use. Absent from transports without ports. */
   certificates?(): readonly ExpiringFile[];
   /** Starts listening, and returns the client addresses as "host:port". */

@@ -2,8 +2,9 @@
 // command does not block the event loop.
 import { Histogram, type LogIndex, type MemberId, type Term, defined, exponentialBounds } from '@distrokv/base';
 import { type Env, TimeSlice } from '@distrokv/env';
-import { ApiError, type CommandResult, type Steps, type Store, StoreLimitError, isSteps } from '@distrokv/mvcc';
+import { ApiError, type CommandResult, type Steps, type Store, StoreLimitError, Unfinished, isSteps } from '@distrokv/mvcc';
 import type { Entry } from '@distrokv/raft';
+import { runInSlices } from '../common/time-slices.ts';
 import { applyConfiguration } from './membership.ts';
 import { ProposalReader } from './proposal-codec.ts';
 import type { Proposals } from './proposals.ts';
@@ -16,7 +17,9 @@ const PUTS_PER_CLOCK_CHECK = 8;
 export interface ApplierOptions {
   readonly env: Env;
   readonly store: Store;
-  readonly proposals: Pick<Proposals, 'commandsOf' | 'settle' | 'termApplied'>;
+  readonly proposals: Pick<Proposals, 'commandsOf' | 'settle' | 'termApplied'> & Partial<Pick<Proposals, 'payerOf'>>;
+  /** Whether large deletes finish in the background, so that `onApplied` may come before their end. */
+  readonly defersDeletes?: boolean;
   readonly onApplied: (index: LogIndex) => void;
   /** See `ReplicaOptions.onLevel`. */
   readonly onLevel: (level: number) => Promise<void>;
@@ -33,6 +36,16 @@ export interface ApplierOptions {
 
 const SLOW_MS = 100;
 
+/** Learns who uses the log, and for how long. */
+export interface ApplyMeter {
+  /** Whether commands are worth timing one by one. */
+  isOn(nowMs: number): boolean;
+  /** `payer` was given with a command of this member. `user` is known for that of any member while authentication is enabled. */
+  charge(payer: unknown, user: string | undefined, ms: number): void;
+  /** Receives the size of each proposal that no client of this member waits for. */
+  onRemoteProposal(origin: MemberId, bytes: number): void;
+}
+
 /** Metrics on the time that it takes to apply entries. */
 export class ApplyMetrics {
   /** The time to commit an entry's changes to the store, in seconds, including write stalls. */
@@ -40,8 +53,6 @@ export class ApplyMetrics {
   /** The time to execute an entry's commands, in seconds. */
   readonly applies: Histogram = new Histogram(exponentialBounds(0.0001, 2, 20));
   slow = 0;
-  /** Receives the size of each applied proposal that no client of this member waits for. */
-  onRemoteProposal: (origin: MemberId, bytes: number) => void = () => {};
 
   /** Records the timings of one entry, and returns the total in milliseconds. */
   record(startMs: number, appliedMs: number, committedMs: number): number {
@@ -53,7 +64,12 @@ export class ApplyMetrics {
 
 export class Applier {
   readonly metrics: ApplyMetrics = new ApplyMetrics();
+  meter: ApplyMeter | undefined;
   readonly #options: ApplierOptions;
+  /** When the current command started, if commands are being timed. */
+  #commandStartMs: number | undefined;
+  /** The large deletes that are finishing in the background. */
+  readonly #deletions = new Set<Promise<void>>();
   #queue: (readonly Entry[])[] = [];
   #running: Promise<void> | undefined;
   #term: Term;
@@ -68,6 +84,22 @@ export class Applier {
     this.#slice = new TimeSlice(options.env, SLICE_MS);
     this.#term = options.store.state.appliedTerm;
     this.#level = options.store.level;
+    if (options.defersDeletes === true) options.store.deletions.runWith((steps) => this.#runDeletion(steps));
+  }
+
+  #runDeletion(steps: Steps<void>): void {
+    const { env } = this.#options;
+    const running: Promise<void> = env.timers
+      .yield()
+      .then(() => runInSlices(env, steps, undefined))
+      .catch((error: unknown) => this.#fail(error))
+      .finally(() => this.#deletions.delete(running));
+    this.#deletions.add(running);
+  }
+
+  #fail(error: unknown): void {
+    this.#stopped = true;
+    this.#options.onFatal(error);
   }
 
   /** Queues committed entries, which must follow those added before. */
@@ -77,15 +109,16 @@ export class Applier {
     this.#running ??= this.#run();
   }
 
-  /** Stops applying. Resolves when the current entry is finished. */
+  /** Stops applying. Resolves when the current entry and all deletions are finished. */
   async stop(): Promise<void> {
     this.#stopped = true;
     this.#cancelWait();
     await this.#running;
+    await Promise.all(this.#deletions);
   }
 
   async #run(): Promise<void> {
-    const { env, onApplied, onFatal } = this.#options;
+    const { env, onApplied } = this.#options;
     await Promise.resolve(); // Lets `add` assign `#running` first.
     try {
       this.#slice.begin();
@@ -95,7 +128,7 @@ export class Applier {
           const hasUuid = entry.kind === 'noop' && entry.data.length > 0;
           if (hasUuid) this.#options.store.cluster.setUuid(entry.data);
           if (entry.kind === 'config') applyConfiguration(this.#options.store, entry);
-          const applied = entry.kind === 'command' ? this.#applyCommands(entry) : undefined;
+          const applied = entry.kind === 'command' ? this.#applyCommands(entry, startMs) : undefined;
           const done = applied instanceof Promise ? await applied : applied;
           if (this.#options.store.level > this.#level) await this.#raiseLevel();
           const appliedMs = env.clock.monotonicMs();
@@ -116,8 +149,7 @@ export class Applier {
         onApplied(defined(entries.at(-1), 'the last entry').index);
       }
     } catch (error) {
-      this.#stopped = true;
-      onFatal(error);
+      this.#fail(error);
     } finally {
       this.#running = undefined;
     }
@@ -149,10 +181,11 @@ export class Applier {
   }
 
   /** Applies the commands of an entry. Returns a promise only if that has to yield or wait. */
-  #applyCommands(entry: Entry): EntryProgress | Promise<EntryProgress> {
+  #applyCommands(entry: Entry, startMs: number): EntryProgress | Promise<EntryProgress> {
     const proposal = new ProposalReader(entry.data);
     const localCommands = this.#options.proposals.commandsOf(proposal);
-    if (localCommands === undefined) this.metrics.onRemoteProposal(proposal.origin, entry.data.length);
+    if (localCommands === undefined) this.meter?.onRemoteProposal(proposal.origin, entry.data.length);
+    this.#commandStartMs = this.meter?.isOn(startMs) === true ? startMs : undefined;
     // Results are collected only for local proposals. Other members compute the results for their own clients.
     return this.#applyRemaining({ proposal, localCommands, results: localCommands && [] });
   }
@@ -165,6 +198,7 @@ export class Applier {
       const work = startCommand(store, applied);
       if (!isSteps(work)) {
         results?.push(work);
+        this.#charge(applied);
         // Reading the clock has a cost, but it cannot be skipped entirely: a put may have to read a large previous
         // value.
         if (proposal.count % PUTS_PER_CLOCK_CHECK > 0) continue;
@@ -172,9 +206,9 @@ export class Applier {
         let step = runStep(work);
         while (step === undefined && !this.#slice.isOver()) step = runStep(work);
         if (step === undefined || step instanceof Promise) return this.#applyLong(applied, work, step);
-        results?.push(step.value);
+        this.#endLong(applied, step.value);
       }
-      if (proposal.hasNext && this.#slice.isOver()) return this.#slice.next().then(() => this.#applyRemaining(applied));
+      if (proposal.hasNext && this.#slice.isOver()) return this.#slice.next().then(() => this.#resume(applied));
     }
     return applied;
   }
@@ -192,7 +226,33 @@ export class Applier {
       } else if (this.#slice.isOver()) await this.#slice.next();
       step = runStep(steps);
     }
-    applied.results?.push(step.value);
+    this.#endLong(applied, step.value);
+    return this.#applyRemaining(applied);
+  }
+
+  /** Ends a command that has run in steps. */
+  #endLong(applied: EntryProgress, result: Result): void {
+    const remainder = this.#options.store.takeRemainder();
+    if (result instanceof Error) remainder?.[Symbol.dispose]();
+    applied.results?.push(remainder === undefined || result instanceof Error ? result : new Unfinished(result, remainder));
+    this.#charge(applied);
+  }
+
+  /** A command is charged for as long as it has held up the log, including its waits for the disk. */
+  #charge({ proposal, results }: EntryProgress): void {
+    if (this.#commandStartMs === undefined) return;
+    const { env, proposals, store } = this.#options;
+    const nowMs = env.clock.monotonicMs();
+    this.meter?.charge(
+      results && proposals.payerOf?.(proposal.sequence, proposal.count - 1),
+      store.authors.user,
+      nowMs - this.#commandStartMs,
+    );
+    this.#commandStartMs = nowMs;
+  }
+
+  #resume(applied: EntryProgress): EntryProgress | Promise<EntryProgress> {
+    if (this.#commandStartMs !== undefined) this.#commandStartMs = this.#slice.sinceMs;
     return this.#applyRemaining(applied);
   }
 
@@ -216,7 +276,7 @@ interface EntryProgress {
   readonly proposal: ProposalReader;
   readonly localCommands: ReturnType<Proposals['commandsOf']>;
   /** Set only for a local proposal whose clients are waiting. */
-  readonly results: Result[] | undefined;
+  readonly results: (Result | Unfinished<CommandResult>)[] | undefined;
 }
 
 /** The outcome of a command. These errors are deterministic: every member produces the same one. */

@@ -16,7 +16,7 @@ const BETTER_MEMBER: Readonly<Record<Handover['reason'], string>> = {
 
 export interface LeadershipOptions extends Pick<
   ReplicaOptions,
-  'env' | 'logger' | 'log' | 'store' | 'peers' | 'electionMs' | 'leaderPriority' | 'stalls'
+  'env' | 'logger' | 'log' | 'store' | 'peers' | 'electionMs' | 'heartbeatMs' | 'leaderPriority' | 'stalls'
 > {
   readonly id: MemberId;
   readonly raft: Raft;
@@ -28,6 +28,11 @@ export interface LeadershipOptions extends Pick<
 export class Leadership {
   readonly #options: LeadershipOptions;
   #isStopping = false;
+  #lastTickMs = Infinity;
+  /** The number of heartbeats that this member, as the leader, sent more than one heartbeat interval late. */
+  lateHeartbeats = 0;
+  /** The peers whose ports have refused a connection since they were last connected. */
+  readonly #down = new Set<MemberId>();
 
   constructor(options: LeadershipOptions) {
     this.#options = options;
@@ -35,10 +40,17 @@ export class Leadership {
 
   /** Called before every tick. `isServing` says that the member is up to date and accepts writes. */
   report(isServing: boolean): void {
-    const { id, raft, log, stalls, leaderPriority: priority = DEFAULT_PRIORITY } = this.#options;
+    const { id, raft, log, peers, stalls, leaderPriority: priority = DEFAULT_PRIORITY } = this.#options;
+    for (const peer of this.#down) if (peers.levelOf?.(peer) !== undefined) this.#down.delete(peer);
     // A target that cannot win its election would depose the leader for nothing.
     const canLead = isServing && this.isConnectedToQuorum && !this.#isStopping && !this.#diskFullMembers().has(id);
     raft.selfReport = { priority, syncMs: log.syncMs, stallMs: stalls?.starvedMs ?? 0, canLead };
+  }
+
+  noteTick(sinceStartMs: number): void {
+    const { id, leader, heartbeatMs } = this.#options;
+    if (leader() === id && sinceStartMs - this.#lastTickMs > 2 * heartbeatMs) this.lateHeartbeats++;
+    this.#lastTickMs = sinceStartMs;
   }
 
   /** Called after every tick. */
@@ -54,6 +66,16 @@ export class Leadership {
   get isConnectedToQuorum(): boolean {
     const { id, raft, peers } = this.#options;
     return isQuorum(raft.status().configuration, (voter) => voter === id || peers.levelOf?.(voter) !== undefined);
+  }
+
+  peerDown(peer: MemberId): void {
+    this.#down.add(peer);
+    this.#options.raft.peerDown(peer);
+  }
+
+  /** Whether so many processes are gone that no member can have a leader. */
+  get isQuorumDown(): boolean {
+    return !isQuorum(this.#options.raft.status().configuration, (voter) => !this.#down.has(voter));
   }
 
   /** The members whose disks stay much slower than a voter's. Only the leader knows them. */

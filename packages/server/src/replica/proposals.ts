@@ -10,7 +10,7 @@
 //
 // Invariant: at most one submission of a proposal can still be applied, and `Pending.term` is its term.
 import { EMPTY, Histogram, type MemberId, type Term, assert, exponentialBounds, isYieldForced } from '@distrokv/base';
-import { type Command, type CommandResult, LogCommand, addsData, requestTooLarge } from '@distrokv/mvcc';
+import { type Command, type CommandResult, LogCommand, Unfinished, addsData, requestTooLarge } from '@distrokv/mvcc';
 import type { ProposeResult } from '@distrokv/raft';
 import { timedOut, tooManyRequests } from './errors.ts';
 import { type ProposalId, ProposalReader, ProposalWriter } from './proposal-codec.ts';
@@ -23,6 +23,8 @@ export const MAX_WAITING_BYTES: number = 64 << 20;
 interface Waiter {
   readonly resolve: (result: CommandResult) => void;
   readonly reject: (error: unknown) => void;
+  /** See `ApplyMeter`. */
+  readonly payer: unknown;
 }
 
 /** The commands of a future proposal. `commands` and `waiters` are parallel arrays. */
@@ -118,13 +120,13 @@ export class Proposals {
    * Adds a command to the current batch. Resolves with the store's result. Rejects with the store's error, or with
    * GrpcError if the cluster cannot process the command.
    */
-  add(command: LogCommand): Promise<CommandResult> {
+  add(command: LogCommand, payer?: unknown): Promise<CommandResult> {
     const { maxWaitingBytes = MAX_WAITING_BYTES } = this.#options;
     // The command could never fit, so the error must not invite a retry.
     if (command.byteLength > maxWaitingBytes)
       return Promise.reject(requestTooLarge(`this member proposes at most ${maxWaitingBytes} bytes in one request`));
     if (this.#waitingBytes + command.byteLength > maxWaitingBytes) return Promise.reject(tooManyRequests());
-    return new Promise((resolve, reject) => this.#addToBatch(command, { resolve, reject }));
+    return new Promise((resolve, reject) => this.#addToBatch(command, { resolve, reject, payer }));
   }
 
   #currentBatch(): Batch {
@@ -236,17 +238,24 @@ export class Proposals {
     return isLocal ? this.#pending.get(id.sequence)?.commands : undefined;
   }
 
+  payerOf(sequence: number, position: number): unknown {
+    return this.#pending.get(sequence)?.waiters[position]?.payer;
+  }
+
   /** Responds to the clients of an applied proposal. `results` holds each command's result or error. */
-  settle(sequence: number, results: readonly (CommandResult | Error)[]): void {
+  settle(sequence: number, results: readonly (CommandResult | Unfinished<CommandResult> | Error)[]): void {
     const removed = this.#remove(sequence);
-    if (!removed) return;
+    if (!removed) {
+      for (const result of results) if (result instanceof Unfinished) result.remainder[Symbol.dispose]();
+      return;
+    }
     const { now, timeoutMs } = this.#options;
     assert(results.length === removed.waiters.length, 'every command of a proposal has a result');
     this.latency.observe((now() - removed.expiresMs + timeoutMs) / 1000);
     for (const [i, waiter] of removed.waiters.entries()) {
       const result = results[i];
       if (result instanceof Error) waiter.reject(result);
-      else waiter.resolve(result);
+      else waiter.resolve(result as CommandResult);
     }
     if (this.#isWindowFull) this.submitPending();
   }

@@ -112,15 +112,11 @@ test('commands beyond the queue limit are rejected immediately with "too many re
   const { replica } = replicas.member(1);
   const value = new Uint8Array(1_000_000);
   const tooMany = 'resource-exhausted: etcdserver: too many requests';
-  // Each put has a connection of its own, so that none waits in a fair queue.
-  let connections = 0;
   const putLarge = (): Promise<string> =>
-    replica
-      .propose({ kind: 'put', request: pb.PutRequest.create({ key: utf8('large'), value }) }, undefined, { peer: `${connections++}` })
-      .then(
-        () => assert.fail('there is no majority'),
-        ({ code, message }: GrpcError) => `${code}: ${message}`,
-      );
+    replica.propose({ kind: 'put', request: pb.PutRequest.create({ key: utf8('large'), value }) }).then(
+      () => assert.fail('there is no majority'),
+      ({ code, message }: GrpcError) => `${code}: ${message}`,
+    );
   const capacity = Math.floor((64 << 20) / (value.length + 20));
   for (let round = 0; round < 2; round++) {
     const accepted = Array.from({ length: capacity }, putLarge);

@@ -23,7 +23,7 @@
 // violate Raft's safety. A replica is never restarted: installing a snapshot or repairing the store creates a new one.
 import { type Histogram, type LogIndex, type MemberId, type Term, logIndex } from '@distrokv/base';
 import type { Timer } from '@distrokv/env';
-import { ApiError, type CommandResult, type CommandResults, type LogCommand, type Unguarded, commands } from '@distrokv/mvcc';
+import { ApiError, type Caller, type CommandResult, type CommandResults, type LogCommand, type Unguarded, commands } from '@distrokv/mvcc';
 import {
   type Configuration,
   type Message,
@@ -35,7 +35,7 @@ import {
   type TransferResult,
 } from '@distrokv/raft';
 import type { RaftLog } from '../raft-log/raft-log.ts';
-import { Applier, type ApplyMetrics } from './applier.ts';
+import { Applier, type ApplyMeter, type ApplyMetrics } from './applier.ts';
 import { noLeader, serverStopped, tooManyRequests } from './errors.ts';
 import { LeaderlessTimer } from './leaderless-timer.ts';
 import { Leadership } from './leadership.ts';
@@ -49,7 +49,7 @@ import { MembershipChanges, type MembershipPlan } from './membership-changes.ts'
 import type { DiskStatus, ReplicaOptions } from './options.ts';
 import { Outages } from './outages.ts';
 import { Proposals } from './proposals.ts';
-import { type Author, type Origin, Proposer } from './proposer.ts';
+import { Proposer } from './proposer.ts';
 import { ReadBarrier, type Recalled } from './read-barrier.ts';
 import { Readiness, mustBeDurableToApply } from './readiness.ts';
 
@@ -75,11 +75,9 @@ export class Replica {
   readonly proposer: Proposer;
   #softState: SoftState;
   #diskStatus: DiskStatus = 'ample';
+  #onDiskFull: () => void = () => {};
   #isLearner = false;
   #tickTimer: Timer | undefined;
-  #lastTickMs = Infinity;
-  /** The number of heartbeats that this member, as the leader, sent more than one heartbeat interval late. */
-  lateHeartbeats = 0;
   #isFlushScheduled = false;
   #isParticipating = false;
   #stopped = false;
@@ -166,13 +164,13 @@ export class Replica {
       configuration: () => this.#raft.status().configuration,
       levelOf: (peer) => options.peers.levelOf?.(peer),
     });
-    const submit = (command: LogCommand): Promise<CommandResult> => this.#submit(command);
-    this.proposer = new Proposer({ ...options, levels: this.#levels, linearize: () => this.linearize(), submit });
+    this.proposer = new Proposer({ ...options, levels: this.#levels, submit: (command, payer) => this.#submit(command, payer) });
     this.#applier = new Applier({
       env,
       store,
       onLevel: options.onLevel,
       proposals: this.#proposals,
+      defersDeletes: true,
       onApplied: (index) => this.#guard(() => this.#applied(index)),
       onConfiguration: () => this.#configurationApplied(),
       onClusterUuid: options.onClusterUuid,
@@ -183,7 +181,6 @@ export class Replica {
           : (index, ms) => options.logger.warn('applying a log entry took too long', { index, tookMs: Math.round(ms) }),
       onFatal: (error) => this.#fail(error),
     });
-    this.#applier.metrics.onRemoteProposal = (origin, bytes) => this.proposer.queues.remoteApplied(origin, bytes);
   }
 
   /** Starts the tick timer. Until `startConsensus` is called, requests that need a leader fail with "no leader". */
@@ -224,12 +221,12 @@ export class Replica {
    * Proposes a command (see `proposer.ts`), and resolves with the store's result once it is committed and applied
    * locally. Rejects with ApiError or GrpcError. The request may be borrowed.
    */
-  propose<K extends Unguarded['kind']>(
-    command: Extract<Unguarded, { kind: K }>,
-    author?: Author,
-    call?: Origin,
-  ): Promise<CommandResults[K]> {
-    return this.proposer.propose(command, author, call) as Promise<CommandResults[K]>;
+  propose<K extends Unguarded['kind']>(command: Extract<Unguarded, { kind: K }>, author?: Caller): Promise<CommandResults[K]> {
+    return this.proposer.propose(command, author) as Promise<CommandResults[K]>;
+  }
+
+  meterWith(meter: ApplyMeter): void {
+    this.#applier.meter = meter;
   }
 
   /** Whether the feature levels of the members, and `--hold-feature-level`, allow a command now. */
@@ -237,12 +234,12 @@ export class Replica {
     return this.#levels.check(commands[kind].level) === undefined;
   }
 
-  #submit(command: LogCommand): Promise<CommandResult> {
+  #submit(command: LogCommand, payer: unknown): Promise<CommandResult> {
     if (this.#stopped) return Promise.reject(serverStopped());
     if (this.#readiness.isStale) return Promise.reject(noLeader());
     if (this.#raft.backlog > MAX_BACKLOG) return Promise.reject(tooManyRequests());
     this.#scheduleFlush();
-    return this.#proposals.add(command);
+    return this.#proposals.add(command, payer);
   }
 
   /**
@@ -345,9 +342,14 @@ export class Replica {
     this.#diskStatus = status;
     this.#guard(() => {
       this.#raft.hasLowPriority = status === 'full';
-      if (status === 'full')
-        for (const queue of [this.#proposals, this.proposer.queues]) queue.rejectGrowingCommands(new ApiError('no-space'));
+      if (status !== 'full') return;
+      this.#proposals.rejectGrowingCommands(new ApiError('no-space'));
+      this.#onDiskFull();
     });
+  }
+
+  onDiskFull(listener: () => void): void {
+    this.#onDiskFull = listener;
   }
 
   #transfer(to: MemberId): TransferResult {
@@ -363,7 +365,7 @@ export class Replica {
   /** Reports that a peer's process seems to be gone. See `Raft.peerDown`. */
   peerDown(peer: MemberId): void {
     this.#guard(() => {
-      this.#raft.peerDown(peer);
+      this.leadership.peerDown(peer);
       this.#processReady();
     });
   }
@@ -495,9 +497,8 @@ export class Replica {
   }
 
   #checkFitness(sinceStartMs: number): void {
-    const { electionMs, heartbeatMs } = this.#options;
-    if (this.leader === this.id && sinceStartMs - this.#lastTickMs > 2 * heartbeatMs) this.lateHeartbeats++;
-    this.#lastTickMs = sinceStartMs;
+    const { electionMs } = this.#options;
+    this.leadership.noteTick(sinceStartMs);
     this.fitness.update(this.#isParticipating || sinceStartMs < electionMs ? this.#raft.verdict : NOT_PARTICIPATING);
     // While the others are down, clients have nowhere to go, and their requests may yet complete.
     const { problem, isRecovering } = this.fitness.verdict;
@@ -508,7 +509,6 @@ export class Replica {
   #failWithoutLeader(): void {
     this.#readiness.leaderless(this.#raft.status());
     this.#proposals.failUnsubmitted(noLeader());
-    this.proposer.queues.failQueued(noLeader());
     this.#readBarrier.failUnconfirmed(noLeader());
   }
 

@@ -54,8 +54,10 @@ async function serveBrowse<R extends BrowseRequest, T>(
   const spans = readableSpans(principal, request);
   const deadlineMs = env.clock.monotonicMs() + TIME_LIMIT_MS;
   const isPastDeadline = (): boolean => env.clock.monotonicMs() >= deadlineMs;
-  const { revision, steps } = store.reads.walk(request.revision, (kv, at, gaps) =>
-    stepsOf({ kv, at, gaps, spans, isPastDeadline }, request),
+  const { revision, steps } = store.reads.walk(
+    request.revision,
+    (kv, at, gaps) => stepsOf({ kv, at, gaps, spans, isPastDeadline }, request),
+    spans,
   );
   return { ...(await admission.runAsync(steps, call)), header: header(context, revision) };
 }

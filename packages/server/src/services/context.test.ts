@@ -10,7 +10,6 @@ import { stubAuth } from '../test-support/auth-stub.ts';
 import { anonymousCall } from '../test-support/anonymous-call.ts';
 import { Replicas } from '../test-support/replicas.ts';
 import { chainOf, servedKv, serviceContext } from '../test-support/service-context.ts';
-import type { ServiceContext } from './context.ts';
 import { LsmError } from '@distrokv/lsm';
 
 const USERS: readonly AuthChange[] = [
@@ -97,7 +96,9 @@ test('without a leader, a restarted member authorizes calls against its local st
 });
 
 test('a read that is still running when the storage engine closes fails with a retryable status', async () => {
-  const context = { config: {}, replica: { isLearner: false, leader: 1n }, store: { auth: {} } } as unknown as ServiceContext;
+  const replicas = new Replicas(1, 1);
+  await replicas.start(1);
+  const context = serviceContext({ ...replicas.member(1), config: {} });
   const read = (): Promise<never> => Promise.reject(new LsmError('closed', 'the engine is closed'));
   const { get } = chainOf(context).serve(kvservice.KVService, { get: read, put: read, delete: read });
   await assert.rejects(async () => get({ key: 'k' }, anonymousCall), { code: 'unavailable', message: 'etcdserver: server stopped' });

@@ -8,7 +8,7 @@ import { ProtoError, type etcdserverpb as pb } from '@distrokv/proto';
 import type { Auditor } from '../audit/auditor.ts';
 import type { ContinuousBackup } from '../backup/continuous-backup.ts';
 import type { Authentication } from '../auth/authentication.ts';
-import type { Credentials } from '../auth/authenticator.ts';
+import type { Credentials } from '../common/credentials.ts';
 import type { Principal } from '../auth/principal.ts';
 import type { ExpiringFile } from '../common/certificate-expiry.ts';
 import type { ServerConfig } from '../common/config.ts';
@@ -20,7 +20,7 @@ import { damagedPart } from '../common/corruption.ts';
 import type { MembershipManager } from '../membership/manager.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { PeerTransport } from '../peers/transport.ts';
-import type { AdmissionController, ClientTraffic } from './admission/controller.ts';
+import type { AdmissionController, ClientTraffic } from '../admission/controller.ts';
 import type { Redirector } from './pipeline/redirector.ts';
 
 /** The parts of a member that its services use. */

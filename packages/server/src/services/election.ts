@@ -10,24 +10,20 @@
 // should guard their own writes in the same way.
 import { equalBytes } from '@distrokv/base';
 import { GrpcError, type ServerCall, type ServerStream } from '@distrokv/grpc';
-import { ApiError } from '@distrokv/mvcc';
 import { ifQueued, put, type v3electionpb } from '@distrokv/proto';
-import { type ServiceContext, userOf } from './context.ts';
+import { type ServiceContext } from './context.ts';
 import type { AbortSignals } from './event-reader.ts';
 import { WaitQueue } from './wait-queue.ts';
 import type { InternalCalls, ServiceHandlers } from './pipeline/chain.ts';
-import type { WatchLimiter } from './watch-limiter.ts';
 
 export class ElectionService {
   readonly #context: ServiceContext;
   readonly #kv: InternalCalls;
-  readonly #watches: WatchLimiter;
   readonly #stopping: AbortSignal;
 
-  constructor(context: ServiceContext, kv: InternalCalls, watches: WatchLimiter, stopping: AbortSignal) {
+  constructor(context: ServiceContext, kv: InternalCalls, stopping: AbortSignal) {
     this.#context = context;
     this.#kv = kv;
-    this.#watches = watches;
     this.#stopping = stopping;
   }
 
@@ -78,9 +74,10 @@ export class ElectionService {
     { name }: v3electionpb.LeaderRequest,
     call: ServerStream<v3electionpb.LeaderRequest, v3electionpb.LeaderResponse>,
   ): Promise<void> {
-    const slot = this.#watches.take(userOf(this.#context, call));
-    if (slot instanceof ApiError) throw slot;
-    using _counted = slot;
+    const sender = this.#context.admission.senders.of(call);
+    const refusal = sender.addWatch();
+    if (refusal !== undefined) throw refusal;
+    using _counted = { [Symbol.dispose]: () => sender.removeWatch() };
     using _movable = this.#context.redirector.trackStream(call, (error) => call.abort(error));
     for await (const leader of this.#queue(name, call).leaders([call.signal, this.#stopping]))
       if (!call.send(leader)) await call.writable();

@@ -13,21 +13,21 @@ export function keysHandlers(context: ServiceContext, expiry: ExpiryTask): Servi
   return {
     write(request, call, principal) {
       const { wallMs, runningMs, marginMs } = expiry.writeTimes;
-      return replica.propose({ kind: 'write', request: { request, wallMs, runningMs, marginMs } }, principal, call).then(writeReply);
+      return admission.propose({ kind: 'write', request: { request, wallMs, runningMs, marginMs } }, principal, call).then(writeReply);
     },
-    async raiseRevision(request, call, principal) {
-      return withHeader(context, await replica.propose({ kind: 'raise-revision', request }, principal, call));
+    async raiseRevision(request, _call, principal) {
+      return withHeader(context, await replica.propose({ kind: 'raise-revision', request }, principal));
     },
     async openSession(_request, call, principal) {
       // A counter would repeat after a restore, and give a new client the session of an old one.
       const session = { id: 1 + (env.random.uint32() >>> 12) * 2 ** 32 + env.random.uint32() };
-      await replica.propose({ kind: 'open-session', request: session }, principal, call);
+      await admission.propose({ kind: 'open-session', request: session }, principal, call);
       return session;
     },
-    resolveWrite: (request, call, principal) => replica.propose({ kind: 'resolve-write', request }, principal, call),
+    resolveWrite: (request, call, principal) => admission.propose({ kind: 'resolve-write', request }, principal, call),
     async closeSession(request, call, principal) {
       // Until the space is wanted, a client that closes neither waits for a commit nor raises the feature level.
-      if (store.sessions.isCrowded) await replica.propose({ kind: 'close-session', request }, principal, call);
+      if (store.sessions.isCrowded) await admission.propose({ kind: 'close-session', request }, principal, call);
       return {};
     },
     async expiries({ keys }, call) {
@@ -38,6 +38,7 @@ export function keysHandlers(context: ServiceContext, expiry: ExpiryTask): Servi
   function* lookUp(keys: readonly Uint8Array[]): Steps<keyspb.KeyExpiry[]> {
     const found: keyspb.KeyExpiry[] = [];
     for (const key of keys) {
+      while (store.deletions.covers(key)) yield store.deletions.pending[0]?.ended;
       const deadline = store.expiries.get(key);
       const remainingMs = deadline === undefined ? 0 : Math.max(1, msUntil(deadline, expiry.now));
       if (found.push({ remainingMs, expiresAtMs: deadline?.wallClock === true ? deadline.atMs : 0 }) % KEYS_PER_STEP === 0) yield;

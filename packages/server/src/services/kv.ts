@@ -21,10 +21,10 @@ export function kvHandlers(context: ServiceContext, ranges: RangePipeline, compa
 
     rangeStream: (request, call) => streamRange(context, request, call),
 
-    put: (request, call, principal) => replica.propose({ kind: 'put', request }, principal, call).then(putReply),
+    put: (request, call, principal) => admission.propose({ kind: 'put', request }, principal, call).then(putReply),
 
     async deleteRange(request, call, principal) {
-      const applied = await replica.propose({ kind: 'delete-range', request }, principal, call);
+      const applied = await admission.propose({ kind: 'delete-range', request }, principal, call);
       return deleteReply(withHeader(context, applied), call);
     },
 

@@ -54,6 +54,8 @@ export interface RenewalPipelineOptions {
   readonly env: Pick<Env, 'clock' | 'timers'>;
   readonly budget: RenewalBudget;
   readonly call: Pick<KeepAliveCall, 'requests' | 'send' | 'writable'>;
+  /** Returns how long a request must wait for its sender's rate limit. */
+  readonly waitMs?: (id: bigint) => number;
   /** Proposes a renewal. Resolves once it is committed and applied. */
   readonly renew: (id: bigint) => Promise<pb.LeaseKeepAliveResponse>;
   /** Completes a response just before it is sent. */
@@ -113,9 +115,11 @@ export class RenewalPipeline {
   }
 
   async #read(): Promise<void> {
-    const { env, budget, call } = this.#options;
+    const { env, budget, call, waitMs } = this.#options;
     const slice = new TimeSlice(env, SLICE_MS);
     for await (const { id } of call.requests) {
+      const pauseMs = waitMs?.(id) ?? 0;
+      if (pauseMs > 0) await env.timers.sleep(pauseMs);
       if (this.#hasFailed) return;
       this.#enqueue(id);
       this.#responding ??= this.#respond();

@@ -12,8 +12,9 @@
 // A granted TTL is at least one and a half election timeouts, so that a lease can survive a leader change.
 import { EMPTY } from '@distrokv/base';
 import type { Encoded, ServerCall } from '@distrokv/grpc';
-import { ApiError, type Leases, type Span, type Steps, secondsLeft } from '@distrokv/mvcc';
+import { ApiError, type Lease, type Steps, secondsLeft } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
+import type { Sender } from '../admission/sender.ts';
 import { budgetOf } from '../common/memory-budget.ts';
 import { noLeader, serverStopped } from '../replica/errors.ts';
 import type { Principal } from '../auth/principal.ts';
@@ -38,11 +39,10 @@ export class LeaseService {
   }
 
   get handlers(): ServiceHandlers<typeof pb.Lease> {
-    const { admission, replica } = this.#context;
+    const { admission } = this.#context;
     return {
       leaseGrant: (request, call, principal) => this.#grant(request, call, principal),
-      leaseRevoke: async (request, call, principal) =>
-        withHeader(this.#context, await replica.propose({ kind: 'lease-revoke', request }, principal, call)),
+      leaseRevoke: (request, call, principal) => this.#revoke(request, call, principal),
       leaseKeepAlive: (call) => this.#keepAlive(call),
       leaseTimeToLive: ({ id, keys }, call, principal) =>
         keys ? admission.runAsync(this.#describeWithKeys(id, principal), call) : this.#describe(id),
@@ -56,18 +56,26 @@ export class LeaseService {
   }
 
   async #grant(request: pb.LeaseGrantRequest, call: ServerCall, principal: Principal | undefined): Promise<pb.LeaseGrantResponse> {
-    const { config, replica } = this.#context;
+    const { admission, config } = this.#context;
     const minTtl = Math.ceil((3 * config.electionMs) / 2 / 1000);
     const ttl = Math.max(request.ttl, minTtl);
     for (;;) {
       const id = request.id !== 0n ? request.id : this.#randomId();
       try {
-        return withHeader(this.#context, await replica.propose({ kind: 'lease-grant', request: { id, ttl } }, principal, call));
+        return withHeader(this.#context, await admission.propose({ kind: 'lease-grant', request: { id, ttl } }, principal, call));
       } catch (error) {
         const isTaken = request.id === 0n && error instanceof ApiError && error.code === 'lease-exists';
         if (!isTaken) throw error;
       }
     }
+  }
+
+  async #revoke(request: pb.LeaseRevokeRequest, call: ServerCall, principal: Principal | undefined): Promise<pb.LeaseRevokeResponse> {
+    const { admission, replica, store } = this.#context;
+    const sender = admission.senders.of(call, principal);
+    if (sender.isTenant && store.leases.get(request.id) === undefined) await replica.linearize();
+    if (isOfAnother(store.leases.get(request.id), sender)) throw new ApiError('permission-denied');
+    return withHeader(this.#context, await admission.propose({ kind: 'lease-revoke', request }, principal, call));
   }
 
   /** The ID is positive, so that it prints the same as a signed and as an unsigned integer. */
@@ -77,17 +85,19 @@ export class LeaseService {
   }
 
   async #keepAlive(call: KeepAliveCall): Promise<void> {
-    const { auth, env, redirector, replica } = this.#context;
+    const { admission, auth, env, redirector, replica } = this.#context;
     if (replica.leader === undefined) throw noLeader();
     const caughtUp = auth.authenticator.catchUp(call);
     if (caughtUp !== undefined) await caughtUp;
     // A flow-control window of the maximum size holds 300,000 requests. On a busy member, a lease could expire while
     // its renewal waits behind them.
     call.stopWindowGrowth?.();
+    const sender = admission.senders.of(call);
     const pipeline = new RenewalPipeline({
       env,
       call,
       budget: this.#renewals,
+      waitMs: (id) => sender.paceRenewal(id),
       renew: (id) =>
         replica.propose({ kind: 'lease-renew', request: { id } }, authorize(this.#context, leaseRows.leaseKeepAlive, { id }, call)),
       withHeader: (response) => withHeader(this.#context, response),
@@ -126,24 +136,30 @@ export class LeaseService {
   async #list(call: ServerCall, principal: Principal | undefined): Promise<pb.LeaseLeasesResponse | Encoded> {
     const { admission } = this.#context;
     const [listHeader, ids] = await admission.runAsync(this.#listIds(), call);
-    if (principal) await this.#checkReads(ids, principal, call);
-    return admission.runAsync(encodeLeaseList(listHeader, ids), call);
+    const visible = principal === undefined || principal.isRoot ? ids : await admission.runAsync(this.#visible(ids, principal, call), call);
+    return admission.runAsync(encodeLeaseList(listHeader, visible), call);
   }
 
-  /** Listing leases requires read permission on all keys that are attached to them. */
-  async #checkReads(ids: readonly bigint[], principal: Principal, call: ServerCall): Promise<void> {
-    if (principal.isRoot) return;
+  /**
+   * As in etcd, listing leases requires read permission on all keys that are attached to them. A tenant could thus never
+   * list any, so it gets those that it may read and that are not another's.
+   */
+  *#visible(ids: readonly bigint[], principal: Principal, call: ServerCall): Steps<bigint[]> {
     const { admission, store } = this.#context;
-    const all = { from: EMPTY, to: undefined };
-    const forbidden = store.auth.rightsOf(principal.name)?.forbidden('read') ?? [all];
-    if (await admission.runAsync(hasKeyIn(store.leases, ids, forbidden), call)) throw new ApiError('permission-denied');
+    const sender = admission.senders.of(call, principal);
+    const forbidden = store.auth.rightsOf(principal.name)?.forbidden('read') ?? [{ from: EMPTY, to: undefined }];
+    const visible: bigint[] = [];
+    for (const id of ids) {
+      yield;
+      if (isOfAnother(store.leases.get(id), sender)) continue;
+      if (!(yield* store.leases.hasKeyIn(id, forbidden, true))) visible.push(id);
+      else if (!sender.isTenant) throw new ApiError('permission-denied');
+    }
+    return visible;
   }
 }
 
-function* hasKeyIn(leases: Leases, ids: readonly bigint[], spans: readonly Span[]): Steps<boolean> {
-  for (const id of ids) {
-    if (yield* leases.hasKeyIn(id, spans, true)) return true;
-    yield;
-  }
-  return false;
+/** A lease has an owner if it was granted by a user with a limit on leases. */
+function isOfAnother(lease: Lease | undefined, { isTenant, user }: Sender): boolean {
+  return isTenant && lease?.owner !== undefined && lease.owner !== user;
 }

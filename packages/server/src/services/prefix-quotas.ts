@@ -1,6 +1,6 @@
 // distrokv.Quotas: sets and lists quotas per prefix and rate limits per user. Changes go through the Raft log. The store
-// enforces quotas (`mvcc/src/quotas/`), and `pipeline/rate-limiter.ts` enforces rate limits. For the quota on the whole
-// store, see `quota.ts`.
+// enforces quotas (`mvcc/src/quotas/`), and `admission/sender.ts` enforces rate limits. For the quota on the whole
+// store, see `admission/storage-quota.ts`.
 import type { ServerCall } from '@distrokv/grpc';
 import { type Steps, checkQuotaChange } from '@distrokv/mvcc';
 import type { quotapb } from '@distrokv/proto';
@@ -10,9 +10,8 @@ import type { Principal } from '../auth/principal.ts';
 import type { ServiceHandlers } from './pipeline/chain.ts';
 import { quotaRows } from './pipeline/methods.ts';
 import { authorize } from './pipeline/policy.ts';
-import type { WatchLimiter } from './watch-limiter.ts';
 
-export function quotaHandlers(context: ServiceContext, watches: WatchLimiter): ServiceHandlers<typeof quotapb.Quotas> {
+export function quotaHandlers(context: ServiceContext): ServiceHandlers<typeof quotapb.Quotas> {
   const propose = async (principal: Principal | undefined, change: NonNullable<quotapb.QuotaCommand['change']>) => {
     checkQuotaChange(change);
     return withHeader(context, await context.replica.propose({ kind: 'quota', request: { change, countKeys: keysPerCount() } }, principal));
@@ -27,17 +26,12 @@ export function quotaHandlers(context: ServiceContext, watches: WatchLimiter): S
     setRateLimit: (value, _call, principal) =>
       value.limits ? proposeLimits(principal, value) : propose(principal, { case: 'setRateLimit', value }),
     removeRateLimit: (value, _call, principal) => propose(principal, { case: 'removeRateLimit', value }),
-    listQuotas: (request, call) => context.admission.run(list(context, watches, request, call), call),
+    listQuotas: (request, call) => context.admission.run(list(context, request, call), call),
   };
 }
 
-function* list(
-  context: ServiceContext,
-  watches: WatchLimiter,
-  request: quotapb.ListQuotasRequest,
-  call: ServerCall,
-): Steps<quotapb.ListQuotasResponse> {
-  const { store } = context;
+function* list(context: ServiceContext, request: quotapb.ListQuotasRequest, call: ServerCall): Steps<quotapb.ListQuotasResponse> {
+  const { admission, store } = context;
   // The usage is not versioned, so it must not be read while a command is partly applied.
   yield* store.betweenCommands();
   const principal = authorize(context, quotaRows.listQuotas, request, call);
@@ -46,9 +40,9 @@ function* list(
   const usageOf = ({ user }: quotapb.RateLimit): quotapb.UserUsage => ({
     user,
     leases: store.leases.ownedBy(user),
-    watches: watches.countOf(user),
+    watches: admission.senders.ofUser(user).watches,
     historyBytes: store.historyUsage.bytesOf(user),
-    maxHistoryBytes: context.replica.proposer.shares.shareOf(user),
+    maxHistoryBytes: admission.shares.shareOf(user),
   });
   return {
     header: header(context, store.state.revision),

@@ -8,7 +8,7 @@ import type { ServerCall } from '@distrokv/grpc';
 import { BorrowedTxn, isReadOnlyTxn, isSteps, leasesOf, owned } from '@distrokv/mvcc';
 import type { etcdserverpb as pb } from '@distrokv/proto';
 import type { Principal } from '../auth/principal.ts';
-import { type Read, type ReadMemory, growIn } from './admission/read-queue.ts';
+import { type Read, type ReadMemory, growIn } from '../admission/read-queue.ts';
 import type { ServiceContext } from './context.ts';
 import { kvRows } from './pipeline/methods.ts';
 import { authorize } from './pipeline/policy.ts';
@@ -94,7 +94,7 @@ export class Transactions {
   };
 
   #propose({ request, call, principal }: PendingTxn): TxnResult {
-    return this.#context.replica.propose({ kind: 'txn', request }, principal, call);
+    return this.#context.admission.propose({ kind: 'txn', request }, principal, call);
   }
 }
 

@@ -12,39 +12,39 @@
 // watch ID differs between responses. Streams are flushed together at the end of each round of deliveries, so that they
 // can share the encoded bytes.
 //
-// Backpressure. A slow client must neither exhaust memory nor lose events. While its connection is blocked, a stream
-// queues up to `watchQueueBytes`. Beyond that, the hub parks its watchers, and they catch up from the history once the
-// queue drains. A watcher whose next revision has been compacted by then is canceled, and the client must read the keys
+// Backpressure. A slow client must neither exhaust memory nor lose events. When a stream's output has no room
+// (`watch-output.ts`), the hub parks its watchers, and they catch up from the history once it
+// has. A watcher whose next revision has been compacted by then is canceled, and the client must read the keys
 // again.
 //
 // A watch is served from the local store, so it can lag behind the leader. Permissions are checked when a watcher is
 // created, and again when those of its user change (`auth/revocations.ts`).
-import { type Deferred, Histogram, concatBytes, deferred, exponentialBounds } from '@distrokv/base';
+import { type Deferred, EMPTY, Histogram, concatBytes, deferred, exponentialBounds } from '@distrokv/base';
 import { TimeSlice, type Timer } from '@distrokv/env';
-import { type Encoded, FanOut, GrpcError, type ServerStream, SharedCopies } from '@distrokv/grpc';
+import { type Encoded, GrpcError, type ServerStream, SharedCopies } from '@distrokv/grpc';
 import { ApiError, EventBatch, type WatchOptions, type WatchSink, type Watcher, eventBytes, isEmptyRange, keyRange } from '@distrokv/mvcc';
 import { etcdserverpb as pb, type mvccpb } from '@distrokv/proto';
 import type { Principal } from '../auth/principal.ts';
 import type { TrackedCall } from '../auth/revocations.ts';
 import { serverDefaults } from '../common/config.ts';
 import { NotReady, noLeader, serverStopped } from '../replica/errors.ts';
-import { type ServiceContext, header, userOf } from './context.ts';
+import { type ServiceContext, header } from './context.ts';
 import { SLICE_MS } from '../common/time-slices.ts';
 import type { ServiceHandlers } from './pipeline/chain.ts';
 import { watchRows } from './pipeline/methods.ts';
 import { authorize } from './pipeline/policy.ts';
-import { WatchLimiter } from './watch-limiter.ts';
+import { WatchOutput } from './watch-output.ts';
 
 /** etcd's allowance beyond the maximum request size, above which a response is split into fragments. */
 const FRAGMENT_OVERHEAD_BYTES = 512 << 10;
 /** The watch ID of a response that applies to all watchers of the stream, or to none. */
 const NO_WATCHER = -1;
+const ZERO_BYTE = Uint8Array.of(0);
 
 type Call = ServerStream<pb.WatchRequest, pb.WatchResponse | Encoded>;
 
 /** Serves all watch streams of a member, and holds the state that they share. */
 export class WatchService {
-  readonly limiter: WatchLimiter;
   readonly #context: ServiceContext;
   readonly #streams = new Set<WatchStream>();
   /** The total number of events that have been delivered to streams. */
@@ -63,7 +63,6 @@ export class WatchService {
 
   constructor(context: ServiceContext) {
     this.#context = context;
-    this.limiter = new WatchLimiter(context.store);
     context.store.watches.onWork(() => void this.#catchUpWatchers());
     context.store.watches.onGiven(() => this.#flush());
     context.replica.onReadinessChange((isReady) => {
@@ -132,7 +131,12 @@ export class WatchService {
     try {
       await env.timers.yield();
       const slice = new TimeSlice(env, SLICE_MS);
-      while (store.watches.step()) if (slice.isOver()) await slice.next();
+      for (let startMs = slice.sinceMs; store.watches.step();) {
+        const nowMs = env.clock.monotonicMs();
+        store.watches.chargeStep(nowMs - startMs);
+        if (slice.isOver(nowMs)) await slice.next();
+        startMs = Math.max(nowMs, slice.sinceMs);
+      }
     } catch (error) {
       onFatal(error);
     } finally {
@@ -151,36 +155,27 @@ const goCodes: Readonly<Record<string, string>> = {
 /** As in etcd, the reason for a denial is a gRPC status in Go's format. */
 const reasonOf = ({ status, message }: ApiError): string => `rpc error: code = ${goCodes[status] ?? 'Unknown'} desc = ${message}`;
 
-interface Watch {
-  readonly watcher: Watcher;
-  /** Counts the watch toward its user's limit. */
-  readonly slot: Disposable;
-  readonly request: pb.WatchCreateRequest;
-  readonly createdRevision: number;
-  /**
-   * The watcher's `givenAt` at the last progress timer. If it is unchanged at the next one, the watcher has been idle.
-   */
-  lastDeliveryRevision: number;
+/** Returns the keys of a watcher in etcd's notation. */
+function requestOf({ group }: Watcher): pb.WatchCreateRequest {
+  const { single, from, to = ZERO_BYTE } = group.range;
+  return pb.WatchCreateRequest.create({ key: from.length === 0 ? ZERO_BYTE : from, rangeEnd: single ? EMPTY : to });
 }
 
 /** One client's gRPC stream, with its watchers and its output queue. */
 class WatchStream implements WatchSink {
-  flow = '';
   readonly #context: ServiceContext;
   readonly #call: Call;
   /** Indexed by watch ID, which is also the watcher's tag. */
-  readonly #watches = new Map<number, Watch>();
+  readonly #watches = new Map<number, Watcher>();
+  /** The IDs of the watchers that accept fragments. */
+  readonly #fragmented = new Set<number>();
+  /** For each watcher that wants progress notifications, its `givenAt` at the last timer. If that stays, it is idle. */
+  readonly #notified = new Map<number, number>();
   readonly #requiresLeader: boolean;
   readonly #ended: Deferred<void> = deferred();
   #nextId = 0;
   readonly #service: WatchService;
-  readonly #output: FanOut<pb.WatchResponse>;
-  /** The messages that wait for the connection to become writable. It is empty unless `#isBlocked` is true. */
-  #queue: Encoded[] = [];
-  #queuedBytes = 0;
-  #isBlocked = false;
-  /** The number of queued bytes at which the stream stops accepting events. */
-  readonly #maxQueuedBytes: number;
+  readonly #output: WatchOutput;
   /** A batch of at least this size is sent in fragments to the watchers that requested them. */
   readonly #fragmentBytes: number;
   /** The watchers that backpressure has blocked. */
@@ -194,11 +189,13 @@ class WatchStream implements WatchSink {
   constructor(context: ServiceContext, call: Call, service: WatchService) {
     this.#context = context;
     this.#service = service;
-    this.#output = new FanOut({ emit: (messages) => this.#emit(messages), memory: call.memory, copies: service.copies });
+    const { admission, config } = context;
+    const maxQueuedBytes = config.watchQueueBytes ?? serverDefaults.watchQueueBytes;
+    const options = { call, memory: admission.memory, copies: service.copies, maxQueuedBytes, onRoom: () => this.#onRoom() };
+    this.#output = new WatchOutput(options, admission.senders.of(call));
     this.#call = call;
     this.#requiresLeader = call.metadata.get('hasleader') === 'true';
-    this.#maxQueuedBytes = context.config.watchQueueBytes ?? serverDefaults.watchQueueBytes;
-    const { maxRequestBytes, watchFragmentBytes } = context.config;
+    const { maxRequestBytes, watchFragmentBytes } = config;
     this.#fragmentBytes = watchFragmentBytes ?? maxRequestBytes + FRAGMENT_OVERHEAD_BYTES;
   }
 
@@ -215,12 +212,9 @@ class WatchStream implements WatchSink {
     this.#isEnded = true;
     this.#progressTimer?.cancel();
     this.#tracked?.[Symbol.dispose]();
-    for (const [id, { watcher }] of this.#watches) {
-      this.#context.store.watches.remove(watcher);
-      this.#forget(id);
-    }
+    for (const watcher of this.#watches.values()) this.#remove(watcher);
     this.#resumeReading();
-    this.#flushNow();
+    this.#output.close();
     this.#ended.reject(error);
   }
 
@@ -230,8 +224,8 @@ class WatchStream implements WatchSink {
    */
   move(error: GrpcError): void {
     const { state, watches } = this.#context.store;
-    for (const [watchId, { watcher, request, createdRevision }] of this.#watches) {
-      const toldRevision = watcher.givenAt > createdRevision ? watcher.givenAt : request.startRevision || createdRevision;
+    for (const [watchId, watcher] of this.#watches) {
+      const toldRevision = watcher.givenAt > watcher.createdAt ? watcher.givenAt : watcher.startRevision || watcher.createdAt;
       if (toldRevision <= state.compactRevision && watches.isCurrent(watcher))
         this.#send({ header: header(this.#context, watches.revision), watchId });
     }
@@ -255,19 +249,18 @@ class WatchStream implements WatchSink {
    * instead, because etcd's Go client reports the status of a stream but not the reason for a cancellation.
    */
   #cancelForbidden({ rights }: Principal): void {
-    const forbidden = [...this.#watches].filter(([, { request }]) => !rights.reads(request));
+    const forbidden = [...this.#watches.values()].filter((watcher) => !rights.reads(requestOf(watcher)));
     if (forbidden.length === 0) return;
     const error = new ApiError('permission-denied');
     if (forbidden.length === this.#watches.size) throw error;
     const { audit, store } = this.#context;
     const response = { header: header(this.#context, store.watches.revision), canceled: true, cancelReason: reasonOf(error) };
-    for (const [watchId, { watcher, request }] of forbidden) {
-      store.watches.remove(watcher);
-      this.#forget(watchId);
-      this.#output.add(pb.WatchResponse.create({ ...response, watchId }));
-      audit?.denied(this.#call, request, error);
+    for (const watcher of forbidden) {
+      this.#remove(watcher);
+      this.#output.fanOut.add(pb.WatchResponse.create({ ...response, watchId: watcher.tag }));
+      audit?.denied(this.#call, requestOf(watcher), error);
     }
-    this.#flushNow();
+    this.#output.flushNow();
   }
 
   /**
@@ -275,14 +268,22 @@ class WatchStream implements WatchSink {
    * stream.
    */
   async #readRequests(): Promise<void> {
-    const caughtUp = this.#context.auth.authenticator.catchUp(this.#call);
+    const { auth, env } = this.#context;
+    const slice = new TimeSlice(env, SLICE_MS);
+    const caughtUp = auth.authenticator.catchUp(this.#call);
     if (caughtUp !== undefined) await caughtUp;
     for await (const { requestUnion } of this.#call.requests) {
       if (this.#isEnded) return;
+      const startMs = env.clock.monotonicMs();
       if (requestUnion?.case === 'createRequest') this.#create(requestUnion.value);
       if (requestUnion?.case === 'cancelRequest') this.#cancel(requestUnion.value.watchId);
       if (requestUnion?.case === 'progressRequest') this.#respondToProgressRequest();
-      if (!this.hasRoom) await new Promise<void>((resolve) => (this.#resumeReading = resolve));
+      this.charge(env.clock.monotonicMs() - startMs);
+      if (!this.hasRoom) {
+        this.#output.waitForRoom();
+        await new Promise<void>((resolve) => (this.#resumeReading = resolve));
+      }
+      if (slice.isOver()) await slice.next();
     }
   }
 
@@ -291,7 +292,7 @@ class WatchStream implements WatchSink {
   #create(request: pb.WatchCreateRequest): void {
     const { admission, auth, store } = this.#context;
     const revision = store.watches.revision;
-    const key = request.key.length === 0 ? Uint8Array.of(0) : request.key;
+    const key = request.key.length === 0 ? ZERO_BYTE : request.key;
     const range = keyRange(key, request.rangeEnd);
     const reject = (cancelReason: string): void => {
       this.#send({ header: header(this.#context, revision), watchId: NO_WATCHER, created: true, canceled: true, cancelReason });
@@ -302,8 +303,10 @@ class WatchStream implements WatchSink {
     if (denied !== undefined) return reject(denied);
     if (isEmptyRange(range)) return reject('mvcc: watcher range is empty');
     if (request.watchId !== 0 && this.#watches.has(request.watchId)) return reject('mvcc: duplicate watch ID provided on the WatchStream');
-    const slot = this.#service.limiter.take(userOf(this.#context, this.#call));
-    if (slot instanceof ApiError) return reject(reasonOf(slot));
+    // A token may have been unknown when the stream began. All watches of a stream count toward one sender.
+    if (this.#watches.size === 0) this.#output.sender = admission.senders.of(this.#call);
+    const refusal = this.#output.sender.addWatch();
+    if (refusal !== undefined) return reject(reasonOf(refusal));
     const id = request.watchId !== 0 ? request.watchId : this.#freeId();
     const options: WatchOptions = {
       range,
@@ -312,14 +315,14 @@ class WatchStream implements WatchSink {
       noPut: request.filters.includes(pb.FilterType.NOPUT),
       noDelete: request.filters.includes(pb.FilterType.NODELETE),
     };
-    this.flow = admission.flowOf(this.#call);
     this.#tracked ??= auth.revocations.track(this.#call, {
       check: (principal) => this.#cancelForbidden(principal),
       onRevoked: (error) => this.end(error),
     });
     const watcher = store.watches.create(options, this, id);
-    this.#watches.set(id, { watcher, slot, request: authorized, createdRevision: revision, lastDeliveryRevision: watcher.givenAt });
-    if (request.progressNotify) this.#startProgress();
+    this.#watches.set(id, watcher);
+    if (request.fragment) this.#fragmented.add(id);
+    if (request.progressNotify) this.#startProgress(watcher);
     this.#send({ header: header(this.#context, revision), watchId: id, created: true });
   }
 
@@ -335,9 +338,11 @@ class WatchStream implements WatchSink {
     }
   }
 
-  #forget(id: number): void {
-    this.#watches.get(id)?.slot[Symbol.dispose]();
-    this.#watches.delete(id);
+  #remove(watcher: Watcher): void {
+    this.#context.store.watches.remove(watcher);
+    if (this.#watches.delete(watcher.tag)) this.#output.sender.removeWatch();
+    this.#fragmented.delete(watcher.tag);
+    this.#notified.delete(watcher.tag);
   }
 
   #freeId(): number {
@@ -346,10 +351,9 @@ class WatchStream implements WatchSink {
   }
 
   #cancel(id: number): void {
-    const watch = this.#watches.get(id);
-    if (!watch) return; // An unknown ID gets no response, as in etcd.
-    this.#context.store.watches.remove(watch.watcher);
-    this.#forget(id);
+    const watcher = this.#watches.get(id);
+    if (!watcher) return; // An unknown ID gets no response, as in etcd.
+    this.#remove(watcher);
     this.#send({ header: header(this.#context, this.#context.store.watches.revision), watchId: id, canceled: true });
   }
 
@@ -360,13 +364,14 @@ class WatchStream implements WatchSink {
   #respondToProgressRequest(): void {
     const { watches } = this.#context.store;
     if (this.#watches.size === 0) return;
-    for (const { watcher } of this.#watches.values()) if (!watches.isCurrent(watcher)) return;
+    for (const watcher of this.#watches.values()) if (!watches.isCurrent(watcher)) return;
     this.#send({ header: header(this.#context, watches.revision), watchId: NO_WATCHER });
   }
 
   // --- Periodic progress notifications. ---
 
-  #startProgress(): void {
+  #startProgress({ tag, givenAt }: Watcher): void {
+    this.#notified.set(tag, givenAt);
     if (this.#progressTimer) return;
     const { env, config } = this.#context;
     // Jitter keeps the streams from all firing at the same time.
@@ -377,11 +382,11 @@ class WatchStream implements WatchSink {
 
   #notifyProgress(): void {
     const { watches } = this.#context.store;
-    for (const [watchId, watch] of this.#watches) {
-      const { watcher, request, lastDeliveryRevision } = watch;
-      if (!request.progressNotify) continue;
-      watch.lastDeliveryRevision = watcher.givenAt;
-      if (watch.lastDeliveryRevision === lastDeliveryRevision && watches.isCurrent(watcher) && this.hasRoom)
+    for (const [watchId, givenAt] of this.#notified) {
+      const watcher = this.#watches.get(watchId);
+      if (watcher === undefined) continue;
+      this.#notified.set(watchId, watcher.givenAt);
+      if (watcher.givenAt === givenAt && watches.isCurrent(watcher) && this.hasRoom)
         this.#send({ header: header(this.#context, watches.revision), watchId });
     }
   }
@@ -389,33 +394,54 @@ class WatchStream implements WatchSink {
   // --- WatchSink: called by the watch hub. ---
 
   get hasRoom(): boolean {
-    return !this.#isBlocked || this.#queuedBytes + this.#output.pendingBytes < this.#maxQueuedBytes;
+    return this.#output.hasRoom;
+  }
+
+  get flow(): string {
+    return this.#output.sender.flow;
+  }
+
+  get prefersSmallBatches(): boolean {
+    return !this.#output.hasMemory;
+  }
+
+  /** The watches of a user without a rate limit take turns with those of others, but never rest. */
+  charge(ms: number): void {
+    const { sender } = this.#output;
+    if (sender.limit !== undefined) this.#context.admission.senders.charge(sender, ms);
   }
 
   park(watcher: Watcher): void {
     this.#parked.push(watcher);
+    this.#output.waitForRoom();
+  }
+
+  #onRoom(): void {
+    this.#context.store.watches.resume(this.#parked.splice(0));
+    this.#resumeReading();
   }
 
   events(ids: readonly number[], maxWatchers: number, batch: EventBatch, revision: number): number {
-    if (this.#output.pendingBytes === 0) this.#service.scheduleFlush(this);
+    const { fanOut } = this.#output;
+    if (fanOut.pendingBytes === 0) this.#service.scheduleFlush(this);
     const header = this.#service.header(revision);
     const offered = Math.min(maxWatchers, ids.length);
     const { parts } = batch;
     const isMultipart = parts.length > 0;
     const isLarge = isMultipart || batch.encoded.length >= this.#fragmentBytes;
     let accepted = 0;
-    while (accepted < offered && this.hasRoom) {
+    while (accepted < offered && this.#output.accepts(batch)) {
       const id = ids[accepted] as number;
-      if (isLarge && this.#watches.get(id)?.request.fragment === true) {
+      if (isLarge && this.#fragmented.has(id)) {
         this.#addFragments(id, header, isMultipart ? parts : [batch]);
         accepted++;
       } else if (isMultipart) {
-        this.#output.addLarge(
+        fanOut.addLarge(
           responsePrefix(header, id, false),
           parts.map(({ encoded }) => encoded),
         );
         accepted++;
-      } else accepted = this.#output.addCopies({ before: header, after: batch.encoded }, ids, accepted, isLarge ? accepted + 1 : offered);
+      } else accepted = fanOut.addCopies({ before: header, after: batch.encoded }, ids, accepted, isLarge ? accepted + 1 : offered);
     }
     this.#service.sentEvents += accepted * batch.events.length;
     return accepted;
@@ -427,71 +453,31 @@ class WatchStream implements WatchSink {
     );
     for (const [i, { encoded }] of fragments.entries()) {
       const isFragment = i < fragments.length - 1;
-      this.#output.addLarge(responsePrefix(header, watchId, isFragment), [encoded]);
+      this.#output.fanOut.addLarge(responsePrefix(header, watchId, isFragment), [encoded]);
     }
   }
 
-  compacted({ tag }: Watcher, compactRevision: number): void {
-    this.#forget(tag);
+  compacted(watcher: Watcher, compactRevision: number): void {
+    this.#remove(watcher);
     // As in etcd, the header has revision 0 and there is no cancel reason.
-    this.#send({ header: header(this.#context, 0), watchId: tag, canceled: true, compactRevision });
+    this.#send({ header: header(this.#context, 0), watchId: watcher.tag, canceled: true, compactRevision });
   }
 
-  tooLarge({ tag }: Watcher, revision: number): void {
-    this.#forget(tag);
+  tooLarge(watcher: Watcher, revision: number): void {
+    this.#remove(watcher);
     const cancelReason = `the events of revision ${revision} are too large to be sent: watch from revision ${revision + 1}, watch fewer keys, or omit prev_kv`;
-    this.#send({ header: header(this.#context, this.#context.store.watches.revision), watchId: tag, canceled: true, cancelReason });
+    this.#send({ header: header(this.#context, this.#context.store.watches.revision), watchId: watcher.tag, canceled: true, cancelReason });
   }
 
   // --- Output. ---
 
   #send(fields: Partial<pb.WatchResponse>): void {
-    this.#output.add(pb.WatchResponse.create(fields));
-    this.#flushNow();
+    this.#output.fanOut.add(pb.WatchResponse.create(fields));
+    this.#output.flushNow();
   }
 
-  /** Sends the pending responses. While the connection is blocked, they accumulate instead. */
   flush(): void {
-    if (!this.#isBlocked) this.#output.flush();
-  }
-
-  /** Flushes outside a round of deliveries, when no other stream will share the encoded responses. */
-  #flushNow(): void {
-    this.flush();
-    this.#service.copies.clear();
-  }
-
-  #emit(messages: Encoded): void {
-    if (!this.#isBlocked) {
-      if (!this.#call.send(messages)) this.#waitUntilWritable();
-      return;
-    }
-    this.#queue.push(messages);
-    this.#queuedBytes += messages.bytes.length;
-  }
-
-  #waitUntilWritable(): void {
-    this.#isBlocked = true;
-    this.#call.writable().then(
-      () => this.#drain(),
-      () => undefined, // The call has ended.
-    );
-  }
-
-  #drain(): void {
-    if (this.#isEnded) return;
-    this.#isBlocked = false;
-    let sent = 0;
-    for (; sent < this.#queue.length && !this.#isBlocked; sent++) {
-      const messages = this.#queue[sent] as Encoded;
-      this.#queuedBytes -= messages.bytes.length;
-      if (!this.#call.send(messages)) this.#waitUntilWritable();
-    }
-    this.#queue = this.#queue.slice(sent);
-    this.#flushNow();
-    if (!this.hasRoom) return;
-    this.#context.store.watches.resume(this.#parked.splice(0));
-    this.#resumeReading();
+    this.#output.flush();
   }
 }
 

@@ -1,7 +1,7 @@
 // Builds the context and the chain for tests that call a service directly.
 import type { Handlers } from '@distrokv/grpc';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import { type AdmissionContext, AdmissionController } from '../services/admission/controller.ts';
+import { type AdmissionContext, AdmissionController } from '../admission/controller.ts';
 import type { ServiceContext } from '../services/context.ts';
 import { kvHandlers } from '../services/kv.ts';
 import { Chain, type InternalCalls, type ServiceHandlers } from '../services/pipeline/chain.ts';
@@ -20,7 +20,11 @@ export function serviceContext(parts: object): ServiceContext {
 
 /** Returns a chain without an expiry barrier. */
 export function chainOf(context: ServiceContext): Chain {
-  return new Chain({ ...context, redirector: new Redirector(context) }, { isBehind: () => false, catchUp: () => Promise.resolve() });
+  const { admission = new AdmissionController(context) } = context as Partial<ServiceContext>;
+  return new Chain(
+    { ...context, admission, redirector: new Redirector(context) },
+    { isBehind: () => false, catchUp: () => Promise.resolve() },
+  );
 }
 
 /** The KV service as other services call it, and its `handlers` as a transport calls them. */

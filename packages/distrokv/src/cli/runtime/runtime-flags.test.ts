@@ -20,6 +20,7 @@ test('a low memory limit selects a small young generation', () => {
   assert.equal(flagsFor(['--name', 'a']), SERVER_FLAGS);
   assert.equal(flagsFor(['--name', 'a'], small), SMALL_SERVER_FLAGS);
   assert.equal(flagsFor(['--name', 'a'], large), SERVER_FLAGS);
+  assert.equal(flagsFor([], 512 << 20), SMALL_SERVER_FLAGS, 'the limit in this container is below 512 MiB');
   for (const limit of ['--memory-limit=128MiB', '--memory-limit=300m', '--memory-limit 128MB', '--memory-limit=0.25GiB'])
     assert.equal(flagsFor(['--name', 'a', ...limit.split(' ')], large), SMALL_SERVER_FLAGS, limit);
   for (const limit of ['--memory-limit=1024MiB', '--memory-limit=2G']) assert.equal(flagsFor([limit]), SERVER_FLAGS, limit);

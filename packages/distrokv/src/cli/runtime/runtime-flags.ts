@@ -54,12 +54,14 @@ const SMALL_SERVER_VARIABLES: Readonly<Record<string, string>> = {
   MALLOC_MMAP_THRESHOLD_: String(16 << 10),
   MALLOC_TRIM_THRESHOLD_: String(1 << 20),
 };
+/** The default limit is this part of the container's memory. The rest is for the page cache, which counts toward that too. */
+export const CONTAINER_SHARE = 0.9;
 /** Below this limit, a member saves memory at the cost of CPU time. */
 export const LOW_MEMORY_BYTES: number = 512 << 20;
 
 /** Chooses the flags before the configuration is parsed, from the memory limit or else from the container's. */
 export function flagsFor(args: readonly string[], containerBytes: number = 0, env: NodeJS.ProcessEnv = {}): readonly string[] {
-  const bytes = parseByteSize(memoryLimitIn(args, env) ?? '') ?? containerBytes;
+  const bytes = parseByteSize(memoryLimitIn(args, env) ?? '') ?? containerBytes * CONTAINER_SHARE;
   return bytes > 0 && bytes < LOW_MEMORY_BYTES ? SMALL_SERVER_FLAGS : SERVER_FLAGS;
 }
 

@@ -3,12 +3,7 @@
 import { defaultMemoryLimit, parseMemoryLimit } from '../../memory-limit.ts';
 import { usage } from '../errors.ts';
 import type { SettingsReader } from './settings-reader.ts';
-
-/**
- * The fraction of the container's memory to use. The rest is left for the page cache, which also counts against the
- * container's limit.
- */
-const CONTAINER_SHARE = 0.9;
+import { CONTAINER_SHARE } from '../runtime/runtime-flags.ts';
 
 /**
  * Returns the limit in bytes. `containerBytes` is the cgroup limit; 0 or a very large value means that there is none.

@@ -3,20 +3,15 @@ import { utf8 } from '@distrokv/base';
 import type { Store } from '@distrokv/mvcc';
 import type { quotapb } from '@distrokv/proto';
 import { type Metric, type Sample, counter, gauge } from '../../common/metrics-format.ts';
-import type { RateLimiter } from '../../services/pipeline/rate-limiter.ts';
 import { labelText } from './usage-metrics.ts';
 
 /** Only this many quotas have series of their own: those that are closest to a limit, which an alert must see. */
 const MAX_LABELED_QUOTAS = 50;
 
-export function* quotaMetrics({ quotas, counts }: Store, rateLimiter: Pick<RateLimiter, 'refused'>): Iterable<Metric> {
+export function* quotaMetrics({ quotas, counts }: Store, rateLimited: number): Iterable<Metric> {
   yield gauge('distrokv_quotas', 'Number of prefixes that have a quota.', quotas.size);
   yield counter('distrokv_quota_rejections_total', 'Total number of writes rejected by the quota of a prefix.', counts.quotaRejections);
-  yield counter(
-    'distrokv_rate_limited_requests_total',
-    'Total number of requests refused by the rate limit of a user.',
-    rateLimiter.refused,
-  );
+  yield counter('distrokv_rate_limited_requests_total', 'Total number of requests refused by the rate limit of a user.', rateLimited);
 }
 
 /** The metrics whose labels name prefixes or users, which not every scraper may see. */

@@ -8,7 +8,7 @@ import { PROBLEMS } from '../../replica/fitness.ts';
 import { activeAlarms, alarmName } from '../../services/alarms.ts';
 import type { MembershipStatus } from '../../membership/manager.ts';
 import type { ServiceContext } from '../../services/context.ts';
-import { quotaOf } from '../../services/quota.ts';
+import { quotaOf } from '../../admission/storage-quota.ts';
 import { ETCD_API_VERSION, STORAGE_VERSION } from '../../services/maintenance.ts';
 import { type Metric, type Sample, counter, gauge, histogram } from '../../common/metrics-format.ts';
 
@@ -37,7 +37,7 @@ export function* serverMetrics(context: ServiceContext, events: ServerEvents): I
   yield gauge('etcd_server_proposals_pending', 'Number of client proposals pending on this member.', pending);
   const failedHelp = 'Total number of client proposals on this member that failed or have an unknown outcome.';
   yield counter('etcd_server_proposals_failed_total', failedHelp, failed);
-  const queues = context.replica.proposer.queues;
+  const queues = context.admission.queues;
   yield gauge('distrokv_writes_queued', 'Number of client writes that wait for their turn to be proposed.', queues.queued);
   yield counter('distrokv_writes_refused_total', 'Total number of client writes refused because their queue was too long.', queues.refused);
   if (config.memoryLimitBytes !== undefined)
@@ -72,7 +72,7 @@ export function* serverMetrics(context: ServiceContext, events: ServerEvents): I
   yield counter(
     'etcd_server_heartbeat_send_failures_total',
     'Total number of heartbeats that this member sent late as the leader.',
-    replica.lateHeartbeats,
+    replica.leadership.lateHeartbeats,
   );
   const { failed: failedReads, slow: slowReads } = replica.readCounts;
   yield counter('etcd_server_read_indexes_failed_total', 'Total number of failed linearizable reads.', failedReads);

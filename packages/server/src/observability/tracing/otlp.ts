@@ -1,6 +1,7 @@
 // Encodes spans for an OpenTelemetry collector (OTLP 1 over gRPC, opentelemetry.proto.collector.trace.v1). It
 // implements only the fields that server spans need.
 import { concatBytes, utf8, varintLength, writeVarint } from '@distrokv/base';
+import { StatusCode } from '@distrokv/grpc';
 import type { Method } from '@distrokv/proto';
 
 /** The span of a completed RPC. */
@@ -20,6 +21,10 @@ export interface Span {
 
 const KIND_SERVER = 2;
 const STATUS_ERROR = 2;
+/** The gRPC statuses that OpenTelemetry's conventions blame on a server. The others are the client's doing. */
+const SERVER_ERRORS: readonly number[] = (
+  ['unknown', 'deadline-exceeded', 'unimplemented', 'internal', 'unavailable', 'data-loss'] as const
+).map((name) => StatusCode[name]);
 
 function varint(n: number): Uint8Array {
   const bytes = new Uint8Array(varintLength(n));
@@ -61,7 +66,7 @@ function spanOf({ traceId, spanId, parentId, path, startMs, endMs, status }: Spa
     attribute(9, 'rpc.service', service),
     attribute(9, 'rpc.method', method),
     attribute(9, 'rpc.grpc.status_code', status),
-    ...(status === 0 ? [] : [field(15, integer(3, STATUS_ERROR))]),
+    ...(SERVER_ERRORS.includes(status) ? [field(15, integer(3, STATUS_ERROR))] : []),
   );
 }
 

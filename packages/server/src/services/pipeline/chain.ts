@@ -1,6 +1,6 @@
 // The chain that every call passes through, whether it comes from gRPC, the gateway, this process or another service:
 //
-//     fitness → member → validation → caller and access → rate limit → expiry and read barriers → handler → audit
+//     fitness → member → validation → caller and access → admission → expiry and read barriers → handler → audit
 //
 // Each link takes its rule from the method's row in `methods.ts`. Access is checked after any wait, so a handler starts
 // in the state that authorized it. The chain also repeats an attempt that had no effect, copies a borrowed request
@@ -13,7 +13,7 @@ import { EncodedMessage, GrpcError, type Handlers, type ServerCall } from '@dist
 import { ApiError, StaleCallerError, isBorrowed, owned } from '@distrokv/mvcc';
 import { type Method, NUMBER_PROBE, NumberedWrite, type Service, acceptingNumbers, etcdserverpb as pb, type keyspb } from '@distrokv/proto';
 import { failureOf } from '../../audit/outcome.ts';
-import type { Credentials } from '../../auth/authenticator.ts';
+import type { Credentials } from '../../common/credentials.ts';
 import type { Principal } from '../../auth/principal.ts';
 import { NotReady, noLeader, notSupportedForLearner } from '../../replica/errors.ts';
 import type { Recalled } from '../../replica/read-barrier.ts';
@@ -23,7 +23,6 @@ import type { ExpiryTask } from '../tasks/expiry.ts';
 import { lasting } from './lasting-calls.ts';
 import { policies } from './methods.ts';
 import { type Policy, authorize } from './policy.ts';
-import { RateLimiter } from './rate-limiter.ts';
 
 /**
  * The handlers of a service. Each also receives the caller, which is undefined while authentication is disabled. A
@@ -59,21 +58,19 @@ const NEVER_ABORTED = new AbortController().signal;
 const RECALLED = new Error('the member stepped aside while the call waited at the read barrier');
 
 export class Chain {
-  readonly rateLimiter: RateLimiter;
   readonly #context: ServiceContext;
   readonly #expiry: Pick<ExpiryTask, 'catchUp' | 'isBehind'>;
 
   constructor(context: ServiceContext, expiry: Pick<ExpiryTask, 'catchUp' | 'isBehind'>) {
     this.#context = context;
     this.#expiry = expiry;
-    this.rateLimiter = new RateLimiter(context);
   }
 
   /** Returns the handlers to register on a transport. */
   serve<S extends Service>(service: S, handlers: ServiceHandlers<S>): Required<Handlers<S>> {
     const served = Object.entries(service.methods).map(([name, method]) => {
       const endpoint = endpointOf(this.#context, method, handlers[name], false);
-      const serve = this.#audited(endpoint, (request, call) => this.#attempt(endpoint, request, call, endpoint.cost, true));
+      const serve = this.#audited(endpoint, (request, call) => this.#attempt(endpoint, request, call, false, true));
       if (policies.get(method.path)?.isNumbered === true)
         return [
           name,
@@ -98,7 +95,7 @@ export class Chain {
     const endpoint = endpointOf(this.#context, method, handler, true);
     return this.#audited(endpoint, async (request, { metadata, peer, peerCommonName, isOwnProcess, tracked }: ServerCall & Credentials) => {
       const call = { metadata, peer, peerCommonName, isOwnProcess, tracked, signal: NEVER_ABORTED } as ServerCall & Credentials;
-      const reply = await this.#attempt(endpoint, request, call, 0, true);
+      const reply = await this.#attempt(endpoint, request, call, true, true);
       return reply instanceof EncodedMessage ? method.response.decode(reply.message) : (reply as Response);
     });
   }
@@ -108,24 +105,33 @@ export class Chain {
     return this.#context.audit?.observe(audit, serve, isInternal) ?? serve;
   }
 
-  /** `cost` is the number of tokens that the call still owes. `mayCatchUp` is false once it has waited for that. */
-  #attempt(endpoint: Endpoint, request: unknown, call: ServerCall, cost: number, mayCatchUp: boolean): Promise<unknown> {
+  /** `isAdmitted` is true once the call has been charged, and `mayCatchUp` false once it has waited for that. */
+  #attempt(endpoint: Endpoint, request: unknown, call: ServerCall, isAdmitted: boolean, mayCatchUp: boolean): Promise<unknown> {
     const context = this.#context;
-    const { config, replica, store } = context;
+    const { admission, config, replica, store } = context;
     const authRevision = store.auth.revision;
     let result: unknown;
+    let release: (() => void) | undefined;
     try {
       if (context.redirector.isActive && valueOf(endpoint.whenUnfit, request) !== 'serves') {
         const kept = owned(request);
         const trial = context.redirector.intercept(call, endpoint.whenUnfit === 'moves' ? undefined : endpoint.encode(kept));
-        if (trial !== undefined) return trial.then(() => this.#attempt(endpoint, kept, call, cost, mayCatchUp));
+        if (trial !== undefined) return trial.then(() => this.#attempt(endpoint, kept, call, isAdmitted, mayCatchUp));
       }
       if (mayCatchUp) this.#checkMember(endpoint, request, call);
       endpoint.validate?.(request, config.maxTxnOps);
       const barrier = replica.isCurrent ? 'none' : valueOf(endpoint.barrier, request);
       const principal = barrier === 'read' ? undefined : authorize(context, endpoint, request, call);
-      if (cost > 0) this.rateLimiter.take(call, principal);
-      cost = 0;
+      if (!isAdmitted) {
+        const sender = admission.enter(call, principal, endpoint.cost);
+        isAdmitted = true;
+        if (sender.isTenant && !endpoint.isUrgent) release = admission.hold(call, sender);
+        if (sender.limit !== undefined && !endpoint.isUrgent && sender.resting.mustWait) {
+          const kept = owned(request);
+          const rested = sender.resting.add(call.deadlineMs, () => this.#attempt(endpoint, kept, call, true, mayCatchUp));
+          return release === undefined ? rested : rested.finally(release);
+        }
+      }
       // The expiry barrier includes the read barrier.
       const wait = this.#expiryBarrier(endpoint, request, call) ?? (barrier === 'none' ? undefined : replica.linearizeOrRecall());
       if (wait === undefined) result = endpoint.handler(request, call, principal);
@@ -140,18 +146,22 @@ export class Chain {
       request = owned(request);
       result = Promise.reject(error as Error);
     }
-    if (!(result instanceof Promise)) return Promise.resolve(result);
+    if (!(result instanceof Promise)) {
+      release?.();
+      return Promise.resolve(result);
+    }
+    if (release !== undefined) result.then(release, release);
     return result.catch((error: unknown) => {
-      if (error === RECALLED) return this.#attempt(endpoint, request, call, cost, mayCatchUp);
+      if (error === RECALLED) return this.#attempt(endpoint, request, call, isAdmitted, mayCatchUp);
       // A borrowed request has been overwritten by now, but the log has a copy of a rejected write.
       if (isBorrowed(request) && error instanceof StaleCallerError) ({ request } = error);
       // A method that the chain does not authorize may have had an effect. Its internal calls are repeated one by one.
       if (isBorrowed(request) || typeof endpoint.access !== 'function') return this.#fail(endpoint, call, error);
       const isStale = error instanceof ApiError && error.code === 'auth-old-revision' && store.auth.revision !== authRevision;
-      if (isStale) return this.#attempt(endpoint, request, call, cost, mayCatchUp);
+      if (isStale) return this.#attempt(endpoint, request, call, isAdmitted, mayCatchUp);
       const caughtUp = mayCatchUp ? this.#catchUp(endpoint, error, call) : undefined;
       if (caughtUp === undefined) return this.#fail(endpoint, call, error);
-      return caughtUp.then(() => this.#attempt(endpoint, request, call, cost, false));
+      return caughtUp.then(() => this.#attempt(endpoint, request, call, isAdmitted, false));
     });
   }
 
@@ -192,7 +202,8 @@ export class Chain {
   #fail(endpoint: Endpoint, call: ServerCall, error: unknown): Promise<never> {
     const status = this.#statusOf(endpoint, error);
     if (endpoint.isInternal) throw status;
-    return this.rateLimiter.reject(call, status);
+    const hold = this.#context.admission.holdRefusal(call, status, failureOf(status).outcome === 'denied');
+    return (hold ?? Promise.resolve()).then(() => Promise.reject(status as Error));
   }
 
   #statusOf({ access, isInternal }: Endpoint, error: unknown): unknown {
@@ -231,6 +242,7 @@ function endpointOf(context: ServiceContext, method: Method<unknown, unknown>, h
     access,
     acceptsPassword,
     cost,
+    isUrgent: policy.isUrgent === true,
     barrier,
     expiry,
     keys,

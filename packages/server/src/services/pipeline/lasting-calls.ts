@@ -2,7 +2,7 @@
 import { EMPTY, concatBytes, utf8 } from '@distrokv/base';
 import type { GrpcError, ServerCall } from '@distrokv/grpc';
 import { contendersOf } from '@distrokv/proto';
-import type { Credentials } from '../../auth/authenticator.ts';
+import type { Credentials } from '../../common/credentials.ts';
 import type { Principal } from '../../auth/principal.ts';
 import type { Requirement, TrackedCall } from '../../auth/revocations.ts';
 import { type ServiceContext, statusOf } from '../context.ts';

@@ -13,7 +13,11 @@ import { readsQueue, waitsInQueue } from './lasting-calls.ts';
 import { type Policy, currentUser, loggedIn, reads, readsSomeOfPrefix, root, txnAccess, writes } from './policy.ts';
 
 type ServicesIn<Module> = Module extends unknown ? Extract<Module[keyof Module], Service> : never;
-/** The transports serve the peer protocol and reflection. */
+/**
+ * The transports serve the peer protocol and reflection.
+ *
+ * @internal
+ */
 export type ClientService = ServicesIn<(typeof proto)[Exclude<keyof typeof proto, 'peer' | 'reflection'>]>;
 
 type Rows<S extends Service> = {
@@ -170,9 +174,17 @@ function checkGrant({ id, ttl }: pb.LeaseGrantRequest): void {
 export const leaseRows: Rows<typeof pb.Lease> = {
   leaseGrant: { ...LEASE_WRITE, validate: checkGrant, audit: audit.grant, routes: ['lease/grant'] },
   // A revocation is free, because it releases locks that others await.
-  leaseRevoke: { ...LEASE_WRITE, cost: 0, audit: audit.write(audit.lease), routes: ['lease/revoke', 'kv/lease/revoke'] },
+  leaseRevoke: { ...LEASE_WRITE, cost: 0, isUrgent: true, audit: audit.write(audit.lease), routes: ['lease/revoke', 'kv/lease/revoke'] },
   // Renewals change no key, and would make up most of a typical audit log.
-  leaseKeepAlive: { ...LEASE_WRITE, whenUnfit: 'moves', cost: 0, throughout: loggedIn, audit: audit.read(), routes: ['lease/keepalive'] },
+  leaseKeepAlive: {
+    ...LEASE_WRITE,
+    whenUnfit: 'moves',
+    cost: 0,
+    isUrgent: true,
+    throughout: loggedIn,
+    audit: audit.read(),
+    routes: ['lease/keepalive'],
+  },
   leaseTimeToLive: { ...LEASE_READ, audit: audit.read(audit.lease), routes: ['lease/timetolive', 'kv/lease/timetolive'] },
   leaseLeases: { ...LEASE_READ, audit: audit.read(), routes: ['lease/leases', 'kv/lease/leases'] },
 };
@@ -262,7 +274,7 @@ export const quotaRows: Rows<typeof quotapb.Quotas> = {
 
 const lockRows: Rows<typeof v3lockpb.Lock> = {
   lock: { ...RECIPE, throughout: waitsInQueue, keys: writes(nameOf), audit: audit.delegating(audit.named), routes: ['lock/lock'] },
-  unlock: { ...RECIPE, keys: writes(keyOf), audit: audit.delegating(audit.key('delete', keyOf)), routes: ['lock/unlock'] },
+  unlock: { ...RECIPE, isUrgent: true, keys: writes(keyOf), audit: audit.delegating(audit.key('delete', keyOf)), routes: ['lock/unlock'] },
 };
 
 const electionRows: Rows<typeof v3electionpb.Election> = {
@@ -274,7 +286,13 @@ const electionRows: Rows<typeof v3electionpb.Election> = {
     routes: ['election/campaign'],
   },
   proclaim: { ...RECIPE, keys: writes(leaderKeyOf), audit: audit.delegating(audit.key('put', leaderKeyOf)), routes: ['election/proclaim'] },
-  resign: { ...RECIPE, keys: writes(leaderKeyOf), audit: audit.delegating(audit.key('delete', leaderKeyOf)), routes: ['election/resign'] },
+  resign: {
+    ...RECIPE,
+    isUrgent: true,
+    keys: writes(leaderKeyOf),
+    audit: audit.delegating(audit.key('delete', leaderKeyOf)),
+    routes: ['election/resign'],
+  },
   leader: { ...RECIPE, keys: reads(nameOf), audit: audit.read(audit.named), routes: ['election/leader'] },
   observe: {
     ...RECIPE,

@@ -1,7 +1,7 @@
 // The values of the method table's `expiry` column: the keys whose existence a request can observe. A serializable read
 // may be stale, and a past revision never changes, so neither waits for a deletion.
 import { EMPTY, prefixEnd } from '@distrokv/base';
-import { type KeyRange, isSerializableTxn, keyRange } from '@distrokv/mvcc';
+import { type KeyRange, isSerializableTxn, keyRange, rangesOfTxn, rangesOfWrite } from '@distrokv/mvcc';
 import type { browse, etcdserverpb as pb, keyspb } from '@distrokv/proto';
 import type { Principal } from '../../auth/principal.ts';
 
@@ -25,19 +25,7 @@ export function byPrefix({ prefix, serializable, revision }: browse.CountRequest
 }
 
 export function byTxn(txn: pb.TxnRequest): KeyRange[] {
-  return isSerializableTxn(txn) ? [] : rangesOf(txn);
+  return isSerializableTxn(txn) ? [] : rangesOfTxn(txn);
 }
 
-export function byWrite({ txn, changes }: keyspb.WriteRequest): KeyRange[] {
-  return [...(txn === undefined ? [] : rangesOf(txn)), ...changes.map(({ key }) => single(key))];
-}
-
-/** Both branches count, because the compares are evaluated only later. */
-function rangesOf({ compare, success, failure }: pb.TxnRequest): KeyRange[] {
-  const ofOps = [...success, ...failure].flatMap(({ request: op }) => {
-    if (op === undefined) return [];
-    if (op.case === 'requestTxn') return rangesOf(op.value);
-    return op.case === 'requestPut' ? single(op.value.key) : keyRange(op.value.key, op.value.rangeEnd);
-  });
-  return [...compare.map(({ key, rangeEnd }) => keyRange(key, rangeEnd)), ...ofOps];
-}
+export const byWrite: (request: keyspb.WriteRequest) => KeyRange[] = rangesOfWrite;

@@ -3,7 +3,7 @@ import { prefixEnd } from '@distrokv/base';
 import type { Auth, KeyRange } from '@distrokv/mvcc';
 import type { MessageType, etcdserverpb as pb } from '@distrokv/proto';
 import type { Rule } from '../../audit/rules.ts';
-import type { Credentials } from '../../auth/authenticator.ts';
+import type { Credentials } from '../../common/credentials.ts';
 import type { Principal } from '../../auth/principal.ts';
 import { type ServiceContext, principalOf } from '../context.ts';
 
@@ -40,6 +40,8 @@ export interface Policy<Request, Response> {
   readonly acceptsPassword: boolean;
   /** The tokens that a call takes from its user's rate limit. */
   readonly cost: 0 | 1;
+  /** Whether the call keeps or releases what others wait for. It then starts even if its user is in debt or short of memory. */
+  readonly isUrgent?: boolean;
   /**
    * Whether the call passes the read barrier. A `read` is authorized after it, against the state that it reads.
    * `recheck` is for a change whose caller is not checked when it is applied: it is authorized before and after,

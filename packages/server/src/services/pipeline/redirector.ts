@@ -18,6 +18,7 @@
 // 1. Only a call whose handler has not started is refused.
 // 2. A connection is drained before a call on it is refused, so that the retry cannot pick it again.
 // 3. A call that is recognized as a retry is not refused again.
+// 4. No stream is ended while a quorum is down. No other member could do better, and not every client resumes a watch.
 import { EMPTY } from '@distrokv/base';
 import type { Env } from '@distrokv/env';
 import type { CallConnection, GrpcError, ServerCall } from '@distrokv/grpc';
@@ -34,7 +35,7 @@ const KEEP_MS = 30_000;
 export interface RedirectorOptions {
   readonly env: Pick<Env, 'clock' | 'timers'>;
   readonly stalls: { readonly starvedMs: number } | undefined;
-  readonly replica: Pick<Replica, 'fitness' | 'outages' | 'recallReads' | 'welcomesClients'>;
+  readonly replica: Pick<Replica, 'fitness' | 'leadership' | 'outages' | 'recallReads' | 'welcomesClients'>;
 }
 
 interface ConnectionState {
@@ -181,6 +182,7 @@ export class Redirector {
       this.#holds.drained(connection.peer);
       connection.drain();
     }
+    if (this.#context.replica.leadership.isQuorumDown) return;
     const streams = [...(this.#streams.get(connection) ?? [])];
     this.#streams.get(connection)?.clear();
     this.#streams.delete(connection);

@@ -12,8 +12,8 @@ import type { ChunkedResponse, EncodedMessage, ServerCall } from '@distrokv/grpc
 import { type RoomCheck, StoreLimitError, isInKeyOrder } from '@distrokv/mvcc';
 import type { etcdserverpb as pb } from '@distrokv/proto';
 import { type ServiceContext, header } from '../context.ts';
-import type { AdmissionController } from '../admission/controller.ts';
-import { type Read, type ReadMemory, growIn, heapBytesOf } from '../admission/read-queue.ts';
+import type { AdmissionController } from '../../admission/controller.ts';
+import { type Read, type ReadMemory, growIn, heapBytesOf } from '../../admission/read-queue.ts';
 import { chunkedRange, chunkedResult } from './chunked-range.ts';
 import { encodeRange } from './encode-range.ts';
 import { encodingCost, isSmall } from './encode.ts';

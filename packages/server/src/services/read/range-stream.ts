@@ -4,7 +4,7 @@
 import type { Encoded, ServerStream } from '@distrokv/grpc';
 import type { Steps } from '@distrokv/mvcc';
 import { etcdserverpb as pb, type mvccpb } from '@distrokv/proto';
-import { type ReadMemory, growIn } from '../admission/read-queue.ts';
+import { type ReadMemory, growIn } from '../../admission/read-queue.ts';
 import { type ServiceContext, withHeader } from '../context.ts';
 import { kvRows } from '../pipeline/methods.ts';
 import { authorize } from '../pipeline/policy.ts';

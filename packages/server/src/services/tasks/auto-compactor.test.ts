@@ -8,6 +8,7 @@ import type { AutoCompaction } from '../../common/config.ts';
 import { writeFileAtomically } from '../../common/files.ts';
 import { Members } from '../../test-support/members.ts';
 import { Replicas } from '../../test-support/replicas.ts';
+import { serviceContext } from '../../test-support/service-context.ts';
 import type { ServiceContext } from '../context.ts';
 import { AutoCompactor } from './auto-compactor.ts';
 
@@ -47,7 +48,8 @@ class Fixture {
     const clock = { monotonicMs: () => env.clock.monotonicMs(), wallMs: () => env.clock.wallMs() + this.wallOffsetMs };
     const logger = { ...silentLogger, warn: (message: string) => this.warnings.push(message) };
     const config = { dataDirectory: '/', quotaBytes: 100, autoCompaction: this.#auto };
-    const compactor = new AutoCompactor({ ...rest, store, env: { ...env, clock }, config, logger } as unknown as ServiceContext);
+    const { admission } = serviceContext({ ...rest, env, store, config });
+    const compactor = new AutoCompactor({ ...rest, store, env: { ...env, clock }, config, logger, admission } as unknown as ServiceContext);
     this.#compactors.set(id, compactor);
     await compactor.load();
     compactor.start();

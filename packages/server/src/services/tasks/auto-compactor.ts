@@ -12,7 +12,7 @@ import type { Timer } from '@distrokv/env';
 import { ApiError } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { ServiceContext } from '../context.ts';
-import { usedFraction } from '../quota.ts';
+import { usedFraction } from '../../admission/storage-quota.ts';
 import { RevisionTimes } from './revision-times.ts';
 
 const REVISION_PERIOD_MS = 5 * 60_000;
@@ -107,8 +107,8 @@ export class AutoCompactor {
   }
 
   #compactForSpace(expired: number): void {
-    const { logger, replica, store } = this.#context;
-    const user = replica.proposer.shares.waitingFor(expired);
+    const { logger, admission, store } = this.#context;
+    const user = admission.shares.waitingFor(expired);
     if (user !== undefined && this.#propose(expired))
       logger.warn('a user has nearly used up its share of the space: compacting the oldest history', { revision: expired, user });
     const { compactRevision } = store.state;

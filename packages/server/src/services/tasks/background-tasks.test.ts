@@ -9,9 +9,8 @@ import { Replicas } from '../../test-support/replicas.ts';
 import { Compactor } from './compactor.ts';
 import type { ServiceContext } from '../context.ts';
 import { NospaceAlarm } from './nospace-alarm.ts';
-import { Quota } from '../quota.ts';
 import { anonymousCall } from '../../test-support/anonymous-call.ts';
-import { servedKv } from '../../test-support/service-context.ts';
+import { servedKv, serviceContext } from '../../test-support/service-context.ts';
 
 async function member(config: Partial<ServerConfig>): Promise<{ replicas: Replicas; context: ServiceContext; put: () => Promise<void> }> {
   const replicas = new Replicas(1, 1);
@@ -20,13 +19,13 @@ async function member(config: Partial<ServerConfig>): Promise<{ replicas: Replic
   const { replica } = replicas.member(1);
   const onFatal = (error: unknown): void => assert.fail(String(error));
   const ids = { clusterId: clusterId(1n), memberId: memberId(1n) };
-  const context = {
+  const context = serviceContext({
     ...replicas.member(1),
     config: Object.assign(config, { dataDirectory: '/' }),
     logger: silentLogger,
     ...ids,
     onFatal,
-  } as unknown as ServiceContext;
+  });
   const put = async (): Promise<void> => {
     const done = replica.propose({ kind: 'put', request: pb.PutRequest.create({ key: utf8('k') }) });
     await replicas.time.settle();
@@ -68,8 +67,7 @@ for (const autoDisarm of [true, false])
     const { replicas, context } = await member(config);
     const alarm = new NospaceAlarm(context);
     void alarm.start();
-    const quota = new Quota(context, alarm);
-    assert.equal(quota.admits(1), false);
+    assert.equal(context.admission.quota.admits(1), false);
     await replicas.time.advance(5000);
     const isRaised = (): boolean => context.store.alarms.has(pb.AlarmType.NOSPACE);
     assert.equal(isRaised(), true);

@@ -10,7 +10,6 @@ import { type ServedKv, servedKv, serviceContext } from '../../test-support/serv
 import { activeAlarms } from '../alarms.ts';
 import type { ServiceContext } from '../context.ts';
 import { NospaceAlarm } from './nospace-alarm.ts';
-import { Quota } from '../quota.ts';
 import { anonymousCall } from '../../test-support/anonymous-call.ts';
 
 interface ServedMember {
@@ -26,7 +25,6 @@ function serve(replicas: Replicas, id: number): ServedMember {
   const context = serviceContext({ ...replicas.member(id), config, logger: silentLogger, ...ids, onFatal });
   const alarm = new NospaceAlarm(context);
   void alarm.start();
-  context.replica.proposer.space = new Quota(context, alarm);
   return { context, alarm, kv: servedKv(context) };
 }
 

@@ -11,7 +11,7 @@ import { etcdserverpb as pb } from '@distrokv/proto';
 import type { DataFile } from '../../common/data-files.ts';
 import { removeIfExists, writeFileAtomically } from '../../common/files.ts';
 import type { ServiceContext } from '../context.ts';
-import { capacityWarning, quotaOf } from '../quota.ts';
+import { capacityWarning, quotaOf } from '../../admission/storage-quota.ts';
 
 const PERIOD_MS = 1000;
 const WARNING_INTERVAL_MS = 60 * 60_000;
@@ -49,6 +49,7 @@ export class NospaceAlarm {
   constructor(context: ServiceContext) {
     this.#context = context;
     this.#wasActive = this.#isActive;
+    context.admission.quota.onFull(() => this.raise());
   }
 
   async start(): Promise<void> {

@@ -5,7 +5,7 @@ import type { usage as pb } from '@distrokv/proto';
 import { budgetOf, engineMemoryUsage } from '../../common/memory-budget.ts';
 import { timelineIdOf } from '../../data-dir/timeline-record.ts';
 import { type ServiceContext, header } from '../context.ts';
-import { quotaOf } from '../quota.ts';
+import { quotaOf } from '../../admission/storage-quota.ts';
 import { storageUsage } from './store-usage.ts';
 import type { ServiceHandlers } from '../pipeline/chain.ts';
 
@@ -39,10 +39,12 @@ export function budgetParts({ admission, config, engine, store, replica, peers, 
   return [
     part('heads', store.headsBytes, budget.metadataCacheBytes),
     part('log', recentBytes, budget.entryCacheBytes),
-    part('proposals', waitingBytes + replica.proposer.queues.queuedBytes, budget.proposalQueueBytes),
+    part('proposals', waitingBytes + admission.queues.queuedBytes, budget.proposalQueueBytes),
     part('peers', queuedBytes, budget.peerQueueBytes),
     part('requests', traffic.partialRequestBytes(), budget.partialRequestBytes),
     part('lists', admission.reads.runningBytes, budget.readBytes),
+    part('calls', admission.memory.callBytes, budget.callBytes),
+    part('events', admission.memory.unsentBytes, budget.eventBytes),
     part('answers', traffic.unsentBytes(), budget.responseQueueBytes),
     part('engine', memoryBytes, memoryLimitBytes),
   ];

@@ -1,6 +1,8 @@
 // The storage quota. A request that adds data is rejected on arrival, before it takes space in the Raft log, if this
 // member's disk is full, if the store would exceed the quota, or if any member has a NOSPACE alarm.
-import type { ServiceContext } from './context.ts';
+import type { Store } from '@distrokv/mvcc';
+import type { ServerConfig } from '../common/config.ts';
+import type { DiskSpace } from '../storage/disk-space.ts';
 
 /**
  * An automatic quota is this fraction of the volume. The rest holds the Raft log, the output of LSM compactions, and the
@@ -15,10 +17,14 @@ const WARNING_FRACTION = 0.7;
  */
 const MAX_LSM_COMPACTION_BYTES = 1.5 * 2 ** 30;
 
-type Sources = Pick<ServiceContext, 'config' | 'space' | 'store'>;
+export interface QuotaSources {
+  readonly config: ServerConfig;
+  readonly space: Pick<DiskSpace, 'availableBytes' | 'freeBytes' | 'isFull' | 'reserve' | 'volumeBytes'>;
+  readonly store: Store;
+}
 
 /** Returns the quota in effect, in bytes, or `Infinity` if there is none. */
-export function quotaOf({ config, space }: Pick<Sources, 'config' | 'space'>): number {
+export function quotaOf({ config, space }: Pick<QuotaSources, 'config' | 'space'>): number {
   if (config.autoQuota !== true) return config.quotaBytes;
   return Math.max(config.quotaBytes, Math.floor((space.volumeBytes ?? 0) * VOLUME_FRACTION));
 }
@@ -27,7 +33,7 @@ export function quotaOf({ config, space }: Pick<Sources, 'config' | 'space'>): n
  * Returns the store's size as a fraction of its capacity. The capacity is the quota, or less if the disk would have no
  * space left for LSM compaction, without which a history compaction frees nothing.
  */
-export function usedFraction(sources: Sources): number {
+export function usedFraction(sources: QuotaSources): number {
   const { space, store } = sources;
   const { sizeBytes } = store;
   const { availableBytes, freeBytes = Infinity, reserve } = space;
@@ -37,7 +43,7 @@ export function usedFraction(sources: Sources): number {
 }
 
 /** Returns a warning with its remedy if the store has a quota and is approaching its capacity. */
-export function capacityWarning(sources: Sources): string | undefined {
+export function capacityWarning(sources: QuotaSources): string | undefined {
   const { config, space, store } = sources;
   const quotaBytes = quotaOf(sources);
   // A full disk is reported as an error.
@@ -52,18 +58,17 @@ export function capacityWarning(sources: Sources): string | undefined {
   return `${usage}, ${outlook} ${consequence} at 100%: compact the history, delete keys, or ${remedy}`;
 }
 
-/** This member's NOSPACE alarm. */
-interface Alarm {
-  raise(): void;
-}
-
 export class Quota {
-  readonly #context: ServiceContext;
-  readonly #alarm: Alarm;
+  readonly #context: QuotaSources;
+  #onFull: () => void = () => {};
 
-  constructor(context: ServiceContext, alarm: Alarm) {
+  constructor(context: QuotaSources) {
     this.#context = context;
-    this.#alarm = alarm;
+  }
+
+  /** Sets the listener that is called for each write that does not fit. */
+  onFull(listener: () => void): void {
+    this.#onFull = listener;
   }
 
   /** The space that is left under the quota and on the disk, or `Infinity` if neither is known. */
@@ -72,11 +77,11 @@ export class Quota {
     return Math.min(quotaOf(this.#context) - store.sizeBytes, space.freeBytes ?? Infinity);
   }
 
-  /** Returns whether `bytes` more fit, and raises the alarm if they do not. */
+  /** Returns whether `bytes` more fit. */
   admits(bytes: number): boolean {
     const { space, store } = this.#context;
     if (!space.isFull && store.sizeBytes + bytes < quotaOf(this.#context)) return true;
-    this.#alarm.raise();
+    this.#onFull();
     return false;
   }
 }

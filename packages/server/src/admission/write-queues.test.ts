@@ -13,10 +13,11 @@ const TOO_MANY = { message: 'etcdserver: too many requests' };
 /** A FIFO pipeline that commits one batch at a time. A batch takes `latencyMs`, plus `msPerWrite` for each write. */
 class Pipeline {
   readonly time = new SimulatedTime();
-  readonly queues: WriteQueues;
+  readonly queues: WriteQueues<{ flow: string }>;
   readonly completed = new Map<string, number>();
   latencyMs: number;
   isLosingWrites = false;
+  closedUntil: Promise<void> | undefined;
   onPropose: (logged: LogCommand) => void = () => {};
   readonly #msPerWrite: number;
   #batch: (() => void)[] = [];
@@ -31,7 +32,12 @@ class Pipeline {
       if (!this.#isBusy) void this.#run();
       return new Promise((resolve) => this.#batch.push(() => resolve(undefined)));
     };
-    this.queues = new WriteQueues({ clock: this.time, timers: this.time.timers, capacityBytes, propose });
+    const gate = {
+      isOpen: () => this.closedUntil === undefined,
+      pass: (logged: LogCommand) => Promise.resolve(this.closedUntil).then(() => logged),
+      propose,
+    };
+    this.queues = new WriteQueues({ clock: this.time, timers: this.time.timers, capacityBytes, gate });
   }
 
   async #run(): Promise<void> {
@@ -47,7 +53,7 @@ class Pipeline {
   /** Keeps `count` writes of a flow in flight. */
   flood(flow: string, count: number): void {
     const write = (): void =>
-      void this.queues.submit(flow, new LogCommand(PUT)).then(() => {
+      void this.queues.submit({ flow }, new LogCommand(PUT)).then(() => {
         this.completed.set(flow, (this.completed.get(flow) ?? 0) + 1);
         write();
       });
@@ -129,7 +135,8 @@ test('a probe of the baseline latency does not wait for writes that were lost', 
 
 test('when memory runs out, only the flow that holds it is refused', async () => {
   const pipeline = new Pipeline(2, 0.2, 4 << 20);
-  const submit = (flow: string, count: number) => Array.from({ length: count }, () => pipeline.queues.submit(flow, new LogCommand(PUT)));
+  const submit = (flow: string, count: number) =>
+    Array.from({ length: count }, () => pipeline.queues.submit({ flow }, new LogCommand(PUT)));
   const flood = Promise.allSettled(submit('flood', 2000));
   const others = Promise.all([...submit('quiet', 1), ...submit('moderate', 40)]);
   assert.ok(pipeline.queues.queuedBytes < 4 << 20);
@@ -145,7 +152,7 @@ test('a write that has been queued for longer than the request timeout is refuse
   const pipeline = new Pipeline(6000, 0);
   let proposed = 0;
   pipeline.onPropose = () => proposed++;
-  const writes = Array.from({ length: 3000 }, () => pipeline.queues.submit('flood', new LogCommand(PUT)));
+  const writes = Array.from({ length: 3000 }, () => pipeline.queues.submit({ flow: 'flood' }, new LogCommand(PUT)));
   const last = assert.rejects(writes[2999] as Promise<unknown>, TOO_MANY);
   const outcomes = Promise.allSettled(writes);
   await pipeline.time.advance(13_000);
@@ -164,7 +171,7 @@ test('queued writes keep their order and their bytes, although the requests were
   const sent = Array.from({ length: 2000 }, (_, i) => `key-${i}`);
   const writes = sent.map((key, i) => {
     const wire = pb.PutRequest.encode(pb.PutRequest.create({ key: utf8(key), value: i % 3 === 0 ? EMPTY : new Uint8Array(i) }));
-    const written = pipeline.queues.submit('flow', new LogCommand({ kind: 'put', request: readPut(wire) }));
+    const written = pipeline.queues.submit({ flow: 'flow' }, new LogCommand({ kind: 'put', request: readPut(wire) }));
     wire.fill(0);
     return written;
   });
@@ -172,4 +179,22 @@ test('queued writes keep their order and their bytes, although the requests were
   await pipeline.time.advance(1000);
   await Promise.all(writes);
   assert.deepEqual(keys, sent);
+});
+
+test('writes that wait at the gate are refused before their deadline, and otherwise proposed in order', async () => {
+  const pipeline = new Pipeline(1, 0);
+  const proposed: LogCommand[] = [];
+  pipeline.onPropose = (logged) => proposed.push(logged);
+  pipeline.closedUntil = pipeline.time.timers.sleep(2000).then(() => (pipeline.closedUntil = undefined));
+  const commands = [1000, 1500, 4000, Infinity].map((deadlineMs) => ({ deadlineMs, logged: new LogCommand(PUT) }));
+  const outcomes = commands.map(({ logged, deadlineMs }) =>
+    pipeline.queues.submit({ flow: 'shop' }, logged, deadlineMs).then(
+      () => 'applied',
+      ({ message }: Error) => `${message} at ${pipeline.time.monotonicMs()} ms`,
+    ),
+  );
+  await pipeline.time.advance(3000);
+  assert.deepEqual(await Promise.all(outcomes), [`${TOO_MANY.message} at 800 ms`, `${TOO_MANY.message} at 1200 ms`, 'applied', 'applied']);
+  assert.ok(proposed.length === 2 && proposed.every((logged, i) => logged === commands[i + 2]?.logged));
+  assert.equal(pipeline.queues.queuedBytes, 0);
 });

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { SimulatedTime } from '@distrokv/env';
 import type { ServerCall } from '@distrokv/grpc';
-import { anonymousCall } from '../../test-support/anonymous-call.ts';
+import { anonymousCall } from '../test-support/anonymous-call.ts';
 import { type Read, type ReadKind, ReadQueue } from './read-queue.ts';
 
 const MIB = 1 << 20;

@@ -5,11 +5,11 @@ import { clusterId, memberId, utf8 } from '@distrokv/base';
 import { silentLogger } from '@distrokv/env';
 import type { Steps } from '@distrokv/mvcc';
 import { etcdserverpb as pb, quotapb } from '@distrokv/proto';
-import type { Credentials } from '../../auth/authenticator.ts';
-import { Principal } from '../../auth/principal.ts';
-import { anonymousCall } from '../../test-support/anonymous-call.ts';
-import { Replicas } from '../../test-support/replicas.ts';
-import { type ServedKv, servedKv, serviceContext } from '../../test-support/service-context.ts';
+import type { Credentials } from '../common/credentials.ts';
+import { Principal } from '../auth/principal.ts';
+import { anonymousCall } from '../test-support/anonymous-call.ts';
+import { Replicas } from '../test-support/replicas.ts';
+import { type ServedKv, servedKv, serviceContext } from '../test-support/service-context.ts';
 import { type AdmissionContext, AdmissionController } from './controller.ts';
 
 /** A put takes about one millisecond of disk time. */
@@ -114,6 +114,7 @@ test('only the long reads of a user with a rate limit are paced', async () => {
   const env = { clock: { monotonicMs: () => workedMs }, timers: { defer: setImmediate, sleep } };
   const store = { auth: { isOn: true }, rateLimits: member.store.rateLimits };
   const admission = new AdmissionController({
+    ...member,
     env,
     config: {},
     store,

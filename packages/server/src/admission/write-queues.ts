@@ -1,6 +1,6 @@
 // Fair queuing of clients' writes, in front of the Raft log.
 //
-// Every flow has the same window (`write-window.ts`). Writes within the window are proposed at once, and the others
+// A flow is the writes of one sender. Every flow has the same window (`write-window.ts`). Writes within the window are proposed at once, and the others
 // wait in the flow's own queue. The pipeline behind is FIFO, so busy flows get equal shares of it, and a quiet flow
 // waits only for the windows of the others, however much they have queued.
 //
@@ -9,14 +9,14 @@
 //
 // Invariants:
 // 1. The writes of a flow are proposed in the order in which they arrived.
-// 2. A flow with nothing in flight has nothing queued. Every queue therefore drains as the flow's own writes complete.
+// 2. A flow with nothing in flight has nothing queued, unless its first write waits at the gate. Every queue therefore drains.
 // 3. A write that is refused here was never proposed, so it is safe to retry.
 import { type MemberId, assert, isYieldForced } from '@distrokv/base';
 import type { Clock, Timer, Timers } from '@distrokv/env';
 import { type CommandResult, type LogCommand, addsData } from '@distrokv/mvcc';
-import { tooManyRequests } from './errors.ts';
-import { REQUEST_TIMEOUT_MS } from './limits.ts';
+import { tooManyRequests } from '../replica/errors.ts';
 import { Contention } from './contention.ts';
+import { expiryOf } from './resting-calls.ts';
 import { COMMAND_COST, WriteWindow } from './write-window.ts';
 
 /**
@@ -27,24 +27,38 @@ const SHARE_OF_FREE = 15;
 /** A flow has stalled if none of its writes completes between two checks at this interval. */
 const STALL_CHECK_MS = 750;
 
-export interface WriteQueuesOptions {
+/** The last stage before the log. A write that it stops keeps the rest of its flow waiting. */
+export interface Gate<S> {
+  isOpen(logged: LogCommand, sender: S): boolean;
+  /** Resolves, with a command that has the same effect, when `isOpen` is worth asking again. `signal` may end it early. */
+  pass(logged: LogCommand, sender: S, signal: AbortSignal): Promise<LogCommand>;
+  propose(logged: LogCommand, sender: S): Promise<CommandResult>;
+}
+
+const LEFT_GATE = new Error('the write no longer waits at the gate');
+
+export interface WriteQueuesOptions<S> {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly timers: Pick<Timers, 'after'>;
   /** The limit on the size of all writes that are queued or in flight. */
   readonly capacityBytes: number;
-  readonly propose: (logged: LogCommand) => Promise<CommandResult>;
+  readonly gate: Gate<S>;
 }
 
 interface QueuedWrite {
-  readonly logged: LogCommand;
-  readonly arrivedMs: number;
+  logged: LogCommand;
+  /** Its size when it arrived. */
+  readonly bytes: number;
+  readonly expiresMs: number;
   readonly resolve: (result: Promise<CommandResult>) => void;
   readonly reject: (error: Error) => void;
   next: QueuedWrite | undefined;
 }
 
-interface Flow {
-  readonly name: string;
+interface Flow<S> {
+  readonly sender: S;
+  /** Ends the wait of the first write at the gate, if it is waiting there. */
+  leaveGate: (() => void) | undefined;
   /** The number and the cost of the writes in flight that were proposed since the last stall. */
   inFlight: number;
   inFlightCost: number;
@@ -59,9 +73,10 @@ interface Flow {
   last: QueuedWrite | undefined;
 }
 
-function newFlow(name: string): Flow {
+function newFlow<S>(sender: S): Flow<S> {
   return {
-    name,
+    sender,
+    leaveGate: undefined,
     inFlight: 0,
     inFlightCost: 0,
     stalls: 0,
@@ -73,32 +88,35 @@ function newFlow(name: string): Flow {
   };
 }
 
-export class WriteQueues {
+export class WriteQueues<S extends { readonly flow: string }> {
   /** The writes that are waiting, and their size. */
   queued = 0;
   queuedBytes = 0;
   /** The writes that have been refused because their queue was too long. */
   refused = 0;
-  readonly #options: WriteQueuesOptions;
+  readonly #options: WriteQueuesOptions<S>;
   readonly #window = new WriteWindow();
   readonly #contention = new Contention();
   /** The flows that have writes in flight. */
-  readonly #flows = new Map<string, Flow>();
+  readonly #flows = new Map<string, Flow<S>>();
   #inFlightBytes = 0;
   #isTiming = false;
   /** Set while writes may be queued. */
   #stallTimer: Timer | undefined;
 
-  constructor(options: WriteQueuesOptions) {
+  constructor(options: WriteQueuesOptions<S>) {
     this.#options = options;
   }
 
   /** Proposes a command once its flow's window allows it. The command may wrap a borrowed request. */
-  submit(name: string, logged: LogCommand): Promise<CommandResult> {
-    let flow = this.#flows.get(name);
-    if (flow === undefined) this.#flows.set(name, (flow = newFlow(name)));
-    if (flow.first !== undefined || !this.#fits(flow, logged)) return this.#enqueue(flow, logged);
-    return this.#propose(flow, logged);
+  submit(sender: S, logged: LogCommand, deadlineMs: number = Infinity): Promise<CommandResult> {
+    let flow = this.#flows.get(sender.flow);
+    if (flow === undefined) this.#flows.set(sender.flow, (flow = newFlow(sender)));
+    if (flow.first !== undefined || !this.#fits(flow, logged)) return this.#enqueue(flow, logged, deadlineMs);
+    if (this.#options.gate.isOpen(logged, sender)) return this.#propose(flow, logged);
+    const result = this.#enqueue(flow, logged, deadlineMs);
+    this.#drain(flow);
+    return result;
   }
 
   /** Call for each proposal of another member that is applied. */
@@ -108,7 +126,10 @@ export class WriteQueues {
 
   /** Rejects all queued writes. */
   failQueued(error: Error): void {
-    for (const flow of this.#flows.values()) while (flow.first !== undefined) this.#dequeue(flow, flow.first).reject(error);
+    for (const flow of this.#flows.values()) {
+      while (flow.first !== undefined) this.#dequeue(flow, flow.first).reject(error);
+      this.#drain(flow);
+    }
   }
 
   /** Called when the disk is full. Rejects the queued writes that add data. */
@@ -121,19 +142,20 @@ export class WriteQueues {
         if (command === undefined || addsData(command)) write.reject(error);
         else this.#append(flow, write);
       }
+      this.#drain(flow);
     }
   }
 
-  #fits({ inFlightCost }: Flow, { byteLength }: LogCommand): boolean {
+  #fits({ inFlightCost }: Flow<S>, { byteLength }: LogCommand): boolean {
     if (inFlightCost === 0) return true;
     // The replica has the same capacity. Half of it stays free for quiet flows and for lease renewals.
     if (2 * (this.#inFlightBytes + byteLength) > this.#options.capacityBytes) return false;
     return this.#window.admits(inFlightCost + COMMAND_COST + byteLength) && !isYieldForced('admission');
   }
 
-  #propose(flow: Flow, logged: LogCommand): Promise<CommandResult> {
+  #propose(flow: Flow<S>, logged: LogCommand): Promise<CommandResult> {
     const { byteLength } = logged;
-    const result = this.#options.propose(logged);
+    const result = this.#options.gate.propose(logged, flow.sender);
     const { stalls } = flow;
     flow.inFlight++;
     flow.inFlightCost += COMMAND_COST + byteLength;
@@ -153,7 +175,7 @@ export class WriteQueues {
     return result;
   }
 
-  #count(flow: Flow, bytes: number, sign: 1 | -1): void {
+  #count(flow: Flow<S>, bytes: number, sign: 1 | -1): void {
     flow.bytes += sign * bytes;
     this.#inFlightBytes += sign * bytes;
   }
@@ -175,33 +197,31 @@ export class WriteQueues {
     );
   }
 
-  #enqueue(flow: Flow, borrowed: LogCommand): Promise<CommandResult> {
+  #enqueue(flow: Flow<S>, borrowed: LogCommand, deadlineMs: number): Promise<CommandResult> {
     const { capacityBytes, clock } = this.#options;
     const { byteLength } = borrowed;
     if (flow.bytes > SHARE_OF_FREE * (capacityBytes - this.#inFlightBytes - this.queuedBytes - byteLength)) {
       this.refused++;
       return Promise.reject(tooManyRequests());
     }
-    const logged = borrowed.keep();
-    return new Promise((resolve, reject) =>
-      this.#append(flow, { logged, arrivedMs: clock.monotonicMs(), resolve, reject, next: undefined }),
-    );
+    const [logged, expiresMs] = [borrowed.keep(), expiryOf(clock.monotonicMs(), deadlineMs)];
+    return new Promise((resolve, reject) => this.#append(flow, { logged, bytes: byteLength, expiresMs, resolve, reject, next: undefined }));
   }
 
-  #append(flow: Flow, write: QueuedWrite): void {
+  #append(flow: Flow<S>, write: QueuedWrite): void {
     write.next = undefined;
     if (flow.last === undefined) flow.first = write;
     else flow.last.next = write;
     flow.last = write;
     this.queued++;
-    this.queuedBytes += write.logged.byteLength;
-    flow.bytes += write.logged.byteLength;
+    this.queuedBytes += write.bytes;
+    flow.bytes += write.bytes;
     this.#stallTimer ??= this.#options.timers.after(STALL_CHECK_MS, () => this.#checkStalls());
   }
 
   #checkStalls(): void {
     for (const flow of this.#flows.values()) {
-      if (flow.first !== undefined && !flow.hasProgressed) {
+      if (flow.first !== undefined && !flow.hasProgressed && flow.leaveGate === undefined) {
         flow.stalls++;
         flow.inFlight = flow.inFlightCost = 0;
         this.#window.cancelProbe();
@@ -212,36 +232,63 @@ export class WriteQueues {
     this.#stallTimer = this.queued === 0 ? undefined : this.#options.timers.after(STALL_CHECK_MS, () => this.#checkStalls());
   }
 
-  #dequeue(flow: Flow, first: QueuedWrite): QueuedWrite {
+  #dequeue(flow: Flow<S>, first: QueuedWrite): QueuedWrite {
     flow.first = first.next;
     if (flow.first === undefined) flow.last = undefined;
     this.queued--;
-    this.queuedBytes -= first.logged.byteLength;
-    flow.bytes -= first.logged.byteLength;
+    this.queuedBytes -= first.bytes;
+    flow.bytes -= first.bytes;
+    flow.leaveGate?.();
     return first;
   }
 
   /** Proposes the queued writes that now fit, and refuses those that have waited too long. */
-  #drain(flow: Flow): void {
-    const oldestMs = flow.first === undefined ? 0 : this.#options.clock.monotonicMs() - REQUEST_TIMEOUT_MS;
+  #drain(flow: Flow<S>): void {
+    const nowMs = flow.first === undefined ? 0 : this.#options.clock.monotonicMs();
     for (let write = flow.first; write !== undefined; write = flow.first) {
-      if (write.arrivedMs < oldestMs) {
-        this.refused++;
-        this.#dequeue(flow, write).reject(tooManyRequests());
-      } else if (this.#fits(flow, write.logged)) this.#dequeue(flow, write).resolve(this.#propose(flow, write.logged));
-      else return;
+      if (write.expiresMs <= nowMs) this.#refuse(flow, write, tooManyRequests());
+      else if (flow.leaveGate !== undefined || !this.#fits(flow, write.logged)) return;
+      else if (this.#options.gate.isOpen(write.logged, flow.sender)) this.#dequeue(flow, write).resolve(this.#propose(flow, write.logged));
+      else return this.#waitAtGate(flow, write, write.expiresMs - nowMs);
     }
     if (flow.bytes > 0) return;
     assert(flow.inFlightCost === 0, 'an idle flow uses none of its window');
-    this.#flows.delete(flow.name);
+    this.#flows.delete(flow.sender.flow);
     this.#report(flow, this.#options.clock.monotonicMs());
     if (this.#flows.size > 0) return;
     this.#stallTimer?.cancel();
     this.#stallTimer = undefined;
   }
 
-  #report(flow: Flow, nowMs: number): void {
-    if (flow.unreportedBytes > 0) this.#contention.record(flow.name, flow.unreportedBytes, nowMs);
+  #refuse(flow: Flow<S>, first: QueuedWrite, error: Error): void {
+    this.refused++;
+    this.#dequeue(flow, first).reject(error);
+  }
+
+  #waitAtGate(flow: Flow<S>, write: QueuedWrite, timeoutMs: number): void {
+    const { gate, timers } = this.#options;
+    const left = new AbortController();
+    const end = (error?: Error): void => {
+      if (flow.leaveGate !== leave) return;
+      if (error === undefined) leave();
+      else this.#refuse(flow, write, error);
+      this.#drain(flow);
+    };
+    const timer = timers.after(timeoutMs, () => end(tooManyRequests()));
+    const leave = (): void => {
+      flow.leaveGate = undefined;
+      timer.cancel();
+      left.abort(LEFT_GATE);
+    };
+    flow.leaveGate = leave;
+    gate.pass(write.logged, flow.sender, left.signal).then((logged) => {
+      write.logged = logged;
+      end();
+    }, end);
+  }
+
+  #report(flow: Flow<S>, nowMs: number): void {
+    if (flow.unreportedBytes > 0) this.#contention.record(flow.sender.flow, flow.unreportedBytes, nowMs);
     flow.unreportedBytes = 0;
   }
 }

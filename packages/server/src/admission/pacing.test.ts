@@ -4,9 +4,8 @@ import { test } from 'node:test';
 import type { Env } from '@distrokv/env';
 import type { Steps } from '@distrokv/mvcc';
 import { quotapb } from '@distrokv/proto';
-import { ReadTime } from './read-time.ts';
-
-const limitOf = (user: string) => quotapb.RateLimit.create({ user, requestsPerSecond: 1000 });
+import { pace } from './pacing.ts';
+import { Sender, type SenderHost } from './sender.ts';
 
 function setUp() {
   const time = { nowMs: 0, restedMs: 0 };
@@ -15,7 +14,10 @@ function setUp() {
     time.restedMs += ms;
     return Promise.resolve();
   };
-  const readTime = new ReadTime({ clock: { monotonicMs: () => time.nowMs }, timers: { sleep } } as unknown as Env);
+  const env = { clock: { monotonicMs: () => time.nowMs }, timers: { sleep } } as unknown as Env;
+  const limit = quotapb.RateLimit.create({ requestsPerSecond: 1000 });
+  const host = { env, store: { auth: { isOn: true }, rateLimits: { of: () => limit } } } as unknown as SenderHost;
+  const senderOf = (user: string): Sender => new Sender(host, user, user);
   function* read(steps: number, stepMs: number, yielded?: Promise<void>): Steps<string> {
     for (let i = 0; i < steps; i++) {
       time.nowMs += stepMs;
@@ -24,31 +26,31 @@ function setUp() {
     return 'done';
   }
   /** Runs a read to its end, and returns how long it has rested. */
-  const restOf = (steps: Steps<string>, limit: quotapb.RateLimit): number => {
-    const [beforeMs, paced] = [time.restedMs, readTime.pace(steps, limit)];
+  const restOf = (steps: Steps<string>, sender: Sender): number => {
+    const [beforeMs, paced] = [time.restedMs, pace(env, steps, sender)];
     let step = paced.next();
     while (step.done !== true) step = paced.next();
     assert.equal(step.value, 'done');
     return time.restedMs - beforeMs;
   };
-  return { readTime, read, restOf };
+  return { env, senderOf, read, restOf };
 }
 
 test("after a burst, a user's long reads get a quarter of the time, and other users are not affected", () => {
-  const { read, restOf } = setUp();
-  const shop = limitOf('shop');
+  const { senderOf, read, restOf } = setUp();
+  const shop = senderOf('shop');
   assert.equal(restOf(read(100, 1), shop), 0);
   restOf(read(100, 1), shop);
   const restMs = restOf(read(1000, 1), shop);
   assert.ok(Math.abs(restMs - 3000) < 10, `rested for ${restMs} ms`);
-  assert.equal(restOf(read(100, 1), limitOf('search')), 0);
+  assert.equal(restOf(read(100, 1), senderOf('search')), 0);
 });
 
-test('reads that only wait for the disk never rest, and no rest is longer than 400 ms', () => {
-  const { read, restOf } = setUp();
-  const shop = limitOf('shop');
+test('reads that only wait for the disk never rest, and no rest is longer than 2 s', () => {
+  const { senderOf, read, restOf } = setUp();
+  const shop = senderOf('shop');
   assert.equal(restOf(read(10_000, 1, Promise.resolve()), shop), 0);
-  assert.equal(restOf(read(1, 60_000), shop), 400);
+  assert.equal(restOf(read(1, 60_000), shop), 2000);
 });
 
 test('a paced read still sees a failed wait, and is cleaned up when it is cancelled', () => {
@@ -63,7 +65,8 @@ test('a paced read still sees a failed wait, and is cleaned up when it is cancel
       seen.push('cleaned up');
     }
   }
-  const paced = setUp().readTime.pace(read(), limitOf('shop'));
+  const { env, senderOf } = setUp();
+  const paced = pace(env, read(), senderOf('shop'));
   paced.next();
   assert.equal(paced.throw('disk error').done, false);
   paced.return();
@@ -71,9 +74,9 @@ test('a paced read still sees a failed wait, and is cleaned up when it is cancel
 });
 
 test('a read that is cancelled before its first paced step is cleaned up', () => {
-  const { readTime, read } = setUp();
+  const { env, senderOf, read } = setUp();
   const steps = read(10, 1);
   steps.next();
-  readTime.pace(steps, limitOf('shop')).return('cancelled');
+  pace(env, steps, senderOf('shop')).return('cancelled');
   assert.equal(steps.next().done, true);
 });

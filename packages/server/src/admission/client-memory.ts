@@ -1,0 +1,129 @@
+// Accounts for the memory that clients make a member hold, other than for reads (read-queue.ts) and queued writes
+// (write-queues.ts). Each of the two budgets here is shared by the same rule as those: a sender may hold as many bytes as
+// are still free. One sender thus gets half, and always leaves room for the next.
+//
+// - Calls: the connections, calls in progress and requests of tenants. Beyond its share, a tenant is refused.
+// - Unsent events: what watch streams have produced and clients have not read. Beyond its share, a sender's streams send
+//   one small batch at a time, and catch up from the history. If that is not enough, the outputs that have not moved
+//   for a while are dropped. Their clients resume, and lose nothing.
+//
+// The transport does not report when bytes leave. They are counted when they are sent, and measured again later.
+import type { Env, Timer } from '@distrokv/env';
+import type { MemoryBudget } from '../common/memory-budget.ts';
+import type { Sender } from './sender.ts';
+
+/** Outputs are measured at the first interval while a stream waits for room, and otherwise at the second. */
+const MEASURE_MS = { waiting: 10, otherwise: 250 } as const;
+const STALLED_MS = 5000;
+
+/** A stream or a connection. */
+export interface Output {
+  readonly unsentBytes: number;
+  /** Discards those bytes, in a way that makes the client resume its watches. */
+  drop(): void;
+}
+
+interface Backlog {
+  readonly sender: Sender;
+  bytes: number;
+  changedMs: number;
+}
+
+/** A stream that cannot send. */
+export interface Waiter {
+  readonly sender: Sender;
+  /** Whether it has sent all that it has, and needs room for more than a small batch. */
+  readonly isStarved: boolean;
+  /** Returns false if it must wait on. */
+  resume(): boolean;
+}
+
+export class ClientMemory {
+  callBytes = 0;
+  unsentBytes = 0;
+  readonly #env: Pick<Env, 'clock' | 'timers'>;
+  readonly #budget: Pick<MemoryBudget, 'callBytes' | 'eventBytes'>;
+  readonly #backlogs = new Map<Output, Backlog>();
+  readonly #waiters = new Set<Waiter>();
+  #timer: Timer | undefined;
+  #isUrgent = false;
+
+  constructor(env: Pick<Env, 'clock' | 'timers'>, budget: Pick<MemoryBudget, 'callBytes' | 'eventBytes'>) {
+    this.#env = env;
+    this.#budget = budget;
+  }
+
+  /** Returns whether a tenant may hold `bytes` more for its calls. One that holds little always may. */
+  admitsCall(sender: Sender, bytes: number): boolean {
+    return sender.callBytes <= bytes || sender.callBytes + bytes < this.#budget.callBytes - this.callBytes;
+  }
+
+  /** `bytes` is negative for a release. */
+  countCall(sender: Sender, bytes: number): void {
+    sender.callBytes += bytes;
+    this.callBytes += bytes;
+  }
+
+  hasRoomForEvents(sender: Sender): boolean {
+    return sender.unsentBytes < this.#budget.eventBytes - this.unsentBytes;
+  }
+
+  /** Counts bytes that have been given to an output. */
+  countSent(sender: Sender, output: Output, bytes: number): void {
+    let backlog = this.#backlogs.get(output);
+    if (backlog === undefined) this.#backlogs.set(output, (backlog = { sender, bytes: 0, changedMs: this.#env.clock.monotonicMs() }));
+    this.#resize(backlog, backlog.bytes + bytes);
+    this.#schedule(!this.hasRoomForEvents(sender));
+  }
+
+  /** Calls `waiter.resume` after each measurement, until it returns true. */
+  wait(waiter: Waiter): void {
+    this.#waiters.add(waiter);
+    this.#schedule(true);
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  #resize(backlog: Backlog, bytes: number): void {
+    backlog.sender.unsentBytes += bytes - backlog.bytes;
+    this.unsentBytes += bytes - backlog.bytes;
+    backlog.bytes = bytes;
+  }
+
+  #schedule(isUrgent: boolean): void {
+    if (this.#timer !== undefined && (this.#isUrgent || !isUrgent)) return;
+    this.#timer?.cancel();
+    this.#isUrgent = isUrgent;
+    this.#timer = this.#env.timers.after(MEASURE_MS[isUrgent ? 'waiting' : 'otherwise'], () => this.#measure());
+  }
+
+  #measure(): void {
+    const nowMs = this.#env.clock.monotonicMs();
+    let hasMoved = false;
+    this.#timer = undefined;
+    for (const [output, backlog] of this.#backlogs) {
+      const { unsentBytes } = output;
+      if (unsentBytes !== backlog.bytes) [backlog.changedMs, hasMoved] = [nowMs, true];
+      this.#resize(backlog, unsentBytes);
+      if (unsentBytes === 0) this.#backlogs.delete(output);
+    }
+    for (const sender of new Set([...this.#waiters].flatMap((waiter) => (waiter.isStarved ? waiter.sender : []))))
+      this.#makeRoom(sender, nowMs);
+    for (const waiter of [...this.#waiters]) if (waiter.resume()) this.#waiters.delete(waiter);
+    if (this.#backlogs.size + this.#waiters.size > 0) this.#schedule(hasMoved && this.#waiters.size > 0);
+  }
+
+  /** Drops stalled outputs, those of the sender that holds the most first. */
+  #makeRoom(sender: Sender, nowMs: number): void {
+    if (this.hasRoomForEvents(sender)) return;
+    const stalled = [...this.#backlogs].filter(([, { changedMs }]) => nowMs - changedMs >= STALLED_MS);
+    for (const [output, backlog] of stalled.sort(([, a], [, b]) => b.sender.unsentBytes - a.sender.unsentBytes || b.bytes - a.bytes)) {
+      if (this.hasRoomForEvents(sender)) return;
+      this.#resize(backlog, 0);
+      this.#backlogs.delete(output);
+      output.drop();
+    }
+  }
+}

@@ -1,0 +1,105 @@
+// The way of a client's command into the Raft log. Its row in the command table fills in the stages:
+//
+//   feature level → space → the user's write rate → the tenant's share of space → size → fair queue → gate → replica
+import {
+  ApiError,
+  type Caller,
+  type CommandResult,
+  LEVEL,
+  type LogCommand,
+  type Store,
+  type Unguarded,
+  Unfinished,
+  commands,
+  definitionOf,
+  owned,
+} from '@distrokv/mvcc';
+import { keyspb, etcdserverpb as pb } from '@distrokv/proto';
+import type { Replica } from '../replica/replica.ts';
+import type { HistoryShares } from './history-shares.ts';
+import { namesReservedLease, proposePutBack } from './put-back.ts';
+import type { Sender } from './sender.ts';
+import type { Quota } from './storage-quota.ts';
+import { rangeParts } from './write-gate.ts';
+import type { WriteQueues } from './write-queues.ts';
+
+/** The call that a command comes from. The chain sets `writeId` if the client has numbered it. */
+export interface WriteCall {
+  readonly deadlineMs?: number | undefined;
+  readonly writeId?: keyspb.WriteId;
+}
+
+export interface ClientWritesOptions<Call> {
+  readonly store: Pick<Store, 'alarms'>;
+  readonly replica: Pick<Replica, 'linearize' | 'proposer'>;
+  readonly quota: Pick<Quota, 'admits'>;
+  readonly shares: HistoryShares;
+  readonly queues: WriteQueues<Sender>;
+  /** Completes a response that the command has left unfinished. */
+  readonly finish: (unfinished: Unfinished<CommandResult>, call: Call) => Promise<CommandResult>;
+}
+
+export class ClientWrites<Call extends WriteCall> {
+  readonly #options: ClientWritesOptions<Call>;
+
+  constructor(options: ClientWritesOptions<Call>) {
+    this.#options = options;
+  }
+
+  /** `author` is undefined while authentication is disabled. The request may be borrowed. */
+  propose(command: Unguarded, author: Caller | undefined, call: Call, sender: Sender): Promise<CommandResult> {
+    // A rewritten command would leave an outcome that does not fit the client's request.
+    return call.writeId === undefined && namesReservedLease(command)
+      ? proposePutBack(command, (rewritten) => this.#admit(rewritten, author, call, sender))
+      : this.#admit(command, author, call, sender);
+  }
+
+  #admit(command: Unguarded, author: Caller | undefined, call: Call, sender: Sender): Promise<CommandResult> {
+    const { quota, replica, shares, store } = this.#options;
+    const { levels } = replica.proposer;
+    const { level, addedBytes } = definitionOf(command.kind);
+    const unsupported = levels.check(level);
+    if (unsupported !== undefined) return Promise.reject(unsupported);
+    if (call.writeId !== undefined && levels.check(LEVEL.sessions) !== undefined) return Promise.reject(new ApiError('session-not-found'));
+
+    const bytes = addedBytes(command.request);
+    if (bytes === 0) return this.#enqueue(command, author, call, sender);
+    const fits = quota.admits(bytes);
+    const isFull = !fits || store.alarms.has(pb.AlarmType.NOSPACE);
+    const hasRoom = !isFull && !shares.isExceededBy(sender, bytes);
+    // Sessions must be able to outlive a full store, as leases can.
+    if (!hasRoom && command.kind === 'write' && onlyTouches(command.request) && levels.check(commands.touch.level) === undefined)
+      return this.#admit({ kind: 'touch', request: command.request }, author, call, sender);
+    if (!isFull) return this.#enqueueWithinShare(command, bytes, author, call, sender);
+    if (!fits) return Promise.reject(new ApiError('no-space'));
+    // An alarm in the local store may already have been disarmed in the cluster.
+    const kept = { kind: command.kind, request: owned(command.request) } as Unguarded;
+    return replica.linearize().then(() => {
+      if (store.alarms.has(pb.AlarmType.NOSPACE)) throw new ApiError('no-space');
+      return this.#enqueueWithinShare(kept, bytes, author, call, sender);
+    });
+  }
+
+  #enqueueWithinShare(command: Unguarded, bytes: number, author: Caller | undefined, call: Call, sender: Sender): Promise<CommandResult> {
+    const refusal = sender.takeWrite(bytes, call);
+    if (refusal !== undefined) return refusal;
+    if (!sender.isTenant) return this.#enqueue(command, author, call, sender);
+    return this.#options.shares.admit(sender, bytes, () => this.#enqueue(command, author, call, sender));
+  }
+
+  #enqueue(command: Unguarded, author: Caller | undefined, call: Call, sender: Sender): Promise<CommandResult> {
+    const { finish, queues, replica } = this.#options;
+    if (call.writeId !== undefined) command = { kind: command.kind, request: command.request, writeId: call.writeId } as Unguarded;
+    const logged: LogCommand | ApiError = replica.proposer.encode(command, author);
+    if (logged instanceof ApiError) return Promise.reject(logged);
+    const applied = queues.submit(sender, logged, call.deadlineMs);
+    if (rangeParts(logged).length === 0) return applied;
+    return applied.then((result: unknown) =>
+      result instanceof Unfinished ? finish(result as Unfinished<CommandResult>, call) : (result as CommandResult),
+    );
+  }
+}
+
+function onlyTouches({ request }: keyspb.WriteCommand): boolean {
+  return request?.txn === undefined && request?.changes.every(({ kind }) => kind === keyspb.KeyChangeKind.TOUCH) === true;
+}

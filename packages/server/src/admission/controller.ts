@@ -1,0 +1,219 @@
+// The admission controller, which decides when a client's work may run.
+//
+// A request is a few bytes, and its response can be hundreds of megabytes. A client can also send thousands of writes
+// at once. Without limits, one client would exhaust memory, delay all others, or stall the event loop and with it Raft's
+// heartbeats. So whatever a request takes is charged to its sender (`sender.ts`), and each resource is shared out:
+//
+// - Time. Work is measured, whatever its kind: applying commands, long reads, catching up watchers, and a connection's
+//   input and output. A sender in debt waits. Long work also runs in time slices, round-robin (`time-slices.ts`).
+// - The Raft log and the disk (`client-writes.ts`).
+// - Memory, of reads (`read-queue.ts`), of queued writes (`write-queues.ts`) and of the rest (`client-memory.ts`).
+// - File descriptors (`connections.ts`).
+//
+// Raft messages, lease renewals, health checks, administrative changes and the member's own commands wait in none of
+// these queues.
+import type { Env } from '@distrokv/env';
+import { type ArrivingBudget, GrpcError, type ServerCall } from '@distrokv/grpc';
+import {
+  ApiError,
+  type Caller,
+  type CommandResult,
+  type CommandResults,
+  type Steps,
+  type Store,
+  type Unfinished,
+  type Unguarded,
+} from '@distrokv/mvcc';
+import type { Credentials } from '../common/credentials.ts';
+import { budgetOf } from '../common/memory-budget.ts';
+import { type Cancellable, type SliceScheduler, schedulerOf } from '../common/time-slices.ts';
+import { noLeader, serverStopped, tooManyRequests } from '../replica/errors.ts';
+import type { Replica } from '../replica/replica.ts';
+import { ClientMemory } from './client-memory.ts';
+import { ClientWrites, type WriteCall } from './client-writes.ts';
+import { Connections } from './connections.ts';
+import { HistoryShares } from './history-shares.ts';
+import { pace } from './pacing.ts';
+import { type Read, ReadQueue, growIn } from './read-queue.ts';
+import type { Sender } from './sender.ts';
+import { Senders, type SendersHost } from './senders.ts';
+import { Quota, type QuotaSources } from './storage-quota.ts';
+import { WriteGate } from './write-gate.ts';
+import { WriteQueues } from './write-queues.ts';
+
+/** The memory of a call in progress, without its request. */
+const CALL_BYTES = 4 << 10;
+const bytesOf = ({ requestBytes = 0 }: ServerCall): number => CALL_BYTES + requestBytes;
+
+/** The memory that client calls use, in bytes. */
+export interface ClientTraffic {
+  /** Requests that have been received only in part. */
+  readonly partialRequestBytes: () => number;
+  /** Responses that clients have not read yet. */
+  readonly unsentBytes: () => number;
+}
+
+/** The parts of a member that the controller uses. */
+export interface AdmissionContext extends SendersHost, QuotaSources {
+  readonly env: Env;
+  readonly store: Store;
+  readonly replica: Pick<Replica, 'linearize' | 'meterWith' | 'onDiskFull' | 'outages' | 'proposer'>;
+}
+
+/** A call that waits for a long operation. */
+export type WaitingCall = Cancellable & Credentials;
+
+export class AdmissionController {
+  readonly senders: Senders;
+  readonly memory: ClientMemory;
+  readonly reads: ReadQueue;
+  readonly queues: WriteQueues<Sender>;
+  readonly shares: HistoryShares;
+  readonly quota: Quota;
+  /** The number of requests that rate limits have refused. */
+  rateLimited = 0;
+  readonly #context: AdmissionContext;
+  readonly #scheduler: SliceScheduler;
+  readonly #connections: Connections;
+  readonly #writes: ClientWrites<ServerCall & WriteCall>;
+
+  constructor(context: AdmissionContext) {
+    const { config, env, replica, store } = context;
+    const budget = budgetOf(config.memoryLimitBytes);
+    const senders = new Senders(context);
+    this.#context = context;
+    this.#scheduler = schedulerOf(env);
+    this.senders = senders;
+    this.memory = new ClientMemory(env, budget);
+    this.#connections = new Connections(env, senders, this.memory);
+    this.reads = new ReadQueue(env.timers, budget.readBytes, this.flowOf);
+    this.quota = new Quota(context);
+    this.shares = new HistoryShares(store, senders, () => this.quota.freeBytes);
+    const gate = new WriteGate({
+      env,
+      store,
+      run: (steps, sender, signal) => this.#scheduler.runAsync(this.#paced(steps, sender), { signal }, () => sender.flow),
+      submit: replica.proposer.submit,
+    });
+    const queues = new WriteQueues({ clock: env.clock, timers: env.timers, capacityBytes: budget.proposalQueueBytes, gate });
+    this.queues = queues;
+    const finish = (unfinished: Unfinished<CommandResult>, call: ServerCall): Promise<CommandResult> => this.#finish(unfinished, call);
+    this.#writes = new ClientWrites({ store, replica, quota: this.quota, shares: this.shares, queues, finish });
+    replica.outages.onLeaderless(() => queues.failQueued(noLeader()));
+    replica.onDiskFull(() => queues.rejectGrowingCommands(new ApiError('no-space')));
+    replica.meterWith({
+      isOn: (nowMs) => senders.isContended(nowMs),
+      charge(payer, user, ms) {
+        ((payer as Sender | undefined) ?? (user === undefined ? undefined : senders.ofUser(user)))?.charge(ms);
+      },
+      onRemoteProposal(origin, bytes) {
+        senders.noteWork(origin);
+        queues.remoteApplied(origin, bytes);
+      },
+    });
+  }
+
+  stop(): void {
+    this.memory.stop();
+    this.queues.failQueued(serverStopped());
+  }
+
+  readonly flowOf = (call: Credentials): string => this.senders.of(call).flow;
+
+  // --- Every call. ---
+
+  /**
+   * Takes `cost` tokens and a connection, or throws. A tenant's call must then be passed to `hold`. `principal` is
+   * undefined for a call that has yet to be authorized.
+   */
+  enter(call: ServerCall, principal: Caller | undefined, cost: number): Sender {
+    const sender = this.senders.of(call, principal);
+    this.senders.noteWork(sender);
+    if (sender.user === '') return sender;
+    if (call.connection !== undefined && call.isOwnProcess !== true) this.#connections.assign(call.connection, sender);
+    if (cost === 0 || sender.takeRequest()) return sender;
+    this.rateLimited++;
+    throw tooManyRequests();
+  }
+
+  /** Counts a tenant's call until the result is called, or throws if the tenant has no room for it. */
+  hold(call: ServerCall, sender: Sender): () => void {
+    const bytes = bytesOf(call);
+    this.#reserve(sender, bytes);
+    return () => this.memory.countCall(sender, -bytes);
+  }
+
+  /** Returns the budget for a tenant's request that arrives in pieces. */
+  arrivingBudgetOf(call: ServerCall): ArrivingBudget | undefined {
+    const sender = this.senders.limitedOf(call);
+    if (sender?.isTenant !== true) return undefined;
+    let heldBytes = 0;
+    return {
+      grow: (_before, bytes) => {
+        this.#reserve(sender, bytes - heldBytes);
+        heldBytes = bytes;
+      },
+      release: () => this.memory.countCall(sender, -heldBytes),
+    };
+  }
+
+  #reserve(sender: Sender, bytes: number): void {
+    if (this.memory.admitsCall(sender, bytes)) return this.memory.countCall(sender, bytes);
+    sender.countRejection('memory');
+    throw tooManyRequests();
+  }
+
+  /** Returns a promise to await before a call fails, if that is for a limit or a denial and its sender has had many. */
+  holdRefusal(call: ServerCall, status: unknown, isDenied: boolean): Promise<void> | undefined {
+    const { auth } = this.#context.store;
+    if (!auth.isOn || !(status instanceof GrpcError) || !(isDenied || status.code === 'resource-exhausted')) return undefined;
+    const sender = this.senders.of(call);
+    // The limits of a user are removed with it, but its clients may run on.
+    const isHeld = sender.limit !== undefined || (sender.user !== '' && auth.user(sender.user) === undefined);
+    const hold = isHeld && this.memory.admitsCall(sender, bytesOf(call)) ? sender.holdRefusal(call) : undefined;
+    return hold?.then(this.hold(call, sender));
+  }
+
+  // --- Writes. ---
+
+  /** Like `Replica.propose`, for a client's command that is not urgent. The request may be borrowed. */
+  propose<K extends Unguarded['kind']>(
+    command: Extract<Unguarded, { kind: K }>,
+    principal: Caller | undefined,
+    call: ServerCall,
+  ): Promise<CommandResults[K]> {
+    return this.#writes.propose(command, principal, call, this.senders.of(call, principal)) as Promise<CommandResults[K]>;
+  }
+
+  async #finish({ result, remainder }: Unfinished<CommandResult>, call: ServerCall): Promise<CommandResult> {
+    using _ = remainder;
+    const read: Read<undefined, void> = (_request, _call, memory) => this.run(remainder.steps(growIn(memory)), call);
+    await this.reads.admit('txn', undefined, call, read, read);
+    return result;
+  }
+
+  // --- Reads. ---
+
+  /** Runs `steps` in the shared time slices. Work that needs a single step returns, or throws, synchronously. */
+  run<T>(steps: Steps<T>, caller: WaitingCall | undefined): T | Promise<T> {
+    return this.#scheduler.run(this.#paced(steps, caller && this.senders.limitedOf(caller)), caller, this.flowOf);
+  }
+
+  /** Like `run`, but always returns a promise. */
+  runAsync<T>(steps: Steps<T>, caller: WaitingCall | undefined): Promise<T> {
+    return this.#scheduler.runAsync(this.#paced(steps, caller && this.senders.limitedOf(caller)), caller, this.flowOf);
+  }
+
+  #paced<T>(steps: Steps<T>, sender: Sender | undefined): Steps<T> {
+    return sender?.limit === undefined ? steps : pace(this.#context.env, steps, sender);
+  }
+
+  /**
+   * Returns a response that the transport will encode in one step, once this event-loop iteration can afford to encode
+   * `bytes` more.
+   */
+  admitResponse<T>(response: T, bytes: number, caller: Credentials | undefined): T | Promise<T> {
+    const admitted = this.#scheduler.throttleEncoding(bytes, caller, this.flowOf);
+    return admitted === undefined ? response : admitted.then(() => response);
+  }
+}

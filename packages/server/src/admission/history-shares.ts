@@ -1,0 +1,71 @@
+// Shares the free space among tenants, so that the history of one cannot fill the store for all.
+//
+// The rule is the dynamic threshold that switches use for a shared packet buffer: a tenant may write only while its
+// uncompacted history is smaller than the space that is still free. One greedy tenant thus stops at half of the space,
+// and n of them leave 1/(n + 1) to those that write less. It needs no setting, and never discards history early.
+//
+// Invariant: the writes of a tenant, through any members, leave about as much space free as its history takes.
+import type { ApiError, Store } from '@distrokv/mvcc';
+import { tooManyRequests } from '../replica/errors.ts';
+import type { Sender } from './sender.ts';
+import type { Senders } from './senders.ts';
+
+/** From this fraction of the free space, a tenant is about to be refused. */
+const NEARLY_USED = 0.8;
+
+export class HistoryShares {
+  readonly #store: Store;
+  readonly #freeBytes: () => number;
+  readonly #senders: Senders;
+
+  constructor(store: Store, senders: Senders, freeBytes: () => number) {
+    this.#senders = senders;
+    this.#store = store;
+    this.#freeBytes = freeBytes;
+  }
+
+  /** Returns whether a write of `bytes` would take the user past its share. */
+  isExceededBy(sender: Sender, bytes: number): boolean {
+    return sender.isTenant && this.#roomOf(sender.user) < bytes;
+  }
+
+  /** Estimates the history at which the user is refused, or returns 0 if it never is. */
+  shareOf(user: string): number {
+    const bytes = this.#store.historyUsage.bytesOf(user) + this.#roomOf(user);
+    return this.#senders.ofUser(user).isTenant && bytes < Infinity ? Math.max(1, Math.floor(bytes)) : 0;
+  }
+
+  /** Returns a tenant that has nearly used up its share, and that a compaction at `revision` would relieve. */
+  waitingFor(revision: number): string | undefined {
+    const { historyUsage } = this.#store;
+    const thresholdBytes = NEARLY_USED * this.#freeBytes();
+    return historyUsage
+      .relievedBy(revision)
+      .find((user) => this.#senders.ofUser(user).isTenant && historyUsage.bytesOf(user) >= thresholdBytes);
+  }
+
+  /** Calls `write` before it returns, or rejects if the tenant has no room for `bytes`. */
+  admit<T>(sender: Sender, bytes: number, write: () => Promise<T>): Promise<T> {
+    const { historyUsage, members } = this.#store;
+    const { user, pendingWriteBytes: pendingBytes } = sender;
+    const roomBytes = this.#roomOf(user);
+    // Writes in flight are not counted as history yet, and each of the other members may have admitted as many.
+    if (bytes > roomBytes || (pendingBytes > 0 && (pendingBytes + bytes) * members.length > roomBytes)) {
+      sender.countRejection('history_bytes');
+      return Promise.reject(bytes > roomBytes ? shareExceeded(sender, historyUsage.bytesOf(user)) : tooManyRequests());
+    }
+    const written = write();
+    sender.pendingWriteBytes += bytes;
+    return written.finally(() => (sender.pendingWriteBytes -= bytes));
+  }
+
+  /** A write both adds to the user's history and takes from the free space, so it counts twice. */
+  #roomOf(user: string): number {
+    return (this.#freeBytes() - this.#store.historyUsage.bytesOf(user)) / 2;
+  }
+}
+
+function shareExceeded(sender: Sender, historyBytes: number): ApiError {
+  const cause = `has used its share of the free space for ${historyBytes} bytes of history`;
+  return sender.exceeded(`${cause}; retry after the next history compaction, or raise the storage quota`);
+}

@@ -1,0 +1,192 @@
+// Everything that one sender may use of a member. A sender is a user, or a connection while authentication is disabled.
+//
+// The limits of a user are replicated, but each member has its own buckets: sharing them would take a round trip per
+// request. A refused request has no effect, and takes nothing from a bucket.
+import { assert, quote, utf8 } from '@distrokv/base';
+import type { Env } from '@distrokv/env';
+import type { CallConnection, ServerCall } from '@distrokv/grpc';
+import { ApiError, type Store } from '@distrokv/mvcc';
+import type { quotapb } from '@distrokv/proto';
+import { TokenBucket } from '../common/token-bucket.ts';
+import { tooManyRequests } from '../replica/errors.ts';
+import { RestingCalls } from './resting-calls.ts';
+
+/** The share of the member's time, for a user with a rate limit and for any other sender. */
+const MS_PER_SECOND = { limited: 250, other: 500 } as const;
+const BURST_MS = 100;
+/** Further debt is forgiven, so a sender waits for at most 2 s, well within the usual timeouts. */
+const MAX_DEBT_MS = 500;
+/** A shorter rest is not worth a timer. */
+const MIN_REST_MS = 4;
+/** The rate is more than a client causes that backs off, and the burst is more than it usually has in flight. */
+const PROMPT_REFUSALS = { perSecond: 200, burst: 1000 } as const;
+/** A random duration keeps the client's retries from arriving in waves. */
+const HOLD_MS = [600, 1400] as const;
+/** A refusal that arrived after the call's deadline would leave its client with an unknown outcome. */
+const DEADLINE_MARGIN_MS = 500;
+/** etcd's Go client repeats a renewal no sooner than this. */
+const RENEWAL_PERIOD_MS = 400;
+
+export interface SenderHost {
+  readonly env: Pick<Env, 'clock' | 'random' | 'timers'>;
+  readonly store: Pick<Store, 'auth' | 'counts' | 'leases' | 'rateLimits'>;
+}
+
+type Timed = Pick<ServerCall, 'deadlineMs'> | undefined;
+
+interface Buckets {
+  /** A limit that is set again is a new object, and so starts with full buckets. */
+  readonly limit: quotapb.RateLimit | undefined;
+  readonly time: TokenBucket;
+  readonly refusals: TokenBucket;
+  readonly requests: TokenBucket | undefined;
+  readonly writtenBytes: TokenBucket | undefined;
+}
+
+export class Sender {
+  /** Identifies it in queues that take turns. */
+  readonly flow: string;
+  /** Empty for a connection. */
+  readonly user: string;
+  watches = 0;
+  /** The bytes of writes that have been admitted and not answered (history-shares.ts). */
+  pendingWriteBytes = 0;
+  /** See client-memory.ts. */
+  callBytes = 0;
+  unsentBytes = 0;
+  /** The oldest first (connections.ts). */
+  readonly connections: Set<CallConnection> = new Set();
+  readonly #host: SenderHost;
+  #resting: RestingCalls | undefined;
+  #cachedBuckets: Buckets | undefined;
+  readonly #renewed = new Set<bigint>();
+  #renewedSinceMs = -Infinity;
+
+  constructor(host: SenderHost, flow: string, user: string) {
+    this.#host = host;
+    this.flow = flow;
+    this.user = user;
+  }
+
+  get limit(): quotapb.RateLimit | undefined {
+    const { auth, rateLimits } = this.#host.store;
+    return this.user === '' || !auth.isOn ? undefined : rateLimits.of(this.user);
+  }
+
+  /** A tenant is a user that has a rate limit, but not the root role. */
+  get isTenant(): boolean {
+    return this.limit !== undefined && this.#host.store.auth.rightsOf(this.user)?.isRoot !== true;
+  }
+
+  /** Whether forgetting it would lose nothing that matters. */
+  get isIdle(): boolean {
+    const held = this.watches + this.pendingWriteBytes + this.callBytes + this.unsentBytes + this.connections.size;
+    return held === 0 && this.limit === undefined && this.restMs === 0;
+  }
+
+  get #nowMs(): number {
+    return this.#host.env.clock.monotonicMs();
+  }
+
+  get #buckets(): Buckets {
+    const { limit } = this;
+    if (this.#cachedBuckets !== undefined && this.#cachedBuckets.limit === limit) return this.#cachedBuckets;
+    const [nowMs, writeRate] = [this.#nowMs, limit?.limits?.maxWriteRate ?? 0];
+    return (this.#cachedBuckets = {
+      limit,
+      time: new TokenBucket(MS_PER_SECOND[limit === undefined ? 'other' : 'limited'], BURST_MS, nowMs),
+      refusals: new TokenBucket(PROMPT_REFUSALS.perSecond, PROMPT_REFUSALS.burst, nowMs),
+      requests: limit && new TokenBucket(limit.requestsPerSecond, limit.burst, nowMs),
+      writtenBytes: writeRate === 0 ? undefined : new TokenBucket(writeRate, writeRate, nowMs),
+    });
+  }
+
+  // --- Time. ---
+
+  /** Records time that the member has spent on this sender. */
+  charge(ms: number): void {
+    this.#buckets.time.charge(ms, this.#nowMs, MAX_DEBT_MS);
+  }
+
+  /** How long its next piece of work must wait, because it is in debt. */
+  get restMs(): number {
+    const restMs = this.#cachedBuckets?.time.isInDebt === true ? this.#buckets.time.charge(0, this.#nowMs, MAX_DEBT_MS) : 0;
+    return restMs < MIN_REST_MS ? 0 : restMs;
+  }
+
+  get resting(): RestingCalls {
+    return (this.#resting ??= new RestingCalls(this.#host.env, this));
+  }
+
+  // --- Rates. ---
+
+  /** Takes a token, and returns false if there is none. */
+  takeRequest(): boolean {
+    if (this.limit === undefined || this.#buckets.requests?.take(1, this.#nowMs) === 0) return true;
+    this.countRejection('requests');
+    return false;
+  }
+
+  /**
+   * Returns how long a renewal must wait. Refusing it would end the lease, so renewals are free as long as they are
+   * plausible, and otherwise take a token on credit.
+   */
+  paceRenewal(id: bigint): number {
+    if (this.limit === undefined) return 0;
+    const nowMs = this.#nowMs;
+    if (nowMs - this.#renewedSinceMs >= RENEWAL_PERIOD_MS) {
+      this.#renewed.clear();
+      this.#renewedSinceMs = nowMs;
+    }
+    const isFree = !this.#renewed.has(id) && this.#host.store.leases.get(id) !== undefined;
+    if (isFree) this.#renewed.add(id);
+    return isFree ? 0 : (this.#buckets.requests?.charge(1, nowMs, Infinity) ?? 0);
+  }
+
+  /**
+   * Counts a write and returns undefined, or returns its refusal. Fair queuing shares the Raft log, but every byte also
+   * costs each member a flush and compactions. The refusal is held back until a retry could succeed, because receiving a
+   * large request is costly even if it is refused.
+   */
+  takeWrite(bytes: number, call: Timed): Promise<never> | undefined {
+    const waitMs = this.limit === undefined ? 0 : (this.#buckets.writtenBytes?.take(bytes, this.#nowMs) ?? 0);
+    if (waitMs === 0) return undefined;
+    this.countRejection('write_rate');
+    return this.#hold(Math.min(waitMs, HOLD_MS[0]), call).then(() => Promise.reject(tooManyRequests()));
+  }
+
+  /**
+   * Returns a promise to await before a refusal is sent. Refusing a request costs nearly as much as serving it, so a
+   * client that retries at once would keep the member busy in spite of its limit.
+   */
+  holdRefusal(call: Timed): Promise<void> | undefined {
+    return this.#buckets.refusals.take(1, this.#nowMs) === 0 ? undefined : this.#hold(this.#host.env.random.between(...HOLD_MS), call);
+  }
+
+  #hold(ms: number, call: Timed): Promise<void> {
+    const holdMs = Math.min(ms, (call?.deadlineMs ?? Infinity) - DEADLINE_MARGIN_MS - this.#nowMs);
+    return holdMs > 0 ? this.#host.env.timers.sleep(holdMs) : Promise.resolve();
+  }
+
+  // --- Counts. ---
+
+  /** Counts a new watch, or returns the error `quota-exceeded`. Lowering the limit ends no watch. */
+  addWatch(): ApiError | undefined {
+    const max = this.limit?.limits?.maxWatches ?? 0;
+    if (max === 0 || this.watches < max) return void this.watches++;
+    this.countRejection('watches');
+    return this.exceeded(`is limited to ${max} watch${max === 1 ? '' : 'es'} on each member; cancel watches, or raise its limit`);
+  }
+
+  removeWatch(): void {
+    assert(this.watches-- > 0, 'a watch must be removed only once');
+  }
+
+  countRejection(limit: Parameters<Store['counts']['userRejections']['add']>[1]): void {
+    this.#host.store.counts.userRejections.add(this.user, limit);
+  }
+
+  exceeded(what: string): ApiError {
+    return new ApiError('quota-exceeded', { detail: `user ${quote(utf8(this.user))} ${what}` });
+  }
+}

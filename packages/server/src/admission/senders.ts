@@ -1,0 +1,83 @@
+// Finds the `Sender` of a call, and knows whether senders currently compete for the member.
+import { ApiError, type Caller } from '@distrokv/mvcc';
+import type { Credentials } from '../common/credentials.ts';
+import { Sender, type SenderHost } from './sender.ts';
+
+/** A client that makes a call this often stays protected between its calls. */
+const CONTENDED_MS = 5000;
+const MIN_SWEEP_SIZE = 64;
+
+export interface SendersHost extends SenderHost {
+  readonly auth: { readonly authenticator: { identify(call: Credentials): Caller | undefined } };
+}
+
+export class Senders {
+  readonly #host: SendersHost;
+  readonly #users = new Map<string, Sender>();
+  readonly #connections = new Map<string, Sender>();
+  #sweepSize = MIN_SWEEP_SIZE;
+  /** The source of the latest work, and when that last changed. */
+  #lastSource: unknown;
+  #switchedMs = -Infinity;
+
+  constructor(host: SendersHost) {
+    this.#host = host;
+  }
+
+  /** `principal` saves identifying a call that has been authorized. */
+  of(call: Credentials, principal: Pick<Caller, 'name'> | undefined = this.#identify(call)): Sender {
+    if (principal !== undefined && principal.name !== '') return this.ofUser(principal.name);
+    const peer = call.peer ?? '';
+    return this.#connections.get(peer) ?? this.#add(this.#connections, peer, new Sender(this.#host, peer, ''));
+  }
+
+  ofUser(name: string): Sender {
+    return this.#users.get(name) ?? this.#add(this.#users, name, new Sender(this.#host, `user ${name}`, name));
+  }
+
+  /** Returns the sender of a call if it has a rate limit. That costs nothing while no user has one. */
+  limitedOf(call: Credentials): Sender | undefined {
+    const principal = this.#host.store.rateLimits.size === 0 ? undefined : this.#identify(call);
+    const sender = principal === undefined || principal.name === '' ? undefined : this.ofUser(principal.name);
+    return sender?.limit === undefined ? undefined : sender;
+  }
+
+  all(): readonly Sender[] {
+    return [...this.#users.values(), ...this.#connections.values()];
+  }
+
+  /** Records that a sender, or another member, has brought work. */
+  noteWork(source: Sender | bigint): void {
+    if (source === this.#lastSource) return;
+    if (this.#lastSource !== undefined) this.#switchedMs = this.#host.env.clock.monotonicMs();
+    this.#lastSource = source;
+  }
+
+  /** A sender that has the member to itself may use all of it, and runs up no debt. */
+  isContended(nowMs: number): boolean {
+    return nowMs - this.#switchedMs < CONTENDED_MS;
+  }
+
+  /** Charges a sender, unless it is alone. */
+  charge(sender: Sender, ms: number): void {
+    if (this.isContended(this.#host.env.clock.monotonicMs())) sender.charge(ms);
+  }
+
+  #identify(call: Credentials): Caller | undefined {
+    try {
+      return this.#host.store.auth.isOn ? this.#host.auth.authenticator.identify(call) : undefined;
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      return undefined; // The token is unknown, or has expired since the call was authorized.
+    }
+  }
+
+  #add(senders: Map<string, Sender>, name: string, sender: Sender): Sender {
+    if (this.#users.size + this.#connections.size >= this.#sweepSize) {
+      for (const map of [this.#users, this.#connections]) for (const [key, { isIdle }] of map) if (isIdle) map.delete(key);
+      this.#sweepSize = Math.max(MIN_SWEEP_SIZE, 2 * (this.#users.size + this.#connections.size));
+    }
+    senders.set(name, sender);
+    return sender;
+  }
+}

@@ -1,0 +1,129 @@
+// What a client's command waits for at the head of its queue, so that it does not hold up the log once it is there:
+//
+// 1. Its sender's debt.
+// 2. Deletes of ranges in its keys. Behind one in the log, it would have to wait for it (mvcc/src/apply/deletions.ts).
+// 3. The scan of its compares, which then need only be validated (mvcc/src/compare.ts).
+import { type Deferred, deferred } from '@distrokv/base';
+import type { Env } from '@distrokv/env';
+import {
+  type Command,
+  type CommandResult,
+  type KeyRange,
+  LogCommand,
+  type Steps,
+  type Store,
+  type TxnPart,
+  type Unguarded,
+  definitionOf,
+  hasRange,
+  overlaps,
+  partsOf,
+  rangeOf,
+  unguarded,
+  withTxn,
+} from '@distrokv/mvcc';
+import type { etcdserverpb as pb } from '@distrokv/proto';
+import type { Sender } from './sender.ts';
+import type { Gate } from './write-queues.ts';
+
+/** Each may hold up the log for 2 ms before its cost is known. */
+const MAX_DELETES_PER_SENDER = 8;
+const NO_PARTS: readonly TxnPart[] = [];
+
+export interface WriteGateOptions {
+  readonly env: Pick<Env, 'timers'>;
+  readonly store: Pick<Store, 'deletions' | 'reads'>;
+  readonly run: <T>(steps: Steps<T>, sender: Sender, signal: AbortSignal) => Promise<T>;
+  readonly submit: (logged: LogCommand, sender: Sender) => Promise<CommandResult>;
+}
+
+/** A command that deletes ranges, from its proposal until it has been applied. */
+interface DeleteInFlight {
+  readonly sender: Sender;
+  readonly ranges: readonly KeyRange[];
+  readonly applied: Deferred<void>;
+}
+
+export class WriteGate implements Gate<Sender> {
+  readonly #options: WriteGateOptions;
+  readonly #deletes = new Set<DeleteInFlight>();
+  readonly #scanned = new WeakSet<LogCommand>();
+
+  constructor(options: WriteGateOptions) {
+    this.#options = options;
+  }
+
+  isOpen(logged: LogCommand, sender: Sender): boolean {
+    return sender.restMs === 0 && this.#deleteAhead(logged, sender) === undefined && !this.#needsScan(logged);
+  }
+
+  async pass(logged: LogCommand, sender: Sender, signal: AbortSignal): Promise<LogCommand> {
+    const { env, run, store } = this.#options;
+    const { restMs } = sender;
+    const wait = restMs > 0 ? env.timers.sleep(restMs) : this.#deleteAhead(logged, sender);
+    if (wait !== undefined || !this.#needsScan(logged)) return Promise.resolve(wait).then(() => logged);
+    const command = logged.decode();
+    const txn = txnOf(unguarded(command)) as pb.TxnRequest;
+    const scannedTxn = await run(store.reads.scanCompares(txn), sender, signal);
+    const scanned = scannedTxn === txn ? logged : new LogCommand(replaceTxn(command, scannedTxn));
+    this.#scanned.add(scanned);
+    return scanned;
+  }
+
+  propose(logged: LogCommand, sender: Sender): Promise<CommandResult> {
+    const result = this.#options.submit(logged, sender);
+    const ranges = deletedRanges(logged);
+    if (ranges === undefined) return result;
+    const inFlight = { sender, ranges, applied: deferred<void>() };
+    const end = (): void => {
+      this.#deletes.delete(inFlight);
+      inFlight.applied.resolve();
+    };
+    this.#deletes.add(inFlight);
+    result.then(end, end);
+    return result;
+  }
+
+  #needsScan(logged: LogCommand): boolean {
+    return rangeParts(logged).some((part) => part.case === 'compare') && !this.#scanned.has(logged);
+  }
+
+  #deleteAhead(logged: LogCommand, sender: Sender): Promise<unknown> | undefined {
+    const { deletions } = this.#options.store;
+    if (this.#deletes.size + deletions.pending.length === 0) return undefined;
+    const { kind, request } = unguarded(logged.decode());
+    const row = definitionOf(kind);
+    const scope = row.scope(request);
+    let own = 0;
+    const isDelete = deletedRanges(logged) !== undefined;
+    for (const { sender: other, ranges, applied } of this.#deletes) {
+      if (isDelete && other === sender && ++own === MAX_DELETES_PER_SENDER) return applied.promise;
+      if (scope === 'everything' || scope.some((range) => ranges.some((deleted) => overlaps(range, deleted)))) return applied.promise;
+    }
+    return deletions.affecting(scope, row.addedBytes(request))[0]?.ended;
+  }
+}
+
+function txnOf({ kind, request }: Unguarded): pb.TxnRequest | undefined {
+  return kind === 'txn' ? request : kind === 'write' ? request.request?.txn : undefined;
+}
+
+function replaceTxn(command: Command, txn: pb.TxnRequest): Command {
+  const inner = unguarded(command);
+  const replaced = { ...inner, request: inner.kind === 'write' ? withTxn(inner.request, txn) : txn } as Unguarded;
+  return command.kind === 'guarded' ? { ...command, request: replaced } : replaced;
+}
+
+/** Returns the parts of a command that name more than one key. A borrowed request has none. */
+export function rangeParts({ command }: LogCommand): readonly TxnPart[] {
+  const inner = command && unguarded(command);
+  if (inner?.kind === 'delete-range' && inner.request.rangeEnd.length > 0) return [{ case: 'requestDeleteRange', value: inner.request }];
+  const txn = inner && txnOf(inner);
+  return txn !== undefined && hasRange(txn) ? partsOf(txn).filter((part) => !rangeOf(part).single) : NO_PARTS;
+}
+
+function deletedRanges(logged: LogCommand): readonly KeyRange[] | undefined {
+  const parts = rangeParts(logged);
+  const ranges = parts.length === 0 ? undefined : parts.filter((part) => part.case === 'requestDeleteRange').map(rangeOf);
+  return ranges?.length === 0 ? undefined : ranges;
+}
