@@ -8,8 +8,9 @@ import { command, list, number } from '../lib/options.mjs';
 import { startDialog, temporaryDirectory } from '../lib/processes.mjs';
 import { memoryMiB, resetPeakMemory } from '../lib/procfs.mjs';
 import { continueOnFailure, formatNumber, formatTable, logProgress } from '../lib/report.mjs';
+import { roundsByRow } from '../lib/results.mjs';
 import { readMetric } from '../lib/rpc.mjs';
-import { sum } from '../lib/statistics.mjs';
+import { median, sum } from '../lib/statistics.mjs';
 import { ROOT, addTenant } from './tenants/accounts.mjs';
 import { kinds } from './tenants/kinds.mjs';
 import { QuietTenant } from './tenants/quiet.mjs';
@@ -22,14 +23,15 @@ const SETTLE_SHARE = 0.1;
 
 export const description = `Three members run with authentication and the audit log. A quiet tenant logs in, puts, gets, lists and watches at a fixed
 rate on all members: first alone, and then beside each careless tenant in turn, which loads the leader from another
-process. The run takes about five minutes.
+process. A round takes about seven minutes.
 
 The exit code is 1 unless the quiet tenant has no failure, the p99 latency of each of its operations rises by at most
 ${ALLOWED_RISE_MS} ms, and every member stays within its memory limit.`;
 
 export const options = {
   only: list('careless tenants', Object.keys(kinds)),
-  seconds: number('duration of a measurement', 15),
+  seconds: number('duration of a measurement', 10),
+  rounds: number('rounds, each on a new cluster', 3),
   warmup: number('seconds of load before the first measurement', 20),
   scale: number("factor on the careless tenants' data and concurrency", 1, { min: 0.001 }),
   tenantFlags: command('flags of "distrokv tenant add" for the careless tenants, as in --tenant-flags="--bytes 1GiB"', [], 'none'),
@@ -37,6 +39,11 @@ export const options = {
 };
 
 export async function run(settings, results) {
+  for (let round = 0; round < settings.rounds; round++) await runRound(settings, results);
+  if (Object.values(roundsByRow(results.rows)).some((rounds) => missesOf(combined(rounds)).length > 0)) process.exitCode = 1;
+}
+
+async function runRound(settings, results) {
   using directory = temporaryDirectory();
   const flags = ({ name }) => ({ 'audit-log-dir': join(directory.path, `audit-${name}`) });
   await using cluster = await startCluster(settings.distrokv, { size: 3, directory: directory.path, flags });
@@ -52,7 +59,6 @@ export async function run(settings, results) {
     await continueOnFailure(kind, async () => {
       const round = { alone, limitMiB, ...(await measureBeside(kind, cluster, quiet, settings)) };
       results.add(kind, round);
-      if (missesOf(round).length > 0) process.exitCode = 1;
       const latencies = Object.entries(round.beside.p99).map(([operation, ms]) => `${operation} ${formatNumber(ms)}`);
       const errors = JSON.stringify({ quiet: round.beside.errors, careless: round.careless.refusals });
       logProgress(`${kind}: ${verdictOf(round)}; p99 (ms): ${latencies.join(', ')}; errors: ${errors}`);
@@ -112,6 +118,20 @@ function worstOperation({ alone, beside }) {
 
 const total = (counts) => sum(Object.values(counts));
 
+/** Combines rounds into one: medians, except for the failures of all and the highest peak. */
+function combined(rounds) {
+  const middle = (pick) => median(rounds.map(pick));
+  const p99 = (phase) =>
+    Object.fromEntries(Object.keys(rounds[0][phase].p99).map((name) => [name, middle((round) => round[phase].p99[name])]));
+  return {
+    alone: { p99: p99('alone') },
+    beside: { p99: p99('beside'), errors: rounds.map(({ beside }) => total(beside.errors)) },
+    careless: { done: middle(({ careless }) => careless.done), refusals: [middle(({ careless }) => total(careless.refusals))] },
+    peakMiB: Math.max(...rounds.map(({ peakMiB }) => peakMiB)),
+    limitMiB: rounds[0].limitMiB,
+  };
+}
+
 /** Returns the requirements that a round has missed. */
 function missesOf(round) {
   const { alone, beside, peakMiB, limitMiB } = round;
@@ -129,12 +149,12 @@ const verdictOf = (round) => (missesOf(round).length === 0 ? 'met' : `missed: ${
 export function format(rows) {
   const names = Object.keys(kinds).filter((kind) => kind in rows);
   const lines = names.map((kind) => {
-    const [round] = rows[kind];
+    const round = combined(rows[kind]);
     const { alone, beside, careless, peakMiB, limitMiB } = round;
     const change = (operation) => `${formatNumber(alone.p99[operation])} → ${formatNumber(beside.p99[operation])}`;
     return [
       kinds[kind].label,
-      `${formatNumber(careless.done)} ${kinds[kind].unit}`,
+      careless.done,
       total(careless.refusals),
       total(beside.errors),
       change('all'),
@@ -145,7 +165,7 @@ export function format(rows) {
   });
   const header = [
     'Careless tenant',
-    'It got',
+    'Calls served',
     'Refused',
     'Quiet failures',
     'Quiet p99 (ms)',

@@ -124,7 +124,11 @@ for (const name of packages) {
       assert.equal(manifest.type, 'module');
       assert.equal(manifest.license, 'MIT');
       assert.equal(manifest.engines.node, '>=20.19');
-      assert.deepEqual(Object.keys(manifest.exports), ['.', ...(name === 'sim' ? ['./cluster', './world'] : []), './package.json']);
+      assert.deepEqual(Object.keys(manifest.exports), [
+        '.',
+        ...(name === 'sim' ? ['./cluster', './world', './loads'] : []),
+        './package.json',
+      ]);
       assert.ok(manifest.files.includes('dist') && manifest.files.includes('src'));
       assert.equal(manifest.scripts, undefined);
       assert.equal(manifest.devDependencies, undefined, 'development dependencies belong in the root package.json');

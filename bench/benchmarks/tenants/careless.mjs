@@ -2,32 +2,36 @@
 //
 // It prints a line when its load has started. After a line on standard input, it prints what it got done and which
 // calls were refused.
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
+import { Careless } from '@distrokv/sim/loads';
 import { repeatUntil, sleep } from '../../lib/async.mjs';
 import { openChannel } from '../../lib/rpc.mjs';
-import { accountOf, countError, logIn } from './accounts.mjs';
+import { ROOT, accountOf, countError, logIn } from './accounts.mjs';
 import { kinds } from './kinds.mjs';
 
-const CONNECTIONS = 4;
-
 const { kind, endpoint, scale, settleMs } = JSON.parse(process.argv[2]);
-const channels = Array.from({ length: CONNECTIONS }, () => openChannel(endpoint, { maxReceiveBytes: 256 << 20 }));
 const stopped = new AbortController();
 const tally = { done: 0, refusals: {} };
+const connect = () => openChannel(endpoint, { maxReceiveBytes: 256 << 20 });
+const optionsOf = async (account) => ({ metadata: { token: await logIn(connect(), account) } });
+const scaled = (count) => Math.ceil(count * scale);
 
-const tenant = {
+const host = {
   endpoint,
   name: kind,
-  keyOf: (suffix) => Buffer.from(`${kind}/${suffix}`),
-  allKeys: { key: Buffer.from(`${kind}/`), rangeEnd: Buffer.from(`${kind}0`) },
-  channelOf: (i) => channels[i % CONNECTIONS],
-  call: { metadata: { token: await logIn(channels[0], accountOf(kind)) } },
-  scaled: (count) => Math.ceil(count * scale),
+  size: { keys: scaled(400_000), valueBytes: 1_400_000, calls: Math.max(10, scaled(1000)) },
+  call: await optionsOf(accountOf(kind)),
+  root: await optionsOf(ROOT),
+  connect,
+  sleep,
+  wallMs: Date.now,
+  randomBytes,
   settle: () => sleep(settleMs),
-  tally,
-  /** Keeps `inFlight` calls running in the background. A caller whose call is refused pauses for `pauseMs`. */
-  repeat({ inFlight, pauseMs = 0 }, operation) {
-    void repeatUntil(stopped.signal, tenant.scaled(inFlight), async (i, caller) => {
+  /** A child process, which must not outlive this one. */
+  lastCommand: Promise.resolve(),
+  repeat(inFlight, pauseMs, operation) {
+    void repeatUntil(stopped.signal, Math.ceil(inFlight), async (i, caller) => {
       try {
         await operation(i, caller);
         tally.done++;
@@ -41,9 +45,9 @@ const tenant = {
   },
 };
 
-const finish = await kinds[kind].start(tenant);
+await kinds[kind].start(new Careless(host));
 console.log('started');
 await once(process.stdin, 'data');
 stopped.abort();
-await finish?.();
+await Promise.allSettled([host.lastCommand]);
 console.log(JSON.stringify(tally));

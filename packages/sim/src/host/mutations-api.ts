@@ -104,9 +104,9 @@ export const apiMutations: readonly Mutation[] = [
   {
     name: 'the keys of a revoked lease are deleted in several revisions',
     file: 'mvcc/dist/commands/leases.js',
-    find: 'yield* context.writes.deleteLeased(id, options.patient);',
+    find: 'yield* context.deletes.leased(id, options.patient);',
     replace: `for (const key of yield* context.leases.keysOf(id)) {
-      yield* context.writes.deleteRange(pb.DeleteRangeRequest.create({ key }));
+      context.writes.deleteKey(pb.DeleteRangeRequest.create({ key }));
       context.endRevision();
     }`,
   },
@@ -159,13 +159,13 @@ export const apiMutations: readonly Mutation[] = [
   {
     name: 'a resumed watch receives its last revision again',
     file: 'mvcc/dist/watch/watch-hub.js',
-    find: 'const watcher = new Watcher(options, this.#groups.join(options), sink, tag, next);',
-    replace: 'const watcher = new Watcher(options, this.#groups.join(options), sink, tag, options.startRevision > 1 ? next - 1 : next);',
+    find: 'new Watcher(options.startRevision, ',
+    replace: 'new Watcher(options.startRevision - Number(options.startRevision > 1), ',
   },
   {
     name: 'a watch ignores its filters',
     file: 'mvcc/dist/watch/watcher.js',
-    find: 'return event.type === 1 ? !this.#noDelete : !this.#noPut;',
+    find: 'return (this.flags & (event.type === 1 ? NO_DELETE : NO_PUT)) === 0;',
     replace: 'return true;',
   },
   {
@@ -183,20 +183,20 @@ export const apiMutations: readonly Mutation[] = [
   {
     name: 'canceling a watch also cancels watch 0',
     file: 'server/dist/services/watch.js',
-    find: 'this.#context.store.watches.remove(watch.watcher);',
+    find: '// An unknown ID gets no response, as in etcd.',
     replace:
-      'this.#context.store.watches.remove(watch.watcher);\n        if (this.#watches.has(0)) this.#context.store.watches.remove(this.#watches.get(0).watcher);',
+      'this.#context.store.watches.remove(watch.watcher);\n        if (this.#watches.has(0)) this.#context.store.watches.remove(this.#watches.get(0));',
   },
   {
     name: 'progress notifications do not wait for unsynced watchers',
     file: 'mvcc/dist/watch/watch-hub.js',
-    find: "return watcher.state === 'synced' && watcher.options.startRevision <= this.#revision;",
-    replace: 'return watcher.options.startRevision <= this.#revision;',
+    find: "return watcher.state === 'synced' && watcher.startRevision <= this.#revision;",
+    replace: 'return watcher.startRevision <= this.#revision;',
   },
   {
     name: 'a progress notification precedes the start revision of the watch',
     file: 'mvcc/dist/watch/watch-hub.js',
-    find: "return watcher.state === 'synced' && watcher.options.startRevision <= this.#revision;",
+    find: "return watcher.state === 'synced' && watcher.startRevision <= this.#revision;",
     replace: "return watcher.state === 'synced';",
   },
   {
@@ -232,8 +232,8 @@ export const apiMutations: readonly Mutation[] = [
   {
     name: 'a watch fragment is dropped under backpressure',
     file: 'server/dist/services/watch.js',
-    find: 'this.#output.addLarge(responsePrefix(header, watchId, isFragment), [encoded]);',
-    replace: 'if (this.hasRoom) this.#output.addLarge(responsePrefix(header, watchId, isFragment), [encoded]);',
+    find: 'this.#output.fanOut.addLarge(responsePrefix(header, watchId, isFragment), [encoded]);',
+    replace: 'if (this.hasRoom) this.#output.fanOut.addLarge(responsePrefix(header, watchId, isFragment), [encoded]);',
   },
   // --- Chunked ranges ---
   {

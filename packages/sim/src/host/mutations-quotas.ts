@@ -15,8 +15,8 @@ const mutations: readonly Mutation[] = [
   },
   {
     name: 'quota: the end of a lease frees only the names of its keys',
-    file: WRITES,
-    find: 'hasQuota ? this.#head.valueBytes : 0',
+    file: 'mvcc/dist/apply/key-deletes.js',
+    find: 'writes.valueBytesOf(key)',
     replace: '0',
   },
   {

@@ -18,9 +18,9 @@ export const settleMutations: readonly Mutation[] = [
   },
   {
     name: 'derived state: the keys of an ended lease stay in its index',
-    file: WRITES,
-    find: 'this.#delete(at, key, lease, hasQuota',
-    replace: 'this.#delete(at, key, 0n, hasQuota',
+    file: 'mvcc/dist/apply/key-deletes.js',
+    find: 'deleteKey(key, lease, state',
+    replace: 'deleteKey(key, 0n, state',
   },
   {
     name: 'derived state: the stored usage of a quota has a byte too many',

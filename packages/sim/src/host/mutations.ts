@@ -276,12 +276,12 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'a transaction does not see its own writes',
     file: 'mvcc/dist/apply/command-writes.js',
-    find: 'return this.#count > 0 ? this.#nextRevision : this.#baseRevision;',
+    find: 'return this.#count > 0 ? this.nextRevision : this.#baseRevision;',
     replace: 'return this.#baseRevision;',
   },
   {
     name: 'an equality compare always succeeds',
-    file: 'mvcc/dist/txn.js',
+    file: 'mvcc/dist/compare.js',
     find: 'return order === 0;',
     replace: 'return true;',
   },

@@ -37,6 +37,7 @@ import { lowSpaceScenario } from './low-space.ts';
 import { standbyScenario } from './standby.ts';
 import { autoRecoveryScenario, membershipScenario } from './membership.ts';
 import { repairScenario } from './repair.ts';
+import { sweepScenario } from './sweep.ts';
 import { tenantsScenario } from './tenants.ts';
 import { burstAfterStallScenario, largeRequestsScenario, silentConnectionsScenario, slowDiskLeasesScenario } from './stress.ts';
 
@@ -62,6 +63,7 @@ export type ScenarioName =
   | 'standby'
   | 'low-space'
   | 'membership'
+  | 'sweep'
   | 'tenants';
 
 const SCENARIOS: Readonly<Record<ScenarioName, (cluster: World, seed: number) => Promise<void>>> = {
@@ -86,6 +88,7 @@ const SCENARIOS: Readonly<Record<ScenarioName, (cluster: World, seed: number) =>
   standby: standbyScenario,
   'low-space': lowSpaceScenario,
   membership: membershipScenario,
+  sweep: sweepScenario,
   tenants: tenantsScenario,
 };
 
@@ -123,6 +126,7 @@ export function scenarioOf(seed: number): ScenarioName | undefined {
   if (seed % 100 === 46) return 'standby';
   if (seed % 100 === 51) return 'membership';
   if (seed % 200 === 72) return 'tenants';
+  if (seed % 50 === 13) return 'sweep';
   if (seed % 200 === 82) return 'low-space';
   if (seed % 200 === 112) return 'slow-disk';
   if (seed % 200 === 114) return 'crashed-leader';
@@ -147,7 +151,7 @@ export async function runScenario(name: ScenarioName, seed: number, keepsLines =
     usesGrpc: true,
     yields,
     keepsLines,
-    socketDelayMs: name === 'large-requests' || name === 'tenants' ? 0.01 : 1,
+    socketDelayMs: ['large-requests', 'sweep', 'tenants'].includes(name) ? 0.01 : 1,
   });
   await world.run(async () => {
     let isOver = false;
