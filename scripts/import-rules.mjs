@@ -17,7 +17,7 @@ import { dirname, join, relative } from 'node:path';
 const importPattern = /^(?:import|export)\s(?:[^'";`]*?\sfrom\s)?'([^']+)'|\bimport\('([^']+)'\)/gm;
 
 /**
- * The layers inside a package, lowest first. Each lists folders, or files of the package's root. Anything that is not
+ * The layers inside a package, lowest first. Each lists folders, subfolders, or files of the package's root. Anything that is not
  * listed forms the top layer. Entries of one layer may import each other only in the lowest and the top layer.
  */
 const layersByPackage = {
@@ -34,24 +34,25 @@ const layersByPackage = {
   ],
   '@distrokv/server': [
     ['common'],
-    ['raft-log'],
-    ['replica'],
-    ['peers'],
+    ['consensus/raft-log'],
+    ['consensus/replica'],
+    ['consensus/peers'],
+    ['consensus/snapshot'],
+    ['consensus/membership'],
     ['data-dir'],
-    ['snapshot'],
-    ['storage'],
-    ['auth'],
-    ['membership'],
-    ['recovery'],
-    ['etcd-snapshot'],
-    ['backup'],
-    ['migration'],
-    ['audit'],
+    ['data-dir/snapshot'],
+    ['data-dir/storage'],
+    ['operations/recovery'],
+    ['operations/etcd-snapshot'],
+    ['operations/backup'],
+    ['operations/migration'],
     ['admission'],
-    ['services'],
-    ['observability'],
-    ['gateway'],
-    ['dashboard'],
+    ['api/auth'],
+    ['api/audit'],
+    ['api'],
+    ['http/observability'],
+    ['http/gateway'],
+    ['http/dashboard'],
     ['http'],
   ],
 };
@@ -118,7 +119,10 @@ function checkImport(specifier, file, allowed, layers = []) {
 }
 
 function respectsLayers(importer, target, layers) {
-  const [fromFolder, toFolder] = [importer, target].map((path) => path.split(/[/\\]/)[0]);
+  const [fromFolder, toFolder] = [importer, target].map((path) => {
+    const [first, second] = path.split(/[/\\]/);
+    return layers.flat().includes(`${first}/${second}`) ? `${first}/${second}` : first;
+  });
   const [from, to] = [fromFolder, toFolder].map((folder) => {
     const layer = layers.findIndex((folders) => folders.includes(folder));
     return layer < 0 ? layers.length : layer;

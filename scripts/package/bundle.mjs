@@ -14,11 +14,11 @@ const within = (folder, names) => names.map((name) => `${folder}/${name}`);
 const except = (names) => names.map((name) => `!${name}`);
 
 /** Code that a member needs only if it listens for clients: HTTP beside gRPC, and everything that is served there. */
-const clientPorts = within('server', ['client-ports', 'common/call-latency', 'dashboard', 'gateway', 'http', 'observability']);
+const clientPorts = within('server', ['client-ports', 'common/call-latency', 'http']);
 /** Code that a member needs only if it has peers or uses TLS. */
-const peerPorts = within('server', ['common/tls-files', 'membership/join', 'peers', 'port-probe']);
+const peerPorts = within('server', ['common/tls-files', 'consensus/membership/join', 'consensus/peers', 'port-probe']);
 /** The part of peers/ that every member needs. */
-const peerBasics = within('server/peers', ['address', 'handshake', 'transport']);
+const peerBasics = within('server/consensus/peers', ['address', 'handshake', 'transport']);
 
 /**
  * The modules of each chunk, lowest first. A chunk also takes what its modules import, unless an earlier chunk has it.
@@ -57,12 +57,13 @@ const onDemand = [
   ),
   ...within('server/data-dir', ['evidence', 'losses', 'new-history', 'new-member', 'rebuild', 'replay', 'salvage-store']),
   ...within('proto/recipes', ['queue-control', 'queue-keys', 'queue-records']),
-  ...within('server', ['audit', 'auth/bcrypt', 'auth/jwt', 'backup', 'etcd-snapshot', 'gateway/web-socket', 'recovery']),
+  ...within('server/api', ['audit', 'auth/bcrypt', 'auth/http-credentials', 'auth/jwt']),
+  ...within('server/operations', ['backup', 'etcd-snapshot', 'recovery']),
   ...within('server', [
     'common/thread-entry',
     'common/dates',
     'common/http-responses',
-    'auth/http-credentials',
+    'http/gateway/web-socket',
     'data-dir/timeline-record',
   ]),
 ];

@@ -1,5 +1,5 @@
 // Tests the audit log of a real member: its flags, the HTTP endpoints, and kill -9. The rules for each method and the
-// failures of the disk are tested in packages/server/src/audit/.
+// failures of the disk are tested in packages/server/src/api/audit/.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readFileSync, rmSync, statSync } from 'node:fs';

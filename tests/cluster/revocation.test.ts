@@ -1,5 +1,5 @@
 // Tests what the SDK and HTTP clients see when a real member revokes their access. The rules for each kind of call are
-// tested in packages/server/src/auth/revocations.test.ts.
+// tested in packages/server/src/api/auth/revocations.test.ts.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { test } from 'node:test';

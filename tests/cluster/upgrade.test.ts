@@ -177,7 +177,7 @@ async function upgradeAndDowngrade(t: TestContext, release: Release): Promise<vo
   if (release !== 'cbb3d05') return;
 
   // This version writes the same VERSION file once a newer feature has been used (see
-  // packages/server/src/replica/feature-levels.ts).
+  // packages/server/src/consensus/replica/feature-levels.ts).
   await cluster.kill(0, 'SIGTERM');
   fs.writeFileSync(path.join(cluster.dataDirectory(0), 'VERSION'), 'distrokv 2\n');
   const refused = cluster.launch(0);

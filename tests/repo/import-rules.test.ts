@@ -185,7 +185,13 @@ const violations: readonly Violation[] = [
   {
     what: 'a lower layer of the server imports a higher one',
     file: 'packages/server/src/common/a.ts',
-    code: "export * from '../services/clean.ts';",
+    code: "export * from '../api/clean.ts';",
+    rejectedBy: 'importRules',
+  },
+  {
+    what: 'a lower subfolder of a layer imports a higher one',
+    file: 'packages/server/src/consensus/raft-log/a.ts',
+    code: "export * from '../replica/clean.ts';",
     rejectedBy: 'importRules',
   },
   {
@@ -222,7 +228,7 @@ const validFiles: Readonly<Record<string, string>> = {
   'packages/lsm/src/test-support/model.ts': 'export const model = 1;',
   'packages/lsm/src/clean.test.ts': "import { test } from 'node:test';\ntest('now', () => void Date.now());",
   'packages/server/src/common/clean.ts': 'export const x = 1;',
-  'packages/server/src/services/clean.ts': "export * from '../common/clean.ts';",
+  'packages/server/src/api/handlers/clean.ts': "export * from '../common/clean.ts';",
   'packages/mvcc/src/cycle-b.ts': "import type { A } from './cycle-a.ts';\nexport interface B {\n  a: A;\n}",
   'packages/env/src/node/clean.ts': 'export const x: number = Date.now();',
 };

@@ -4,16 +4,16 @@ import type { Logger } from '@distrokv/env';
 import { type EndedCall, type ServerOptions, addReflection } from '@distrokv/grpc';
 import { CallLatency } from './common/call-latency.ts';
 import { type ServerConfig, serverDefaults } from './common/config.ts';
-import { Gateway } from './gateway/gateway.ts';
+import { Gateway } from './http/gateway/gateway.ts';
 import { AccessControl } from './http/access-control.ts';
 import { HttpServer } from './http/http-server.ts';
 import { indexPageHandler } from './http/index-page.ts';
 import { budgetOf } from './common/memory-budget.ts';
 import { OVERHEAD_BYTES, type ServerUrls, type ListenerOptions, listenOn, createGrpcServer } from './common/listeners.ts';
-import { ETCD_API_VERSION } from './services/maintenance.ts';
+import { ETCD_API_VERSION } from './api/handlers/maintenance.ts';
 import { TlsFiles } from './common/tls-files.ts';
-import { Tracer } from './observability/tracing/tracer.ts';
-import type { ClientTransport } from './peers/transport.ts';
+import { Tracer } from './http/observability/tracing/tracer.ts';
+import type { ClientTransport } from './consensus/peers/transport.ts';
 
 export function clientPorts({ config, env, logger }: ListenerOptions): ClientTransport {
   const { listenClientUrls, listenClientHttpUrls = [], listenMetricsUrls = [] } = config;

@@ -3,12 +3,13 @@
 import { GrpcError } from '@distrokv/grpc';
 import { type ServerConfig, serverDefaults } from './common/config.ts';
 import { OVERHEAD_BYTES, type ListenerOptions, createGrpcServer } from './common/listeners.ts';
-import type { ClientTransport, PeerOptions, PeerTransport, Transport } from './peers/transport.ts';
+import type { ClientTransport, PeerOptions, PeerTransport, Transport } from './consensus/peers/transport.ts';
 
 export async function grpcTransport(options: ListenerOptions): Promise<Transport> {
   const { config } = options;
   const clients = needsClientPorts(config) ? (await import('./client-ports.ts')).clientPorts : inProcessTransport;
-  const peers = config.listenPeerUrls.length > 0 ? (await import('./peers/grpc-peer-transport.ts')).grpcPeerTransport : noPeerTransport;
+  const peers =
+    config.listenPeerUrls.length > 0 ? (await import('./consensus/peers/grpc-peer-transport.ts')).grpcPeerTransport : noPeerTransport;
   // Preloaded here, because the member imports it before it listens.
   if (needsClientPorts(config)) await import('./http/routes.ts');
   return { peers: (peerOptions) => peers(peerOptions, options), clients: () => clients(options) };

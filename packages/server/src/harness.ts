@@ -1,8 +1,8 @@
 // The seam through which the simulator runs `startServer` on its own transports, and observes the member.
 import type { Member } from './member.ts';
-import type { Borrow, Transport } from './peers/transport.ts';
-import type { RecoveryOptions } from './recovery/auto-recover.ts';
-import type { Storage } from './storage/storage.ts';
+import type { Borrow, Transport } from './consensus/peers/transport.ts';
+import type { RecoveryOptions } from './operations/recovery/auto-recover.ts';
+import type { Storage } from './data-dir/storage/storage.ts';
 
 /**
  * Replaces or wraps the ways in which a server reaches its peers and clients.

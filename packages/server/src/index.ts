@@ -25,20 +25,20 @@ export type { OwnServer, RunningServer, StartOptions } from './running-server.ts
 export type { TlsConfig } from './common/tls-files.ts';
 export { startHarnessedServer, startServer } from './start.ts';
 export { DEFAULT_MEMORY_BYTES, LEAST_MEMORY_BYTES } from './common/memory-budget.ts';
-export { ETCD_API_VERSION } from './services/maintenance.ts';
-export { Archive, type ArchiveOptions } from './backup/archive.ts';
-export { DirectoryBackupTarget } from './backup/directory-target.ts';
-export { keyIdOf, parseBackupKeys } from './backup/encryption-keys.ts';
+export { ETCD_API_VERSION } from './api/handlers/maintenance.ts';
+export { Archive, type ArchiveOptions } from './operations/backup/archive.ts';
+export { DirectoryBackupTarget } from './operations/backup/directory-target.ts';
+export { keyIdOf, parseBackupKeys } from './operations/backup/encryption-keys.ts';
 export type { BackupPlace, BackupSettings, ScanOptions, StoredObject } from './common/backup-target.ts';
 
 // Internal: the components of a member, for the simulator, the embedded store and the command line.
 export type { Harness } from './harness.ts';
 export { Member, type MemberOptions } from './member.ts';
-export { type ClientService, clientServices } from './services/pipeline/methods.ts';
+export { type ClientService, clientServices } from './api/pipeline/methods.ts';
 export { damagedPart } from './common/corruption.ts';
-export { type RecoveryOptions, recordCorruption, openStorageWithRecovery } from './recovery/auto-recover.ts';
-export { openStorage, type Storage, type StorageOptions, type StorageSizes } from './storage/storage.ts';
-export type { ReceivedSnapshot } from './snapshot/receiver.ts';
+export { type RecoveryOptions, recordCorruption, openStorageWithRecovery } from './operations/recovery/auto-recover.ts';
+export { openStorage, type Storage, type StorageOptions, type StorageSizes } from './data-dir/storage/storage.ts';
+export type { ReceivedSnapshot } from './data-dir/snapshot/receiver.ts';
 export type {
   Borrow,
   ClientTransport,
@@ -58,8 +58,8 @@ export type {
   StateHash,
   Transport,
   currentTargetsOf,
-} from './peers/transport.ts';
-export { urlOf } from './peers/address.ts';
+} from './consensus/peers/transport.ts';
+export { urlOf } from './consensus/peers/address.ts';
 export { hasStartedBefore } from './data-dir/data-directory.ts';
 export { bootstrapOf } from './data-dir/identity.ts';
 export { OwnChannel } from './in-process-channel.ts';
@@ -68,10 +68,10 @@ export { OWN_LEVEL } from '@distrokv/mvcc';
 // Internal: the offline operations behind the command line's repair, backup and snapshot commands.
 export { type Loss, describeLoss } from './data-dir/losses.ts';
 export type { RepairPosition } from './data-dir/rebuild.ts';
-export { type Repair, type RepairPlan, prepareRepair, rebuildIndexes } from './recovery/offline-repair.ts';
-export { baseBackupSize } from './backup/base-backup.ts';
-export { describeRevision } from './backup/catalog.ts';
-export { type RestorePlan, planRestore } from './backup/restore-plan.ts';
+export { type Repair, type RepairPlan, prepareRepair, rebuildIndexes } from './operations/recovery/offline-repair.ts';
+export { baseBackupSize } from './operations/backup/base-backup.ts';
+export { describeRevision } from './operations/backup/catalog.ts';
+export { type RestorePlan, planRestore } from './operations/backup/restore-plan.ts';
 export {
   type RebuildOptions,
   type Rebuilt,
@@ -79,9 +79,9 @@ export {
   findLastChange,
   rebuildStore,
   revisionBeforeChange,
-} from './backup/rebuild.ts';
-export { digestStore, forEachStorePage, hashStoreKeys, readStoreRange } from './backup/rebuilt-store.ts';
-export { type RestoreBackupOptions, type RestoredBackup, restoreBackup } from './backup/point-in-time-restore.ts';
+} from './operations/backup/rebuild.ts';
+export { digestStore, forEachStorePage, hashStoreKeys, readStoreRange } from './operations/backup/rebuilt-store.ts';
+export { type RestoreBackupOptions, type RestoredBackup, restoreBackup } from './operations/backup/point-in-time-restore.ts';
 export {
   type LogPosition,
   type RestorePoint,
@@ -89,20 +89,20 @@ export {
   describeMark,
   formatPosition,
   formatTime,
-} from './backup/restore-point.ts';
-export { type Pruned, pruneTimeline, removeTimeline } from './backup/retention.ts';
-export { type FollowOptions, type StandbyStatus, followBackup } from './backup/standby.ts';
-export { type PromoteOptions, promoteStandby } from './backup/standby-promotion.ts';
-export { type EtcdSource, type EtcdStatus, MigrationError } from './migration/etcd-source.ts';
-export { type MigrateOptions, type Migrated, type MigrationStatus, migrateFromEtcd } from './migration/migrate.ts';
+} from './operations/backup/restore-point.ts';
+export { type Pruned, pruneTimeline, removeTimeline } from './operations/backup/retention.ts';
+export { type FollowOptions, type StandbyStatus, followBackup } from './operations/backup/standby.ts';
+export { type PromoteOptions, promoteStandby } from './operations/backup/standby-promotion.ts';
+export { type EtcdSource, type EtcdStatus, MigrationError } from './operations/migration/etcd-source.ts';
+export { type MigrateOptions, type Migrated, type MigrationStatus, migrateFromEtcd } from './operations/migration/migrate.ts';
 export { MAX_KEY_BYTES } from '@distrokv/mvcc';
-export { type Timeline, chooseTimeline, timelineDirectory, isSuperseded, listTimelines } from './backup/timelines.ts';
-export { writeEtcdSnapshot } from './etcd-snapshot/write.ts';
-export { type EtcdSnapshotHash, etcdSnapshotHash } from './etcd-snapshot/hash.ts';
-export { type EtcdSnapshotStatus, etcdSnapshotStatus } from './etcd-snapshot/status.ts';
-export { ExternalSorter } from './etcd-snapshot/external-sorter.ts';
+export { type Timeline, chooseTimeline, timelineDirectory, isSuperseded, listTimelines } from './operations/backup/timelines.ts';
+export { writeEtcdSnapshot } from './operations/etcd-snapshot/write.ts';
+export { type EtcdSnapshotHash, etcdSnapshotHash } from './operations/etcd-snapshot/hash.ts';
+export { type EtcdSnapshotStatus, etcdSnapshotStatus } from './operations/etcd-snapshot/status.ts';
+export { ExternalSorter } from './operations/etcd-snapshot/external-sorter.ts';
 export type { Restored } from './data-dir/new-member.ts';
-export { type RestoreOptions, restoreEtcdSnapshot } from './etcd-snapshot/restore.ts';
+export { type RestoreOptions, restoreEtcdSnapshot } from './operations/etcd-snapshot/restore.ts';
 
 export {
   FolderPlace,

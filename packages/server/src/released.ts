@@ -3,56 +3,56 @@
 export {
   /** @deprecated Use `baseBackupSize`. */
   baseBackupSize as sizeOfCopy,
-} from './backup/base-backup.ts';
+} from './operations/backup/base-backup.ts';
 
 export {
   /** @deprecated Use `describeRevision`. */
   describeRevision as described,
-} from './backup/catalog.ts';
+} from './operations/backup/catalog.ts';
 
 export {
   /** @deprecated Use `DirectoryBackupTarget`. */
   DirectoryBackupTarget as FolderPlace,
-} from './backup/directory-target.ts';
+} from './operations/backup/directory-target.ts';
 
 export {
   /** @deprecated Use `readStoreRange`. */
   readStoreRange as rangeIn,
-} from './backup/rebuilt-store.ts';
+} from './operations/backup/rebuilt-store.ts';
 
 export {
   /** @deprecated Use `RestorePoint`. */
   type RestorePoint as Moment,
-} from './backup/restore-point.ts';
+} from './operations/backup/restore-point.ts';
 
 export {
   /** @deprecated Use `timelineDirectory`. */
   timelineDirectory as clusterFolder,
-} from './backup/timelines.ts';
+} from './operations/backup/timelines.ts';
 
 export {
   /** @deprecated Use `etcdSnapshotHash`. */
   etcdSnapshotHash as copyHash,
   /** @deprecated Use `EtcdSnapshotHash`. */
   type EtcdSnapshotHash as CopyHash,
-} from './etcd-snapshot/hash.ts';
+} from './operations/etcd-snapshot/hash.ts';
 
 export {
   /** @deprecated Use `restoreEtcdSnapshot`. */
   restoreEtcdSnapshot as restoreCopy,
-} from './etcd-snapshot/restore.ts';
+} from './operations/etcd-snapshot/restore.ts';
 
 export {
   /** @deprecated Use `etcdSnapshotStatus`. */
   etcdSnapshotStatus as copyStatus,
   /** @deprecated Use `EtcdSnapshotStatus`. */
   type EtcdSnapshotStatus as CopyStatus,
-} from './etcd-snapshot/status.ts';
+} from './operations/etcd-snapshot/status.ts';
 
 export {
   /** @deprecated Use `writeEtcdSnapshot`. */
   writeEtcdSnapshot as writeCopy,
-} from './etcd-snapshot/write.ts';
+} from './operations/etcd-snapshot/write.ts';
 
 export {
   /** @deprecated Use `RecoveryOptions`. */
@@ -61,7 +61,7 @@ export {
   openStorageWithRecovery as openMended,
   /** @deprecated Use `recordCorruption`. */
   recordCorruption as noteDamage,
-} from './recovery/auto-recover.ts';
+} from './operations/recovery/auto-recover.ts';
 
 export {
   /** @deprecated Use `RepairPosition`. */

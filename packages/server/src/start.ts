@@ -7,7 +7,7 @@
 // The server ends in one of three ways: a graceful stop, removal from the cluster, or a fail-stop. After an error such
 // as a failed sync, the state on disk is unknown, so the member shuts down without writing anything more.
 import { type Deferred, deferred, defined, messageOf } from '@distrokv/base';
-import type { AuditLog } from './audit/log.ts';
+import type { AuditLog } from './api/audit/log.ts';
 import { type AuditLogConfig, checkConfig, checkFirstStart } from './common/config.ts';
 import { asServerError, hasStartedBefore } from './data-dir/data-directory.ts';
 import { ServerError, removedText } from './common/errors.ts';
@@ -15,17 +15,17 @@ import { grpcTransport } from './grpc-transport.ts';
 import type { Harness } from './harness.ts';
 import { StallDetector } from './common/event-loop-stalls.ts';
 import { Member, type MemberOptions } from './member.ts';
-import type { MembershipManager } from './membership/manager.ts';
+import type { MembershipManager } from './consensus/membership/manager.ts';
 import { adoptListedUrls } from './common/peer-urls.ts';
 import { hasListenUrls, listenError } from './common/listeners.ts';
-import type { LogIdentity } from './raft-log/codec.ts';
+import type { LogIdentity } from './consensus/raft-log/codec.ts';
 import { damagedPart } from './common/corruption.ts';
-import { type RecoveryOptions, recordCorruption, openStorageWithRecovery } from './recovery/auto-recover.ts';
+import { type RecoveryOptions, recordCorruption, openStorageWithRecovery } from './operations/recovery/auto-recover.ts';
 import { OwnChannel } from './in-process-channel.ts';
 import type { OwnServer, StartOptions } from './running-server.ts';
-import type { ReceivedSnapshot } from './snapshot/receiver.ts';
-import type { Storage } from './storage/storage.ts';
-import type { Borrow, Transport } from './peers/transport.ts';
+import type { ReceivedSnapshot } from './data-dir/snapshot/receiver.ts';
+import type { Storage } from './data-dir/storage/storage.ts';
+import type { Borrow, Transport } from './consensus/peers/transport.ts';
 
 const DEFAULT_GRACE_MS = 2000;
 
@@ -100,7 +100,7 @@ export async function startHarnessedServer(startOptions: StartOptions, harness: 
   if (hasListenUrls(config)) await (await import('./port-probe.ts')).probePorts(env, config);
   await loadJwtTokens(options);
   if (config.forceNewCluster === true) {
-    const { forceNewCluster } = await import('./recovery/force-new-cluster.ts');
+    const { forceNewCluster } = await import('./operations/recovery/force-new-cluster.ts');
     await forceNewCluster(options);
   }
   if (config.autoMembership === undefined) return await new ServerLifecycle(options, harness).start();
@@ -110,7 +110,7 @@ export async function startHarnessedServer(startOptions: StartOptions, harness: 
 
 /** Loads the JWT keys, if JWT is configured. */
 async function loadJwtTokens({ env, config }: StartOptions): Promise<MemberOptions['tokens']> {
-  return config.jwt && (await import('./auth/jwt.ts')).loadJwtTokens(env, config.jwt);
+  return config.jwt && (await import('./api/auth/jwt.ts')).loadJwtTokens(env, config.jwt);
 }
 
 /**
@@ -210,9 +210,12 @@ class ServerLifecycle {
     };
     const tokens = await loadJwtTokens(options);
     const borrow: Borrow =
-      this.#harness.borrow ?? (async (...args) => (await import('./recovery/fetch-snapshot.ts')).createSnapshotFetcher(options)(...args));
+      this.#harness.borrow ??
+      (async (...args) => (await import('./operations/recovery/fetch-snapshot.ts')).createSnapshotFetcher(options)(...args));
     const join: RecoveryOptions['join'] = async (config) =>
-      this.#manager?.rejoin() ?? this.#harness.join?.(config) ?? (await import('./membership/join.ts')).joinCluster({ ...options, config });
+      this.#manager?.rejoin() ??
+      this.#harness.join?.(config) ??
+      (await import('./consensus/membership/join.ts')).joinCluster({ ...options, config });
     const { storage, transport } = await awaitStorageAndTransport(
       openStorageWithRecovery({ ...options, join, borrow, onFatal }),
       this.#harness.transport(() => grpcTransport(options)),
@@ -248,7 +251,7 @@ class ServerLifecycle {
 
   /** Call it while the data directory is locked, so that a second process of this member cannot write to the same log. */
   async #openAuditLog(settings: AuditLogConfig): Promise<MemberOptions['auditor']> {
-    const [{ AuditLog }, { Auditor }] = await Promise.all([import('./audit/log.ts'), import('./audit/auditor.ts')]);
+    const [{ AuditLog }, { Auditor }] = await Promise.all([import('./api/audit/log.ts'), import('./api/audit/auditor.ts')]);
     const log = (this.#auditLog ??= await AuditLog.open(this.#options, settings));
     return (identities) => new Auditor(log, identities);
   }

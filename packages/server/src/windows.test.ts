@@ -7,6 +7,6 @@ setDefaultDiskRules('windows');
 beforeEach((t) => (t as TestContext).diagnostic('with Windows file system semantics'));
 
 await import('./data-dir/data-directory.test.ts');
-await import('./raft-log/raft-log.test.ts');
-await import('./snapshot/snapshot.test.ts');
-await import('./storage/storage.test.ts');
+await import('./consensus/raft-log/raft-log.test.ts');
+await import('./consensus/snapshot/snapshot.test.ts');
+await import('./data-dir/storage/storage.test.ts');

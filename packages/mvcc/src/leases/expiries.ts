@@ -11,7 +11,7 @@
 // - The running clock is replicated state that the leader advances through the log with the monotonic time that it has
 //   measured. It is immune to changes of the system time, and pauses while there is no leader. A tick names the
 //   value that it starts from and is ignored if another tick came first, so no interval is counted twice.
-//   server/src/services/tasks/clock-driver.ts explains why no key expires early.
+//   server/src/api/tasks/clock-driver.ts explains why no key expires early.
 //
 // The store never decides that a deadline has passed. The leader looks for due keys (`due`) and proposes their deletion
 // together with the deadlines that it saw, so a touch that wins the race keeps its key.

@@ -15,7 +15,7 @@ import {
   owned,
 } from '@distrokv/mvcc';
 import { keyspb, etcdserverpb as pb } from '@distrokv/proto';
-import type { Replica } from '../replica/replica.ts';
+import type { Replica } from '../consensus/replica/replica.ts';
 import type { HistoryShares } from './history-shares.ts';
 import { namesReservedLease, proposePutBack } from './put-back.ts';
 import type { Sender } from './sender.ts';

@@ -6,7 +6,7 @@ import { silentLogger } from '@distrokv/env';
 import type { Steps } from '@distrokv/mvcc';
 import { etcdserverpb as pb, quotapb } from '@distrokv/proto';
 import type { Credentials } from '../common/credentials.ts';
-import { Principal } from '../auth/principal.ts';
+import { Principal } from '../api/auth/principal.ts';
 import { anonymousCall } from '../test-support/anonymous-call.ts';
 import { Replicas } from '../test-support/replicas.ts';
 import { type ServedKv, servedKv, serviceContext } from '../test-support/service-context.ts';

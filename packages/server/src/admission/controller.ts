@@ -27,8 +27,8 @@ import {
 import type { Credentials } from '../common/credentials.ts';
 import { budgetOf } from '../common/memory-budget.ts';
 import { type Cancellable, type SliceScheduler, schedulerOf } from '../common/time-slices.ts';
-import { noLeader, serverStopped, tooManyRequests } from '../replica/errors.ts';
-import type { Replica } from '../replica/replica.ts';
+import { noLeader, serverStopped, tooManyRequests } from '../consensus/replica/errors.ts';
+import type { Replica } from '../consensus/replica/replica.ts';
 import { ClientMemory } from './client-memory.ts';
 import { ClientWrites, type WriteCall } from './client-writes.ts';
 import { Connections } from './connections.ts';

@@ -6,7 +6,7 @@
 //
 // Invariant: the writes of a tenant, through any members, leave about as much space free as its history takes.
 import type { ApiError, Store } from '@distrokv/mvcc';
-import { tooManyRequests } from '../replica/errors.ts';
+import { tooManyRequests } from '../consensus/replica/errors.ts';
 import type { Sender } from './sender.ts';
 import type { Senders } from './senders.ts';
 

@@ -1,7 +1,7 @@
 // The calls of one sender that wait for its debt, in the order of their arrival. Each is charged as it starts, so that
 // they do not all start at once.
 import type { Env } from '@distrokv/env';
-import { tooManyRequests } from '../replica/errors.ts';
+import { tooManyRequests } from '../consensus/replica/errors.ts';
 
 /** What follows a call's first wait is charged later, if at all. */
 const MAX_STARTS_PER_ITERATION = 32;

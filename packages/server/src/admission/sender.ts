@@ -8,7 +8,7 @@ import type { CallConnection, ServerCall } from '@distrokv/grpc';
 import { ApiError, type Store } from '@distrokv/mvcc';
 import type { quotapb } from '@distrokv/proto';
 import { TokenBucket } from '../common/token-bucket.ts';
-import { tooManyRequests } from '../replica/errors.ts';
+import { tooManyRequests } from '../consensus/replica/errors.ts';
 import { RestingCalls } from './resting-calls.ts';
 
 /** The share of the member's time, for a user with a rate limit and for any other sender. */

@@ -2,7 +2,7 @@
 // member's disk is full, if the store would exceed the quota, or if any member has a NOSPACE alarm.
 import type { Store } from '@distrokv/mvcc';
 import type { ServerConfig } from '../common/config.ts';
-import type { DiskSpace } from '../storage/disk-space.ts';
+import type { DiskSpace } from '../data-dir/storage/disk-space.ts';
 
 /**
  * An automatic quota is this fraction of the volume. The rest holds the Raft log, the output of LSM compactions, and the

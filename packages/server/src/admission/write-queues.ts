@@ -14,7 +14,7 @@
 import { type MemberId, assert, isYieldForced } from '@distrokv/base';
 import type { Clock, Timer, Timers } from '@distrokv/env';
 import { type CommandResult, type LogCommand, addsData } from '@distrokv/mvcc';
-import { tooManyRequests } from '../replica/errors.ts';
+import { tooManyRequests } from '../consensus/replica/errors.ts';
 import { Contention } from './contention.ts';
 import { expiryOf } from './resting-calls.ts';
 import { COMMAND_COST, WriteWindow } from './write-window.ts';

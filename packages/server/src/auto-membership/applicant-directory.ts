@@ -21,7 +21,7 @@ import { FIRST_INDEX, FIRST_TERM } from '../data-dir/new-member.ts';
 import { withEngine } from '../data-dir/offline-engine.ts';
 import { keepForOperator, keepUntilServing, nextKeptPath, replacedPath } from '../data-dir/set-aside.ts';
 import { discardStaging, stagedStore } from '../data-dir/staging.ts';
-import { RaftLog } from '../raft-log/raft-log.ts';
+import { RaftLog } from '../consensus/raft-log/raft-log.ts';
 import { type Recovery, StagedStore } from './staged-store.ts';
 import type { Report } from './survey.ts';
 

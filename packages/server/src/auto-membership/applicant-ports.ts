@@ -7,8 +7,8 @@ import { json, text } from '../common/http-responses.ts';
 import type { HttpResponse } from '../common/http-types.ts';
 import { type ListenerOptions, createGrpcServer, listenError, listenOn } from '../common/listeners.ts';
 import { TlsFiles } from '../common/tls-files.ts';
-import { NotReady } from '../replica/errors.ts';
-import { clientServices } from '../services/pipeline/methods.ts';
+import { NotReady } from '../consensus/replica/errors.ts';
+import { clientServices } from '../api/pipeline/methods.ts';
 
 export interface ApplicantPorts {
   readonly clientAddresses: readonly string[];

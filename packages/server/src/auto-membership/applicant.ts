@@ -1,7 +1,7 @@
 // The role of a process that has no identity, because its disk is empty or its former identity has ended. It waits
 // until a cluster adds it, or until it is entitled to create or restore one (`plan-founding.ts`).
 import { defined, messageOf, unreachable } from '@distrokv/base';
-import type { RestorePlan } from '../backup/restore-plan.ts';
+import type { RestorePlan } from '../operations/backup/restore-plan.ts';
 import type { ListenerOptions } from '../common/listeners.ts';
 import type { ApplicantDirectory } from './applicant-directory.ts';
 import { BACKUP_POLL_MS, BackupCheck } from './backup-check.ts';

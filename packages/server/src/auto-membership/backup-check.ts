@@ -1,9 +1,9 @@
 // Consults the backup target before a cluster is created or recovered. It is the only witness of a cluster whose disks
 // are all gone, and of one that is still running where this process cannot reach it.
 import type { Env } from '@distrokv/env';
-import { Archive } from '../backup/archive.ts';
-import { type RestorePlan, planRestore } from '../backup/restore-plan.ts';
-import { readHead } from '../backup/timeline-head.ts';
+import { Archive } from '../operations/backup/archive.ts';
+import { type RestorePlan, planRestore } from '../operations/backup/restore-plan.ts';
+import { readHead } from '../operations/backup/timeline-head.ts';
 import {
   type Timeline,
   ambiguityError,
@@ -12,7 +12,7 @@ import {
   listTimelines,
   noBackupError,
   timelineIds,
-} from '../backup/timelines.ts';
+} from '../operations/backup/timelines.ts';
 import type { BackupSettings } from '../common/backup-target.ts';
 import { ServerError } from '../common/errors.ts';
 import type { DesiredMembership } from './members-file.ts';

@@ -27,7 +27,7 @@ import { ServerError } from '../common/errors.ts';
 import { hasPeerError } from '../common/peer-errors.ts';
 import { TlsFiles } from '../common/tls-files.ts';
 import { OwnChannel } from '../in-process-channel.ts';
-import type { ManagedMember, MembershipManager, MembershipStatus } from '../membership/manager.ts';
+import type { ManagedMember, MembershipManager, MembershipStatus } from '../consensus/membership/manager.ts';
 import type { OwnServer, StartOptions } from '../running-server.ts';
 import { asServerError, hasStartedBefore } from '../data-dir/data-directory.ts';
 import { ApplicantDirectory, type FormerData, forgetNextId } from './applicant-directory.ts';

@@ -2,7 +2,7 @@
 // carries the change out. The other members compute the same plan only to report progress.
 import { type MemberId, memberId } from '@distrokv/base';
 import type { Configuration } from '@distrokv/raft';
-import { majorityOf } from '../services/reconfig-checks.ts';
+import { majorityOf } from '../api/handlers/reconfig-checks.ts';
 import { type Seat, addressOf, isListed, listText } from './members-file.ts';
 import { isApplicant, isQuorum, isSameCluster, reportOf } from './reports.ts';
 import type { Report, Survey } from './survey.ts';

@@ -4,9 +4,9 @@ import { EMPTY, type MemberId, hexId, memberId, messageOf, unreachable } from '@
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { type Configuration, type TargetConfiguration, isJoint } from '@distrokv/raft';
 import type { ListenerOptions } from '../common/listeners.ts';
-import type { ManagedMember } from '../membership/manager.ts';
-import { appliedConfiguration } from '../replica/membership.ts';
-import { withMember, withoutMember } from '../services/cluster.ts';
+import type { ManagedMember } from '../consensus/membership/manager.ts';
+import { appliedConfiguration } from '../consensus/replica/membership.ts';
+import { withMember, withoutMember } from '../api/handlers/cluster.ts';
 import { timelineIdOf } from '../data-dir/timeline-record.ts';
 import { Departure } from './departure.ts';
 import { addressOf } from './members-file.ts';

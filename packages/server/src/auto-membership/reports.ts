@@ -1,7 +1,7 @@
 // Questions about the reports of a survey that several decisions share.
 import { type MemberId, equalBytes } from '@distrokv/base';
 import type { Configuration } from '@distrokv/raft';
-import { majorityOf } from '../services/reconfig-checks.ts';
+import { majorityOf } from '../api/handlers/reconfig-checks.ts';
 import { addressOf } from './members-file.ts';
 import type { Report, Survey } from './survey.ts';
 

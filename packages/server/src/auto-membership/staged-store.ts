@@ -1,8 +1,8 @@
 // The store from which a recovered cluster starts. It comes from the backup or from a surviving member, and is built in
 // `recovery.tmp/`, because a member that is still running may use the staging directory meanwhile.
 import type { etcdserverpb as pb } from '@distrokv/proto';
-import type { Mark } from '../backup/catalog.ts';
-import { type RebuildOptions, rebuildStore } from '../backup/rebuild.ts';
+import type { Mark } from '../operations/backup/catalog.ts';
+import { type RebuildOptions, rebuildStore } from '../operations/backup/rebuild.ts';
 import { dataPath } from '../common/data-files.ts';
 import { ServerError } from '../common/errors.ts';
 import { isDirectory, removeTree } from '../common/files.ts';

@@ -1,6 +1,6 @@
 // Logs the status of automatic membership. A line is logged when it appears, and again every minute while it lasts.
 import type { Clock, Logger } from '@distrokv/env';
-import type { MembershipStatus } from '../membership/manager.ts';
+import type { MembershipStatus } from '../consensus/membership/manager.ts';
 
 const REPEAT_MS = 60_000;
 

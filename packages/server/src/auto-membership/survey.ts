@@ -12,7 +12,7 @@ import type { AutoMembershipConfig } from '../common/config.ts';
 import { ServerError } from '../common/errors.ts';
 import type { ListenerOptions } from '../common/listeners.ts';
 import type { TlsFiles } from '../common/tls-files.ts';
-import { dial, targetOf } from '../peers/address.ts';
+import { dial, targetOf } from '../consensus/peers/address.ts';
 import { type Seat, addressOf } from './members-file.ts';
 
 const TIMEOUT_MS = 2000;

@@ -1,5 +1,5 @@
 // The interface of a backup target: a store of named objects, each of which is written atomically. The server
-// implements it for a directory (`backup/directory-target.ts`), and the command line adds S3.
+// implements it for a directory (`operations/backup/directory-target.ts`), and the command line adds S3.
 
 /** An object in a backup target: its name and its size in bytes. */
 export interface StoredObject {

@@ -9,7 +9,7 @@ import { etcdserverpb as pb } from '@distrokv/proto';
 import { ServerError } from '../common/errors.ts';
 import { removeTree } from '../common/files.ts';
 import { runInSlices } from '../common/time-slices.ts';
-import { appliedConfiguration } from '../replica/membership.ts';
+import { appliedConfiguration } from '../consensus/replica/membership.ts';
 import { cloneStore, stagedStore, stagingDirectory } from './staging.ts';
 
 /** The member may be running meanwhile, under a memory limit. */

@@ -13,7 +13,7 @@ import { OWN_LEVEL } from '@distrokv/mvcc';
 import { DamageError, REJOIN_FLAGS, ServerError } from '../common/errors.ts';
 import { dataPath, hasMarker, readMarker, writeMarker } from '../common/data-files.ts';
 import { removeTree } from '../common/files.ts';
-import { salvageRaftLog } from '../raft-log/salvage.ts';
+import { salvageRaftLog } from '../consensus/raft-log/salvage.ts';
 import { checkNoForeignFiles } from './foreign-files.ts';
 import { damagedPart } from '../common/corruption.ts';
 import { type WalDirectory, openWalDirectory } from './wal-directory.ts';

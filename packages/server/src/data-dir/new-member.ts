@@ -15,7 +15,7 @@ import { type DataFile, dataFilesWhere, dataPath, removeMarkers } from '../commo
 import { ServerError } from '../common/errors.ts';
 import { isDirectory, listDirectory, removeIfExists, removeTree } from '../common/files.ts';
 import { adoptListedUrls } from '../common/peer-urls.ts';
-import type { LogIdentity } from '../raft-log/codec.ts';
+import type { LogIdentity } from '../consensus/raft-log/codec.ts';
 import { type CheckedStore, checkStore } from './check-store.ts';
 import { bootstrapOf } from './identity.ts';
 import { install } from './install.ts';

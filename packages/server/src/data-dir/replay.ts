@@ -3,7 +3,7 @@ import { type LogIndex, deferred } from '@distrokv/base';
 import type { Env } from '@distrokv/env';
 import type { Store } from '@distrokv/mvcc';
 import type { Entry } from '@distrokv/raft';
-import { Applier } from '../replica/applier.ts';
+import { Applier } from '../consensus/replica/applier.ts';
 
 /**
  * Applies `entries`, which must directly follow the store's applied index. Rejects with any error that would be fatal

@@ -1,5 +1,5 @@
 // The store's record of the timeline that the cluster's backups belong to. A timeline is one incarnation of a cluster,
-// with one history of log entries (see `backup/timelines.ts`).
+// with one history of log entries (see `operations/backup/timelines.ts`).
 //
 // A cluster that started empty uses its random UUID as the timeline ID. Any other cluster generates a random ID and
 // replicates it through the log, because nothing in its data is unique: the same backup can be restored twice, and a

@@ -11,8 +11,8 @@ import { type Env, type FileSystem, FsError, type Logger, type Timer } from '@di
 import type { Engine } from '@distrokv/lsm';
 import { STATE_KEY, type Store, type StoreState, accessDigest, decodeState } from '@distrokv/mvcc';
 import { readMarker, writeMarker } from '../common/data-files.ts';
-import type { LogIdentity } from '../raft-log/codec.ts';
-import type { RaftLog } from '../raft-log/raft-log.ts';
+import type { LogIdentity } from '../consensus/raft-log/codec.ts';
+import type { RaftLog } from '../consensus/raft-log/raft-log.ts';
 import { type TimelineRecord, timelineOf } from './timeline-record.ts';
 
 const PERIOD_MS = 10_000;

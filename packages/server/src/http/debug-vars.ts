@@ -1,6 +1,6 @@
 // `GET /debug/vars`: the Raft status and the file descriptor limit, under the names that etcd uses.
 import { hexId } from '@distrokv/base';
-import type { ServiceContext } from '../services/context.ts';
+import type { ServiceContext } from '../api/handlers/context.ts';
 import { isReadMethod, json } from '../common/http-responses.ts';
 import type { HttpHandler } from '../common/http-types.ts';
 

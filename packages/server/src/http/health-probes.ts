@@ -2,12 +2,12 @@
 // the same format as etcd's.
 import { messageOf } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import type { ServerEvents } from '../observability/metrics/server-metrics.ts';
-import type { MaintenanceMetrics } from '../services/maintenance-metrics.ts';
-import { NotReady } from '../replica/errors.ts';
-import { activeAlarms, describeAlarm, alarmName } from '../services/alarms.ts';
-import type { ServiceContext } from '../services/context.ts';
-import { ETCD_API_VERSION, STORAGE_VERSION } from '../services/maintenance.ts';
+import type { ServerEvents } from './observability/metrics/server-metrics.ts';
+import type { MaintenanceMetrics } from '../api/handlers/maintenance-metrics.ts';
+import { NotReady } from '../consensus/replica/errors.ts';
+import { activeAlarms, describeAlarm, alarmName } from '../api/handlers/alarms.ts';
+import type { ServiceContext } from '../api/handlers/context.ts';
+import { ETCD_API_VERSION, STORAGE_VERSION } from '../api/handlers/maintenance.ts';
 import { isReadMethod, json, methodNotAllowed, text } from '../common/http-responses.ts';
 import type { HttpHandler, HttpRequest, HttpResponse } from '../common/http-types.ts';
 

@@ -8,8 +8,8 @@ import type { Duplex } from 'node:stream';
 import { deferred, messageOf } from '@distrokv/base';
 import type { Clock, Logger, Socket, Timers } from '@distrokv/env';
 import type { HttpExchange } from '@distrokv/grpc';
-import type { Gateway } from '../gateway/gateway.ts';
-import { HttpFastPath } from '../gateway/http-fast-path.ts';
+import type { Gateway } from './gateway/gateway.ts';
+import { HttpFastPath } from './gateway/http-fast-path.ts';
 import type { AccessControl } from './access-control.ts';
 import {
   headWithoutUpgrade,
@@ -134,7 +134,7 @@ export class HttpServer {
       this.#logger.error('WebSocket upgrade failed', { path: request.path, error });
       socket.destroy();
     };
-    import('../gateway/web-socket.ts')
+    import('./gateway/web-socket.ts')
       .then(({ serveWebSocket }) => serveWebSocket(gateway, request, incoming, socket, head))
       .catch(onFailure);
   }

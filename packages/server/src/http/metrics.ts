@@ -5,26 +5,26 @@
 // Anyone who reaches a port can scrape it. Metrics whose labels name prefixes or users are therefore left out, unless
 // the scraper could also get those names from the API or the operator has made them public.
 import { ApiError } from '@distrokv/mvcc';
-import { credentialsOf } from '../auth/http-credentials.ts';
-import { UsageMetrics } from '../observability/metrics/usage-metrics.ts';
-import { NotReady } from '../replica/errors.ts';
-import { KeyCount } from '../observability/metrics/key-count.ts';
-import { engineMetrics } from '../observability/metrics/engine-metrics.ts';
-import { etcdPlaceholderMetrics } from '../observability/metrics/etcd-placeholders.ts';
+import { credentialsOf } from '../api/auth/http-credentials.ts';
+import { UsageMetrics } from './observability/metrics/usage-metrics.ts';
+import { NotReady } from '../consensus/replica/errors.ts';
+import { KeyCount } from './observability/metrics/key-count.ts';
+import { engineMetrics } from './observability/metrics/engine-metrics.ts';
+import { etcdPlaceholderMetrics } from './observability/metrics/etcd-placeholders.ts';
 import { type Metric, counter, gauge, formatMetrics } from '../common/metrics-format.ts';
-import { budgetMetrics, processMetrics } from '../observability/metrics/process-metrics.ts';
-import { quotaMetrics, quotaUsageMetrics } from '../observability/metrics/quota-metrics.ts';
-import { type ServerEvents, serverMetrics } from '../observability/metrics/server-metrics.ts';
-import { storeMetrics } from '../observability/metrics/store-metrics.ts';
-import { clientMetrics, peerMetrics } from '../observability/metrics/traffic-metrics.ts';
-import type { MaintenanceMetrics } from '../services/maintenance-metrics.ts';
-import type { Compactor } from '../services/tasks/compactor.ts';
-import { type ServiceContext, principalOf } from '../services/context.ts';
-import { budgetParts } from '../services/usage/member-usage.ts';
-import type { TrafficService } from '../services/usage/traffic.ts';
-import type { RangePipeline } from '../services/read/range-pipeline.ts';
-import type { WatchService } from '../services/watch.ts';
-import type { ClientTransport } from '../peers/transport.ts';
+import { budgetMetrics, processMetrics } from './observability/metrics/process-metrics.ts';
+import { quotaMetrics, quotaUsageMetrics } from './observability/metrics/quota-metrics.ts';
+import { type ServerEvents, serverMetrics } from './observability/metrics/server-metrics.ts';
+import { storeMetrics } from './observability/metrics/store-metrics.ts';
+import { clientMetrics, peerMetrics } from './observability/metrics/traffic-metrics.ts';
+import type { MaintenanceMetrics } from '../api/handlers/maintenance-metrics.ts';
+import type { Compactor } from '../api/tasks/compactor.ts';
+import { type ServiceContext, principalOf } from '../api/handlers/context.ts';
+import { budgetParts } from '../api/handlers/usage/member-usage.ts';
+import type { TrafficService } from '../api/handlers/usage/traffic.ts';
+import type { RangePipeline } from '../api/handlers/read/range-pipeline.ts';
+import type { WatchService } from '../api/handlers/watch.ts';
+import type { ClientTransport } from '../consensus/peers/transport.ts';
 import { isReadMethod, methodNotAllowed } from '../common/http-responses.ts';
 import type { HttpHandler, HttpRequest } from '../common/http-types.ts';
 

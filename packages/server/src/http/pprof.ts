@@ -3,8 +3,8 @@
 import { messageOf } from '@distrokv/base';
 import { GrpcError } from '@distrokv/grpc';
 import type { ProfileKind } from '@distrokv/env';
-import { type ServiceContext, principalOf } from '../services/context.ts';
-import { credentialsOf } from '../auth/http-credentials.ts';
+import { type ServiceContext, principalOf } from '../api/handlers/context.ts';
+import { credentialsOf } from '../api/auth/http-credentials.ts';
 import { isReadMethod, text } from '../common/http-responses.ts';
 import type { HttpHandler, HttpRequest, HttpResponse } from '../common/http-types.ts';
 

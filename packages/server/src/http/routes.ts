@@ -1,13 +1,13 @@
 // Registers a member's HTTP routes: health probes, metrics, debug endpoints and the dashboard. This module is loaded
 // only if the transport serves HTTP.
-import { Dashboard } from '../dashboard/dashboard.ts';
+import { Dashboard } from './dashboard/dashboard.ts';
 import { type MetricsSources, metricsHandlers } from './metrics.ts';
 import { pprofHandler } from './pprof.ts';
 import { healthProbesHandler } from './health-probes.ts';
 import { debugVarsHandler } from './debug-vars.ts';
-import type { StatusReporter } from '../dashboard/status-reporter.ts';
-import type { ClientTransport } from '../peers/transport.ts';
-import type { ClusterService } from '../services/cluster.ts';
+import type { StatusReporter } from './dashboard/status-reporter.ts';
+import type { ClientTransport } from '../consensus/peers/transport.ts';
+import type { ClusterService } from '../api/handlers/cluster.ts';
 
 /** A client transport that serves HTTP. */
 export type HttpTransport = ClientTransport & Required<Pick<ClientTransport, 'addHttp'>>;

@@ -1,6 +1,6 @@
 // Peer options for tests: send an anonymous handshake and accept every peer.
-import { ANONYMOUS_GREETING } from '../peers/handshake.ts';
-import type { PeerOptions } from '../peers/transport.ts';
+import { ANONYMOUS_GREETING } from '../consensus/peers/handshake.ts';
+import type { PeerOptions } from '../consensus/peers/transport.ts';
 
 export const anonymousPeerOptions: Pick<
   PeerOptions,

@@ -1,9 +1,9 @@
 // An authenticator that accepts no tokens, for tests that call services directly.
 import type { Store } from '@distrokv/mvcc';
-import { Authenticator } from '../auth/authenticator.ts';
-import { Revocations } from '../auth/revocations.ts';
-import type { Tokens } from '../auth/tokens.ts';
-import type { Replica } from '../replica/replica.ts';
+import { Authenticator } from '../api/auth/authenticator.ts';
+import { Revocations } from '../api/auth/revocations.ts';
+import type { Tokens } from '../api/auth/tokens.ts';
+import type { Replica } from '../consensus/replica/replica.ts';
 
 const noTokens: Tokens = {
   ownerOf: () => undefined,

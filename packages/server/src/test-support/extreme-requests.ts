@@ -2,7 +2,7 @@
 // without a change here.
 import { type Random, concatBytes, utf8 } from '@distrokv/base';
 import type { Method } from '@distrokv/proto';
-import { type Field, type MessageSchema, methodSchema } from '../gateway/schema.ts';
+import { type Field, type MessageSchema, methodSchema } from '../http/gateway/schema.ts';
 
 /** Ordinary values refer to these, which the test creates first. */
 export const EXISTING = { name: 'n', keys: ['a', 'b', 'c'], lease: 1n } as const;

@@ -3,8 +3,8 @@ import { utf8 } from '@distrokv/base';
 import { type Env, silentLogger } from '@distrokv/env';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { parseEndpointUrls, parseInitialCluster, serverDefaults } from '../common/config.ts';
-import type { EtcdSource } from '../migration/etcd-source.ts';
-import type { MigrateOptions } from '../migration/migrate.ts';
+import type { EtcdSource } from '../operations/migration/etcd-source.ts';
+import type { MigrateOptions } from '../operations/migration/migrate.ts';
 import { BackupFixture } from './backup-fixture.ts';
 
 const ALL = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };

@@ -4,9 +4,9 @@ import { clusterId, memberId, term } from '@distrokv/base';
 import { MemoryNetwork, SimulatedTime, createMemoryEnv, silentLogger } from '@distrokv/env';
 import { type Server, createServer } from '@distrokv/grpc';
 import type { Message } from '@distrokv/raft';
-import { targetOf } from '../peers/address.ts';
-import { Peers } from '../peers/peers.ts';
-import type { PeerOptions } from '../peers/transport.ts';
+import { targetOf } from '../consensus/peers/address.ts';
+import { Peers } from '../consensus/peers/peers.ts';
+import type { PeerOptions } from '../consensus/peers/transport.ts';
 import { anonymousPeerOptions } from './anonymous-peer.ts';
 
 export class PeerNetwork {

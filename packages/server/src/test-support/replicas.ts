@@ -6,9 +6,9 @@ import { openEngine } from '@distrokv/lsm';
 import { OWN_LEVEL, Store, storeKeyspaces } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { Message } from '@distrokv/raft';
-import { DiskSpace } from '../storage/disk-space.ts';
-import { RaftLog } from '../raft-log/raft-log.ts';
-import { Replica } from '../replica/replica.ts';
+import { DiskSpace } from '../data-dir/storage/disk-space.ts';
+import { RaftLog } from '../consensus/raft-log/raft-log.ts';
+import { Replica } from '../consensus/replica/replica.ts';
 
 const CLUSTER = clusterId(77n);
 const HEARTBEAT_MS = 100;

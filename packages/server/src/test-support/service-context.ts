@@ -2,12 +2,12 @@
 import type { Handlers } from '@distrokv/grpc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { type AdmissionContext, AdmissionController } from '../admission/controller.ts';
-import type { ServiceContext } from '../services/context.ts';
-import { kvHandlers } from '../services/kv.ts';
-import { Chain, type InternalCalls, type ServiceHandlers } from '../services/pipeline/chain.ts';
-import { Redirector } from '../services/pipeline/redirector.ts';
-import { RangePipeline } from '../services/read/range-pipeline.ts';
-import type { Compactor } from '../services/tasks/compactor.ts';
+import type { ServiceContext } from '../api/handlers/context.ts';
+import { kvHandlers } from '../api/handlers/kv.ts';
+import { Chain, type InternalCalls, type ServiceHandlers } from '../api/pipeline/chain.ts';
+import { Redirector } from '../api/pipeline/redirector.ts';
+import { RangePipeline } from '../api/handlers/read/range-pipeline.ts';
+import type { Compactor } from '../api/tasks/compactor.ts';
 
 /** `parts` needs only what the service under test uses. */
 export function serviceContext(parts: object): ServiceContext {

@@ -7,7 +7,7 @@ import type { Mutation, Patch } from './mutation-types.ts';
  * however many members tick, but a bug in that logic stays hidden if two members almost never do.
  */
 const ALL_MEMBERS_TICK: Patch = {
-  file: 'server/dist/services/tasks/expiry.js',
+  file: 'server/dist/api/tasks/expiry.js',
   find: 'return isLeader && store.leases.size > 0',
   replace: 'return this.#context.replica.leader !== undefined && store.leases.size > 0',
 };
@@ -64,13 +64,13 @@ export const apiMutations: readonly Mutation[] = [
   },
   {
     name: 'a read-only transaction skips the read barrier',
-    file: 'server/dist/services/transactions.js',
+    file: 'server/dist/api/handlers/transactions.js',
     find: 'this.#context.replica.linearize().then(() => this.#readOrPropose(txn))',
     replace: 'this.#readOrPropose(txn)',
   },
   {
     name: 'a compare-and-swap fails based on stale local state',
-    file: 'server/dist/services/transactions.js',
+    file: 'server/dist/api/handlers/transactions.js',
     find: 'holds === undefined || !replica.isCurrent',
     replace: 'holds === undefined',
   },
@@ -112,14 +112,14 @@ export const apiMutations: readonly Mutation[] = [
   },
   {
     name: 'a new leader resets the TTL of every lease',
-    file: 'server/dist/services/tasks/expiry.js',
+    file: 'server/dist/api/tasks/expiry.js',
     find: 'wasLeader = isLeader;',
     replace:
       'if (isLeader && !wasLeader) {\n            const listing = store.leases.list();\n            let step = listing.next();\n            while (!step.done) step = listing.next();\n            for (const id of step.value) store.leases.renew(id, store.state.leaseClockMs);\n        }\n        wasLeader = isLeader;',
   },
   {
     name: 'every lease clock tick counts as a whole second',
-    file: 'server/dist/services/tasks/expiry.js',
+    file: 'server/dist/api/tasks/expiry.js',
     find: 'request: tick }',
     replace: 'request: { ...tick, toMs: tick.fromMs + MAX_TICK_MS } }',
   },
@@ -182,7 +182,7 @@ export const apiMutations: readonly Mutation[] = [
   },
   {
     name: 'canceling a watch also cancels watch 0',
-    file: 'server/dist/services/watch.js',
+    file: 'server/dist/api/handlers/watch.js',
     find: '// An unknown ID gets no response, as in etcd.',
     replace:
       'this.#context.store.watches.remove(watch.watcher);\n        if (this.#watches.has(0)) this.#context.store.watches.remove(this.#watches.get(0));',
@@ -225,13 +225,13 @@ export const apiMutations: readonly Mutation[] = [
   },
   {
     name: 'a watch fragment lacks the fragment flag',
-    file: 'server/dist/services/watch.js',
+    file: 'server/dist/api/handlers/watch.js',
     find: 'const isFragment = i < fragments.length - 1;',
     replace: 'const isFragment = false;',
   },
   {
     name: 'a watch fragment is dropped under backpressure',
-    file: 'server/dist/services/watch.js',
+    file: 'server/dist/api/handlers/watch.js',
     find: 'this.#output.fanOut.addLarge(responsePrefix(header, watchId, isFragment), [encoded]);',
     replace: 'if (this.hasRoom) this.#output.fanOut.addLarge(responsePrefix(header, watchId, isFragment), [encoded]);',
   },
@@ -269,24 +269,24 @@ export const apiMutations: readonly Mutation[] = [
   },
   {
     name: 'the candidate that wrote last is reported as the election leader',
-    file: 'server/dist/services/wait-queue.js',
+    file: 'server/dist/api/handlers/wait-queue.js',
     find: '...request, revision: at',
     replace: '...request, sortOrder: pb.SortOrder.DESCEND, sortTarget: pb.SortTarget.MOD, revision: at',
   },
   {
     name: 'an election observer sees the current leader and skips earlier ones',
-    file: 'server/dist/services/wait-queue.js',
+    file: 'server/dist/api/handlers/wait-queue.js',
     find: 'await this.first(at)',
     replace: 'await this.first(0)',
   },
   {
     name: 'an election observer misses proclamations by the same leader',
-    file: 'server/dist/services/wait-queue.js',
+    file: 'server/dist/api/handlers/wait-queue.js',
     find: 'if (!first || type === DELETE)',
     replace: 'if (true)',
     also: [
       {
-        file: 'server/dist/services/wait-queue.js',
+        file: 'server/dist/api/handlers/wait-queue.js',
         find: 'lastReported?.modRevision === first.modRevision',
         replace: 'lastReported?.createRevision === first.createRevision',
       },
@@ -294,7 +294,7 @@ export const apiMutations: readonly Mutation[] = [
   },
   {
     name: 'an election observer receives nothing after the first leader is gone',
-    file: 'server/dist/services/wait-queue.js',
+    file: 'server/dist/api/handlers/wait-queue.js',
     find: 'readHeader.revision + 1, signals)',
     replace: 'readHeader.revision + (lastReported ? 1 : 1000), signals)',
   },

@@ -18,14 +18,14 @@ export const featureMutations: readonly Mutation[] = [
   },
   {
     name: 'features: the audit log names no user',
-    file: 'server/dist/audit/auditor.js',
+    file: 'server/dist/api/audit/auditor.js',
     find: '{ kind, user, certificate,',
     replace: '{ kind, user: undefined, certificate,',
     features: ['auth', 'audit'],
   },
   {
     name: 'features: a canceled Observe call never ends',
-    file: 'server/dist/services/election.js',
+    file: 'server/dist/api/handlers/election.js',
     find: 'leaders([call.signal, this.#stopping])',
     replace: 'leaders([this.#stopping, this.#stopping])',
     features: ['grpc', 'ttl'],

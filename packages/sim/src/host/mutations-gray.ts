@@ -9,12 +9,12 @@ const gray = (name: string, file: string, find: string, replace: string): Mutati
   scenario: 'gray',
 });
 const FITNESS = 'raft/dist/fitness.js';
-const REDIRECTOR = 'server/dist/services/pipeline/redirector.js';
+const REDIRECTOR = 'server/dist/api/pipeline/redirector.js';
 
 export const grayMutations: readonly Mutation[] = [
   {
     name: 'gray: a late report of an unsent proposal counts in a later term',
-    file: 'server/dist/replica/proposals.js',
+    file: 'server/dist/consensus/replica/proposals.js',
     find: ' && pending.term === term)',
     replace: ')',
     scenario: 'frozen-leader',

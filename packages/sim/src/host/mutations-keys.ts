@@ -30,7 +30,7 @@ const mutations: readonly Mutation[] = [
   },
   {
     name: 'the running clock never advances',
-    file: 'server/dist/services/tasks/expiry.js',
+    file: 'server/dist/api/tasks/expiry.js',
     find: '...tick, keys: []',
     replace: '...tick, toMs: tick.fromMs, keys: []',
   },

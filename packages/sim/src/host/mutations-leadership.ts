@@ -25,7 +25,7 @@ export const leadershipMutations: readonly Mutation[] = [
   },
   {
     name: 'leadership: followers wait out the election timeout after a crash',
-    file: 'server/dist/peers/peers.js',
+    file: 'server/dist/consensus/peers/peers.js',
     find: 'this.#options.onDown?.(peer);',
     replace: ';',
     scenario: 'crashed-leader',

@@ -2,7 +2,7 @@
 import type { Mutation } from './mutation-types.ts';
 
 /** Disables the handshake check that distinguishes a member that lost its state from one that merely restarted. */
-const IGNORE_START_NUMBER = { file: 'server/dist/peers/handshake.js', find: 'remote.number > known.number', replace: 'true' };
+const IGNORE_START_NUMBER = { file: 'server/dist/consensus/peers/handshake.js', find: 'remote.number > known.number', replace: 'true' };
 
 export const operatorErrorMutations: readonly Mutation[] = [
   // --- Two servers in one data directory ---
@@ -22,7 +22,7 @@ export const operatorErrorMutations: readonly Mutation[] = [
   // --- Wiped disks and stale data directories ---
   {
     name: 'a member with an empty data directory skips the bootstrap check',
-    file: 'server/dist/membership/bootstrap-check.js',
+    file: 'server/dist/consensus/membership/bootstrap-check.js',
     find: '!(await this.#isNew(others))',
     replace: 'false',
     also: [IGNORE_START_NUMBER],
@@ -36,14 +36,14 @@ export const operatorErrorMutations: readonly Mutation[] = [
   // --- Copies of the volumes ---
   {
     name: 'a copy of a running member is taken for its restart',
-    file: 'server/dist/peers/copy-check.js',
+    file: 'server/dist/consensus/peers/copy-check.js',
     find: 'isRegistered && !hasRival()',
     replace: 'true',
     scenario: 'copies',
   },
   {
     name: 'a copy of a cluster dials the addresses of the original',
-    file: 'server/dist/membership/member-addresses.js',
+    file: 'server/dist/consensus/membership/member-addresses.js',
     find: 'this.#hasClusterLeft(initial)',
     replace: 'false',
     scenario: 'copies',
@@ -51,13 +51,13 @@ export const operatorErrorMutations: readonly Mutation[] = [
   // --- Full disks ---
   {
     name: 'a log record that failed on a full disk counts as written',
-    file: 'server/dist/raft-log/raft-log.js',
+    file: 'server/dist/consensus/raft-log/raft-log.js',
     find: 'await this.#env.timers.sleep(DISK_FULL_RETRY_MS);',
     replace: 'return undefined;',
   },
   {
     name: 'the log continues after a record that was partly written to a full disk',
-    file: 'server/dist/raft-log/raft-log.js',
+    file: 'server/dist/consensus/raft-log/raft-log.js',
     find: '() => this.#writer.rewind()',
     replace: 'async () => { }',
   },

@@ -4,7 +4,7 @@ import type { Mutation } from './mutation-types.ts';
 const QUOTAS = 'mvcc/dist/quotas/quotas.js';
 const CHECK = 'mvcc/dist/quotas/quota-check.js';
 const WRITES = 'mvcc/dist/apply/command-writes.js';
-const COUNTER = 'server/dist/services/tasks/quota-counter.js';
+const COUNTER = 'server/dist/api/tasks/quota-counter.js';
 
 const mutations: readonly Mutation[] = [
   {

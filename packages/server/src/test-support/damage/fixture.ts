@@ -5,7 +5,7 @@ import type { MemoryFileSystem } from '@distrokv/env';
 import type { AuthRecords } from '@distrokv/mvcc';
 import { type Method, authpb, keyspb, type mvccpb, etcdserverpb as pb, quotapb } from '@distrokv/proto';
 import type { Machine } from '@distrokv/sim/world';
-import { followBackup } from '../../backup/standby.ts';
+import { followBackup } from '../../operations/backup/standby.ts';
 import { removeMarkers } from '../../common/data-files.ts';
 import { readWitness } from '../../data-dir/witness.ts';
 import { DATA, ROOT_PASSWORD, Site } from './site.ts';

@@ -3,7 +3,7 @@ import { messageOf, seededRandom, utf8 } from '@distrokv/base';
 import { type Env, MemoryFileSystem, createMemoryEnv, silentLogger } from '@distrokv/env';
 import { type Method, etcdserverpb as pb, type mvccpb } from '@distrokv/proto';
 import { type Machine, World, hostConfig } from '@distrokv/sim/world';
-import { DirectoryBackupTarget } from '../../backup/directory-target.ts';
+import { DirectoryBackupTarget } from '../../operations/backup/directory-target.ts';
 import type { BackupPlace } from '../../common/backup-target.ts';
 import type { ServerConfig } from '../../common/config.ts';
 import type { RunningServer } from '../../running-server.ts';

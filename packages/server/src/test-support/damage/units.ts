@@ -7,7 +7,7 @@ import { HEADER_BYTES, RECORD_HEADER_BYTES, salvageLog } from '@distrokv/log-fil
 import { dumpFile } from '@distrokv/lsm';
 import { type PartName, partsIn, storeKeyspaces } from '@distrokv/mvcc';
 import { DATA_FILES, dataFilesWhere, dataPath, writeMarker } from '../../common/data-files.ts';
-import { RAFT_LOG } from '../../raft-log/recovery.ts';
+import { RAFT_LOG } from '../../consensus/raft-log/recovery.ts';
 import { DATA } from './site.ts';
 
 const FOOTER_BYTES = 40;

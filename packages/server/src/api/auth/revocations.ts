@@ -1,0 +1,101 @@
+// Ends the calls that outlive their permission: watches, other streams and long waits.
+//
+// Such a call is tracked under the user who started it, not under its token, so neither the expiry of the token nor a
+// new password ends it. When a command changes what a user may do, the calls of that user, and only those, are checked
+// again. When authentication is enabled, every call must present its credentials anew.
+//
+// Invariant: a call that fails its check has ended before the next command is applied, and before the current log
+// entry is published to watchers. It therefore sees nothing that was written after the revocation, however far it or
+// its member lags. A Raft snapshot skips commands, but installing one ends all calls of the member.
+import { ApiError, type Auth } from '@distrokv/mvcc';
+import type { Authenticator } from './authenticator.ts';
+import type { Credentials } from '../../common/credentials.ts';
+import { Principal } from './principal.ts';
+
+/** A call that is being tracked. Dispose of it when the call ends. */
+export interface TrackedCall extends Disposable {
+  /** Undefined while authentication is disabled, or if the credentials have not proved a user. */
+  readonly user: string | undefined;
+}
+
+/** Both functions are called while a command is being applied. */
+export interface Requirement {
+  /** Throws ApiError if the caller, who is an existing user, may not continue. */
+  readonly check: (principal: Principal) => unknown;
+  /** Must end the call at once, and must not throw. */
+  readonly onRevoked: (error: ApiError) => void;
+}
+
+interface Entry extends TrackedCall, Requirement {
+  readonly credentials: Credentials;
+  user: string | undefined;
+}
+
+export class Revocations {
+  readonly #auth: Auth;
+  readonly #authenticator: Pick<Authenticator, 'identify'>;
+  readonly #byUser = new Map<string | undefined, Set<Entry>>();
+
+  constructor(auth: Auth, authenticator: Pick<Authenticator, 'identify'>) {
+    this.#auth = auth;
+    this.#authenticator = authenticator;
+    auth.listen({ onSwitch: () => this.#onSwitch(), onRightsChanged: (users) => this.#recheck([...users, undefined]) });
+  }
+
+  /** Starts tracking a call. This does not authorize it: `check` runs only after later changes. */
+  track(credentials: Credentials, { check, onRevoked }: Requirement): TrackedCall {
+    const entry: Entry = { credentials, check, onRevoked, user: undefined, [Symbol.dispose]: () => this.#remove(entry) };
+    try {
+      if (this.#auth.isOn) entry.user = this.#existingUser(entry).name;
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+    }
+    this.#add(entry);
+    return entry;
+  }
+
+  #onSwitch(): void {
+    const entries = [...this.#byUser.values()].flatMap((ofUser) => [...ofUser]);
+    for (const entry of entries) this.#move(entry, undefined);
+    this.#recheck([undefined]);
+  }
+
+  #recheck(users: readonly (string | undefined)[]): void {
+    if (!this.#auth.isOn) return;
+    for (const user of users) {
+      for (const entry of this.#byUser.get(user) ?? []) {
+        try {
+          const principal = this.#existingUser(entry);
+          if (user === undefined) this.#move(entry, principal.name);
+          entry.check(principal);
+        } catch (error) {
+          if (!(error instanceof ApiError)) throw error;
+          this.#remove(entry);
+          entry.onRevoked(error);
+        }
+      }
+    }
+  }
+
+  /** Throws ApiError if the caller is anonymous, has an invalid or stale token, or has been deleted. */
+  #existingUser({ user, credentials }: Entry): Principal {
+    const principal = user === undefined ? this.#authenticator.identify(credentials) : new Principal(this.#auth, user);
+    void principal.rights;
+    return principal;
+  }
+
+  #move(entry: Entry, user: string | undefined): void {
+    this.#remove(entry);
+    entry.user = user;
+    this.#add(entry);
+  }
+
+  #add(entry: Entry): void {
+    this.#byUser.set(entry.user, (this.#byUser.get(entry.user) ?? new Set<Entry>()).add(entry));
+  }
+
+  #remove(entry: Entry): void {
+    const ofUser = this.#byUser.get(entry.user);
+    if (ofUser?.delete(entry) === true && ofUser.size === 0) this.#byUser.delete(entry.user);
+  }
+}

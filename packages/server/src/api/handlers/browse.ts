@@ -1,0 +1,73 @@
+// distrokv.Browse: lists, counts and searches keys for interactive use. Each call works for up to half a second, in
+// time slices so that it does not block the event loop.
+import { compareBytes, prefixEnd } from '@distrokv/base';
+import type { ServerCall } from '@distrokv/grpc';
+import { type BrowseScope, type Steps, countSteps, listSteps, searchSteps } from '@distrokv/mvcc';
+import { type browse, etcdserverpb as pb } from '@distrokv/proto';
+import { type ServiceContext, header } from './context.ts';
+import { encodingCost } from './read/encode.ts';
+import type { Principal } from '../auth/principal.ts';
+import type { ServiceHandlers } from '../pipeline/chain.ts';
+
+/** The time limit of one call, measured from its first step. */
+const TIME_LIMIT_MS = 500;
+
+export function browseHandlers(context: ServiceContext): ServiceHandlers<typeof browse.Browse> {
+  return {
+    list: (request, call, principal) => serveBrowse(context, call, principal, request, listSteps),
+    count: (request, call, principal) => serveBrowse(context, call, principal, request, countSteps),
+    search: (request, call, principal) =>
+      serveBrowse(context, call, principal, request, searchSteps).then((result) =>
+        context.admission.admitResponse(result, encodingCost(result.kvs), call),
+      ),
+    author: (request, call) => authorOf(context, request, call),
+  };
+}
+
+/** The revision comes from the key, so that a caller learns nothing about writes to keys that it may not read. */
+async function authorOf(
+  context: ServiceContext,
+  { key, revision }: browse.AuthorRequest,
+  call: ServerCall,
+): Promise<browse.AuthorResponse> {
+  const { admission, store } = context;
+  const request = pb.RangeRequest.create({ key, revision, keysOnly: true });
+  const { steps, toResponse } = store.reads.rangeSteps(request);
+  const { header: storeHeader, kvs } = toResponse(await admission.runAsync(steps, call));
+  const modRevision = kvs[0]?.modRevision ?? 0;
+  return { header: header(context, storeHeader?.revision ?? 0), modRevision, user: store.authors.of(modRevision) ?? '' };
+}
+
+/** The fields that all Browse requests share. */
+type BrowseRequest = Pick<browse.CountRequest, 'prefix' | 'start' | 'revision' | 'serializable'>;
+
+type WithHeader<T> = T & { readonly header: pb.ResponseHeader };
+
+async function serveBrowse<R extends BrowseRequest, T>(
+  context: ServiceContext,
+  call: ServerCall,
+  principal: Principal | undefined,
+  request: R,
+  stepsOf: (scope: BrowseScope, request: R) => Steps<T>,
+): Promise<WithHeader<T>> {
+  const { admission, env, store } = context;
+  const spans = readableSpans(principal, request);
+  const deadlineMs = env.clock.monotonicMs() + TIME_LIMIT_MS;
+  const isPastDeadline = (): boolean => env.clock.monotonicMs() >= deadlineMs;
+  const { revision, steps } = store.reads.walk(
+    request.revision,
+    (kv, at, gaps) => stepsOf({ kv, at, gaps, spans, isPastDeadline }, request),
+    spans,
+  );
+  return { ...(await admission.runAsync(steps, call)), header: header(context, revision) };
+}
+
+/** Returns the requested key spans without those that the caller may not read. */
+function readableSpans(principal: Principal | undefined, { prefix, start }: BrowseRequest): BrowseScope['spans'] {
+  const requested = { from: prefix, to: prefixEnd(prefix) };
+  const readable = principal?.rights.readable(requested) ?? [requested];
+  return readable.flatMap(({ from, to }) => {
+    if (to !== undefined && compareBytes(start, to) >= 0) return [];
+    return [{ from: compareBytes(start, from) > 0 ? start : from, to }];
+  });
+}

@@ -1,0 +1,114 @@
+// What all services share: the parts of the member, response headers, the caller, and the gRPC statuses of errors.
+import { type ClusterId, type MemberId, messageOf } from '@distrokv/base';
+import type { Env, Logger } from '@distrokv/env';
+import { GrpcError } from '@distrokv/grpc';
+import { type Engine, LsmError } from '@distrokv/lsm';
+import { ApiError, type Store, StoreLimitError } from '@distrokv/mvcc';
+import { ProtoError, type etcdserverpb as pb } from '@distrokv/proto';
+import type { Auditor } from '../audit/auditor.ts';
+import type { ContinuousBackup } from '../../operations/backup/continuous-backup.ts';
+import type { Authentication } from '../auth/authentication.ts';
+import type { Credentials } from '../../common/credentials.ts';
+import type { Principal } from '../auth/principal.ts';
+import type { ExpiringFile } from '../../common/certificate-expiry.ts';
+import type { ServerConfig } from '../../common/config.ts';
+import type { DiskSpace } from '../../data-dir/storage/disk-space.ts';
+import type { StallDetector } from '../../common/event-loop-stalls.ts';
+import { NotReady, serverStopped } from '../../consensus/replica/errors.ts';
+import type { IntegrityChecks } from '../../operations/recovery/integrity-checks.ts';
+import { damagedPart } from '../../common/corruption.ts';
+import type { MembershipManager } from '../../consensus/membership/manager.ts';
+import type { Replica } from '../../consensus/replica/replica.ts';
+import type { PeerTransport } from '../../consensus/peers/transport.ts';
+import type { AdmissionController, ClientTraffic } from '../../admission/controller.ts';
+import type { Redirector } from '../pipeline/redirector.ts';
+
+/** The parts of a member that its services use. */
+export interface ServiceContext {
+  readonly env: Env;
+  readonly logger: Logger;
+  readonly config: ServerConfig;
+  readonly clusterId: ClusterId;
+  readonly memberId: MemberId;
+  readonly replica: Replica;
+  readonly peers: Pick<PeerTransport, 'connectedSinceMs' | 'observe' | 'promote' | 'traffic'>;
+  readonly store: Store;
+  readonly engine: Pick<Engine, 'keyspace' | 'stats' | 'tree'>;
+  readonly auth: Authentication;
+  /** Undefined unless the member has an audit log. */
+  readonly audit?: Auditor | undefined;
+  readonly space: Pick<DiskSpace, 'availableBytes' | 'freeBytes' | 'isFull' | 'onChange' | 'problem' | 'reserve' | 'volumeBytes'>;
+  /** Event-loop stalls of the process. Undefined if several members share a process, as in the simulator. */
+  readonly stalls: Pick<StallDetector, 'count' | 'maxMs' | 'starvedMs'> | undefined;
+  readonly traffic: ClientTraffic;
+  readonly admission: AdmissionController;
+  readonly redirector: Redirector;
+  readonly certificates: () => readonly ExpiringFile[];
+  /** Returns undefined if backups are not configured. */
+  readonly backups: () => Pick<ContinuousBackup, 'ages' | 'failures' | 'losses'> | undefined;
+  /** Returns the problems that this member has detected with its disk, data, backups or peers, one line each. */
+  readonly problems: () => readonly string[];
+  /** Set if the member runs with automatic membership. */
+  readonly membership?: Pick<MembershipManager, 'status'> | undefined;
+  /** Why a member with an empty data directory does not take part in Raft yet. */
+  readonly waitingFor?: () => string | undefined;
+  /** Receives reports of corruption that a read has encountered. */
+  readonly integrity: Pick<IntegrityChecks, 'problems' | 'reportCorruption'>;
+  /** Stops the member after an unrecoverable error. */
+  readonly onFatal: (error: unknown) => void;
+}
+
+/** Returns a response header with this member's IDs, its Raft term, and the given store revision. */
+export function header(context: ServiceContext, revision: number): pb.ResponseHeader {
+  const { clusterId, memberId, replica } = context;
+  return { clusterId, memberId, revision, raftTerm: replica.term };
+}
+
+/** Completes the header of a response from the store, which sets only the revision. */
+export function withHeader<T extends { readonly header: pb.ResponseHeader | undefined }>(context: ServiceContext, response: T): T {
+  return { ...response, header: header(context, response.header?.revision ?? 0) };
+}
+
+/**
+ * Returns the caller of a request, or undefined while authentication is disabled. Every request must pass through here
+ * before it reads the store or proposes a command.
+ *
+ * Throws NotReady, or ApiError `invalid-auth-token`. Both may clear once `Authenticator.catchUp` has resolved.
+ */
+export function principalOf({ auth, config, replica, store, waitingFor }: ServiceContext, call: Credentials): Principal | undefined {
+  if (!replica.isReady) throw new NotReady(waitingFor?.());
+  if (store.auth.isOn) return auth.authenticator.identify(call);
+  if (config.rootPasswordFile !== undefined) throw new NotReady('it is enabling authentication; retry');
+  return undefined;
+}
+
+/** Returns the caller's name for accounting, or an empty string if it has none or its token is not valid. */
+export function userOf({ auth, store }: Pick<ServiceContext, 'auth' | 'store'>, call: Credentials): string {
+  if (!store.auth.isOn) return '';
+  try {
+    return auth.authenticator.identify(call).name;
+  } catch (error) {
+    if (error instanceof ApiError) return '';
+    throw error;
+  }
+}
+
+/**
+ * Reports the corruption. If another member has the data, the status is UNAVAILABLE, so that clients fail over to it.
+ */
+function corruptionStatus({ integrity }: ServiceContext, cause: unknown): GrpcError {
+  if (integrity.reportCorruption(cause))
+    return new GrpcError('unavailable', 'this member has a corrupt data file: retry on another member', { cause });
+  return new GrpcError('data-loss', `a data file of the store is corrupt: ${messageOf(cause)}`, { cause });
+}
+
+/** Converts an error of the store to a gRPC status. Returns any other error unchanged. */
+export function statusOf(context: ServiceContext, error: unknown): unknown {
+  if (damagedPart(error) !== undefined) return corruptionStatus(context, error);
+  if (error instanceof ApiError) return new GrpcError(error.status, error.message, { cause: error, isAnswer: true });
+  if (error instanceof StoreLimitError) return new GrpcError('resource-exhausted', error.message, { cause: error });
+  // A slow read can outlast the grace period of a shutdown. The client should retry on another member.
+  if (error instanceof LsmError && error.code === 'closed') return serverStopped();
+  if (error instanceof ProtoError) return new GrpcError('internal', error.message, { cause: error });
+  return error;
+}

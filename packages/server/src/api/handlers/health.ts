@@ -1,0 +1,50 @@
+// grpc.health.v1.Health. As in etcd, the service "" stands for the whole server. All services have the same status as
+// the server.
+import { GrpcError } from '@distrokv/grpc';
+import { health } from '@distrokv/proto';
+import type { Replica } from '../../consensus/replica/replica.ts';
+import type { ServiceHandlers } from '../pipeline/chain.ts';
+import { clientServices } from '../pipeline/methods.ts';
+
+const SERVING: health.HealthCheckResponse = { status: health.ServingStatus.SERVING };
+const NOT_SERVING: health.HealthCheckResponse = { status: health.ServingStatus.NOT_SERVING };
+
+/** All services are SERVING while the member is ready and fit, and `stopping` has not aborted. */
+export function healthHandlers(
+  replica: Pick<Replica, 'fitness' | 'isReady' | 'onReadinessChange'>,
+  stopping: AbortSignal,
+): ServiceHandlers<typeof health.Health> {
+  const known = new Set(['', ...clientServices.filter((service) => service !== health.Health).map(({ typeName }) => typeName)]);
+  const current = (): health.HealthCheckResponse => (replica.isReady && replica.fitness.problem === undefined ? SERVING : NOT_SERVING);
+  const watchers = new Set<{ send(response: health.HealthCheckResponse): unknown }>();
+  let announced = current();
+  const announce = (): void => {
+    if (current() === announced) return;
+    announced = current();
+    for (const call of watchers) call.send(announced);
+  };
+  replica.onReadinessChange(announce);
+  replica.fitness.onChange(announce);
+  return {
+    check: ({ service }) => {
+      if (!known.has(service)) throw new GrpcError('not-found', `unknown service ${JSON.stringify(service)}`);
+      return current();
+    },
+    list: () => ({ statuses: new Map([...known].map((service) => [service, current()])) }),
+    watch: ({ service }, call) => {
+      call.send(known.has(service) ? current() : { status: health.ServingStatus.SERVICE_UNKNOWN });
+      if (known.has(service)) watchers.add(call);
+      return new Promise<void>((resolve) => {
+        call.signal.addEventListener('abort', () => resolve());
+        stopping.addEventListener(
+          'abort',
+          () => {
+            call.send(NOT_SERVING);
+            resolve();
+          },
+          { signal: call.signal },
+        );
+      }).finally(() => watchers.delete(call));
+    },
+  };
+}

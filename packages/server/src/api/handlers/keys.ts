@@ -1,0 +1,48 @@
+// distrokv.Keys: counters, keys with their own expiry, and write sessions. A write always goes through the Raft log.
+import { type Steps, msUntil } from '@distrokv/mvcc';
+import type { keyspb } from '@distrokv/proto';
+import { type ServiceContext, header, withHeader } from './context.ts';
+import type { ExpiryTask } from '../tasks/expiry.ts';
+import type { ServiceHandlers } from '../pipeline/chain.ts';
+
+const KEYS_PER_STEP = 64;
+
+export function keysHandlers(context: ServiceContext, expiry: ExpiryTask): ServiceHandlers<typeof keyspb.Keys> {
+  const { admission, env, replica, store } = context;
+  const writeReply = (applied: keyspb.WriteResponse): keyspb.WriteResponse => withHeader(context, applied);
+  return {
+    write(request, call, principal) {
+      const { wallMs, runningMs, marginMs } = expiry.writeTimes;
+      return admission.propose({ kind: 'write', request: { request, wallMs, runningMs, marginMs } }, principal, call).then(writeReply);
+    },
+    async raiseRevision(request, _call, principal) {
+      return withHeader(context, await replica.propose({ kind: 'raise-revision', request }, principal));
+    },
+    async openSession(_request, call, principal) {
+      // A counter would repeat after a restore, and give a new client the session of an old one.
+      const session = { id: 1 + (env.random.uint32() >>> 12) * 2 ** 32 + env.random.uint32() };
+      await admission.propose({ kind: 'open-session', request: session }, principal, call);
+      return session;
+    },
+    resolveWrite: (request, call, principal) => admission.propose({ kind: 'resolve-write', request }, principal, call),
+    async closeSession(request, call, principal) {
+      // Until the space is wanted, a client that closes neither waits for a commit nor raises the feature level.
+      if (store.sessions.isCrowded) await admission.propose({ kind: 'close-session', request }, principal, call);
+      return {};
+    },
+    async expiries({ keys }, call) {
+      return { header: header(context, store.state.revision), expiries: await admission.runAsync(lookUp(keys), call) };
+    },
+  };
+
+  function* lookUp(keys: readonly Uint8Array[]): Steps<keyspb.KeyExpiry[]> {
+    const found: keyspb.KeyExpiry[] = [];
+    for (const key of keys) {
+      while (store.deletions.covers(key)) yield store.deletions.pending[0]?.ended;
+      const deadline = store.expiries.get(key);
+      const remainingMs = deadline === undefined ? 0 : Math.max(1, msUntil(deadline, expiry.now));
+      if (found.push({ remainingMs, expiresAtMs: deadline?.wallClock === true ? deadline.atMs : 0 }) % KEYS_PER_STEP === 0) yield;
+    }
+    return found;
+  }
+}

@@ -1,0 +1,165 @@
+// etcdserverpb.Lease: grants, renews, revokes and lists leases.
+//
+// A lease has a time to live (TTL), and its keys are deleted unless the holder renews it in time. etcd keeps renewals
+// in the leader's memory, so its followers must forward them, and a new leader resets every TTL. Here, every change to
+// a lease goes through the Raft log, including renewals. As a result, any member can serve a renewal, every later
+// leader knows of an acknowledged renewal, and one member can never renew a lease that another has expired.
+//
+// The price is one log command per renewal, which `lease-renewals.ts` amortizes by pipelining. Expiry goes through the
+// log as well. The leader advances a replicated clock (`tasks/expiry.ts`) and expires individual leases on time
+// (`tasks/lease-deadlines.ts`). `mvcc/src/leases/leases.ts` explains why a lease never expires early.
+//
+// A granted TTL is at least one and a half election timeouts, so that a lease can survive a leader change.
+import { EMPTY } from '@distrokv/base';
+import type { Encoded, ServerCall } from '@distrokv/grpc';
+import { ApiError, type Lease, type Steps, secondsLeft } from '@distrokv/mvcc';
+import { etcdserverpb as pb } from '@distrokv/proto';
+import type { Sender } from '../../admission/sender.ts';
+import { budgetOf } from '../../common/memory-budget.ts';
+import { noLeader, serverStopped } from '../../consensus/replica/errors.ts';
+import type { Principal } from '../auth/principal.ts';
+import { type ServiceContext, header, withHeader } from './context.ts';
+import { encodeLeaseList } from './read/encode.ts';
+import type { ExpiryTask } from '../tasks/expiry.ts';
+import { type KeepAliveCall, RenewalBudget, RenewalPipeline } from './lease-renewals.ts';
+import type { ServiceHandlers } from '../pipeline/chain.ts';
+import { leaseRows } from '../pipeline/methods.ts';
+import { authorize } from '../pipeline/policy.ts';
+
+export class LeaseService {
+  readonly #context: ServiceContext;
+  readonly #clock: ExpiryTask;
+  readonly #renewals: RenewalBudget;
+  readonly #pipelines = new Set<RenewalPipeline>();
+
+  constructor(context: ServiceContext, clock: ExpiryTask) {
+    this.#context = context;
+    this.#clock = clock;
+    this.#renewals = new RenewalBudget(budgetOf(context.config.memoryLimitBytes).proposalQueueBytes);
+  }
+
+  get handlers(): ServiceHandlers<typeof pb.Lease> {
+    const { admission } = this.#context;
+    return {
+      leaseGrant: (request, call, principal) => this.#grant(request, call, principal),
+      leaseRevoke: (request, call, principal) => this.#revoke(request, call, principal),
+      leaseKeepAlive: (call) => this.#keepAlive(call),
+      leaseTimeToLive: ({ id, keys }, call, principal) =>
+        keys ? admission.runAsync(this.#describeWithKeys(id, principal), call) : this.#describe(id),
+      leaseLeases: (_request, call, principal) => this.#list(call, principal),
+    };
+  }
+
+  /** Fails all LeaseKeepAlive streams. */
+  stop(): void {
+    for (const pipeline of this.#pipelines) pipeline.fail(serverStopped());
+  }
+
+  async #grant(request: pb.LeaseGrantRequest, call: ServerCall, principal: Principal | undefined): Promise<pb.LeaseGrantResponse> {
+    const { admission, config } = this.#context;
+    const minTtl = Math.ceil((3 * config.electionMs) / 2 / 1000);
+    const ttl = Math.max(request.ttl, minTtl);
+    for (;;) {
+      const id = request.id !== 0n ? request.id : this.#randomId();
+      try {
+        return withHeader(this.#context, await admission.propose({ kind: 'lease-grant', request: { id, ttl } }, principal, call));
+      } catch (error) {
+        const isTaken = request.id === 0n && error instanceof ApiError && error.code === 'lease-exists';
+        if (!isTaken) throw error;
+      }
+    }
+  }
+
+  async #revoke(request: pb.LeaseRevokeRequest, call: ServerCall, principal: Principal | undefined): Promise<pb.LeaseRevokeResponse> {
+    const { admission, replica, store } = this.#context;
+    const sender = admission.senders.of(call, principal);
+    if (sender.isTenant && store.leases.get(request.id) === undefined) await replica.linearize();
+    if (isOfAnother(store.leases.get(request.id), sender)) throw new ApiError('permission-denied');
+    return withHeader(this.#context, await admission.propose({ kind: 'lease-revoke', request }, principal, call));
+  }
+
+  /** The ID is positive, so that it prints the same as a signed and as an unsigned integer. */
+  #randomId(): bigint {
+    const { random } = this.#context.env;
+    return (BigInt(random.uint32() & 0x7fff_ffff) << 32n) | BigInt((random.uint32() | 1) >>> 0);
+  }
+
+  async #keepAlive(call: KeepAliveCall): Promise<void> {
+    const { admission, auth, env, redirector, replica } = this.#context;
+    if (replica.leader === undefined) throw noLeader();
+    const caughtUp = auth.authenticator.catchUp(call);
+    if (caughtUp !== undefined) await caughtUp;
+    // A flow-control window of the maximum size holds 300,000 requests. On a busy member, a lease could expire while
+    // its renewal waits behind them.
+    call.stopWindowGrowth?.();
+    const sender = admission.senders.of(call);
+    const pipeline = new RenewalPipeline({
+      env,
+      call,
+      budget: this.#renewals,
+      waitMs: (id) => sender.paceRenewal(id),
+      renew: (id) =>
+        replica.propose({ kind: 'lease-renew', request: { id } }, authorize(this.#context, leaseRows.leaseKeepAlive, { id }, call)),
+      withHeader: (response) => withHeader(this.#context, response),
+    });
+    this.#pipelines.add(pipeline);
+    using _movable = redirector.trackStream(call, (error) => pipeline.interrupt(error));
+    try {
+      await pipeline.run();
+    } finally {
+      this.#pipelines.delete(pipeline);
+    }
+  }
+
+  #describe(id: bigint): pb.LeaseTimeToLiveResponse {
+    const { store } = this.#context;
+    const lease = store.leases.get(id);
+    const times = lease ? { ttl: secondsLeft(lease, this.#clock.leaseNowMs), grantedTTL: lease.ttl } : { ttl: -1 };
+    return pb.LeaseTimeToLiveResponse.create({ header: header(this.#context, store.state.revision), id, ...times });
+  }
+
+  /** The lease and its keys are read in one state, and permission is checked on the very keys that are returned. */
+  *#describeWithKeys(id: bigint, principal: Principal | undefined): Steps<pb.LeaseTimeToLiveResponse> {
+    const { store } = this.#context;
+    yield* store.betweenCommands();
+    const response = this.#describe(id);
+    const check = (key: Uint8Array): void => principal?.rights.checkRead({ key, rangeEnd: EMPTY });
+    return { ...response, keys: yield* store.leases.keysOf(id, true, store.reads.newRoom(), check) };
+  }
+
+  /** The header is taken in the same step that reads the leases, so that both reflect the same state. */
+  *#listIds(): Steps<[pb.ResponseHeader, bigint[]]> {
+    const { store } = this.#context;
+    return [header(this.#context, store.state.revision), yield* store.leases.list()];
+  }
+
+  async #list(call: ServerCall, principal: Principal | undefined): Promise<pb.LeaseLeasesResponse | Encoded> {
+    const { admission } = this.#context;
+    const [listHeader, ids] = await admission.runAsync(this.#listIds(), call);
+    const visible = principal === undefined || principal.isRoot ? ids : await admission.runAsync(this.#visible(ids, principal, call), call);
+    return admission.runAsync(encodeLeaseList(listHeader, visible), call);
+  }
+
+  /**
+   * As in etcd, listing leases requires read permission on all keys that are attached to them. A tenant could thus never
+   * list any, so it gets those that it may read and that are not another's.
+   */
+  *#visible(ids: readonly bigint[], principal: Principal, call: ServerCall): Steps<bigint[]> {
+    const { admission, store } = this.#context;
+    const sender = admission.senders.of(call, principal);
+    const forbidden = store.auth.rightsOf(principal.name)?.forbidden('read') ?? [{ from: EMPTY, to: undefined }];
+    const visible: bigint[] = [];
+    for (const id of ids) {
+      yield;
+      if (isOfAnother(store.leases.get(id), sender)) continue;
+      if (!(yield* store.leases.hasKeyIn(id, forbidden, true))) visible.push(id);
+      else if (!sender.isTenant) throw new ApiError('permission-denied');
+    }
+    return visible;
+  }
+}
+
+/** A lease has an owner if it was granted by a user with a limit on leases. */
+function isOfAnother(lease: Lease | undefined, { isTenant, user }: Sender): boolean {
+  return isTenant && lease?.owner !== undefined && lease.owner !== user;
+}

@@ -1,0 +1,53 @@
+// distrokv.Quotas: sets and lists quotas per prefix and rate limits per user. Changes go through the Raft log. The store
+// enforces quotas (`mvcc/src/quotas/`), and `admission/sender.ts` enforces rate limits. For the quota on the whole
+// store, see `admission/storage-quota.ts`.
+import type { ServerCall } from '@distrokv/grpc';
+import { type Steps, checkQuotaChange } from '@distrokv/mvcc';
+import type { quotapb } from '@distrokv/proto';
+import { type ServiceContext, header, withHeader } from './context.ts';
+import { keysPerCount } from '../tasks/quota-counter.ts';
+import type { Principal } from '../auth/principal.ts';
+import type { ServiceHandlers } from '../pipeline/chain.ts';
+import { quotaRows } from '../pipeline/methods.ts';
+import { authorize } from '../pipeline/policy.ts';
+
+export function quotaHandlers(context: ServiceContext): ServiceHandlers<typeof quotapb.Quotas> {
+  const propose = async (principal: Principal | undefined, change: NonNullable<quotapb.QuotaCommand['change']>) => {
+    checkQuotaChange(change);
+    return withHeader(context, await context.replica.propose({ kind: 'quota', request: { change, countKeys: keysPerCount() } }, principal));
+  };
+  const proposeLimits = async (principal: Principal | undefined, request: quotapb.RateLimit) => {
+    checkQuotaChange({ case: 'setRateLimit', value: request });
+    return withHeader(context, await context.replica.propose({ kind: 'user-limits', request }, principal));
+  };
+  return {
+    setQuota: (value, _call, principal) => propose(principal, { case: 'setQuota', value }),
+    removeQuota: (value, _call, principal) => propose(principal, { case: 'removeQuota', value }),
+    setRateLimit: (value, _call, principal) =>
+      value.limits ? proposeLimits(principal, value) : propose(principal, { case: 'setRateLimit', value }),
+    removeRateLimit: (value, _call, principal) => propose(principal, { case: 'removeRateLimit', value }),
+    listQuotas: (request, call) => context.admission.run(list(context, request, call), call),
+  };
+}
+
+function* list(context: ServiceContext, request: quotapb.ListQuotasRequest, call: ServerCall): Steps<quotapb.ListQuotasResponse> {
+  const { admission, store } = context;
+  // The usage is not versioned, so it must not be read while a command is partly applied.
+  yield* store.betweenCommands();
+  const principal = authorize(context, quotaRows.listQuotas, request, call);
+  const rights = principal?.rights;
+  const rateLimits = store.rateLimits.list().filter(({ user }) => principal === undefined || principal.isRoot || principal.name === user);
+  const usageOf = ({ user }: quotapb.RateLimit): quotapb.UserUsage => ({
+    user,
+    leases: store.leases.ownedBy(user),
+    watches: admission.senders.ofUser(user).watches,
+    historyBytes: store.historyUsage.bytesOf(user),
+    maxHistoryBytes: admission.shares.shareOf(user),
+  });
+  return {
+    header: header(context, store.state.revision),
+    quotas: store.quotas.list().filter(({ prefix }) => rights?.readsPrefix(prefix) ?? true),
+    rateLimits,
+    userUsage: request.withUserUsage ? rateLimits.map(usageOf) : [],
+  };
+}

@@ -1,0 +1,162 @@
+// The read path of a Range request, after the chain has passed the read barrier and authorized it:
+//
+// 1. Admit. The admission controller lets the read start now, or queues it until its turn. A queued read is
+//    authorized again, so that permissions are checked against the same state that is read.
+// 2. Read. The store produces the result in steps, which run in time slices.
+// 3. Encode. A large response is encoded in time slices too. One that exceeds its share of memory is streamed in chunks.
+//
+// Each stage returns a promise only if it has to wait. Async functions would add a fifth to the cost of reading a
+// single key.
+import { Histogram, exponentialBounds } from '@distrokv/base';
+import type { ChunkedResponse, EncodedMessage, ServerCall } from '@distrokv/grpc';
+import { type RoomCheck, StoreLimitError, isInKeyOrder } from '@distrokv/mvcc';
+import type { etcdserverpb as pb } from '@distrokv/proto';
+import { type ServiceContext, header } from '../context.ts';
+import type { AdmissionController } from '../../../admission/controller.ts';
+import { type Read, type ReadMemory, growIn, heapBytesOf } from '../../../admission/read-queue.ts';
+import { chunkedRange, chunkedResult } from './chunked-range.ts';
+import { encodeRange } from './encode-range.ts';
+import { encodingCost, isSmall } from './encode.ts';
+import { ValueArena } from './value-arena.ts';
+import { kvRows } from '../../pipeline/methods.ts';
+import { authorize } from '../../pipeline/policy.ts';
+
+const LATENCY_BOUNDS = exponentialBounds(0.0001, 2, 20);
+/** What a streamed response holds while it waits for its client: the stream's queue and a chunk. */
+const STREAMED_BYTES = 3 << 19;
+/** A larger response that cannot be streamed is at least encoded in chunks. */
+const MAX_ENCODED_BYTES = 4 << 20;
+
+/** A range response as an object, as bytes that are already encoded, or as a stream of chunks. */
+type RangeReply = pb.RangeResponse | EncodedMessage | ChunkedResponse;
+
+export class RangePipeline {
+  /** Seconds spent in the read stage, by outcome. */
+  readonly latency: Readonly<Record<'succeeded' | 'failed', Histogram>> = {
+    succeeded: new Histogram(LATENCY_BOUNDS),
+    failed: new Histogram(LATENCY_BOUNDS),
+  };
+  readonly #context: ServiceContext;
+  readonly #admission: AdmissionController;
+
+  constructor(context: ServiceContext) {
+    this.#context = context;
+    this.#admission = context.admission;
+  }
+
+  serve(request: pb.RangeRequest, call: ServerCall): RangeReply | Promise<RangeReply> {
+    return this.#admission.reads.admit(
+      request.rangeEnd.length === 0 ? 'point' : 'scan',
+      request,
+      call,
+      this.#readAndEncode,
+      this.#readLater,
+    );
+  }
+
+  readonly #readAndEncode: Read<pb.RangeRequest, RangeReply> = (request, call, memory) => {
+    const isScan = request.rangeEnd.length > 0;
+    // Only a response that is sent on a connection is certain to be encoded.
+    const arena = call.isOnConnection === true ? new ValueArena() : undefined;
+    if (isScan && arena !== undefined)
+      return isInKeyOrder(request) ? this.#bufferOrStream(request, call, memory, arena) : this.#readWhole(request, call, memory, arena);
+    const result = this.#read(request, call, isScan ? growIn(memory) : undefined, arena, false);
+    return result instanceof Promise
+      ? result.then((response) => this.#encode(response, call, memory, arena))
+      : this.#encode(result, call, memory, arena);
+  };
+
+  readonly #readLater: Read<pb.RangeRequest, RangeReply> = (request, call, memory) => {
+    authorize(this.#context, kvRows.range, request, call);
+    return this.#readAndEncode(request, call, memory);
+  };
+
+  async #bufferOrStream(request: pb.RangeRequest, call: ServerCall, memory: ReadMemory, arena: ValueArena): Promise<RangeReply> {
+    const hasRoom: RoomCheck = (bytes, count) => memory.tryHold(heapBytesOf(bytes, count)) && !isFasterStreamed(request, bytes, count);
+    try {
+      return await this.#encode(await this.#read(request, call, hasRoom, arena, true), call, memory, arena);
+    } catch (error) {
+      if (!(error instanceof StoreLimitError)) throw error;
+      arena.release();
+      memory.hold(STREAMED_BYTES);
+      return chunkedRange(this.#context, request, call);
+    }
+  }
+
+  async #readWhole(request: pb.RangeRequest, call: ServerCall, memory: ReadMemory, arena: ValueArena): Promise<RangeReply> {
+    let readBytes = 0;
+    const hasRoom: RoomCheck = (bytes, count) => memory.grow(heapBytesOf((readBytes = bytes), count));
+    const response = await this.#read(request, call, hasRoom, arena, false);
+    return readBytes < MAX_ENCODED_BYTES
+      ? this.#encode(response, call, memory, arena)
+      : chunkedResult(this.#context, response, call, arena);
+  }
+
+  #read(
+    request: pb.RangeRequest,
+    call: ServerCall,
+    hasRoom: RoomCheck | undefined,
+    arena: ValueArena | undefined,
+    canStream: boolean,
+  ): pb.RangeResponse | Promise<pb.RangeResponse> {
+    const { env, store } = this.#context;
+    const startedMs = env.clock.monotonicMs();
+    try {
+      const { steps, toResponse } = store.reads.rangeSteps(request, hasRoom, arena);
+      const result = this.#admission.run(steps, call);
+      if (!(result instanceof Promise)) return this.#succeeded(toResponse(result), startedMs);
+      return result.then(
+        (found) => this.#succeeded(toResponse(found), startedMs),
+        (error: unknown) => this.#failed(error, startedMs, canStream),
+      );
+    } catch (error) {
+      return this.#failed(error, startedMs, canStream);
+    }
+  }
+
+  #succeeded({ header: storeHeader, kvs, more, count }: pb.RangeResponse, startedMs: number): pb.RangeResponse {
+    this.latency.succeeded.observe((this.#context.env.clock.monotonicMs() - startedMs) / 1000);
+    return { header: header(this.#context, storeHeader?.revision ?? 0), kvs, more, count };
+  }
+
+  #failed(error: unknown, startedMs: number, canStream: boolean): never {
+    const willBeStreamed = canStream && error instanceof StoreLimitError;
+    this.latency[willBeStreamed ? 'succeeded' : 'failed'].observe((this.#context.env.clock.monotonicMs() - startedMs) / 1000);
+    throw error;
+  }
+
+  #encode(
+    response: pb.RangeResponse,
+    call: ServerCall,
+    memory: ReadMemory,
+    arena: ValueArena | undefined,
+  ): RangeReply | Promise<RangeReply> {
+    const { kvs } = response;
+    const cost = encodingCost(kvs);
+    // A response with too many pairs to have a cost has reported its size while it was read.
+    if (cost !== Infinity) memory.hold(cost);
+    const isOneStep = kvs.length < 2 || isSmall(kvs);
+    if (!isOneStep) return this.#encodeInSteps(response, call, arena);
+    const admitted = this.#admission.admitResponse(response, cost, call);
+    if (arena?.isEmpty !== false) return admitted;
+    return admitted instanceof Promise
+      ? admitted.then(() => this.#encodeInSteps(response, call, arena))
+      : this.#encodeInSteps(response, call, arena);
+  }
+
+  #encodeInSteps(response: pb.RangeResponse, call: ServerCall, arena: ValueArena | undefined): RangeReply | Promise<RangeReply> {
+    const encoded = this.#admission.run(encodeRange(response, call.memory), call);
+    if (encoded instanceof Promise) return encoded.finally(() => arena?.release());
+    arena?.release();
+    return encoded;
+  }
+}
+
+/**
+ * Large values are stored apart from their keys, so measuring a long list of them costs little. Its client then receives
+ * the first values while the member reads the others, and no large buffer is needed.
+ */
+function isFasterStreamed({ limit }: pb.RangeRequest, bytes: number, count: number): boolean {
+  const pairBytes = bytes / count;
+  return bytes >= 1 << 20 && pairBytes >= 2 << 10 && Math.max(count, limit) * pairBytes >= 8 << 20;
+}

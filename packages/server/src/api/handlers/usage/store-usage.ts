@@ -1,0 +1,57 @@
+// The usage of the whole store, for reports that are polled: the metrics, and the split of the store's size into live
+// data and history.
+//
+// An exact counter would make every put read the size of the value that it replaces, so the store is measured on
+// request instead (mvcc's prefix-usage.ts), and a measurement is shared for a while.
+import { EMPTY } from '@distrokv/base';
+import type { UsageByFolder } from '@distrokv/mvcc';
+import { runInSlices } from '../../../common/time-slices.ts';
+import type { ServiceContext } from '../context.ts';
+
+/** The number of top-level folders that are reported by name. */
+const MAX_FOLDERS = 20;
+/** A measurement is reused for this multiple of its duration, which limits the CPU time that polling can cause. */
+const REUSE_FACTOR = 100;
+/** The typical size of what the engine stores with each key and value: the keyspace's ID and the record's header. */
+const RECORD_OVERHEAD_BYTES = 6;
+
+/** The two parts add up to the size that the quota applies to. */
+export interface StorageUsage {
+  readonly liveBytes: number;
+  /** Old versions, the index of changes, and compacted versions whose space has not been reclaimed yet. */
+  readonly historyBytes: number;
+}
+
+interface Measurement {
+  readonly result: Promise<UsageByFolder>;
+  reuseUntilMs: number;
+}
+
+type Sources = Pick<ServiceContext, 'engine' | 'env' | 'store'>;
+
+const measurements = new WeakMap<object, Measurement>();
+
+/** Rejects if the store cannot be read. */
+export async function storageUsage(sources: Sources): Promise<StorageUsage> {
+  const { engine, store } = sources;
+  const { total } = await recentUsage(sources);
+  const rawLiveBytes = total.liveBytes + total.keys * RECORD_OVERHEAD_BYTES;
+  const rawBytes = engine.tree().tables.reduce((sum, table) => sum + table.keyBytes + table.valueBytes, engine.stats().memtableBytes);
+  const { sizeBytes } = store;
+  const liveBytes = Math.round(sizeBytes * Math.min(1, rawLiveBytes / Math.max(1, rawBytes)));
+  return { liveBytes, historyBytes: sizeBytes - liveBytes };
+}
+
+/** Returns the usage of the top-level folders. Rejects if the store cannot be read. */
+export function recentUsage({ env, store }: Pick<Sources, 'env' | 'store'>): Promise<UsageByFolder> {
+  const startedMs = env.clock.monotonicMs();
+  const recent = measurements.get(store);
+  if (recent !== undefined && startedMs < recent.reuseUntilMs) return recent.result;
+  const steps = store.reads.usage({ prefix: EMPTY, delimiter: EMPTY, spans: [{ from: EMPTY, to: undefined }], limit: MAX_FOLDERS });
+  const result = runInSlices(env, steps, undefined).finally(() => {
+    measurement.reuseUntilMs = startedMs + REUSE_FACTOR * (env.clock.monotonicMs() - startedMs);
+  });
+  const measurement: Measurement = { result, reuseUntilMs: Infinity };
+  measurements.set(store, measurement);
+  return result;
+}

@@ -1,0 +1,508 @@
+// etcdserverpb.Watch: streams changes to clients.
+//
+// A watch delivers every change to a key range from a start revision on, in revision order and without gaps. A client
+// multiplexes many watchers over one gRPC stream. The watch hub (`mvcc/src/watch/`) decides which events each watcher
+// gets. This file implements the stream protocol: watch IDs, authorization, cancellation, fragments and progress
+// notifications.
+//
+// Ordering. All responses of a stream pass through one queue, so a progress notification or a cancellation never
+// overtakes the events before it. Clients depend on this, because they resume after the last revision that they saw.
+//
+// Fan-out. One write can reach thousands of watchers. Its events and the response header are encoded once, and only the
+// watch ID differs between responses. Streams are flushed together at the end of each round of deliveries, so that they
+// can share the encoded bytes.
+//
+// Backpressure. A slow client must neither exhaust memory nor lose events. When a stream's output has no room
+// (`watch-output.ts`), the hub parks its watchers, and they catch up from the history once it
+// has. A watcher whose next revision has been compacted by then is canceled, and the client must read the keys
+// again.
+//
+// A watch is served from the local store, so it can lag behind the leader. Permissions are checked when a watcher is
+// created, and again when those of its user change (`api/auth/revocations.ts`).
+import { type Deferred, EMPTY, Histogram, concatBytes, deferred, exponentialBounds } from '@distrokv/base';
+import { TimeSlice, type Timer } from '@distrokv/env';
+import { type Encoded, GrpcError, type ServerStream, SharedCopies } from '@distrokv/grpc';
+import { ApiError, EventBatch, type WatchOptions, type WatchSink, type Watcher, eventBytes, isEmptyRange, keyRange } from '@distrokv/mvcc';
+import { etcdserverpb as pb, type mvccpb } from '@distrokv/proto';
+import type { Principal } from '../auth/principal.ts';
+import type { TrackedCall } from '../auth/revocations.ts';
+import { serverDefaults } from '../../common/config.ts';
+import { NotReady, noLeader, serverStopped } from '../../consensus/replica/errors.ts';
+import { type ServiceContext, header } from './context.ts';
+import { SLICE_MS } from '../../common/time-slices.ts';
+import type { ServiceHandlers } from '../pipeline/chain.ts';
+import { watchRows } from '../pipeline/methods.ts';
+import { authorize } from '../pipeline/policy.ts';
+import { WatchOutput } from './watch-output.ts';
+
+/** etcd's allowance beyond the maximum request size, above which a response is split into fragments. */
+const FRAGMENT_OVERHEAD_BYTES = 512 << 10;
+/** The watch ID of a response that applies to all watchers of the stream, or to none. */
+const NO_WATCHER = -1;
+const ZERO_BYTE = Uint8Array.of(0);
+
+type Call = ServerStream<pb.WatchRequest, pb.WatchResponse | Encoded>;
+
+/** Serves all watch streams of a member, and holds the state that they share. */
+export class WatchService {
+  readonly #context: ServiceContext;
+  readonly #streams = new Set<WatchStream>();
+  /** The total number of events that have been delivered to streams. */
+  sentEvents = 0;
+  /** The time that each flush of all streams took, in seconds: in total, and divided by the number of events. */
+  readonly flushDuration: Histogram = new Histogram(exponentialBounds(0.001, 2, 14));
+  readonly flushDurationPerEvent: Histogram = new Histogram(exponentialBounds(0.001, 2, 14));
+  #sentEventsAtLastFlush = 0;
+  /** The encoded responses that streams share during one flush. */
+  readonly copies: SharedCopies<pb.WatchResponse> = new SharedCopies(pb.WatchResponse, 'watchId');
+  /** The streams that have received events since the last flush. */
+  #pendingFlush: WatchStream[] = [];
+  /** The last encoded header. All streams send the same header in one round of deliveries. */
+  #cachedHeader: { readonly revision: number; readonly term: number; readonly bytes: Uint8Array } | undefined;
+  #isCatchingUp = false;
+
+  constructor(context: ServiceContext) {
+    this.#context = context;
+    context.store.watches.onWork(() => void this.#catchUpWatchers());
+    context.store.watches.onGiven(() => this.#flush());
+    context.replica.onReadinessChange((isReady) => {
+      if (!isReady) for (const stream of this.#streams) stream.readinessLost();
+    });
+    context.replica.outages.onLeaderless(() => {
+      for (const stream of this.#streams) stream.leaderLost();
+    });
+  }
+
+  get handlers(): ServiceHandlers<typeof pb.Watch> {
+    return { watch: (call) => this.#serve(call) };
+  }
+
+  get streams(): number {
+    return this.#streams.size;
+  }
+
+  /** Fails all streams, because the server is stopping. */
+  stop(): void {
+    for (const stream of this.#streams) stream.end(serverStopped());
+  }
+
+  async #serve(call: Call): Promise<void> {
+    const stream = new WatchStream(this.#context, call, this);
+    this.#streams.add(stream);
+    using _movable = this.#context.redirector.trackStream(call, (error) => stream.move(error));
+    try {
+      await stream.run();
+    } finally {
+      this.#streams.delete(stream);
+    }
+  }
+
+  /** Flushes `stream` at the end of the current round of deliveries. */
+  scheduleFlush(stream: WatchStream): void {
+    this.#pendingFlush.push(stream);
+  }
+
+  #flush(): void {
+    const { clock } = this.#context.env;
+    const startedMs = clock.monotonicMs();
+    for (const stream of this.#pendingFlush) stream.flush();
+    this.#pendingFlush = [];
+    this.copies.clear();
+    const seconds = (clock.monotonicMs() - startedMs) / 1000;
+    this.flushDuration.observe(seconds);
+    this.flushDurationPerEvent.observe(seconds / Math.max(1, this.sentEvents - this.#sentEventsAtLastFlush));
+    this.#sentEventsAtLastFlush = this.sentEvents;
+  }
+
+  /** Returns the encoded header field of a WatchResponse. */
+  header(revision: number): Uint8Array {
+    const { term } = this.#context.replica;
+    if (this.#cachedHeader?.revision === revision && this.#cachedHeader.term === term) return this.#cachedHeader.bytes;
+    const bytes = pb.WatchResponse.encode(pb.WatchResponse.create({ header: header(this.#context, revision) }));
+    this.#cachedHeader = { revision, term, bytes };
+    return bytes;
+  }
+
+  /** Reads the history for lagging watchers, in time slices, until they have caught up. */
+  async #catchUpWatchers(): Promise<void> {
+    if (this.#isCatchingUp) return;
+    this.#isCatchingUp = true;
+    const { env, store, onFatal } = this.#context;
+    try {
+      await env.timers.yield();
+      const slice = new TimeSlice(env, SLICE_MS);
+      for (let startMs = slice.sinceMs; store.watches.step();) {
+        const nowMs = env.clock.monotonicMs();
+        store.watches.chargeStep(nowMs - startMs);
+        if (slice.isOver(nowMs)) await slice.next();
+        startMs = Math.max(nowMs, slice.sinceMs);
+      }
+    } catch (error) {
+      onFatal(error);
+    } finally {
+      this.#isCatchingUp = false;
+    }
+  }
+}
+
+const goCodes: Readonly<Record<string, string>> = {
+  'invalid-argument': 'InvalidArgument',
+  'permission-denied': 'PermissionDenied',
+  'resource-exhausted': 'ResourceExhausted',
+  unauthenticated: 'Unauthenticated',
+};
+
+/** As in etcd, the reason for a denial is a gRPC status in Go's format. */
+const reasonOf = ({ status, message }: ApiError): string => `rpc error: code = ${goCodes[status] ?? 'Unknown'} desc = ${message}`;
+
+/** Returns the keys of a watcher in etcd's notation. */
+function requestOf({ group }: Watcher): pb.WatchCreateRequest {
+  const { single, from, to = ZERO_BYTE } = group.range;
+  return pb.WatchCreateRequest.create({ key: from.length === 0 ? ZERO_BYTE : from, rangeEnd: single ? EMPTY : to });
+}
+
+/** One client's gRPC stream, with its watchers and its output queue. */
+class WatchStream implements WatchSink {
+  readonly #context: ServiceContext;
+  readonly #call: Call;
+  /** Indexed by watch ID, which is also the watcher's tag. */
+  readonly #watches = new Map<number, Watcher>();
+  /** The IDs of the watchers that accept fragments. */
+  readonly #fragmented = new Set<number>();
+  /** For each watcher that wants progress notifications, its `givenAt` at the last timer. If that stays, it is idle. */
+  readonly #notified = new Map<number, number>();
+  readonly #requiresLeader: boolean;
+  readonly #ended: Deferred<void> = deferred();
+  #nextId = 0;
+  readonly #service: WatchService;
+  readonly #output: WatchOutput;
+  /** A batch of at least this size is sent in fragments to the watchers that requested them. */
+  readonly #fragmentBytes: number;
+  /** The watchers that backpressure has blocked. */
+  #parked: Watcher[] = [];
+  #resumeReading: () => void = () => {};
+  #progressTimer: Timer | undefined;
+  /** Set from the first watcher on. */
+  #tracked: TrackedCall | undefined;
+  #isEnded = false;
+
+  constructor(context: ServiceContext, call: Call, service: WatchService) {
+    this.#context = context;
+    this.#service = service;
+    const { admission, config } = context;
+    const maxQueuedBytes = config.watchQueueBytes ?? serverDefaults.watchQueueBytes;
+    const options = { call, memory: admission.memory, copies: service.copies, maxQueuedBytes, onRoom: () => this.#onRoom() };
+    this.#output = new WatchOutput(options, admission.senders.of(call));
+    this.#call = call;
+    this.#requiresLeader = call.metadata.get('hasleader') === 'true';
+    const { maxRequestBytes, watchFragmentBytes } = config;
+    this.#fragmentBytes = watchFragmentBytes ?? maxRequestBytes + FRAGMENT_OVERHEAD_BYTES;
+  }
+
+  async run(): Promise<void> {
+    this.#call.signal.addEventListener('abort', () =>
+      this.end(new GrpcError('cancelled', 'etcdserver: watch canceled', { isAnswer: true })),
+    );
+    this.#readRequests().catch((error: unknown) => this.end(error));
+    await this.#ended.promise;
+  }
+
+  end(error: unknown): void {
+    if (this.#isEnded) return;
+    this.#isEnded = true;
+    this.#progressTimer?.cancel();
+    this.#tracked?.[Symbol.dispose]();
+    for (const watcher of this.#watches.values()) this.#remove(watcher);
+    this.#resumeReading();
+    this.#output.close();
+    this.#ended.reject(error);
+  }
+
+  /**
+   * Ends the stream so that its client resumes it on another member. A watcher resumes after the last revision that it
+   * was told of, so an idle one is first told how far it has got, if the history before that has been compacted.
+   */
+  move(error: GrpcError): void {
+    const { state, watches } = this.#context.store;
+    for (const [watchId, watcher] of this.#watches) {
+      const toldRevision = watcher.givenAt > watcher.createdAt ? watcher.givenAt : watcher.startRevision || watcher.createdAt;
+      if (toldRevision <= state.compactRevision && watches.isCurrent(watcher))
+        this.#send({ header: header(this.#context, watches.revision), watchId });
+    }
+    this.end(error);
+  }
+
+  leaderLost(): void {
+    if (this.#requiresLeader) this.end(noLeader());
+  }
+
+  /**
+   * Watches that were authorized against a stale store must not see later changes. Their clients resume them, and are
+   * authorized again.
+   */
+  readinessLost(): void {
+    if (this.#watches.size > 0) this.end(new NotReady());
+  }
+
+  /**
+   * Cancels the watchers that the user may no longer have. If that leaves none, it throws and so fails the stream
+   * instead, because etcd's Go client reports the status of a stream but not the reason for a cancellation.
+   */
+  #cancelForbidden({ rights }: Principal): void {
+    const forbidden = [...this.#watches.values()].filter((watcher) => !rights.reads(requestOf(watcher)));
+    if (forbidden.length === 0) return;
+    const error = new ApiError('permission-denied');
+    if (forbidden.length === this.#watches.size) throw error;
+    const { audit, store } = this.#context;
+    const response = { header: header(this.#context, store.watches.revision), canceled: true, cancelReason: reasonOf(error) };
+    for (const watcher of forbidden) {
+      this.#remove(watcher);
+      this.#output.fanOut.add(pb.WatchResponse.create({ ...response, watchId: watcher.tag }));
+      audit?.denied(this.#call, requestOf(watcher), error);
+    }
+    this.#output.flushNow();
+  }
+
+  /**
+   * Handles the client's requests. A client that half-closes the stream still receives events, so this does not end the
+   * stream.
+   */
+  async #readRequests(): Promise<void> {
+    const { auth, env } = this.#context;
+    const slice = new TimeSlice(env, SLICE_MS);
+    const caughtUp = auth.authenticator.catchUp(this.#call);
+    if (caughtUp !== undefined) await caughtUp;
+    for await (const { requestUnion } of this.#call.requests) {
+      if (this.#isEnded) return;
+      const startMs = env.clock.monotonicMs();
+      if (requestUnion?.case === 'createRequest') this.#create(requestUnion.value);
+      if (requestUnion?.case === 'cancelRequest') this.#cancel(requestUnion.value.watchId);
+      if (requestUnion?.case === 'progressRequest') this.#respondToProgressRequest();
+      this.charge(env.clock.monotonicMs() - startMs);
+      if (!this.hasRoom) {
+        this.#output.waitForRoom();
+        await new Promise<void>((resolve) => (this.#resumeReading = resolve));
+      }
+      if (slice.isOver()) await slice.next();
+    }
+  }
+
+  // --- Client requests. ---
+
+  #create(request: pb.WatchCreateRequest): void {
+    const { admission, auth, store } = this.#context;
+    const revision = store.watches.revision;
+    const key = request.key.length === 0 ? ZERO_BYTE : request.key;
+    const range = keyRange(key, request.rangeEnd);
+    const reject = (cancelReason: string): void => {
+      this.#send({ header: header(this.#context, revision), watchId: NO_WATCHER, created: true, canceled: true, cancelReason });
+    };
+    if (request.startRevision < 0) return reject('etcdserver: mvcc: required revision has been compacted');
+    const authorized = key === request.key ? request : { ...request, key };
+    const denied = this.#denialReason(authorized);
+    if (denied !== undefined) return reject(denied);
+    if (isEmptyRange(range)) return reject('mvcc: watcher range is empty');
+    if (request.watchId !== 0 && this.#watches.has(request.watchId)) return reject('mvcc: duplicate watch ID provided on the WatchStream');
+    // A token may have been unknown when the stream began. All watches of a stream count toward one sender.
+    if (this.#watches.size === 0) this.#output.sender = admission.senders.of(this.#call);
+    const refusal = this.#output.sender.addWatch();
+    if (refusal !== undefined) return reject(reasonOf(refusal));
+    const id = request.watchId !== 0 ? request.watchId : this.#freeId();
+    const options: WatchOptions = {
+      range,
+      startRevision: request.startRevision,
+      prevKv: request.prevKv,
+      noPut: request.filters.includes(pb.FilterType.NOPUT),
+      noDelete: request.filters.includes(pb.FilterType.NODELETE),
+    };
+    this.#tracked ??= auth.revocations.track(this.#call, {
+      check: (principal) => this.#cancelForbidden(principal),
+      onRevoked: (error) => this.end(error),
+    });
+    const watcher = store.watches.create(options, this, id);
+    this.#watches.set(id, watcher);
+    if (request.fragment) this.#fragmented.add(id);
+    if (request.progressNotify) this.#startProgress(watcher);
+    this.#send({ header: header(this.#context, revision), watchId: id, created: true });
+  }
+
+  /** Returns why the client may not watch the range, or undefined if it may. */
+  #denialReason(request: pb.WatchCreateRequest): string | undefined {
+    try {
+      authorize(this.#context, watchRows.watch, { requestUnion: { case: 'createRequest', value: request } }, this.#call);
+      return undefined;
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      this.#context.audit?.denied(this.#call, request, error);
+      return reasonOf(error);
+    }
+  }
+
+  #remove(watcher: Watcher): void {
+    this.#context.store.watches.remove(watcher);
+    if (this.#watches.delete(watcher.tag)) this.#output.sender.removeWatch();
+    this.#fragmented.delete(watcher.tag);
+    this.#notified.delete(watcher.tag);
+  }
+
+  #freeId(): number {
+    while (this.#watches.has(this.#nextId)) this.#nextId++;
+    return this.#nextId++;
+  }
+
+  #cancel(id: number): void {
+    const watcher = this.#watches.get(id);
+    if (!watcher) return; // An unknown ID gets no response, as in etcd.
+    this.#remove(watcher);
+    this.#send({ header: header(this.#context, this.#context.store.watches.revision), watchId: id, canceled: true });
+  }
+
+  /**
+   * Sends one response for the whole stream if all of its watchers have caught up. Otherwise it sends nothing, and the
+   * client retries.
+   */
+  #respondToProgressRequest(): void {
+    const { watches } = this.#context.store;
+    if (this.#watches.size === 0) return;
+    for (const watcher of this.#watches.values()) if (!watches.isCurrent(watcher)) return;
+    this.#send({ header: header(this.#context, watches.revision), watchId: NO_WATCHER });
+  }
+
+  // --- Periodic progress notifications. ---
+
+  #startProgress({ tag, givenAt }: Watcher): void {
+    this.#notified.set(tag, givenAt);
+    if (this.#progressTimer) return;
+    const { env, config } = this.#context;
+    // Jitter keeps the streams from all firing at the same time.
+    const periodMs = config.watchProgressNotifyMs ?? serverDefaults.watchProgressNotifyMs;
+    const jitterMs = env.random.below(Math.max(1, Math.floor(periodMs / 10)));
+    this.#progressTimer = env.timers.every(periodMs + jitterMs, () => this.#notifyProgress());
+  }
+
+  #notifyProgress(): void {
+    const { watches } = this.#context.store;
+    for (const [watchId, givenAt] of this.#notified) {
+      const watcher = this.#watches.get(watchId);
+      if (watcher === undefined) continue;
+      this.#notified.set(watchId, watcher.givenAt);
+      if (watcher.givenAt === givenAt && watches.isCurrent(watcher) && this.hasRoom)
+        this.#send({ header: header(this.#context, watches.revision), watchId });
+    }
+  }
+
+  // --- WatchSink: called by the watch hub. ---
+
+  get hasRoom(): boolean {
+    return this.#output.hasRoom;
+  }
+
+  get flow(): string {
+    return this.#output.sender.flow;
+  }
+
+  get prefersSmallBatches(): boolean {
+    return !this.#output.hasMemory;
+  }
+
+  /** The watches of a user without a rate limit take turns with those of others, but never rest. */
+  charge(ms: number): void {
+    const { sender } = this.#output;
+    if (sender.limit !== undefined) this.#context.admission.senders.charge(sender, ms);
+  }
+
+  park(watcher: Watcher): void {
+    this.#parked.push(watcher);
+    this.#output.waitForRoom();
+  }
+
+  #onRoom(): void {
+    this.#context.store.watches.resume(this.#parked.splice(0));
+    this.#resumeReading();
+  }
+
+  events(ids: readonly number[], maxWatchers: number, batch: EventBatch, revision: number): number {
+    const { fanOut } = this.#output;
+    if (fanOut.pendingBytes === 0) this.#service.scheduleFlush(this);
+    const header = this.#service.header(revision);
+    const offered = Math.min(maxWatchers, ids.length);
+    const { parts } = batch;
+    const isMultipart = parts.length > 0;
+    const isLarge = isMultipart || batch.encoded.length >= this.#fragmentBytes;
+    let accepted = 0;
+    while (accepted < offered && this.#output.accepts(batch)) {
+      const id = ids[accepted] as number;
+      if (isLarge && this.#fragmented.has(id)) {
+        this.#addFragments(id, header, isMultipart ? parts : [batch]);
+        accepted++;
+      } else if (isMultipart) {
+        fanOut.addLarge(
+          responsePrefix(header, id, false),
+          parts.map(({ encoded }) => encoded),
+        );
+        accepted++;
+      } else accepted = fanOut.addCopies({ before: header, after: batch.encoded }, ids, accepted, isLarge ? accepted + 1 : offered);
+    }
+    this.#service.sentEvents += accepted * batch.events.length;
+    return accepted;
+  }
+
+  #addFragments(watchId: number, header: Uint8Array, parts: readonly EventBatch[]): void {
+    const fragments = parts.flatMap((part) =>
+      part.encoded.length < this.#fragmentBytes ? part : fragmentsOf(part.events, this.#fragmentBytes),
+    );
+    for (const [i, { encoded }] of fragments.entries()) {
+      const isFragment = i < fragments.length - 1;
+      this.#output.fanOut.addLarge(responsePrefix(header, watchId, isFragment), [encoded]);
+    }
+  }
+
+  compacted(watcher: Watcher, compactRevision: number): void {
+    this.#remove(watcher);
+    // As in etcd, the header has revision 0 and there is no cancel reason.
+    this.#send({ header: header(this.#context, 0), watchId: watcher.tag, canceled: true, compactRevision });
+  }
+
+  tooLarge(watcher: Watcher, revision: number): void {
+    this.#remove(watcher);
+    const cancelReason = `the events of revision ${revision} are too large to be sent: watch from revision ${revision + 1}, watch fewer keys, or omit prev_kv`;
+    this.#send({ header: header(this.#context, this.#context.store.watches.revision), watchId: watcher.tag, canceled: true, cancelReason });
+  }
+
+  // --- Output. ---
+
+  #send(fields: Partial<pb.WatchResponse>): void {
+    this.#output.fanOut.add(pb.WatchResponse.create(fields));
+    this.#output.flushNow();
+  }
+
+  flush(): void {
+    this.#output.flush();
+  }
+}
+
+/** Encodes all fields of a watcher's response except its events. `fragment` is true if more fragments follow. */
+function responsePrefix(header: Uint8Array, watchId: number, fragment: boolean): Uint8Array {
+  return concatBytes([header, pb.WatchResponse.encode(pb.WatchResponse.create({ watchId, fragment }))]);
+}
+
+/**
+ * Splits events into batches below `limit` bytes. Every batch has at least one event, even if that exceeds the limit.
+ */
+function fragmentsOf(events: readonly mvccpb.Event[], limit: number): readonly EventBatch[] {
+  const fragments: EventBatch[] = [];
+  let fragment: mvccpb.Event[] = [];
+  let bytes = 0;
+  for (const event of events) {
+    const size = eventBytes(event);
+    if (fragment.length > 0 && bytes + size >= limit) {
+      fragments.push(new EventBatch(fragment));
+      fragment = [];
+      bytes = 0;
+    }
+    fragment.push(event);
+    bytes += size;
+  }
+  fragments.push(new EventBatch(fragment));
+  return fragments;
+}

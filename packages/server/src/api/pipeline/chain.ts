@@ -1,0 +1,263 @@
+// The chain that every call passes through, whether it comes from gRPC, the gateway, this process or another service:
+//
+//     fitness → member → validation → caller and access → admission → expiry and read barriers → handler → audit
+//
+// Each link takes its rule from the method's row in `methods.ts`. Access is checked after any wait, so a handler starts
+// in the state that authorized it. The chain also repeats an attempt that had no effect, copies a borrowed request
+// before it waits, and converts errors to gRPC statuses. A stream or a long wait stays under its access rule until it
+// ends (`lasting-calls.ts`).
+//
+// No function on the path of a put or a range is async, because that would add two promises to every call.
+import { defined } from '@distrokv/base';
+import { EncodedMessage, GrpcError, type Handlers, type ServerCall } from '@distrokv/grpc';
+import { ApiError, StaleCallerError, isBorrowed, owned } from '@distrokv/mvcc';
+import { type Method, NUMBER_PROBE, NumberedWrite, type Service, acceptingNumbers, etcdserverpb as pb, type keyspb } from '@distrokv/proto';
+import { failureOf } from '../audit/outcome.ts';
+import type { Credentials } from '../../common/credentials.ts';
+import type { Principal } from '../auth/principal.ts';
+import { NotReady, noLeader, notSupportedForLearner } from '../../consensus/replica/errors.ts';
+import type { Recalled } from '../../consensus/replica/read-barrier.ts';
+import { type ServiceContext, statusOf } from '../handlers/context.ts';
+import { logInForCall } from '../handlers/login.ts';
+import type { ExpiryTask } from '../tasks/expiry.ts';
+import { lasting } from './lasting-calls.ts';
+import { policies } from './methods.ts';
+import { type Policy, authorize } from './policy.ts';
+
+/**
+ * The handlers of a service. Each also receives the caller, which is undefined while authentication is disabled. A
+ * handler may throw synchronously, and must not keep a borrowed request.
+ */
+export type ServiceHandlers<S extends Service> = {
+  readonly [K in keyof S['methods']]: NonNullable<Handlers<S>[K]> extends (...args: infer Args) => infer Result
+    ? (...args: Args extends [unknown] ? Args : [...Args, principal: Principal | undefined]) => Result
+    : never;
+};
+
+type Call<Request, Response> = (request: Request, call: ServerCall) => Promise<Response>;
+
+/**
+ * The calls that a service makes on behalf of its own caller. They take no tokens, reject with the store's errors, and
+ * continue if the caller cancels, so that they can clean up after it.
+ */
+export interface InternalCalls {
+  readonly range: Call<pb.RangeRequest, pb.RangeResponse>;
+  readonly put: Call<pb.PutRequest, pb.PutResponse>;
+  readonly deleteRange: Call<pb.DeleteRangeRequest, pb.DeleteRangeResponse>;
+  readonly txn: Call<pb.TxnRequest, pb.TxnResponse>;
+  readonly grant: Call<pb.LeaseGrantRequest, pb.LeaseGrantResponse>;
+}
+
+interface Endpoint extends Policy<unknown, unknown> {
+  readonly handler: (request: unknown, call: ServerCall, principal: Principal | undefined) => unknown;
+  readonly isInternal: boolean;
+  readonly encode: (request: unknown) => Uint8Array;
+}
+
+const NEVER_ABORTED = new AbortController().signal;
+const RECALLED = new Error('the member stepped aside while the call waited at the read barrier');
+
+export class Chain {
+  readonly #context: ServiceContext;
+  readonly #expiry: Pick<ExpiryTask, 'catchUp' | 'isBehind'>;
+
+  constructor(context: ServiceContext, expiry: Pick<ExpiryTask, 'catchUp' | 'isBehind'>) {
+    this.#context = context;
+    this.#expiry = expiry;
+  }
+
+  /** Returns the handlers to register on a transport. */
+  serve<S extends Service>(service: S, handlers: ServiceHandlers<S>): Required<Handlers<S>> {
+    const served = Object.entries(service.methods).map(([name, method]) => {
+      const endpoint = endpointOf(this.#context, method, handlers[name], false);
+      const serve = this.#audited(endpoint, (request, call) => this.#attempt(endpoint, request, call, false, true));
+      if (policies.get(method.path)?.isNumbered === true)
+        return [
+          name,
+          numbered(serve, endpoint.borrow ?? ((bytes, owns) => method.request.decode(bytes, owns)), method === pb.KV.methods.txn),
+        ];
+      return [name, takesStream(method) ? (call: ServerCall) => serve(call, call) : Object.assign(serve, { read: endpoint.borrow })];
+    });
+    return Object.fromEntries(served) as Required<Handlers<S>>;
+  }
+
+  internalCalls(kv: ServiceHandlers<typeof pb.KV>, lease: ServiceHandlers<typeof pb.Lease>): InternalCalls {
+    return {
+      range: this.#internal(pb.KV.methods.range, kv.range),
+      put: this.#internal(pb.KV.methods.put, kv.put),
+      deleteRange: this.#internal(pb.KV.methods.deleteRange, kv.deleteRange),
+      txn: this.#internal(pb.KV.methods.txn, kv.txn),
+      grant: this.#internal(pb.Lease.methods.leaseGrant, lease.leaseGrant),
+    };
+  }
+
+  #internal<Request, Response>(method: Method<Request, Response>, handler: unknown): Call<Request, Response> {
+    const endpoint = endpointOf(this.#context, method, handler, true);
+    return this.#audited(endpoint, async (request, { metadata, peer, peerCommonName, isOwnProcess, tracked }: ServerCall & Credentials) => {
+      const call = { metadata, peer, peerCommonName, isOwnProcess, tracked, signal: NEVER_ABORTED } as ServerCall & Credentials;
+      const reply = await this.#attempt(endpoint, request, call, true, true);
+      return reply instanceof EncodedMessage ? method.response.decode(reply.message) : (reply as Response);
+    });
+  }
+
+  /** The audit log is the outermost link, so that it sees every rejection, and a repeated call only once. */
+  #audited<Response>({ audit, isInternal }: Endpoint, serve: Call<unknown, Response>): Call<unknown, Response> {
+    return this.#context.audit?.observe(audit, serve, isInternal) ?? serve;
+  }
+
+  /** `isAdmitted` is true once the call has been charged, and `mayCatchUp` false once it has waited for that. */
+  #attempt(endpoint: Endpoint, request: unknown, call: ServerCall, isAdmitted: boolean, mayCatchUp: boolean): Promise<unknown> {
+    const context = this.#context;
+    const { admission, config, replica, store } = context;
+    const authRevision = store.auth.revision;
+    let result: unknown;
+    let release: (() => void) | undefined;
+    try {
+      if (context.redirector.isActive && valueOf(endpoint.whenUnfit, request) !== 'serves') {
+        const kept = owned(request);
+        const trial = context.redirector.intercept(call, endpoint.whenUnfit === 'moves' ? undefined : endpoint.encode(kept));
+        if (trial !== undefined) return trial.then(() => this.#attempt(endpoint, kept, call, isAdmitted, mayCatchUp));
+      }
+      if (mayCatchUp) this.#checkMember(endpoint, request, call);
+      endpoint.validate?.(request, config.maxTxnOps);
+      const barrier = replica.isCurrent ? 'none' : valueOf(endpoint.barrier, request);
+      const principal = barrier === 'read' ? undefined : authorize(context, endpoint, request, call);
+      if (!isAdmitted) {
+        const sender = admission.enter(call, principal, endpoint.cost);
+        isAdmitted = true;
+        if (sender.isTenant && !endpoint.isUrgent) release = admission.hold(call, sender);
+        if (sender.limit !== undefined && !endpoint.isUrgent && sender.resting.mustWait) {
+          const kept = owned(request);
+          const rested = sender.resting.add(call.deadlineMs, () => this.#attempt(endpoint, kept, call, true, mayCatchUp));
+          return release === undefined ? rested : rested.finally(release);
+        }
+      }
+      // The expiry barrier includes the read barrier.
+      const wait = this.#expiryBarrier(endpoint, request, call) ?? (barrier === 'none' ? undefined : replica.linearizeOrRecall());
+      if (wait === undefined) result = endpoint.handler(request, call, principal);
+      else {
+        request = owned(request);
+        result = wait.then((recalled) => {
+          if (recalled !== undefined) throw RECALLED;
+          return endpoint.handler(request, call, authorize(context, endpoint, request, call));
+        });
+      }
+    } catch (error) {
+      request = owned(request);
+      result = Promise.reject(error as Error);
+    }
+    if (!(result instanceof Promise)) {
+      release?.();
+      return Promise.resolve(result);
+    }
+    if (release !== undefined) result.then(release, release);
+    return result.catch((error: unknown) => {
+      if (error === RECALLED) return this.#attempt(endpoint, request, call, isAdmitted, mayCatchUp);
+      // A borrowed request has been overwritten by now, but the log has a copy of a rejected write.
+      if (isBorrowed(request) && error instanceof StaleCallerError) ({ request } = error);
+      // A method that the chain does not authorize may have had an effect. Its internal calls are repeated one by one.
+      if (isBorrowed(request) || typeof endpoint.access !== 'function') return this.#fail(endpoint, call, error);
+      const isStale = error instanceof ApiError && error.code === 'auth-old-revision' && store.auth.revision !== authRevision;
+      if (isStale) return this.#attempt(endpoint, request, call, isAdmitted, mayCatchUp);
+      const caughtUp = mayCatchUp ? this.#catchUp(endpoint, error, call) : undefined;
+      if (caughtUp === undefined) return this.#fail(endpoint, call, error);
+      return caughtUp.then(() => this.#attempt(endpoint, request, call, isAdmitted, false));
+    });
+  }
+
+  #checkMember({ servedBy }: Endpoint, request: unknown, call: ServerCall): void {
+    const { replica } = this.#context;
+    if (replica.isLearner && valueOf(servedBy, request) === 'voters') throw notSupportedForLearner();
+    if (replica.leader === undefined && servedBy !== 'always' && call.metadata.get('hasleader') === 'true') throw noLeader();
+  }
+
+  /** Returns a promise if the leader is behind with deleting an expired key that the request could observe. */
+  #expiryBarrier(endpoint: Endpoint, request: unknown, call: ServerCall): Promise<Recalled | void> | undefined {
+    const { expiry } = endpoint;
+    if (expiry === 'none' || !this.#expiry.isBehind() || !this.#expiry.isBehind(expiry(request, undefined))) return undefined;
+    const context = this.#context;
+    const kept = owned(request);
+    return context.replica.linearizeOrRecall().then((recalled): Recalled | Promise<Recalled | void> => {
+      if (recalled !== undefined) return recalled;
+      const ranges = expiry(kept, authorize(context, endpoint, kept, call));
+      return this.#expiry.catchUp(ranges, call, context.admission.flowOf(call));
+    });
+  }
+
+  /**
+   * Returns a promise if the error may clear: the member has just started, the token is newer than its state, or the
+   * call carries a password instead.
+   */
+  #catchUp(endpoint: Endpoint, error: unknown, call: ServerCall): Promise<void> | undefined {
+    const { auth } = this.#context;
+    if (error instanceof NotReady) return Promise.resolve(auth.authenticator.catchUp(call));
+    if (!(error instanceof ApiError)) return undefined;
+    if (error.code === 'invalid-auth-token') return auth.authenticator.catchUp(call);
+    if (!endpoint.acceptsPassword || failureOf(error).outcome !== 'denied') return undefined;
+    return logInForCall(this.#context, call)?.catch((failure: unknown) => {
+      throw this.#statusOf(endpoint, failure);
+    });
+  }
+
+  #fail(endpoint: Endpoint, call: ServerCall, error: unknown): Promise<never> {
+    const status = this.#statusOf(endpoint, error);
+    if (endpoint.isInternal) throw status;
+    const hold = this.#context.admission.holdRefusal(call, status, failureOf(status).outcome === 'denied');
+    return (hold ?? Promise.resolve()).then(() => Promise.reject(status as Error));
+  }
+
+  #statusOf({ access, isInternal }: Endpoint, error: unknown): unknown {
+    if (access === 'as-client' && error instanceof ApiError && failureOf(error).outcome === 'denied')
+      return new GrpcError('unknown', error.message, { cause: error, isAnswer: true });
+    return isInternal ? error : statusOf(this.#context, error);
+  }
+}
+
+/**
+ * Moves the number of a write from the request to the call, where the proposer finds it. The links see a plain request.
+ * Like a PING, the probe for numbers concerns only the connection, and passes no link.
+ */
+function numbered(serve: Call<unknown, unknown>, decode: NonNullable<Endpoint['borrow']>, answersProbe: boolean): Call<unknown, unknown> {
+  const handler = (request: unknown, call: ServerCall & { writeId?: keyspb.WriteId }): Promise<unknown> => {
+    if (!(request instanceof NumberedWrite)) return serve(request, call);
+    if (request.id === NUMBER_PROBE.id && answersProbe) return Promise.resolve(pb.TxnResponse.create({ succeeded: false }));
+    call.writeId = request.id;
+    return serve(request.request, call);
+  };
+  return Object.assign(handler, { read: acceptingNumbers(decode) });
+}
+
+/** The fields are listed one by one so that all endpoints have the same hidden class. */
+function endpointOf(context: ServiceContext, method: Method<unknown, unknown>, handler: unknown, isInternal: boolean): Endpoint {
+  const policy = defined(policies.get(method.path), `the row of ${method.path}`);
+  const { borrow, validate, acceptsPassword, cost, barrier, expiry, keys, audit, routes } = policy;
+  const servedBy = isInternal ? 'always' : policy.servedBy;
+  // The handler of a stream calls `authorize` for each request.
+  const access = takesStream(method) ? 'delegated' : policy.access;
+  return {
+    servedBy,
+    whenUnfit: isInternal ? 'serves' : policy.whenUnfit,
+    borrow,
+    validate,
+    access,
+    acceptsPassword,
+    cost,
+    isUrgent: policy.isUrgent === true,
+    barrier,
+    expiry,
+    keys,
+    audit,
+    routes,
+    handler: lasting(context, policy, handler as Endpoint['handler']),
+    isInternal,
+    encode: (request) => method.request.encode(request),
+  } as Endpoint;
+}
+
+function takesStream({ kind }: Method<unknown, unknown>): boolean {
+  return kind === 'bidi-stream' || kind === 'client-stream';
+}
+
+function valueOf<T extends string>(column: T | ((request: unknown) => T), request: unknown): T {
+  return typeof column === 'function' ? column(request) : column;
+}

@@ -1,5 +1,0 @@
-// The entry point of the worker thread that hashes passwords.
-import { serveRequests } from '../common/thread-entry.ts';
-import { doPasswordWork } from './bcrypt.ts';
-
-serveRequests(doPasswordWork);

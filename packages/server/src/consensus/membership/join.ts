@@ -1,0 +1,67 @@
+// Joins a running cluster. A member that was added with `member add` learns its cluster ID and member ID by asking the
+// peers in turn, first at their last known URLs and then at those in `--initial-cluster`.
+//
+// With `--rejoin`, it replaces the member that has the same peer URLs and lost its disk. Reusing the old ID could
+// violate votes and acknowledgments that the member has forgotten, so it gets a new ID, and one configuration change
+// swaps the two.
+import { clusterId, memberId, messageOf } from '@distrokv/base';
+import type { Env, Logger } from '@distrokv/env';
+import { GrpcError } from '@distrokv/grpc';
+import { peer as pb } from '@distrokv/proto';
+import type { ServerConfig } from '../../common/config.ts';
+import { ServerError } from '../../common/errors.ts';
+import { type DialOptions, dial, targetOf } from '../peers/address.ts';
+import type { LogIdentity } from '../raft-log/codec.ts';
+import { knownPeerUrls } from './peers-file.ts';
+import { TlsFiles } from '../../common/tls-files.ts';
+import { hasPeerError } from '../../common/peer-errors.ts';
+
+const CALL_TIMEOUT_MS = 10_000;
+const ROUNDS = 10;
+const RETRY_DELAY_MS = 1000;
+const ROUNDS_WHILE_RUNNING = 3;
+
+/** Returns the IDs that the cluster has assigned to this member. Throws `ServerError` with code `cannot-join`. */
+export async function joinCluster({ config, env, logger }: { config: ServerConfig; env: Env; logger: Logger }): Promise<LogIdentity> {
+  const others = await knownPeerUrls(env, config);
+  if (others.length === 0) throw cannotJoin('--initial-cluster lists no other member: add a running member as NAME=http://HOST:PORT');
+  const files = config.peerTls && (await TlsFiles.open(env, config.peerTls));
+  const dialOptions = { env, tls: () => files?.client };
+  // The errors of the latest round. A rejection is reported in preference to an unavailable peer.
+  let [rejection, outage] = ['', ''];
+  for (let round = 0; round < ROUNDS; round++) {
+    if (round > 0) await env.timers.sleep(RETRY_DELAY_MS);
+    if (round >= ROUNDS_WHILE_RUNNING && hasPeerError(rejection, 'member-running'))
+      throw cannotJoin(`${rejection}; to replace that member, stop it first`);
+    rejection = '';
+    for (const url of others) {
+      try {
+        return await requestJoin(url, config, dialOptions);
+      } catch (error) {
+        const reason = `${url}: ${messageOf(error)}`;
+        if (error instanceof GrpcError && (error.code === 'unavailable' || error.code === 'deadline-exceeded')) outage = reason;
+        else rejection = reason;
+        logger.warn('join request failed', { url, reason: messageOf(error) });
+      }
+    }
+  }
+  if (rejection === '') throw cannotJoin(`${outage}; check that the other members are reachable and have a leader, and start again`);
+  throw cannotJoin(
+    `${rejection}; add this member first (distrokv member add ${config.name} --peer-urls=…), or start it with --rejoin if its disk was lost`,
+  );
+}
+
+function cannotJoin(reason: string): ServerError {
+  return new ServerError('cannot-join', `cannot join the running cluster: ${reason}`);
+}
+
+async function requestJoin(url: string, config: ServerConfig, dialOptions: DialOptions): Promise<LogIdentity> {
+  const channel = dial(targetOf(url), dialOptions);
+  try {
+    const request = { peerUrls: config.initialAdvertisePeerUrls.map(({ text }) => text), replace: config.rejoin === true };
+    const response = await channel.unary(pb.Peer.methods.join, request, { timeoutMs: CALL_TIMEOUT_MS });
+    return { clusterId: clusterId(response.clusterId), memberId: memberId(response.memberId) };
+  } finally {
+    channel.close();
+  }
+}

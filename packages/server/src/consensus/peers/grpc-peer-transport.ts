@@ -1,0 +1,55 @@
+// The gRPC implementation of `PeerTransport`: the peer listeners and the outgoing connections to other members.
+import { budgetOf } from '../../common/memory-budget.ts';
+import { Peers } from './peers.ts';
+import { SNAPSHOT_WINDOW } from './snapshot-stream.ts';
+import { type ListenerOptions, listenOn, createGrpcServer } from '../../common/listeners.ts';
+import { TlsFiles } from '../../common/tls-files.ts';
+import type { PeerOptions, PeerTransport } from './transport.ts';
+
+/** The allowance for a batch from a peer: appends of up to 1 MiB, and the messages that share their batch. */
+const PEER_BATCH_BYTES = 16 << 20;
+/**
+ * A batch may also carry one command of the largest size that any member proposes. This must not depend on this
+ * member's own settings: a member that refuses an entry which another member accepted can never replicate past it.
+ */
+const maxReceiveBytes = PEER_BATCH_BYTES + budgetOf(Infinity).proposalQueueBytes;
+
+export function grpcPeerTransport(options: PeerOptions, { config, env, logger }: ListenerOptions): PeerTransport {
+  let tls: TlsFiles | undefined;
+  const maxQueuedBytes = budgetOf(config.memoryLimitBytes).peerQueueBytes;
+  const peers = new Peers({
+    ...options,
+    env,
+    logger,
+    maxReceiveBytes,
+    maxQueuedBytes,
+    electionMs: config.electionMs,
+    tls: () => tls?.client,
+  });
+  const server = createGrpcServer({ env, logger }, 'peers', { maxReceiveBytes, http2: SNAPSHOT_WINDOW });
+  peers.serve(server);
+  return {
+    send: (messages) => peers.send(messages),
+    update: (addresses) => peers.update(addresses),
+    part: (member) => peers.part(member),
+    meet: (other) => peers.meet(other),
+    connectedSinceMs: (peer) => peers.connectedSinceMs(peer),
+    moved: () => peers.moved,
+    traffic: () => peers.traffic,
+    levelOf: (peer) => peers.levelOf(peer),
+    sendSnapshot: (to, source) => peers.sendSnapshot(to, source),
+    observe: (member, request) => peers.observe(member, request),
+    compare: (peer, comparison) => peers.compare(peer, comparison),
+    promote: (leader, learner) => peers.promote(leader, learner),
+    certificates: () => tls?.certificates ?? [],
+    async listen() {
+      tls = config.peerTls && (await TlsFiles.open(env, config.peerTls));
+      await listenOn([{ server, urls: config.listenPeerUrls }], config, tls, logger);
+    },
+    async close() {
+      tls?.close();
+      await peers.close();
+      await server.close({ graceMs: 0 });
+    },
+  };
+}

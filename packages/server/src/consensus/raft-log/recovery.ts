@@ -1,0 +1,230 @@
+// Creates, deletes and recovers the segments of the Raft log. Recovery reads the segments in order, verifies every
+// batch, and truncates a torn write at the end.
+import { messageOf } from '@distrokv/base';
+import type { Env, File, FileSystem } from '@distrokv/env';
+import {
+  type LogKind,
+  LogWriter,
+  RECORD_HEADER_BYTES,
+  LsmError,
+  type OnRecord,
+  type ScannedLog,
+  scanLog,
+  syncDirectoryOrFail,
+} from '@distrokv/log-file';
+import { DamageError, REJOIN_FLAGS, ServerError } from '../../common/errors.ts';
+import { type BatchRecord, type LogRecord, type SegmentHeader, decodeRecord, encodeHeader } from './codec.ts';
+import type { LogState } from './log-state.ts';
+import { Segment } from './segment.ts';
+
+export const RAFT_LOG: LogKind = { magic: 'DKVRAFTL', format: 2 };
+const SUFFIX = '.raftlog';
+export const TEMPORARY_SUFFIX = '.tmp';
+/**
+ * The eight user-defined bytes of the file header. They are unused, because the header record holds the segment's
+ * metadata.
+ */
+const EXTRA = new Uint8Array(8);
+
+export function segmentPath(directory: string, sequence: number): string {
+  return `${directory}/${sequence.toString().padStart(16, '0')}${SUFFIX}`;
+}
+
+/** The file of a truncated segment. See `spare-segments.ts`. */
+export interface SpareFile {
+  readonly path: string;
+  readonly salt: number;
+  /** The size to cut the file to, so that a full segment overwrites all of its old records. */
+  readonly keepBytes: number;
+}
+
+/**
+ * Creates a segment, optionally with its first batch, in a new file or in `spare`. The segment is complete and durable
+ * by the time it appears under its final name.
+ */
+export async function createSegment(
+  env: Env,
+  directory: string,
+  sequence: number,
+  header: SegmentHeader,
+  batch?: BatchRecord,
+  spare?: SpareFile,
+): Promise<{ segment: Segment; writer: LogWriter }> {
+  const { fs } = env;
+  const path = segmentPath(directory, sequence);
+  if ((await fs.sizeOf(path + TEMPORARY_SUFFIX)) !== undefined) await fs.removeFile(path + TEMPORARY_SUFFIX);
+  if (spare) await fs.rename(spare.path, path + TEMPORARY_SUFFIX);
+  const file = await fs.open(path + TEMPORARY_SUFFIX, spare ? 'write' : 'create');
+  try {
+    if (spare) await file.truncate(spare.keepBytes);
+    const writer = LogWriter.begin(env, file, RAFT_LOG, EXTRA, spare?.salt);
+    writer.append(encodeHeader(header));
+    if (batch) writer.append(batch.first, ...batch.rest);
+    await writer.sync();
+    await fs.rename(path + TEMPORARY_SUFFIX, path);
+    await fs.syncDirectory(directory);
+    return { segment: new Segment({ sequence, path, file, salt: writer.salt, header }), writer };
+  } catch (error) {
+    await file.close();
+    // Free the space in case the disk is full.
+    await fs.removeFile(path + TEMPORARY_SUFFIX).catch(() => {});
+    throw error;
+  }
+}
+
+export async function hasSegment(fs: FileSystem, directory: string, sequence: number): Promise<boolean> {
+  return (await fs.sizeOf(segmentPath(directory, sequence))) !== undefined;
+}
+
+/**
+ * Replays the segments into `state`. Returns a writer for the last segment that keeps up to `preallocatedBytes` of its
+ * preallocated space, or undefined if there are no segments. Throws ServerError `corrupt` or `newer-format`.
+ */
+export async function recoverSegments(
+  env: Env,
+  directory: string,
+  state: LogState,
+  preallocatedBytes: number,
+): Promise<LogWriter | undefined> {
+  const opened: File[] = [];
+  try {
+    return await recoverInto(env, directory, state, opened, preallocatedBytes);
+  } catch (error) {
+    for (const file of opened) await file.close().catch(() => {});
+    if (error instanceof ServerError && error.code === 'corrupt') throw withRemedy(error, directory);
+    throw error;
+  }
+}
+
+/**
+ * Adds the remedy to a corruption error. A repair can lose votes and acknowledged entries, which is safe only if no
+ * other member relies on them.
+ */
+function withRemedy(cause: ServerError, directory: string): DamageError {
+  const path = directory.replace(/\/raft$/, '');
+  const remedy = `if this is the only member, run "distrokv repair ${path}"; otherwise move ${path} away and start with ${REJOIN_FLAGS}`;
+  return new DamageError('raft', `${cause.message}; ${remedy}`, { cause });
+}
+
+async function recoverInto(
+  env: Env,
+  directory: string,
+  state: LogState,
+  opened: File[],
+  preallocatedBytes: number,
+): Promise<LogWriter | undefined> {
+  const sequences = await listSegments(env.fs, directory);
+  const newest = sequences.at(-1);
+  for (const sequence of sequences) {
+    const path = segmentPath(directory, sequence);
+    const file = await env.fs.open(path, 'write');
+    opened.push(file);
+    const { contents, leftovers } = await loadSegment(state, sequence, file);
+    if (sequence !== newest && !contents.hasZeroTail)
+      throw new ServerError(
+        'corrupt',
+        `${path}: torn record at offset ${contents.end} in a segment that is not the last: nothing was changed`,
+      );
+    if (state.segments.at(-1)?.sequence !== sequence)
+      throw new ServerError('corrupt', `${path}: missing segment header record: nothing was changed`);
+    await removeSegments(env.fs, directory, leftovers);
+    if (sequence !== newest) continue;
+    // A killed process may not have synced the directory entry of its last segment, which this member is about to rely
+    // on.
+    await syncDirectoryOrFail(env.fs, directory);
+    return await LogWriter.resume(file, contents, preallocatedBytes);
+  }
+  return undefined;
+}
+
+async function scan(file: File, onRecord: OnRecord): Promise<ScannedLog> {
+  try {
+    const contents = await scanLog(file, RAFT_LOG, onRecord);
+    if (contents) return contents;
+  } catch (error) {
+    if (!(error instanceof LsmError)) throw error;
+    if (error.code === 'newer-format') throw new ServerError('newer-format', messageOf(error), { cause: error });
+    throw new ServerError('corrupt', `${messageOf(error)}: nothing was changed`, { cause: error });
+  }
+  throw new ServerError('corrupt', `${file.path}: missing file header: nothing was changed`);
+}
+
+/**
+ * Deletes segments from the front of the log, and syncs the directory after each one. Otherwise a crash could persist
+ * any subset of the deletions, and recovery treats a gap as corruption.
+ */
+export async function removeSegments(fs: FileSystem, directory: string, segments: readonly Segment[]): Promise<void> {
+  for (const { file, path } of segments) {
+    await file.close();
+    await fs.removeFile(path);
+    await syncDirectoryOrFail(fs, directory);
+  }
+}
+
+/**
+ * Replays one segment into `state`. `leftovers` are the earlier segments that it makes obsolete (see
+ * `LogState.takeLeftovers`).
+ */
+async function loadSegment(
+  state: LogState,
+  sequence: number,
+  file: File,
+): Promise<{ contents: ScannedLog; leftovers: readonly Segment[] }> {
+  let segment: Segment | undefined;
+  let leftovers: readonly Segment[] = [];
+  const contents = await scan(file, (payload, offset, salt) => {
+    const record = decodeRecord(payload, `${file.path} at offset ${offset}`);
+    const corruption = (reason: string): ServerError =>
+      new ServerError('corrupt', `${file.path}: ${reason}, at offset ${offset}: nothing was changed`);
+    if ((segment === undefined) !== (record.kind === 'header'))
+      throw corruption('a Raft log segment must have exactly one header, at its start');
+    if (record.kind === 'header') leftovers = state.takeLeftovers(record.previousIndex);
+    const problem = checkContinuity(state, record);
+    if (problem !== undefined) throw corruption(problem);
+    if (record.kind === 'header') {
+      segment = new Segment({ sequence, path: file.path, file, salt, header: record });
+      state.addSegment(segment);
+    } else {
+      state.addBatch(record, { offset, length: RECORD_HEADER_BYTES + payload.length });
+    }
+  });
+  return { contents, leftovers };
+}
+
+/**
+ * Returns the reason why `record` cannot follow the log so far, if any. Its checksum is valid, so the cause is a
+ * swapped file or a bug.
+ */
+function checkContinuity(state: LogState, record: LogRecord): string | undefined {
+  if (record.kind === 'header') {
+    const { previousIndex, previousTerm } = record;
+    const first = state.segments.length === 0;
+    return first || (previousIndex <= state.lastIndex && state.termAt(previousIndex) === previousTerm)
+      ? undefined
+      : 'the segment does not continue from the previous one';
+  }
+  const first = record.entries[0]?.index;
+  const fits = first === undefined || (first > state.current.header.previousIndex && first <= state.lastIndex + 1);
+  return fits ? undefined : `a batch that starts at entry ${first} cannot follow entry ${state.lastIndex}`;
+}
+
+/** Returns the sequence numbers of the segment files among `names`, in ascending order. */
+export function sequencesIn(names: readonly string[]): number[] {
+  const segments = names.filter((name) => name.endsWith(SUFFIX));
+  return segments.map((name) => Number(name.slice(0, -SUFFIX.length))).sort((a, b) => a - b);
+}
+
+async function listSegments(fs: FileSystem, directory: string): Promise<number[]> {
+  const names = await fs.readDirectory(directory);
+  for (const name of names) if (name.endsWith(TEMPORARY_SUFFIX)) await fs.removeFile(`${directory}/${name}`);
+  const sequences = sequencesIn(names);
+  for (let i = 1; i < sequences.length; i++) {
+    const missing = (sequences[i - 1] as number) + 1;
+    if (sequences[i] !== missing)
+      throw new ServerError(
+        'corrupt',
+        `${segmentPath(directory, missing)}: segment is missing, but newer segments exist: nothing was changed`,
+      );
+  }
+  return sequences;
+}

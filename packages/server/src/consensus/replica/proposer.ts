@@ -1,0 +1,64 @@
+// Turns commands into log commands that every member understands. The member's own commands and those of administrators
+// are proposed from here. Those of other clients first pass admission (`admission/client-writes.ts`).
+import { ApiError, type Caller, type CommandResult, LogCommand, type Unguarded, Unfinished, definitionOf } from '@distrokv/mvcc';
+import { runInSlices } from '../../common/time-slices.ts';
+import { MemberNotConnected } from './errors.ts';
+import type { FeatureLevels } from './feature-levels.ts';
+import type { ReplicaOptions } from './options.ts';
+
+/** How long the first administrative command of a feature level waits for members that are not connected. */
+const CONNECT_TIMEOUT_MS = 3000;
+const CONNECT_POLL_MS = 100;
+
+export interface ProposerOptions extends Pick<ReplicaOptions, 'env' | 'maxCommandBytes' | 'store'> {
+  readonly levels: FeatureLevels;
+  readonly submit: Proposer['submit'];
+}
+
+export class Proposer {
+  readonly levels: FeatureLevels;
+  /**
+   * Adds a command to the log. The time that it takes is reported for `payer` (see `ApplyMeter`). If the command has a
+   * range, its result may be `Unfinished`.
+   */
+  readonly submit: (command: LogCommand, payer?: unknown) => Promise<CommandResult>;
+  readonly #options: ProposerOptions;
+
+  constructor(options: ProposerOptions) {
+    this.#options = options;
+    this.levels = options.levels;
+    this.submit = options.submit;
+  }
+
+  /** Returns the error `request-too-large` instead of a command that exceeds the limit. */
+  encode(command: Unguarded, author: Caller | undefined): LogCommand | ApiError {
+    const logged = new LogCommand(author === undefined ? command : { kind: 'guarded', by: author, request: command });
+    const isTooLarge = logged.byteLength - logged.writeIdBytes > this.#options.maxCommandBytes;
+    return isTooLarge && definitionOf(command.kind).lane !== 'internal' ? new ApiError('request-too-large') : logged;
+  }
+
+  /** See `Replica.propose`. */
+  async propose(command: Unguarded, author: Caller | undefined): Promise<CommandResult> {
+    const { env, store } = this.#options;
+    const { level, lane, scope } = definitionOf(command.kind);
+    // Scripts add users and set quotas as soon as a cluster starts, before its members have connected to each other.
+    for (let error = this.levels.check(level), waitedMs = 0; error !== undefined; error = this.levels.check(level)) {
+      if (lane !== 'admin' || !(error instanceof MemberNotConnected) || waitedMs >= CONNECT_TIMEOUT_MS) throw error;
+      await env.timers.sleep(CONNECT_POLL_MS);
+      waitedMs += CONNECT_POLL_MS;
+    }
+    const logged = this.encode(command, author);
+    if (logged instanceof ApiError) throw logged;
+    // Waiting here is better than waiting in the log.
+    const deletions = store.deletions.pending.length === 0 ? [] : store.deletions.affecting(scope(command.request), 0);
+    if (deletions.length > 0) {
+      logged.keep();
+      await Promise.all(deletions.map(({ ended }) => ended));
+    }
+    const result: unknown = await this.submit(logged);
+    if (!(result instanceof Unfinished)) return result as CommandResult;
+    using remainder = result.remainder;
+    await runInSlices(env, remainder.steps(), undefined);
+    return result.result as CommandResult;
+  }
+}

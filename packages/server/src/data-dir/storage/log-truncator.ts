@@ -1,0 +1,98 @@
+// Raft log truncation (log compaction, §7 of the Raft paper). An entry is needed locally until its effects are in
+// synced SSTables. Some older entries are kept as well, so that a slightly lagging follower can catch up without a
+// snapshot. Entries that an in-flight snapshot or the backup still needs are kept up to a higher limit.
+import { type LogIndex, logIndex } from '@distrokv/base';
+import type { Env, Timer } from '@distrokv/env';
+import { type Engine, isShortage } from '@distrokv/lsm';
+import type { Store } from '@distrokv/mvcc';
+import type { DiskSpace } from './disk-space.ts';
+import type { RaftLog } from '../../consensus/raft-log/raft-log.ts';
+
+const PERIOD_MS = 10_000;
+/** The most log to retain for lagging followers, and the most to retain for an in-flight snapshot or the backup. */
+const CATCH_UP_LOG_BYTES = 256 << 20;
+const MAX_LOG_BYTES = 2 ** 30;
+/** When disk space is critical, a connected follower still has this long to fetch an entry. */
+const MIN_RETENTION_MS = 1000;
+/** When disk space is critical, a flush is worthwhile once the newest segment reaches this fraction of the reserve. */
+const MIN_FLUSH_FRACTION = 1 / 8;
+
+export interface LogTruncatorOptions {
+  readonly env: Env;
+  readonly log: RaftLog;
+  readonly engine: Engine;
+  readonly store: Store;
+  readonly keptEntries: number;
+  /** Returns the index after which an in-flight snapshot or the backup still needs the log. */
+  readonly neededAfter: () => LogIndex | undefined;
+  readonly space: Pick<DiskSpace, 'isCritical'>;
+  readonly onFatal: (error: unknown) => void;
+}
+
+export class LogTruncator {
+  readonly #options: LogTruncatorOptions;
+  /** A recent sample of the durable index. The previous sample has been durable for at least `MIN_RETENTION_MS`. */
+  #durableSample = { index: 0, atMs: 0 };
+  #previousDurableIndex = 0;
+  #isTruncating = false;
+  #isStopped = false;
+  #timer: Timer | undefined;
+
+  constructor(options: LogTruncatorOptions) {
+    this.#options = options;
+    options.engine.onFlush(() => void this.truncate());
+  }
+
+  start(): void {
+    this.#timer = this.#options.env.timers.every(PERIOD_MS, () => void this.truncate());
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+  }
+
+  async truncate(): Promise<void> {
+    const { log, store, onFatal } = this.#options;
+    if (this.#isTruncating || this.#isStopped) return;
+    this.#isTruncating = true;
+    try {
+      if (this.#options.space.isCritical) await this.#rotateAndFlush();
+      const durable = await store.durableIndex();
+      const upTo = logIndex(Math.max(0, Math.min(durable, this.#lastUnneededIndex(durable))));
+      await log.compact(upTo, { recycle: !this.#options.space.isCritical });
+    } catch (error) {
+      if (!this.#isStopped) onFatal(error);
+    } finally {
+      this.#isTruncating = false;
+    }
+  }
+
+  /**
+   * Ends the current log segment and flushes the memtables, so that the whole log can be truncated soon. The data takes
+   * no more space in SSTables than in the log.
+   */
+  async #rotateAndFlush(): Promise<void> {
+    const { engine, log } = this.#options;
+    if (log.newestBytes < MIN_FLUSH_FRACTION * log.reserve.wholeBytes) return;
+    await log.endSegment();
+    try {
+      await engine.flush();
+    } catch (error) {
+      if (!isShortage(error)) throw error;
+    }
+  }
+
+  #lastUnneededIndex(durable: number): number {
+    const { env, keptEntries, log, neededAfter } = this.#options;
+    const nowMs = env.clock.monotonicMs();
+    if (nowMs - this.#durableSample.atMs >= MIN_RETENTION_MS) {
+      this.#previousDurableIndex = this.#durableSample.index;
+      this.#durableSample = { index: durable, atMs: nowMs };
+    }
+    const unneeded = this.#options.space.isCritical
+      ? this.#previousDurableIndex
+      : Math.max(durable - keptEntries, log.indexBeforeLast(CATCH_UP_LOG_BYTES));
+    return Math.max(Math.min(unneeded, neededAfter() ?? Infinity), log.indexBeforeLast(MAX_LOG_BYTES));
+  }
+}

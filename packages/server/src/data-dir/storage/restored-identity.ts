@@ -1,0 +1,34 @@
+// Checks a restored data directory against the flags at its first start. The directory records the member's identity
+// and the membership, and these override the flags. If the flags describe a different cluster, the operator restored
+// with the wrong settings. For example, three directories restored without `--initial-cluster` would start as three
+// separate clusters that all look healthy.
+import type { Store } from '@distrokv/mvcc';
+import type { ServerConfig } from '../../common/config.ts';
+import { ServerError } from '../../common/errors.ts';
+import type { RaftLog } from '../../consensus/raft-log/raft-log.ts';
+
+/**
+ * Throws `ServerError` with code `invalid-config` on a mismatch. Does nothing unless the directory was restored and its
+ * member has not participated in a cluster since.
+ */
+export function checkRestoredIdentity(store: Store, log: RaftLog, config: ServerConfig): void {
+  // A restore leaves an empty log that starts after entry 1.
+  if (log.firstIndex() !== 2 || log.lastIndex() !== 1) return;
+  const { members } = store;
+  const { name, dataDirectory, initialCluster, initialAdvertisePeerUrls } = config;
+  const urls = initialAdvertisePeerUrls.map(({ text }) => text);
+  const listed = initialCluster.flatMap((each) => each.peerUrls.map(({ text }) => `${each.name}=${text}`)).join();
+  const mismatchError = (reason: string): ServerError =>
+    new ServerError(
+      'invalid-config',
+      `${dataDirectory} was restored ${reason}; nothing was changed: move it aside and restore again with --name ${name} --initial-advertise-peer-urls ${urls.join()} --initial-cluster ${listed}`,
+    );
+  if (initialCluster.length > members.length)
+    throw mismatchError(
+      `as a cluster of ${members.length} (${members.flatMap(({ peerURLs }) => peerURLs).join()}), but --initial-cluster lists ${initialCluster.length} members, which would not form one cluster`,
+    );
+  const hasAdvertisedUrl = ({ peerURLs }: (typeof members)[number]): boolean => peerURLs.some((url) => urls.includes(url));
+  const self = members.find(({ id }) => id === log.identity.memberId);
+  if (self && !hasAdvertisedUrl(self) && members.some(hasAdvertisedUrl))
+    throw mismatchError(`as the member at ${self.peerURLs.join()}, but is being started as the member at ${urls.join()}`);
+}

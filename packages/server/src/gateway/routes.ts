@@ -1,7 +1,0 @@
-// The routes of etcd's JSON gateway and the gRPC methods behind them.
-import { policies } from '../services/pipeline/methods.ts';
-
-/** Maps a gateway path such as "/v3/kv/put" to a gRPC path such as "/etcdserverpb.KV/Put". */
-export const routes: ReadonlyMap<string, string> = new Map(
-  [...policies].flatMap(([path, policy]) => policy.routes.map((route) => [`/v3/${route}`, path])),
-);

@@ -1,0 +1,55 @@
+// Decides which clients may open the dashboard and which may make changes through it.
+//
+// A malicious web page can reach a server on the user's machine by pointing its own host name at that machine (DNS
+// rebinding). The Host header must therefore be an IP address, localhost or a known name.
+import { isIpOrLocalhost, hostnameOf } from '../../common/http-host.ts';
+import { text } from '../../common/http-responses.ts';
+import type { HttpRequest, HttpResponse } from '../../common/http-types.ts';
+import type { DashboardAccess } from '../../common/config.ts';
+
+/** Proxies add these headers. If one is present, the connection's address is not the client's. */
+const PROXY_HEADERS = ['forwarded', 'x-forwarded-for', 'via'];
+
+export class AccessGuard {
+  readonly #access: DashboardAccess;
+  readonly #allowedHosts: ReadonlySet<string>;
+
+  /** The allowed host names are those in the member's own `urls`, plus `hosts`. */
+  constructor(access: DashboardAccess, urls: readonly string[], hosts: readonly string[]) {
+    this.#access = access;
+    const memberHosts = urls.flatMap((url) => (URL.canParse(url) ? [new URL(url).hostname] : []));
+    // The URL of a Unix domain socket has an empty host name.
+    this.#allowedHosts = new Set([...memberHosts, ...hosts].filter((name) => name !== '').map((name) => name.toLowerCase()));
+  }
+
+  /** Returns the error response for a request that must be rejected, or undefined if the request is allowed. */
+  check({ headers }: HttpRequest): HttpResponse | undefined {
+    const host = lowerCaseHeader(headers['host']);
+    const name = hostnameOf(host);
+    if (!isIpOrLocalhost(name) && !this.#allowedHosts.has(name)) {
+      const advice = "Use the member's IP address, or add the host to --host-whitelist or --advertise-client-urls.";
+      return text(421, `The host ${JSON.stringify(name)} is not allowed for the dashboard. ${advice}`);
+    }
+    const origin = lowerCaseHeader(headers['origin']);
+    if (origin === '' || origin.replace(/^https?:\/\//, '') === host) return undefined;
+    return text(403, `Cross-origin dashboard requests from ${JSON.stringify(origin)} are not allowed.`);
+  }
+
+  /** Returns the reason that the dashboard is read-only for this client, or undefined if it may make changes. */
+  readOnlyReason(request: HttpRequest): string | undefined {
+    if (this.#access === 'write') return undefined;
+    if (this.#access === 'read') return 'started with --dashboard=read';
+    return isFromLocalhost(request) ? undefined : 'opened from another machine';
+  }
+}
+
+/** A connection tunneled to this machine counts as local, because it cannot be distinguished from one. */
+function isFromLocalhost({ peer = '', headers }: HttpRequest): boolean {
+  const isLoopback = (address: string): boolean => /^(127\.\d+\.\d+\.\d+|\[?(::ffff:127\.\d+\.\d+\.\d+|::1)\]?|localhost)$/.test(address);
+  if (PROXY_HEADERS.some((name) => headers[name] !== undefined)) return false;
+  return isLoopback(hostnameOf(peer)) && isLoopback(hostnameOf(lowerCaseHeader(headers['host'])));
+}
+
+function lowerCaseHeader(header: string | string[] | undefined): string {
+  return typeof header === 'string' ? header.toLowerCase() : '';
+}

@@ -1,0 +1,81 @@
+// Reports this member's Raft status, sync latency and recent samples, both to its own dashboard and to peers that call
+// Observe. It does no work between calls.
+import { EMPTY, type Histogram } from '@distrokv/base';
+import type { Env } from '@distrokv/env';
+import type { peer as pb } from '@distrokv/proto';
+import type { Sample } from '@distrokv/pictures';
+import type { Replica } from '../../consensus/replica/replica.ts';
+import { encodeActivity } from './merge-samples.ts';
+
+/** The minimum period over which sync latency is averaged. */
+const SYNC_WINDOW_MS = 2_000;
+const MICROS_PER_MS = 1_000;
+/** The `lacking` field is an int32. */
+const MAX_INT32 = 2 ** 31 - 1;
+const NO_RECORDING: ReturnType<Replica['recorder']['poll']> = { recording: undefined, delays: new Map() };
+
+type Observed = Pick<Replica, 'recorder' | 'logMetrics' | 'status'>;
+
+export class StatusReporter {
+  readonly #clock: Env['clock'];
+  readonly #replica: Observed;
+  readonly #syncs: RecentMean;
+  /** This member's recent samples. Empty if its dashboard is disabled. */
+  samples: readonly Sample[] = [];
+
+  constructor(clock: Env['clock'], replica: Observed) {
+    this.#clock = clock;
+    this.#replica = replica;
+    this.#syncs = new RecentMean(replica.logMetrics.syncs);
+  }
+
+  observe({ withPast }: Pick<pb.ObserveRequest, 'withPast'>): pb.ObserveResponse {
+    const { leader, role, term, lastIndex, durableIndex, commit, applied, match } = this.#replica.status;
+    const { recording, delays } = role === 'leader' ? this.#replica.recorder.poll() : NO_RECORDING;
+    const nowMs = this.#clock.wallMs();
+    return {
+      leader: leader ?? 0n,
+      term,
+      isCandidate: role === 'candidate' || role === 'pre-candidate',
+      ...{ lastIndex, durableIndex, commit, applied },
+      syncMicros: Math.round(this.#syncs.at(this.#clock.monotonicMs()) * 1_000 * MICROS_PER_MS),
+      followers: [...match].map(([memberId, index]) => ({
+        memberId,
+        match: index,
+        delayMicros: Math.round((delays.get(memberId) ?? 0) * MICROS_PER_MS),
+      })),
+      film: (recording?.frames ?? []).map(({ ms, match: matchIndexes, ...frame }) => ({
+        micros: Math.round(ms * MICROS_PER_MS),
+        ...{ lastIndex: frame.lastIndex, durableIndex: frame.durableIndex, commit: frame.commit, applied: frame.applied },
+        lacking: [...match.keys()].map((id) => Math.min(MAX_INT32, frame.lastIndex - (matchIndexes.get(id) ?? 0))),
+      })),
+      past: this.samples.slice(withPast ? 0 : -1).map((sample) => encodeActivity(sample, nowMs)),
+      traffic: EMPTY,
+    };
+  }
+}
+
+/** The mean of a histogram's recent observations. */
+class RecentMean {
+  readonly #histogram: Histogram;
+  #atMs = -Infinity;
+  #count = 0;
+  #sum = 0;
+  #mean = 0;
+
+  constructor(histogram: Histogram) {
+    this.#histogram = histogram;
+  }
+
+  at(nowMs: number): number {
+    if (nowMs - this.#atMs < SYNC_WINDOW_MS) return this.#mean;
+    const { sum, counts } = this.#histogram;
+    const count = counts.reduce((total, each) => total + each, 0);
+    // Without new observations, the previous mean remains the best estimate.
+    if (count > this.#count) this.#mean = (sum - this.#sum) / (count - this.#count);
+    this.#atMs = nowMs;
+    this.#count = count;
+    this.#sum = sum;
+    return this.#mean;
+  }
+}

@@ -1,0 +1,16 @@
+// Maps HTTP headers to gRPC metadata, as etcd's gateway does.
+import type { HttpRequest } from '../../common/http-types.ts';
+
+/** A header with this prefix becomes metadata under the rest of its name. */
+export const METADATA_PREFIX = 'grpc-metadata-';
+
+export function metadataOf(headers: HttpRequest['headers']): string[] {
+  const metadata: string[] = [];
+  for (const [name, value] of Object.entries(headers)) {
+    const text = Array.isArray(value) ? value[0] : value;
+    if (text === undefined) continue;
+    if (name === 'authorization' || name === 'grpc-timeout') metadata.push(name, text);
+    else if (name.startsWith(METADATA_PREFIX)) metadata.push(name.slice(METADATA_PREFIX.length), text);
+  }
+  return metadata;
+}

@@ -1,0 +1,197 @@
+// A backup target combined with the encryption keys and timeouts that apply to it. All backup I/O goes through this
+// class, so no call waits for a target forever, and when keys are configured, no object is trusted unless one of them
+// authenticates it.
+import type { Env } from '@distrokv/env';
+import { ServerError } from '../../common/errors.ts';
+import { readKeyId, seal, unseal } from './envelope.ts';
+import { NO_KEY, keyIdOf } from './encryption-keys.ts';
+import type { BackupPlace, ScanOptions, StoredObject } from '../../common/backup-target.ts';
+
+/** Options for {@link Archive}. */
+export interface ArchiveOptions {
+  /** Required for writing and for timeouts. */
+  readonly env?: Env | undefined;
+  /** The encryption keys. The first key encrypts; any of them can decrypt. */
+  readonly keys?: readonly Uint8Array[] | undefined;
+  /**
+   * Whether to accept unencrypted objects even though keys are given. Anyone with write access to the target can forge
+   * such objects.
+   * @defaultValue `false`
+   */
+  readonly allowsUnencrypted?: boolean | undefined;
+  /**
+   * The timeout of each call to the target, in milliseconds.
+   * @defaultValue 300000 (five minutes)
+   */
+  readonly timeoutMs?: number | undefined;
+  /** Aborts all calls. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The target has no such object. */
+export class MissingObjectError extends ServerError {
+  constructor(cause: ServerError) {
+    super('corrupt', cause.message, { cause });
+  }
+}
+
+/** The object needs a key that was not given, or is not encrypted although it should be. */
+export class KeyMismatchError extends ServerError {
+  constructor(message: string) {
+    super('invalid-config', message);
+  }
+}
+
+const DEFAULT_TIMEOUT_MS = 300_000;
+/**
+ * The number of calls per directory target that have timed out but still block a libuv thread. The Raft log shares that
+ * thread pool, so new calls fail at once while any call is stuck.
+ */
+const stuckCalls = new WeakMap<BackupPlace, number>();
+
+/**
+ * Wraps a backup target with encryption, checksums and timeouts. An archive is itself a backup target, so it can carry
+ * the keys into any function that takes one.
+ *
+ * @example
+ * ```ts
+ * import { readFile } from 'node:fs/promises';
+ * import { createNodeEnv } from 'distrokv/lsm';
+ * import { Archive, DirectoryBackupTarget, parseBackupKeys, planRestore } from 'distrokv/server';
+ *
+ * const env = createNodeEnv();
+ * const keys = parseBackupKeys(await readFile('backup.key'), 'backup.key');
+ * const archive = new Archive(new DirectoryBackupTarget(env, '/mnt/backups'), { env, keys });
+ * const plan = await planRestore(archive, {});
+ * ```
+ */
+export class Archive implements BackupPlace {
+  readonly title: string;
+  readonly folder?: string;
+  /** The ID of the key that encrypts new objects. */
+  readonly keyId: string;
+  readonly options: ArchiveOptions;
+  readonly #target: BackupPlace;
+
+  /** If `target` is itself an archive, its options are inherited, and `options` overrides them. */
+  constructor(target: BackupPlace, options: ArchiveOptions = {}) {
+    this.#target = target instanceof Archive ? target.#target : target;
+    this.options = target instanceof Archive ? { ...target.options, ...options } : options;
+    this.title = target.title;
+    if (target.folder !== undefined) this.folder = target.folder;
+    this.keyId = keyIdOf(this.options.keys?.[0]);
+  }
+
+  put(name: string, bytes: Uint8Array): Promise<void> {
+    return this.#call((signal) => this.#target.put(name, bytes, signal));
+  }
+
+  /** Returns the raw bytes of an object. Throws `MissingObjectError` if it does not exist. */
+  get(name: string): Promise<Uint8Array> {
+    return this.#call((signal) => this.#target.get(name, signal)).catch((error: unknown) => {
+      throw error instanceof ServerError && error.code === 'corrupt' ? new MissingObjectError(error) : error;
+    });
+  }
+
+  remove(name: string): Promise<void> {
+    return this.#call((signal) => this.#target.remove(name, signal));
+  }
+
+  list(prefix: string): Promise<readonly StoredObject[]> {
+    return this.#call(() => this.#target.list(prefix));
+  }
+
+  async *scan(prefix: string, { after = '' }: ScanOptions = {}): AsyncGenerator<readonly StoredObject[]> {
+    const abort = new AbortController();
+    const pages = this.#target.scan?.(prefix, { after: after || undefined, signal: abort.signal })[Symbol.asyncIterator]();
+    if (pages === undefined) return yield (await this.list(prefix)).filter(({ name }) => name > after);
+    for (;;) {
+      const page = await this.#call(() => pages.next(), abort);
+      if (page.done === true) return;
+      yield page.value;
+    }
+  }
+
+  async directories(): Promise<readonly string[]> {
+    const direct = this.#target.directories?.bind(this.#target);
+    if (direct) return this.#call(direct);
+    const names = new Set<string>();
+    for await (const page of this.scan(''))
+      for (const { name } of page) if (name.includes('/')) names.add(name.slice(0, name.indexOf('/')));
+    return [...names];
+  }
+
+  seal(name: string, plaintext: Uint8Array): Promise<Uint8Array> {
+    const { env, keys } = this.options;
+    if (env === undefined) throw new TypeError('writing to an Archive requires the env option');
+    return seal(env, name, plaintext, keys?.[0]);
+  }
+
+  /**
+   * Verifies and decodes an object. Throws `KeyMismatchError`, or `ServerError` with code `corrupt` or `newer-format`.
+   */
+  async unseal(name: string, object: Uint8Array): Promise<Uint8Array> {
+    const title = this.titleOf(name);
+    return unseal(this.options.env, { name, title }, object, this.keyFor(readKeyId(object, title), name));
+  }
+
+  async write(name: string, plaintext: Uint8Array): Promise<void> {
+    await this.put(name, await this.seal(name, plaintext));
+  }
+
+  async read(name: string): Promise<Uint8Array> {
+    return this.unseal(name, await this.get(name));
+  }
+
+  /**
+   * Returns the key with the given ID, or undefined for `NO_KEY`. `name` identifies the object in errors. Throws
+   * `KeyMismatchError` if the key is missing, or if an unencrypted object is not allowed.
+   */
+  keyFor(id: string, name: string): Uint8Array | undefined {
+    const { keys = [], allowsUnencrypted = false } = this.options;
+    const title = this.titleOf(name);
+    if (id === NO_KEY) {
+      if (keys.length === 0 || allowsUnencrypted) return undefined;
+      throw new KeyMismatchError(
+        `${title} is not encrypted, so it cannot be authenticated: pass --allow-unencrypted if it was written before encryption was enabled`,
+      );
+    }
+    const key = keys.find((each) => keyIdOf(each) === id);
+    if (key) return key;
+    const available = keys.length === 0 ? 'no key was given' : `the key file has only ${keys.map(keyIdOf).join(', ')}`;
+    throw new KeyMismatchError(`${title} is encrypted with key ${id}, but ${available}: pass a --backup-key-file that has this key`);
+  }
+
+  titleOf(name: string): string {
+    return `${this.title.replace(/\/$/, '')}/${name}`;
+  }
+
+  /** Runs one call to the target. Stops waiting at the timeout even if the target ignores the signal. */
+  #call<T>(operation: (signal: AbortSignal) => Promise<T>, abort = new AbortController()): Promise<T> {
+    const { env, signal, timeoutMs = DEFAULT_TIMEOUT_MS } = this.options;
+    const target = this.#target;
+    return new Promise<T>((resolve, reject) => {
+      signal?.throwIfAborted();
+      if (target.folder !== undefined && (stuckCalls.get(target) ?? 0) > 0) throw new Error(`${this.title} is still not responding`);
+      const running = operation(abort.signal);
+      const finish = (): void => {
+        timer?.cancel();
+        signal?.removeEventListener('abort', onAbort);
+      };
+      const fail = (reason: Error): void => {
+        finish();
+        abort.abort(reason);
+        reject(reason);
+      };
+      const onAbort = (): void => fail(signal?.reason as Error);
+      const timer = env?.timers.after(timeoutMs, () => {
+        const count = (change: number): unknown => stuckCalls.set(target, (stuckCalls.get(target) ?? 0) + change);
+        count(1);
+        void Promise.allSettled([running]).then(() => count(-1));
+        fail(new Error(`${this.title} did not respond within ${timeoutMs / 1000} s`));
+      });
+      signal?.addEventListener('abort', onAbort);
+      running.finally(finish).then(resolve, reject);
+    });
+  }
+}

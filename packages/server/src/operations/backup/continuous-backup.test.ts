@@ -1,0 +1,188 @@
+// Tests that a failing backup is reported without blocking the member, and that every incarnation of a cluster has its
+// own timeline.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { createMemoryEnv } from '@distrokv/env';
+import { etcdserverpb as pb } from '@distrokv/proto';
+import { parseEndpointUrls, parseInitialCluster, serverDefaults } from '../../common/config.ts';
+import { BackupFixture } from '../../test-support/backup-fixture.ts';
+import type { BackupPlace } from '../../common/backup-target.ts';
+import { planRestore } from './restore-plan.ts';
+import { type RestoreBackupOptions, restoreBackup } from './point-in-time-restore.ts';
+import { Archive } from './archive.ts';
+import { promoteStandby } from './standby-promotion.ts';
+import { followBackup } from './standby.ts';
+import { isSuperseded, listTimelines } from './timelines.ts';
+
+const THREE_MEMBERS = ['a', 'b', 'c'].map((name) => `${name}=http://${name}:2380`).join();
+
+/** Returns the options for a restore to a fresh disk on the machine `name`. */
+function restoreOptions(t: BackupFixture, name: string, cluster = `${name}=http://${name}:2380`): Omit<RestoreBackupOptions, 'plan'> {
+  const env = createMemoryEnv({ seed: 1, time: t.members.time });
+  t.members.setDisk(name, env.fs);
+  const member = {
+    name,
+    dataDirectory: '/data',
+    initialCluster: parseInitialCluster(cluster),
+    initialAdvertisePeerUrls: parseEndpointUrls(`http://${name}:2380`, 'peer'),
+    initialClusterToken: serverDefaults.initialClusterToken,
+  };
+  return { env, member, place: t.target, onProgress: () => Promise.resolve() };
+}
+
+async function clusterWithBackup(): Promise<{ t: BackupFixture; plan: RestoreBackupOptions['plan'] }> {
+  const t = new BackupFixture();
+  await t.start();
+  await t.put('before');
+  await t.advance(6000);
+  return { t, plan: await planRestore(t.target, {}) };
+}
+
+test('a hanging target is reported in the status and does not delay shutdown past its deadline', async () => {
+  const t = new BackupFixture();
+  const never = (): Promise<never> => new Promise(() => {});
+  const target: BackupPlace = { title: 's3://silent', put: never, get: never, list: never, remove: never };
+  await t.start({ place: target });
+  const problems = async (): Promise<string> => (await t.waitFor(t.send(pb.Maintenance.methods.status, {}))).errors.join('\n');
+  await t.advance(15_000);
+  assert.match(await problems(), /^the backup to s3:\/\/silent is 1\d s behind$/);
+  await t.advance(20_000);
+  assert.match(await problems(), /^the log could not be backed up: s3:\/\/silent did not respond within 30 s\n/);
+  await t.put('writes go on');
+  const startMs = t.env.clock.monotonicMs();
+  await t.stop();
+  assert.ok(t.env.clock.monotonicMs() - startMs < 4000);
+  assert.match(t.members.warnings.join(), /the last entries of the log are not in the backup/);
+});
+
+test('a restored cluster records its parent timeline and supersedes it only if the parent has stopped', async () => {
+  const { t, plan } = await clusterWithBackup();
+  await t.waitFor(restoreBackup({ ...restoreOptions(t, 'drill'), plan }));
+  await t.start({}, 'drill');
+  await t.advance(10_000);
+  await t.stop('drill');
+  await assert.rejects(t.rebuild(), /several clusters/);
+  await t.stop();
+  await t.waitFor(restoreBackup({ ...restoreOptions(t, 'drill'), plan }));
+  await t.start({}, 'drill');
+  await t.put('real', '', 'drill');
+  await t.stop('drill');
+  assert.equal((await t.rebuild()).keys, 'before,real');
+  const timelines = await listTimelines(t.target);
+  const parent = { id: plan.cluster, index: plan.end.index };
+  assert.deepEqual(
+    timelines.map((each) => [each.head?.origin, each.head?.parent, isSuperseded(each, timelines)]),
+    [
+      ['first-start', undefined, true],
+      ['restore', parent, true],
+      ['restore', parent, false],
+    ],
+  );
+});
+
+test('members with empty disks join a restored member, and a forced new cluster gets its own timeline', async () => {
+  const { t, plan } = await clusterWithBackup();
+  await t.stop();
+  await t.waitFor(restoreBackup({ ...restoreOptions(t, 'a', THREE_MEMBERS), plan }));
+  const backup = { place: t.target, everyMs: 3_600_000, keepMs: 3_600_000 };
+  const start = (name: string) =>
+    t.members.start(name, `http://${name}:2380`, THREE_MEMBERS, { backup, initialClusterState: name === 'a' ? 'new' : 'existing' });
+  const servers = await t.waitFor(Promise.all(['b', 'c', 'a'].map(start)));
+  await t.waitFor(Promise.all(servers.map(({ ready }) => ready)));
+  for (const name of ['a', 'b', 'c']) {
+    const channel = t.members.channel(name);
+    const { count } = await t.waitFor(channel.unary(pb.KV.methods.range, pb.RangeRequest.create({ key: Buffer.from('before') })));
+    channel.close();
+    assert.equal(count, 1, name);
+  }
+  await t.advance(8000);
+  await t.members.stop(...servers);
+  await t.start({}, 'b', { forceNewCluster: true });
+  await t.stop('b');
+  const [, restored, forced] = await listTimelines(t.target);
+  assert.deepEqual(
+    [restored?.head?.origin, forced?.head?.origin, forced?.head?.parent?.id],
+    ['restore', 'forced-new-cluster', restored?.id],
+  );
+});
+
+test('a restored data directory rejects flags that describe a different cluster or member', async () => {
+  const { t, plan } = await clusterWithBackup();
+  await t.stop();
+  await t.waitFor(restoreBackup({ ...restoreOptions(t, 'a'), plan }));
+  await assert.rejects(
+    t.waitFor(t.members.start('a', 'http://a:2380', THREE_MEMBERS)),
+    /was restored as a cluster of 1 .* but --initial-cluster lists 3 members/,
+  );
+  const asA = restoreOptions(t, 'a', THREE_MEMBERS);
+  await t.waitFor(restoreBackup({ ...asA, plan }));
+  t.members.setDisk('b', t.members.diskOf('a'));
+  await assert.rejects(
+    t.waitFor(t.members.start('b', 'http://b:2380', THREE_MEMBERS)),
+    /restored as the member at http:\/\/a:2380, but is being started as the member at http:\/\/b:2380/,
+  );
+});
+
+test('a standby follows the backup, resumes after a crash, skips a gap, and starts with the original revisions', async () => {
+  const { t } = await clusterWithBackup();
+  const options = { ...restoreOptions(t, 'standby'), onProgress: () => {} };
+  let status = { revision: 0, timeMs: 0 };
+  const killed = followBackup({ ...options, signal: new AbortController().signal, onStatus: (now) => (status = now) });
+  killed.catch(() => {});
+  await t.put('followed');
+  await t.advance(7000);
+  assert.equal(status.revision, 3);
+  assert.ok(t.env.clock.wallMs() - status.timeMs < 7000);
+  await assert.rejects(t.start({}, 'standby'), /is a standby that follows a backup/);
+
+  const fs = t.members.diskAfterCrash('standby');
+  t.members.setDisk('standby', fs);
+  await t.put('in a gap');
+  await t.stop();
+  for (const name of await t.names(/segments/)) await t.target.remove(name);
+  const stop = new AbortController();
+  const env = createMemoryEnv({ seed: 2, time: t.members.time, fs });
+  const following = followBackup({ ...options, env, signal: stop.signal, onStatus: (now) => (status = now) });
+  await t.advance(3000);
+  await t.start({ everyMs: 1 });
+  const revision = await t.put('last');
+  await t.stop();
+  stop.abort();
+  assert.equal((await t.waitFor(following)).revision, revision);
+  await t.start({}, 'standby');
+  const all = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0), revision: 4 };
+  assert.equal((await t.waitFor(t.send(pb.KV.methods.range, all, 'standby'))).count, 3);
+  await t.stop('standby');
+});
+
+test('a standby reports writes that it cannot decrypt, reloads its keys, and fails over without the target', async () => {
+  const t = new BackupFixture();
+  const [oldKey, newKey] = [new Uint8Array(32).fill(1), new Uint8Array(32).fill(2)];
+  await t.start({ keys: [oldKey] });
+  const options = { ...restoreOptions(t, 'standby'), place: new Archive(t.target, { keys: [oldKey] }), onStatus: () => {} };
+  const follow = (...keys: Uint8Array[]): ReturnType<typeof followBackup> => {
+    const stop = new AbortController();
+    t.env.timers.after(2000, () => stop.abort());
+    return t.waitFor(followBackup({ ...options, onProgress: () => {}, signal: stop.signal, reloadKeys: () => keys }));
+  };
+  const promote = (): Promise<unknown> =>
+    t.waitFor(promoteStandby({ env: options.env, dataDirectory: '/data', settingsOf: (recorded) => recorded ?? assert.fail() }));
+  await assert.rejects(promote(), /is not a standby/);
+  await follow(oldKey);
+  await t.stop();
+  await t.start({ keys: [newKey, oldKey] });
+  const revision = await t.put('rotated');
+  await t.stop();
+  assert.equal((await follow(oldKey)).lacksWrites, true);
+  await assert.rejects(promote(), /pass --allow-incomplete/);
+  assert.equal((await follow(newKey, oldKey)).revision, revision);
+
+  for (const name of await t.names()) await t.target.remove(name);
+  const { lacksWrites, point } = await follow(newKey);
+  assert.deepEqual([lacksWrites, point.revision], [false, revision]);
+  assert.match(point.shortfall ?? '', /missing from the target/);
+  await t.start({}, 'standby');
+  await t.stop('standby');
+  await assert.rejects(follow(newKey), /belongs to a member/);
+  await assert.rejects(promote(), /belongs to a member/);
+});

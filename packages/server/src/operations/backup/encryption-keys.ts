@@ -1,0 +1,40 @@
+// Backup encryption keys: key IDs, and the format of the key file.
+import { createHash } from 'node:crypto';
+import { ServerError } from '../../common/errors.ts';
+
+export const KEY_BYTES = 32;
+/** The key ID of objects that are not encrypted. */
+export const NO_KEY = '00000000';
+
+/**
+ * Returns eight hexadecimal digits that identify a key in objects and messages without revealing it.
+ * @internal
+ */
+export function keyIdOf(key: Uint8Array | undefined): string {
+  return key === undefined ? NO_KEY : createHash('sha256').update('distrokv backup key id').update(key).digest('hex').slice(0, 8);
+}
+
+/**
+ * Parses a backup key file, which holds one 32-byte key per line in hexadecimal or base64. The first key encrypts, and
+ * any of them can decrypt. Empty lines and lines that start with `#` are ignored.
+ * @param file - The name of the file, for error messages.
+ * @throws `ServerError` with code `invalid-config` if a line is malformed or the file has no key. The message never
+ * includes the contents of the file.
+ */
+export function parseBackupKeys(contents: Uint8Array, file: string): Uint8Array[] {
+  const advice = 'generate a key with "openssl rand -hex 32"';
+  // Windows PowerShell redirects output as UTF-16.
+  const text = new TextDecoder(contents[0] === 0xff && contents[1] === 0xfe ? 'utf-16le' : 'utf-8').decode(contents);
+  const keys = text.split(/\r\n|\r|\n/).flatMap((rawLine, i) => {
+    const line = rawLine.trim();
+    if (line === '' || line.startsWith('#')) return [];
+    if (/^[0-9a-f]{64}$/i.test(line)) return [Buffer.from(line, 'hex')];
+    if (/^[\w+/-]{43}=?$/.test(line)) return [Buffer.from(line, 'base64')];
+    throw new ServerError(
+      'invalid-config',
+      `${file}: line ${i + 1} is not a key of ${KEY_BYTES} bytes in hexadecimal or base64: ${advice}`,
+    );
+  });
+  if (keys.length === 0) throw new ServerError('invalid-config', `${file}: contains no key: ${advice}`);
+  return keys;
+}

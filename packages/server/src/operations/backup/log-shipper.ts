@@ -1,0 +1,328 @@
+// Log shipping: uploads the Raft log to one timeline for as long as this member is the leader. The shipper recovers all
+// of its state from the target when it attaches. Any member also ships the tail of its log when it stops (`shipTail`).
+//
+// Invariants:
+// 1. Only committed entries are shipped, so the segments of two members agree wherever they overlap.
+// 2. The head is written only when a base backup and contiguous segments reach its position.
+// 3. Nothing more is written to a timeline once entries of another cluster were seen in it (`ForkDetectedError`).
+import { hex, logIndex } from '@distrokv/base';
+import type { Env } from '@distrokv/env';
+import type { Store } from '@distrokv/mvcc';
+import { ServerError } from '../../common/errors.ts';
+import type { RaftLog } from '../../consensus/raft-log/raft-log.ts';
+import { type Archive, MissingObjectError } from './archive.ts';
+import { type Manifest, findMissingPart, readManifest } from './base-backup.ts';
+import { type Segment, type BaseBackupRef, listBaseBackups, contiguousEnd, scanSegments, segmentName, segmentsAfter } from './catalog.ts';
+import { type Head, readHead, writeHead } from './timeline-head.ts';
+import type { ConfirmedMark, TimeMarks } from './time-marks.ts';
+import { digestOf, encodeGroup, readSegment } from './segment.ts';
+import { timelineOf } from '../../data-dir/timeline-record.ts';
+import { isSuperseded, listTimelines, relatedTimelines } from './timelines.ts';
+
+/** The approximate size limit of a segment. */
+const SEGMENT_BYTES = 4 << 20;
+/** The amount of log to read and encode per event-loop iteration. It takes about a millisecond. */
+const GROUP_BYTES = 256 << 10;
+/** The interval between listings of everything that a restore of the latest state needs. */
+const FULL_CHECK_MS = 300_000;
+const TAIL_POLL_MS = 200;
+/** After this long without a quorum, the cluster may have been replaced by a restored one. */
+const ISOLATED_MS = 15_000;
+
+/** The timeline has entries that this cluster never committed. */
+export class ForkDetectedError extends Error {}
+
+export interface LogShipperOptions {
+  readonly env: Env;
+  readonly archive: Archive;
+  readonly timeline: string;
+  readonly store: Store;
+  readonly log: RaftLog;
+  readonly marks: TimeMarks;
+}
+
+/** The newest base backup, from which the log continues without a gap. */
+export interface CurrentBaseBackup extends BaseBackupRef, Pick<Manifest, 'bytes' | 'keyId' | 'clockMs'> {}
+
+export class LogShipper {
+  readonly timeline: string;
+  readonly archive: Archive;
+  /** A random ID that makes the names of this shipper's segments unique. */
+  readonly writer: string;
+  /** Undefined until the timeline has a usable base backup. */
+  base: CurrentBaseBackup | undefined;
+  /** The size of the log after the base backup. */
+  logBytes = 0;
+  /** Segments that end at or before this index are already merged, and are not listed again. */
+  mergedIndex = 0;
+  /** The last segment that was found to be corrupt. */
+  corruptSegment: Segment | undefined;
+  readonly #options: LogShipperOptions;
+  #end = 0;
+  /** The last entry in a segment of layout 1. `inspect` does not list those. */
+  #legacyEnd = 0;
+  #fullyCheckedAtMs = -Infinity;
+  #head: Head | undefined;
+  /** The backup clock minus the monotonic clock. */
+  #clockOffsetMs = 0;
+  /** The names of listed segments that are known to belong to this cluster. */
+  #verifiedSegments = new Set<string>();
+
+  /**
+   * Creates a shipper that resumes where the previous leader stopped, if this member's log reaches back that far.
+   * Throws `ForkDetectedError`, and propagates errors from the target.
+   */
+  static async attach(options: LogShipperOptions): Promise<LogShipper> {
+    const shipper = new LogShipper(options);
+    await shipper.#attach();
+    return shipper;
+  }
+
+  /**
+   * Ships the entries that this member has applied and the timeline lacks. It needs neither leadership nor a quorum. A
+   * member applies a write before it acknowledges it, so once all members have done this, the backup has every
+   * acknowledged write. The head is left alone, because several members may be doing this at once.
+   *
+   * Abort the archive's signal to give up.
+   */
+  static async shipTail(options: LogShipperOptions): Promise<void> {
+    const { env, archive, timeline, marks } = options;
+    const shipper = new LogShipper(options);
+    const now = marks.takeLocal();
+    // Only the leader retains its log for the backup, so a follower may have to wait for the leader's segments.
+    while (!(await shipper.#findEnd(now))) await env.timers.sleep(TAIL_POLL_MS);
+    if (shipper.#end >= now.index) return;
+    if (env.clock.monotonicMs() - now.confirmedAtMs > ISOLATED_MS) {
+      // One more segment would make a superseded timeline a candidate for restores again.
+      const all = await listTimelines(archive);
+      if (all.some((each) => each.id === timeline && isSuperseded(each, all))) throw new Error('another cluster has replaced this one');
+    }
+    while (shipper.#end < now.index) await shipper.#shipSegment();
+  }
+
+  private constructor(options: LogShipperOptions) {
+    this.#options = options;
+    this.timeline = options.timeline;
+    this.archive = options.archive;
+    this.writer = hex(options.env.random.bytes(4));
+  }
+
+  /** Every entry up to this index has been shipped or will be in the next base backup. */
+  get end(): number {
+    return this.#end;
+  }
+
+  /** The current backup clock. See `Head.clockMs`. */
+  get clockMs(): number {
+    return Math.round(this.#options.env.clock.monotonicMs() + this.#clockOffsetMs);
+  }
+
+  async #attach(): Promise<void> {
+    const { env, archive, timeline, store, log, marks } = this.#options;
+    const head = (this.#head = await unlessUnreadable(readHead(archive, timeline)));
+    const base = (await listBaseBackups(archive, timeline)).at(-1);
+    const manifest = base && (await unlessUnreadable(readManifest(archive, base.name)));
+    const segments = await segmentsAfter(archive, timeline, Math.max(0, (base?.index ?? 0) - 1));
+    // Take the mark after listing, so that everything this cluster has ever shipped is already applied locally.
+    const now = await marks.take();
+    if (Math.max(base?.index ?? 0, head?.index ?? 0) > now.index) throw this.#forkError();
+    await log.whenDurable(logIndex(now.index));
+    if (base && manifest?.digest !== undefined && manifest.digest !== (digestAt(log, base.index) ?? manifest.digest))
+      throw this.#forkError();
+    const last = segments.toSorted((a, b) => a.index - b.index).at(-1);
+    if (last) await this.#verifySegment(last, now);
+    const end = base && contiguousEnd(segments, base.index);
+    const continues = end !== undefined && end >= log.firstIndex() - 1;
+    // The previous version may have written this directory for another cluster with the same UUID, and no entries are
+    // left to compare. Assume a fork.
+    if (base && !continues && head === undefined && store.cluster.timeline === undefined) throw this.#forkError();
+    this.#clockOffsetMs = Math.max(head?.clockMs ?? 0, manifest?.clockMs ?? 0) - env.clock.monotonicMs();
+    this.#end = continues ? end : now.index;
+    this.base = continues && base && manifest ? { ...base, ...manifest } : undefined;
+    this.#legacyEnd = segments.findLast(({ kind }) => kind === 'legacy')?.index ?? 0;
+    this.logBytes = segments.reduce((sum, { plainBytes }) => sum + plainBytes, 0);
+    for await (const { index, kind } of scanSegments(archive, timeline, 0)) if (kind === 'merged') this.mergedIndex = index;
+    this.#verifiedSegments = new Set(segments.map(({ name }) => name));
+  }
+
+  /**
+   * Finds the end of the backup, and returns whether this member's log reaches back to it. It starts from the head if it
+   * can, because listing the base backups of a large store is slow.
+   */
+  async #findEnd(now: ConfirmedMark): Promise<boolean> {
+    const { archive, timeline, log } = this.#options;
+    this.#head = await readHead(archive, timeline);
+    if (this.#head && (await this.#findEndAfter(this.#head.index, now))) return true;
+    const base = (await listBaseBackups(archive, timeline)).at(-1);
+    if (base === undefined) throw new Error('no base backup exists yet');
+    const { digest, isLegacy } = await readManifest(archive, base.name);
+    if (isLegacy) throw new Error('a leader of an earlier version is writing the backup');
+    if (base.index <= now.index && digest !== undefined && digest !== (digestAt(log, base.index) ?? digest)) throw this.#forkError();
+    return this.#findEndAfter(base.index, now);
+  }
+
+  async #findEndAfter(index: number, now: ConfirmedMark): Promise<boolean> {
+    const segments = await segmentsAfter(this.archive, this.timeline, Math.max(0, index - 1));
+    this.#end = contiguousEnd(segments, index);
+    const last = segments.find((segment) => segment.index === this.#end);
+    if (last && this.#end < now.index) await this.#verifySegment(last, now);
+    return this.canContinue;
+  }
+
+  /**
+   * Lists the recent segments, verifies that they belong to this cluster, and takes a mark. Throws `ForkDetectedError`.
+   */
+  async inspect(): Promise<{ readonly recent: readonly Segment[]; readonly now: ConfirmedMark }> {
+    const { archive, timeline, marks } = this.#options;
+    const recent: Segment[] = [];
+    for await (const segment of scanSegments(archive, timeline, this.mergedIndex)) recent.push(segment);
+    const now = await marks.take();
+    for (const segment of recent) {
+      const isKnown = segment.name.endsWith(this.writer) || this.#verifiedSegments.has(segment.name);
+      if (!isKnown) await this.#verifySegment(segment, now);
+    }
+    this.#verifiedSegments = new Set(recent.map(({ name }) => name));
+    return { recent, now };
+  }
+
+  /**
+   * Whether the current base backup has disappeared. A directory that was emptied or unmounted still accepts segments,
+   * but they are useless without their base backup.
+   */
+  async hasLostBase(): Promise<boolean> {
+    if (this.base === undefined) return false;
+    try {
+      await this.archive.get(`${this.base.name}/files`);
+      return false;
+    } catch (error) {
+      if (error instanceof MissingObjectError) return true;
+      throw error;
+    }
+  }
+
+  /**
+   * Returns the reason why the current base backup and its segments no longer restore the shipped log, if they do not.
+   * Every call checks `recent`, the result of `inspect`. The other objects are listed every `FULL_CHECK_MS`.
+   */
+  async findDamage(recent: readonly Segment[]): Promise<string | undefined> {
+    const { archive, base, corruptSegment } = this;
+    if (base === undefined) return undefined;
+    if (corruptSegment && corruptSegment.index > base.index) return `${archive.titleOf(corruptSegment.name)} is corrupt`;
+    const nowMs = this.#options.env.clock.monotonicMs();
+    const isContiguous = contiguousEnd(recent, Math.max(base.index, this.mergedIndex, this.#legacyEnd)) >= this.#end;
+    if (isContiguous && nowMs - this.#fullyCheckedAtMs < FULL_CHECK_MS) return undefined;
+    // A listing that overlaps a merge can miss both an input and the output, so a second one has to agree.
+    const damage = (await this.#findMissing(base)) && (await this.#findMissing(base));
+    this.#fullyCheckedAtMs = damage === undefined ? nowMs : -Infinity;
+    // If a newer base backup has completed meanwhile, retention may have removed the objects.
+    return this.base === base ? damage : undefined;
+  }
+
+  async #findMissing(base: BaseBackupRef): Promise<string | undefined> {
+    const { archive, timeline } = this;
+    const end = contiguousEnd(await segmentsAfter(archive, timeline, base.index), base.index);
+    if (end < this.#end) return `${archive.titleOf(timeline)} has a gap in its log after position ${end}`;
+    const manifest = await unlessUnreadable(readManifest(archive, base.name));
+    if (manifest === undefined) return `the manifest of ${archive.titleOf(base.name)} is corrupt`;
+    const part = await findMissingPart(archive, base.name, manifest);
+    return part && `${archive.titleOf(part)} is missing`;
+  }
+
+  async #verifySegment(segment: Segment, now: ConfirmedMark): Promise<void> {
+    const { env, archive, log } = this.#options;
+    if (segment.index > now.index) throw this.#forkError();
+    if (segment.index < log.firstIndex()) return;
+    await log.whenDurable(logIndex(segment.index));
+    for (const { entries } of (await unlessUnreadable(readSegment(archive, segment))) ?? []) {
+      for (const entry of entries) if (digestOf(entry) !== (digestAt(log, entry.index) ?? digestOf(entry))) throw this.#forkError();
+      await env.timers.yield();
+    }
+  }
+
+  #forkError(): ForkDetectedError {
+    return new ForkDetectedError(`${this.archive.titleOf(this.timeline)} contains a log that this cluster did not write`);
+  }
+
+  /**
+   * Ships the log up to the mark and then writes the head. Returns false, without writing the head, if there is no base
+   * backup yet.
+   */
+  async ship(now: ConfirmedMark): Promise<boolean> {
+    const { archive, timeline, store, marks } = this.#options;
+    while (this.#end < now.index) await this.#shipSegment();
+    marks.dropShipped(this.#end);
+    if (this.base === undefined) return false;
+    const { origin, parent } = timelineOf(store);
+    const follows = this.#head?.follows ?? (parent && parent.id !== timeline ? await relatedTimelines(archive, timeline, parent.id) : {});
+    const members = store.members.map(({ name }) => name);
+    const head = {
+      index: now.index,
+      revision: now.revision,
+      timeMs: now.confirmedMs,
+      clockMs: this.clockMs,
+      origin,
+      parent,
+      follows,
+      members,
+    };
+    this.#head = head;
+    await writeHead(archive, timeline, head);
+    return true;
+  }
+
+  /** Whether the log still has the entries that follow the backup. */
+  get canContinue(): boolean {
+    return this.#end >= this.#options.log.firstIndex() - 1;
+  }
+
+  async #shipSegment(): Promise<void> {
+    const { env, archive, timeline, log, marks } = this.#options;
+    const { before, after } = marks.around(this.#end);
+    const head = this.#head && this.#head.index <= this.#end ? this.#head : undefined;
+    const from = this.#end + 1;
+    const chunks: Uint8Array[] = [];
+    let [next, plainBytes, revision, timeMs] = [from, 0, before?.revision ?? 0, 0];
+    let earliestMs = Math.max(before?.confirmedMs ?? 0, head?.timeMs ?? 0);
+    for (const mark of after) {
+      // Start a new segment where the clock was set back.
+      if (mark.timeMs < timeMs) break;
+      await log.whenDurable(logIndex(mark.index));
+      while (next <= mark.index && plainBytes < SEGMENT_BYTES) {
+        if (next < log.firstIndex()) throw new Error('the Raft log was truncated while it was being shipped');
+        const entries = log.entries(logIndex(next), logIndex(mark.index + 1), GROUP_BYTES);
+        timeMs = mark.timeMs;
+        for (const chunk of encodeGroup({ timeMs, earliestMs, previous: digestAt(log, next - 1), entries })) {
+          chunks.push(chunk);
+          plainBytes += chunk.length;
+        }
+        next += entries.length;
+        await env.timers.yield();
+      }
+      if (next <= mark.index) break;
+      [revision, earliestMs] = [mark.revision, mark.confirmedMs];
+    }
+    const firstMs = after[0]?.timeMs ?? 0;
+    const segment = { from, index: next - 1, revision, firstMs, timeMs, plainBytes, keyId: archive.keyId, kind: 'shipped' } as const;
+    await archive.write(segmentName(timeline, segment, this.writer), Buffer.concat(chunks));
+    this.logBytes += plainBytes;
+    this.#end = segment.index;
+  }
+}
+
+/** Returns the digest of the entry `index`, or undefined if the log does not contain it. */
+export function digestAt(log: RaftLog, index: number): string | undefined {
+  if (index < log.firstIndex() || index > log.lastIndex()) return undefined;
+  const [entry] = log.entries(logIndex(index), logIndex(index + 1), Infinity);
+  return entry && digestOf(entry);
+}
+
+/**
+ * Resolves to undefined if the object is missing or corrupt, or its key is missing. Such an object must not stop new
+ * backups.
+ */
+export function unlessUnreadable<T>(reading: Promise<T>): Promise<T | undefined> {
+  return reading.catch((error: unknown) => {
+    if (error instanceof ServerError) return undefined;
+    throw error;
+  });
+}

@@ -1,0 +1,75 @@
+// Takes a base backup of a running member's store.
+import { hex } from '@distrokv/base';
+import type { Env, Logger, Pacer } from '@distrokv/env';
+import { type Store, type StoreState, openStoreEngine, readState } from '@distrokv/mvcc';
+import { ServerError } from '../../common/errors.ts';
+import { discardCheckpoint, removeTree } from '../../common/files.ts';
+import type { RaftLog } from '../../consensus/raft-log/raft-log.ts';
+import { writeBaseBackup } from './base-backup.ts';
+import { baseBackupName } from './catalog.ts';
+import { writeOnThread } from './base-backup-thread.ts';
+import { type CurrentBaseBackup, type LogShipper, digestAt } from './log-shipper.ts';
+import { findCorruption } from './verify-base-backup.ts';
+
+/** A small memory limit is enough, because only one record is read from the checkpoint. */
+const ENGINE_BYTES = 16 << 20;
+/** Verification shares the event loop with requests. At this rate it takes a quarter as long as the upload. */
+const VERIFY_BYTES_PER_SECOND = 64 << 20;
+
+export interface TakeBaseBackupOptions {
+  readonly env: Env;
+  readonly logger: Logger;
+  readonly store: Store;
+  readonly log: RaftLog;
+  readonly pacer: Pacer;
+  /** The parent directory for temporary checkpoints. */
+  readonly directory: string;
+  readonly signal: AbortSignal;
+}
+
+export async function takeBaseBackup(
+  shipper: LogShipper,
+  { env, logger, store, log, pacer, directory: parent, signal }: TakeBaseBackupOptions,
+): Promise<CurrentBaseBackup> {
+  const { archive, timeline } = shipper;
+  const directory = `${parent}/${hex(env.random.bytes(4))}`;
+  try {
+    // Retry earlier checkpoints whose removal failed. Those failures were already logged.
+    await removeTree(env.fs, parent).catch(() => {});
+    await store.checkpoint(directory);
+    const [timeMs, { clockMs }] = [Math.ceil(env.clock.wallMs()), shipper];
+    const { appliedIndex: index, revision } = await readCheckpointState(env, directory);
+    const name = baseBackupName(timeline, { index, revision, timeMs });
+    const job = { base: name, directory, metadata: { clockMs, digest: digestAt(log, index) } };
+    const corruption = await findCorruption(env, directory, { signal, bytesPerSecond: VERIFY_BYTES_PER_SECOND });
+    if (corruption !== undefined)
+      throw new ServerError(
+        'corrupt',
+        `this member's store is corrupt (${corruption}): transfer leadership to another member, or restore or repair a single member`,
+      );
+    const { folder, options } = archive;
+    const onThread = folder !== undefined && env.fs.isHost ? writeOnThread({ ...job, folder, keys: options.keys }, signal) : undefined;
+    const bytes = await (onThread ?? writeBaseBackup(env, archive, pacer, job));
+    return { name, index, revision, timeMs, bytes, keyId: archive.keyId, clockMs };
+  } finally {
+    await discardCheckpoint(env.fs, logger, directory);
+  }
+}
+
+/**
+ * Reads the exact position of a checkpoint. The live store cannot supply it, because it keeps applying entries while
+ * the checkpoint is taken.
+ */
+async function readCheckpointState(env: Env, directory: string): Promise<StoreState> {
+  const engine = await openStoreEngine({
+    env,
+    directory,
+    directoryIsLocked: true,
+    memoryLimitBytes: ENGINE_BYTES,
+  });
+  try {
+    return readState(engine);
+  } finally {
+    await engine.close();
+  }
+}

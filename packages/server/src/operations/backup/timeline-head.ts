@@ -1,0 +1,38 @@
+// The head of a timeline: a small object that the leader replaces after every successful shipping round. It is the only
+// object that is ever overwritten.
+import { fromUtf8, utf8 } from '@distrokv/base';
+import { type Archive, MissingObjectError } from './archive.ts';
+import type { Mark } from './catalog.ts';
+import type { TimelineRecord } from '../../data-dir/timeline-record.ts';
+
+/**
+ * The contents of the head. Every write that was acknowledged before `timeMs` is in the backup, at or before the entry
+ * `index`.
+ */
+export interface Head extends Mark, Omit<TimelineRecord, 'id'> {
+  /**
+   * The backup clock: the total time for which leaders have backed up this timeline, measured by their monotonic
+   * clocks. Retention uses it, so jumps of the wall clock do no harm.
+   */
+  readonly clockMs: number;
+  /** The names of the members. */
+  readonly members: readonly string[];
+  /** Maps each related timeline that existed when this one began to its `endToken` at that time. */
+  readonly follows: Readonly<Record<string, string>>;
+}
+
+export function writeHead(archive: Archive, timeline: string, head: Head): Promise<void> {
+  return archive.write(`${timeline}/head`, utf8(JSON.stringify(head)));
+}
+
+/**
+ * Returns undefined if the timeline has no head, as in layout 1. Otherwise throws the same errors as `Archive.read`.
+ */
+export async function readHead(archive: Archive, timeline: string): Promise<Head | undefined> {
+  try {
+    return JSON.parse(fromUtf8(await archive.read(`${timeline}/head`))) as Head;
+  } catch (error) {
+    if (error instanceof MissingObjectError) return undefined;
+    throw error;
+  }
+}

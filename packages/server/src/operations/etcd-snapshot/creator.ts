@@ -1,0 +1,103 @@
+// Creates etcd snapshots of a running member for the Maintenance.Snapshot RPC. A checkpoint captures the store at one
+// revision by hard-linking its SSTables, so clients are not blocked. A worker thread converts the checkpoint to a
+// snapshot file, which is removed after it has been sent.
+import { type Deferred, deferred, messageOf } from '@distrokv/base';
+import { type Env, type File, type Logger, TimeSlice } from '@distrokv/env';
+import { GrpcError } from '@distrokv/grpc';
+import type { Store } from '@distrokv/mvcc';
+import { discardCheckpoint, removeGradually } from '../../common/files.ts';
+import { type SnapshotJob, writeOnThread } from './write-thread.ts';
+import { createFreeSpaceGuard } from './free-space-guard.ts';
+import { writeEtcdSnapshot } from './write.ts';
+
+/** The time slice for writing a snapshot on the main thread. */
+const SLICE_MS = 5;
+/** A smaller store is converted faster than a worker thread starts. */
+const MIN_THREAD_BYTES = 256 << 10;
+
+export interface EtcdSnapshotCreatorOptions {
+  readonly env: Env;
+  readonly logger: Logger;
+  readonly store: Store;
+  /**
+   * The directory for temporary files, on the same file system as the storage engine. The member removes leftovers from
+   * earlier runs at startup.
+   */
+  readonly directory: string;
+  /** See `WriteEtcdSnapshotOptions.sortBytes`. */
+  readonly sortBytes?: number;
+}
+
+export interface EtcdSnapshotFile {
+  readonly file: File;
+  /** Closes and removes the file. */
+  close(): Promise<void>;
+}
+
+export class EtcdSnapshotCreator {
+  readonly #options: EtcdSnapshotCreatorOptions;
+  #count = 0;
+  /** The tail of the queue. Snapshots are created one at a time. */
+  #queue: Promise<unknown> = Promise.resolve();
+
+  constructor(options: EtcdSnapshotCreatorOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Waits for earlier calls, and then creates a snapshot of the state applied at that time. Rejects with `GrpcError`,
+   * or with the signal's reason if it aborts.
+   */
+  async create(signal: AbortSignal): Promise<EtcdSnapshotFile> {
+    const previous = this.#queue;
+    const done: Deferred<void> = deferred();
+    this.#queue = done.promise;
+    await previous;
+    try {
+      return await this.#create(signal);
+    } catch (error) {
+      if (signal.aborted) throw signal.reason;
+      throw new GrpcError('unavailable', `failed to create snapshot: ${messageOf(error)}`, { cause: error });
+    } finally {
+      done.resolve();
+    }
+  }
+
+  async #create(signal: AbortSignal): Promise<EtcdSnapshotFile> {
+    const { env, store, logger, sortBytes } = this.#options;
+    const startMs = env.clock.monotonicMs();
+    const directory = `${this.#options.directory}/copy-${++this.#count}`;
+    const paths = { checkpoint: `${directory}/db`, path: `${directory}/copy`, sortBytes };
+    const remove = (): Promise<void> => discardCheckpoint(env.fs, logger, directory);
+    try {
+      await env.fs.makeDirectory(directory);
+      await store.checkpoint(paths.checkpoint);
+      const useThread = env.fs.isHost && store.sizeBytes >= MIN_THREAD_BYTES;
+      const bytes = await ((useThread ? writeOnThread(paths, signal) : undefined) ?? writeInline(env, paths, signal));
+      await discardCheckpoint(env.fs, logger, paths.checkpoint);
+      const file = await env.fs.open(paths.path, 'read');
+      logger.info('created etcd snapshot', { bytes, tookMs: Math.round(env.clock.monotonicMs() - startMs) });
+      const close = async (): Promise<void> => {
+        await file.close();
+        await removeGradually(env.fs, paths.path);
+        await remove();
+      };
+      return { file, close };
+    } catch (error) {
+      await remove();
+      throw error;
+    }
+  }
+}
+
+async function writeInline(env: Env, paths: SnapshotJob, signal: AbortSignal): Promise<number> {
+  const checkFreeSpace = await createFreeSpaceGuard(env, paths.path);
+  const slice = new TimeSlice(env, SLICE_MS);
+  const pause = async (): Promise<void> => {
+    await slice.next();
+    signal.throwIfAborted();
+    await checkFreeSpace();
+    slice.begin();
+  };
+  return writeEtcdSnapshot({ env, ...paths, pause: () => (slice.isOver() ? pause() : undefined) });
+}

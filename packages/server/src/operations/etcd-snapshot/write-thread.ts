@@ -1,0 +1,18 @@
+// Writes an etcd snapshot on a dedicated worker thread, which exits afterward.
+import { resolveWorkerEntry } from '@distrokv/env';
+import { runInThread } from '../../common/threads.ts';
+
+export interface SnapshotJob {
+  readonly checkpoint: string;
+  readonly path: string;
+  readonly sortBytes?: number | undefined;
+}
+
+/**
+ * Resolves to the size of the snapshot in bytes. If `signal` aborts, the thread is stopped and the caller must remove
+ * the partial files. Returns undefined if the worker's entry file is not available.
+ */
+export function writeOnThread(paths: SnapshotJob, signal: AbortSignal): Promise<number> | undefined {
+  const entry = resolveWorkerEntry('write-worker.js', import.meta.url);
+  return entry && runInThread(entry, paths, signal);
+}
