@@ -1,4 +1,4 @@
-// Checks the import rules that neither the compiler nor oxlint can express (docs/decisions/0004-import-rules.md):
+// Checks the import rules that neither the compiler nor oxlint can express (decisions/0004-import-rules.md):
 //
 // - A package imports its own files by relative path, and the dependencies in its package.json by name.
 // - Its tests may also import every package below it, and the development dependencies of the repository.

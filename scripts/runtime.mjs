@@ -1,5 +1,5 @@
 // Locates Node binaries. The pinned Node is an optional dependency for each platform, which contains only the binary
-// and has no install script (docs/decisions/0002-pinned-node.md).
+// and has no install script (decisions/0002-pinned-node.md).
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { log } from './processes.mjs';

@@ -37,5 +37,5 @@ jobs:
           key: programs-${{ hashFiles('.ci/install', '.ci/etcd*/go.mod') }}
       - run: .ci/run
         env:
-          # The runner has no copy of the third-party vectors, so their two tests are reported as skipped (docs/ci.md).
+          # The runner has no copy of the third-party vectors, so their two tests are reported as skipped (.ci/README.md).
           DISTROKV_TEST_VECTORS: none

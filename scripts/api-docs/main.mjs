@@ -1,7 +1,7 @@
 // `npm run docs:api`: generates the API reference from the TSDoc comments, into docs/api/, which is not committed.
 //
 // TypeDoc needs the compiler API of TypeScript 5, which the TypeScript 7 of this repository does not have. It is
-// therefore installed separately, in this folder, on first use (docs/decisions/0001-dependencies.md).
+// therefore installed separately, in this folder, on first use (decisions/0001-dependencies.md).
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { ensureInstalled } from '../install.mjs';

@@ -1,4 +1,4 @@
-// The entry points of the published `distrokv` package (docs/decisions/0012-one-package.md). Each key names a file in
+// The entry points of the published `distrokv` package (decisions/0012-one-package.md). Each key names a file in
 // the package's dist/, and each value is a compiled workspace file. The `exports` of package.json map import paths to
 // these files.
 import { existsSync, readFileSync } from 'node:fs';

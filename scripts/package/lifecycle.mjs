@@ -1,4 +1,4 @@
-// The npm lifecycle scripts (docs/decisions/0003-no-hooks.md). npm packs the files in the repository root, so the
+// The npm lifecycle scripts (decisions/0003-no-hooks.md). npm packs the files in the repository root, so the
 // bundle has to be written there first. For an install from a Git URL, `prepare` is the only script that can do so.
 import { existsSync, realpathSync } from 'node:fs';
 import { build, compile } from '../build.mjs';

@@ -1,4 +1,4 @@
-// Assembles the published `distrokv` package from the compiled workspaces (docs/decisions/0012-one-package.md).
+// Assembles the published `distrokv` package from the compiled workspaces (decisions/0012-one-package.md).
 import { copyFileSync, cpSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { bundle } from './bundle.mjs';
 import { libraryEntries, cliEntries, workerEntries } from './entry-points.mjs';

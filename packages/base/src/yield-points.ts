@@ -6,7 +6,7 @@
 // unless a simulation has installed a policy.
 //
 // The policy is per thread rather than part of `Env`, because most of these points are in code that has no `Env`
-// (docs/decisions/0016).
+// (decisions/0016-forced-yields.md).
 
 /**
  * - `step`: a long operation ends one of its steps.

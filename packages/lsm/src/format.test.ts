@@ -1,4 +1,4 @@
-// Checks that the hex dumps in docs/internals/formats/lsm.md match what the engine writes.
+// Checks that the hex dumps in packages/lsm/FORMAT.md match what the engine writes.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { utf8 } from '@distrokv/base';
@@ -68,7 +68,7 @@ test('the examples in the format documentation match what the engine writes', as
     ['ranges/', await buildStore(writeRangeDeleteExample)],
   ]);
   assert.deepEqual(await stores.get('')?.readDirectory('/db'), ['000001.sst', '000002.wal', 'LOCK', 'manifest', 'reserve']);
-  await assertDumps('lsm.md', (name) => {
+  await assertDumps((name) => {
     const slash = name.indexOf('/') + 1;
     const fs = stores.get(name.slice(0, slash));
     assert.ok(fs !== undefined, `no example store for ${name}`);

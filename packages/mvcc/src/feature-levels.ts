@@ -1,7 +1,7 @@
 // Feature levels. A feature level is one number that says which log commands and which exchanged file formats a version
 // of DistroKV understands. Each member announces its level in the peer handshake (`PeerHello` in peer.proto), and a
 // command is not proposed until every member understands it. This is what makes rolling upgrades safe.
-// docs/decisions/0007-feature-levels.md explains how to add a command or a format.
+// decisions/0007-feature-levels.md explains how to add a command or a format.
 import { VarintReader, utf8, varintLength, writeVarint } from '@distrokv/base';
 import type { Keyspace, UnloggedWriter } from '@distrokv/lsm';
 import { StoreError } from './errors.ts';

@@ -1,5 +1,5 @@
 // The summary of a write's response: the few numbers from which a client that has the request can rebuild it. Every member
-// stores it, so it is a part of the replicated state, and docs/internals/formats/store.md specifies it.
+// stores it, so it is a part of the replicated state, and packages/mvcc/FORMAT.md specifies it.
 import type { VarintReader } from '@distrokv/base';
 import { KeyChangeKind, KeyChangeResult, type WriteRequest, type WriteResponse } from './generated/keys.ts';
 import * as pb from './generated/rpc.ts';

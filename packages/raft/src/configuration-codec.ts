@@ -1,5 +1,6 @@
 // The binary encoding of a configuration, used in `config` entries and in forwarded configuration proposals
-// (docs/internals/formats/raft-log.md). Member ids are eight bytes, big-endian. All other numbers are varints.
+// (packages/server/src/consensus/raft-log/FORMAT.md). Member ids are eight bytes, big-endian. All other numbers are
+// varints.
 //
 //   configuration = format (1) | member count | member*
 //   member        = id | roles | address count | (length | UTF-8 address)*

@@ -7,7 +7,7 @@
 //   block  entries | uint32 offset of each restart point | uint32 number of restart points
 //
 // Kind 1 marks a tombstone if the length is 0, and otherwise a handle in place of the value (value-format.ts).
-// docs/internals/formats/lsm.md specifies the format in full.
+// packages/lsm/FORMAT.md specifies the format in full.
 import { MAX_VARINT_BYTES, assert, commonPrefix, copyRange, ensureCapacity, writeUint32, writeVarint } from '@distrokv/base';
 import type { CursorEntry, StoredValue } from '../keys/cursor.ts';
 

@@ -1,4 +1,4 @@
-// The SSTable file format, shared by the writer and the reader. docs/internals/formats/lsm.md specifies it byte by
+// The SSTable file format, shared by the writer and the reader. packages/lsm/FORMAT.md specifies it byte by
 // byte.
 //
 // An SSTable (sorted string table; Chang et al., "Bigtable", 2006, section 4) is an immutable file of sorted entries.

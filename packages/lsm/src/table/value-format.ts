@@ -1,4 +1,4 @@
-// The format of value files, and of the handles that point into them. docs/internals/formats/lsm.md specifies the
+// The format of value files, and of the handles that point into them. packages/lsm/FORMAT.md specifies the
 // bytes.
 //
 // A leveled LSM tree rewrites each entry ten times or more on its way down, and a scan reads every value that shares a

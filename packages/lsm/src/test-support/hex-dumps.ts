@@ -15,9 +15,9 @@ interface Dump {
   readonly hex: string;
 }
 
-/** Compares each dump in `docs/internals/formats/<chapter>` with the bytes that `read` returns for its name. */
-export async function assertDumps(chapter: string, read: (name: string) => Promise<Uint8Array>): Promise<void> {
-  const text = readFileSync(new URL(`../../../../docs/internals/formats/${chapter}`, import.meta.url), 'utf8');
+/** Compares each dump in the package's `FORMAT.md` with the bytes that `read` returns for its name. */
+export async function assertDumps(read: (name: string) => Promise<Uint8Array>): Promise<void> {
+  const text = readFileSync(new URL('../../FORMAT.md', import.meta.url), 'utf8');
   const dumps = [...text.matchAll(/^```hex (part of )?(\S+)\n([^`]*)```/gm)].map(([, part, name, lines]): Dump => ({
     name: name as string,
     isPart: part !== undefined,

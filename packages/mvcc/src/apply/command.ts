@@ -1,5 +1,5 @@
 // The encoding of commands in the Raft log: the caller and the number of the write, if there are any, then the tag and the
-// request as the command's row encodes it. docs/internals/formats/store.md specifies the bytes.
+// request as the command's row encodes it. packages/mvcc/FORMAT.md specifies the bytes.
 import { EMPTY, VarintReader, copyRange } from '@distrokv/base';
 import { decodeWriteId, encodeWriteId, type keyspb, writeIdLength } from '@distrokv/proto';
 import { CallerReader, encodeCaller } from '../auth/commands.ts';

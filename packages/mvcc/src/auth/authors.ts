@@ -4,7 +4,7 @@
 // A log entry that has an author gets one record in `meta`, which history compaction deletes with the entry's
 // revisions. The records are not part of any hash, and an older version ignores them, so they need no feature level.
 // Each names exactly the revisions that it covers. A revision that an older version applied therefore has no author,
-// and never a wrong one. docs/internals/formats/store.md specifies the bytes.
+// and never a wrong one. packages/mvcc/FORMAT.md specifies the bytes.
 import { MAX_VARINT_BYTES, VarintReader, fromUtf8, utf8, writeVarint } from '@distrokv/base';
 import { StoreError } from '../errors.ts';
 import type { StoreKeyspaces } from '../storage/keyspaces.ts';

@@ -1,6 +1,6 @@
 // The log encoding of auth commands and of callers. Each command that changes users, roles or the enabled flag is the
 // request of one etcdserverpb.Auth method. While authentication is enabled, a command is prefixed in the log with the
-// caller on whose behalf it runs. docs/internals/formats/store.md specifies the bytes.
+// caller on whose behalf it runs. packages/mvcc/FORMAT.md specifies the bytes.
 import { EMPTY, VarintReader, fromUtf8, utf8, varintLength, writeVarint } from '@distrokv/base';
 import { type MessageType, etcdserverpb as pb } from '@distrokv/proto';
 import { StoreError } from '../errors.ts';

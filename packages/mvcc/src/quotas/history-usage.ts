@@ -5,7 +5,7 @@
 // A user's writes are grouped into runs, and a history compaction releases the runs that end at or before it. A run is
 // stored once it is complete, so a restart or a Raft snapshot forgets less than `RUN_BYTES` per user. Members may thus
 // differ slightly, and no command depends on these records. They need no feature level, because an older version
-// ignores them. docs/internals/formats/store.md specifies the bytes.
+// ignores them. packages/mvcc/FORMAT.md specifies the bytes.
 import { VarintReader, concatBytes, fromUtf8, utf8 } from '@distrokv/base';
 import { StoreError } from '../errors.ts';
 import type { StoreKeyspaces } from '../storage/keyspaces.ts';

@@ -1,4 +1,4 @@
-// The storage format of quotas and rate limits, in the `meta` keyspace. docs/internals/formats/store.md specifies the
+// The storage format of quotas and rate limits, in the `meta` keyspace. packages/mvcc/FORMAT.md specifies the
 // bytes.
 //
 // The usage of a quota changes with nearly every log entry, and one entry may touch many quotas. It is therefore stored

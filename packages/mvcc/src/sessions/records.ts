@@ -1,4 +1,4 @@
-// The storage format of write sessions, in the `meta` keyspace. docs/internals/formats/store.md specifies the bytes.
+// The storage format of write sessions, in the `meta` keyspace. packages/mvcc/FORMAT.md specifies the bytes.
 //
 // Slots are stored in pages, so that a log entry with many writes of one client changes few records.
 import { MAX_VARINT_BYTES, VarintReader, concatBytes, crc32Pure, fromUtf8, utf8, writeVarint } from '@distrokv/base';

@@ -2,7 +2,7 @@
 //
 // A client sends each write in a free slot of its session, with a rising sequence number. The slot remembers the outcome of
 // its last write. A client that has lost a response asks to resolve the write, and either gets that outcome, or the promise
-// that the write will never be applied. docs/decisions/0024-exactly-once-writes.md gives the reasons.
+// that the write will never be applied. decisions/0024-exactly-once-writes.md gives the reasons.
 //
 // Invariants:
 // 1. A numbered write is applied only in a live session of its user, and only if its slot has a lower sequence number.

@@ -4,7 +4,7 @@
 // The changes of a log entry are packed into records of about 4 KiB. With one record per change, the history would make
 // up half of all entries that the engine sorts, flushes and compacts. A record is keyed by its first change, so a read
 // starts at the last record whose key is at or before the target. Members may differ in where their records end.
-// docs/internals/formats/store.md specifies the bytes.
+// packages/mvcc/FORMAT.md specifies the bytes.
 import { MAX_VARINT_BYTES, type Revision, VarintReader, compareBytes, revision, writeVarint } from '@distrokv/base';
 import type { mvccpb } from '@distrokv/proto';
 import { StoreError } from '../errors.ts';

@@ -1,7 +1,7 @@
 // The engine keyspaces that hold the store, and the single writer that updates them.
 import type { Engine, Keyspace, KeyspaceOptions, UnloggedWriter } from '@distrokv/lsm';
 
-/** The keyspaces that the engine must be opened with. docs/internals/formats/store.md specifies their contents. */
+/** The keyspaces that the engine must be opened with. packages/mvcc/FORMAT.md specifies their contents. */
 export const storeKeyspaces: readonly KeyspaceOptions[] = [
   /** Maps a user key and a revision to a record. */
   { name: 'kv', versions: 'caller' },

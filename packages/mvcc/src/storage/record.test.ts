@@ -7,16 +7,16 @@ import { type KeyRecord, RecordHead, decodeRecord } from './record.ts';
 import { decodeState, encodeState } from './state.ts';
 
 /** The hex examples in the format specification, in order. */
-const examples = [
-  ...readFileSync(new URL('../../../../docs/internals/formats/store.md', import.meta.url), 'utf8').matchAll(/```hex\n([^`]*)```/g),
-].map((m) => (m[1] as string).replace(/\s+/g, ''));
+const examples = [...readFileSync(new URL('../../FORMAT.md', import.meta.url), 'utf8').matchAll(/```hex\n([^`]*)```/g)].map((m) =>
+  (m[1] as string).replace(/\s+/g, ''),
+);
 
 function encodeRecord({ createRevision, version, lease, value }: KeyRecord): Uint8Array {
   const head = Object.assign(new RecordHead(), { createRevision, version, lease });
   return Buffer.concat([head.bytes.subarray(0, head.write()), value]);
 }
 
-test('a record is encoded as docs/internals/formats/store.md specifies, and round-trips', () => {
+test('a record is encoded as packages/mvcc/FORMAT.md specifies, and round-trips', () => {
   const record = { createRevision: revision(300), version: 2, lease: 0n, value: utf8('v') };
   assert.equal(hex(encodeRecord(record)), examples[0]);
   assert.deepEqual({ ...decodeRecord(Uint8Array.from(encodeRecord(record))) }, record);
@@ -24,7 +24,7 @@ test('a record is encoded as docs/internals/formats/store.md specifies, and roun
   assert.equal(decodeRecord(encodeRecord(leased)).lease, leased.lease);
 });
 
-test('the state is encoded as docs/internals/formats/store.md specifies, and round-trips', () => {
+test('the state is encoded as packages/mvcc/FORMAT.md specifies, and round-trips', () => {
   const state = { appliedIndex: logIndex(9), appliedTerm: term(2), revision: revision(5), compactRevision: 3, leaseClockMs: 500 };
   assert.equal(hex(encodeState(state)), examples[1]);
   assert.deepEqual(decodeState(encodeState(state)), state);

@@ -1,5 +1,5 @@
 // The record that stores one version of a key. In the engine, the key is the user's key, the version is the revision,
-// and the value is this record (see docs/internals/formats/store.md):
+// and the value is this record (see packages/mvcc/FORMAT.md):
 //
 //   flags (1 byte; bit 0: has a lease) | create_revision varint | version varint | [lease, 8 bytes LE] | value
 //

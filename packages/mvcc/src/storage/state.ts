@@ -1,6 +1,6 @@
 // The store's position in the log and in its own history. This record is written atomically with the data that it
 // describes, so after a crash, log replay resumes exactly here, without repeating or skipping an entry.
-// docs/internals/formats/store.md specifies the bytes.
+// packages/mvcc/FORMAT.md specifies the bytes.
 import {
   type LogIndex,
   type Revision,

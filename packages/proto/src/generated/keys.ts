@@ -165,7 +165,7 @@ export const WriteSession: GeneratedType<WriteSession> = messageType(
   { id: 1 },
 );
 
-/** The number of a write. docs/internals/formats/store.md specifies how a request carries it. */
+/** The number of a write. packages/mvcc/FORMAT.md specifies how a request carries it. */
 export interface WriteId {
   readonly session: number;
   /** From 0 to 4095. A slot carries one write at a time, and remembers only the last. */

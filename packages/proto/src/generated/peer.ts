@@ -26,7 +26,7 @@ export const EntryKind: { readonly NOOP: 0; readonly COMMAND: 1; readonly CONFIG
   NOOP: 0,
   /** A command for the state machine. */
   COMMAND: 1,
-  /** A cluster configuration, encoded as described in docs/internals/formats/raft-log.md. */
+  /** A cluster configuration, encoded as described in packages/server/src/consensus/raft-log/FORMAT.md. */
   CONFIG: 2,
 };
 
@@ -792,7 +792,7 @@ export const Propose: GeneratedType<Propose> = messageType(
  */
 export interface ProposeConfiguration {
   readonly basis: number;
-  /** The desired configuration, encoded as described in docs/internals/formats/raft-log.md. */
+  /** The desired configuration, encoded as described in packages/server/src/consensus/raft-log/FORMAT.md. */
   readonly target: Uint8Array;
 }
 export const ProposeConfiguration: GeneratedType<ProposeConfiguration> = messageType(

@@ -1,4 +1,4 @@
-// The key layout of a queue. docs/internals/formats/queues.md describes each key and its value.
+// The key layout of a queue. packages/kv/FORMAT.md describes each key and its value.
 //
 // An unfinished job is the key `NAME/todo/<lane><due>/<id>`. A lane holds jobs of one priority in order of their due
 // times. The default lane has an empty name and is the only one that release 53872517 knows. Jobs with a priority or a

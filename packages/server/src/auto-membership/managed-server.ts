@@ -17,7 +17,7 @@
 //    data is moved aside, once a cluster has added the process or the store that replaces it is complete and verified.
 // 6. A recovered cluster assigns no revision that its predecessor may have assigned.
 //
-// docs/decisions/0017-automatic-membership.md explains the design, and the one case that invariant 4 cannot cover.
+// decisions/0017-automatic-membership.md explains the design, and the one case that invariant 4 cannot cover.
 import { type Deferred, clusterId, deferred, memberId, messageOf } from '@distrokv/base';
 import { silentLogger } from '@distrokv/env';
 import { GrpcError } from '@distrokv/grpc';

@@ -1,4 +1,4 @@
-// The table of everything in a member's data directory. docs/internals/formats/README.md specifies the contents.
+// The table of everything in a member's data directory. packages/server/FORMAT.md specifies the contents.
 //
 // Code names a file through `DataFile`, so a new one does not compile until it has a row here. The operations on the
 // whole directory, and the damage sweep, iterate over the table and therefore cannot forget it.

@@ -1,4 +1,4 @@
-// Opens and locks a member's data directory (docs/internals/formats/README.md):
+// Opens and locks a member's data directory (packages/server/FORMAT.md):
 //
 //   LOCK      keeps a second process out
 //   VERSION   the feature level needed to read the files, which keeps older versions from misreading them

@@ -2,7 +2,7 @@
 //
 // The log shows which indeterminate operations took effect and in what order, so the checkers do not have to search for
 // that. etcd's robustness tests read the log for the same reason. The entries are decoded according to
-// docs/internals/formats/store.md, independently of the code that encoded them.
+// packages/mvcc/FORMAT.md, independently of the code that encoded them.
 import { VarintReader, fromUtf8 } from '@distrokv/base';
 import { KEY_EXPIRY_LEASE, keyspb, etcdserverpb as pb, quotapb } from '@distrokv/proto';
 import type { Entry, Message, RaftStatus } from '@distrokv/raft';

@@ -2,7 +2,7 @@
 // usually affects all members alike, so comparing replicas does not find it.
 //
 // Each index and its rebuilt counterpart are written as lists of facts, which must be equal. The records of keys and of
-// the indexes are decoded here, following docs/internals/formats/store.md. The check leaves the store's caches as they are.
+// the indexes are decoded here, following packages/mvcc/FORMAT.md. The check leaves the store's caches as they are.
 import { VarintReader, compareBytes, crc32Pure, prefixEnd } from '@distrokv/base';
 import { KEY_EXPIRY_LEASE } from '@distrokv/proto';
 import type { Storage } from '@distrokv/server';

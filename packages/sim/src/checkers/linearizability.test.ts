@@ -12,7 +12,7 @@ const scale = Number(process.env['DISTROKV_TEST_SCALE'] ?? 1);
 /** Histories that take about a minute to check. */
 const SLOW: readonly string[] = ['kv/c50-bad.txt'];
 
-/** The published histories are not part of this repository. See docs/ci.md. */
+/** The published histories are not part of this repository. See .ci/README.md. */
 const vectors = process.env['DISTROKV_TEST_VECTORS'];
 const withVectors = { skip: vectors ? vectors === 'none' && 'DISTROKV_TEST_VECTORS is none' : 'DISTROKV_TEST_VECTORS is not set' };
 

@@ -11,7 +11,7 @@
 // 2. A lease is revoked before its TTL ends only by its own process, or after that process is known to be dead.
 // 3. An owner that closes, or runs out of work, responds to every call that it has accepted before it stops.
 //
-// The files are in `.shared/` (docs/internals/formats/README.md). They hold no data, and matter only while in use.
+// The files are in `.shared/` (packages/server/FORMAT.md). They hold no data, and matter only while in use.
 import { type Client, createClient } from '@distrokv/client';
 import { type Env, type Presence, announcePresence } from '@distrokv/env';
 import { KvError, type StoreParts } from '@distrokv/kv';

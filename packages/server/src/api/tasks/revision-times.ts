@@ -1,6 +1,6 @@
 // Samples of the store's revision over time, which translate a retention period into a revision. The store has no
 // timestamps, so each member keeps its own samples, and saves them in its data directory so that they survive a restart
-// (docs/internals/formats/README.md).
+// (packages/server/FORMAT.md).
 //
 // A sample states that a revision already existed at some time. A missing sample, or one from a lagging member, can
 // therefore only delay a compaction. Ages are measured with the monotonic clock. The wall clock measures only the time

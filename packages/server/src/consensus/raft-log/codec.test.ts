@@ -7,7 +7,7 @@ import type { Entry } from '@distrokv/raft';
 import { ServerError } from '../../common/errors.ts';
 import { type Batch, decodeRecord, encodeBatch, encodeHeader } from './codec.ts';
 
-const page = readFileSync(new URL('../../../../../docs/internals/formats/raft-log.md', import.meta.url), 'utf8');
+const page = readFileSync(new URL('../../../src/consensus/raft-log/FORMAT.md', import.meta.url), 'utf8');
 const example = page.slice(page.indexOf('```hex') + 6, page.lastIndexOf('```')).replace(/\s+/g, '');
 const payloadOf = (record: Uint8Array): Uint8Array => record.subarray(RECORD_HEADER_BYTES);
 const payloadOfBatch = (batch: Batch): Uint8Array => {
@@ -18,7 +18,7 @@ const payloadOfBatch = (batch: Batch): Uint8Array => {
 };
 const hardState = { term: term(5), vote: memberId(3n), commit: logIndex(6) };
 
-test('a batch is encoded as documented in docs/internals/formats/raft-log.md, and round-trips', () => {
+test('a batch is encoded as documented in FORMAT.md, and round-trips', () => {
   const entries: Entry[] = [{ index: logIndex(7), term: term(5), kind: 'command', data: Buffer.from('hi') }];
   const payload = payloadOfBatch({ hardState, entries });
   assert.equal(hex(payload), example);

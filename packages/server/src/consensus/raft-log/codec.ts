@@ -1,4 +1,4 @@
-// Encodes and decodes the two record types of the Raft log. docs/internals/formats/raft-log.md has the exact format.
+// Encodes and decodes the two record types of the Raft log. FORMAT.md in this folder has the exact format.
 // Fields are varints unless a size is given, and IDs are big-endian.
 //
 //   header (the first record of a segment):

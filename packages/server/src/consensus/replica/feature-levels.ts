@@ -5,7 +5,7 @@
 // disconnected member could return with any version, so it counts as the oldest version that this cluster can contain.
 //
 // Once a command of some level has been applied, that level needs no further check, because no member can be downgraded
-// below it (docs/decisions/0007-feature-levels.md).
+// below it (decisions/0007-feature-levels.md).
 import { type MemberId, hexId } from '@distrokv/base';
 import type { Logger } from '@distrokv/env';
 import { OWN_LEVEL, type Store } from '@distrokv/mvcc';

@@ -1,5 +1,5 @@
 // The payload of a `command` entry: a batch of commands from one member, preceded by an ID with which that member
-// recognizes its own proposal. docs/internals/formats/store.md has the exact format.
+// recognizes its own proposal. packages/mvcc/FORMAT.md has the exact format.
 //
 //   origin (8 bytes, big-endian) | session (4 bytes, big-endian) | sequence (varint) | (length (varint) | command) …
 import { MAX_VARINT_BYTES, type MemberId, VarintReader, copyRange, memberId, writeVarint } from '@distrokv/base';

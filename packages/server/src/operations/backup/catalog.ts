@@ -1,4 +1,4 @@
-// Object names in a backup target, and listings that parse them (docs/internals/formats/backup.md). Each timeline has
+// Object names in a backup target, and listings that parse them (FORMAT.md in this folder). Each timeline has
 // its own directory:
 //
 //   TIMELINE/head                                 how far the backup is complete, and the timeline's origin
