@@ -53,6 +53,11 @@ export class ClientMemory {
     this.#budget = budget;
   }
 
+  /** The most that a tenant can hold for its calls, given what the others hold. */
+  callShareOf(sender: Sender): number {
+    return (this.#budget.callBytes - this.callBytes + sender.callBytes) / 2;
+  }
+
   /** Returns whether a tenant may hold `bytes` more for its calls. One that holds little always may. */
   admitsCall(sender: Sender, bytes: number): boolean {
     return sender.callBytes <= bytes || sender.callBytes + bytes < this.#budget.callBytes - this.callBytes;

@@ -53,7 +53,7 @@ export class Connections {
   #makeRoom(added: CallConnection, sender: Sender): void {
     const { connections, isTenant } = sender;
     // Connections leave half of a tenant's memory to its calls.
-    const hasMemory = !isTenant || this.#memory.admitsCall(sender, (connections.size + 1) * CONNECTION_BYTES);
+    const hasMemory = !isTenant || (connections.size + 1) * CONNECTION_BYTES <= this.#memory.callShareOf(sender) / 2;
     if (connections.size === 0 || (hasMemory && connections.size < (this.#env.net?.freeConnections?.() ?? Infinity))) return;
     for (const connection of connections) {
       if (!connection.isIdle) continue;

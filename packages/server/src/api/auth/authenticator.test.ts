@@ -21,7 +21,7 @@ interface Fixture {
  * catches up.
  */
 function setUp(revision: number, latest: number): Fixture {
-  const auth = { isOn: true, revision, rightsOf: () => ({ isRoot: false }) };
+  const auth = { isOn: true, revision, rightsOf: (name: string) => (name === 'removed' ? undefined : { isRoot: false }) };
   const owner: TokenOwner = { name: 'alice', revision: 7, visitor: undefined };
   const tokens = { ownerOf: () => owner, isAhead: () => owner.isHeard !== true && 7 > auth.revision } as unknown as Tokens;
   const replica = { isReady: true, linearize: async (): Promise<void> => void (auth.revision = latest) };
@@ -64,4 +64,5 @@ test('without a token, the certificate names the user, unless the request came t
   assert.equal(authenticator.identify(call({ 'grpcgateway-accept': '*/*' }, 'bob')).name, '');
   assert.equal(authenticator.identify(call({ authorization: 'Bearer t' }, 'bob')).name, 'alice');
   assert.throws(() => authenticator.identify(call({})).checkKnown(), { message: 'etcdserver: user name is empty' });
+  assert.throws(() => authenticator.identify(call({}, 'removed')).checkKnown(), { message: 'etcdserver: permission denied' });
 });

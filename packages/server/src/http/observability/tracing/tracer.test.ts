@@ -63,6 +63,7 @@ test('a collector receives the spans of calls that the client sampled, and no ot
   call('Range', `00-${trace}-${parent}-00`);
   call('Range', undefined);
   call('Range', 'nonsense');
+  call('Txn', `00-${trace}-${parent}-01`, 7);
   const closed = tracer.close();
   await env.time.advance(100);
   await closed;
@@ -77,8 +78,9 @@ test('a collector receives the spans of calls that the client sampled, and no ot
       { key: 'service.instance.id', value: { stringValue: 'n1' } },
     ],
   });
-  const [span, ...others] = scopeSpans[0].spans;
-  assert.ok(span !== undefined && others.length === 0);
+  const [span, denied, ...others] = scopeSpans[0].spans;
+  assert.ok(span !== undefined && denied !== undefined && others.length === 0);
+  assert.equal(denied.status, undefined, 'a denial is not an error of the server');
   const digits = (base64 = ''): string => hex(Buffer.from(base64, 'base64'));
   assert.deepEqual([digits(span.traceId), digits(span.parentSpanId)], [trace, parent]);
   assert.deepEqual([span.name, span.kind, span.status], ['etcdserverpb.KV/Put', 2, { code: 2 }]);
