@@ -22,6 +22,7 @@ const summaries = {
   kubernetes: 'pause of writes while a Helm release is resized, repaired, upgraded and restored',
   backup: 'backup object count, restore time from S3, and standby takeover time',
   'memory-steady': 'memory of a member over a long, Kubernetes-like workload',
+  'idle-watches': 'memory of 200,000 idle watches, compared with etcd',
   'memory-peak': 'peak memory under large values, ranges, deletes and catch-up',
   'cpu-profile': 'CPU time per put and range, by stage of the request path',
   reloads: 'failed requests and dead or repeated jobs while the example application is reloaded',
