@@ -1,21 +1,44 @@
-// Renders the chapters in docs/internals/ as HTML pages. Every member serves them, and the dashboard links to them.
+// Renders the chapters in docs/course/ as HTML pages. Every member serves them, and the dashboard links to them.
 // Only the subset of Markdown that the chapters use is supported.
 import { readFileSync, readdirSync } from 'node:fs';
 
 export const chapterFiles = (root) =>
-  readdirSync(`${root}/docs/internals`)
+  readdirSync(`${root}/docs/course`)
     .filter((name) => /^\d\d-.*\.md$/.test(name))
-    .map((name) => `${root}/docs/internals/${name}`);
+    .map((name) => `${root}/docs/course/${name}`);
 
-/** Returns the HTML of each chapter, keyed by its file name without the extension, such as "03-consensus". */
+/** The addresses of the chapters in 0.2.0, and the pages that they now lead to. */
+const MOVED = {
+  '01-architecture': '11-server',
+  '02-storage': '02-sstables',
+  '03-consensus': '04-election',
+  '04-wire': '08-grpc',
+  '05-state-machine': '09-mvcc',
+  '06-server': '11-server',
+  '07-simulation': '10-simulation',
+};
+
+/** Returns the HTML of each chapter, keyed by its file name without the extension, such as "04-election". */
 export function chapterPages(root) {
   const chapters = chapterFiles(root).map((file) => {
     const text = readFileSync(file, 'utf8');
     const title = /^# (.*)$/m.exec(text)[1];
     return { name: chapterName(file), title, short: title.replace(/^\d+\. |:.*$/g, ''), body: renderBlocks(text.split('\n')) };
   });
-  return Object.fromEntries(chapters.map((chapter) => [chapter.name, renderPage(chapter, chapters)]));
+  return Object.fromEntries([
+    ...chapters.map((chapter) => [chapter.name, renderPage(chapter, chapters)]),
+    ...Object.entries(MOVED).map(([from, to]) => [from, renderRedirect(to)]),
+  ]);
 }
+
+const renderRedirect = (to) => `<!doctype html>
+<html lang="en">
+<meta charset="utf-8">
+<meta http-equiv="refresh" content="0; url=${to}">
+<title>Moved · DistroKV</title>
+<p>This chapter has <a href="${to}">moved</a>.</p>
+</html>
+`;
 
 const chapterName = (file) => /([^/]*)\.md$/.exec(file)[1];
 
@@ -59,7 +82,8 @@ function renderBlocks(lines) {
       const [, ...code] = take((next) => !next.startsWith('```'));
       blocks.push(`<pre tabindex="0">${escapeHtml(code.join('\n'))}</pre>`);
       at++;
-    } else if (line.startsWith('|')) blocks.push(renderTable(take((next) => next.startsWith('|'))));
+    } else if (/^<\/?details>/.test(line)) blocks.push(lines[at++]);
+    else if (line.startsWith('|')) blocks.push(renderTable(take((next) => next.startsWith('|'))));
     else if (LIST_ITEM.test(line)) {
       const tag = line.startsWith('-') ? 'ul' : 'ol';
       const items = [];

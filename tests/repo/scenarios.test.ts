@@ -1,4 +1,4 @@
-// docs/internals/scenarios.md lists known failures of other systems, with the tests that cover each one here. This file
+// packages/sim/scenarios.md lists known failures of other systems, with the tests that cover each one here. This file
 // checks that those tests exist.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -8,10 +8,10 @@ import { repository } from '../support/cluster.ts';
 
 const SCENARIOS = 39;
 const ROW = /^\| (\d+) +\| .+? +\| (.+?) +\|$/;
-const TEST = /^\[[^\]]+\]\(\.\.\/\.\.\/([^)]+)\): (.+)$/;
+const TEST = /^\[[^\]]+\]\(([^)]+)\): (.+)$/;
 
 test('every scenario names tests that exist in the linked files', () => {
-  const lines = readFileSync(join(repository, 'docs/internals/scenarios.md'), 'utf8').split('\n');
+  const lines = readFileSync(join(repository, 'packages/sim/scenarios.md'), 'utf8').split('\n');
   const rows = lines.filter((line) => /^\| +\d/.test(line)).map((line) => ROW.exec(line) ?? assert.fail(`malformed table row: ${line}`));
   assert.deepEqual(
     rows.map(([, number]) => Number(number)),
@@ -21,7 +21,7 @@ test('every scenario names tests that exist in the linked files', () => {
     for (const each of tests.split('<br>')) {
       const [, file = '', name = ''] = TEST.exec(each) ?? assert.fail(`scenario ${number}: malformed test reference: ${each}`);
       assert.ok(
-        hasTestWithPrefix(readFileSync(join(repository, file), 'utf8'), name),
+        hasTestWithPrefix(readFileSync(join(repository, 'packages/sim', file), 'utf8'), name),
         `scenario ${number}: ${file} has no test whose title starts with ${JSON.stringify(name)}`,
       );
     }

@@ -1,4 +1,4 @@
-// Checks that the example frames in docs/internals/04-wire.md match the output of the client and the server byte for
+// Checks that the example frames in docs/course/08-grpc.md match the output of the client and the server byte for
 // byte.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { createClientConnection, createServerConnection, HeaderBlock } from './index.ts';
 import { parseFrames, type Frame } from './test-support/frames.ts';
 
-const chapter = readFileSync(new URL('../../../docs/internals/04-wire.md', import.meta.url), 'utf8');
+const chapter = readFileSync(new URL('../../../docs/course/08-grpc.md', import.meta.url), 'utf8');
 
 /**
  * Parses an example block into one hex string per frame, prefixed with its sender. Annotations after the bytes are
@@ -32,7 +32,7 @@ const hexOf = ({ type, flags, id, payload }: Frame): string => {
   return Buffer.concat([header, payload]).toString('hex');
 };
 
-test('two calls produce the frames shown in docs/internals/04-wire.md', () => {
+test('two calls produce the frames shown in docs/course/08-grpc.md', () => {
   const examples = [...chapter.matchAll(/```http2\n([^`]*)```/g)].map(([, block]) => parseExample(block as string));
   assert.equal(examples.length, 2);
   const noop = (): void => undefined;

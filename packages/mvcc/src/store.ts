@@ -11,7 +11,7 @@
 // what serves them (read/ and watch/).
 //
 // The store writes no WAL, because the Raft log serves as one. The applied index is stored atomically with the data,
-// and after a crash the log is replayed from there. docs/internals/05-state-machine.md has the full design.
+// and after a crash the log is replayed from there. packages/mvcc/DESIGN.md has the full design.
 //
 // Invariants:
 // 1. Commands are applied in log order, each exactly once. All `apply` calls for an entry and its `commit(index)` form

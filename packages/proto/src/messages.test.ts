@@ -127,7 +127,7 @@ test('the encoded bytes follow the protobuf encoding guide', () => {
   assert.equal(hex(etcdserverpb.PutRequest.encode(request)), '0a016b120176' + '18ffffffffffffffffff01' + '2001');
 });
 
-test('the peer protocol example in docs/internals/04-wire.md matches the encoder', () => {
+test('the peer protocol example in packages/server/DESIGN.md matches the encoder', () => {
   const { AppendEntries, EntryKind, PeerBatch, PeerHello } = peer;
   const entry = { index: 301, term: 5, kind: EntryKind.COMMAND, data: Buffer.from('put') };
   const append = AppendEntries.create({ prevLogIndex: 300, prevLogTerm: 4, entries: [entry], leaderCommit: 300 });
@@ -135,7 +135,7 @@ test('the peer protocol example in docs/internals/04-wire.md matches the encoder
     PeerBatch.create({ hello: PeerHello.create({ clusterId: 0x1234n, memberId: 1n, formatVersion: 1 }) }),
     PeerBatch.create({ messages: [{ from: 1n, to: 2n, term: 5, body: { case: 'appendEntries', value: append } }] }),
   ];
-  const page = readFileSync(new URL('../../../docs/internals/04-wire.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../server/DESIGN.md', import.meta.url), 'utf8');
   const blocks = [...page.matchAll(/```hex\n([^`]*)```/g)];
   // Each line has hex bytes, at least two spaces and then an explanation.
   const bytes = blocks.map(([, block]) => (block as string).replace(/(?<=\S) {2,}.*$/gm, '').replace(/\s/g, ''));

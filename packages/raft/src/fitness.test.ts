@@ -99,7 +99,7 @@ function subsetsOf(size: number): number[][] {
 }
 
 for (const failure of Object.keys(PROBLEM_OF) as Failure[])
-  test(`${failure}: a minority steps aside and gives up leadership, a majority does neither, and all return`, () => {
+  test(`a minority steps aside and gives up leadership, a majority does neither, and all return: ${failure}`, () => {
     for (const size of [3, 5])
       for (const failed of subsetsOf(size)) {
         const which = `${failed.join()} of ${size}`;

@@ -1,5 +1,5 @@
 // Tests of membership changes (Raft §6; dissertation chapter 4) and snapshots (Raft §7), including known pitfalls.
-// Scenario numbers refer to docs/internals/scenarios.md.
+// Scenario numbers refer to packages/sim/scenarios.md.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { AssertionError, seededRandom } from '@distrokv/base';

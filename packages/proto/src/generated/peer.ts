@@ -1,6 +1,6 @@
 // Generated from proto/peer.proto by generator/main.mjs. Do not edit; run `npm run generate`.
 // The peer protocol. Raft messages are sent in batches, on one long-lived stream in each direction.
-// docs/internals/04-wire.md describes the protocol, and packages/raft/src/messages.ts documents each Raft
+// packages/server/DESIGN.md describes the protocol, and packages/raft/src/messages.ts documents each Raft
 // message.
 import { messageType } from '../codec.ts';
 import type { GeneratedType, Method } from '../message.ts';

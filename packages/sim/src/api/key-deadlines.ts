@@ -1,5 +1,5 @@
 // The deadlines of keys during a replay of the committed log. See "Per-key expiry" in
-// docs/internals/05-state-machine.md.
+// packages/mvcc/DESIGN.md.
 import { keyspb } from '@distrokv/proto';
 import { type Reply, textOf } from './calls.ts';
 import type { KeyExpiry, TimedWrite } from './committed-log.ts';

@@ -2,7 +2,7 @@
 // revision, and the point at which each lease expired.
 //
 // The replay knows time only through the lease clock ticks in the log. See "Leases" in
-// docs/internals/05-state-machine.md.
+// packages/mvcc/DESIGN.md.
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { type Call, type Reply, textOf } from './calls.ts';
 import type { CommittedCommand, LeaseExpiry, Tick, TimedWrite } from './committed-log.ts';

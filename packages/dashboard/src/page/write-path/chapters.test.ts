@@ -10,11 +10,18 @@ test('every linked chapter heading exists', () => {
   }
 });
 
+test('every link between chapters, and the address of every chapter of 0.2.0, leads to a page', () => {
+  const pages = [...files].filter(([name]) => name.startsWith('chapters/'));
+  const linked = pages.flatMap(([, { text }]) => [...text.matchAll(/href="(\d\d-[^"#]*)/g)].map(([, name]) => name));
+  const released = ['01-architecture', '02-storage', '03-consensus', '04-wire', '05-state-machine', '06-server', '07-simulation'];
+  for (const name of [...linked, ...released]) assert.ok(files.has(`chapters/${name}`), name);
+});
+
 test('no Markdown syntax remains in the rendered chapters', () => {
   const chapters = [...files].filter(([name]) => name.startsWith('chapters/'));
   assert.ok(chapters.length > 6);
   for (const [name, { text }] of chapters) {
-    const [leftover] = /.*(\*\*|\]\(|`|^#|^- ).*/m.exec(text.replace(/<(pre|code)\b[^]*?<\/\1>/g, '')) ?? [];
+    const [leftover] = /.*(\*\*|\]\(|`|^#|^- |&#60;\/?details).*/m.exec(text.replace(/<(pre|code)\b[^]*?<\/\1>/g, '')) ?? [];
     assert.equal(leftover, undefined, name);
   }
 });

@@ -2,8 +2,8 @@
 // dashboard.
 
 export const chapters: Readonly<Record<'call' | 'log' | 'majority' | 'store', string>> = {
-  call: '/dashboard/chapters/04-wire#a-call',
-  log: '/dashboard/chapters/06-server#the-log-on-disk',
-  majority: '/dashboard/chapters/03-consensus#committing-54',
-  store: '/dashboard/chapters/05-state-machine#revisions',
+  call: '/dashboard/chapters/08-grpc#http2-streams',
+  log: '/dashboard/chapters/05-replication#the-log-check',
+  majority: '/dashboard/chapters/06-commit#counting-copies',
+  store: '/dashboard/chapters/09-mvcc#why-one-value-per-key-fails',
 };

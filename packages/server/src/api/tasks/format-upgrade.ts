@@ -1,5 +1,5 @@
 // Raises the cluster's feature level so that its members separate large values from their keys (value files, in
-// docs/internals/02-storage.md).
+// packages/lsm/DESIGN.md).
 //
 // Unlike other features, this one is not requested by a client, so the leader proposes it once every member supports
 // it. That ends the possibility of a rollback. The leader therefore waits until the store is large enough to be

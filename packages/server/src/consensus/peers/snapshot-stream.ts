@@ -1,4 +1,4 @@
-// The wire protocol for Raft snapshots (docs/internals/04-wire.md).
+// The wire protocol for Raft snapshots (packages/server/DESIGN.md).
 //
 // The sender offers a list of files, and the receiver requests the chunks that it lacks, on a stream separate from the
 // appends. Requests are pipelined (`data-dir/snapshot/read-ahead.ts`). Responses carry no ID, so the sender must respond in

@@ -1,0 +1,59 @@
+// Follows "Adding a command" in the course: applies its diffs to a copy of the packages, compiles them, and calls the
+// new method on a running member.
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { cpSync, mkdirSync, readFileSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { createClient } from '@distrokv/client';
+import { TestCluster, repository, temporaryDirectory } from '../support/cluster.ts';
+
+const chapter = readFileSync(join(repository, 'docs/course/11-server.md'), 'utf8');
+
+test('the command that the course adds compiles, and clears a key', async (t) => {
+  const copy = temporaryDirectory();
+  t.after(() => rmSync(copy, { recursive: true, force: true }));
+  copyPackages(copy);
+  for (const [, path = '', diff = ''] of chapter.matchAll(/^```diff\n--- (\S+)\n([^]*?)^```$/gm)) applyDiff(join(copy, path), diff);
+  runNode(copy, 'packages/proto/generator/main.mjs');
+  runNode(copy, join(repository, 'node_modules/typescript/bin/tsc'), '-b', 'packages/distrokv');
+  const program = join(copy, 'main.mjs');
+  writeFileSync(program, "import { main } from './packages/distrokv/dist/cli/main.js';\nawait main(process.argv.slice(2));\n");
+
+  await using cluster = await TestCluster.start(1, [], 0, program);
+  await using client = createClient({ endpoints: cluster.endpoints });
+  await client.put('greeting', 'hello');
+  const [, route, body = ''] = /^curl http:\/\/[^/]+(\S+) -d '(.*)'$/m.exec(chapter) ?? assert.fail('the chapter has no curl command');
+  const response = await fetch(`http://${cluster.endpoints[0]}${route}`, { method: 'POST', body });
+  assert.equal(response.status, 200, await response.text());
+  const { kvs } = await client.get('greeting');
+  assert.deepEqual(
+    kvs.map(({ value, version }) => ({ bytes: value.length, version })),
+    [{ bytes: 0, version: 2 }],
+  );
+});
+
+/** The compiled files keep their times, so that the compiler rebuilds only what the diffs affect. */
+function copyPackages(copy: string): void {
+  const filter = (path: string): boolean => !/\.(map|test\.(ts|js|d\.ts))$/.test(path);
+  for (const name of ['packages', 'tsconfig.base.json', 'package.json', '.prettierrc.json'])
+    cpSync(join(repository, name), join(copy, name), { recursive: true, preserveTimestamps: true, filter });
+  mkdirSync(join(copy, 'node_modules/@distrokv'), { recursive: true });
+  for (const name of readdirSync(join(copy, 'packages')))
+    symlinkSync(join(copy, 'packages', name), join(copy, 'node_modules/@distrokv', name), 'junction');
+  for (const name of readdirSync(join(repository, 'node_modules')).filter((each) => !/^(\.|@?distrokv$)/.test(each)))
+    symlinkSync(join(repository, 'node_modules', name), join(copy, 'node_modules', name), 'junction');
+}
+
+/** A diff only adds lines. Its other lines say where, and must occur once in the file. */
+function applyDiff(path: string, diff: string): void {
+  const before = `\n${diff.replace(/^\+.*\n/gm, '').replace(/^ /gm, '')}`;
+  const parts = readFileSync(path, 'utf8').split(before);
+  assert.equal(parts.length, 2, `${path} must contain this exactly once; update the chapter:${before}`);
+  writeFileSync(path, parts.join(`\n${diff.replace(/^[+ ]/gm, '')}`));
+}
+
+function runNode(cwd: string, ...args: string[]): void {
+  const { status, stdout, stderr } = spawnSync(process.execPath, args, { cwd, encoding: 'utf8' });
+  assert.equal(status, 0, stdout + stderr);
+}
