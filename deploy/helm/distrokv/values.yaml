@@ -1,11 +1,12 @@
-# docs/operations/kubernetes.md explains these values. `helm upgrade --reuse-values` does not see the defaults of a newer
-# chart, so the templates treat a missing value like its default here.
+# docs/operations/kubernetes.md shows these values in use. `helm upgrade --reuse-values` does not see the defaults of a
+# newer chart, so the templates treat a missing value like its default here.
 
 # The name of the StatefulSet and the client service, and the prefix of the other objects. If empty, it is the name of
 # the release. It cannot change after the installation.
 fullnameOverride: ''
 
-# The container image. Build it from deploy/container/Containerfile.
+# The container image. Build it from deploy/container/Containerfile. Quote a tag that looks like a number, because YAML
+# reads 1.10 as 1.1.
 image:
   repository: distrokv
   tag: 0.2.0
@@ -31,6 +32,7 @@ restore: false
 membershipSecret: ''
 
 # The persistent volume of each member. Kubernetes does not allow these values to change after the installation.
+# To enlarge a volume, edit its claim.
 storage:
   size: 10Gi
   # The StorageClass. If empty, the cluster's default is used.
@@ -66,7 +68,7 @@ auditLog:
 
 # Continuous backup.
 backup:
-  # s3://BUCKET/PREFIX, or a directory that all members share through extraVolumes.
+  # s3://BUCKET/PREFIX, or a directory that all members share through a ReadWriteMany volume in extraVolumes.
   to: ''
   # An existing Secret whose entry `backup.key` holds the encryption keys.
   keySecret: ''
@@ -94,7 +96,7 @@ restoreFrom:
   # Additional flags for the restore command, such as --at=2026-03-01T12:30:00Z.
   args: []
 
-# Additional flags for `distrokv server`.
+# Additional flags for `distrokv server`. Your list replaces the default, so repeat the retention flag.
 args:
   - --auto-compaction-retention=1h
 
@@ -130,6 +132,7 @@ networkPolicy:
 
 # Scheduling of the members. If `affinity` is empty, they prefer different nodes. If `topologySpreadConstraints` is
 # empty, they prefer different zones. The node selector, the tolerations and the node affinity also apply to the Jobs.
+# A constraint without a labelSelector applies to the members.
 nodeSelector: {}
 tolerations: []
 affinity: {}
@@ -138,5 +141,6 @@ priorityClassName: ''
 
 podLabels: {}
 podAnnotations: {}
-# If not empty, replaces the default, which runs the pods as user and group 1000.
+# If not empty, replaces the default, which runs the pods as user and group 1000 and meets the restricted Pod Security
+# Standard.
 podSecurityContext: {}
