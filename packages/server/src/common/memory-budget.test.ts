@@ -29,6 +29,8 @@ test('the default budget gives the storage engine 256 MiB', () => {
     partialRequestBytes: Infinity,
     maxResponseBytes: 512 * MIB,
     readBytes: 128 * MIB,
+    callBytes: 128 * MIB,
+    eventBytes: 64 * MIB,
     snapshotSortBytes: 32 * MIB,
   });
 });
