@@ -1,13 +1,15 @@
-// Generates the sections of docs/reference/configuration.md and docs/reference/etcd-compatibility.md that are derived
-// from the flag tables.
+// Generates the sections of the pages in docs/reference/ that are derived from the flag tables and the command tree.
 import { ignoredFlags, refusedFlags } from '../cli/server/etcd-flags.ts';
 import { findServerFlag, serverFlagNames, serverFlags } from '../cli/server/flags.ts';
+import { renderCommands, renderGlobalFlags } from './command-tables.ts';
 import { etcdFlagNames } from './etcd-flag-names.ts';
+import { table } from './markdown-table.ts';
 
 /** The pages under docs/, each with the names of its generated sections. */
 export const pages = {
+  'reference/cli.md': ['global flags', 'commands'],
   'reference/configuration.md': ['server flags', 'flag aliases'],
-  'reference/etcd-compatibility.md': ['count of flags', 'refused flags', 'ignored flags'],
+  'reference/etcd-compatibility.md': ['count of flags', 'own flags', 'refused flags', 'ignored flags'],
 } as const;
 export type Page = keyof typeof pages;
 export type Part = (typeof pages)[Page][number];
@@ -15,6 +17,10 @@ export type Part = (typeof pages)[Page][number];
 /** Renders one section as Markdown. */
 function renderPart(part: Part): string {
   switch (part) {
+    case 'global flags':
+      return renderGlobalFlags();
+    case 'commands':
+      return renderCommands();
     case 'server flags':
       return [...new Set(serverFlags.map((flag) => flag.group))]
         .map((group) => {
@@ -33,6 +39,8 @@ function renderPart(part: Part): string {
       const { served, ignored, refused } = countFlags();
       return `Of the ${etcdFlagNames.length} flags of etcd 3.7, ${served} are supported and ${ignored} are accepted but ignored${refused === 0 ? '' : `, and ${refused} are rejected`}.`;
     }
+    case 'own flags':
+      return names(serverFlags.filter((flag) => !etcdFlagNames.includes(flag.name)));
     case 'refused flags': {
       const features = [...new Set(refusedFlags.map((flag) => flag.feature))];
       return table(
@@ -65,13 +73,6 @@ export function countFlags(): {
 
 function names(flags: readonly { readonly name: string }[]): string {
   return flags.map((flag) => `\`${flag.name}\``).join(', ');
-}
-
-/** Renders a Markdown table with its columns padded as Prettier pads them. */
-function table(header: readonly string[], rows: readonly (readonly string[])[]): string {
-  const widths = header.map((_, column) => Math.max(...[header, ...rows].map((row) => (row[column] ?? '').length), 3));
-  const line = (cells: readonly string[]): string => `| ${cells.map((cell, column) => cell.padEnd(widths[column] ?? 0)).join(' | ')} |`;
-  return [line(header), line(widths.map((width) => '-'.repeat(width))), ...rows.map(line)].join('\n');
 }
 
 const markers = (part: Part): { readonly begin: string; readonly end: string } => ({

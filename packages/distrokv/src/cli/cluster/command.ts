@@ -26,7 +26,7 @@ export function addClusterCommand(program: Command, host: Host): void {
     .configureHelp({ showGlobalOptions: false })
     .option('--nodes <n>', 'number of members, from 1 to 5; an odd number is recommended', '3')
     .option('--data-dir <dir>', "parent directory of the members' data directories", 'cluster.distrokv')
-    .option('--base-port <port>', "first of a range of consecutive ports to use (default: etcd's ports, see below)")
+    .option('--base-port <port>', 'first of a range of consecutive ports to use (default: 2379 and 2380, 22379 and 22380, and so on)')
     .option('--log-level <level>', 'log level of the members (default: info)')
     .addHelpText('after', examples)
     .action(async (flags: ClusterFlags) => {
