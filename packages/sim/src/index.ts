@@ -9,3 +9,5 @@ export { BROWSER_FEATURES, type RecordingFile, type StoredRun, eventsOf, recordi
 export type { RecordingSink } from './recording/recorder.ts';
 export { type CheckResult, InteractiveSimulation, type InteractiveSimulationOptions } from './interactive-simulation.ts';
 export { Violation } from './violation.ts';
+export type { LogState, Read, TableContents, TableEntry, TreeChange, WriteTrace } from './write-trace/trace.ts';
+export { traceWrite } from './write-trace/tracer.ts';
