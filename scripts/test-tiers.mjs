@@ -37,6 +37,7 @@ export const defaultEndToEndTests = [
   'course/src/source/excerpts.test.ts',
   'tests/cluster/kill.test.ts',
   'tests/repo/conventions.test.ts',
+  'tests/repo/playground-sources.test.ts',
   'tests/repo/test-tiers.test.ts',
   'tests/sdk/leader-failure.test.ts',
   'tests/types/report.test.ts',

@@ -4,6 +4,7 @@ import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { bundlePlayground } from './bundle.mjs';
 import { serveFolder } from './serve.mjs';
+import { writeSources } from './sources.mjs';
 
 const HELP = `Runs a simulated cluster of real DistroKV members in the browser.
 
@@ -32,6 +33,7 @@ async function main() {
   if (values.film !== undefined && !existsSync(values.film)) throw new TypeError(`recording file not found: ${values.film}`);
   const folder = resolve(values.out ?? `${root}/packages/playground/dist/site`);
   await bundlePlayground(root, folder);
+  for (const link of writeSources(root, folder)) process.stderr.write(`warning: "Follow one write" links to missing code: ${link}\n`);
   if (values.film !== undefined) copyFileSync(values.film, `${folder}/film.json`);
   if (values.out !== undefined) return process.stdout.write(`wrote the playground to ${folder}\n`);
   const server = await serveFolder(folder, Number(values.port));

@@ -31,6 +31,29 @@ test('three members elect a leader in the browser, and the user can kill it', as
   assert.match(text, /No violations/);
 });
 
+test('“Follow one write” steps through a put in the browser, and links each step to its source', async (t) => {
+  await using browser = Browser.start();
+  if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');
+  const page = await browser.open(`${await serve(t)}#write/entry`);
+  assert.match(await page.waitForText(/Step 2:|stopped with an error/, 180_000), /Step 2: The put becomes entry/);
+  const press = (key: string): Promise<unknown> => page.evaluate(`dispatchEvent(new KeyboardEvent('keydown', { key: '${key}' }))`);
+  await press('ArrowLeft');
+  assert.match(await page.waitForText(/Step 1:/, 60_000), /68 65 6c 6c 6f\svalue “hello”/);
+
+  const steps = await page.evaluate<number>(`document.querySelectorAll('nav li').length`);
+  for (let step = 1; step <= steps; step++) {
+    assert.match(await page.waitForText(new RegExp(`Step ${step}:`), 60_000), /packages\/\S+\.ts:\d+/);
+    assert.ok(await page.evaluate(`fetch(document.querySelector('.source a').href).then(({ ok }) => ok)`), `the link of step ${step}`);
+    await press('ArrowRight');
+  }
+  assert.match(await page.waitForText(/A later merge drops it/), /required revision has been compacted/);
+  assert.equal(await page.evaluate('location.hash'), '#write/drop');
+
+  // The other lessons still work after the tour.
+  await page.evaluate(`location.hash = 'election'`);
+  await page.waitForText(/No violations/, 60_000);
+});
+
 test('a plan with every feature that a browser can run has the same trace there as in Node.js', async (t) => {
   await using browser = Browser.start();
   if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');

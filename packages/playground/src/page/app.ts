@@ -1,18 +1,21 @@
 // The page's root component: the lesson's question, the playback controls, the cluster view and the checker status.
-import { plainText, type Span, strokeSample, type StrokeKind, tailWidth } from '@distrokv/pictures';
+import { plainText, type Span, tailWidth } from '@distrokv/pictures';
 import { type Fault, type MemberView } from '@distrokv/sim';
 import { type ComponentChild, h } from 'preact';
-import type { Heading, Lesson } from '../scenes/lesson.ts';
+import type { Heading } from '../scenes/lesson.ts';
 import { Cluster, type Moment, healthAt, describeMember } from './cluster.ts';
-import { renderShape } from './render-shape.ts';
+import { Legend } from './legend.ts';
 import { type FaultAction, memberActions, linkActions } from './fault-actions.ts';
 import { MAX_SPEED, type Player } from './player.ts';
 import { Storage } from './storage.ts';
+import { Tour, type TourState } from './tour.ts';
 import type { RecordedMessage } from '../recording.ts';
 
 export interface AppProps {
   readonly player: Player;
-  readonly lessons: readonly Lesson[];
+  readonly lessons: readonly Heading[];
+  /** Set while the page shows "Follow one write" instead of a scene. */
+  readonly tour: TourState | undefined;
   readonly heading: Heading;
   readonly width: number;
   /** On a narrow screen, the logs are placed below the timeline instead of beside it. */
@@ -29,24 +32,30 @@ export interface AppProps {
 }
 
 export function App(props: AppProps): ComponentChild {
-  const { player, heading } = props;
+  const { heading } = props;
   return h(
     'div',
     {},
     h(Toolbar, props),
-    h(
-      'main',
-      {},
-      h('section', { class: 'question' }, h('h1', {}, heading.question), h('p', {}, heading.description)),
-      player.recording.members > 0 ? h(Simulation, props) : player.error !== undefined && h(CheckerStatus, props),
-    ),
+    h('main', {}, h('section', { class: 'question' }, h('h1', {}, heading.question), h('p', {}, heading.description)), h(Content, props)),
   );
 }
 
-function Simulation(props: AppProps): ComponentChild {
-  const { player, heading, width, isNarrow } = props;
+function Content(props: AppProps): ComponentChild {
+  const { player, tour, isNarrow } = props;
+  const { recording, error } = player;
+  if (tour) return error === undefined ? h(Tour, { tour, recording, isNarrow, ...layoutOf(props) }) : h(CheckerStatus, props);
+  return recording.members > 0 ? h(Simulation, props) : error !== undefined && h(CheckerStatus, props);
+}
+
+function layoutOf({ width, isNarrow }: AppProps): { readonly cells: number; readonly timelineWidth: number } {
   const cells = isNarrow ? 12 : 9;
-  const timelineWidth = isNarrow ? width : width - 150 - tailWidth(cells) - 2 * 20;
+  return { cells, timelineWidth: Math.max(200, isNarrow ? width : width - 150 - tailWidth(cells) - 2 * 20) };
+}
+
+function Simulation(props: AppProps): ComponentChild {
+  const { player, heading, isNarrow } = props;
+  const { cells, timelineWidth } = layoutOf(props);
   const moment = momentOf(player);
   return h(
     'div',
@@ -55,7 +64,7 @@ function Simulation(props: AppProps): ComponentChild {
     h('p', { class: 'state', role: 'status' }, ...statusLine(player)),
     h(Cluster, {
       ...moment,
-      width: Math.max(200, timelineWidth),
+      width: timelineWidth,
       cells,
       isNarrow,
       selectedMember: props.selectedMember,
@@ -71,7 +80,7 @@ function Simulation(props: AppProps): ComponentChild {
     h(Storage, {
       name: `n${props.selectedMember + 1}`,
       view: player.recording.viewAt(props.selectedMember, player.atMs),
-      width: Math.max(200, timelineWidth),
+      width: timelineWidth,
       isOpen: heading.showsStorage === true,
     }),
     h(CheckerStatus, props),
@@ -154,22 +163,6 @@ function describeSpeed(speed: number): string {
   if (speed > 0.95 && speed < 1.05) return 'real time';
   const round = (factor: number): string => (factor < 10 ? factor.toFixed(1) : String(Math.round(factor)));
   return speed < 1 ? `${round(1 / Math.max(speed, 1e-4))}× slower` : `${round(speed)}× faster`;
-}
-
-function Legend(): ComponentChild {
-  const kinds: readonly (readonly [StrokeKind, string])[] = [
-    ['entries', 'log entries'],
-    ['vote', 'votes'],
-    ['heartbeat', 'heartbeats'],
-    ['other', 'other requests and responses'],
-  ];
-  const samples = kinds.map(([kind, label]) => h('span', {}, renderShape(strokeSample(kind)), label));
-  return h(
-    'p',
-    { class: 'legend' },
-    ...samples,
-    h('span', {}, 'Each cell is a log entry, labeled with its term: half full when on disk, full when committed, pale when applied.'),
-  );
 }
 
 function CheckerStatus({ player }: AppProps): ComponentChild {

@@ -1,5 +1,6 @@
 // The page's entry point. It starts the Web Worker that runs the simulation, routes links, handles keyboard shortcuts
 // and runs the render loop.
+import { messageOf } from '@distrokv/base';
 import { paletteCss } from '@distrokv/pictures';
 import type { RecordingFile } from '@distrokv/sim';
 import { h, render } from 'preact';
@@ -7,10 +8,12 @@ import { encodeLink, decodeLink } from '../link.ts';
 import { lessons } from '../scenes/lessons.ts';
 import type { Heading, Lesson } from '../scenes/lesson.ts';
 import type { Scene } from '../scene.ts';
-import type { Update } from '../world/protocol.ts';
+import { TOUR_SEED, tourHeading } from '../tour/tour.ts';
+import type { Command, Update } from '../world/protocol.ts';
 import { App, isRunning } from './app.ts';
 import { memberActions } from './fault-actions.ts';
 import { Player } from './player.ts';
+import { TourState } from './tour.ts';
 import type { RecordedMessage } from '../recording.ts';
 
 const root = document.querySelector('#page') as HTMLElement;
@@ -25,13 +28,18 @@ const player = new Player({ send: (command) => worker?.postMessage(command), onC
 function restartWorker(): void {
   worker?.terminate();
   worker = new Worker('worker.js', { type: 'module' });
-  worker.onmessage = ({ data }: MessageEvent<Update>) => player.receive(data);
+  worker.onmessage = ({ data }: MessageEvent<Update>) => {
+    player.receive(data);
+    if (data.kind === 'write-trace')
+      tour?.show(data.trace).catch((error: unknown) => player.receive({ kind: 'error', message: messageOf(error) }));
+  };
   worker.onerror = ({ message }) => player.receive({ kind: 'error', message });
 }
 
 let isStale = true;
 /** The current built-in lesson. Undefined for a scene from a shared link and for a recording file. */
 let lesson: Lesson | undefined;
+let tour: TourState | undefined;
 let heading: Heading = lessons[0] as Lesson;
 let [selectedMember, selectedMessage]: [number, RecordedMessage | undefined] = [0, undefined];
 /** The scene whose link was copied most recently. */
@@ -44,6 +52,14 @@ function open(next: Lesson): void {
   selectedMessage = undefined;
   player.open(next.scene, next.fromMs);
   player.play(next.startsPaused !== true);
+}
+
+function openTour(step: string | undefined): void {
+  lesson = undefined;
+  heading = tourHeading;
+  tour = new TourState(step, invalidate);
+  player.close();
+  worker?.postMessage({ kind: 'trace-write', seed: TOUR_SEED } satisfies Command);
 }
 
 /** Opens the recording file that `npm run playground -- --film FILE` copied next to the page. */
@@ -80,9 +96,12 @@ function showError(message: string): void {
 async function openLink(): Promise<void> {
   restartWorker();
   selectedMember = 0;
+  tour = undefined;
   const link = location.hash.slice(1);
+  const [name, step] = link.split('/');
+  if (name === tourHeading.name) return openTour(step);
   if (link === 'film') return openRecordingFile();
-  const named = lessons.find(({ name }) => name === link);
+  const named = lessons.find((each) => each.name === link);
   if (named || link === '') return open(named ?? (lessons[0] as Lesson));
   try {
     const scene = await decodeLink(link);
@@ -120,7 +139,8 @@ function draw(): void {
   const width = Math.min(1280, innerWidth) - (isNarrow ? 32 : 80);
   const props = {
     player,
-    lessons,
+    lessons: [tourHeading, ...lessons],
+    tour,
     heading,
     width,
     isNarrow,
@@ -172,13 +192,18 @@ const KEYS: Readonly<Record<string, () => void>> = {
   },
 };
 
+const TOUR_KEYS: typeof KEYS = {
+  ArrowRight: () => tour?.goTo(tour.index + 1),
+  ArrowLeft: () => tour?.goTo(tour.index - 1),
+};
+
 addEventListener('keydown', (event) => {
   const controlSelector = event.key === ' ' ? 'button, input, select, summary' : 'input, select';
   const isForControl = event.target instanceof Element && event.target.matches(controlSelector);
   if (isForControl || event.ctrlKey || event.metaKey || event.altKey) return;
   const member = Number(event.key) - 1;
   if (member >= 0 && member < player.recording.members) [selectedMember, isStale] = [member, true];
-  const action = KEYS[event.key.length === 1 ? event.key.toLowerCase() : event.key];
+  const action = (tour ? TOUR_KEYS : KEYS)[event.key.length === 1 ? event.key.toLowerCase() : event.key];
   if (!action) return;
   event.preventDefault();
   action();

@@ -116,6 +116,8 @@ export class Player {
     if (update.kind === 'error') {
       this.error = update.message;
       this.isPlaying = false;
+    } else if (update.kind === 'write-trace') {
+      this.recording.add(update.events);
     } else if (update.kind === 'rewind') {
       this.recording.truncateAfter(update.atMs);
       this.scene = update.scene;

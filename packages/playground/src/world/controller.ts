@@ -13,6 +13,7 @@ import {
   InteractiveSimulation,
   eventsOf,
   runPlan,
+  traceWrite,
 } from '@distrokv/sim';
 import { type Scene, simulationOptions } from '../scene.ts';
 import type { FaultPhase, Update, Command } from './protocol.ts';
@@ -91,6 +92,7 @@ export class SimulationController {
     for (const command of commands) {
       if (command.kind === 'open') this.#open(command.scene, command.toMs);
       else if (command.kind === 'replay') this.#openFile(command.file);
+      else if (command.kind === 'trace-write') this.#traceWrite(command.seed).catch(this.#postError);
       else if (command.kind === 'run') this.#toMs = Math.max(this.#toMs, command.toMs);
       else if (command.kind === 'inject') this.#inject(command.fault);
       else this.#inject({ ...command.fault, atMs: this.#simulation?.nowMs ?? 0 });
@@ -111,6 +113,12 @@ export class SimulationController {
     // A plan without features comes from a simulator whose traces differ, so its hash cannot match.
     const { features } = plan;
     this.#replay({ ...plan, features: features ?? [] }, features && hash, -1).catch(this.#postError);
+  }
+
+  async #traceWrite(seed: number): Promise<void> {
+    const events: RecordingEvent[] = [];
+    const trace = await traceWrite({ seed, record: (event) => void events.push(event) });
+    this.#options.post({ kind: 'write-trace', trace, events });
   }
 
   #showStored(run: StoredRun): void {

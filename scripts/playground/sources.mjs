@@ -1,0 +1,62 @@
+// Copies the source code that "Follow one write" links to into the site. The links then show the code that is running,
+// and need neither a network nor a repository host.
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { SourceFile, lineAt } from '../../course/dist/source/declarations.js';
+import { stepSources } from '../../packages/playground/dist/tour/sources.js';
+
+/**
+ * Writes `excerpts.json`, and a page for each linked file. Returns the links that lead nowhere. The page reports those,
+ * so that renaming a function in an experiment does not keep the playground from starting.
+ */
+export function writeSources(root, folder) {
+  const links = Object.values(stepSources).flat();
+  const paths = [...new Set(links.map(([path]) => path))].filter((path) => existsSync(join(root, path)));
+  const files = new Map(paths.map((path) => [path, new SourceFile(path, readFileSync(join(root, path), 'utf8'))]));
+  for (const file of files.values()) {
+    const page = join(folder, pageOf(file.path));
+    mkdirSync(dirname(page), { recursive: true });
+    writeFileSync(page, htmlOf(file));
+  }
+  const excerpts = [];
+  const broken = [];
+  for (const [path, declaration] of links) {
+    const file = files.get(path);
+    const span = file?.find(declaration);
+    if (span === undefined) {
+      broken.push(`${path}: ${declaration}`);
+      continue;
+    }
+    const firstLine = lineAt(file.text, span.start);
+    excerpts.push({ path, declaration, firstLine, lines: file.linesOf(span), href: `${pageOf(path)}#L${firstLine}` });
+  }
+  writeFileSync(join(folder, 'excerpts.json'), JSON.stringify(excerpts));
+  return broken;
+}
+
+const pageOf = (path) => `source/${path}.html`;
+const escapeHtml = (text) => text.replaceAll('&', '&amp;').replaceAll('<', '&lt;');
+
+function htmlOf({ path, text }) {
+  const lines = text.trimEnd().split('\n');
+  return `<!doctype html>
+<html lang="en">
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<meta name="color-scheme" content="light dark">
+<title>${path}</title>
+<style>
+  body { font: 13px/19px ui-monospace, 'DejaVu Sans Mono', monospace; margin: 24px }
+  h1 { font-size: 16px }
+  ol { padding-left: 6ch }
+  li { white-space: pre; min-height: 19px; scroll-margin-top: 57px }
+  li::marker { color: gray }
+  :target { background: Mark; color: MarkText }
+</style>
+<h1>${path}</h1>
+<ol>
+${lines.map((line, i) => `<li id="L${i + 1}">${escapeHtml(line)}</li>`).join('\n')}
+</ol>
+</html>
+`;
+}
