@@ -2,7 +2,7 @@
 // compaction chapter quotes the output, so the store runs on a simulated disk, where no timer starts a compaction.
 //
 // `node course/dist/five-keys.js DIRECTORY` also saves the files of each step, for `distrokv lsm dump`.
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { utf8 } from '@distrokv/base';
 import { createMemoryEnv } from '@distrokv/env';
@@ -12,6 +12,10 @@ const STORE = '/fruit';
 const MAX_FILE_BYTES = 64 << 20;
 
 const [saveTo] = process.argv.slice(2);
+if (saveTo !== undefined && existsSync(saveTo)) {
+  process.stderr.write(`error: ${saveTo} already exists; remove it, or name another directory\n`);
+  process.exit(1);
+}
 const env = createMemoryEnv({ seed: 1 });
 const engine = await openEngine({ env, directory: STORE, wal: 'sync', keyspaces: [{ name: 'fruit', versions: 'latest' }] });
 const fruit = engine.keyspace('fruit');
@@ -72,8 +76,7 @@ async function entriesIn(name: string): Promise<string[]> {
   return entries;
 }
 
-/** Throws instead of overwriting a file. */
 async function save(names: readonly string[], directory: string): Promise<void> {
   mkdirSync(directory, { recursive: true });
-  for (const name of names) writeFileSync(join(directory, name), await env.fs.readFile(`${STORE}/${name}`, MAX_FILE_BYTES), { flag: 'wx' });
+  for (const name of names) writeFileSync(join(directory, name), await env.fs.readFile(`${STORE}/${name}`, MAX_FILE_BYTES));
 }
