@@ -38,6 +38,8 @@ import { WitnessRecorder, readWitness } from '../witness.ts';
 import type { ReceivedSnapshot } from '../snapshot/receiver.ts';
 
 const FINAL_FLUSH_TIMEOUT_MS = 10_000;
+/** A start reads the whole Raft log. Up to this size, that takes less time than loading the code. */
+const MAX_IDLE_LOG_BYTES = 8 << 20;
 
 /**
  * The open persistent state of a member.
@@ -119,6 +121,7 @@ export async function openStorage(options: StorageOptions): Promise<Storage> {
       },
       () => opened.witness?.stop({ flush }),
       () => opened.discarding,
+      () => (flush && config.backup === undefined ? dropIdleLog(opened) : undefined),
       async () => opened.log?.close(),
       async () => opened.engine?.close(),
       () => directory.release(),
@@ -170,6 +173,7 @@ export async function openStorage(options: StorageOptions): Promise<Storage> {
       (opened.discarding ??= discardReplacedData(env.fs, path, memberId).catch((error: unknown) =>
         logger.warn('failed to delete the replaced data; will retry on the next start', { reason: messageOf(error) }),
       ));
+    opened.store = parts.store;
     opened.witness = new WitnessRecorder({ env, logger, dataDirectory: path, ...parts });
     const problems = problem === undefined ? [] : [problem];
     return { directory, ...parts, problems, discardReplaced: hasReplaced ? discardReplaced : undefined, install, close };
@@ -181,9 +185,20 @@ export async function openStorage(options: StorageOptions): Promise<Storage> {
 
 interface OpenedParts {
   engine?: Engine;
+  store?: Store;
   log?: RaftLog;
   witness?: WitnessRecorder;
   discarding?: Promise<void>;
+}
+
+/** Empties a large Raft log that no follower needs, so that the time of the next start does not grow with the data. */
+async function dropIdleLog({ store, log }: OpenedParts): Promise<void> {
+  if (store === undefined || log === undefined || store.members.length > 1) return;
+  const isSmall = log.newestBytes <= MAX_IDLE_LOG_BYTES && log.indexBeforeLast(MAX_IDLE_LOG_BYTES) < log.firstIndex();
+  const last = log.lastIndex();
+  if (isSmall || log.isBusy || !log.topUp() || (await store.durableIndex()) < last) return;
+  await log.endSegment();
+  await log.compact(last);
 }
 
 /** Runs every step in order, even if some fail, and then throws the first failure. */
