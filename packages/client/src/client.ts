@@ -8,6 +8,7 @@ import { KeyMonitor } from './key-monitor.ts';
 import { type Lease, type LeaseOptions, grantLease } from './lease.ts';
 import { renewOnce } from './lease-renewals.ts';
 import { type Held, type HoldOptions, type Leadership, acquire, observe } from './locks.ts';
+import type { Send } from './hedged-call.ts';
 import { type CallOptions, Pool, type PoolOptions } from './pool.ts';
 import { type BytesLike, keyRange, type KeySelection, toBytes } from './key-range.ts';
 import { type QuotaCalls, createQuotaCalls } from './quotas.ts';
@@ -77,6 +78,12 @@ export interface GetOptions extends CallOptions, KeySelection {
    * @defaultValue `false`
    */
   readonly countOnly?: boolean;
+  /**
+   * Let the server stop at `limit` instead of counting the rest of the range. The response's `count` may then be too low.
+   *
+   * @defaultValue `false`
+   */
+  readonly skipCount?: boolean;
   /**
    * The order of the results. The whole range is sorted before `limit` is applied.
    *
@@ -376,7 +383,12 @@ export function createClient(options: ClientOptions): Client {
       const order = sort && { sortTarget: sortTargets[sort.by], sortOrder: sort.descending ? pb.SortOrder.DESCEND : pb.SortOrder.ASCEND };
       const filters = { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision };
       const fields = { ...keyRange(key, options), limit, revision, serializable, keysOnly, countOnly, ...order, ...filters };
-      return pool.call(kv.range, pb.RangeRequest.create(fields), 'read', options);
+      const request = pb.RangeRequest.create(fields);
+      if (options.skipCount !== true) return pool.call(kv.range, request, 'read', options);
+      // etcd and older members ignore the metadata, and count.
+      const send: Send<pb.RangeResponse> = (channel, call) =>
+        channel.unary(kv.range, request, { ...call, metadata: { ...call.metadata, count: 'none' } });
+      return pool.send(send, 'read', options, undefined, request);
     },
     delete(key, options = {}) {
       const { prevKv = false } = options;

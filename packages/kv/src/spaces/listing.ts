@@ -105,7 +105,7 @@ export async function* pages<V, K>(ns: Namespace<V, K>, options: ListOptions<K>,
   while (range !== undefined && remaining > 0) {
     const { key, rangeEnd } = range;
     const sort = reverse ? { sort: { by: 'key', descending: true } as const } : {};
-    const request = { rangeEnd, limit: Math.min(pageSize, remaining), revision, keysOnly, ...sort };
+    const request = { rangeEnd, limit: Math.min(pageSize, remaining), revision, keysOnly, skipCount: true, ...sort };
     let page: etcdserverpb.RangeResponse;
     try {
       page = await session.readInBulk(options, (signal) => session.client.get(key, { ...request, ...signal }));

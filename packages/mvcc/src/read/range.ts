@@ -57,6 +57,8 @@ export interface RangeReadOptions extends Omit<KeyScanOptions, 'reverse'> {
   readonly summaries?: RangeSummaries;
   readonly segments?: SegmentCounts;
   readonly valueMemory?: ValueMemory | undefined;
+  /** Ends the scan at the limit. `count` is then only a lower bound. */
+  readonly skipsCount?: boolean;
 }
 
 /**
@@ -105,7 +107,9 @@ function chargeResult(result: RangeResult, sizeLimit: ResponseSizeLimit): RangeR
 }
 
 function* scanRange(kv: Keyspace, request: pb.RangeRequest, range: KeyRange, options: RangeReadOptions & RangeLimits): Steps<RangeResult> {
-  const { at, summaries, segments, gaps, nonBlocking, room: sizeLimit, hasRoom } = options;
+  const { at, segments, gaps, nonBlocking, room: sizeLimit, hasRoom } = options;
+  const skipsCount = options.skipsCount === true && !request.countOnly;
+  const summaries = skipsCount ? undefined : options.summaries;
   const filtered = hasFilters(request);
   const isByKey = request.sortTarget === pb.SortTarget.KEY;
   // As in etcd, a sort target without a sort order sorts only the keys that the limit selects in key order.
@@ -150,7 +154,7 @@ function* scanRange(kv: Keyspace, request: pb.RangeRequest, range: KeyRange, opt
         nextCheckBytes = sizeLimit.bytes + ADMISSION_CHECK_BYTES;
       }
       if (sizeLimit.isOver) throw responseTooLarge(sizeLimit.mostBytes);
-      if (cached !== undefined && (kvs.length === fetchLimit || count === cached.count)) break;
+      if (count === cached?.count || (kvs.length === fetchLimit && (skipsCount || cached !== undefined))) break;
       if (segments !== undefined && kvs.length === fetchLimit && !reverse) {
         count += yield* segments.countRest(keys, range.to, at);
         break;

@@ -80,6 +80,17 @@ test('a key with many versions does not end the step of a scan', async () => {
   );
 });
 
+test('a page that needs no count does not scan the rest of the range, and leaves no wrong count behind', async () => {
+  const f = await StoreFixture.open();
+  await f.apply(...putEach(3000, 'v'));
+  for (const sortOrder of [pb.SortOrder.ASCEND, pb.SortOrder.DESCEND]) {
+    const first = f.store.reads.rangeSteps(all({ limit: 10, sortOrder }), undefined, undefined, true).steps.next();
+    assert.ok(first.done === true);
+    assert.deepEqual([first.value.kvs.length, first.value.more, first.value.count], [10, true, 11]);
+  }
+  assert.equal(f.range(all({ limit: 10 })).count, 3000);
+});
+
 test('the count of a few keys with many versions is cached', async () => {
   const f = await StoreFixture.open();
   for (let version = 0; version < 20; version++) await f.apply(...putEach(100, String(version)));

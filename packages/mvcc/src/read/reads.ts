@@ -146,6 +146,7 @@ export class Reads {
     request: pb.RangeRequest,
     hasRoom?: RoomCheck,
     valueMemory?: ValueMemory,
+    skipsCount = false,
   ): {
     readonly steps: Steps<RangeResult>;
     readonly toResponse: (result: RangeResult) => pb.RangeResponse;
@@ -154,10 +155,8 @@ export class Reads {
     this.#options.counts.ranges++;
     const at = request.revision > 0 ? revision(request.revision) : this.#state.revision;
     const { summaries, segments, gaps } = this.#caches;
-    const steps = this.#pin(
-      rangeSteps(this.#kv, request, { at, summaries, segments, gaps, nonBlocking: true, room: this.newRoom(), hasRoom, valueMemory }),
-      this.#waitForRange(request, at),
-    );
+    const options = { at, summaries, segments, gaps, nonBlocking: true, room: this.newRoom(), hasRoom, valueMemory, skipsCount };
+    const steps = this.#pin(rangeSteps(this.#kv, request, options), this.#waitForRange(request, at));
     // The header carries the revision that was current at the call, whichever revision was read. With a later one, a
     // client that starts a watch from the header's revision would miss the changes in between.
     const headerRevision = this.#state.revision;

@@ -102,7 +102,8 @@ export class RangePipeline {
     const { env, store } = this.#context;
     const startedMs = env.clock.monotonicMs();
     try {
-      const { steps, toResponse } = store.reads.rangeSteps(request, hasRoom, arena);
+      const skipsCount = request.limit > 0 && call.metadata.get('count') === 'none';
+      const { steps, toResponse } = store.reads.rangeSteps(request, hasRoom, arena, skipsCount);
       const result = this.#admission.run(steps, call);
       if (!(result instanceof Promise)) return this.#succeeded(toResponse(result), startedMs);
       return result.then(
