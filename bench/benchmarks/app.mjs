@@ -1,0 +1,86 @@
+// Compares the TypeScript API with what a Node application would use instead, with durable writes on all sides.
+import fs from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { distrokvOption, pairedRounds, startCluster } from '../lib/cluster.mjs';
+import { UsageError, integer, list, number } from '../lib/options.mjs';
+import { outputLines, temporaryDirectory } from '../lib/processes.mjs';
+import { redisOption, startRedis } from '../lib/redis.mjs';
+import { formatPair, formatTable, logProgress } from '../lib/report.mjs';
+import { versionOf } from '../lib/results.mjs';
+import { medianOf } from '../lib/statistics.mjs';
+
+const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+const APPLICATION = fileURLToPath(new URL('app/application.mjs', import.meta.url));
+const COMPARISONS = {
+  open: { sides: ['open', 'sqlite'], title: '`open` / `node:sqlite`' },
+  connect: { sides: ['connect', 'redis'], title: '`connect` / Redis' },
+};
+const METRICS = {
+  startMs: 'Process start to first read (ms)',
+  get1: 'Gets/s, 1 caller',
+  get64: 'Gets/s, 64 callers',
+  list: 'Listings of 100/s',
+  set1: 'Sets/s, 1 caller',
+  set64: 'Sets/s, 64 callers',
+  transfer1: 'Transfers/s, 1 caller',
+  transfer64: 'Transfers/s, 64 callers',
+  load: 'Bulk load (keys/s)',
+  stallMs: 'Its longest stall (ms)',
+  startMiB: 'RSS at start (MiB)',
+  endMiB: 'RSS after the run (MiB)',
+};
+
+export const description = `An application loads JSON records of about 300 bytes, restarts, and makes one kind of call at a time. It uses the
+bundled package. "open" compares with node:sqlite in WAL mode with "synchronous=FULL". "connect" compares with Redis with
+"appendfsync always" through ioredis; install that first with "npm --prefix bench ci".`;
+
+export const options = {
+  only: list('comparisons', Object.keys(COMPARISONS)),
+  keys: integer('records, a multiple of 1,000', 200_000, { min: 1000 }),
+  seconds: number('duration of each measurement, and of its warm-up', 1.5),
+  rounds: integer('rounds', 3),
+  distrokv: distrokvOption(),
+  redis: redisOption,
+};
+
+export async function run(settings, results) {
+  if (settings.only.includes('connect')) {
+    if (!fs.existsSync(join(ROOT, 'bench/node_modules/ioredis')))
+      throw new UsageError('ioredis is not installed; run "npm --prefix bench ci", or pass --only open');
+    results.compareWith('Redis', () => versionOf(settings.redis));
+  }
+  using directory = temporaryDirectory();
+  const { writeWholePackage } = await import('../../scripts/package/package.mjs');
+  await writeWholePackage(ROOT, directory.path);
+  for (const comparison of settings.only) {
+    const rounds = pairedRounds({ ...settings, servers: COMPARISONS[comparison].sides }, (store) =>
+      measure(store, directory.path, settings),
+    );
+    for await (const round of rounds) results.add(comparison, round);
+  }
+}
+
+async function measure(store, packageDirectory, { distrokv, redis, keys, seconds }) {
+  const start = { connect: () => startCluster(distrokv), redis: () => startRedis(redis) }[store];
+  await using server = await start?.();
+  using directory = temporaryDirectory();
+  const job = { store, packageDirectory, keys, seconds, place: server?.endpoints[0] ?? directory.path };
+  const figures = {};
+  for (const step of ['load', 'start', 'run'])
+    for await (const line of outputLines([process.execPath, '--no-warnings', APPLICATION, JSON.stringify({ ...job, step })]))
+      Object.assign(figures, JSON.parse(line));
+  logProgress(`${store}: done`);
+  return figures;
+}
+
+export function format(rows) {
+  const comparisons = Object.entries(COMPARISONS).filter(([name]) => name in rows);
+  const cell = (rounds, sides, metric) =>
+    formatPair(sides.filter((side) => metric in rounds[0][side]).map((side) => medianOf(rounds, (round) => round[side][metric])));
+  const lines = Object.entries(METRICS).map(([metric, label]) => [
+    label,
+    ...comparisons.map(([name, { sides }]) => cell(rows[name], sides, metric)),
+  ]);
+  return formatTable(['Measurement', ...comparisons.map(([, { title }]) => title)], lines);
+}
