@@ -94,15 +94,11 @@ export interface UnloggedWriter {
     restEnd: number,
     version?: number,
   ): void;
-  /** Deletes a key. See {@link WriteBatch.delete}. */
-  delete(keyspace: Keyspace, key: Uint8Array, version?: number): void;
   /**
-   * Like `delete`, at a version that may be below that of earlier writes. Reads need versions to rise only for each key,
-   * so the caller must know that neither this key nor a range delete over it has a higher version.
-   *
-   * @internal
+   * Deletes a key. With `isLate`, `version` may be below that of earlier writes. Reads need versions to rise only for each
+   * key, so the caller must know that neither this key nor a range delete over it has a higher version.
    */
-  deleteLate(keyspace: Keyspace, key: Uint8Array, version: number): void;
+  delete(keyspace: Keyspace, key: Uint8Array, version?: number, isLate?: boolean): void;
   /** Deletes a range of keys. See {@link WriteBatch.deleteRange}. */
   deleteRange(keyspace: Keyspace, from: Uint8Array, to: Uint8Array | undefined, version?: number): void;
   /**

@@ -70,14 +70,9 @@ export class EngineUnloggedWriter implements UnloggedWriter {
     this.putFrom(keyspace, { key, keyStart, keyEnd, head, headEnd, rest, restStart, restEnd }, version);
   }
 
-  delete(keyspace: Keyspace, key: Uint8Array, version?: number): void {
+  delete(keyspace: Keyspace, key: Uint8Array, version?: number, isLate = false): void {
     this.#entry.set(key, undefined);
-    this.#write(keyspace, version);
-  }
-
-  deleteLate(keyspace: Keyspace, key: Uint8Array, version: number): void {
-    this.#entry.set(key, undefined);
-    this.#write(keyspace, version, false);
+    this.#write(keyspace, version, !isLate);
   }
 
   deleteRange(keyspace: Keyspace, from: Uint8Array, to: Uint8Array | undefined, version?: number): void {

@@ -388,7 +388,7 @@ export class CommandWrites {
 
   /** Like `delete`, for a sweep that has been deferred. Other commands may have been applied since. */
   deleteLate(deletion: Deletion, key: Uint8Array, lease: bigint, valueBytes: number): void {
-    this.#spaces.writer.deleteLate(this.#spaces.kv, key, deletion.revision);
+    this.#spaces.writer.delete(this.#spaces.kv, key, deletion.revision, true);
     this.#forget(key, lease, valueBytes);
     this.#turnover.addOmitted(key);
     deletion.record(key);
