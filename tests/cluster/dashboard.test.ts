@@ -23,6 +23,7 @@ async function assertLivePageUpdates(page: Page, cluster: TestCluster): Promise<
   await page.waitForText(/delete\s+users\/ada\s[^]*put\s+users\/ada/);
   const held = await kv.lock('report');
   const next = kv.lock('report');
+  next.catch(() => {}); // If a step fails, closing the store must not hide its error.
   await page.waitForText(/report\s+held by lease [0-9a-f]+, 1 waiter/);
   await using firstMember = await connect([cluster.endpoint(0)]);
   await using watch = firstMember.watch({ key: 'users/ada' });

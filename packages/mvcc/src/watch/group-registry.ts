@@ -41,8 +41,9 @@ export class WatchGroups {
     this.#ranges.find(text, visitList);
   }
 
+  /** Ranges come first, so that a caller that stops early has seen the widest watchers. */
   *all(): Iterable<WatchGroup> {
-    for (const firsts of [this.#keys.values(), this.#ranges.values()])
+    for (const firsts of [this.#ranges.values(), this.#keys.values()])
       for (const first of firsts) for (let group: WatchGroup | undefined = first; group !== undefined; group = group.sibling) yield group;
   }
 
