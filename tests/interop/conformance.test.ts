@@ -126,7 +126,13 @@ function leaderlessSuite(name: string, start: typeof threeEtcdMembers): void {
     const target = await start();
     if (!target) return undefined;
     using api = new EtcdApi(target.endpoint);
-    await checkQuorumLoss(api, () => target.breakQuorum());
+    try {
+      await checkQuorumLoss(api, () => target.breakQuorum());
+    } catch (error) {
+      // Running servers would keep this process alive.
+      await target[Symbol.asyncDispose]();
+      throw error;
+    }
     return target;
   };
   suite(name, startLeaderless, leaderlessCases);
