@@ -69,6 +69,8 @@ test('status --memory and /metrics report memory by component, and the log cache
     'peers 32',
     'requests 24',
     'lists 24',
+    'calls 24',
+    'events 12',
     'answers 48',
     'engine 48',
   ]);
