@@ -1,5 +1,6 @@
 // Checks replica consistency: members that have applied the same entries must have identical stores, including every
-// change record and every key at every revision.
+// change in the history and every key at every revision.
+import { utf8 } from '@distrokv/base';
 import type { Storage } from '@distrokv/server';
 import { Violation } from '../violation.ts';
 
@@ -28,8 +29,12 @@ function contentHash({ engine, store }: Storage): string {
     for (const byte of bytes) hash = Math.imul(hash ^ byte, 0x01000193);
     hash = Math.imul(hash ^ bytes.length, 0x01000193);
   };
-  // The layout of the history records is also determined by the log, so the raw keyspaces must match too.
-  for (const name of ['changes', 'meta', 'leases', 'lease-keys', 'expiries'] as const) {
+  // Members defer large deletes at different points, so their history records may end at different changes.
+  for (const { revision, key } of store.keys.history.between(Math.max(1, store.state.compactRevision), store.state.revision)) {
+    mix(utf8(`${revision}`));
+    mix(key);
+  }
+  for (const name of ['meta', 'leases', 'lease-keys', 'expiries'] as const) {
     const iterator = engine.keyspace(name).iterator();
     try {
       while (iterator.next()) {
