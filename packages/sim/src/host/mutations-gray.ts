@@ -23,7 +23,7 @@ export const grayMutations: readonly Mutation[] = [
   gray('a majority of hung disks looks healthy', FITNESS, 'outdone ?? this.#hungDisk(vitals)', 'outdone'),
   gray('a member that misses its leader does not ask the others', FITNESS, 'this.#askVoters();', ';'),
   gray('an unfit leader keeps leading', 'raft/dist/placement.js', 'const isUnfit = fitness.shouldHandOver;', 'const isUnfit = false;'),
-  gray('a call is refused before its connection is drained', REDIRECTOR, 'this.#drain(connection);\n        const error', 'const error'),
+  gray('a call is refused before its connection is drained', REDIRECTOR, 'this.#drain(connection, maxHoldMs);', ''),
   gray('a retry is refused again', REDIRECTOR, 'const isRetry = this', 'const isRetry = false && this'),
   gray('watches stay on an unfit member', REDIRECTOR, 'end(this.#refuse(call, undefined));', ';'),
   gray('new connections are not held', REDIRECTOR, 'this.#holds.hold(peer)', 'undefined'),

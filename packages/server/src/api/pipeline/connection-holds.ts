@@ -7,7 +7,7 @@ import type { Env, Timer } from '@distrokv/env';
 import { hostOf } from './refusals.ts';
 
 /** Longer than the 250 ms after which a client that uses one endpoint at a time dials the next (RFC 8305). */
-const MIN_HOLD_MS = 500;
+export const MIN_HOLD_MS = 500;
 /** A new client may be taken for a successor, and many give up connecting after 5 s. */
 const MAX_HOLD_MS = 4000;
 const HOLD_FACTOR = 4;
@@ -53,11 +53,11 @@ export class ConnectionHolds {
     });
   }
 
-  /** Records that the connection from `peer` was drained. */
-  drained(peer: string): void {
+  /** Records that the connection from `peer` was drained, and that its client can wait for at most `maxHoldMs`. */
+  drained(peer: string, maxHoldMs: number): void {
     const heldMs = this.#heldMs.get(peer);
     this.#heldMs.delete(peer);
-    const nextHoldMs = heldMs === undefined ? MIN_HOLD_MS : Math.min(MAX_HOLD_MS, HOLD_FACTOR * heldMs);
+    const nextHoldMs = heldMs === undefined ? MIN_HOLD_MS : Math.min(MAX_HOLD_MS, maxHoldMs, HOLD_FACTOR * heldMs);
     if (this.#drains.push({ host: hostOf(peer), atMs: this.#env.clock.monotonicMs(), nextHoldMs }) > MAX_REMEMBERED) this.#drains.shift();
   }
 

@@ -48,6 +48,36 @@ class Fixture {
     for (const other of NAMES) if (other !== this.victim) this.members.setPartition(this.victim, other, isCut);
     await this.members.time.advance(waitMs);
   }
+
+  /** The victim goes on serving, because it applies ahead of its disk. */
+  async hangDisk(waitMs = 3000): Promise<void> {
+    this.#t.after(this.members.machine(this.victim).disk.hangUntilHealed());
+    await this.members.time.advance(waitMs);
+  }
+
+  /** The victim stops applying, because a change of the access rules must be on its disk first. */
+  async stopApplying(waitMs = 0): Promise<void> {
+    this.#t.after(this.members.machine(this.victim).disk.hangUntilHealed());
+    await this.call(this.channel(this.healthy), pb.Auth.methods.roleAdd, { name: 'role' });
+    await this.members.time.advance(waitMs);
+  }
+
+  async starve(): Promise<void> {
+    this.#t.after(this.members.machine(this.victim).starve(10, 190));
+    await this.members.time.advance(3000);
+  }
+
+  /** Resolves with the error that ends a new watch stream. */
+  async watch(channel: Channel, options?: CallOptions): Promise<unknown> {
+    const stream = channel.stream(pb.Watch.methods.watch, options);
+    stream.send({ requestUnion: { case: 'createRequest', value: pb.WatchCreateRequest.create({ key: utf8('idle') }) } });
+    try {
+      for await (const response of stream.responses) assert.ok(response.created);
+      return undefined;
+    } catch (error) {
+      return error;
+    }
+  }
 }
 
 let calls = 0;
@@ -100,6 +130,85 @@ test('a client with one endpoint is held once, and then keeps its connection', a
   await assert.rejects(fixture.call(channel, pb.KV.methods.put, { key: utf8('other') }), { message: 'etcdserver: no leader' });
   assert.equal((await fixture.call(channel, pb.KV.methods.range, { key: KEY, serializable: true })).count, 1);
   assert.ok(members.time.monotonicMs() - startMs <= 300);
+});
+
+for (const failure of ['hangDisk', 'starve'] as const)
+  test(`${failure}: a client with one endpoint is served, however short its timeout`, async (t) => {
+    const fixture = await Fixture.start(t);
+    const { members } = fixture;
+    const timeoutsMs = failure === 'starve' ? [700, 900, 1300, 2500] : [100, 400, 700, 1000];
+    const channels = timeoutsMs.map(() => fixture.channel());
+    for (const channel of channels) await fixture.call(channel, pb.KV.methods.put, { key: KEY });
+    await fixture[failure]();
+    assert.equal(await members.httpStatus(fixture.victim, 'GET /readyz'), 503);
+    for (const [i, channel] of channels.entries())
+      for (let n = 0; n < 3; n++)
+        await fixture.call(channel, pb.KV.methods.put, { key: utf8(`${i}/${n}`) }, { timeoutMs: timeoutsMs[i] ?? 0 });
+    const post = (): Promise<number> => members.httpStatus(fixture.victim, 'POST /v3/lease/leases');
+    assert.deepEqual([await post(), await post()], [503, 200]);
+  });
+
+test('a client that has missed its retry is not held for longer than its timeout', async (t) => {
+  const fixture = await Fixture.start(t);
+  const channel = fixture.channel();
+  await fixture.call(channel, pb.KV.methods.put, { key: KEY });
+  await fixture.hangDisk();
+  for (let i = 0; i < 4; i++) {
+    const put = fixture.call(channel, pb.KV.methods.put, { key: utf8(`${i}`) }, { timeoutMs: 1500, failsIfRefused: true });
+    await assert.rejects(put, { wasRefused: true });
+    // The first call on a connection is on trial, and is served.
+    await fixture.call(channel, pb.KV.methods.put, { key: KEY }, { timeoutMs: 1500 });
+    await fixture.members.time.advance(100);
+  }
+});
+
+test('a call is not taken for the retry of a call like it that has gone to another member', async (t) => {
+  const fixture = await Fixture.start(t);
+  const { members } = fixture;
+  const [watching, reading, laterWatching, laterReading] = [fixture.channel(), fixture.channel(), fixture.channel(), fixture.channel()];
+  await members.waitFor(Promise.all([reading, laterWatching, laterReading].map((channel) => channel.ready())));
+  const moved = fixture.watch(watching);
+  await members.time.advance(500);
+  await fixture.cutOff();
+  assert.match(String(await moved), /use another member/);
+  const refusal = await members.waitFor(fixture.watch(laterWatching, { failsIfRefused: true }));
+  assert.ok(refusal instanceof GrpcError && refusal.wasRefused);
+  for (const channel of [reading, laterReading])
+    await assert.rejects(fixture.call(channel, pb.KV.methods.range, { key: KEY }, { timeoutMs: 5000, failsIfRefused: true }), {
+      wasRefused: true,
+    });
+});
+
+for (const [failure, moves] of [
+  ['cutOff', true],
+  ['stopApplying', true],
+  ['hangDisk', false],
+] as const)
+  test(`${failure}: a watch that came back ${moves ? 'is sent away again' : 'stays'}`, async (t) => {
+    const fixture = await Fixture.start(t);
+    await fixture[failure](3000);
+    let ending: unknown;
+    void fixture.watch(fixture.channel()).then((error) => (ending = error));
+    await fixture.members.time.advance(25_000);
+    assert.equal(ending, undefined);
+    await fixture.members.time.advance(10_000);
+    assert.equal(/use another member/.test(String(ending)), moves);
+  });
+
+test('a member that has stopped applying ends its writes and lock waits, and no longer renews their leases', async (t) => {
+  const fixture = await Fixture.start(t);
+  const { members } = fixture;
+  const [healthy, channel] = [fixture.channel(fixture.healthy), fixture.channel()];
+  await fixture.call(healthy, pb.Lease.methods.leaseGrant, { id: 1n, ttl: 600 });
+  await fixture.call(healthy, pb.Lease.methods.leaseGrant, { id: 2n, ttl: 5 });
+  const { key } = await fixture.call(healthy, v3lockpb.Lock.methods.lock, { name: KEY, lease: 1n });
+  const waiting = assert.rejects(channel.unary(v3lockpb.Lock.methods.lock, { name: KEY, lease: 2n }), /request timed out/);
+  await members.time.advance(500);
+  await fixture.stopApplying();
+  await assert.rejects(fixture.call(channel, pb.KV.methods.put, { key: KEY }, { timeoutMs: 4000 }), /request timed out/);
+  await members.waitFor(waiting);
+  await fixture.call(healthy, v3lockpb.Lock.methods.unlock, { key });
+  await fixture.call(healthy, v3lockpb.Lock.methods.lock, { name: KEY, lease: 1n });
 });
 
 test('of the calls in flight, a read is refused, and a forwarded write ends promptly with an unknown outcome', async (t) => {

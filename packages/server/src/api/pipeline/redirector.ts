@@ -8,7 +8,8 @@
 //
 // It cannot hold that connection for long, because the client may have no other endpoint. Such a client gives itself
 // away: the refused call comes back. Its connection is then kept, and is served as well as the member can. A connection
-// that brings no refused call back is drained again, and its successor is held longer.
+// that brings no refused call back is drained again, and its successor is held longer. A call that would run out of time
+// before it came back could never give its client away, so a member that can still serve it does not refuse it.
 //
 //   new ──► held ──► on trial ──► kept
 //            ▲          │          │ after KEEP_MS
@@ -19,18 +20,24 @@
 // 2. A connection is drained before a call on it is refused, so that the retry cannot pick it again.
 // 3. A call that is recognized as a retry is not refused again.
 // 4. No stream is ended while a quorum is down. No other member could do better, and not every client resumes a watch.
+// 5. Unless a quorum is down, no stream stays for much longer than `KEEP_MS` on a member that cannot serve it.
 import { EMPTY } from '@distrokv/base';
-import type { Env } from '@distrokv/env';
+import type { Env, Timer } from '@distrokv/env';
 import type { CallConnection, GrpcError, ServerCall } from '@distrokv/grpc';
 import { steppedAside, timedOut } from '../../consensus/replica/errors.ts';
 import type { Replica } from '../../consensus/replica/replica.ts';
-import { ConnectionHolds } from './connection-holds.ts';
+import { ConnectionHolds, MIN_HOLD_MS } from './connection-holds.ts';
 import { Refusals } from './refusals.ts';
 
 /** The calls that waited for a connection arrive within this time of each other, in any order. */
 const TRIAL_MS = 50;
 /** The client's other endpoints may have come back by then. */
 const KEEP_MS = 30_000;
+const SWEEP_MS = 1000;
+/** The time that a retry needs besides the hold: for the refusal, the handshakes and the call itself. */
+const RETRY_MS = 250;
+/** Each of those steps waits for a starved member, for about twice its mean wait. */
+const RETRY_PER_STARVED_MS = 8;
 
 export interface RedirectorOptions {
   readonly env: Pick<Env, 'clock' | 'timers'>;
@@ -49,6 +56,7 @@ interface ConnectionState {
 interface Stream {
   readonly call: ServerCall;
   readonly end: (error: GrpcError) => void;
+  readonly keptUntilMs: number;
 }
 
 export class Redirector {
@@ -66,6 +74,7 @@ export class Redirector {
   readonly #abandoned = new WeakSet<ServerCall>();
   readonly #holds: ConnectionHolds;
   #hasStarted = false;
+  #sweeper: Timer | undefined;
 
   constructor(context: RedirectorOptions) {
     this.#context = context;
@@ -84,6 +93,7 @@ export class Redirector {
 
   stop(): void {
     this.isActive = false;
+    this.#sweeper?.cancel();
     this.#refusals.clear();
     this.#states = new WeakMap();
     this.#holds.clear();
@@ -104,7 +114,8 @@ export class Redirector {
   intercept(call: ServerCall, request: Uint8Array | undefined): Promise<void> | undefined {
     const { connection } = call;
     if (!this.#canRedirect(call)) return undefined;
-    const isRetry = this.#refusals.take(call, request ?? EMPTY, this.#context.stalls?.starvedMs ?? 0);
+    const starvedMs = this.#context.stalls?.starvedMs ?? 0;
+    const isRetry = this.#refusals.take(call, request ?? EMPTY, starvedMs);
     // The gateway's 503 is an ordinary error. It is final unless this member has something to offer.
     if (connection === undefined) {
       if (isRetry && (request === undefined || this.#canServe)) return undefined;
@@ -118,7 +129,9 @@ export class Redirector {
     }
     if (isRetry || nowMs < state.keptUntilMs) return undefined;
     if (state.trial !== undefined) return this.#canServe ? undefined : state.trial;
-    this.#drain(connection);
+    const maxHoldMs = this.#canServe ? (call.timeoutMs ?? Infinity) - RETRY_MS - RETRY_PER_STARVED_MS * starvedMs : Infinity;
+    if (maxHoldMs < MIN_HOLD_MS) return undefined;
+    this.#drain(connection, maxHoldMs);
     const error = this.#refuse(call, request, true);
     call.refuse?.();
     throw error;
@@ -127,7 +140,7 @@ export class Redirector {
   /** Registers a stream, which `end` moves to another member. */
   trackStream(call: ServerCall, end: Stream['end']): Disposable {
     const { connection } = call;
-    const stream = { call, end };
+    const stream = { call, end, keptUntilMs: this.isActive ? this.#context.env.clock.monotonicMs() + KEEP_MS : -Infinity };
     const streams = this.#streams.get(connection) ?? new Set();
     if (this.#canRedirect(call)) this.#streams.set(connection, streams.add(stream));
     return {
@@ -137,7 +150,7 @@ export class Redirector {
     };
   }
 
-  /** Registers a call that has had an effect and waits for other clients. It fails if this member stays isolated. */
+  /** Registers a call that has had an effect and waits for other clients. It fails if this member is stranded. */
   trackWait(call: ServerCall): Disposable {
     if (this.#canRedirect(call)) this.#waits.add(call);
     return { [Symbol.dispose]: () => void this.#waits.delete(call) };
@@ -152,10 +165,10 @@ export class Redirector {
     return call.refuse !== undefined && call.isOwnProcess !== true;
   }
 
-  /** Whether calls succeed here, however slowly. */
+  /** Whether calls succeed here, however slowly. A member whose disk hangs applies ahead of it, until it lags. */
   get #canServe(): boolean {
     const { problem, isRecovering } = this.#context.replica.fitness.verdict;
-    return problem === 'starved' || isRecovering;
+    return problem === 'starved' || problem === 'stalled-disk' || isRecovering;
   }
 
   #stepAside(): void {
@@ -163,7 +176,19 @@ export class Redirector {
     this.isActive = true;
     this.#activeSinceMs = env.clock.monotonicMs();
     for (const connection of [...this.#streams.keys()]) this.#drain(connection);
+    this.#sweeper = env.timers.every(SWEEP_MS, () => this.#moveKeptStreams());
     replica.recallReads();
+  }
+
+  /** A client that only listens makes no further call at which its connection could be drained. */
+  #moveKeptStreams(): void {
+    const { env, replica } = this.#context;
+    if (this.#canServe || replica.leadership.isQuorumDown) return;
+    const nowMs = env.clock.monotonicMs();
+    for (const [connection, streams] of [...this.#streams]) {
+      const [oldest] = streams;
+      if (oldest !== undefined && oldest.keptUntilMs <= nowMs) this.#drain(connection);
+    }
   }
 
   #stateOf(connection: CallConnection): ConnectionState {
@@ -176,10 +201,10 @@ export class Redirector {
     return state;
   }
 
-  #drain(connection: CallConnection | undefined): void {
+  #drain(connection: CallConnection | undefined, maxHoldMs = Infinity): void {
     if (connection !== undefined && !this.#stateOf(connection).isDrained) {
       this.#stateOf(connection).isDrained = true;
-      this.#holds.drained(connection.peer);
+      this.#holds.drained(connection.peer, maxHoldMs);
       connection.drain();
     }
     if (this.#context.replica.leadership.isQuorumDown) return;

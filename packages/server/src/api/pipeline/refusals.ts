@@ -2,7 +2,8 @@
 //
 // gRPC does not mark a transparent retry. But the retry has the same method and request as the first attempt, and the
 // same deadline, since the client sends what remains of its timeout. DistroKV's own client sends the same timeout instead.
-// Without a deadline, a client that repeats one request cannot be told from one that retries it.
+// That is not enough: clients on one host send the same requests, and all their watches look alike. But a retry has had to
+// wait for a new connection, so it also arrives just after the handshake.
 import { crc32Pure } from '@distrokv/base';
 import type { ServerCall } from '@distrokv/grpc';
 
@@ -15,6 +16,8 @@ const MAX_FINGERPRINTS = 10_000;
 const MAX_ATTEMPTS = 64;
 /** This is below the shortest hold, which is what separates the deadline of a retry from that of a new call. */
 const DEADLINE_TOLERANCE_MS = 300;
+/** A call that has waited for a connection arrives one round trip after the handshake. */
+const ROUND_TRIP_MS = 500;
 /** A deadline is measured when the member gets to the call, which can take several times its mean wait. */
 const TOLERANCE_PER_STARVED_MS = 4;
 
@@ -22,7 +25,7 @@ interface Attempt extends Pick<Call, 'deadlineMs' | 'timeoutMs'> {
   readonly expiresMs: number;
 }
 
-type Call = Pick<ServerCall, 'path' | 'peer' | 'deadlineMs' | 'timeoutMs' | 'metadata'>;
+type Call = Pick<ServerCall, 'path' | 'peer' | 'connection' | 'deadlineMs' | 'timeoutMs' | 'metadata'>;
 
 export class Refusals {
   readonly #now: () => number;
@@ -46,13 +49,14 @@ export class Refusals {
 
   /** Returns whether `call` is the retry of a refused one, and forgets that refusal. */
   take(call: Call, request: Uint8Array, starvedMs: number): boolean {
+    const delayMs = TOLERANCE_PER_STARVED_MS * starvedMs;
+    if (call.connection !== undefined && this.#now() - call.connection.openedMs > ROUND_TRIP_MS + delayMs) return false;
     const attempts = this.#refused.get(fingerprintOf(call, request)) ?? [];
-    const toleranceMs = DEADLINE_TOLERANCE_MS + TOLERANCE_PER_STARVED_MS * starvedMs;
     const isOwnClient = call.metadata.get('user-agent')?.startsWith('grpc-typescript-distrokv/') === true;
     const at = attempts.findIndex(({ deadlineMs, timeoutMs, expiresMs }) => {
       if (expiresMs < this.#now()) return false;
       if (deadlineMs === undefined || call.deadlineMs === undefined) return deadlineMs === call.deadlineMs;
-      return Math.abs(deadlineMs - call.deadlineMs) <= toleranceMs || (isOwnClient && timeoutMs === call.timeoutMs);
+      return Math.abs(deadlineMs - call.deadlineMs) <= DEADLINE_TOLERANCE_MS + delayMs || (isOwnClient && timeoutMs === call.timeoutMs);
     });
     if (at >= 0) attempts.splice(at, 1);
     return at >= 0;

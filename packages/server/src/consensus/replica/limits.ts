@@ -18,8 +18,8 @@ export const REQUEST_TIMEOUT_MS = 5000;
  */
 export const LEADERLESS_ELECTIONS = 3;
 /**
- * A member that has been isolated for this many election timeouts gives up on the requests whose outcome it cannot
- * learn. A shorter interruption goes unnoticed.
+ * A member that has been isolated, or has lagged without applying anything, for this many election timeouts gives up on
+ * the requests whose outcome it cannot learn. A shorter interruption goes unnoticed.
  */
 export const STRANDED_ELECTIONS = 1.5;
 /** Commands are rejected while more than this many entries are committed but not applied, as in etcd. */

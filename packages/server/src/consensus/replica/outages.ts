@@ -1,10 +1,12 @@
 // Decides when a member gives up on the requests that wait for the cluster.
+import type { LogIndex } from '@distrokv/base';
 import { LEADERLESS_ELECTIONS, STRANDED_ELECTIONS } from './limits.ts';
 
 export class Outages {
   readonly #electionMs: number;
   #leaderSeenMs = 0;
-  #cutOffSinceMs = Infinity;
+  #stuckSinceMs = Infinity;
+  #applied: LogIndex | undefined;
   readonly #leaderlessListeners: (() => void)[] = [];
   readonly #strandedListeners: (() => void)[] = [];
 
@@ -17,18 +19,20 @@ export class Outages {
     this.#leaderlessListeners.push(listener);
   }
 
-  /** Adds a listener that is called on every tick once this member has been cut off for `STRANDED_ELECTIONS`. */
+  /** Adds a listener that is called on every tick once this member has been stuck for `STRANDED_ELECTIONS`. */
   onStranded(listener: () => void): void {
     this.#strandedListeners.push(listener);
   }
 
-  /** A member is cut off if it is isolated from a majority that is up. */
-  tick(sinceStartMs: number, hasLeader: boolean, isCutOff: boolean): void {
+  /** A member is stuck while it is left behind by a majority that is up, and its applied index stands still. */
+  tick(sinceStartMs: number, hasLeader: boolean, isLeftBehind: boolean, applied: LogIndex): void {
     if (hasLeader) this.#leaderSeenMs = sinceStartMs;
-    this.#cutOffSinceMs = isCutOff ? Math.min(this.#cutOffSinceMs, sinceStartMs) : Infinity;
+    if (!isLeftBehind || applied !== this.#applied) this.#stuckSinceMs = Infinity;
+    if (isLeftBehind) this.#stuckSinceMs = Math.min(this.#stuckSinceMs, sinceStartMs);
+    this.#applied = applied;
     if (sinceStartMs - this.#leaderSeenMs >= LEADERLESS_ELECTIONS * this.#electionMs)
       for (const listener of this.#leaderlessListeners) listener();
-    if (sinceStartMs - this.#cutOffSinceMs >= STRANDED_ELECTIONS * this.#electionMs)
+    if (sinceStartMs - this.#stuckSinceMs >= STRANDED_ELECTIONS * this.#electionMs)
       for (const listener of this.#strandedListeners) listener();
   }
 }

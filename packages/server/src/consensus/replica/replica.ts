@@ -501,9 +501,10 @@ export class Replica {
     this.leadership.noteTick(sinceStartMs);
     this.fitness.update(this.#isParticipating || sinceStartMs < electionMs ? this.#raft.verdict : NOT_PARTICIPATING);
     // While the others are down, clients have nowhere to go, and their requests may yet complete.
-    const { problem, isRecovering } = this.fitness.verdict;
-    const isCutOff = problem === 'isolated' && !isRecovering && this.leadership.isConnectedToQuorum;
-    this.outages.tick(sinceStartMs, this.leader !== undefined, isCutOff);
+    const { problem, stepsAside, isRecovering } = this.fitness.verdict;
+    const cannotServe = (problem === 'isolated' || problem === 'lagging') && stepsAside && !isRecovering;
+    const isLeftBehind = cannotServe && this.leadership.isConnectedToQuorum;
+    this.outages.tick(sinceStartMs, this.leader !== undefined, isLeftBehind, this.#raft.status().applied);
   }
 
   #failWithoutLeader(): void {
