@@ -25,7 +25,8 @@ export async function shrinkPlan(failing: Plan, checker: CheckerName, options: S
   let runs = 0;
   const accept = async (candidate: Plan): Promise<boolean> => {
     if (runs >= maxRuns) return false;
-    onRun?.(++runs, plan);
+    runs++;
+    onRun?.(runs, plan);
     const { violation } = await run(candidate);
     if (violation?.judge !== checker) return false;
     plan = candidate;
