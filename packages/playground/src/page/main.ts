@@ -70,16 +70,18 @@ async function openRecordingFile(): Promise<void> {
   lesson = undefined;
   heading = {
     name: 'film',
-    title: `Seed ${file.plan.seed}`,
-    question: `What happened in seed ${file.plan.seed}?`,
+    title: file.lab?.title ?? `Seed ${file.plan.seed}`,
+    question: file.lab ? 'What went wrong here?' : `What happened in seed ${file.plan.seed}?`,
     description: describeRecordingFile(file),
   };
-  player.speed = 1;
+  player.speed = file.lab ? 0.5 : 1;
   player.openRecordingFile(file);
-  player.play(true);
+  player.play(file.lab === undefined);
 }
 
-function describeRecordingFile({ plan: { features }, run }: RecordingFile): string {
+function describeRecordingFile({ plan: { features }, run, lab }: RecordingFile): string {
+  if (lab)
+    return `This run of your code is paused where a checker failed it. Go back to find the cause. The checker said: ${run?.violation}`;
   const sentences = ['This is a replay of a simulator run, with its faults and clients.'];
   if (features === undefined) sentences.push('An earlier version recorded it, so the same faults may have a different outcome now.');
   else if (features.includes('grpc')) sentences.push('Its members use gRPC, whose messages are not drawn.');

@@ -39,6 +39,7 @@ export class Player {
   #faultPhase: FaultPhase | undefined;
   /** The features that keep the current recording file from running in a browser. */
   #nodeFeatures: readonly string[] | undefined;
+  #isLab = false;
   isComplete = false;
   #requestedMs = 0;
   /** Whether a step is waiting for the simulation to produce the next event. */
@@ -64,6 +65,7 @@ export class Player {
   /** Explains why a finished replay accepts no fault at the playhead. */
   get readOnlyReason(): string | undefined {
     if (!this.isComplete) return undefined;
+    if (this.#isLab) return 'Faults cannot be injected, because this is a recording of your code. Edit the code, and run the lab again.';
     if (this.#faultPhase === undefined)
       return `Faults cannot be injected, because a browser cannot run these features: ${this.#nodeFeatures?.join(', ')}. To inject faults, record the seed with --features none.`;
     const { fromMs, toMs } = this.#faultPhase;
@@ -90,10 +92,12 @@ export class Player {
     this.#options.send({ kind: 'open', scene, toMs: this.#requestedMs });
   }
 
-  /** Replays a simulator run to its end. */
+  /** Replays a simulator run to its end. The playhead of a lab's run starts at its failure. */
   openRecordingFile(file: RecordingFile): void {
     this.close();
     this.#nodeFeatures = file.run?.nodeFeatures;
+    this.#isLab = file.lab !== undefined;
+    this.atMs = file.lab?.failedAtMs ?? 0;
     this.#requestedMs = Infinity;
     this.#options.send({ kind: 'replay', file });
   }

@@ -27,6 +27,8 @@ export interface RecordingFile {
   readonly hash: string | undefined;
   /** Present if a browser cannot run the plan. */
   readonly run?: StoredRun;
+  /** Present if `run` is the failed run of a lab of the course, and so comes from the reader's code. */
+  readonly lab?: { readonly title: string; readonly failedAtMs: number };
 }
 
 export interface StoredRun extends Pick<Report, 'simulatedMs' | 'answered'> {
