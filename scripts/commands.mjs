@@ -60,6 +60,10 @@ const commands = {
     description: 'run a simulated cluster in the browser; `playground -- --out DIR` writes a static site',
     action: (context, args) => runScript(context, 'scripts/playground/main.mjs', args),
   },
+  lab: {
+    description: 'list the labs of the course; `lab -- NAME` prepares one and checks your work',
+    action: (context, args) => runScript(context, 'course/dist/runner/main.js', args),
+  },
   prepack: { description: 'bundle the package; npm runs this before `npm pack`', action: prepack },
   generate: {
     description: 'generate code from the .proto files',

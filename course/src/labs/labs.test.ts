@@ -1,0 +1,43 @@
+// Shows that every lab fails as it is handed out, passes with the real code, and rejects plausible wrong answers.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { NOT_WRITTEN } from '../checks/property.ts';
+import { type Verdict, checkLab } from '../runner/check.ts';
+import { handoutOf, patched, realSources } from '../runner/handout.ts';
+import { WRONG_ANSWERS } from '../test-support/wrong-answers.ts';
+import { LABS } from './catalog.ts';
+import type { Lab, Sources } from './lab.ts';
+
+async function firstFailure(lab: Lab, sources: Sources): Promise<Verdict['failure']> {
+  const result = await checkLab(lab, sources, { stopsAtFailure: true });
+  if (result.kind === 'invalid') assert.fail(result.problem);
+  assert.ok(result.verdicts.length > 0);
+  return result.verdicts.find(({ outcome }) => outcome !== 'pass')?.failure;
+}
+
+for (const lab of LABS) {
+  test(`${lab.name} fails as handed out`, async () => {
+    const failure = await firstFailure(lab, handoutOf(lab));
+    assert.ok(failure);
+    if (lab.kind === 'write') assert.match(failure.problem, new RegExp(NOT_WRITTEN));
+    else assert.ok(failure.seed !== undefined && failure.steps?.length, 'a bug comes with a seed and the steps that led to it');
+  });
+
+  test(`${lab.name} passes with the real code`, async () => {
+    const failure = await firstFailure(lab, realSources(lab));
+    assert.equal(failure && `${failure.given}: ${failure.problem}`, undefined);
+  });
+
+  if (lab.kind === 'bug') continue;
+  test(`${lab.name} rejects wrong answers`, async () => {
+    const mistakes = Object.entries(WRONG_ANSWERS[lab.name] ?? {});
+    assert.ok(mistakes.length > 0, 'add one to test-support/wrong-answers.ts');
+    for (const [mistake, [name, find, replace]] of mistakes) {
+      assert.ok(lab.functions.includes(name), name);
+      const sources = patched(realSources(lab), { file: lab.file, function: name, edits: [[find, replace]] });
+      const failure = await firstFailure(lab, sources);
+      assert.ok(failure, `an answer that ${mistake} passed`);
+      assert.doesNotMatch(failure.problem, /ReferenceError|TypeError/, mistake);
+    }
+  });
+}

@@ -1,0 +1,136 @@
+// The labs on logs and crash safety.
+import type { Lab } from './lab.ts';
+
+export const logLabs: readonly Lab[] = [
+  {
+    kind: 'write',
+    name: 'checksum',
+    title: 'Detect a torn record with CRC-32',
+    file: 'packages/base/src/checksum.ts',
+    functions: ['crc32Pure'],
+    task: `
+A crash can leave half of a record on the disk. Every record therefore carries a checksum, and
+recovery ignores a record whose bytes do not match it.
+
+Return the CRC-32 of the bytes from index start up to, but not including, index end:
+
+1. The state is a 32-bit integer. It starts as seed with all bits inverted.
+2. For each byte, XOR the byte into the state. Then, eight times, shift the state right by one bit,
+   filling with zero, and XOR it with 0xedb88320 if the bit that fell out was 1.
+3. The result is the state with all bits inverted, as an unsigned number.
+
+The tables in this file only make it faster. You do not need them.`,
+    hints: [
+      'In JavaScript, ~x inverts all bits, x ^ y is XOR, and x & 1 is the bit that a right shift drops.',
+      'x >> 1 fills with the sign bit, and x >>> 1 fills with zero. You need the second.',
+      'The operators ~ and ^ return signed numbers. x >>> 0 makes x unsigned.',
+    ],
+    properties: async () => (await import('../checks/log.ts')).checksum,
+  },
+  {
+    kind: 'write',
+    name: 'wal-replay',
+    title: 'Rebuild the memtable from the write-ahead log',
+    file: 'packages/lsm/src/recovery.ts',
+    functions: ['replay'],
+    task: `
+Recent writes live in the memtable, a sorted table in memory that a crash wipes out. They are also
+in the write-ahead log (WAL), which consists of files called segments. Put them back.
+
+segments is ordered oldest first. Each has a number, a path, and records whose checksums have been
+verified. A record holds a group of writes. For each segment:
+
+1. If memtables.isFull, call memtables.freeze(number) with this segment's number. That sets the
+   full memtable aside, and makes memtables.active a new one.
+2. Apply each record to memtables.active, which takes two calls:
+     const group = beginApply(record, 0, memtables.active);
+     await applier.apply(group, byId, memtables.active);
+   where applier is a new SlicedApplier(env). If the first call returns undefined or the second
+   false, throw corrupt(path, record.byteOffset, 'malformed WAL record').
+3. Writes are numbered, and a higher number hides a lower one. Once a record is applied,
+   group.sequence is the number of its last write. New writes continue after memtables.sequence,
+   so raise that to group.sequence. Never lower it.
+4. Call memtables.active.publish(). Until then, readers see none of the writes.`,
+    hints: [
+      'You need two loops: for (const { records, path, number } of segments), and one over the records.',
+      'apply advances group.sequence, so read it after the await.',
+      'freeze replaces memtables.active, so do not keep it in a variable across segments. Publish at the\nend of every segment, before the next freeze.',
+    ],
+    properties: async () => (await import('../checks/log.ts')).walReplay,
+  },
+  {
+    kind: 'bug',
+    name: 'lost-write',
+    title: 'An acknowledged write is gone after a power failure',
+    files: ['packages/lsm/src/write/group-commit.ts'],
+    bug: {
+      file: 'packages/lsm/src/write/group-commit.ts',
+      function: 'GroupCommit.#commit',
+      edits: [
+        [
+          '// The sync may fail while a large group is still being applied. It is awaited below.',
+          '// The sync may fail while a large group is still being applied.',
+        ],
+        [
+          'try { if (this.#isFirst) await settings.env.timers.yield(); this.#isFirst = false; memtables.sequence = await this.#apply(record); } finally { if (synced !== undefined) await synced; }',
+          'if (this.#isFirst) await settings.env.timers.yield();\n    this.#isFirst = false;\n    memtables.sequence = await this.#apply(record);',
+        ],
+      ],
+    },
+    task: `
+A write is acknowledged, the power fails, and after the restart the write is gone. The store runs
+with wal: 'sync', which promises that this cannot happen. Killing only the process loses nothing.
+
+The comment at the top of the file lists the four steps of a commit, and #commit performs most of
+them. The rest of the file deals with full disks and other modes, and you can skip it.`,
+    hints: [
+      'A write to a file only reaches the page cache, which survives a process but not a power failure.\nWhich call makes it durable?',
+      'The writers are acknowledged when #commit returns. What must have finished by then?',
+      'wal.sync() returns a promise. Find the place where it is awaited.',
+    ],
+    explanation: `
+#commit started the sync but did not wait for it, so a write was acknowledged while it was only in
+the page cache. It must also wait before it publishes the write, or a reader could see a value that
+a crash then takes back.`,
+    properties: async () => (await import('../checks/log.ts')).lostWrite,
+  },
+  {
+    kind: 'write',
+    name: 'atomic-replace',
+    title: 'Replace a file so that no crash can damage it',
+    file: 'packages/lsm/src/log/manifest.ts',
+    functions: ['writeManifest', 'replaceManifest'],
+    task: `
+The manifest lists the files of a store. Replace it so that a power failure at any moment leaves
+either the complete old manifest or the complete new one. A rename is atomic, but nothing is
+durable until it is synced: neither the contents of a file nor the names in a directory.
+
+replaceManifest writes the new manifest under a temporary name and renames it. It awaits
+beforeRename, if there is one, just before the rename, and returns the log, still open. A temporary
+file may be left from an earlier crash. On an error, it closes and removes the temporary file, and
+throws the error.
+
+writeManifest calls replaceManifest, and returns its log once no crash can bring the old manifest
+back.
+
+These are your tools. The order is up to you.
+
+  const path = \`\${directory}/\${MANIFEST}\`;
+  const temporary = temporaryName(path);
+  const file = await env.fs.open(temporary, 'write');   // creates it, or keeps its contents
+  await file.truncate(0);
+  await file.close();
+  const log = LogWriter.begin(env, file, MANIFEST_KIND, NO_EXTRA);   // needs an empty file
+  log.append(encodeEdit(snapshot, RECORD_HEADER_BYTES));
+  await log.sync();
+  await syncDirectoryOrFail(env.fs, directory);
+  await env.fs.rename(from, to);
+  await env.fs.removeFile(temporary);`,
+    hints: [
+      'The disk may store a rename before the data that was written earlier. What does the name MANIFEST\npoint to then, and how do you rule that out?',
+      'A rename changes the directory, not the file. Syncing the file does not make it durable.',
+      'replaceManifest: open, truncate, begin, append, sync, beforeRename, rename, all within try/catch.\nwriteManifest: replaceManifest, and then sync the directory.',
+    ],
+    properties: async () => (await import('../checks/log.ts')).atomicReplace,
+  },
+];

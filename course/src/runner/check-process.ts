@@ -1,0 +1,89 @@
+// The process in which the reader's code runs. It loads the compiled packages with the reader's modules in place of the
+// real ones, and checks the properties of one lab. The runner (check.ts) turns its events into a report.
+//
+// Its static imports must not reach a module that a lab hands out, because they are loaded before the hooks are set.
+import { writeSync } from 'node:fs';
+import nodeModule from 'node:module';
+import { json } from 'node:stream/consumers';
+import { format, inspect } from 'node:util';
+import { Worker } from 'node:worker_threads';
+import { Broken, type Case, NOT_WRITTEN, type Property, Story } from '../checks/property.ts';
+import { LABS } from '../labs/catalog.ts';
+import * as hooks from './module-hooks.ts';
+import { type CheckEvent, EVENTS_FD, type Failure, type Request } from './protocol.ts';
+import type { WatchdogData } from './watchdog.ts';
+
+/** Only the end of a case's output is kept, since a loop may print without end. */
+const MAX_OUTPUT_LINES = 40;
+
+const request = (await json(process.stdin)) as Request;
+const casesStarted = new Int32Array(new SharedArrayBuffer(4));
+let output: string[] = [];
+/** Fails the current case with an error that its promise does not carry. */
+let interrupt: (error: unknown) => void = () => {};
+
+function emit(event: CheckEvent): void {
+  const bytes = Buffer.from(`${JSON.stringify(event)}\n`);
+  for (let at = 0; at < bytes.length;) at += writeSync(EVENTS_FD, bytes, at);
+}
+
+function replaceModules(): void {
+  // Node 20 has only the hooks that run on another thread, which later versions deprecate.
+  const { registerHooks } = nodeModule as { registerHooks?: (all: Pick<typeof hooks, 'load'>) => void };
+  if (registerHooks === undefined) return nodeModule.register('./module-hooks.js', import.meta.url, { data: request.modules });
+  hooks.initialize(request.modules);
+  registerHooks({ load: hooks.load });
+}
+
+function* casesOf(property: Property): Iterable<Case & { readonly seed?: number }> {
+  if ('cases' in property) return yield* property.cases();
+  for (let seed = request.seed ?? 1; seed <= (request.seed ?? property.seeds); seed++)
+    yield { given: `seed ${seed}`, seed, run: (story) => property.run(seed, story) };
+}
+
+async function firstFailure(property: Property): Promise<Failure | undefined> {
+  for (const { given, seed, run } of casesOf(property)) {
+    emit({ kind: 'case', given, seed });
+    Atomics.add(casesStarted, 0, 1);
+    output = [];
+    const story = new Story();
+    try {
+      await new Promise((resolve, reject) => {
+        interrupt = reject;
+        Promise.resolve(run(story)).then(resolve, reject);
+      });
+    } catch (error) {
+      const { steps, state, recording } = story;
+      return { given, seed, ...describe(error), steps, state: state?.(), recording: recording?.(), output };
+    }
+  }
+  return undefined;
+}
+
+function describe(error: unknown): Pick<Failure, 'problem' | 'stack'> {
+  if (!(error instanceof Error)) return { problem: `the code threw ${inspect(error)}` };
+  if (error instanceof Broken) return { problem: error.message, stack: error.cause instanceof Error ? error.cause.stack : undefined };
+  return { problem: `the code threw ${error.name}: ${error.message}`, stack: error.stack };
+}
+
+replaceModules();
+for (const method of ['log', 'info', 'warn', 'error', 'debug'] as const)
+  globalThis.console[method] = (...values: unknown[]): void => void (output.push(format(...values)) > MAX_OUTPUT_LINES && output.shift());
+const workerData: WatchdogData = { casesStarted, caseLimitMs: request.caseLimitMs };
+new Worker(new URL('./watchdog.js', import.meta.url), { workerData }).unref();
+
+const all = (await LABS.find(({ name }) => name === request.lab)?.properties()) ?? [];
+const properties = all.filter((each) => (request.seed === undefined || 'seeds' in each) && (!request.isClusterOnly || each.isCluster));
+emit({ kind: 'loaded', claims: properties.map(({ claim }) => claim) });
+process.on('uncaughtException', (error) => interrupt(error));
+process.on('beforeExit', () => {
+  interrupt(new Broken('the code waits for a promise that nothing will resolve'));
+  setImmediate(() => {}); // The event loop must turn again, or this event is not repeated for the next such case.
+});
+for (const property of properties) {
+  const failure = await firstFailure(property);
+  emit({ kind: 'verdict', failure });
+  if (failure !== undefined && (request.stopsAtFailure || failure.problem.includes(NOT_WRITTEN))) break;
+}
+emit({ kind: 'done' });
+process.exit();

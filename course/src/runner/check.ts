@@ -1,0 +1,89 @@
+// Checks a version of a lab's files. The code runs in a child process, so that an endless loop, a crash or exhausted
+// memory ends in a report like any other failure.
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import type { Readable } from 'node:stream';
+import { text } from 'node:stream/consumers';
+import type { Lab, Sources } from '../labs/lab.ts';
+import { type CompiledFile, compile } from './compile.ts';
+import { withHiddenCode } from './handout.ts';
+import { type CheckEvent, EVENTS_FD, type Failure, OUT_OF_MEMORY, type Request } from './protocol.ts';
+
+/** The slowest case of any lab takes a fraction of this. */
+const CASE_LIMIT_MS = 10_000;
+const HEAP_LIMIT_MIB = 512;
+
+export interface Verdict {
+  readonly claim: string;
+  /** A property is skipped if an earlier one ended the check. */
+  readonly outcome: 'pass' | 'fail' | 'skip';
+  readonly failure?: Failure & { readonly thrownAt: string | undefined };
+}
+
+export type CheckResult =
+  /** The files have a syntax error, or cannot be loaded. */
+  { readonly kind: 'invalid'; readonly problem: string } | { readonly kind: 'checked'; readonly verdicts: readonly Verdict[] };
+
+export interface CheckOptions extends Partial<Pick<Request, 'seed' | 'isClusterOnly' | 'stopsAtFailure' | 'caseLimitMs'>> {
+  /** Returns the name of a file in messages. */
+  readonly showPath?: (path: string) => string;
+}
+
+export function hasPassed(result: CheckResult): boolean {
+  return result.kind === 'checked' && result.verdicts.every(({ outcome }) => outcome === 'pass');
+}
+
+export async function checkLab(lab: Lab, sources: Sources, options: CheckOptions = {}): Promise<CheckResult> {
+  const { seed, isClusterOnly = false, stopsAtFailure = false, caseLimitMs = CASE_LIMIT_MS, showPath = (path) => path } = options;
+  const compileAll = (all: Sources): CompiledFile[] => [...all].map(([path, source]) => compile(path, source, showPath(path)));
+  // The reader's own text comes first, so that no error message quotes hidden code.
+  const errors = compileAll(sources).flatMap((file) => file.errors);
+  if (errors.length > 0) return { kind: 'invalid', problem: `Syntax error: ${errors[0]}` };
+  const files = compileAll(withHiddenCode(lab, sources));
+  const modules = Object.fromEntries(files.map(({ url, code }) => [url, code]));
+  const { events, stderr } = await runProcess({ lab: lab.name, modules, seed, isClusterOnly, stopsAtFailure, caseLimitMs });
+
+  const claims = events.find((event) => event.kind === 'loaded')?.claims;
+  if (claims === undefined) return { kind: 'invalid', problem: `The code cannot be loaded: ${causeOfDeath(events, stderr)}` };
+  const failures = events.flatMap((event) => (event.kind === 'verdict' ? [event.failure] : []));
+  if (!events.some((event) => event.kind === 'done')) {
+    const last = events.findLast((event) => event.kind === 'case');
+    failures.push({ given: last?.given ?? 'nothing', seed: last?.seed, problem: causeOfDeath(events, stderr) });
+  }
+  const verdicts = claims.map((claim, i): Verdict => {
+    const failure = failures[i];
+    if (failure === undefined) return { claim, outcome: i < failures.length ? 'pass' : 'skip' };
+    const places = (failure.stack ?? '').split('\n').flatMap((frame) => files.flatMap((file) => file.locate(frame) ?? []));
+    return { claim, outcome: 'fail', failure: { ...failure, thrownAt: places[0] } };
+  });
+  return { kind: 'checked', verdicts };
+}
+
+async function runProcess(request: Request): Promise<{ events: CheckEvent[]; stderr: string }> {
+  const args = [`--max-old-space-size=${HEAP_LIMIT_MIB}`, join(import.meta.dirname, 'check-process.js')];
+  const child = spawn(process.execPath, args, { stdio: ['pipe', 'ignore', 'pipe', 'pipe'] });
+  child.stdin?.end(JSON.stringify(request));
+  const [lines, stderr] = await Promise.all([
+    text(child.stdio[EVENTS_FD] as Readable),
+    text(child.stderr as Readable),
+    once(child, 'close'),
+  ]);
+  return { events: lines.split('\n').flatMap(parseEvent), stderr };
+}
+
+/** A kill can cut a line short. */
+function parseEvent(line: string): CheckEvent[] {
+  try {
+    return [JSON.parse(line) as CheckEvent];
+  } catch {
+    return [];
+  }
+}
+
+function causeOfDeath(events: readonly CheckEvent[], stderr: string): string {
+  const stopped = events.find((event) => event.kind === 'stopped');
+  if (stopped !== undefined) return stopped.problem;
+  if (/out of memory|invalid size error/i.test(stderr)) return OUT_OF_MEMORY;
+  return /^\w*Error\b.*/m.exec(stderr)?.[0] ?? 'the process ended before the check was complete';
+}

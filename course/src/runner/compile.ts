@@ -1,0 +1,42 @@
+// Turns the reader's TypeScript into JavaScript without checking types, and maps stack traces back to the reader's lines.
+import { SourceMap, type SourceMapPayload } from 'node:module';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { stripVTControlCharacters } from 'node:util';
+import { transformSync } from 'rolldown/utils';
+import { ROOT } from '../repository.ts';
+
+export interface CompiledFile {
+  /** The URL of the compiled module that this file replaces. */
+  readonly url: string;
+  readonly code: string;
+  /** One description for each syntax error, with the offending line. */
+  readonly errors: readonly string[];
+  /** Returns the place in the reader's file that a line of a stack trace names, if it names one. */
+  locate(frame: string): string | undefined;
+}
+
+/** `path` is that of the real file, and `shownAs` that of the reader's copy. */
+export function compile(path: string, text: string, shownAs: string): CompiledFile {
+  const url = pathToFileURL(join(ROOT, path.replace('/src/', '/dist/').replace(/\.ts$/, '.js'))).href;
+  const { code, map, errors } = transformSync(shownAs, text, {
+    sourcemap: true,
+    tsconfig: false,
+    typescript: { rewriteImportExtensions: true },
+  });
+  return {
+    url,
+    code,
+    errors: errors.map(({ message }) =>
+      stripVTControlCharacters(message)
+        .replace(/^\[\w+\] /, '')
+        .trimEnd(),
+    ),
+    locate(frame) {
+      const [, line, column] = /:(\d+):(\d+)\)?$/.exec(frame) ?? [];
+      if (!frame.includes(url) || line === undefined) return undefined;
+      const entry = new SourceMap(map as SourceMapPayload).findEntry(Number(line) - 1, Number(column) - 1);
+      return 'originalLine' in entry ? `${shownAs}:${entry.originalLine + 1}` : shownAs;
+    },
+  };
+}

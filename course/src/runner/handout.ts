@@ -1,0 +1,91 @@
+// Derives what the reader gets from the real source: the files of a lab, with bodies removed or a bug applied.
+//
+// A file can also contain the subject of a later lab. That function's body is hidden in the handout, and is put back
+// before the reader's file runs.
+import { NOT_WRITTEN } from '../checks/property.ts';
+import { LABS } from '../labs/catalog.ts';
+import { type Lab, type Patch, type Sources, filesOf } from '../labs/lab.ts';
+import { readSource } from '../repository.ts';
+import { type Edit, SourceFile, applyEdits } from '../source/declarations.ts';
+
+const HIDDEN = "throw new Error('hidden');";
+
+export function realSources(lab: Lab): Sources {
+  return new Map(filesOf(lab).map((path) => [path, readSource(path)]));
+}
+
+export function handoutOf(lab: Lab): Sources {
+  const sources = lab.kind === 'bug' ? patched(realSources(lab), lab.bug) : realSources(lab);
+  return mapFiles(sources, (file) => {
+    const hidden = laterFunctions(lab, file.path).map(({ name, subjectOf }) =>
+      bodyEdit(file, name, [`// Hidden, because it is the subject of the lab "${subjectOf}". The check runs the real code here.`, HIDDEN]),
+    );
+    if (lab.kind === 'bug') return hidden;
+    const task = lab.task.trim().split('\n');
+    const removed = lab.functions.map((name, i) => {
+      const comment = i === 0 ? [`YOUR CODE: lab "${lab.name}".`, '', ...task] : [`YOUR CODE: see the task in ${lab.functions[0]}.`];
+      return bodyEdit(
+        file,
+        name,
+        [...comment.map((line) => `// ${line}`.trimEnd()), `throw new Error('${name} ${NOT_WRITTEN}');`],
+        i === 0 ? lab.from : undefined,
+      );
+    });
+    return [...hidden, ...removed];
+  });
+}
+
+/** Puts the hidden bodies back. Each takes as many lines as its placeholder, so the reader's line numbers stay valid. */
+export function withHiddenCode(lab: Lab, sources: Sources): Sources {
+  return mapFiles(sources, (file) => {
+    const real = new SourceFile(file.path, readSource(file.path));
+    return laterFunctions(lab, file.path).flatMap(({ name }) => {
+      const body = file.find(name)?.body;
+      const placeholder = body && file.text.slice(body.start, body.end);
+      if (body === undefined || !placeholder?.includes(HIDDEN)) return [];
+      return { start: body.start, end: body.end, text: real.flatten(real.bodyOf(name)) + placeholder.replace(/[^\n]/g, '') };
+    });
+  });
+}
+
+export function patched(sources: Sources, { file: path, function: name, edits }: Patch): Sources {
+  return mapFiles(sources, (file) => {
+    if (file.path !== path) return [];
+    const { start, end } = file.bodyOf(name);
+    let text = file.text.slice(start, end);
+    for (const [find, replace] of edits) {
+      const pattern = new RegExp(find.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&').replace(/\s+/g, '\\s+'));
+      if (text.split(pattern).length !== 2) throw new Error(`${name} in ${path} must contain this exactly once; update the lab: ${find}`);
+      text = text.replace(pattern, () => replace);
+    }
+    return [{ start, end, text }];
+  });
+}
+
+/** Returns the edit that replaces the body of a function with these lines, or its rest `from` the line with this text. */
+function bodyEdit(file: SourceFile, name: string, lines: readonly string[], from?: string): Edit {
+  const { start, end } = file.bodyOf(name);
+  const body = file.text.slice(start, end);
+  if (from !== undefined && !body.includes(from)) throw new Error(`${name} in ${file.path} must contain this; update the lab: ${from}`);
+  const kept = from === undefined ? '{' : body.slice(0, body.lastIndexOf('\n', body.indexOf(from)));
+  const indent = /^ */.exec(file.text.slice(file.text.lastIndexOf('\n', end - 1) + 1))?.[0] ?? '';
+  return { start, end, text: `${kept}\n${lines.map((line) => `${indent}  ${line}\n`).join('')}${indent}}` };
+}
+
+function mapFiles(sources: Sources, editsOf: (file: SourceFile) => readonly Edit[]): Sources {
+  return new Map([...sources].map(([path, text]) => [path, applyEdits(text, editsOf(new SourceFile(path, text)))]));
+}
+
+function laterFunctions(lab: Lab, path: string): { readonly name: string; readonly subjectOf: string }[] {
+  return LABS.slice(LABS.indexOf(lab) + 1).flatMap((later) =>
+    later.kind === 'write' && later.file === path ? later.functions.map((name) => ({ name, subjectOf: later.name })) : [],
+  );
+}
+
+/** Returns the real code of a lab's subject, as text for the terminal. */
+export function solutionOf(lab: Lab): string {
+  const [path, names] = lab.kind === 'write' ? [lab.file, lab.functions] : [lab.bug.file, [lab.bug.function]];
+  const file = new SourceFile(path, readSource(path));
+  const code = names.map((name) => file.linesOf(file.get(name)).join('\n')).join('\n\n');
+  return `${lab.kind === 'bug' ? `${lab.explanation.trim()}\n\n` : ''}The real code, from ${path}:\n\n${code}`;
+}

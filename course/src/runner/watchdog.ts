@@ -1,0 +1,41 @@
+// A thread that ends the process of a check when the reader's code does not return. It counts CPU time, so a busy
+// machine does not change a verdict.
+import { writeSync } from 'node:fs';
+import { workerData } from 'node:worker_threads';
+import { type CheckEvent, EVENTS_FD, OUT_OF_MEMORY } from './protocol.ts';
+
+export interface WatchdogData {
+  readonly casesStarted: Int32Array;
+  readonly caseLimitMs: number;
+}
+
+const TOTAL_LIMIT_MS = 27_000;
+/** The limit on the heap does not cover typed arrays. */
+const MEMORY_LIMIT_BYTES = 2 ** 30;
+const POLL_MS = 200;
+/** The process is asleep if it uses less than this between two polls. A check never sleeps, so that time counts too. */
+const ASLEEP_MS = 1;
+
+const { casesStarted, caseLimitMs } = workerData as WatchdogData;
+let [cpuMs, usedMs, caseBeganMs, cases] = [0, 0, 0, 0];
+
+setInterval(() => {
+  const { user, system } = process.cpuUsage();
+  const spentMs = (user + system) / 1000 - cpuMs;
+  cpuMs += spentMs;
+  usedMs += spentMs < ASLEEP_MS ? POLL_MS : spentMs;
+  if (cases !== Atomics.load(casesStarted, 0)) [cases, caseBeganMs] = [Atomics.load(casesStarted, 0), usedMs];
+  if (cases > 0 && usedMs - caseBeganMs > caseLimitMs)
+    stop(`the code was stopped after ${caseLimitMs / 1000} s; look for a loop that never ends`);
+  if (usedMs > TOTAL_LIMIT_MS) stop(`the whole check took more than ${TOTAL_LIMIT_MS / 1000} s; look for code that is very slow`);
+  if (process.memoryUsage.rss() > MEMORY_LIMIT_BYTES) stop(OUT_OF_MEMORY);
+}, POLL_MS);
+
+function stop(problem: string): void {
+  const event: CheckEvent = { kind: 'stopped', problem };
+  try {
+    writeSync(EVENTS_FD, `\n${JSON.stringify(event)}\n`);
+  } finally {
+    process.kill(process.pid, 'SIGKILL');
+  }
+}

@@ -1,0 +1,60 @@
+// Plausible mistakes in the "write it" labs, each as a change to the real code. The lab's check must reject all of them.
+type Mistake = readonly [inFunction: string, find: string, replace: string];
+
+export const WRONG_ANSWERS: Readonly<Record<string, Readonly<Record<string, Mistake>>>> = {
+  checksum: { 'returns a signed number': ['crc32Pure', '~c >>> 0', '~c'] },
+  'wal-replay': {
+    'forgets the sequence number': ['replay', 'Math.max(memtables.sequence, applying.sequence)', 'memtables.sequence'],
+    'skips a malformed record': ['replay', "throw corrupt(path, record.byteOffset, 'malformed WAL record');", 'continue;'],
+    'freezes with the wrong segment': ['replay', 'freeze(number)', 'freeze(number + 1)'],
+  },
+  'atomic-replace': {
+    'renames before the sync': [
+      'replaceManifest',
+      'await log.sync(); await beforeRename?.(); await env.fs.rename(temporary, path);',
+      'await beforeRename?.(); await env.fs.rename(temporary, path); await log.sync();',
+    ],
+    'does not sync the directory': ['writeManifest', 'await syncDirectoryOrFail(env.fs, directory);', ''],
+  },
+  'memtable-get': {
+    'searches the oldest frozen memtable first': [
+      'Reader.#findInMemtables',
+      'let i = frozen.length - 1; i >= 0; i--',
+      'let i = 0; i < frozen.length; i++',
+    ],
+    'searches on after a tombstone': ['Reader.#findInMemtable', 'return true;', 'return found.exists;'],
+  },
+  'sstable-block': { 'shares a prefix at a restart point': ['BlockBuilder.add', 'shared = 0;', ''] },
+  'bloom-filter': {
+    'overwrites the bits of other keys': ['addToLine', '(filter[byte] as number) |', ''],
+    'tests only one bit': ['lineMayContain', 'probe < PROBES', 'probe < 1'],
+  },
+  merge: { 'ignores the order of the sources': ['MergingCursor.#isBefore', 'if (c === 0) c = a - b;', ''] },
+  compaction: { 'drops every tombstone': ['Retention.keeps', '|| this.#lowerLevels.mayContain(keyBytes, keyStart, keyEnd)', ''] },
+  'up-to-date': { 'accepts any longer log': ['EntryLog.isUpToDate', 'lastTerm === this.lastTerm &&', ''] },
+  vote: {
+    'refuses a repeated request': ['handleRequestVote', 'member.vote === request.from ||', ''],
+    'always resets the timer': ['handleRequestVote', 'if (granted) {', 'member.resetElectionTimer(); if (granted) {'],
+  },
+  'log-check': {
+    'ignores prevLogTerm': ['Follower.#stepAppend', 'localTerm !== prevLogTerm', 'localTerm === undefined'],
+    'takes its whole log for matching': ['Follower.#stepAppend', '(prevLogIndex + entries.length)', 'log.lastIndex'],
+  },
+  'log-repair': {
+    'always truncates': [
+      'Follower.#appendNewEntries',
+      'entries.findIndex((entry) => !isKnown(entry))',
+      'entries.findIndex((entry) => entry.index > log.commit)',
+    ],
+  },
+  quorum: { 'takes the upper median': ['majorityValue', 'majority(values.length) - 1', '(values.length - 1) >> 1'] },
+  'commit-rule': { 'commits an entry of an earlier term': ['Leader.#maybeCommit', '|| log.termAt(quorumIndex) !== term', ''] },
+  'read-index': { 'lets an old acknowledgment win': ['ReadIndexQueue.recordAck', 'if (round > (this.#ackedRound.get(from) ?? 0))', ''] },
+  varint: { 'shifts a large number': ['writeVarint', 'n = Math.floor(n / 0x80);', 'n >>>= 7;'] },
+  'message-framing': { 'reads a signed length': ['lengthAt', '>>> 0', '| 0'] },
+  'flow-control': { 'returns credit for every read': ['ReceiveWindow.consume', 'this.#consumed * 2 < this.#size ||', ''] },
+  'txn-compare': { 'takes a missing key for an empty value': ['matchesMissingKey', 'compare.target !== pb.CompareTarget.VALUE &&', ''] },
+  'simulated-time': { 'does not let a timer settle': ['SimulatedTime.advance', 'next.run(); await settled();', 'next.run();'] },
+  linearizability: { 'ignores real time': ['bruteForce', 'end < first.start', 'false'] },
+  shrink: { 'removes one item at a time': ['shrinkList', 'size = Math.ceil(remaining.length / 2)', 'size = 1'] },
+};
