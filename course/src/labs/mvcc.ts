@@ -7,7 +7,7 @@ export const mvccLabs: readonly Lab[] = [
     kind: 'write',
     name: 'txn-compare',
     title: 'Evaluate the condition of a transaction',
-    file: 'packages/mvcc/src/txn.ts',
+    file: 'packages/mvcc/src/compare.ts',
     functions: ['matchesMissingKey', 'matches', 'orderOf'],
     task: `
 A compare such as mod(k) > 4 tests one field of a key. Locks and compare-and-swap are built on it.

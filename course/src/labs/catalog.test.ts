@@ -1,0 +1,27 @@
+// Checks that the labs still fit the source and the chapters. It runs no lab, so it is cheap enough for `npm test`.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { readSource } from '../repository.ts';
+import { handoutOf, patched, realSources } from '../runner/handout.ts';
+import { WRONG_ANSWERS } from '../test-support/wrong-answers.ts';
+import { CHAPTERS, LABS } from './catalog.ts';
+
+test('every lab and every wrong answer can be derived from the source', () => {
+  for (const lab of LABS) {
+    assert.notDeepEqual(handoutOf(lab), realSources(lab), lab.name);
+    if (lab.kind === 'bug') continue;
+    for (const [name, find, replace] of Object.values(WRONG_ANSWERS[lab.name] ?? {}))
+      patched(realSources(lab), { file: lab.file, function: name, edits: [[find, replace]] });
+  }
+});
+
+test('each chapter names exactly its labs, in order', () => {
+  for (const { path, labs } of CHAPTERS) {
+    const named = [...readSource(path).matchAll(/npm run lab -- ([a-z-]+)/g)].map(([, name]) => name);
+    assert.deepEqual(
+      [...new Set(named)],
+      labs.map(({ name }) => name),
+      path,
+    );
+  }
+});
