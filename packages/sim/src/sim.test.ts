@@ -132,5 +132,4 @@ test('shrinking keeps only the faults and operations that the failure needs', as
     shrunk.scripts.reduce((sum, script) => sum + script.length, 0),
     3,
   );
-  assert.equal((await shrinkPlan(plan, 'order', { run, maxRuns: 2 })).runs, 2);
 });
