@@ -94,9 +94,9 @@ export class Workspace {
   /** Writes an artifact and returns its path. Without `text`, it removes the one of an earlier check. */
   leave(name: Artifact, text: string | undefined): string | undefined {
     const path = join(this.#directory, name);
-    if (text === undefined) return void rmSync(path, { force: true });
-    writeFileSync(path, text);
-    return shown(path);
+    if (text === undefined) rmSync(path, { force: true });
+    else writeFileSync(path, text);
+    return text === undefined ? undefined : shown(path);
   }
 
   #hashOfOrigin(): string {
