@@ -75,7 +75,8 @@ test("a tenant lists its own leases, and cannot revoke another's, even one witho
   ] as const)
     await fixture.call(user, leaseGrant, { id, ttl: 600 });
   await fixture.call('b', put, { key: utf8('b/1'), lease: 3n });
-  const listed = async (user: User): Promise<bigint[]> => (await fixture.call(user, leaseLeases, {})).leases.map(({ id }) => id).sort();
+  const listed = async (user: User): Promise<bigint[]> =>
+    (await fixture.call(user, leaseLeases, {})).leases.map(({ id }) => id).sort((a, b) => Number(a - b));
   assert.deepEqual([await listed('a'), await listed('b'), await listed('root')], [[1n], [2n, 3n], [1n, 2n, 3n]]);
   for (const id of [2n, 3n]) await assert.rejects(fixture.call('a', leaseRevoke, { id }), { code: 'permission-denied' });
   await fixture.call('a', leaseRevoke, { id: 1n });

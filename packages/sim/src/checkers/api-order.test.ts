@@ -68,6 +68,22 @@ describe('API order checker', () => {
     assert.equal(fixture.check(), 9);
   });
 
+  test('accepts a transaction that bypassed the log, although an equal one was committed later', () => {
+    const compare = pb.Compare.create({
+      key: bytesOf('k'),
+      target: pb.CompareTarget.CREATE,
+      targetUnion: { case: 'createRevision', value: 0 },
+    });
+    const create = { request: { case: 'requestPut', value: pb.PutRequest.create({ key: bytesOf('k') }) } } as const;
+    const txn: Call = { kind: 'txn', request: { compare: [compare], success: [create], failure: [] } };
+    const fixture = new Fixture();
+    fixture.invoke(put('a'));
+    fixture.invoke(txn, 'answered', false);
+    fixture.invoke(renew);
+    fixture.invoke(txn, 'unknown');
+    assert.equal(fixture.check(), 3);
+  });
+
   const detects = (name: string, message: RegExp, arrange: (fixture: Fixture) => void): void => {
     test(name, () => {
       const fixture = new Fixture();

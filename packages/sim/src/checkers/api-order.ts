@@ -120,7 +120,8 @@ export class ApiOrderChecker {
       key,
       (this.#writes.get(key) ?? []).filter((operation) => operation !== matched),
     );
-    this.#positions.set(matched, [{ from: position, to: position }]);
+    // A transaction that has only read keeps its earlier positions, because the entry may be that of an equal one.
+    append(this.#positions, matched, { from: position, to: position });
     this.#written.add(matched);
   }
 

@@ -94,8 +94,8 @@ const SCENARIOS: Readonly<Record<ScenarioName, (cluster: World, seed: number) =>
 
 /** The witness stops after this long, so that it does not dominate a scenario that spans hours. */
 const WITNESS_MS = 60_000;
-/** The gray scenario has witnesses of its own. The others compare restored stores with a model of every write. */
-const UNWITNESSED: readonly ScenarioName[] = ['gray', 'backup-faults', 'backup-clones', 'backup-weeks', 'standby'];
+/** The gray scenario has witnesses of its own. The others restore older data on purpose, and check what remains. */
+const UNWITNESSED: readonly ScenarioName[] = ['auto-recovery', 'gray', 'backup-faults', 'backup-clones', 'backup-weeks', 'standby'];
 
 export const SCENARIO_NAMES = Object.keys(SCENARIOS) as readonly ScenarioName[];
 
