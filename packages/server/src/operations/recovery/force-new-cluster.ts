@@ -10,7 +10,7 @@ import { Store } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { configurationOf, encodeConfiguration } from '@distrokv/raft';
 import type { ServerConfig } from '../../common/config.ts';
-import { dataPath, hasMarker } from '../../common/data-files.ts';
+import { REPAIRED_PREFIX, dataPath, hasMarker, readMarker } from '../../common/data-files.ts';
 import { ServerError } from '../../common/errors.ts';
 import { checkStore } from '../../data-dir/check-store.ts';
 import { asServerError, hasStartedBefore, openDataDirectory } from '../../data-dir/data-directory.ts';
@@ -67,6 +67,10 @@ async function replaceCluster({ env, logger, config }: ForceOptions): Promise<vo
       `force-new-cluster: already used on this data directory, and members have been added since: remove the flag; if quorum is lost again, remove ${dataPath(dataDirectory, 'FORCED')} first`,
     );
   for (const fault of rebuilt.logFaults) logger.warn('force-new-cluster: the Raft log is corrupt, but no entry is lost', { fault });
+  // Its checksums are intact, so it was marked after a read error, or because it differed from the majority's.
+  const reason = await readMarker(fs, dataDirectory, 'DAMAGED');
+  if (reason?.startsWith(REPAIRED_PREFIX) === false)
+    logger.warn("force-new-cluster: this member's store was marked as corrupt, so another survivor's may be better", { reason });
   const revision = await makeSoleMember(env, config, rebuilt);
   const store = await checkStore(env, dataDirectory, { remedy });
   const keptIn = await nextKeptPath(fs, dataDirectory);
