@@ -65,6 +65,7 @@ export class FollowedStore extends ReplicatedState {
       const { key, lease } = kv;
       const record = isDeletion ? undefined : recordBytes(kv);
       this.#versions?.change(key, at, record, keyspace.getEntrySync(key));
+      this.#chargeQuotas(key, isDeletion ? undefined : kv.value);
       if (record) writer.put(keyspace, key, record, at);
       else writer.delete(keyspace, key, at);
       if (formerLease !== 0n) this.leases.detach(formerLease, key);
@@ -107,6 +108,14 @@ export class FollowedStore extends ReplicatedState {
     } finally {
       pairs.close();
     }
+  }
+
+  /** An etcd that was restored from a DistroKV snapshot ignores its quotas, but keeps them. Call it before the key changes. */
+  #chargeQuotas(key: Uint8Array, value: Uint8Array | undefined): void {
+    if (this.quotas.find(key, 0, key.length) === undefined) return;
+    const stored = this.spaces.kv.getEntrySync(key);
+    if (stored) this.quotas.charge(key, 0, key.length, -(key.length + decodeRecord(stored.value).value.length), -1);
+    if (value) this.quotas.charge(key, 0, key.length, key.length + value.length, 1);
   }
 
   #commit(): Promise<void> | undefined {

@@ -97,7 +97,8 @@ const parts: Readonly<Record<PartName, StatePart>> = {
       const owners = new Map(from.leaseOwners.map(({ lease, user }) => [lease, user]));
       // Backdate each grant so that its remaining TTL is left when the lease clock is 0.
       for (const { id, ttl, remainingTTL } of from.leases.values())
-        if (!deadlineForLease({ id, ttl })) leases.grant(id, ttl, ((remainingTTL || ttl) - ttl) * 1000, owners.get(id));
+        if (from.keepsAllLeases === true || !deadlineForLease({ id, ttl }))
+          leases.grant(id, ttl, ((remainingTTL || ttl) - ttl) * 1000, owners.get(id));
       // As in etcd, a key whose lease does not exist never expires.
       return (key, { lease }, isLive) => void (isLive && lease !== 0n && leases.get(lease) && leases.attach(lease, key));
     },
@@ -110,7 +111,7 @@ const parts: Readonly<Record<PartName, StatePart>> = {
     digest: ({ expiries }) => mix(expiries.sum, expiries.runningMs),
     level: ({ expiries }) => (expiries.size > 0 ? LEVEL.keyExpiry : LEVEL.first),
     export: ({ expiries }, to, wallMs) => (to.puts = exportDeadlines(expiries, to.puts, to.leases, wallMs)),
-    import: ({ expiries }, from) => importDeadlines(expiries, from.leases),
+    import: ({ expiries }, from) => (from.keepsAllLeases === true ? undefined : importDeadlines(expiries, from.leases)),
     adopt: 'its keyspace is kept as it is',
     check: checkDeadlines,
   },

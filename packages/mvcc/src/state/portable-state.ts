@@ -10,6 +10,8 @@ export interface PortableState {
   auth: AuthRecords;
   quotas: readonly quotapb.SetQuotaRequest[];
   rateLimits: readonly quotapb.RateLimit[];
+  /** Whether leases that stand for deadlines stay leases. A store that follows etcd must see its keys as etcd does. */
+  keepsAllLeases?: boolean;
 }
 
 export interface ExportedState extends PortableState {

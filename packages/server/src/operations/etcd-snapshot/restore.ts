@@ -72,6 +72,8 @@ interface LoadOptions extends Omit<RestoreOptions, 'member' | 'path'> {
   readonly directory: string;
   /** A directory for temporary files, which is created and removed. */
   readonly scratch: string;
+  /** See `PortableState.keepsAllLeases`. */
+  readonly keepsAllLeases?: boolean;
 }
 
 /** Verifies a snapshot and builds a durable store from it. Returns the revision at which that starts. */
@@ -86,7 +88,7 @@ export async function loadEtcdSnapshot(
 }
 
 async function populateStore(
-  { env, directory, scratch, bumpRevision = 0, onProgress }: LoadOptions,
+  { env, directory, scratch, bumpRevision = 0, keepsAllLeases = false, onProgress }: LoadOptions,
   contents: SnapshotContents,
   initialState: InitialClusterState,
 ): Promise<number> {
@@ -96,7 +98,7 @@ async function populateStore(
   const engine = await openStoreEngine({ env, directory, directoryIsLocked: true });
   try {
     const loader = new StoreLoader(engine);
-    loader.import(contents.state());
+    loader.import({ ...contents.state(), keepsAllLeases });
     let revision = Math.max(1, compacted);
     let leaves = 0;
     for (const changes of contents.revisions()) {

@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { utf8 } from '@distrokv/base';
-import { ReplicatedState } from '@distrokv/mvcc';
-import { etcdserverpb as pb } from '@distrokv/proto';
+import { ReplicatedState, checkState } from '@distrokv/mvcc';
+import { etcdserverpb as pb, quotapb } from '@distrokv/proto';
 import { promoteStandby } from '../backup/standby-promotion.ts';
 import { parseEndpointUrls, parseInitialCluster } from '../../common/config.ts';
 import { hasStartedBefore } from '../../data-dir/data-directory.ts';
@@ -105,6 +105,31 @@ test('a copy that differs from its source names the difference', async () => {
   await assert.rejects(migrate({ changesAfter }), /key "k1" at revision 5 does not follow/);
   assert.equal((await migrate()).revision, 5);
   await t.stop();
+});
+
+test('an etcd that was restored from a DistroKV snapshot is copied with its leases for TTLs, and the usage of its quotas', async () => {
+  const { t, source, migrate } = await setUp();
+  // The lease that stands for a TTL of 1,000 seconds in a snapshot.
+  const id = 0x7e57a100000003e8n;
+  await t.waitFor(t.send(leaseGrant, { id, ttl: 1000 }));
+  await t.waitFor(t.send(put, { key: utf8('expiring'), lease: id }));
+  await t.waitFor(t.send(quotapb.Quotas.methods.setQuota, { prefix: utf8('k'), maxKeys: 10 }));
+  let hasChanged = false;
+  const status: EtcdSource['status'] = async () => {
+    if (!hasChanged) {
+      hasChanged = true;
+      for (const key of ['k1', 'k4', 'k5']) await t.send(put, { key: utf8(key), value: utf8('four') });
+      await t.send(deleteRange, { key: utf8('k2') });
+    }
+    return source.status();
+  };
+  await migrate({ status });
+  await t.stop();
+  const copied = withEngine(t.env, '/data/db', (engine) => {
+    const { leases, quotas } = new ReplicatedState(engine);
+    return [leases.get(id)?.ttl, quotas.list().map(({ usedKeys, usedBytes }) => [usedKeys, usedBytes]), checkState(engine)];
+  });
+  assert.deepEqual(await t.waitFor(copied), [1000, [[4, 20]], []]);
 });
 
 test('copies get the same cluster UUID only if their contents are equal', async () => {

@@ -286,7 +286,7 @@ async function loadSnapshot(options: MigrateOptions, scratch: string, directory:
   const { initialState } = await planMember(options);
   const snapshot = await EtcdSnapshotReader.open(env, file.path);
   try {
-    await loadEtcdSnapshot({ env, directory, scratch: `${scratch}/tables`, onProgress }, snapshot, initialState);
+    await loadEtcdSnapshot({ env, directory, scratch: `${scratch}/tables`, keepsAllLeases: true, onProgress }, snapshot, initialState);
   } finally {
     await snapshot.close();
   }
