@@ -44,7 +44,7 @@ export function describeLoss(loss: Loss, quoteKey: (key: Uint8Array) => string =
       return `lost key: ${quoteKey(loss.key)} (revision ${loss.revision})`;
     case 'keys': {
       const bounds = `${loss.first ? ` from ${quoteKey(loss.first)}` : ''}${loss.last ? ` up to ${quoteKey(loss.last)}` : ''}`;
-      return `may be lost: the newest value of any key${bounds}, because a part of an SSTable is unreadable`;
+      return `may be lost: the newest value of any key${bounds}, because an SSTable is missing or partly unreadable`;
     }
     case 'manifest':
       return 'may be lost: recent deletes, and the contents of any missing SSTable, because the manifest is damaged';

@@ -85,12 +85,13 @@ export async function salvageStore(options: SalvageOptions): Promise<SalvagedSto
     const isExact = report !== undefined && report.lostRanges === undefined && report.lostManifest !== true;
     const named = !isExact && inconsistent.includes('keys') ? lostKeysInHistory(engine) : [];
     const lostKeys = [...lostValues.filter(({ keyspace }) => keyspace === 'kv'), ...named];
-    // An earlier repair of the files alone may have left a store whose checksums are intact.
+    // An earlier release may have left a store whose checksums are intact: by a repair of the files alone, or by creating
+    // an empty store in place of a lost one. Nothing says what else is gone.
     const missing = faults.length > 0 ? undefined : findMissingRecord(() => new ReplicatedState(engine), state, lastRevision);
     if (missing !== undefined) {
       faults.push(`${from}: ${missing}`);
       onFault(`${from}: ${missing}`);
-      lostRanges.push({ keyspace: 'meta' });
+      lostRanges.push(...EVERYTHING);
     }
     return {
       faults,

@@ -66,7 +66,10 @@ const singles: readonly (readonly [Variant, Sample])[] = [
   [SINGLE, { random: 4, isQuick: true, always: [/^repair.*sst block at 0 flipped/, /^start.*raftlog missing/, /^start: VERSION missing/] }],
   [
     { ...SINGLE, hasAuth: false },
-    { random: 3, always: [/^repair.*sst missing/, /^start.*manifest record.*cut off/] },
+    {
+      random: 3,
+      always: [/^repair.*sst missing/, /^start.*manifest record.*cut off/, /^repair.*empty store/, /^start.*val value at 0 flipped/],
+    },
   ],
   [
     { ...SINGLE, truncatesLog: false },

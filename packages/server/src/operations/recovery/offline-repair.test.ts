@@ -5,7 +5,8 @@ import { test } from 'node:test';
 import { utf8 } from '@distrokv/base';
 import { type MemoryFileSystem, createMemoryEnv } from '@distrokv/env';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import { listDirectory } from '../../common/files.ts';
+import { writeMarker } from '../../common/data-files.ts';
+import { listDirectory, removeTree } from '../../common/files.ts';
 import type { RunningServer } from '../../running-server.ts';
 import { Members } from '../../test-support/members.ts';
 import { type Repair, prepareRepair } from './offline-repair.ts';
@@ -111,6 +112,16 @@ test('nothing is lost if the store has already applied the corrupt entry', async
   await member.members.stop(member.server as RunningServer);
 });
 
+test('a start does not create a store in place of a lost one', async () => {
+  const member = new SingleMember();
+  await member.start();
+  await member.members.stop(member.server as RunningServer);
+  const disk = member.members.diskOf('n1');
+  await member.members.waitFor(removeTree(disk, '/data/db'));
+  await assert.rejects(member.start(), /manifest is missing.*nothing was changed.*run "distrokv repair \/data"/);
+  assert.deepEqual(await member.members.waitFor(listDirectory(disk, '/data/db')), []);
+});
+
 test('repair rejects a member of a multi-member cluster and a path that is not a data directory', async () => {
   const members = new Members(2);
   const cluster = ['n1', 'n2', 'n3'].map((name) => `${name}=http://${name}:2380`).join();
@@ -154,4 +165,16 @@ test('force-new-cluster refuses a corrupt store, and a repaired one is served on
   await members.waitFor(forced.ready);
   assert.deepEqual(await member.read(), expected(40));
   await members.stop(forced);
+});
+
+test('force-new-cluster warns of a store that was marked as corrupt although its checksums are intact', async () => {
+  const members = new Members(1);
+  const cluster = `n1=${URL},n2=http://n2:2380`;
+  const servers = await members.waitFor(Promise.all(['n1', 'n2'].map((name) => members.start(name, `http://${name}:2380`, cluster))));
+  await members.waitFor(Promise.all(servers.map(({ ready }) => ready)));
+  await members.stop(...servers);
+  await members.waitFor(writeMarker(members.diskOf('n1'), '/data', 'DAMAGED', 'it differs from the majority'));
+  members.forgetCommittedLog();
+  await members.stop(await members.waitFor(members.start('n1', URL, cluster, { forceNewCluster: true })));
+  assert.match(members.warnings.join(), /n1: force-new-cluster: this member's store was marked as corrupt/);
 });

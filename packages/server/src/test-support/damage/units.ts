@@ -2,12 +2,14 @@
 // units inside them from the files themselves, so a new marker, state part or record is covered without being listed.
 import assert from 'node:assert/strict';
 import { fromUtf8, readUint32 } from '@distrokv/base';
-import { type MemoryFileSystem, createMemoryEnv } from '@distrokv/env';
+import { type MemoryFileSystem, SimulatedTime, createMemoryEnv } from '@distrokv/env';
 import { HEADER_BYTES, RECORD_HEADER_BYTES, salvageLog } from '@distrokv/log-file';
 import { dumpFile } from '@distrokv/lsm';
 import { type PartName, partsIn, storeKeyspaces } from '@distrokv/mvcc';
-import { DATA_FILES, dataFilesWhere, dataPath, writeMarker } from '../../common/data-files.ts';
+import { DATA_FILES, type DataFile, dataFilesWhere, dataPath, writeMarker } from '../../common/data-files.ts';
+import { removeTree } from '../../common/files.ts';
 import { RAFT_LOG } from '../../consensus/raft-log/recovery.ts';
+import { withEngine } from '../../data-dir/offline-engine.ts';
 import { DATA } from './site.ts';
 
 const FOOTER_BYTES = 40;
@@ -68,6 +70,10 @@ export async function damagesOf(disk: MemoryFileSystem): Promise<{ damages: Dama
           apply: (on) => writeMarker(on, DATA, name, text),
         });
   }
+  for (const name of dataFilesWhere(({ kind }) => kind === 'data')) {
+    const path = dataPath(DATA, name);
+    if (paths.some((each) => each.startsWith(`${path}/`))) damages.push(...damagesToDirectory(name, [...new Set(records)]));
+  }
   const parts = records.flatMap(({ keyspace, key }) => {
     const owners = partsIn([{ keyspace, first: key, last: key }]);
     assert.equal(owners.length, 1, `one state part lists the record ${fromUtf8(key)} in ${keyspace}`);
@@ -101,6 +107,24 @@ function damagesTo(path: string, kind: FileKind, units: readonly Unit[]): Damage
     await disk.syncDirectory(path.slice(0, path.lastIndexOf('/')));
   };
   return [...units.filter(({ start, end }) => end > start).flatMap(ofUnit), { name: `${file} missing`, kind, records: all, apply: remove }];
+}
+
+function damagesToDirectory(name: DataFile, records: readonly StoredRecord[]): Damage[] {
+  const path = dataPath(DATA, name);
+  const remove = (disk: MemoryFileSystem): Promise<void> => removeTree(disk, path).then(() => disk.syncDirectory(DATA));
+  if (name === 'raft') return [{ name: `${name}/ missing`, kind: 'log', records: [], apply: remove }];
+  // A start of an earlier release creates an empty store in place of a missing one.
+  const replace = async (disk: MemoryFileSystem): Promise<void> => {
+    await remove(disk);
+    const time = new SimulatedTime();
+    const created = withEngine(createMemoryEnv({ seed: 1, fs: disk, time }), path, () => {});
+    await time.advance(1000);
+    await created;
+  };
+  return [
+    { name: `${name}/ missing`, kind: 'manifest', records, apply: remove },
+    { name: `${name}/ replaced with an empty store`, kind: 'manifest', records, apply: replace },
+  ];
 }
 
 async function truncate(disk: MemoryFileSystem, path: string, bytes: number): Promise<void> {
