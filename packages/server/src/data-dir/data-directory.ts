@@ -168,7 +168,9 @@ export function asServerError(error: unknown, path: string): ServerError {
   }
   if (error instanceof LsmError && error.code === 'newer-format')
     return new ServerError('newer-format', messageOf(error), { cause: error });
-  return new ServerError('disk', `cannot use the data directory ${path}: ${messageOf(error)}`, { cause: error });
+  const isDenied = error instanceof FsError && error.code === 'permission';
+  const remedy = isDenied ? '; if another user has written to it, give its files to this one with "chown -R"' : '';
+  return new ServerError('disk', `cannot use the data directory ${path}: ${messageOf(error)}${remedy}`, { cause: error });
 }
 
 /** Returns the feature level that the directory requires, or 0 if no first start has completed. */

@@ -3,12 +3,14 @@ import { createNodeEnv } from '@distrokv/env';
 import { type PromoteOptions, formatTime, promoteStandby } from '@distrokv/server';
 import { usage } from '../errors.ts';
 import type { Host } from '../host.ts';
+import { checkOwner } from '../repair/owner.ts';
 import { type RestoreFlags, newMember } from '../snapshot/restore.ts';
 import { type BackupRestoreFlags, reportRestored } from './restore.ts';
 import { warningLogger } from './source.ts';
 
 export async function runBackupPromote(host: Host, flags: BackupRestoreFlags): Promise<void> {
   let target = newMember(flags);
+  await checkOwner(target.member.dataDirectory);
   const restored = await promoteStandby({
     env: createNodeEnv(),
     dataDirectory: target.member.dataDirectory,

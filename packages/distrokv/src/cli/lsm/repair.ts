@@ -6,6 +6,7 @@ import { type KeyspaceOptions, type RepairReport, repairStore } from '@distrokv/
 import { usage } from '../errors.ts';
 import type { Host } from '../host.ts';
 import { goQuote } from '../output/escape.ts';
+import { checkOwner } from '../repair/owner.ts';
 import { type LsmFormat, toJson } from './json.ts';
 import { lockPaths } from './locks.ts';
 
@@ -22,8 +23,8 @@ const NOTHING_REBUILT: RepairReport = {
 export async function runRepair(host: Host, directory: string, keyspaces: readonly string[] | undefined, format: LsmFormat): Promise<void> {
   const options = keyspaces === undefined ? {} : { keyspaces: keyspaces.map(parseKeyspace) };
   const env = createNodeEnv();
+  if (await isOfMember(env, resolve(directory))) return repairMember(host, env, directory, format);
   const names = await env.fs.readDirectory(directory);
-  if (await isOfMember(env, resolve(directory), names)) return repairMember(host, env, directory, format);
   // Do not leave a lock file in a directory that has no store. `repairStore` reports that error.
   const isStore = names.some((name) => name === 'manifest' || /\.(sst|val|wal)$/.test(name));
   const locks: FileLock[] = [];
@@ -37,10 +38,11 @@ export async function runRepair(host: Host, directory: string, keyspaces: readon
   }
 }
 
-/** The store of a member or a standby has no WAL, because the Raft log serves as one. VERSION may be what is lost. */
-async function isOfMember({ fs }: Env, store: string, names: readonly string[]): Promise<boolean> {
-  if (basename(store) !== 'db' || names.some((name) => name.endsWith('.wal'))) return false;
-  const siblings = await fs.readDirectory(dirname(store)).catch((): string[] => []);
+/** The store of a member or a standby has no WAL, because the Raft log serves as one. VERSION or the store may be what is lost. */
+async function isOfMember({ fs }: Env, store: string): Promise<boolean> {
+  const list = (path: string): Promise<string[]> => fs.readDirectory(path).catch(() => []);
+  if (basename(store) !== 'db' || (await list(store)).some((name) => name.endsWith('.wal'))) return false;
+  const siblings = await list(dirname(store));
   return ['VERSION', 'raft', 'STANDBY'].some((name) => siblings.includes(name));
 }
 
@@ -60,6 +62,7 @@ function describeReport(report: RepairReport): string {
 async function repairMember(host: Host, env: Env, store: string, format: LsmFormat): Promise<void> {
   const [{ prepareRepair }, text] = await Promise.all([import('@distrokv/server'), import('../repair/report.ts')]);
   const path = dirname(resolve(store));
+  await checkOwner(path);
   const repair = await prepareRepair(env, path, { allowsPeers: true });
   try {
     const { plan } = repair;

@@ -9,5 +9,7 @@ export async function storeDirectory(directory: string): Promise<string> {
   const names = await createNodeEnv()
     .fs.readDirectory(directory)
     .catch((): string[] => []); // The command reports a missing directory when it opens the store.
-  return names.includes('VERSION') && names.includes('db') ? `${directory.replace(/\/+$/, '')}/db` : directory;
+  // Any one of these may be what is lost.
+  const isMember = ['VERSION', 'db', 'raft'].filter((name) => names.includes(name)).length >= 2;
+  return isMember ? `${directory.replace(/\/+$/, '')}/db` : directory;
 }

@@ -1,21 +1,32 @@
 // Runs `distrokv repair` on the data directory of a real member whose Raft log has one corrupt byte.
 import assert from 'node:assert/strict';
-import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { chown, cp, mkdtemp, readFile, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { createClient } from '@distrokv/client';
 import { runCommandLine } from '../program.ts';
 import { FakeHost, type FakeHostOptions } from '../../test-support/fake-host.ts';
 import { startRealServer } from '../../test-support/real-server.ts';
 
-async function run(args: readonly string[], options?: FakeHostOptions): Promise<{ code: number; out: string; err: string }> {
+interface Result {
+  readonly code: number;
+  readonly out: string;
+  readonly err: string;
+}
+
+function run(args: readonly string[], options?: FakeHostOptions): Promise<Result> {
+  return runCommand(['repair', ...args], options);
+}
+
+async function runCommand(args: readonly string[], options?: FakeHostOptions): Promise<Result> {
   const host = new FakeHost(options);
-  const code = await runCommandLine(['repair', ...args], host);
+  const code = await runCommandLine(args, host);
   return { code, out: host.out, err: host.err };
 }
 
-test('repair reports what is recoverable and what is lost, asks for confirmation, and keeps the old files', async (t) => {
+/** Returns the data directory that a crash leaves after 20 puts. */
+async function crashedMember(t: TestContext): Promise<{ directory: string; data: string }> {
   const directory = await mkdtemp(join(tmpdir(), 'distrokv-test-'));
   t.after(() => rm(directory, { recursive: true, force: true }));
   const data = join(directory, 'data');
@@ -26,6 +37,11 @@ test('repair reports what is recoverable and what is lost, asks for confirmation
   await cp(server.dataDirectory, data, { recursive: true, filter: (path) => basename(path) !== 'LOCK' });
   await client.close();
   await server.close();
+  return { directory, data };
+}
+
+test('repair reports what is recoverable and what is lost, asks for confirmation, and keeps the old files', async (t) => {
+  const { directory, data } = await crashedMember(t);
   const log = join(data, 'raft', '0000000000000001.raftlog');
   const bytes = await readFile(log);
   const at = bytes.lastIndexOf('value 12.');
@@ -53,3 +69,27 @@ test('repair reports what is recoverable and what is lost, asks for confirmation
   assert.equal(wrongDirectory.code, 2);
   assert.match(wrongDirectory.err, /not a member's data directory/);
 });
+
+test('lsm repair recognizes a data directory that has lost its store or its VERSION file', async (t) => {
+  const { data } = await crashedMember(t);
+  await rm(join(data, 'db'), { recursive: true });
+  assert.match((await runCommand(['lsm', 'repair', data])).out, /up to revision 21 .*\nrepair complete/s);
+  await rm(join(data, 'VERSION'));
+  assert.match((await runCommand(['lsm', 'repair', data])).err, /VERSION is missing, but this member has data/);
+});
+
+// Windows has no user IDs.
+if (process.geteuid !== undefined)
+  test('root does not replace the files of a member that runs as another user', async (t) => {
+    const { data } = await crashedMember(t);
+    if (process.geteuid?.() === 0) await chown(join(data, 'STARTS'), 1, 1);
+    else t.mock.method(process as Required<typeof process>, 'geteuid', () => 0);
+    await rm(join(data, 'db', 'manifest'));
+    const before = await readdir(data, { recursive: true });
+    for (const command of ['repair --yes', 'lsm repair', 'backup promote --data-dir']) {
+      const { code, err } = await runCommand([...command.split(' '), data]);
+      assert.equal(code, 1, command);
+      assert.match(err, /belongs to user \d+.*nothing was changed; run this command as that user/, command);
+    }
+    assert.deepEqual(await readdir(data, { recursive: true }), before);
+  });

@@ -4,11 +4,13 @@ import { createNodeEnv } from '@distrokv/env';
 import { prepareRepair } from '@distrokv/server';
 import { CommandError, usage } from '../errors.ts';
 import type { Host } from '../host.ts';
+import { checkOwner } from './owner.ts';
 import { describeCompletion, describePlan, shellQuote } from './report.ts';
 
 /** Throws CommandError if the repair is not confirmed, and ServerError if it is not possible. */
 export async function runRepair(host: Host, directory: string, yes: boolean): Promise<void> {
   const path = resolve(directory);
+  await checkOwner(path);
   const repair = await prepareRepair(createNodeEnv(), path);
   try {
     const { plan } = repair;

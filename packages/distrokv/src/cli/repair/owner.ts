@@ -1,0 +1,21 @@
+// Keeps root from replacing the files of a member that runs as another user. Only their owner can read the new files, so
+// the command would succeed and leave a member that cannot start.
+import { stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { CommandError } from '../errors.ts';
+
+/**
+ * Throws CommandError `failed`. It goes by the file that each start rewrites, or else by the lock, because a member that
+ * runs as root may well have a volume that belongs to another user.
+ */
+export async function checkOwner(dataDirectory: string): Promise<void> {
+  if (process.geteuid?.() !== 0) return;
+  // The command itself reports a directory that is missing or unreadable.
+  const ownerOf = async (name: string): Promise<number | undefined> => (await stat(join(dataDirectory, name)).catch(() => undefined))?.uid;
+  const uid = (await ownerOf('STARTS')) ?? (await ownerOf('LOCK')) ?? 0;
+  if (uid === 0) return;
+  throw new CommandError(
+    'failed',
+    `${dataDirectory} belongs to user ${uid}, who could not read files that root creates: nothing was changed; run this command as that user, as with "sudo -u '#${uid}'"`,
+  );
+}
