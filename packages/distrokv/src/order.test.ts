@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { GrpcError } from '@distrokv/grpc';
-import { type KvError, text } from '@distrokv/kv';
+import { type KvError, PermanentError, bytes, text } from '@distrokv/kv';
 import { setUp } from './test-support/store-fixture.ts';
 
 const throttled = (): GrpcError => new GrpcError('resource-exhausted', 'etcdserver: too many requests');
@@ -52,4 +52,37 @@ test('an increment whose own result is not a safe integer says that it was appli
   const { kv } = await setUp(t);
   const results = [Number.MAX_SAFE_INTEGER - 1, 2, -3].map((by) => kv.increment('n', by).catch((error: KvError) => error.maybeApplied));
   assert.deepEqual(await Promise.all(results), [Number.MAX_SAFE_INTEGER - 1, true, Number.MAX_SAFE_INTEGER - 2]);
+});
+
+test('a write that waits for its turn is not affected by later changes to its buffers', async (t) => {
+  const { kv } = await setUp(t);
+  const blobs = kv.space(new Uint8Array(0), bytes, bytes);
+  for (const length of [1, 100]) {
+    const buffer = Buffer.alloc(length, 'a');
+    const writes = [blobs.set(buffer, buffer), blobs.set(buffer, buffer), blobs.setMany([[buffer, buffer]])];
+    buffer.fill('b');
+    await Promise.all(writes);
+    assert.deepEqual([await kv.get('a'.repeat(length)), await kv.count({ prefix: 'b' })], ['a'.repeat(length), 0]);
+  }
+});
+
+test('rate limits that read first keep their turn, and each has the result that it would have alone', async (t) => {
+  const { kv } = await setUp(t);
+  const spend = (cost: number): Promise<string> =>
+    kv.rateLimit('r', { limit: 6, window: '1h', cost }).then(({ allowed, remaining }) => `${allowed} ${remaining}`);
+  const results = await Promise.all([spend(2), kv.delete('r'), ...[0, 3, 4, 0, 2, 2, 1, 1].map(spend)]);
+  assert.equal(results.join(), 'true 4,true,true 6,true 3,false 3,true 3,true 1,false 1,true 0,false 0');
+  assert.equal(await kv.get('r'), '6');
+});
+
+test('deleting a dead job keeps its turn among the other calls on that job', async (t) => {
+  const { kv } = await setUp(t);
+  const queue = kv.queue('q', text);
+  for (const id of ['a', 'b']) await queue.send('', { id });
+  {
+    await using _worker = queue.work(() => Promise.reject(new PermanentError('failed')));
+    await Promise.all([queue.wait('a'), queue.wait('b')]);
+  }
+  assert.deepEqual(await Promise.all([queue.retry('a'), queue.dead.delete('a')]), [true, false]);
+  assert.deepEqual(await Promise.all([queue.retry('b'), queue.dead.clear({})]), [true, 0]);
 });

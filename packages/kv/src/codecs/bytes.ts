@@ -1,9 +1,10 @@
 // The identity codec for raw bytes.
 import { type Codec, createCodec, copyRange } from './codec.ts';
+import { pooledCopy } from './to-utf8.ts';
 
 /**
- * A codec for raw bytes. Use it for binary data, or to inspect a value that another codec cannot decode. Decoding
- * returns a copy.
+ * A codec for raw bytes. Use it for binary data, or to inspect a value that another codec cannot decode. Encoding and
+ * decoding return a copy, so you can reuse a buffer without waiting for its write.
  *
  * @example
  * ```ts
@@ -14,5 +15,5 @@ import { type Codec, createCodec, copyRange } from './codec.ts';
  */
 export const bytes: Codec<Uint8Array> = createCodec((value: unknown) => {
   if (!(value instanceof Uint8Array)) throw new TypeError('expected a Uint8Array');
-  return value;
+  return pooledCopy(value);
 }, copyRange);

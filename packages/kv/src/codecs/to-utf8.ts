@@ -1,4 +1,4 @@
-// Fast UTF-8 encoding of keys and values.
+// Fast encoding of keys and values, as UTF-8 or as a copy.
 import { utf8 } from '@distrokv/base';
 
 /**
@@ -10,6 +10,12 @@ const MAX_UNPOOLED_LENGTH = 64;
 export function toUtf8(text: string): Uint8Array {
   if (text.length <= MAX_UNPOOLED_LENGTH) return utf8(text);
   const { buffer, byteOffset, length } = Buffer.from(text);
+  return new Uint8Array(buffer, byteOffset, length);
+}
+
+export function pooledCopy(bytes: Uint8Array): Uint8Array {
+  if (bytes.length <= MAX_UNPOOLED_LENGTH) return new Uint8Array(bytes);
+  const { buffer, byteOffset, length } = Buffer.from(bytes);
   return new Uint8Array(buffer, byteOffset, length);
 }
 

@@ -49,7 +49,7 @@ export class KeyOrder {
   readonly #sole: Line = { key: new Uint8Array(0), id: undefined, calls: undefined };
   #hasSole = false;
   /** The range deletions in progress. */
-  readonly #ranges = new Set<{ readonly range: Range; readonly ended: Promise<unknown> }>();
+  readonly #ranges = new Set<{ readonly covers: (key: Uint8Array) => boolean; readonly ended: Promise<unknown> }>();
 
   constructor(session: OrderSession) {
     this.#session = session;
@@ -67,7 +67,7 @@ export class KeyOrder {
     if (this.#lines.has(id)) return undefined;
     const line = { key, id, calls: undefined };
     this.#lines.set(id, line);
-    const deletions = this.#ranges.size === 0 ? [] : [...this.#ranges].filter(({ range }) => isWithin(range, key));
+    const deletions = this.#ranges.size === 0 ? [] : [...this.#ranges].filter(({ covers }) => covers(key));
     if (deletions.length === 0) return line;
     void Promise.all(deletions.map(({ ended }) => ended)).then((failures) => this.leave(line, failures.at(-1)));
     return undefined;
@@ -148,13 +148,14 @@ export class KeyOrder {
     }
   }
 
-  /** Runs the deletion of a range after the earlier writes to its keys, and before the later ones. */
-  deleteRange<A>(range: Range, options: Call, send: () => Promise<A>): Promise<A> {
+  /** Runs the deletion of ranges after the earlier writes to their keys, and before the later ones. */
+  deleteRanges<A>(ranges: readonly Range[], options: Call, send: () => Promise<A>): Promise<A> {
     this.#indexSole();
-    const busy = [...this.#lines.values()].map(({ key }) => key).filter((key) => isWithin(range, key));
+    const covers = (key: Uint8Array): boolean => ranges.some((range) => isWithin(range, key));
+    const busy = [...this.#lines.values()].map(({ key }) => key).filter(covers);
     const deleting = this.writeAll(busy, options, send);
     const end = (failure: unknown): unknown => (this.#ranges.delete(deletion), failure);
-    const deletion = { range, ended: deleting.then(() => end(undefined), end) };
+    const deletion = { covers, ended: deleting.then(() => end(undefined), end) };
     this.#ranges.add(deletion);
     return deleting;
   }

@@ -1,7 +1,8 @@
 // `Store.rateLimit`: a fixed-window rate limiter. The window is a counter that expires.
 //
 // A call is normally a single increment. One that is likely to be denied reads the counter first, so that a flood of
-// denied calls writes nothing. The increment alone decides whether a call is allowed.
+// denied calls writes nothing. The increment alone decides whether a call is allowed. Both happen in the line of the key
+// (`order/key-order.ts`), so concurrent calls share them, and no later write can come between them.
 import { KEY_EXPIRY_LEASE } from '@distrokv/proto';
 import type { Call } from '../call.ts';
 import { isCreatedAt, remove } from '../coordination/txn-builders.ts';
@@ -9,8 +10,9 @@ import { addToCounter } from '../counter.ts';
 import type { Duration } from '../duration.ts';
 import { throwAfterEffect } from '../errors.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
+import type { BatchedCall } from '../order/pipeline.ts';
 import type { Session } from '../session.ts';
-import { incrementKey } from '../spaces/increment.ts';
+import { type Counter, commit } from '../spaces/commit.ts';
 import type { Namespace } from '../spaces/namespace.ts';
 import { readExpiry } from '../spaces/reads.ts';
 import { touchKey } from '../spaces/writes.ts';
@@ -47,6 +49,14 @@ interface Window {
   readonly remainingMs: number;
 }
 
+interface Charge {
+  readonly limit: number;
+  readonly cost: number;
+  readonly expiry: Expiry;
+}
+
+type ChargeCall = BatchedCall<Charge, RateLimit>;
+
 const NO_WINDOW: Window = { used: 0, remainingMs: 0 };
 /** A server reports the TTL of a lease in whole seconds, rounded down, and etcd expires leases every half second. */
 const LEASE_ROUNDING_MS = 1500;
@@ -63,29 +73,59 @@ export async function rateLimit(root: Namespace<string, string>, name: string, o
   checkCount('limit', limit);
   checkCount('cost', cost);
   const { session } = root;
-  const [key, expiry, call] = [root.encodeKey(name), toExpiry(window, 'wall', 'window'), { signal }];
+  const [key, charge] = [root.encodeKey(name), { limit, cost, expiry: toExpiry(window, 'wall', 'window') }];
+  const run = (calls: readonly ChargeCall[], shared: Call): Promise<void> => chargeAll(session, name, key, calls, shared);
+  return session.order.add(key, charge, { signal }, { kind: 'rateLimit', run });
+}
+
+/** Gives each call the result that it would have got alone, in its turn. */
+async function chargeAll(session: Session, name: string, key: Uint8Array, calls: readonly ChargeCall[], options: Call): Promise<void> {
   const full = fullNames.get(session) ?? new Set();
   fullNames.set(session, full);
-  const report = (allowed: boolean, { used, remainingMs }: Window): RateLimit => {
-    if (full.size === MAX_FULL_NAMES) full.clear();
-    if (used >= limit) full.add(name);
-    else full.delete(name);
-    // A cost above the limit is denied without starting a window.
-    const retryAfterMs = allowed ? 0 : remainingMs || expiry.ttlMs;
-    return { allowed, remaining: Math.max(0, limit - used), retryAfterMs, resetAfterMs: remainingMs };
-  };
-  for (let readsFirst = cost !== 1 || full.has(name); ; readsFirst = true) {
-    if (readsFirst) {
-      const current = await readWindow(session, key, cost === 0 ? undefined : expiry, call);
-      if (cost === 0 || current.used + cost > limit) return report(cost === 0, current);
+  for (let readsFirst = full.has(name) || calls.some(({ input }) => input.cost !== 1); ; readsFirst = true) {
+    const open = calls.filter(({ isSettled }) => !isSettled);
+    if (open.length === 0) return;
+    const expiry = open.find(({ input }) => input.cost > 0)?.input.expiry;
+    let state = readsFirst ? await readWindow(session, key, expiry, options) : NO_WINDOW;
+    const counted = new Set(readsFirst ? thoseThatFit(open, state.used) : open);
+    let next = counted.size === 0 ? state : await count(session, key, [...counted], options);
+    for (const call of open) {
+      const { limit, cost } = call.input;
+      if (counted.has(call)) state = next = { used: next.used + cost, remainingMs: next.remainingMs };
+      // The increment went to a window that has ended.
+      if (!readsFirst && state.used > limit && state.remainingMs === DUE_MS) continue;
+      if (full.size === MAX_FULL_NAMES) full.clear();
+      if (state.used >= limit) full.add(name);
+      else full.delete(name);
+      call.resolve(report(call.input, counted.has(call) ? state.used <= limit : cost === 0, state));
     }
-    const { value: used, remainingMs } = await incrementKey(session, { key, by: cost, expiry }, call);
-    // The increment went to a window that has ended.
-    if (used > limit && remainingMs === DUE_MS && !readsFirst) continue;
-    if (remainingMs !== undefined) return report(used <= limit, { used, remainingMs });
-    const counted = await readWindow(session, key, expiry, call).catch(throwAfterEffect);
-    return report(used <= limit, { used, remainingMs: counted.remainingMs || DUE_MS });
   }
+}
+
+function thoseThatFit(calls: readonly ChargeCall[], used: number): ChargeCall[] {
+  return calls.filter(({ input: { limit, cost } }) => {
+    const fits = cost > 0 && used + cost <= limit;
+    if (fits) used += cost;
+    return fits;
+  });
+}
+
+/** Adds the costs to the counter. Returns the window that they went to, with what had been used before them. */
+async function count(session: Session, key: Uint8Array, calls: readonly ChargeCall[], options: Call): Promise<Window> {
+  const { expiry } = (calls[0] as ChargeCall).input;
+  const by = calls.reduce((sum, { input }) => sum + input.cost, 0);
+  const outcome = await commit(session, [], [{ key, by, expiry }], options);
+  if (outcome.error) throw outcome.error;
+  const { value, remainingMs } = outcome.counters[0] as Counter;
+  if (remainingMs !== undefined) return { used: value - by, remainingMs };
+  const window = await readWindow(session, key, expiry, options).catch(throwAfterEffect);
+  return { used: value - by, remainingMs: window.remainingMs || DUE_MS };
+}
+
+function report({ limit, expiry }: Charge, allowed: boolean, { used, remainingMs }: Window): RateLimit {
+  // A cost above the limit is denied without starting a window.
+  const retryAfterMs = allowed ? 0 : remainingMs || expiry.ttlMs;
+  return { allowed, remaining: Math.max(0, limit - used), retryAfterMs, resetAfterMs: remainingMs };
 }
 
 function checkCount(option: string, value: number): void {

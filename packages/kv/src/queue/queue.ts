@@ -10,7 +10,7 @@ import { checkOptions } from '../options.ts';
 import type { Session } from '../session.ts';
 import type { Queue, Space } from '../space.ts';
 import { listing } from '../spaces/listing.ts';
-import { namespaceOf } from '../spaces/namespace.ts';
+import { type Namespace, namespaceOf } from '../spaces/namespace.ts';
 import { clear, remove } from '../spaces/writes.ts';
 import { toExpiry } from '../ttl.ts';
 import { cancelJob, retryJob, setPaused } from './control.ts';
@@ -74,12 +74,14 @@ export function newJobFor<T, R>(session: Session, to: Queue<T, R>, value: NoInfe
   return factory.newJob(value as never, checkOptions('send', options, SEND_OPTIONS));
 }
 
-/** Returns the space `NAME/dead/`. Deleting its jobs also deletes the reasons of their failures. */
+/** Returns the space `NAME/dead/`. Deleting its jobs also deletes the reasons of their failures, in order with other calls on them. */
 function deadLetters<T>(session: Session, root: Space<string>, name: string, values: Codec<T>): Space<T> {
   const dead = root.space(`${name}/dead/`, values);
-  const [jobs, reasons] = [namespaceOf(dead), namespaceOf<unknown, string>(root.space(`${name}/reason/`, bytes))];
-  dead.delete = (id, options = {}) => session.accept(() => remove(jobs, id, options, reasons));
-  dead.clear = (bounds, options = {}) => session.accept(() => clear(jobs, bounds, options, reasons));
+  const folder = (folderName: string): Namespace<unknown, string> =>
+    namespaceOf<unknown, string>(root.space(`${name}/${folderName}/`, bytes));
+  const [jobs, companions] = [namespaceOf(dead), { deleted: folder('reason'), ordered: folder('job') }];
+  dead.delete = (id, options = {}) => session.accept(() => remove(jobs, id, options, companions));
+  dead.clear = (bounds, options = {}) => session.accept(() => clear(jobs, bounds, options, companions));
   return dead;
 }
 

@@ -16,25 +16,22 @@ const INCREMENT_OPTIONS: OptionNames<IncrementOptions> = { ttl: true, holding: t
 export async function increment<V, K>(ns: Namespace<V, K>, key: K, by: number, options: IncrementOptions): Promise<number> {
   const { ttl } = checkOptions('increment', options, INCREMENT_OPTIONS);
   const write = { key: ns.encodeKey(key), by: checkAmount(by), expiry: ns.session.expiryOf(ttl) };
-  return (await incrementKey(ns.session, write, options)).value;
-}
-
-export function incrementKey(session: Session, write: Increment, options: Guard): Promise<Counter> {
+  const { session } = ns;
   return session.order.add(write.key, write, options, { kind: 'increment', run: (calls, shared) => commitSum(session, calls, shared) });
 }
 
-async function commitSum(session: Session, calls: readonly BatchedCall<Increment, Counter>[], options: Guard): Promise<void> {
+async function commitSum(session: Session, calls: readonly BatchedCall<Increment, number>[], options: Guard): Promise<void> {
   // Only the first increment can create the key, so only its TTL matters.
-  const { key, expiry } = (calls[0] as BatchedCall<Increment, Counter>).input;
+  const { key, expiry } = (calls[0] as BatchedCall<Increment, number>).input;
   const by = calls.reduce((sum, { input }) => addAmounts(key, sum, input.by), 0);
   const outcome = await commit(session, claimConditions(options.holding), [{ key, by, expiry }], options);
   if (outcome.error) throw outcome.error;
-  const { value: total, remainingMs } = outcome.counters[0] as Counter;
+  const { value: total } = outcome.counters[0] as Counter;
   // Amounts of both signs can leave the range of safe integers on the way to a total within it.
   let value = BigInt(total) - BigInt(by);
   for (const call of calls) {
     value += BigInt(call.input.by);
-    if (Number.isSafeInteger(Number(value))) call.resolve({ value: Number(value), remainingMs });
+    if (Number.isSafeInteger(Number(value))) call.resolve(Number(value));
     else
       call.reject(
         new KvError(

@@ -89,32 +89,34 @@ function revisionCondition(key: Uint8Array, options: { readonly ifRevision?: num
   return [unchanged(key, Number(ifRevision))];
 }
 
-/** The same key in `companion` is deleted together with it. */
+/** Two namespaces in which each key of a space has a namesake. */
+export interface Companions<K> {
+  /** The namesake is deleted together with the key. */
+  readonly deleted: Namespace<unknown, K>;
+  /** The deletion also takes its turn among the writes to the namesake. */
+  readonly ordered: Namespace<unknown, K>;
+}
+
 export async function remove<V, K>(
   ns: Namespace<V, K>,
   key: K,
   options: { readonly ifRevision?: number } & Guard,
-  companion?: Namespace<unknown, K>,
+  companions?: Companions<K>,
 ): Promise<boolean> {
   const { session } = ns;
   checkOptions('delete', options, { ifRevision: true, ...GUARD_OPTIONS });
   const fullKey = ns.encodeKey(key);
   const conditions = [...claimConditions(options.holding), ...revisionCondition(fullKey, options)];
   const send = (call: Call): Promise<number> =>
-    deleteRange(session, conditions, singleKeyRange(fullKey), companion && singleKeyRange(companion.encodeKey(key)), call);
-  return (
-    (await session.order.write(fullKey, options, send, companion ? undefined : kindOf(session, 'delete', undefined, options.ifRevision))) >
-    0
-  );
+    deleteRange(session, conditions, singleKeyRange(fullKey), companions && singleKeyRange(companions.deleted.encodeKey(key)), call);
+  const deleting = companions
+    ? session.order.writeAll([fullKey, companions.ordered.encodeKey(key)], options, () => send(options))
+    : session.order.write(fullKey, options, send, kindOf(session, 'delete', undefined, options.ifRevision));
+  return (await deleting) > 0;
 }
 
 /** Validates the bounds strictly, because a missing, misspelled or undefined bound would delete the whole space. */
-export async function clear<V, K>(
-  ns: Namespace<V, K>,
-  bounds: Bounds<K>,
-  options: Guard,
-  companion?: Namespace<unknown, K>,
-): Promise<number> {
+export async function clear<V, K>(ns: Namespace<V, K>, bounds: Bounds<K>, options: Guard, companions?: Companions<K>): Promise<number> {
   if (typeof bounds !== 'object' || bounds === null || Array.isArray(bounds))
     throw new TypeError('clear: expected bounds, or {} for all keys');
   for (const [name, bound] of Object.entries(checkOptions('clear', bounds, BOUND_OPTIONS))) {
@@ -125,7 +127,10 @@ export async function clear<V, K>(
   const range = ns.range(bounds);
   if (range === undefined) return checkClaim(session, options).then(() => 0);
   const conditions = claimConditions(options.holding);
-  return session.order.deleteRange(range, options, () => deleteRange(session, conditions, range, companion?.range(bounds), options));
+  const [deleted, ordered] = [companions?.deleted.range(bounds), companions?.ordered.range(bounds)];
+  return session.order.deleteRanges(ordered ? [range, ordered] : [range], options, () =>
+    deleteRange(session, conditions, range, deleted, options),
+  );
 }
 
 /** Returns the number of keys that it has deleted in `range`. */
