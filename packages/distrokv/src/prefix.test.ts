@@ -1,7 +1,7 @@
 // The `prefix` bound, for each kind of key and each call that takes bounds.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { bytes, text, tuple } from '@distrokv/kv';
+import { bytes, json, text, tuple } from '@distrokv/kv';
 import { setUp } from './test-support/store-fixture.ts';
 
 test('a prefix selects text and byte keys, also together with other bounds', async (t) => {
@@ -30,4 +30,9 @@ test('a prefix of a tuple key matches whole parts, in every call that takes boun
   assert.deepEqual([...live], only);
   assert.deepEqual((await watch[Symbol.asyncIterator]().next()).value.key, ['ada', 1]);
   assert.deepEqual([await scores.count({ prefix: ['ada', 1] }), await scores.clear(bounds), await scores.count({ prefix: [] })], [1, 1, 3]);
+});
+
+test('a prefix is rejected for keys whose encoding has none, instead of matching nothing', async (t) => {
+  const { kv } = await setUp(t);
+  await assert.rejects(kv.space('names/', text, json<string>()).count({ prefix: 'a' }), { name: 'TypeError', message: /^prefix: / });
 });

@@ -255,7 +255,8 @@ export type KeyPrefix<K> = K extends string ? string : K extends readonly unknow
 export interface Bounds<K> {
   /**
    * Only keys that start with this text or these bytes. For {@link tuple} keys, only those whose first parts are these, so
-   * `['ada']` does not match `['adam', 1]`.
+   * `['ada']` does not match `['adam', 1]`. With your own key codec, the encoded key must start with the encoded prefix. Keys of
+   * `json` and `cbor` have no prefixes, and the call rejects with a `TypeError`.
    */
   readonly prefix?: KeyPrefix<K> | undefined;
   /** Only keys greater than this one. */

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { hex, seededRandom } from '@distrokv/base';
 import { cbor } from './cbor.ts';
+import { isEnclosed } from './codec.ts';
 import type { StandardSchemaV1 } from './standard-schema.ts';
 
 const codec = cbor();
@@ -33,9 +34,13 @@ test('a value that would not survive is rejected, and stored data cannot set a p
   const cycle = new Map<string, unknown>();
   for (const value of [undefined, { run() {} }, [Symbol('a')], Promise.resolve(), cycle.set('self', cycle), ['\ud800'], { '\ud800': 1 }])
     assert.throws(() => codec.encode(value), { name: 'TypeError', message: /^cbor: / });
+  for (const value of [new Blob(['a']), new URLSearchParams('a=1'), new Headers({ a: '1' }), [1].values()])
+    assert.throws(() => codec.encode({ value }), { name: 'TypeError', message: /^cbor: unsupported type/ });
   assert.equal(Object.getPrototypeOf(roundTrip(JSON.parse('{"__proto__":{"isAdmin":true}}'))), Object.prototype);
   for (const damaged of [[], [0xc1, 0x60], [0x82, 0x01], [0x01, 0x01]]) assert.throws(() => codec.decode(Uint8Array.from(damaged)));
 });
+
+test('as a codec for keys, it tells a space that they have no prefixes', () => assert.ok(isEnclosed(codec)));
 
 test('a schema validates writes and reads', () => {
   const validate = (value: unknown) => (value instanceof Date ? { value } : { issues: [{ message: 'expected a date' }] });

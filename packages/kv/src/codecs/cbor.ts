@@ -2,14 +2,16 @@
 import { messageOf } from '@distrokv/base';
 import { TAG_DATE_EPOCH, decode, encode } from 'cborg/extended';
 import { dateAt } from '../date.ts';
-import type { Codec } from './codec.ts';
+import { type Codec, markEnclosed } from './codec.ts';
+import { isOpaque, typeTag } from './json.ts';
 import { type StandardSchemaV1, validatorOf } from './standard-schema.ts';
 
 /**
  * Returns a codec for values with `Date`, `Map`, `Set`, `bigint` and bytes, in the standard format CBOR (RFC 8949). The type
  * is checked only at compile time. An instance of your own class is read as a plain object, and a `Buffer` as a `Uint8Array`.
  *
- * Writing a function, a symbol, a promise or a cycle rejects with a `TypeError`. Reading runs no code from the data.
+ * Writing a function, a symbol, a cycle, or a built-in object such as a promise or a `Blob` rejects with a `TypeError`. Reading
+ * runs no code from the data.
  *
  * @example
  * ```ts
@@ -30,12 +32,12 @@ export function cbor<T>(schema?: StandardSchemaV1<unknown, T>): Codec<T> {
   const checked = validatorOf('cbor', schema);
   const read = (bytes: Uint8Array): T => checked(decode(bytes, DECODING));
   return {
-    encode(value) {
+    encode: markEnclosed((value) => {
       const bytes = encodeOrThrow(value);
       // Validate the round-tripped value, so that the writer fails instead of a later reader.
       if (schema !== undefined) read(bytes);
       return bytes;
-    },
+    }),
     decode: read,
   };
 }
@@ -55,6 +57,11 @@ const ENCODING = {
     /** The library would replace a lone surrogate. Null leaves the string to it. */
     string(text: string): null {
       if (/\p{Surrogate}/u.test(text)) throw new TypeError('a string contains a lone surrogate, which UTF-8 cannot encode');
+      return null;
+    },
+    /** The library takes a built-in type that it does not know for a plain object, and would store `{}`. */
+    Object(value: object): null {
+      if (isOpaque(value)) throw new TypeError(`unsupported type: ${typeTag(value)}`);
       return null;
     },
   },

@@ -16,7 +16,7 @@
  * ```
  */
 export interface Codec<T> {
-  /** Encodes a value. Throws if the value cannot be represented. */
+  /** Encodes a value. Throws if the value cannot be represented. The result must never change, because a write may be sent later. */
   encode(value: T): Uint8Array;
   /** Decodes stored bytes. Throws if they are invalid, which the store reports as a {@link KvError} `unreadable`. */
   decode(bytes: Uint8Array): T;
@@ -42,6 +42,18 @@ export function createCodec<T>(encode: (value: T) => Uint8Array, read: RangeDeco
   rangeDecoders.set(codec, read);
   inPlaceEncoders.set(codec, write);
   return codec;
+}
+
+/** A registered symbol, so that a store also recognizes the codec of another copy of the package. */
+const ENCLOSED = Symbol.for('distrokv.enclosed');
+
+/** Marks an encoder that closes its output, or starts it with a length, so that the start of a key does not encode to a prefix. */
+export function markEnclosed<T>(encode: (value: T) => Uint8Array): (value: T) => Uint8Array {
+  return Object.assign(encode, { [ENCLOSED]: true });
+}
+
+export function isEnclosed(codec: { readonly encode: object }): boolean {
+  return ENCLOSED in codec.encode;
 }
 
 export function inPlaceEncoderOf(codec: object): InPlaceEncoder {

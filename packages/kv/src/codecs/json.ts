@@ -1,7 +1,7 @@
 // The JSON codec. Its types reject values that do not survive a round trip, and an optional schema validates both
 // writes and reads.
 import { fromUtf8Range } from '@distrokv/base';
-import { type Codec, createCodec } from './codec.ts';
+import { type Codec, createCodec, markEnclosed } from './codec.ts';
 import { type StandardSchemaV1, validatorOf } from './standard-schema.ts';
 import { toUtf8 } from './to-utf8.ts';
 
@@ -65,7 +65,7 @@ export function json<T>(schema?: StandardSchemaV1<unknown, T>): Codec<T> {
     if (schema !== undefined) checked(JSON.parse(text));
     return toUtf8(text);
   };
-  return createCodec(encode, (bytes, start, end) => checked(JSON.parse(fromUtf8Range(bytes, start, end))));
+  return createCodec(markEnclosed(encode), (bytes, start, end) => checked(JSON.parse(fromUtf8Range(bytes, start, end))));
 }
 
 function stringify(value: unknown): string {
@@ -79,7 +79,7 @@ function stringify(value: unknown): string {
 
 function rejectLossyValue(this: unknown, name: string, value: unknown): unknown {
   const isHole = value === undefined && Array.isArray(this);
-  const isLost = typeof value === 'number' ? !Number.isFinite(value) : isHole || (typeTag(value) !== 'Object' && isEmpty(value));
+  const isLost = typeof value === 'number' ? !Number.isFinite(value) : isHole || isOpaque(value);
   if (isLost)
     throw new TypeError(
       `JSON cannot represent ${typeof value === 'number' || isHole ? value : `a ${typeTag(value)}`}${name && ` (in ${name})`}`,
@@ -90,10 +90,13 @@ function rejectLossyValue(this: unknown, name: string, value: unknown): unknown 
 /**
  * Returns the built-in type name, such as `Map`, `Promise` or `Error`. Instances of user-defined classes give `Object`.
  */
-function typeTag(value: unknown): string {
+export function typeTag(value: unknown): string {
   return Object.prototype.toString.call(value).slice(8, -1);
 }
 
-function isEmpty(value: unknown): boolean {
-  return typeof value === 'object' && value !== null && !Array.isArray(value) && Object.keys(value).length === 0;
+/** Whether `value` is a built-in object that keeps its contents elsewhere than in properties, as a `Map` or a `Blob` does. */
+export function isOpaque(value: unknown): boolean {
+  return (
+    typeof value === 'object' && value !== null && !Array.isArray(value) && typeTag(value) !== 'Object' && Object.keys(value).length === 0
+  );
 }

@@ -2,7 +2,7 @@
 // bytes of the etcd API and back.
 import { compareBytes, concatBytes, messageOf, prefixEnd, quote } from '@distrokv/base';
 import type { mvccpb } from '@distrokv/proto';
-import { type Codec, type RangeDecoder, type InPlaceEncoder, rangeDecoderOf, inPlaceEncoderOf } from '../codecs/codec.ts';
+import { type Codec, type RangeDecoder, type InPlaceEncoder, rangeDecoderOf, inPlaceEncoderOf, isEnclosed } from '../codecs/codec.ts';
 import { afterTuples, isTuple } from '../codecs/tuple.ts';
 import { KvError } from '../errors.ts';
 import { type Range, ZERO, successor } from '../key-range.ts';
@@ -82,6 +82,8 @@ export class Namespace<V, K> {
     const startAt = (key: Uint8Array): void => void (compareBytes(key, start) > 0 && (start = key));
     const endAt = (key: Uint8Array): void => void ((end === undefined || compareBytes(key, end) < 0) && (end = key));
     if (prefix !== undefined) {
+      if (isEnclosed(this.keys))
+        throw new TypeError('prefix: keys of json() or cbor() have no prefixes; use text, bytes or tuple() for keys');
       const first = this.encodeKey(prefix as K);
       const last = isTuple(this.keys) ? afterTuples(first) : prefixEnd(first);
       startAt(first);
