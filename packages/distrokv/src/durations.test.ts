@@ -21,6 +21,7 @@ async function runJob(kv: Store, name: string, keep: Duration, options: { ttl?: 
   assert.equal((await queue.wait(await queue.send('value')))?.result, 'value');
 }
 
+/** The second word of each name is the option. */
 const USES: Readonly<Record<string, (kv: Store, name: string, duration: Duration) => Promise<unknown>>> = {
   'the ttl of set': (kv, name, ttl) => kv.set(name, '', { ttl }),
   'the ttl of a lock': async (kv, name, ttl) => (await kv.lock(name, { ttl })).release(),
@@ -39,9 +40,9 @@ const USES: Readonly<Record<string, (kv: Store, name: string, duration: Duration
 };
 
 /** A duration of months must work. Any other may also be rejected, with a message that names the option. */
-async function check(duration: Duration, use: () => Promise<unknown>): Promise<void> {
+async function check(duration: Duration, option: string, use: () => Promise<unknown>): Promise<void> {
   await use().catch((error: unknown) => {
-    if (duration === '90d' || !(error instanceof TypeError && /^[\w.]+: /.test(error.message))) throw error;
+    if (duration === '90d' || !(error instanceof TypeError && error.message.startsWith(`${option}: `))) throw error;
   });
 }
 
@@ -50,7 +51,8 @@ test('a long duration works, or is rejected at the call', { timeout: 120_000 }, 
   t.after(() => server.close());
   for (const duration of LONG) {
     const kv = await connect(server.endpoint, { connectTimeout: duration, requestTimeout: duration });
-    for (const [name, use] of Object.entries(USES)) await check(duration, () => use(kv, `${name} ${duration}`, duration));
+    for (const [name, use] of Object.entries(USES))
+      await check(duration, name.split(' ')[1] ?? '', () => use(kv, `${name} ${duration}`, duration));
     await kv.close({ timeout: duration });
   }
   for (const option of ['connectTimeout', 'requestTimeout'])
@@ -59,7 +61,7 @@ test('a long duration works, or is rejected at the call', { timeout: 120_000 }, 
 
 test('the durations of open work, or are rejected', { timeout: 120_000 }, async () => {
   for (const history of ['0s', '1ms', ...LONG] as const)
-    await check(history, async () => {
+    await check(history, 'history', async () => {
       await using kv = await open(join(directory, history), { history });
       await kv.set('a', '');
     });

@@ -130,8 +130,8 @@ export class Session {
   }
 
   /** Validates a `ttl` option. Throws a TypeError if it is invalid. */
-  expiryOf(ttl: Ttl | undefined): Expiry | undefined {
-    return ttl === undefined ? undefined : toExpiry(ttl, this.#ttlClock);
+  expiryOf(ttl: Ttl | undefined, optionName?: string): Expiry | undefined {
+    return ttl === undefined ? undefined : toExpiry(ttl, this.#ttlClock, optionName);
   }
 
   /** See `Peek`. Throws like `throwIfNotAccepting`. */

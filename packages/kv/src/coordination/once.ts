@@ -26,7 +26,7 @@ export async function once(
   options: Parameters<Store['once']>[2],
 ): Promise<boolean> {
   const { keep, signal } = checkOptions('once', options, { keep: true, signal: true });
-  const expiry = session.expiryOf(`${Math.max(1, Math.ceil(toMs(keep, 'keep')))}ms`);
+  const expiry = session.expiryOf(toMs(keep, 'keep') === 0 ? '1ms' : keep, 'keep');
   session.throwIfNotAccepting(signal);
   // A closing store accepts calls for as long as any job runs.
   return session.shutdown.callbacks.run(async () => {
