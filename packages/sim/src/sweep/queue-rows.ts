@@ -64,7 +64,7 @@ function send(variant: string, state: State, options: QueueSendOptions, more: Pa
 /** One worker gets a job for each call, and a call ends when the queue is empty or the worker has ended. */
 function work(
   variant: string,
-  handler: (job: Job, runs: number) => unknown,
+  handler: (job: Job, runs: number, replace: () => Promise<unknown>) => unknown,
   options: WorkOptions & { readonly hasResults?: true } = {},
 ): Row {
   const { hasResults, ...workOptions } = options;
@@ -76,7 +76,9 @@ function work(
       await Promise.all(range(count).map((i) => queueOf(other).send(mark(i))));
       const runs = new Map<string, number>();
       const run = async (value: string, job: Job): Promise<string> => {
-        await handler(job, runs.set(value, (runs.get(value) ?? 0) + 1).get(value) as number);
+        const replace = (): Promise<unknown> =>
+          persist(() => queueOf(other).send(value, { id: job.id, onDuplicate: 'replace', followUp: true }));
+        await handler(job, runs.set(value, (runs.get(value) ?? 0) + 1).get(value) as number, replace);
         return value;
       };
       const drain = async (): Promise<void> => {
@@ -124,6 +126,7 @@ export const QUEUE_ROWS: RowsOf<Jobs> = {
       'on jobs that are postponed',
       failOnce(() => new PostponeError('100ms')),
     ),
+    work('on jobs that get a follow-up', (_job, runs, replace) => runs === 1 && replace()),
   ],
   wait: [
     {

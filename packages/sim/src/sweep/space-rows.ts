@@ -156,6 +156,7 @@ interface Sessions {
   get(id: string, done: Done): void;
   set(id: string, data: object, done: Done): void;
   touch(id: string, data: object, done: Done): void;
+  all(done: Done): void;
 }
 
 function onSessions(run: (store: Sessions, i: number, done: Done) => void, more: Partial<Row>): Row {
@@ -176,4 +177,5 @@ export const SESSION_STORE_ROWS: RowsOf<Sessions> = {
   get: [onSessions((store, _i, done) => store.get('key', done), { kind: 'read' })],
   set: [onSessions((store, i, done) => store.set('key', { mark: mark(i) }, done), IN_ORDER)],
   touch: [onSessions((store, _i, done) => store.touch('key', {}, done), { isInvisible: true })],
+  all: [onSessions((store, _i, done) => store.all(done), { kind: 'read', ...LISTING })],
 };

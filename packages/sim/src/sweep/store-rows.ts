@@ -41,6 +41,18 @@ function tryFor(acquire: (kv: Store, options: LockOptions) => Promise<Lock>): Ro
   };
 }
 
+/** With a cost other than 1, it reads before it writes. */
+function spend(cost: number): Row {
+  return {
+    kind: 'write',
+    effects: (changes) => counterAt('name')(changes) / cost,
+    prepare:
+      async ({ kv, call }) =>
+      async () =>
+        expect((await kv.rateLimit(NAME, { limit: 1000, window: '1h', cost, ...call })).allowed, true),
+  };
+}
+
 const lock = (kv: Store, options: LockOptions): Promise<Lock> => kv.lock(NAME, options);
 const slot = (kv: Store, options: LockOptions): Promise<Lock> => kv.semaphore(NAME, 1, options);
 
@@ -83,16 +95,7 @@ export const STORE_ROWS: RowsOf<Store, keyof Space<string> | 'queue'> = {
       },
     },
   ],
-  rateLimit: [
-    {
-      kind: 'write',
-      effects: counterAt('name'),
-      prepare:
-        async ({ kv, call }) =>
-        async () =>
-          expect((await kv.rateLimit(NAME, { limit: 1000, window: '1h', ...call })).allowed, true),
-    },
-  ],
+  rateLimit: [spend(1), { ...spend(2), variant: 'with a cost' }],
   close: [
     {
       kind: 'write',
