@@ -119,9 +119,9 @@ export function orRolledBack(error: unknown): unknown {
   });
 }
 
-/** Whether a call has failed because of an outage or an overload, with or without an effect. */
+/** Whether a call has failed because of an outage or an overload, with or without an effect (see `throwAfterEffect`). */
 export function isPassing(error: unknown): error is KvError {
-  return error instanceof KvError && (error.retryable || error.code === 'unknown-outcome');
+  return error instanceof KvError && (error.retryable || error.code === 'unknown-outcome' || isPassing(error.cause));
 }
 
 function soleKeyOf({ request }: ClientError): Uint8Array | undefined {

@@ -31,6 +31,7 @@ const REGRESSIONS = [
   'kv.keys on DistroKV, alone, restore',
   'kv.rateLimit on etcd, alone, crash of the only member',
   'kv.rateLimit on etcd, alone, no leader',
+  'kv.rateLimit with a cost on etcd, 100 at once, no leader at request 7',
   'kv.semaphore on DistroKV, 100 at once, lost response',
   'kv.transaction on DistroKV, 100 at once, crash of the only member',
   'lead.proclaim on DistroKV, 100 at once, rate limit',
