@@ -40,8 +40,12 @@ type ScannedCompare = pb.Compare & { readonly scan?: Scan | undefined };
 
 /** The compares of a command are simply evaluated again if together they visit fewer entries than this. */
 const MAX_APPLIED_COST = 256;
-/** Scans must not take a command far beyond the size that was admitted. */
-const MAX_SCAN_KEY_BYTES = 1024;
+/**
+ * Scans must not take a command far beyond the size that was admitted. Once its whole keys add up to the first size, the
+ * others are cut off at the second, beyond the length of their compare's key.
+ */
+const WHOLE_KEYS_BYTES = 32 << 10;
+const CUT_KEY_BYTES = 16;
 
 const MISSING: ComparedRecord = { createRevision: revision(0), version: 0, lease: 0n };
 
@@ -111,7 +115,11 @@ function* scan({ kv, at, nonBlocking, gaps }: CompareContext, compare: pb.Compar
 
 /** Returns the outcome of a compare from an earlier scan, or undefined if that no longer decides it. */
 function* validate(context: CompareContext, compare: pb.Compare, range: KeyRange, earlier: Scan): Steps<boolean | undefined> {
-  if (!earlier.holds) return (yield* evaluateKey(context, compare, earlier.key)) === false ? false : undefined;
+  if (!earlier.holds) {
+    const holds =
+      (yield* evaluateKey(context, compare, earlier.key)) ?? (yield* scan(context, compare, { ...range, from: earlier.key })).holds;
+    return holds ? undefined : false;
+  }
   const changes = context.changesSince?.(earlier.revision);
   if (changes === undefined) return undefined;
   let hasKeys = false;
@@ -140,13 +148,17 @@ function* hasKey({ kv, at, nonBlocking, gaps }: CompareContext, span: Span): Ste
 /** Returns the transaction with a `scan` on each compare that is worth one, or the same object if there is none. */
 export function* scanCompares(context: CompareContext, txn: pb.TxnRequest): Steps<pb.TxnRequest> {
   const scans = new Map<pb.Compare, Scan>();
-  let cost = 0;
+  let [cost, keyBytes] = [0, 0];
   for (const part of partsOf(txn)) {
     const range = rangeOf(part);
     if (part.case !== 'compare' || range.single) continue;
     const found = yield* scan(context, part.value, range);
     cost += found.cost;
-    if ((cost > MAX_APPLIED_COST || isYieldForced('step')) && found.key.length <= MAX_SCAN_KEY_BYTES) scans.set(part.value, found);
+    if (cost <= MAX_APPLIED_COST && !isYieldForced('step')) continue;
+    keyBytes += found.key.length;
+    // A prefix of the key that is longer than the start of the range still lies in the range, and not after the key.
+    const key = keyBytes <= WHOLE_KEYS_BYTES ? found.key : Buffer.from(found.key.subarray(0, range.from.length + CUT_KEY_BYTES));
+    scans.set(part.value, { ...found, key });
   }
   return scans.size === 0 ? txn : mapCompares(txn, (compare): ScannedCompare => ({ ...compare, scan: scans.get(compare) }));
 }

@@ -15,6 +15,7 @@ import type { Store } from '../store.ts';
 import { StoreFixture } from '../test-support/fixture.ts';
 import { compare, del, put, range, txn } from '../test-support/requests.ts';
 import { RecordingSink, checkHistory, watch } from '../test-support/watching.ts';
+import { partsOf } from '../txn-parts.ts';
 import { encodeCommand } from './command.ts';
 
 const SEEDS = Number(process.env['DISTROKV_TEST_SEEDS'] ?? (process.env['DISTROKV_TEST_TIER'] === 'default' ? 3 : 12));
@@ -287,4 +288,25 @@ test('a checkpoint waits for a deletion, and so includes the entries after it', 
   await deferring.advance(Infinity);
   await checkpoint;
   assert.equal(await store.durableIndex(), 52);
+});
+
+test('scans add little to a command however long their keys are, and still decide its compares', async () => {
+  const fixture = await StoreFixture.open(1);
+  const [first, second] = ['a', 'b'].map((last) => `long/${'k'.repeat(2000)}${last}`) as [string, string];
+  await fixture.txn(txn([], [put(first, 'a'), put(second, 'b')]));
+  forceYields((point) => point === 'step');
+  const nested = (['a', 'c'] as const).flatMap((value) =>
+    Array.from({ length: 60 }, () => txn([compare('long/', 'value', '!=', value, 'long0')], [])),
+  );
+  const request = txn([], nested);
+  const scanned = (await run(fixture.store.reads.scanCompares(request))) as pb.TxnRequest;
+  forceYields(undefined);
+  const sizeOf = (each: pb.TxnRequest): number => encodeCommand({ kind: 'txn', request: each }).length;
+  assert.ok(sizeOf(scanned) < sizeOf(request) + (40 << 10));
+  assert.ok(partsOf(scanned).every(({ value }) => 'scan' in value && value.scan !== undefined));
+  for (const change of [put('other'), put(first, 'b'), put(second, 'a'), del(first), del(second)]) {
+    await fixture.txn(txn([], [change]));
+    const [actual, expected] = await fixture.apply({ kind: 'txn', request: scanned }, { kind: 'txn', request });
+    assert.deepEqual(plain(actual), plain(expected));
+  }
 });

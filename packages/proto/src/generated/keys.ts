@@ -219,7 +219,7 @@ export interface CompareScan {
   readonly revision: number;
   /** Whether every key in the range matched at that revision. */
   readonly holds: boolean;
-  /** If so, the first key, or empty if there was none. Otherwise a key that did not match. */
+  /** If so, the first key, or empty if there was none. Otherwise a key that did not match. It may be cut short. */
   readonly key: Uint8Array;
 }
 export const CompareScan: GeneratedType<CompareScan> = messageType(
