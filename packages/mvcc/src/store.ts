@@ -32,6 +32,7 @@ import { KeyMetadataCache } from './apply/key-metadata-cache.ts';
 import type { Removal } from './apply/removal.ts';
 import { StateMachine } from './apply/state-machine.ts';
 import type { ApplyOptions } from './commands/definition.ts';
+import type { Span } from './auth/allowed-keys.ts';
 import { CallerCheck } from './auth/check-caller.ts';
 import type { Command, CommandResult } from './commands/table.ts';
 import type { BorrowedTxn } from './fast-path/compare-and-swap.ts';
@@ -251,10 +252,10 @@ export class Store extends ReplicatedState {
 
   /**
    * Finishes in a step during which no command is partly applied. The lease index and the quotas are not versioned, so
-   * they can be read consistently only then.
+   * they can be read consistently only then. With `keys`, large deletes of other keys may still be under way.
    */
-  betweenCommands(): Steps<void> {
-    return this.#machine.betweenCommands();
+  betweenCommands(keys?: () => readonly Span[]): Steps<void> {
+    return this.#machine.betweenCommands(keys);
   }
 
   /** Evaluates the compare of a compare-and-swap on the applied state, or returns undefined if that would have to wait. */

@@ -3,6 +3,7 @@
 //   earlier deletions → feature level → authorization → write session → alarms → effect (whose puts check prefix quotas) → new revision
 import { type Deferred, deferred, revision } from '@distrokv/base';
 import type { keyspb } from '@distrokv/proto';
+import type { Span } from '../auth/allowed-keys.ts';
 import type { CallerCheck } from '../auth/check-caller.ts';
 import { type Caller, CallerReader } from '../auth/commands.ts';
 import type { ApplyOptions, ApplyContext, CommandDefinition } from '../commands/definition.ts';
@@ -136,9 +137,13 @@ export class StateMachine {
   };
 
   /** See `Store.betweenCommands`. */
-  *betweenCommands(): Steps<void> {
+  *betweenCommands(keys: (() => readonly Span[]) | undefined): Steps<void> {
     const { deletions, quotas, writes } = this.#context;
-    while (writes.count > 0 || quotas.isMidCount || deletions.pending.length > 0)
-      yield deletions.pending[0]?.ended ?? (this.#commandEnd ??= deferred()).promise;
+    for (;;) {
+      const first = deletions.pending[0];
+      const deleted = first === undefined || keys === undefined ? first?.ended : deletions.waitFor(keys(), Infinity);
+      if (deleted === undefined && writes.count === 0 && !quotas.isMidCount) return;
+      yield deleted ?? (this.#commandEnd ??= deferred()).promise;
+    }
   }
 }

@@ -1,5 +1,6 @@
 // Executes the operations of a transaction that is being applied from the log. Each operation sees the writes of the
-// operations before it. A long range is read after the command has ended, at a revision that has the same keys.
+// operations before it. A long range is read after the command has ended, at a revision that has the same keys. So is the
+// rest of a large response, which then draws on the memory of reads.
 import { type Revision, isYieldForced, revision } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { ApplyContext, ApplyOptions } from '../commands/definition.ts';
@@ -7,7 +8,7 @@ import { StoreLimitError } from '../errors.ts';
 import { type KeyRange, keyRange, overlaps } from '../key-range.ts';
 import { type ResponseSizeLimit, keyValueBytes, responseTooLarge } from '../response-size-limit.ts';
 import { type Steps, type Work, afterWait, isSteps } from '../steps.ts';
-import { rangeOf } from '../txn-parts.ts';
+import { APPLIED_READS, rangeOf } from '../txn-parts.ts';
 import { type TxnPath, type TxnView, forEachOp, revisionHeader } from '../txn.ts';
 
 export const TXN_TOO_LARGE = 'the transaction was applied; read less data in it';
@@ -15,6 +16,7 @@ export const TXN_TOO_LARGE = 'the transaction was applied; read less data in it'
 const SKIPPED_RANGE = pb.RangeResponse.create();
 /** The ranges of a transaction read about 500 keys while it is applied. */
 const MAX_READ_STEPS = 2;
+const MAX_READ_BYTES = 1 << 20;
 
 export class WriteTxn implements TxnView {
   /**
@@ -27,6 +29,7 @@ export class WriteTxn implements TxnView {
   readonly #path: TxnPath;
   readonly #moreKeys: readonly { readonly key: Uint8Array }[];
   #writeCount = 0;
+  #readCount = 0;
   #readSteps = 0;
   /** The keys of all writes of the command, in order. */
   #written: KeyRange[] | undefined;
@@ -44,9 +47,15 @@ export class WriteTxn implements TxnView {
     return this.#options.isAwaited && !this.sizeLimit.isOver;
   }
 
+  get #isLarge(): boolean {
+    return this.#readCount > APPLIED_READS && this.sizeLimit.bytes >= MAX_READ_BYTES;
+  }
+
   range(request: pb.RangeRequest): Work<pb.RangeResponse> {
     if (!this.#buildsResponse) return SKIPPED_RANGE;
-    if (request.rangeEnd.length > 0 || this.#context.writes.deletion !== undefined) return unlessTooLarge(this.#rangeInSteps(request));
+    this.#readCount++;
+    if (request.rangeEnd.length > 0 || this.#context.writes.deletion !== undefined || this.#isLarge)
+      return unlessTooLarge(this.#rangeInSteps(request));
     try {
       const response = this.#read(request);
       return isSteps(response) ? unlessTooLarge(response) : response;
@@ -63,7 +72,7 @@ export class WriteTxn implements TxnView {
   *#rangeInSteps(request: pb.RangeRequest): Steps<pb.RangeResponse> {
     const { deletion } = this.#context.writes;
     const isBeingDeleted = deletion !== undefined && overlaps(deletion.range, keyRange(request.key, request.rangeEnd));
-    const early = isBeingDeleted || this.#readSteps >= MAX_READ_STEPS ? this.#postpone(request) : undefined;
+    const early = isBeingDeleted || this.#isLarge || this.#readSteps >= MAX_READ_STEPS ? this.#postpone(request) : undefined;
     if (early !== undefined) return early;
     if (isBeingDeleted) yield* deletion.run();
     const { bytes, count } = this.sizeLimit;

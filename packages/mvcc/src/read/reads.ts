@@ -133,6 +133,12 @@ export class Reads {
     return peeked;
   }
 
+  /** Returns the size of a key's latest record, or 0 if there is none or finding it would take a disk read. */
+  peekSize(key: Uint8Array): number {
+    const found = this.#kv.prefixes.peek(key);
+    return found === undefined || found === 'unread' ? 0 : found.valueLength;
+  }
+
   /** Returns a size limit for one response. */
   newRoom(): ResponseSizeLimit {
     return new ResponseSizeLimit(this.#options.answerBytes);
@@ -156,7 +162,7 @@ export class Reads {
     const at = request.revision > 0 ? revision(request.revision) : this.#state.revision;
     const { summaries, segments, gaps } = this.#caches;
     const options = { at, summaries, segments, gaps, nonBlocking: true, room: this.newRoom(), hasRoom, valueMemory, skipsCount };
-    const steps = this.#pin(rangeSteps(this.#kv, request, options), this.#waitForRange(request, at));
+    const steps = this.#pin(rangeSteps(this.#kv, request, options), this.waitForRange(request, at));
     // The header carries the revision that was current at the call, whichever revision was read. With a later one, a
     // client that starts a watch from the header's revision would miss the changes in between.
     const headerRevision = this.#state.revision;
@@ -201,15 +207,21 @@ export class Reads {
 
   #chunks(request: pb.RangeRequest, at: Revision, maxBytes: number, options: ChunkOptions): RangeChunks {
     const chunks = rangeChunks(this.#kv, request, at, maxBytes, this.#caches, options);
-    const wait = this.#waitForRange(request, at);
+    const wait = this.waitForRange(request, at);
     return wait === undefined ? chunks : chunksAfter(wait, this.#retention, chunks);
   }
 
-  #waitForRange({ key, rangeEnd }: pb.RangeRequest, at: Revision): Promise<unknown> | undefined {
+  /** Returns what a read of the range would wait for, if its keys are being deleted. */
+  waitForRange(
+    { key, rangeEnd, revision: requested }: pb.RangeRequest,
+    now: Revision = this.#state.revision,
+  ): Promise<unknown> | undefined {
+    const at = requested > 0 ? requested : now;
     return this.#deletions.pending.length === 0 ? undefined : this.#deletions.waitFor([keyRange(key, rangeEnd)], at);
   }
 
-  #waitForTxn(request: pb.TxnRequest): Promise<unknown> | undefined {
+  /** Like `waitForRange`, for every key that a transaction names. */
+  waitForTxn(request: pb.TxnRequest): Promise<unknown> | undefined {
     return this.#deletions.pending.length === 0 ? undefined : this.#deletions.waitFor(rangesOfTxn(request), this.#state.revision);
   }
 
@@ -274,7 +286,7 @@ export class Reads {
    * the cache so that the transaction can later be applied without waiting.
    */
   wouldOnlyRead(request: pb.TxnRequest): boolean | Promise<boolean> {
-    if (this.#waitForTxn(request) !== undefined) return false;
+    if (this.waitForTxn(request) !== undefined) return false;
     const path = this.pathToApply(request, NON_BLOCKING);
     if (!isSteps(path)) return onlyReads(path);
     const first = path.next();
@@ -327,7 +339,7 @@ export class Reads {
    */
   #asOfNow<T>(request: pb.TxnRequest, read: (now: Bounds) => Work<T>): Steps<T> {
     const { revision: at, compactRevision } = this.#state;
-    return this.#pin(inSteps(read, { revision: at, compactRevision }), this.#waitForTxn(request));
+    return this.#pin(inSteps(read, { revision: at, compactRevision }), this.waitForTxn(request));
   }
 
   /** Scans the ranges of a transaction's compares, so that applying it need not (compare.ts). */
@@ -350,10 +362,7 @@ export class Reads {
     });
     const sizeLimit = this.newRoom();
     const responses = runPath(path, {
-      range: (range) =>
-        afterWait(sizeLimit.bytes < ADMISSION_CHECK_BYTES ? undefined : checkRoom(hasRoom, sizeLimit), () =>
-          this.#rangeResponse(range, at, NON_BLOCKING, sizeLimit, hasRoom),
-        ),
+      range: (range) => afterWait(waitForRoom(hasRoom, sizeLimit), () => this.#rangeResponse(range, at, NON_BLOCKING, sizeLimit, hasRoom)),
       put: rejectWrite,
       deleteRange: rejectWrite,
     });
@@ -388,7 +397,9 @@ export class Reads {
 
   /** Like `rangeToApply`, once the command has ended. The caller must have kept revision `at` readable. */
   *rangeAfterCommand(request: pb.RangeRequest, at: Revision, sizeLimit: ResponseSizeLimit, hasRoom?: RoomCheck): Steps<pb.RangeResponse> {
-    yield this.#waitForRange(request, at);
+    yield this.waitForRange(request, at);
+    const room = waitForRoom(hasRoom, sizeLimit);
+    if (room !== undefined) yield room;
     const work = this.#rangeResponse(request, at, NON_BLOCKING, sizeLimit, hasRoom);
     return isSteps(work) ? yield* work : work;
   }
@@ -417,6 +428,11 @@ function* chunksAfter(wait: Promise<unknown>, retention: Retention, chunks: Rang
   yield undefined;
   yield wait;
   return yield* chunks;
+}
+
+/** Call it between the ranges of a transaction, which may each be too small to ask for room. */
+function waitForRoom(hasRoom: RoomCheck | undefined, sizeLimit: ResponseSizeLimit): Promise<void> | undefined {
+  return sizeLimit.bytes < ADMISSION_CHECK_BYTES ? undefined : checkRoom(hasRoom, sizeLimit);
 }
 
 function rejectWrite(): never {

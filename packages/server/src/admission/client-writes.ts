@@ -12,15 +12,16 @@ import {
   Unfinished,
   commands,
   definitionOf,
+  isBorrowed,
   owned,
 } from '@distrokv/mvcc';
 import { keyspb, etcdserverpb as pb } from '@distrokv/proto';
 import type { Replica } from '../consensus/replica/replica.ts';
 import type { HistoryShares } from './history-shares.ts';
-import { namesReservedLease, proposePutBack } from './put-back.ts';
+import { asTxn, namesReservedLease, proposePutBack } from './put-back.ts';
 import type { Sender } from './sender.ts';
 import type { Quota } from './storage-quota.ts';
-import { rangeParts } from './write-gate.ts';
+import { mayBeUnfinished } from './write-gate.ts';
 import type { WriteQueues } from './write-queues.ts';
 
 /** The call that a command comes from. The chain sets `writeId` if the client has numbered it. */
@@ -30,7 +31,7 @@ export interface WriteCall {
 }
 
 export interface ClientWritesOptions<Call> {
-  readonly store: Pick<Store, 'alarms'>;
+  readonly store: Pick<Store, 'alarms' | 'reads'>;
   readonly replica: Pick<Replica, 'linearize' | 'proposer'>;
   readonly quota: Pick<Quota, 'admits'>;
   readonly shares: HistoryShares;
@@ -81,6 +82,8 @@ export class ClientWrites<Call extends WriteCall> {
   }
 
   #enqueueWithinShare(command: Unguarded, bytes: number, author: Caller | undefined, call: Call, sender: Sender): Promise<CommandResult> {
+    const txn = isBorrowed(command.request) || sender.limit === undefined ? undefined : asTxn(command);
+    if (txn !== undefined) bytes += rewrittenBytes(this.#options.store.reads, txn);
     const refusal = sender.takeWrite(bytes, call);
     if (refusal !== undefined) return refusal;
     if (!sender.isTenant) return this.#enqueue(command, author, call, sender);
@@ -93,11 +96,23 @@ export class ClientWrites<Call extends WriteCall> {
     const logged: LogCommand | ApiError = replica.proposer.encode(command, author);
     if (logged instanceof ApiError) return Promise.reject(logged);
     const applied = queues.submit(sender, logged, call.deadlineMs);
-    if (rangeParts(logged).length === 0) return applied;
+    if (!mayBeUnfinished(logged)) return applied;
     return applied.then((result: unknown) =>
       result instanceof Unfinished ? finish(result as Unfinished<CommandResult>, call) : (result as CommandResult),
     );
   }
+}
+
+/**
+ * A put with `ignore_value` is a few bytes, but writes the key's whole value again. A key that is not in memory counts only
+ * from its second such put on.
+ */
+function rewrittenBytes(reads: Store['reads'], { success, failure }: pb.TxnRequest): number {
+  const add = (bytes: number, { request: op }: pb.RequestOp): number => {
+    if (op?.case === 'requestTxn') return bytes + rewrittenBytes(reads, op.value);
+    return op?.case === 'requestPut' && op.value.ignoreValue ? bytes + reads.peekSize(op.value.key) : bytes;
+  };
+  return Math.max(success.reduce(add, 0), failure.reduce(add, 0));
 }
 
 function onlyTouches({ request }: keyspb.WriteCommand): boolean {

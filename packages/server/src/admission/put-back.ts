@@ -25,7 +25,7 @@ export async function proposePutBack(command: Unguarded, propose: (command: Ungu
   return command.kind === 'put' ? response.responses[0]?.response?.value : response;
 }
 
-function asTxn({ kind, request }: Unguarded): pb.TxnRequest | undefined {
+export function asTxn({ kind, request }: Unguarded): pb.TxnRequest | undefined {
   if (kind === 'put') return { compare: [], success: [putOp(request)], failure: [] };
   if (kind === 'write') return request.request?.txn;
   return kind === 'txn' ? request : undefined;

@@ -158,14 +158,19 @@ export class ReadQueue {
     this.#maxPointsPerLane = Math.max(2, Math.floor(budgetBytes / VALUE_BYTES / 2));
   }
 
-  /** Calls `read` now if the limits allow it, and otherwise `readLater` when the read's turn has come. */
+  /**
+   * Calls `read` now if the limits allow it, and otherwise `readLater` when the read's turn has come. A read whose keys are
+   * being deleted awaits `deleted` first, so that it keeps no other read from running.
+   */
   admit<Request, Reply>(
     kind: ReadKind,
     request: Request,
     call: ServerCall,
     read: Read<Request, Reply>,
     readLater: Read<Request, Reply>,
+    deleted?: Promise<unknown>,
   ): Reply | Promise<Reply> {
+    if (deleted !== undefined) return deleted.then(() => this.admit(kind, request, call, readLater, readLater));
     if (call.isOwnProcess === true && call.isOnConnection !== true) return read(request, call, UNLIMITED);
     const ticket = new Ticket(this, kind, call);
     const isForced = isYieldForced('admission');

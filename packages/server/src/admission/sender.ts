@@ -128,8 +128,9 @@ export class Sender {
   }
 
   /**
-   * Returns how long a renewal must wait. Refusing it would end the lease, so renewals are free as long as they are
-   * plausible, and otherwise take a token on credit.
+   * Admits a renewal and returns 0, or returns how long it must wait before it asks again. Refusing it would end the lease,
+   * so renewals are free as long as they are plausible, and otherwise wait for a token. They get no credit, because
+   * the debt of abandoned streams would lock the user out.
    */
   paceRenewal(id: bigint): number {
     if (this.limit === undefined) return 0;
@@ -140,7 +141,7 @@ export class Sender {
     }
     const isFree = !this.#renewed.has(id) && this.#host.store.leases.get(id) !== undefined;
     if (isFree) this.#renewed.add(id);
-    return isFree ? 0 : (this.#buckets.requests?.charge(1, nowMs, Infinity) ?? 0);
+    return isFree || this.#buckets.requests?.take(1, nowMs) === 0 ? 0 : RENEWAL_PERIOD_MS;
   }
 
   /**

@@ -1,16 +1,18 @@
-// Tests the limits of a tenant that concern its leases and connections, on a complete member in simulated time.
+// Tests the limits of a tenant that concern its leases, connections and large deletes, on a complete member in simulated time.
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { utf8 } from '@distrokv/base';
 import type { Channel } from '@distrokv/grpc';
-import { type Method, authpb, etcdserverpb as pb, quotapb } from '@distrokv/proto';
+import type { Steps } from '@distrokv/mvcc';
+import { type Method, authpb, keyspb, etcdserverpb as pb, quotapb, usage } from '@distrokv/proto';
 // Loaded now, because simulated time does not wait for an import.
 import '../api/auth/bcrypt.ts';
 import { LEAST_MEMORY_BYTES } from '../common/memory-budget.ts';
 import { Members } from '../test-support/members.ts';
+import { ReadQueue } from './read-queue.ts';
 
-const { leaseGrant, leaseKeepAlive, leaseLeases, leaseRevoke } = pb.Lease.methods;
-const { put, range } = pb.KV.methods;
+const { leaseGrant, leaseKeepAlive, leaseLeases, leaseRevoke, leaseTimeToLive } = pb.Lease.methods;
+const { deleteRange, put, range, rangeStream, txn } = pb.KV.methods;
 const RATE = 10;
 
 type User = 'root' | 'a' | 'b';
@@ -62,7 +64,12 @@ class Fixture {
   }
 
   call<Q, R>(user: User, method: Method<Q, R, 'unary'>, fields: Partial<Q>, channel = this.#shared): Promise<R> {
-    return this.members.waitFor(channel.unary(method, method.request.create(fields), this.as(user)));
+    return this.members.waitFor(this.send(user, method, fields, channel));
+  }
+
+  /** Like `call`, but does not advance the time. */
+  send<Q, R>(user: User, method: Method<Q, R, 'unary'>, fields: Partial<Q>, channel = this.#shared): Promise<R> {
+    return channel.unary(method, method.request.create(fields), this.as(user));
   }
 }
 
@@ -106,6 +113,18 @@ test('renewing each lease once is free, and repeated renewals are slowed to the 
   assert.ok((await secondsToRenew(ids.map(() => 1n))) > 2);
 });
 
+test('renewals that a tenant has abandoned leave no debt', async (t) => {
+  const fixture = await Fixture.start(t, RATE);
+  const { members } = fixture;
+  await fixture.call('root', leaseGrant, { id: 1n, ttl: 600 });
+  const [channel, abandon] = [fixture.connect(), new AbortController()];
+  for (let i = 0; i < 20 * RATE; i++) channel.stream(leaseKeepAlive, { ...fixture.as('a'), signal: abandon.signal }).send({ id: 1n });
+  await members.time.advance(1000);
+  abandon.abort();
+  await members.time.advance(1000);
+  await fixture.call('a', range, { key: utf8('a/1') });
+});
+
 test("a tenant's leaked connections replace its idle ones, and its busy ones leave room for others", async (t) => {
   const fixture = await Fixture.start(t, 100_000);
   const get = (user: User, channel: Channel): Promise<unknown> => fixture.call(user, range, { key: utf8(`${user}/1`) }, channel);
@@ -123,4 +142,90 @@ test("a tenant's leaked connections replace its idle ones, and its busy ones lea
   };
   await assert.rejects(openBusyConnections(), { code: 'resource-exhausted', message: /user "a" has \d+ connections in use/ });
   await get('b', fixture.connect());
+});
+
+const DATA = { key: utf8('a/data/'), rangeEnd: utf8('a/data0') };
+const rangeOp = (key: string): pb.RequestOp => ({ request: { case: 'requestRange', value: pb.RangeRequest.create({ key: utf8(key) }) } });
+const rangeIn = (op: pb.ResponseOp | undefined): pb.RangeResponse | undefined =>
+  op?.response?.case === 'responseRange' ? op.response.value : undefined;
+const putOp = (key: string): pb.RequestOp => ({ request: { case: 'requestPut', value: pb.PutRequest.create({ key: utf8(key) }) } });
+
+test('calls that wait for a large delete hold up no call that concerns other keys', async (t) => {
+  const fixture = await Fixture.start(t, 100_000);
+  const { members } = fixture;
+  const { deletions } = members.machine('n1').store;
+  const { listQuotas, setQuota } = quotapb.Quotas.methods;
+  const changes = Array.from({ length: 1500 }, (_, i) => keyspb.KeyChange.create({ key: utf8(`a/data/${i}`) }));
+  for (const name of ['a', 'b']) await fixture.call('root', setQuota, { prefix: utf8(`${name}/`), maxKeys: 10_000 });
+  await fixture.call('a', keyspb.Keys.methods.write, { changes });
+  for (const [user, id, key] of [['a', 1n, 'a/data/leased'] as const, ['b', 2n, 'b/leased'] as const]) {
+    await fixture.call(user, leaseGrant, { id, ttl: 600 });
+    await fixture.call(user, put, { key: utf8(key), lease: id });
+  }
+  const held: Steps<void>[] = [];
+  deletions.runWith((steps) => void held.push(steps));
+  const deleted = fixture.send('a', deleteRange, DATA);
+  await members.time.advance(200);
+
+  // More reads of each kind than may run at once.
+  const key = 'a/data/999';
+  const channel = fixture.connect();
+  const countStreamed = async (request: Partial<pb.RangeRequest>): Promise<number | undefined> => {
+    const stream = channel.stream(rangeStream, fixture.as('a'));
+    stream.send(pb.RangeRequest.create(request));
+    stream.finish();
+    let count: number | undefined;
+    for await (const { rangeResponse } of stream.responses) count = rangeResponse?.count;
+    return count;
+  };
+  const readEachKind = (name: string): Promise<number | undefined>[] => {
+    const keys = { key: utf8(name), rangeEnd: utf8(`${name}\0`) };
+    return [
+      fixture.send('a', range, { key: keys.key }).then(({ count }) => count),
+      fixture.send('a', range, keys).then(({ count }) => count),
+      countStreamed(keys),
+      fixture.send('a', txn, { success: [rangeOp(name)] }).then(({ responses }) => rangeIn(responses[0])?.count),
+    ];
+  };
+  const reads = Array.from({ length: 130 }, () => readEachKind(key)).flat();
+  const ownKeys = fixture.send('a', leaseTimeToLive, { id: 1n, keys: true });
+  const ownQuotas = fixture.send('a', listQuotas, {});
+  const revoked = fixture.send('a', leaseRevoke, { id: 1n });
+  await members.time.advance(200);
+
+  await members.waitFor(Promise.all(readEachKind('a/other')));
+  await fixture.call('b', put, { key: utf8('b/1') });
+  assert.equal((await fixture.call('b', leaseTimeToLive, { id: 2n, keys: true })).keys.length, 1);
+  assert.equal((await fixture.call('b', listQuotas, {})).quotas[0]?.usedKeys, 2);
+  await fixture.call('b', usage.Usage.methods.prefixes, {});
+  await fixture.call('b', leaseRevoke, { id: 2n });
+  assert.equal(deletions.pending.length, 1, 'no command has had to finish the delete');
+
+  for (const steps of held) for (const wait of steps) if (wait !== undefined) await members.waitFor(wait);
+  assert.equal((await members.waitFor(deleted)).deleted, changes.length + 1);
+  assert.deepEqual(new Set(await members.waitFor(Promise.all(reads))), new Set([0]));
+  assert.deepEqual((await members.waitFor(ownKeys)).keys, []);
+  assert.equal((await members.waitFor(ownQuotas)).quotas[0]?.usedKeys, 0);
+  await members.waitFor(revoked);
+});
+
+test('the reads of a transaction that writes draw on the memory of reads', async (t) => {
+  const fixture = await Fixture.start(t, 1000);
+  const value = new Uint8Array(256 << 10).fill(1);
+  await fixture.call('a', put, { key: utf8('a/large'), value });
+  const resize = t.mock.method(ReadQueue.prototype, 'tryResize');
+  const { responses } = await fixture.call('a', txn, { success: [putOp('a/1'), ...Array.from({ length: 12 }, () => rangeOp('a/large'))] });
+  for (const op of responses.slice(1)) assert.equal(rangeIn(op)?.kvs[0]?.value.length, value.length);
+  assert.ok(resize.mock.calls.some(({ arguments: [, bytes] }) => bytes >= 11 * value.length));
+});
+
+test('a put that keeps its value counts toward the write rate with that value', async (t) => {
+  const fixture = await Fixture.start(t, 1000);
+  const [key, maxWriteRate] = [utf8('a/large'), 64 << 10];
+  const limits = quotapb.UserLimits.create({ maxWriteRate });
+  await fixture.call('root', quotapb.Quotas.methods.setRateLimit, { user: 'a', requestsPerSecond: 1000, limits });
+  await fixture.call('root', put, { key, value: new Uint8Array(4 * maxWriteRate) });
+  const request = pb.PutRequest.create({ key, ignoreValue: true });
+  await fixture.call('a', txn, { success: [{ request: { case: 'requestPut', value: request } }] });
+  await assert.rejects(fixture.call('a', put, request), { message: 'etcdserver: too many requests' });
 });

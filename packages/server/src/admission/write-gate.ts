@@ -2,6 +2,7 @@
 //
 // 1. Its sender's debt.
 // 2. Deletes of ranges in its keys. Behind one in the log, it would have to wait for it (mvcc/src/apply/deletions.ts).
+//    It does not wait for those that are proposed meanwhile, or a stream of small deletes would starve it.
 // 3. The scan of its compares, which then need only be validated (mvcc/src/compare.ts).
 import { type Deferred, deferred } from '@distrokv/base';
 import type { Env } from '@distrokv/env';
@@ -16,9 +17,11 @@ import {
   type Unguarded,
   definitionOf,
   hasRange,
+  mayHaveRemainder,
   overlaps,
   partsOf,
   rangeOf,
+  runSteps,
   unguarded,
   withTxn,
 } from '@distrokv/mvcc';
@@ -32,13 +35,14 @@ const NO_PARTS: readonly TxnPart[] = [];
 
 export interface WriteGateOptions {
   readonly env: Pick<Env, 'timers'>;
-  readonly store: Pick<Store, 'deletions' | 'reads'>;
+  readonly store: Pick<Store, 'deletions' | 'leases' | 'reads'>;
   readonly run: <T>(steps: Steps<T>, sender: Sender, signal: AbortSignal) => Promise<T>;
   readonly submit: (logged: LogCommand, sender: Sender) => Promise<CommandResult>;
 }
 
 /** A command that deletes ranges, from its proposal until it has been applied. */
 interface DeleteInFlight {
+  readonly number: number;
   readonly sender: Sender;
   readonly ranges: readonly KeyRange[];
   readonly applied: Deferred<void>;
@@ -48,6 +52,9 @@ export class WriteGate implements Gate<Sender> {
   readonly #options: WriteGateOptions;
   readonly #deletes = new Set<DeleteInFlight>();
   readonly #scanned = new WeakSet<LogCommand>();
+  #lastDelete = 0;
+  /** For each command that has waited for a delete, `#lastDelete` when it began to. */
+  readonly #waitingSince = new WeakMap<LogCommand, number>();
 
   constructor(options: WriteGateOptions) {
     this.#options = options;
@@ -61,6 +68,7 @@ export class WriteGate implements Gate<Sender> {
     const { env, run, store } = this.#options;
     const { restMs } = sender;
     const wait = restMs > 0 ? env.timers.sleep(restMs) : this.#deleteAhead(logged, sender);
+    if (restMs === 0 && wait !== undefined && !this.#waitingSince.has(logged)) this.#waitingSince.set(logged, this.#lastDelete);
     if (wait !== undefined || !this.#needsScan(logged)) return Promise.resolve(wait).then(() => logged);
     const command = logged.decode();
     const txn = txnOf(unguarded(command)) as pb.TxnRequest;
@@ -74,7 +82,7 @@ export class WriteGate implements Gate<Sender> {
     const result = this.#options.submit(logged, sender);
     const ranges = deletedRanges(logged);
     if (ranges === undefined) return result;
-    const inFlight = { sender, ranges, applied: deferred<void>() };
+    const inFlight = { number: ++this.#lastDelete, sender, ranges, applied: deferred<void>() };
     const end = (): void => {
       this.#deletes.delete(inFlight);
       inFlight.applied.resolve();
@@ -91,16 +99,30 @@ export class WriteGate implements Gate<Sender> {
   #deleteAhead(logged: LogCommand, sender: Sender): Promise<unknown> | undefined {
     const { deletions } = this.#options.store;
     if (this.#deletes.size + deletions.pending.length === 0) return undefined;
-    const { kind, request } = unguarded(logged.decode());
-    const row = definitionOf(kind);
-    const scope = row.scope(request);
+    const command = unguarded(logged.decode());
+    const row = definitionOf(command.kind);
+    const scope = row.scope(command.request);
+    const since = this.#waitingSince.get(logged) ?? Infinity;
+    const concerns = (deleted: readonly KeyRange[]): boolean =>
+      command.kind === 'lease-revoke'
+        ? this.#hasKeyIn(command.request.id, deleted)
+        : scope === 'everything' || scope.some((range) => deleted.some((each) => overlaps(range, each)));
     let own = 0;
     const isDelete = deletedRanges(logged) !== undefined;
-    for (const { sender: other, ranges, applied } of this.#deletes) {
+    for (const { number, sender: other, ranges, applied } of this.#deletes) {
       if (isDelete && other === sender && ++own === MAX_DELETES_PER_SENDER) return applied.promise;
-      if (scope === 'everything' || scope.some((range) => ranges.some((deleted) => overlaps(range, deleted)))) return applied.promise;
+      if (number <= since && concerns(ranges)) return applied.promise;
     }
-    return deletions.affecting(scope, row.addedBytes(request))[0]?.ended;
+    return (deletions.affecting(scope, row.addedBytes(command.request))[0] ?? deletions.pending.find(({ range }) => concerns([range])))
+      ?.ended;
+  }
+
+  #hasKeyIn(lease: bigint, ranges: readonly KeyRange[]): boolean {
+    try {
+      return runSteps(this.#options.store.leases.hasKeyIn(lease, ranges));
+    } catch {
+      return false; // The applier reads the same index, and reports the failure.
+    }
   }
 }
 
@@ -115,11 +137,19 @@ function replaceTxn(command: Command, txn: pb.TxnRequest): Command {
 }
 
 /** Returns the parts of a command that name more than one key. A borrowed request has none. */
-export function rangeParts({ command }: LogCommand): readonly TxnPart[] {
+function rangeParts({ command }: LogCommand): readonly TxnPart[] {
   const inner = command && unguarded(command);
   if (inner?.kind === 'delete-range' && inner.request.rangeEnd.length > 0) return [{ case: 'requestDeleteRange', value: inner.request }];
   const txn = inner && txnOf(inner);
   return txn !== undefined && hasRange(txn) ? partsOf(txn).filter((part) => !rangeOf(part).single) : NO_PARTS;
+}
+
+/** Returns whether the result of a command may be `Unfinished`. */
+export function mayBeUnfinished({ command }: LogCommand): boolean {
+  const inner = command && unguarded(command);
+  if (inner?.kind === 'delete-range') return inner.request.rangeEnd.length > 0;
+  const txn = inner && txnOf(inner);
+  return txn !== undefined && mayHaveRemainder(txn);
 }
 
 function deletedRanges(logged: LogCommand): readonly KeyRange[] | undefined {

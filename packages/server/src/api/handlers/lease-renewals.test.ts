@@ -59,7 +59,7 @@ class GreedyStream {
       await commit.promise;
       return pb.LeaseKeepAliveResponse.create({ id });
     };
-    const call = { requests: requests(), send, writable: () => deferred<void>().promise };
+    const call = { requests: requests(), send, signal: new AbortController().signal, writable: () => deferred<void>().promise };
     this.result = new RenewalPipeline({ env, budget, call, renew, withHeader: (response) => response })
       .run()
       .catch((error: unknown) => error);

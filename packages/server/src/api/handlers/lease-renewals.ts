@@ -53,8 +53,8 @@ export class RenewalBudget {
 export interface RenewalPipelineOptions {
   readonly env: Pick<Env, 'clock' | 'timers'>;
   readonly budget: RenewalBudget;
-  readonly call: Pick<KeepAliveCall, 'requests' | 'send' | 'writable'>;
-  /** Returns how long a request must wait for its sender's rate limit. */
+  readonly call: Pick<KeepAliveCall, 'requests' | 'send' | 'signal' | 'writable'>;
+  /** Returns 0 if its sender's rate limit admits a request, and otherwise how long to wait before asking again. */
   readonly waitMs?: (id: bigint) => number;
   /** Proposes a renewal. Resolves once it is committed and applied. */
   readonly renew: (id: bigint) => Promise<pb.LeaseKeepAliveResponse>;
@@ -115,11 +115,13 @@ export class RenewalPipeline {
   }
 
   async #read(): Promise<void> {
-    const { env, budget, call, waitMs } = this.#options;
+    const { env, budget, call, waitMs = () => 0 } = this.#options;
     const slice = new TimeSlice(env, SLICE_MS);
     for await (const { id } of call.requests) {
-      const pauseMs = waitMs?.(id) ?? 0;
-      if (pauseMs > 0) await env.timers.sleep(pauseMs);
+      for (let pauseMs = waitMs(id); pauseMs > 0; pauseMs = waitMs(id)) {
+        await env.timers.sleep(pauseMs);
+        if (this.#hasFailed || call.signal.aborted) return;
+      }
       if (this.#hasFailed) return;
       this.#enqueue(id);
       this.#responding ??= this.#respond();

@@ -121,7 +121,7 @@ export class LeaseService {
   /** The lease and its keys are read in one state, and permission is checked on the very keys that are returned. */
   *#describeWithKeys(id: bigint, principal: Principal | undefined): Steps<pb.LeaseTimeToLiveResponse> {
     const { store } = this.#context;
-    yield* store.betweenCommands();
+    yield* store.betweenCommands(() => [store.leases.rangeOf(id) ?? []].flat());
     const response = this.#describe(id);
     const check = (key: Uint8Array): void => principal?.rights.checkRead({ key, rangeEnd: EMPTY });
     return { ...response, keys: yield* store.leases.keysOf(id, true, store.reads.newRoom(), check) };

@@ -1,8 +1,9 @@
 // distrokv.Quotas: sets and lists quotas per prefix and rate limits per user. Changes go through the Raft log. The store
 // enforces quotas (`mvcc/src/quotas/`), and `admission/sender.ts` enforces rate limits. For the quota on the whole
 // store, see `admission/storage-quota.ts`.
+import { prefixEnd } from '@distrokv/base';
 import type { ServerCall } from '@distrokv/grpc';
-import { type Steps, checkQuotaChange } from '@distrokv/mvcc';
+import { type Span, type Steps, checkQuotaChange } from '@distrokv/mvcc';
 import type { quotapb } from '@distrokv/proto';
 import { type ServiceContext, header, withHeader } from './context.ts';
 import { keysPerCount } from '../tasks/quota-counter.ts';
@@ -30,12 +31,17 @@ export function quotaHandlers(context: ServiceContext): ServiceHandlers<typeof q
   };
 }
 
+export function spansOf(quotas: readonly quotapb.Quota[]): Span[] {
+  return quotas.map(({ prefix }) => ({ from: prefix, to: prefixEnd(prefix) }));
+}
+
 function* list(context: ServiceContext, request: quotapb.ListQuotasRequest, call: ServerCall): Steps<quotapb.ListQuotasResponse> {
   const { admission, store } = context;
+  const quotasOf = (reader: Principal | undefined): quotapb.Quota[] =>
+    store.quotas.list().filter(({ prefix }) => reader?.rights.readsPrefix(prefix) ?? true);
   // The usage is not versioned, so it must not be read while a command is partly applied.
-  yield* store.betweenCommands();
+  yield* store.betweenCommands(() => spansOf(quotasOf(authorize(context, quotaRows.listQuotas, request, call))));
   const principal = authorize(context, quotaRows.listQuotas, request, call);
-  const rights = principal?.rights;
   const rateLimits = store.rateLimits.list().filter(({ user }) => principal === undefined || principal.isRoot || principal.name === user);
   const usageOf = ({ user }: quotapb.RateLimit): quotapb.UserUsage => ({
     user,
@@ -46,7 +52,7 @@ function* list(context: ServiceContext, request: quotapb.ListQuotasRequest, call
   });
   return {
     header: header(context, store.state.revision),
-    quotas: store.quotas.list().filter(({ prefix }) => rights?.readsPrefix(prefix) ?? true),
+    quotas: quotasOf(principal),
     rateLimits,
     userUsage: request.withUserUsage ? rateLimits.map(usageOf) : [],
   };

@@ -32,7 +32,9 @@ export class Transactions {
 
   /** `request` may be borrowed. If it is read-only, the chain has passed the read barrier. */
   run(request: pb.TxnRequest, call: ServerCall, principal: Principal | undefined): TxnResult {
-    if (isReadOnlyTxn(request)) return this.#context.admission.reads.admit('txn', request, call, this.#read, this.#readLater);
+    const { admission, store } = this.#context;
+    if (isReadOnlyTxn(request))
+      return admission.reads.admit('txn', request, call, this.#read, this.#readLater, store.reads.waitForTxn(request));
     const txn = { request, call, principal };
     if (!this.#mayUseLeases(request, principal)) return this.#propose(txn);
     return request instanceof BorrowedTxn ? this.#compareAndSwap(txn, request) : this.#predictBranch(txn);
@@ -82,7 +84,8 @@ export class Transactions {
 
   /** The caller must have established that the local state is current. */
   #readOrPropose(txn: PendingTxn): TxnResult {
-    const read = this.#context.admission.reads.admit('txn', txn.request, txn.call, this.#tryRead, this.#tryRead);
+    const { admission, store } = this.#context;
+    const read = admission.reads.admit('txn', txn.request, txn.call, this.#tryRead, this.#tryRead, store.reads.waitForTxn(txn.request));
     return read instanceof Promise ? read.then((response) => response ?? this.#propose(txn)) : (read ?? this.#propose(txn));
   }
 

@@ -19,7 +19,7 @@ export class Proposer {
   readonly levels: FeatureLevels;
   /**
    * Adds a command to the log. The time that it takes is reported for `payer` (see `ApplyMeter`). If the command has a
-   * range, its result may be `Unfinished`.
+   * range or many reads, its result may be `Unfinished`.
    */
   readonly submit: (command: LogCommand, payer?: unknown) => Promise<CommandResult>;
   readonly #options: ProposerOptions;

@@ -51,6 +51,7 @@ export class RangePipeline {
       call,
       this.#readAndEncode,
       this.#readLater,
+      this.#context.store.reads.waitForRange(request),
     );
   }
 

@@ -27,14 +27,14 @@ interface Message {
 }
 
 export async function streamRange(context: ServiceContext, request: pb.RangeRequest, call: RangeStream): Promise<void> {
-  const { admission } = context;
+  const { admission, store } = context;
   const arena = new ValueArena();
   let chunks: Chunks | undefined;
   const readNext = (memory: ReadMemory): Message | Promise<Message> =>
     admission.run(nextMessage(context, (chunks ??= readChunks(context, request, call, memory, arena)), call, arena), call);
   const start = async (_request: unknown, _call: unknown, memory: ReadMemory) => ({ memory, first: await readNext(memory) });
   try {
-    const { memory, first } = await admission.reads.admit('stream', request, call, start, start);
+    const { memory, first } = await admission.reads.admit('stream', request, call, start, start, store.reads.waitForRange(request));
     for (let message = first; ; message = await readNext(memory)) {
       const isWritable = call.send(message.encoded);
       if (message.isLast) return;

@@ -3,7 +3,9 @@ import { commonPrefix, equalBytes, prefixEnd } from '@distrokv/base';
 import type { ServerCall } from '@distrokv/grpc';
 import { MAX_FOLDER_BYTES, type Steps, type UsageByFolder } from '@distrokv/mvcc';
 import type { quotapb, usage as pb } from '@distrokv/proto';
+import type { Principal } from '../../auth/principal.ts';
 import { type ServiceContext, header } from '../context.ts';
+import { spansOf } from '../prefix-quotas.ts';
 import { type LevelLimits, checkLevel } from './level.ts';
 import type { ServiceHandlers } from '../../pipeline/chain.ts';
 import { usageRows } from '../../pipeline/methods.ts';
@@ -30,12 +32,15 @@ function* measure(context: ServiceContext, request: pb.PrefixesRequest, call: Se
   const { store } = context;
   const { prefix } = request;
   call.signal.throwIfAborted();
+  const quotasOf = (reader: Principal | undefined): quotapb.Quota[] =>
+    store.quotas.list().filter((quota) => isNested(quota.prefix, prefix) && reader?.rights.readsPrefix(quota.prefix) !== false);
   // The counts of quotas change during a command, while the revision changes only at its end.
-  yield* store.betweenCommands();
-  const rights = authorize(context, usageRows.prefixes, request, call)?.rights;
+  yield* store.betweenCommands(() => spansOf(quotasOf(authorize(context, usageRows.prefixes, request, call))));
+  const principal = authorize(context, usageRows.prefixes, request, call);
   const requested = { from: prefix, to: prefixEnd(prefix) };
+  const rights = principal?.rights;
   const spans = rights?.readable(requested) ?? [requested];
-  const quotas = store.quotas.list().filter((quota) => isNested(quota.prefix, prefix) && rights?.readsPrefix(quota.prefix) !== false);
+  const quotas = quotasOf(principal);
   const responseHeader = header(context, store.state.revision);
   const usage = yield* store.reads.usage({ ...request, spans });
   return { ...withQuotaCounts(usage, quotas), header: responseHeader, quotas };
