@@ -65,6 +65,11 @@ export class ApiModel {
     return [...this.#leases.keys()].sort((a, b) => (a < b ? -1 : 1));
   }
 
+  /** A tenant does not see the leases that count toward another's limit. */
+  #leasesVisibleTo(tenant: string | undefined): bigint[] {
+    return this.leases.filter((id) => tenant === undefined || (this.#leases.get(id)?.owner ?? tenant) === tenant);
+  }
+
   get quotas(): quotapb.Quota[] {
     return this.#quotas.list(this.#state);
   }
@@ -156,7 +161,7 @@ export class ApiModel {
       case 'lease-time-to-live':
         return this.#timeToLive(call.request);
       case 'lease-leases':
-        return pb.LeaseLeasesResponse.create({ leases: this.leases.map((id) => ({ id })) });
+        return pb.LeaseLeasesResponse.create({ leases: this.#leasesVisibleTo(user).map((id) => ({ id })) });
     }
   }
 

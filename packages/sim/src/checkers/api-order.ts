@@ -70,7 +70,9 @@ export class ApiOrderChecker {
         continue;
       }
       const expected = read.call.kind === 'txn' && isWrite(read.call) ? replay.model.peek(read.call) : replay.model.apply(read.call);
-      if (expected && read.matches(expected)) append(this.#positions, read, { from: position, to: position });
+      // The history does not say whether the caller was a tenant at that moment.
+      const isTenantsView = read.call.kind === 'lease-leases' && read.matches(replay.model.apply(read.call, 'a tenant without leases'));
+      if (isTenantsView || (expected && read.matches(expected))) append(this.#positions, read, { from: position, to: position });
       else if (isNew && !isWrite(read.call) && !readsUnversioned(read.call)) this.#reportMismatch(read, replay.model.apply(read.call));
     }
   }

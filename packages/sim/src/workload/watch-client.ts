@@ -85,6 +85,8 @@ export class WatchClient extends StreamClient<WatchAction, pb.WatchRequest, pb.W
 
   #cancel(watched: WatchRecord | undefined): void {
     if (!watched || watched.id === undefined || watched.isCancelled || !this.stream) return;
+    // If a compaction has just ended this watch, its ID goes to the one that asks for it, which would be canceled instead.
+    if (watched.id !== 0 && this.#awaitingCreation.some(({ request }) => request.watchId === watched.id)) return;
     watched.isCancelled = true;
     this.stream.send({ requestUnion: { case: 'cancelRequest', value: { watchId: watched.id } } });
   }
