@@ -107,11 +107,13 @@ export class ModeledStore {
     await this.reopen();
   }
 
+  get(key: string): string | undefined {
+    const value = this.#keyspace.getSync(utf8(key));
+    return value && fromUtf8(value);
+  }
+
   checkGets(): void {
-    for (const key of KEYS) {
-      const value = this.#keyspace.getSync(utf8(key));
-      checkEqual(`get ${key}`, value && fromUtf8(value), this.#model.get(key));
-    }
+    for (const key of KEYS) checkEqual(`get ${key}`, this.get(key), this.#model.get(key));
   }
 
   checkContents(): void {

@@ -99,9 +99,32 @@ export const walReplay: readonly Property[] = [
       }
     },
   },
+  example('a full memtable is frozen before the next segment', 'two segments, each of which fills a memtable', async (story) => {
+    const store = await ModeledStore.open(1, story, { wal: 'sync' });
+    for (const _ of range(2)) {
+      await store.writeRandomly(60);
+      await store.crash('lost');
+    }
+    story.tell('from now on, a memtable is full after one segment');
+    store.options = { wal: 'sync', memtableBytes: 1024 };
+    await store.crash('lost');
+    const { frozenMemtables, flushes } = store.engine.stats();
+    check(frozenMemtables + flushes > 0, 'no memtable was frozen, so all segments went into one');
+  }),
 ];
 
-export const lostWrite: readonly Property[] = [survivesCrashes];
+export const lostWrite: readonly Property[] = [
+  survivesCrashes,
+  example('a read never sees a write that a power failure can take back', 'a read during a slow sync', async (story) => {
+    const store = await ModeledStore.open(1, story, { wal: 'sync' });
+    await store.write('a', '1');
+    store.env.fs.delayBy((kind) => (kind === 'sync' ? new Promise(() => {}) : undefined));
+    store.write('a', '2').catch(() => {});
+    await store.env.time.settle();
+    story.tell('the sync of that write has not finished');
+    checkEqual('get a', store.get('a'), '1');
+  }),
+];
 
 const [OLD, NEW] = [1, 2];
 const TEMPORARY = temporaryName(`${DIRECTORY}/${MANIFEST}`);
@@ -180,10 +203,23 @@ export const atomicReplace: readonly Property[] = [
     given: `a disk on which every ${failing} fails`,
     async run() {
       const env = await withOldManifest();
+      const { usedBytes } = env.fs;
       env.fs.onOperation = ({ kind }) => (kind === failing ? 'io' : undefined);
       check((await errorOf(() => writeManifest(env, DIRECTORY, { sequence: NEW }))) !== undefined, 'writeManifest did not throw');
       checkEqual('the files', await env.fs.readDirectory(DIRECTORY), [MANIFEST]);
       checkEqual('the manifest', await manifestOn(env.fs), 'old');
+      check(env.fs.usedBytes === usedBytes, 'the temporary file was removed but not closed, so it still takes up space');
     },
   })),
+  example('replaceManifest does not throw once the new manifest is in place', 'a disk that fails after the rename', async () => {
+    const env = await withOldManifest();
+    let isRenamed = false;
+    env.fs.onOperation = ({ kind }) => {
+      if (isRenamed) return 'io';
+      isRenamed = kind === 'rename';
+      return undefined;
+    };
+    const error = await errorOf(() => replaceManifest(env, DIRECTORY, { sequence: NEW }));
+    check(error === undefined, `replaceManifest threw "${error?.message}", so its caller goes on with a manifest that has been replaced`);
+  }),
 ];

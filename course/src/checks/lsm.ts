@@ -55,6 +55,7 @@ export const memtableGet: readonly Property[] = [
   readsAfter('a get finds the latest value in the active memtable', 'a=1', 'a=1 b=2 a=3'),
   readsAfter('a get finds a value in a frozen memtable', 'a=1 freeze', 'a=1 freeze b=2 freeze c=3'),
   readsAfter('a newer memtable hides an older one', 'a=1 freeze a=2', 'a=1 freeze a=2 freeze'),
+  readsAfter('a get leaves the frozen memtables in their order for the next get', 'a=1 b=1 freeze a=2 b=2 freeze'),
   readsAfter('a key that is in no memtable is read from the SSTables', 'a=1 flush b=2'),
   readsAfter('a tombstone hides older values, wherever they are', 'a=1 -a', 'a=1 freeze -a', 'a=1 flush -a', 'a=1 flush -a freeze'),
   example('a get reports the version, and can read an earlier one', 'a put of a at version 5, and another at version 9', async (story) => {

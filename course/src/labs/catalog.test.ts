@@ -2,16 +2,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { readSource } from '../repository.ts';
-import { handoutOf, patched, realSources } from '../runner/handout.ts';
-import { WRONG_ANSWERS } from '../test-support/wrong-answers.ts';
+import { handoutOf, realSources } from '../runner/handout.ts';
+import { wrongAnswersOf } from '../test-support/wrong-answers.ts';
 import { CHAPTERS, LABS } from './catalog.ts';
 
 test('every lab and every wrong answer can be derived from the source', () => {
   for (const lab of LABS) {
     assert.notDeepEqual(handoutOf(lab), realSources(lab), lab.name);
-    if (lab.kind === 'bug') continue;
-    for (const [name, find, replace] of Object.values(WRONG_ANSWERS[lab.name] ?? {}))
-      patched(realSources(lab), { file: lab.file, function: name, edits: [[find, replace]] });
+    for (const { mistake, sources } of wrongAnswersOf(lab)) assert.notDeepEqual(sources, realSources(lab), mistake);
   }
 });
 

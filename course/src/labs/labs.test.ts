@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { NOT_WRITTEN } from '../checks/property.ts';
 import { type Verdict, checkLab } from '../runner/check.ts';
-import { handoutOf, patched, realSources } from '../runner/handout.ts';
-import { WRONG_ANSWERS } from '../test-support/wrong-answers.ts';
+import { handoutOf, realSources } from '../runner/handout.ts';
+import { wrongAnswersOf } from '../test-support/wrong-answers.ts';
 import { LABS } from './catalog.ts';
 import type { Lab, Sources } from './lab.ts';
 
@@ -28,13 +28,11 @@ for (const lab of LABS) {
     assert.equal(failure && `${failure.given}: ${failure.problem}`, undefined);
   });
 
-  if (lab.kind === 'bug') continue;
+  const answers = wrongAnswersOf(lab);
+  if (lab.kind === 'bug' && answers.length === 0) continue;
   test(`${lab.name} rejects wrong answers`, async () => {
-    const mistakes = Object.entries(WRONG_ANSWERS[lab.name] ?? {});
-    assert.ok(mistakes.length > 0, 'add one to test-support/wrong-answers.ts');
-    for (const [mistake, [name, find, replace]] of mistakes) {
-      assert.ok(lab.functions.includes(name), name);
-      const sources = patched(realSources(lab), { file: lab.file, function: name, edits: [[find, replace]] });
+    assert.ok(answers.length > 0, 'add one to test-support/wrong-answers.ts');
+    for (const { mistake, sources } of answers) {
       const failure = await firstFailure(lab, sources);
       assert.ok(failure, `an answer that ${mistake} passed`);
       assert.doesNotMatch(failure.problem, /ReferenceError|TypeError/, mistake);

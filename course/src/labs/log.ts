@@ -80,6 +80,7 @@ verified. A record holds a group of writes. For each segment:
     task: `
 A write is acknowledged, the power fails, and after the restart the write is gone. The store runs
 with wal: 'sync', which promises that this cannot happen. Killing only the process loses nothing.
+It also promises that no read sees a write that a power failure could still take back.
 
 The comment at the top of the file lists the four steps of a commit, and #commit performs most of
 them. The rest of the file deals with full disks and other modes, and you can skip it.`,
@@ -108,7 +109,8 @@ durable until it is synced: neither the contents of a file nor the names in a di
 replaceManifest writes the new manifest under a temporary name and renames it. It awaits
 beforeRename, if there is one, just before the rename, and returns the log, still open. A temporary
 file may be left from an earlier crash. On an error, it closes and removes the temporary file, and
-throws the error.
+throws the error. Its caller then goes on with the old manifest, so nothing that can fail may follow
+the rename.
 
 writeManifest calls replaceManifest, and returns its log once no crash can bring the old manifest
 back.

@@ -49,10 +49,12 @@ this.#length, as four varints and two runs of bytes:
   shared | key length - shared | cursor.version | 2 * value length + kind | rest of key | value
 
 The key is keyBytes[keyStart, keyEnd), and the value is value.valueBytes[valueStart, valueEnd).
-kind is 1 if value.tombstone or value.separated, and otherwise 0.
+kind is 1 if value.tombstone or value.separated, and otherwise 0. (A separated value is a large one
+that lives in another file. Its bytes here only say where, and you copy them like any others.)
 
 The first entry of a block, and every RESTART_INTERVAL-th after it, is a restart point, where a
-search can begin: it shares nothing, and its offset is pushed to this.#restarts.
+search can begin: it shares nothing, and its offset is pushed to this.#restarts. #sinceRestart counts
+the entries from the latest restart point on, and entries counts those of the whole block.
 
 Then update #length, #sinceRestart, entries, #lastKey, #lastKeyLength and #lastVersion, and return
 isNewKey. Both #bytes and #lastKey may have to grow. These helpers are imported:

@@ -3,7 +3,7 @@ import { SourceMap, type SourceMapPayload } from 'node:module';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { stripVTControlCharacters } from 'node:util';
-import { transformSync } from 'rolldown/utils';
+import { parseSync, transformSync } from 'rolldown/utils';
 import { ROOT } from '../repository.ts';
 
 export interface CompiledFile {
@@ -24,12 +24,17 @@ export function compile(path: string, text: string, shownAs: string): CompiledFi
     tsconfig: false,
     typescript: { rewriteImportExtensions: true },
   });
+  // The transform lets some errors through, such as an undeclared private field, and Node would not name the reader's line.
+  const messages =
+    errors.length > 0
+      ? errors.map(({ message }) => message)
+      : parseSync(shownAs, text, { showSemanticErrors: true }).errors.map(({ codeframe, message }) => codeframe ?? message);
   return {
     url,
     code,
-    errors: errors.map(({ message }) =>
+    errors: messages.map((message) =>
       stripVTControlCharacters(message)
-        .replace(/^\[\w+\] /, '')
+        .replace(/^\s*(\[\w+\]|[x×]) /, '')
         .trimEnd(),
     ),
     locate(frame) {

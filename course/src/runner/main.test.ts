@@ -50,6 +50,8 @@ test('a lab is prepared, checked and reset, and the work of the reader is never 
 
   answer('return (;');
   assert.match(lab('checksum'), new RegExp(`^Syntax error: [^]*checksum\\.ts:${line}:[^]*exit 1$`));
+  answer('break;');
+  assert.match(lab('checksum'), new RegExp(`^Syntax error: Illegal break[^]*checksum\\.ts:${line}:[^]*exit 1$`));
   answer("console.log('seed', seed); return missing;");
   assert.match(lab('checksum'), new RegExp(`missing is not defined\nAt: .*checksum\\.ts:${line}\n[^]*seed 0[^]*exit 1$`));
   answer(BITWISE_CRC);
@@ -87,7 +89,7 @@ test('a failed cluster run has the same report every time, and a recording that 
 });
 
 for (const [what, code, problem] of [
-  ['an endless loop', 'for (;;);', /stopped after 0.5 s; look for a loop that never ends/],
+  ['an endless loop', 'for (;;);', /stopped after 0.5 s of CPU time; look for a loop that never ends/],
   ['a promise that is never resolved', 'await new Promise(() => {});', /waits for a promise that nothing will resolve/],
 ] as const) {
   test(`${what} is reported with its case`, async () => {

@@ -28,8 +28,9 @@ setInterval(() => {
   sleptMs = spentMs < ASLEEP_MS ? sleptMs + POLL_MS : 0;
   if (cases !== Atomics.load(casesStarted, 0)) [cases, caseBeganMs] = [Atomics.load(casesStarted, 0), usedMs];
   if (cases > 0 && usedMs - caseBeganMs > caseLimitMs)
-    stop(`the code was stopped after ${caseLimitMs / 1000} s; look for a loop that never ends`);
-  if (usedMs > TOTAL_LIMIT_MS) stop(`the whole check took more than ${TOTAL_LIMIT_MS / 1000} s; look for code that is very slow`);
+    stop(`the code was stopped after ${caseLimitMs / 1000} s of CPU time; look for a loop that never ends`);
+  if (usedMs > TOTAL_LIMIT_MS)
+    stop(`the whole check took more than ${TOTAL_LIMIT_MS / 1000} s of CPU time; look for code that is very slow`);
   if (sleptMs > SLEEP_LIMIT_MS) stop('the code waits for something that does not happen; a check has no real timers');
   if (process.memoryUsage.rss() > MEMORY_LIMIT_BYTES) stop(OUT_OF_MEMORY);
 }, POLL_MS);

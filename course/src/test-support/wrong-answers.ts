@@ -1,12 +1,19 @@
-// Plausible mistakes in the "write it" labs, each as a change to the real code. The lab's check must reject all of them.
+// Plausible mistakes in the labs, each as a change to the real code. The lab's check must reject all of them.
+import type { Lab, Sources } from '../labs/lab.ts';
+import { patched, realSources } from '../runner/handout.ts';
+
 type Mistake = readonly [inFunction: string, find: string, replace: string];
 
-export const WRONG_ANSWERS: Readonly<Record<string, Readonly<Record<string, Mistake>>>> = {
+const WRONG_ANSWERS: Readonly<Record<string, Readonly<Record<string, Mistake>>>> = {
   checksum: { 'returns a signed number': ['crc32Pure', '~c >>> 0', '~c'] },
   'wal-replay': {
     'forgets the sequence number': ['replay', 'Math.max(memtables.sequence, applying.sequence)', 'memtables.sequence'],
     'skips a malformed record': ['replay', "throw corrupt(path, record.byteOffset, 'malformed WAL record');", 'continue;'],
     'freezes with the wrong segment': ['replay', 'freeze(number)', 'freeze(number + 1)'],
+    'never freezes': ['replay', 'if (memtables.isFull) memtables.freeze(number);', ''],
+  },
+  'lost-write': {
+    'publishes before the sync is done': ['GroupCommit.#commit', '} finally {', 'memtables.active.publish(); } finally {'],
   },
   'atomic-replace': {
     'renames before the sync': [
@@ -15,12 +22,19 @@ export const WRONG_ANSWERS: Readonly<Record<string, Readonly<Record<string, Mist
       'await beforeRename?.(); await env.fs.rename(temporary, path); await log.sync();',
     ],
     'does not sync the directory': ['writeManifest', 'await syncDirectoryOrFail(env.fs, directory);', ''],
+    'leaves the temporary file open': ['replaceManifest', 'await file?.close().catch(() => {});', ''],
+    'can fail after the rename': ['replaceManifest', 'return log;', 'await syncDirectoryOrFail(env.fs, directory); return log;'],
   },
   'memtable-get': {
     'searches the oldest frozen memtable first': [
       'Reader.#findInMemtables',
       'let i = frozen.length - 1; i >= 0; i--',
       'let i = 0; i < frozen.length; i++',
+    ],
+    'reverses the frozen memtables in place': [
+      'Reader.#findInMemtables',
+      'for (let i = frozen.length - 1; i >= 0; i--)',
+      'frozen.reverse(); for (let i = 0; i < frozen.length; i++)',
     ],
     'searches on after a tombstone': ['Reader.#findInMemtable', 'return true;', 'return found.exists;'],
   },
@@ -58,3 +72,12 @@ export const WRONG_ANSWERS: Readonly<Record<string, Readonly<Record<string, Mist
   linearizability: { 'ignores real time': ['bruteForce', 'end < first.start', 'false'] },
   shrink: { 'removes one item at a time': ['shrinkList', 'size = Math.ceil(remaining.length / 2)', 'size = 1'] },
 };
+
+/** Returns the lab's files with each of its mistakes. Throws if one no longer fits the source, or is outside the lab's subject. */
+export function wrongAnswersOf(lab: Lab): { readonly mistake: string; readonly sources: Sources }[] {
+  const [file, functions] = lab.kind === 'write' ? [lab.file, lab.functions] : [lab.bug.file, [lab.bug.function]];
+  return Object.entries(WRONG_ANSWERS[lab.name] ?? {}).map(([mistake, [name, find, replace]]) => {
+    if (!functions.includes(name)) throw new Error(`${name} is not the subject of the lab ${lab.name}`);
+    return { mistake, sources: patched(realSources(lab), { file, function: name, edits: [[find, replace]] }) };
+  });
+}
