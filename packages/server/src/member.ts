@@ -309,12 +309,21 @@ export class Member {
   }
 
   async #startBackups(): Promise<void> {
-    const { config, env, logger, storage } = this.#options;
+    const { config, env, logger, storage, onFatal: onCorruptLog } = this.#options;
     if (config.backup === undefined) return;
     const { ContinuousBackup } = await import('./operations/backup/continuous-backup.ts');
     const { store, log } = storage;
     const directory = dataPath(config.dataDirectory, 'snapshot.out');
-    this.#backups = new ContinuousBackup({ env, logger, settings: config.backup, store, log, replica: this.#replica, directory });
+    this.#backups = new ContinuousBackup({
+      env,
+      logger,
+      settings: config.backup,
+      store,
+      log,
+      replica: this.#replica,
+      directory,
+      onCorruptLog,
+    });
     if (!this.#stopped) this.#backups.start();
   }
 

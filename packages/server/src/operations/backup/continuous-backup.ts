@@ -25,6 +25,7 @@ import type { Segment } from './catalog.ts';
 import { TimeMarks } from './time-marks.ts';
 import { mergeOldest } from './segment-merge.ts';
 import type { BackupSettings } from '../../common/backup-target.ts';
+import { DamageError } from '../../common/errors.ts';
 import { pruneTimeline } from './retention.ts';
 import { ForkDetectedError, LogShipper, type LogShipperOptions } from './log-shipper.ts';
 import { takeBaseBackup } from './take-base-backup.ts';
@@ -63,6 +64,8 @@ export interface ContinuousBackupOptions {
    * leftovers from earlier runs at startup.
    */
   readonly directory: string;
+  /** Called if an entry cannot be shipped because the Raft log is corrupt, and there are peers to recover from. */
+  readonly onCorruptLog: (error: DamageError) => void;
 }
 
 /** Runs the backup of one member. Every member takes time marks, but only the leader runs shipping rounds. */
@@ -175,11 +178,12 @@ export class ContinuousBackup {
   }
 
   #run(task: Task, work: () => Promise<void>): void {
-    const { env, logger, settings } = this.#options;
+    const { env, logger, settings, store, onCorruptLog } = this.#options;
     const failedAtMs = task === 'ship' ? undefined : this.#failing.get(task)?.atMs;
     if (this.#running.has(task) || env.clock.monotonicMs() < (failedAtMs ?? -Infinity) + RETRY_MS) return;
     const onFailure = (error: unknown): void => {
       if (error instanceof DetachedError || this.#leaderState === undefined) return;
+      if (error instanceof DamageError && error.part === 'raft' && store.members.length > 1) onCorruptLog(error);
       const atMs = env.clock.monotonicMs();
       this.failures++;
       this.#failing.set(task, { reason: messageOf(error), atMs });
