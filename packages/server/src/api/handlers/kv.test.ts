@@ -20,6 +20,7 @@ type Chunked = ReturnType<Store['reads']['rangeChunks']>;
 
 /** Tracks whether a chunked range is still open. An open range pins memory and files of the storage engine. */
 class TrackedReads {
+  readonly waitForRange = (): undefined => undefined;
   isOpen = false;
   readonly #reads: Store['reads'];
 
@@ -109,7 +110,11 @@ test('RangeStream: under a memory limit, few streams read at once, and those tha
     yield disk.promise;
     yield [mvccpb.KeyValue.create({ key: utf8('k') })];
   }
-  const store = { auth: member.store.auth, rateLimits: member.store.rateLimits, reads: { rangeChunks: () => ({ chunks: chunks() }) } };
+  const store = {
+    auth: member.store.auth,
+    rateLimits: member.store.rateLimits,
+    reads: { waitForRange: () => undefined, rangeChunks: () => ({ chunks: chunks() }) },
+  };
   const { rangeStream } = servedKv(
     serviceContext({ ...member, store, auth: stubAuth(member), config: { memoryLimitBytes: 128 << 20 } }),
   ).handlers;
