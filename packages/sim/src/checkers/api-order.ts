@@ -7,7 +7,7 @@
 //   position where the store was at the revision in its header.
 // - Every committed call corresponds to a distinct client request, and every acknowledged write is in the log.
 // - The order respects real time: an operation that ended before another one started took effect no later than it.
-import type { etcdserverpb as pb } from '@distrokv/proto';
+import { etcdserverpb as pb } from '@distrokv/proto';
 import { isIssuedByService } from '../api/lock-election-calls.ts';
 import { type Call, type Reply, describeCall, describeReply, isWrite, canonicalJson } from '../api/calls.ts';
 import { NO_SPACE, OLD_AUTH_REVISION, type Replay, type ReplayStep } from '../api/replay.ts';
@@ -59,6 +59,8 @@ export class ApiOrderChecker {
     if (step?.call && step.reply) this.#matchWrite(step, step.call, step.reply);
     const position = replay.revisions.length - 1;
     const isNew = position === 0 || replay.revisions[position] !== replay.revisions[position - 1];
+    for (let at = (replay.revisions[position - 1] ?? Infinity) + 1; at < replay.model.revision && step?.call === undefined; at++)
+      this.#checkReadsWithinStep(replay, at, position);
     for (const read of this.#reads.get(replay.model.revision) ?? []) {
       if (this.#written.has(read)) continue;
       const ranges = this.#positions.get(read);
@@ -74,6 +76,18 @@ export class ApiOrderChecker {
       const isTenantsView = read.call.kind === 'lease-leases' && read.matches(replay.model.apply(read.call, 'a tenant without leases'));
       if (isTenantsView || (expected && read.matches(expected))) append(this.#positions, read, { from: position, to: position });
       else if (isNew && !isWrite(read.call) && !readsUnversioned(read.call)) this.#reportMismatch(read, replay.model.apply(read.call));
+    }
+  }
+
+  /** One command can expire several leases, each in a revision of its own, and a range may be read between two of them. */
+  #checkReadsWithinStep({ model }: Replay, revision: number, position: number): void {
+    for (const read of this.#reads.get(revision) ?? []) {
+      if (read.call.kind !== 'range') continue;
+      const { request } = read.call;
+      const reply = model.apply({ ...read.call, request: { ...request, revision: request.revision > 0 ? request.revision : revision } });
+      if (reply.kind !== 'response') continue;
+      const response = { ...reply.response, header: pb.ResponseHeader.create({ revision }) };
+      if (read.matches({ ...reply, response })) append(this.#positions, read, { from: position, to: position });
     }
   }
 
