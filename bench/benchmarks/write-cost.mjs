@@ -45,7 +45,7 @@ export function format(rows) {
   const sides = Object.values(rows)[0][0].baseline === undefined ? ['own'] : ['own', 'baseline'];
   const cell = (rounds, metric) => formatPair(sides.map((side) => medianOf(rounds, (round) => round[side][metric])));
   return formatTable(
-    [sides.length === 1 ? 'Write' : 'This commit / baseline', 'CPU time per write (µs)', 'Of which client'],
+    [sides.length === 1 ? 'Write' : 'Result / baseline commit', 'CPU time per write (µs)', 'Of which client'],
     Object.entries(rows).map(([name, rounds]) => [`\`${name}\``, cell(rounds, 'totalUs'), cell(rounds, 'clientUs')]),
   );
 }
