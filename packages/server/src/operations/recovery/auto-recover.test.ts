@@ -172,6 +172,18 @@ test('a member recovers from its peers, whichever file is corrupt', async (t) =>
     disk.onOperation = undefined;
     assert.ok(isMarked && !isReplaced);
   });
+  await t.test('nor does a transient read error during startup', async () => {
+    await cluster.stop('n2');
+    const disk = cluster.members.diskOf('n2');
+    let [reads, isReplaced] = [0, false];
+    disk.onOperation = ({ kind, path }) => {
+      isReplaced ||= path.includes('/snapshot.in/');
+      return kind === 'read' && path.endsWith('.sst') && reads++ === 0 ? 'io' : undefined;
+    };
+    await cluster.start('n2');
+    disk.onOperation = undefined;
+    assert.ok(reads > 1 && !isReplaced);
+  });
   await t.test('recovery finds peers at their last known addresses, regardless of the flags', async () => {
     for (const file of [/\/db\/manifest$/, /\.raftlog$/]) {
       await cluster.stop('n2');

@@ -36,6 +36,7 @@ import { type ReplaceOptions, replaceStoreFromPeer } from './replace-store.ts';
 
 /** The prefix of the marker's text if an SSTable read failed with an I/O error, which may be transient. */
 const READ_ERROR_PREFIX = 'unread: ';
+const VERIFIED_AFTER_READ_ERROR = 'store passed checksum verification after an earlier read error';
 /** Enough to repair the store, the log, and whatever a crash left of an earlier attempt. */
 const MAX_REPAIRS = 3;
 
@@ -66,8 +67,10 @@ export async function openStorageWithRecovery(options: RecoveryOptions): Promise
       return await openOrResumeRejoin(options);
     } catch (error) {
       if (!(error instanceof DamageError) || repairs === MAX_REPAIRS || !(await hasPeers(env, config))) throw error;
-      corruption = error;
-      logger.error('data directory is corrupt; recovering from peers', { reason: error.message });
+      const wasTransient = isUnreadableTable(error.cause) && (await isIntact(env, dataPath(config.dataDirectory, 'db')));
+      corruption = wasTransient ? undefined : error;
+      if (wasTransient) logger.warn(VERIFIED_AFTER_READ_ERROR, { reason: messageOf(error.cause) });
+      else logger.error('data directory is corrupt; recovering from peers', { reason: error.message });
     }
   }
 }
@@ -103,7 +106,7 @@ async function checkCorruptionMarker({ config, env, logger }: Pick<RecoveryOptio
       `${db} is corrupt, as detected earlier (${reason}); if this is the only member, run "distrokv repair ${path}"`,
     );
   await removeMarkers(fs, path, 'DAMAGED');
-  logger.warn('store passed checksum verification after an earlier read error', { reason });
+  logger.warn(VERIFIED_AFTER_READ_ERROR, { reason });
 }
 
 async function isIntact(env: Env, directory: string): Promise<boolean> {
