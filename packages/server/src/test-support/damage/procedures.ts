@@ -1,7 +1,7 @@
 // The recovery paths of the damage sweep. Each follows docs/operations/disaster-recovery.md, and returns the outcome of its
 // first command. After a refusal it goes on to the next step, to show that this step exists and that nothing was lost.
 import assert from 'node:assert/strict';
-import { messageOf, seededRandom } from '@distrokv/base';
+import { defined, messageOf, seededRandom } from '@distrokv/base';
 import { MemoryFileSystem } from '@distrokv/env';
 import type { Machine } from '@distrokv/sim/world';
 import { restoreBackup } from '../../operations/backup/point-in-time-restore.ts';
@@ -23,9 +23,10 @@ const IMMUTABLE_FILES = /^\/data\/db\/.*\.(sst|val)$/;
 export interface Scene {
   readonly site: Site;
   readonly fixture: Fixture;
-  /** The member that the operator works on, and what is damaged on it. */
+  /** The member that the operator works on. */
   readonly machine: Machine;
-  readonly damages: readonly Damage[];
+  /** What is damaged on each member. */
+  readonly damages: readonly (Damage | undefined)[];
   /** What the commands so far have said is lost. */
   readonly losses: Loss[];
 }
@@ -68,7 +69,8 @@ export async function runServer({ site, machine }: Scene, settings: Parameters<S
 }
 
 async function judge({ site, machine, fixture, damages, losses }: Scene): Promise<Outcome> {
-  if (losses.length > 0) await expectNamed(site, machine, fixture, damages, losses);
+  const damage = damages[site.machines.indexOf(machine)];
+  if (losses.length > 0) await expectNamed(site, machine, fixture, damage ? [damage] : [], losses);
   else {
     await expectServed(site, machine, fixture);
     await expectBackup(site, machine);
@@ -140,17 +142,26 @@ export async function startCluster(scene: Scene): Promise<Outcome> {
   const others = site.machines.filter((machine) => !healthy.includes(machine));
   for (const machine of others) if (site.failureOf(machine)) expectRefusal(site.failureOf(machine));
   assert.ok(others.some((machine) => site.failureOf(machine)) || /corrupt/.test(site.said.join()), 'a member says why it does not serve');
-  await (healthy.length > others.length ? rejoin(scene, others) : site.stop().then(() => force(scene)));
+  const hasMajority = healthy.length > others.length;
+  if (hasMajority && (await rejoin(scene, others))) return 'refused';
+  await site.stop();
+  await force(hasMajority ? { ...scene, machine: defined(healthy[0], 'a member that serves') } : scene);
   return 'refused';
 }
 
-async function rejoin({ site, fixture }: Scene, machines: readonly Machine[]): Promise<void> {
+/** Returns false if no member can send a snapshot: all are damaged, if only in data that reads do not reach. */
+async function rejoin({ site, fixture, damages }: Scene, machines: readonly Machine[]): Promise<boolean> {
   await site.stop(machines);
   for (const machine of machines) {
     machine.disk.mount(new MemoryFileSystem({ random: seededRandom(1) }));
-    assert.ok(await site.start([machine], { initialClusterState: 'existing', rejoin: true }), `${machine.name} rejoins`);
+    if (!(await site.start([machine], { initialClusterState: 'existing', rejoin: true }))) {
+      assert.ok(damages.every(Boolean), `${machine.name} rejoins`);
+      assert.match(site.said.join('\n'), /the snapshot is corrupt.*run "distrokv lsm repair"/);
+      return false;
+    }
     await expectServed(site, machine, fixture);
   }
+  return true;
 }
 
 export async function runRestore({ site, machine }: Scene): Promise<void> {

@@ -51,7 +51,7 @@ async function sceneOf(fixture: Fixture, damages: readonly (Damage | undefined)[
   const site = await siteOf(fixture);
   for (const [i, machine] of site.machines.entries()) await damages[i]?.apply(machine.disk.fs);
   const at = Math.max(0, damages.findIndex(Boolean));
-  return { site, fixture, machine: defined(site.machines[at], 'a machine'), damages: damages[at] ? [damages[at]] : [], losses: [] };
+  return { site, fixture, machine: defined(site.machines[at], 'a machine'), damages, losses: [] };
 }
 
 async function play(scene: Scene, procedure: Procedure): Promise<Outcome> {
