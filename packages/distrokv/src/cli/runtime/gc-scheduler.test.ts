@@ -94,6 +94,11 @@ test('a server with an ordinary limit leaves collections to V8, with less growth
     return actions.splice(0).join();
   };
   assert.deepEqual([690, 710, 890, 910, 600].map(checkAt), ['', '--heap-growing-percent=30', '', 'collect', '--heap-growing-percent=150']);
+  const withGarbageAt = (rss: number): boolean => {
+    now.external += 50 * MIB;
+    return checkAt(rss).includes('collect');
+  };
+  assert.deepEqual([910, 910, 912, 920].map(withGarbageAt), [true, false, false, true], 'only if the garbage takes new memory');
 });
 
 test('buffers that are swept after a collection do not count as live', () => {

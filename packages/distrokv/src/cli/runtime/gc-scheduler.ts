@@ -48,6 +48,7 @@ const NEAR_LIMIT_SHARE = 0.7;
 const forcedShare = (limitBytes: number): number => (limitBytes < LOW_MEMORY_BYTES ? 0.8 : 0.9);
 /** The minimum amount of possible garbage that justifies a collection, as a fraction of the memory limit. */
 const MIN_GARBAGE_SHARE = 1 / 32;
+const MIN_RSS_GROWTH_SHARE = 1 / 128;
 
 export interface MemoryHost {
   /** The CPU time that the process has used so far, in microseconds. */
@@ -91,10 +92,12 @@ export function idleCollector(host: MemoryHost, periodMs: number): () => void {
 
 /**
  * Returns a check that keeps garbage from pushing the process past `limitBytes`. Call it frequently. Live data alone
- * may exceed the limit, so the check collects only if enough has been allocated since the last collection.
+ * may exceed the limit, so the check collects only if enough has been allocated since the last collection. With a high
+ * limit, malloc keeps what a burst has freed, so the RSS must also have grown: garbage that fits there costs nothing.
  */
 export function limitCollector(host: MemoryHost, limitBytes: number, setFlag: (flag: string) => void = setFlagsFromString): () => void {
   let liveBytes = 0;
+  let lowestRss = 0;
   let growthFlag = heapGrowthFlag(limitBytes, false);
   const shouldCollect = (): boolean => {
     const { rss, heapUsed, external } = host.memory();
@@ -102,8 +105,10 @@ export function limitCollector(host: MemoryHost, limitBytes: number, setFlag: (f
     if (wanted !== growthFlag) setFlag((growthFlag = wanted));
     // Dead buffers are counted until they are swept, some time after the collection that found them.
     liveBytes = Math.min(liveBytes, heapUsed + external);
+    lowestRss = Math.min(lowestRss, rss);
     return (
       rss >= limitBytes * forcedShare(limitBytes) &&
+      (limitBytes < LOW_MEMORY_BYTES || rss - lowestRss >= limitBytes * MIN_RSS_GROWTH_SHARE) &&
       heapUsed + external - liveBytes >= limitBytes * MIN_GARBAGE_SHARE &&
       heapUsed <= MAX_HEAP_BYTES
     );
@@ -116,6 +121,7 @@ export function limitCollector(host: MemoryHost, limitBytes: number, setFlag: (f
     host.collect(false);
     const after = host.memory();
     liveBytes = after.heapUsed + after.external;
+    lowestRss = after.rss;
   };
 }
 
