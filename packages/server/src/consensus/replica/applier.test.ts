@@ -1,7 +1,7 @@
 // Tests that an entry whose commands replace a lot of data is applied in time slices.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { logIndex, memberId, term, utf8 } from '@distrokv/base';
+import { deferred, logIndex, memberId, term, utf8 } from '@distrokv/base';
 import { type Env, createMemoryEnv } from '@distrokv/env';
 import { openEngine } from '@distrokv/lsm';
 import { type Command, Store, storeKeyspaces, LogCommand } from '@distrokv/mvcc';
@@ -53,3 +53,34 @@ for (const [name, commandOf] of Object.entries(commands))
     assert.ok(yields >= 4, `${yields} yields`);
     assert.deepEqual([settled.length, store.state.appliedIndex, store.state.revision], [KEYS.length, 2, 1 + 2 * KEYS.length]);
   });
+
+test('the part of a delete that finishes in the background is charged to its sender', async () => {
+  const memory = createMemoryEnv({ seed: 1 });
+  const store = new Store(await openEngine({ env: memory, directory: '/db', keyspaces: storeKeyspaces, wal: 'none' }));
+  for (let i = 0; i < 5000; i++) store.apply({ kind: 'put', request: pb.PutRequest.create({ key: utf8(`k${i}`) }) });
+  await store.commit(logIndex(1), term(1));
+  let ms = 0;
+  const timers = { yield: () => Promise.resolve(), defer: setImmediate };
+  const applied = deferred<void>();
+  const applier = new Applier({
+    env: { clock: { monotonicMs: () => ms++ }, timers } as unknown as Env,
+    store,
+    proposals: { commandsOf: () => [], payerOf: () => 'sender', settle: () => {}, termApplied: () => {} },
+    defersDeletes: true,
+    onApplied: () => applied.resolve(),
+    onConfiguration: () => {},
+    onLevel: () => Promise.resolve(),
+    onFatal: applied.reject,
+  });
+  const laterPayers = new Set<unknown>();
+  applier.meter = { isOn: () => true, charge: (payer) => laterPayers.add(payer), onRemoteProposal: () => {} };
+  const writer = new ProposalWriter();
+  writer.begin({ origin: memberId(1n), session: 1, sequence: 1 });
+  writer.add(new LogCommand({ kind: 'delete-range', request: pb.DeleteRangeRequest.create({ key: utf8('k'), rangeEnd: utf8('l') }) }));
+  applier.add([{ kind: 'command', index: logIndex(2), term: term(1), data: writer.finish() }]);
+  await applied.promise;
+  assert.equal(store.deletions.pending.length, 1);
+  laterPayers.clear();
+  await applier.stop();
+  assert.deepEqual([...laterPayers], ['sender']);
+});

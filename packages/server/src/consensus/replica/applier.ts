@@ -66,8 +66,9 @@ export class Applier {
   readonly metrics: ApplyMetrics = new ApplyMetrics();
   meter: ApplyMeter | undefined;
   readonly #options: ApplierOptions;
-  /** When the current command started, if commands are being timed. */
-  #commandStartMs: number | undefined;
+  /** The current entry, if its commands are being timed, and when the current one started. */
+  #timed: EntryProgress | undefined;
+  #commandStartMs = 0;
   /** The large deletes that are finishing in the background. */
   readonly #deletions = new Set<Promise<void>>();
   #queue: (readonly Entry[])[] = [];
@@ -89,9 +90,10 @@ export class Applier {
 
   #runDeletion(steps: Steps<void>): void {
     const { env } = this.#options;
+    const charge = this.#timed && this.#chargerOf(this.#timed);
     const running: Promise<void> = env.timers
       .yield()
-      .then(() => runInSlices(env, steps, undefined))
+      .then(() => runInSlices(env, charge === undefined ? steps : timed(env, steps, charge), undefined))
       .catch((error: unknown) => this.#fail(error))
       .finally(() => this.#deletions.delete(running));
     this.#deletions.add(running);
@@ -185,9 +187,11 @@ export class Applier {
     const proposal = new ProposalReader(entry.data);
     const localCommands = this.#options.proposals.commandsOf(proposal);
     if (localCommands === undefined) this.meter?.onRemoteProposal(proposal.origin, entry.data.length);
-    this.#commandStartMs = this.meter?.isOn(startMs) === true ? startMs : undefined;
     // Results are collected only for local proposals. Other members compute the results for their own clients.
-    return this.#applyRemaining({ proposal, localCommands, results: localCommands && [] });
+    const applied = { proposal, localCommands, results: localCommands && [] };
+    this.#timed = this.meter?.isOn(startMs) === true ? applied : undefined;
+    this.#commandStartMs = startMs;
+    return this.#applyRemaining(applied);
   }
 
   /** Applies the commands of the entry that have not been applied yet. */
@@ -239,20 +243,22 @@ export class Applier {
   }
 
   /** A command is charged for as long as it has held up the log, including its waits for the disk. */
-  #charge({ proposal, results }: EntryProgress): void {
-    if (this.#commandStartMs === undefined) return;
-    const { env, proposals, store } = this.#options;
-    const nowMs = env.clock.monotonicMs();
-    this.meter?.charge(
-      results && proposals.payerOf?.(proposal.sequence, proposal.count - 1),
-      store.authors.user,
-      nowMs - this.#commandStartMs,
-    );
+  #charge(applied: EntryProgress): void {
+    if (this.#timed === undefined) return;
+    const nowMs = this.#options.env.clock.monotonicMs();
+    this.#chargerOf(applied)(nowMs - this.#commandStartMs);
     this.#commandStartMs = nowMs;
   }
 
+  /** Returns a function that charges the sender of the current command, also after that command has ended. */
+  #chargerOf({ proposal, results }: EntryProgress): (ms: number) => void {
+    const { proposals, store } = this.#options;
+    const [payer, user] = [results && proposals.payerOf?.(proposal.sequence, proposal.count - 1), store.authors.user];
+    return (ms) => this.meter?.charge(payer, user, ms);
+  }
+
   #resume(applied: EntryProgress): EntryProgress | Promise<EntryProgress> {
-    if (this.#commandStartMs !== undefined) this.#commandStartMs = this.#slice.sinceMs;
+    this.#commandStartMs = this.#slice.sinceMs;
     return this.#applyRemaining(applied);
   }
 
@@ -262,6 +268,7 @@ export class Applier {
    */
   #commit(entry: Entry, applied: EntryProgress | undefined): Promise<void> | undefined {
     const { store, proposals } = this.#options;
+    this.#timed = undefined;
     const stall = store.commit(entry.index, entry.term);
     if (applied?.results) proposals.settle(applied.proposal.sequence, applied.results);
     if (entry.term > this.#term) {
@@ -281,6 +288,15 @@ interface EntryProgress {
 
 /** The outcome of a command. These errors are deterministic: every member produces the same one. */
 type Result = CommandResult | ApiError | StoreLimitError;
+
+function* timed({ clock }: Env, steps: Steps<void>, charge: (ms: number) => void): Steps<void> {
+  let startMs = clock.monotonicMs();
+  for (const wait of steps) {
+    charge(clock.monotonicMs() - startMs);
+    yield wait;
+    startMs = clock.monotonicMs();
+  }
+}
 
 /** Starts the proposal's current command. */
 function startCommand(store: Store, { proposal, localCommands, results }: EntryProgress): Result | Steps<CommandResult> {

@@ -188,12 +188,12 @@ export class SnapshotSender {
   }
 
   async #createCheckpoint(): Promise<Checkpoint> {
-    const { env, engine, store } = this.#options;
+    const { env, store } = this.#options;
     const { fs, random } = env;
     const index = await store.durableIndex();
     this.#neededAfter = index;
     const directory = `${this.#options.directory}/${++this.#count}`;
-    await engine.checkpoint(directory);
+    await store.checkpoint(directory);
     const files: SnapshotFile[] = [];
     for (const name of await fs.readDirectory(directory)) files.push({ name, bytes: (await fs.sizeOf(`${directory}/${name}`)) ?? 0 });
     const id = (BigInt(random.uint32()) << 32n) | BigInt(random.uint32());
