@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { EMPTY, fromUtf8, utf8 } from '@distrokv/base';
 import { SimulatedTime } from '@distrokv/env';
 import { type Command, LogCommand, readPut } from '@distrokv/mvcc';
-import { etcdserverpb as pb } from '@distrokv/proto';
+import { keyspb, etcdserverpb as pb } from '@distrokv/proto';
 import { WriteQueues } from './write-queues.ts';
 
 const PUT: Command = { kind: 'put', request: pb.PutRequest.create({ key: utf8('k'), value: new Uint8Array(4000) }) };
@@ -197,4 +197,12 @@ test('writes that wait at the gate are refused before their deadline, and otherw
   assert.deepEqual(await Promise.all(outcomes), [`${TOO_MANY.message} at 800 ms`, `${TOO_MANY.message} at 1200 ms`, 'applied', 'applied']);
   assert.ok(proposed.length === 2 && proposed.every((logged, i) => logged === commands[i + 2]?.logged));
   assert.equal(pipeline.queues.queuedBytes, 0);
+});
+
+test('a batch of many small keys takes the window of as many keys, not of its bytes', () => {
+  const pipeline = new Pipeline(1, 1);
+  const changes = Array.from({ length: 4096 }, (_, i) => keyspb.KeyChange.create({ key: utf8(String(i)) }));
+  const request = keyspb.WriteCommand.create({ request: keyspb.WriteRequest.create({ changes }) });
+  for (let i = 0; i < 10; i++) void pipeline.queues.submit({ flow: 'batches' }, new LogCommand({ kind: 'write', request }));
+  assert.equal(pipeline.queues.queued, 9);
 });

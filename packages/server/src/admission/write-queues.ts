@@ -17,7 +17,7 @@ import { type CommandResult, type LogCommand, addsData } from '@distrokv/mvcc';
 import { tooManyRequests } from '../consensus/replica/errors.ts';
 import { Contention } from './contention.ts';
 import { expiryOf } from './resting-calls.ts';
-import { COMMAND_COST, WriteWindow } from './write-window.ts';
+import { WriteWindow, costOf } from './write-window.ts';
 
 /**
  * A flow may hold this many times the memory that is still free (Choudhury and Hahne's dynamic threshold). One flow can
@@ -49,6 +49,7 @@ interface QueuedWrite {
   logged: LogCommand;
   /** Its size when it arrived. */
   readonly bytes: number;
+  readonly cost: number;
   readonly expiresMs: number;
   readonly resolve: (result: Promise<CommandResult>) => void;
   readonly reject: (error: Error) => void;
@@ -112,9 +113,10 @@ export class WriteQueues<S extends { readonly flow: string }> {
   submit(sender: S, logged: LogCommand, deadlineMs: number = Infinity): Promise<CommandResult> {
     let flow = this.#flows.get(sender.flow);
     if (flow === undefined) this.#flows.set(sender.flow, (flow = newFlow(sender)));
-    if (flow.first !== undefined || !this.#fits(flow, logged)) return this.#enqueue(flow, logged, deadlineMs);
-    if (this.#options.gate.isOpen(logged, sender)) return this.#propose(flow, logged);
-    const result = this.#enqueue(flow, logged, deadlineMs);
+    const cost = costOf(logged);
+    if (flow.first !== undefined || !this.#fits(flow, logged, cost)) return this.#enqueue(flow, logged, cost, deadlineMs);
+    if (this.#options.gate.isOpen(logged, sender)) return this.#propose(flow, logged, cost);
+    const result = this.#enqueue(flow, logged, cost, deadlineMs);
     this.#drain(flow);
     return result;
   }
@@ -146,26 +148,26 @@ export class WriteQueues<S extends { readonly flow: string }> {
     }
   }
 
-  #fits({ inFlightCost }: Flow<S>, { byteLength }: LogCommand): boolean {
+  #fits({ inFlightCost }: Flow<S>, { byteLength }: LogCommand, cost: number): boolean {
     if (inFlightCost === 0) return true;
     // The replica has the same capacity. Half of it stays free for quiet flows and for lease renewals.
     if (2 * (this.#inFlightBytes + byteLength) > this.#options.capacityBytes) return false;
-    return this.#window.admits(inFlightCost + COMMAND_COST + byteLength) && !isYieldForced('admission');
+    return this.#window.admits(inFlightCost + cost) && !isYieldForced('admission');
   }
 
-  #propose(flow: Flow<S>, logged: LogCommand): Promise<CommandResult> {
+  #propose(flow: Flow<S>, logged: LogCommand, cost: number): Promise<CommandResult> {
     const { byteLength } = logged;
     const result = this.#options.gate.propose(logged, flow.sender);
     const { stalls } = flow;
     flow.inFlight++;
-    flow.inFlightCost += COMMAND_COST + byteLength;
+    flow.inFlightCost += cost;
     this.#count(flow, byteLength, 1);
     flow.unreportedBytes += byteLength;
     if (!this.#isTiming) this.#time(result);
     const complete = (): void => {
       if (flow.stalls === stalls) {
         flow.inFlight--;
-        flow.inFlightCost -= COMMAND_COST + byteLength;
+        flow.inFlightCost -= cost;
       }
       flow.hasProgressed = true;
       this.#count(flow, byteLength, -1);
@@ -197,7 +199,7 @@ export class WriteQueues<S extends { readonly flow: string }> {
     );
   }
 
-  #enqueue(flow: Flow<S>, borrowed: LogCommand, deadlineMs: number): Promise<CommandResult> {
+  #enqueue(flow: Flow<S>, borrowed: LogCommand, cost: number, deadlineMs: number): Promise<CommandResult> {
     const { capacityBytes, clock } = this.#options;
     const { byteLength } = borrowed;
     if (flow.bytes > SHARE_OF_FREE * (capacityBytes - this.#inFlightBytes - this.queuedBytes - byteLength)) {
@@ -205,7 +207,9 @@ export class WriteQueues<S extends { readonly flow: string }> {
       return Promise.reject(tooManyRequests());
     }
     const [logged, expiresMs] = [borrowed.keep(), expiryOf(clock.monotonicMs(), deadlineMs)];
-    return new Promise((resolve, reject) => this.#append(flow, { logged, bytes: byteLength, expiresMs, resolve, reject, next: undefined }));
+    return new Promise((resolve, reject) =>
+      this.#append(flow, { logged, bytes: byteLength, cost, expiresMs, resolve, reject, next: undefined }),
+    );
   }
 
   #append(flow: Flow<S>, write: QueuedWrite): void {
@@ -247,8 +251,9 @@ export class WriteQueues<S extends { readonly flow: string }> {
     const nowMs = flow.first === undefined ? 0 : this.#options.clock.monotonicMs();
     for (let write = flow.first; write !== undefined; write = flow.first) {
       if (write.expiresMs <= nowMs) this.#refuse(flow, write, tooManyRequests());
-      else if (flow.leaveGate !== undefined || !this.#fits(flow, write.logged)) return;
-      else if (this.#options.gate.isOpen(write.logged, flow.sender)) this.#dequeue(flow, write).resolve(this.#propose(flow, write.logged));
+      else if (flow.leaveGate !== undefined || !this.#fits(flow, write.logged, write.cost)) return;
+      else if (this.#options.gate.isOpen(write.logged, flow.sender))
+        this.#dequeue(flow, write).resolve(this.#propose(flow, write.logged, write.cost));
       else return this.#waitAtGate(flow, write, write.expiresMs - nowMs);
     }
     if (flow.bytes > 0) return;

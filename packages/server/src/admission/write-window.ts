@@ -14,10 +14,13 @@
 // Small batches cost more CPU time per write. The fixed delay is therefore short only while a flood has a quieter
 // neighbor that benefits from it.
 //
-// The window is measured in cost units: the bytes of a command, plus `COMMAND_COST`.
+// The window is measured in cost units (`costOf`).
+import { type LogCommand, definitionOf, unguarded } from '@distrokv/mvcc';
 
 /** A command takes about as much CPU time as this many bytes of its payload. */
-export const COMMAND_COST = 1024;
+const COMMAND_COST = 1024;
+/** The same for each further key or range that it names. */
+const KEY_COST = 256;
 /** Every flow may have this much in flight, which is more than most clients ever use. */
 const MIN_WINDOW = 128 << 10;
 const INITIAL_WINDOW = 1 << 20;
@@ -30,6 +33,13 @@ const BASELINE_SAMPLES = 4;
 const ROUNDS_BETWEEN_PROBES = 48;
 /** If even the minimum window misses the target for this long, the disk may have become slow, so probe sooner. */
 const STUCK_MS = 2000;
+
+/** Estimates how long a command holds up the log. */
+export function costOf({ byteLength, command }: LogCommand): number {
+  const inner = command && unguarded(command);
+  const scope = inner && definitionOf(inner.kind).scope(inner.request);
+  return COMMAND_COST + byteLength + (typeof scope === 'object' ? KEY_COST * Math.max(0, scope.length - 1) : 0);
+}
 
 export class WriteWindow {
   #size = INITIAL_WINDOW;
