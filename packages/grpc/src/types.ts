@@ -93,17 +93,29 @@ export interface CallConnection {
 
 /** Whoever a handler holds responsible for a connection. */
 export interface ConnectionOwner {
-  /** Receives the time spent on the connection's input and output, which includes handlers up to their first wait. */
-  readonly charge: ((ms: number) => void) | undefined;
+  readonly meter: ConnectionMeter | undefined;
   onClose(): void;
+}
+
+/** Decides when a connection is read. */
+export interface ReadThrottle {
+  readonly mustWait: boolean;
+  /** Calls `run` in a later event-loop iteration, in FIFO order. It is called only while `mustWait` is true. */
+  defer(run: () => void): void;
+}
+
+/** Measures and paces the work of a connection. */
+export interface ConnectionMeter extends ReadThrottle {
+  /** Receives the time spent on the connection's input and output, which includes handlers up to their first wait. */
+  charge(ms: number): void;
 }
 
 /** Limits the memory of a unary request that arrives in pieces. */
 export interface ArrivingBudget {
-  /** Called as the request grows. An error that it throws fails the call. */
-  grow(previousBytes: number, bytes: number): void;
+  /** Called with the request's declared size, as each piece arrives. An error that it throws fails the call. */
+  expect(bytes: number): void;
   /** Called once, when the request is complete or the call has ended. */
-  release(bytes: number): void;
+  release(): void;
 }
 
 /** A handler's view of a streaming call. */

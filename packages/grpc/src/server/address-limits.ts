@@ -10,7 +10,7 @@
 import type { Socket, SocketEvents, Timer, Timers } from '@distrokv/env';
 import type { SharedAbuseLimiter } from '@distrokv/http2';
 import type { AddressLimits } from '../types.ts';
-import type { ReadThrottle } from '../wire/transport.ts';
+import type { ReadThrottle } from '../types.ts';
 
 const defaults: Required<AddressLimits> = {
   nuisanceBurst: 10_000,

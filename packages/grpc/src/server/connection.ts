@@ -284,7 +284,7 @@ export class ServerConnection implements ConnectionHandler<StreamContext>, CallH
 
   set owner(owner: ConnectionOwner | undefined) {
     this.#owner = owner;
-    this.#transport.charge = owner?.charge;
+    this.#transport.meter = owner?.meter;
     if (this.#connection.closed) owner?.onClose();
   }
 

@@ -63,8 +63,8 @@ export class UnaryCall extends Call {
       if (buffer.hasMessage && buffer.bytes > this.host.maxReceiveBytes + PREFIX_BYTES) throw requestCountError(this.path, 'more than one');
       const before = this.#reservedBytes;
       if (before === 0) this.#budget ??= this.host.arrivingBudgetOf?.(this);
-      this.host.partialRequests?.grow(before, (this.#reservedBytes = buffer.bytes));
-      this.#budget?.grow(before, buffer.bytes);
+      this.host.partialRequests?.grow(before, (this.#reservedBytes = buffer.allocatedBytes));
+      this.#budget?.expect(buffer.expectedBytes);
       return;
     }
     const message = buffer.next();
@@ -82,7 +82,7 @@ export class UnaryCall extends Call {
 
   #releaseBuffer(): void {
     this.host.partialRequests?.release(this.#reservedBytes);
-    this.#budget?.release(this.#reservedBytes);
+    this.#budget?.release();
     this.#buffer = undefined;
   }
 

@@ -104,6 +104,16 @@ export class MessageBuffer {
     return this.bytes > 0 || this.#length >= 0;
   }
 
+  /** The bytes that it will hold when the next message is complete, as far as that is known. */
+  get expectedBytes(): number {
+    return Math.max(this.bytes, this.#length);
+  }
+
+  /** The memory that it takes, which grows ahead of `bytes`. */
+  get allocatedBytes(): number {
+    return this.#bytes + (this.#assembly?.length ?? 0);
+  }
+
   /** Adds a copy of `bytes`. */
   push(bytes: Uint8Array): void {
     let from = 0;

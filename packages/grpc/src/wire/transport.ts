@@ -6,6 +6,7 @@
 import { type Env, type Socket, type SocketEvents, beforeNextEvent } from '@distrokv/env';
 import { concatBytes } from '@distrokv/base';
 import { ErrorCode, type Connection } from '@distrokv/http2';
+import type { ConnectionMeter, ReadThrottle } from '../types.ts';
 import type { BufferPool } from './buffer-pool.ts';
 
 /** The resources that the transports of one server or channel share. */
@@ -14,18 +15,13 @@ export interface TransportHost {
   readonly buffers: BufferPool;
 }
 
-/** Defers input when a peer has sent too many unproductive frames in the current event-loop iteration. */
-export interface ReadThrottle {
-  readonly mustWait: boolean;
-  /** Calls `run` in a later event-loop iteration, in FIFO order. */
-  defer(run: () => void): void;
-}
-
 /**
  * Reads up to this size are not throttled. They hold few frames, and may come from a well-behaved client at the same
  * address.
  */
 const MAX_UNTHROTTLED_BYTES = 2048;
+/** A metered connection is read in pieces of this size, because one read of the socket can hold a thousand requests. */
+const METERED_BYTES = 4096;
 
 /**
  * After the connection ends, how long to wait for the remaining output to be written and for the peer to close its
@@ -43,10 +39,10 @@ export class Transport implements SocketEvents {
   readonly connection: Connection;
   /** The error that closed the socket, if any. It is set before the connection is notified. */
   socketError: Error | undefined = undefined;
-  /** Receives the time that reading and writing take. */
-  charge: ((ms: number) => void) | undefined = undefined;
+  meter: ConnectionMeter | undefined = undefined;
   readonly #host: TransportHost;
   readonly #onSocketClosed: () => void;
+  /** Defers input when a peer has sent too many unproductive frames in the current event-loop iteration. */
   readonly #throttle: ReadThrottle | undefined;
   /** Throttled input that is waiting for a later iteration. The socket is paused while this is set. */
   #deferredInput: Uint8Array | undefined;
@@ -87,19 +83,13 @@ export class Transport implements SocketEvents {
       if (this.#discardedBytes > LINGER_BYTES) this.socket.destroy();
       return;
     }
-    if (
-      this.#throttle !== undefined &&
-      (this.#deferredInput !== undefined || (bytes.length > MAX_UNTHROTTLED_BYTES && this.#throttle.mustWait))
-    ) {
-      this.#deferInput(this.#throttle, bytes);
-      return;
-    }
-    const { charge } = this;
-    const startMs = charge === undefined ? 0 : this.#host.env.clock.monotonicMs();
+    // The socket may deliver more data after it was paused.
+    if (this.#deferredInput !== undefined) return void (this.#deferredInput = concatBytes([this.#deferredInput, bytes]));
+    if (bytes.length > MAX_UNTHROTTLED_BYTES && this.#throttle?.mustWait === true) return this.#deferInput(this.#throttle, bytes);
     this.#receiving = true;
-    this.connection.receive(bytes);
+    if (this.meter === undefined) this.connection.receive(bytes);
+    else this.#receiveMetered(this.meter, bytes);
     this.#receiving = false;
-    charge?.(this.#host.env.clock.monotonicMs() - startMs);
     this.flush();
     if (this.connection.congested && !this.#paused) {
       this.#paused = true;
@@ -107,10 +97,18 @@ export class Transport implements SocketEvents {
     }
   }
 
+  #receiveMetered(meter: ConnectionMeter, bytes: Uint8Array): void {
+    const { clock } = this.#host.env;
+    for (let at = 0; at < bytes.length && !this.#ending; at += METERED_BYTES) {
+      if (bytes.length - at > MAX_UNTHROTTLED_BYTES && meter.mustWait) return this.#deferInput(meter, bytes.subarray(at));
+      const startMs = clock.monotonicMs();
+      this.connection.receive(bytes.subarray(at, at + METERED_BYTES));
+      meter.charge(clock.monotonicMs() - startMs);
+    }
+  }
+
   #deferInput(throttle: ReadThrottle, bytes: Uint8Array): void {
-    // The socket may deliver more data after it was paused.
-    this.#deferredInput = this.#deferredInput === undefined ? bytes : concatBytes([this.#deferredInput, bytes]);
-    if (this.#deferredInput !== bytes) return;
+    this.#deferredInput = bytes;
     this.socket.pause();
     throttle.defer(() => {
       const input = this.#deferredInput;
@@ -154,8 +152,8 @@ export class Transport implements SocketEvents {
 
   /** Writes pending output until the socket is full. `isLast` means that no more output is expected from this event. */
   flush(isLast: boolean = false): void {
-    const { charge } = this;
-    const startMs = charge === undefined ? 0 : this.#host.env.clock.monotonicMs();
+    const { meter } = this;
+    const startMs = meter === undefined ? 0 : this.#host.env.clock.monotonicMs();
     this.#flushScheduled = false;
     if (this.#buffersInSocket.length > 0 && this.socket.waitingBytes === 0) this.#recycle();
     while (!this.#socketFull) {
@@ -174,7 +172,7 @@ export class Transport implements SocketEvents {
       if (this.#deferredInput === undefined) this.socket.resume();
     }
     if (this.#ending && !this.#socketFull) this.socket.end();
-    charge?.(this.#host.env.clock.monotonicMs() - startMs);
+    meter?.charge(this.#host.env.clock.monotonicMs() - startMs);
   }
 
   /** Returns buffers to the pool once the socket has written everything. */

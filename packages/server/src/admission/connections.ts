@@ -4,8 +4,9 @@
 // A user may have as many connections as the process can still accept. Beyond that, each new connection closes the user's
 // oldest idle one, whose client reconnects if it is ever used again. A tenant without an idle one is refused.
 import type { Env } from '@distrokv/env';
-import type { CallConnection, ConnectionOwner } from '@distrokv/grpc';
+import type { CallConnection, ConnectionMeter, ConnectionOwner } from '@distrokv/grpc';
 import type { ClientMemory } from './client-memory.ts';
+import { InputTurns } from './input-turns.ts';
 import type { Sender } from './sender.ts';
 import type { Senders } from './senders.ts';
 
@@ -14,22 +15,22 @@ const CONNECTION_BYTES = 32 << 10;
 
 class Owner implements ConnectionOwner {
   readonly sender: Sender;
-  readonly charge: ((ms: number) => void) | undefined;
+  readonly meter: ConnectionMeter | undefined;
   readonly onClose: () => void;
 
-  constructor(sender: Sender, charge: ((ms: number) => void) | undefined, onClose: () => void) {
+  constructor(sender: Sender, meter: ConnectionMeter | undefined, onClose: () => void) {
     this.sender = sender;
-    this.charge = charge;
+    this.meter = meter;
     this.onClose = onClose;
   }
 }
 
 export class Connections {
-  readonly #env: Partial<Pick<Env, 'net'>>;
+  readonly #env: Pick<Env, 'timers'> & Partial<Pick<Env, 'net'>>;
   readonly #senders: Senders;
   readonly #memory: ClientMemory;
 
-  constructor(env: Partial<Pick<Env, 'net'>>, senders: Senders, memory: ClientMemory) {
+  constructor(env: Pick<Env, 'timers'> & Partial<Pick<Env, 'net'>>, senders: Senders, memory: ClientMemory) {
     this.#env = env;
     this.#senders = senders;
     this.#memory = memory;
@@ -39,7 +40,7 @@ export class Connections {
   assign(connection: CallConnection, sender: Sender): void {
     const { owner } = connection;
     const isLimited = sender.limit !== undefined;
-    if (owner instanceof Owner && owner.sender === sender && isLimited === (owner.charge !== undefined)) return;
+    if (owner instanceof Owner && owner.sender === sender && isLimited === (owner.meter !== undefined)) return;
     // A proxy's connection changes hands all the time, and is not new.
     if (owner === undefined) this.#makeRoom(connection, sender);
     else owner.onClose();
@@ -47,7 +48,15 @@ export class Connections {
     const release = (): void => void (sender.connections.delete(connection) && this.#memory.countCall(sender, -bytes));
     sender.connections.add(connection);
     this.#memory.countCall(sender, bytes);
-    connection.owner = new Owner(sender, isLimited ? (ms) => this.#senders.charge(sender, ms) : undefined, release);
+    connection.owner = new Owner(sender, isLimited ? this.#inputOf(sender) : undefined, release);
+  }
+
+  #inputOf(sender: Sender): InputTurns {
+    return (sender.input ??= new InputTurns({
+      timers: this.#env.timers,
+      debtor: sender,
+      charge: (ms) => this.#senders.charge(sender, ms),
+    }));
   }
 
   #makeRoom(added: CallConnection, sender: Sender): void {

@@ -86,7 +86,7 @@ export class AdmissionController {
     this.senders = senders;
     this.memory = new ClientMemory(env, budget);
     this.#connections = new Connections(env, senders, this.memory);
-    this.reads = new ReadQueue(env.timers, budget.readBytes, this.flowOf);
+    this.reads = new ReadQueue(env.timers, budget.readBytes, (call) => senders.of(call));
     this.quota = new Quota(context);
     this.shares = new HistoryShares(store, senders, () => this.quota.freeBytes);
     const gate = new WriteGate({
@@ -149,9 +149,9 @@ export class AdmissionController {
     if (sender?.isTenant !== true) return undefined;
     let heldBytes = 0;
     return {
-      grow: (_before, bytes) => {
-        this.#reserve(sender, bytes - heldBytes);
-        heldBytes = bytes;
+      expect: (bytes) => {
+        if (bytes > heldBytes) this.#reserve(sender, bytes - heldBytes);
+        heldBytes = Math.max(heldBytes, bytes);
       },
       release: () => this.memory.countCall(sender, -heldBytes),
     };

@@ -39,11 +39,11 @@ function setUp() {
 test("after a burst, a user's long reads get a quarter of the time, and other users are not affected", () => {
   const { senderOf, read, restOf } = setUp();
   const shop = senderOf('shop');
-  assert.equal(restOf(read(100, 1), shop), 0);
+  assert.equal(restOf(read(30, 1), shop), 0);
   restOf(read(100, 1), shop);
   const restMs = restOf(read(1000, 1), shop);
   assert.ok(Math.abs(restMs - 3000) < 10, `rested for ${restMs} ms`);
-  assert.equal(restOf(read(100, 1), senderOf('search')), 0);
+  assert.equal(restOf(read(30, 1), senderOf('search')), 0);
 });
 
 test('reads that only wait for the disk never rest, and no rest is longer than 2 s', () => {

@@ -1,6 +1,7 @@
 // Tests the admission of reads in simulated time, with reads that grow step by step and clients that read on command.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { deferred } from '@distrokv/base';
 import { SimulatedTime } from '@distrokv/env';
 import type { ServerCall } from '@distrokv/grpc';
 import { anonymousCall } from '../test-support/anonymous-call.ts';
@@ -19,7 +20,10 @@ interface Reader {
 
 class Fixture {
   readonly time = new SimulatedTime();
-  readonly queue = new ReadQueue(this.time.timers, BUDGET_BYTES, ({ peer }) => peer.split(':')[0] as string);
+  readonly queue = new ReadQueue(this.time.timers, BUDGET_BYTES, ({ peer }) => ({
+    flow: peer.split(':')[0] as string,
+    isTenant: peer.startsWith('tenant'),
+  }));
   /** The most that all reads and unread responses have held at once. */
   peakBytes = 0;
   readonly #holders = new Set<Reader>();
@@ -27,9 +31,11 @@ class Fixture {
   /** Starts a read that grows by 1 MiB per millisecond. `peer` is the user, a colon and the connection. */
   read(kind: ReadKind, peer: string, mib: number): Reader {
     let [listener, isReleased] = [(): void => {}, false];
+    const ended = deferred<void>();
     const release = (): void => {
       if (!isReleased) listener();
       isReleased = true;
+      ended.resolve();
       this.#holders.delete(reader);
     };
     const reader: Reader = { isStarted: false, isDone: false, bytes: 0, release };
@@ -44,10 +50,11 @@ class Fixture {
           this.peakBytes,
           [...this.#holders].reduce((sum, { bytes }) => sum + bytes, 0),
         );
-        if (kind === 'point') memory.hold(reader.bytes);
+        if (kind === 'point' || kind === 'stream') memory.hold(reader.bytes);
         else await memory.grow(reader.bytes);
       }
       reader.isDone = true;
+      if (kind === 'stream') void memory.waitForClient(ended.promise, release);
     };
     Promise.resolve(this.queue.admit(kind, undefined, call, read, read)).catch(() => {});
     return reader;
@@ -116,4 +123,45 @@ test('a get of another user overtakes a flood of gets that are served from memor
   await time.advance(100);
   assert.deepEqual([served.length, served.indexOf('billing:0')], [5001, 513]);
   assert.equal(get('shop:0'), undefined);
+});
+
+test("a tenant's unread responses are bounded, however many connections it has", async () => {
+  for (const kind of ['point', 'scan', 'stream'] as const) {
+    const f = new Fixture();
+    for (let i = 0; i < 200; i++) f.read(kind, `tenant:${i}`, 1);
+    await f.time.advance(1000);
+    assert.ok(f.peakBytes < BUDGET_BYTES / 2, `${kind}: ${f.peakBytes / MIB} MiB`);
+    const other = f.read(kind, 'other:1', 10);
+    await f.time.advance(20);
+    assert.ok(other.isDone, kind);
+  }
+});
+
+test('unread streams of many clients stay near the budget, and are reset only if they keep another from starting', async () => {
+  const f = new Fixture();
+  const open = async (count: number): Promise<Reader[]> => {
+    const readers = [];
+    for (let i = 0; i < count; i++) {
+      readers.push(f.read('stream', `client-${count}-${i}:1`, 2));
+      await f.time.advance(5);
+    }
+    return readers;
+  };
+  await open(60);
+  await f.time.advance(60_000);
+  const later = await open(30);
+  assert.equal(doneOf(later), 4, 'the first ones still hold their memory');
+  await f.time.advance(5100);
+  assert.equal(doneOf(later), 30);
+  assert.ok(f.peakBytes < 1.25 * BUDGET_BYTES, `${f.peakBytes / MIB} MiB`);
+});
+
+test('a client can read several streams in step, whatever they hold', async () => {
+  const f = new Fixture();
+  const streams: Reader[] = [];
+  for (let i = 0; i < 16; i++) {
+    streams.push(f.read('stream', 'tenant:1', 10));
+    await f.time.advance(20);
+  }
+  assert.ok(streams.every(({ isStarted }) => isStarted));
 });

@@ -1,11 +1,14 @@
 // Admits reads, and accounts for their memory from the start of a read until its response has left the member.
 //
 // Each flow has a lane for each kind of read, so that its gets do not wait behind its own lists. A lane may hold as many
-// bytes as are still free (Choudhury and Hahne's dynamic threshold), so a busy lane always leaves room for quiet ones.
+// bytes as are still free (Choudhury and Hahne's dynamic threshold), so a busy lane always leaves room for quiet ones. A
+// tenant's lane may hold a fifth of that, because a response takes several times its size until its garbage is collected.
 //
 // - A read starts unless its lane has too many running, or is over its share. Then it waits, round-robin by lane and
 //   within a lane by connection. A connection that holds nothing may start a read even in a full lane, so that one
-//   client that has stopped reading does not block the other clients of its user.
+//   client that has stopped reading does not block the other clients of its user. For streams and for tenants, that ends
+//   at twice the share, and no connection starts its first stream while the whole budget is used.
+// - A stream whose client has stopped reading is reset if it keeps another connection's stream from starting.
 // - The size of a response is unknown in advance, so a read reports it as it grows. Beyond the lane's share, the read
 //   is streamed if it can be, and otherwise pauses. One paused read at a time may overdraw the budget and finish.
 // - Reads that are served from memory need no time slice, so they are limited by their number in each event-loop
@@ -15,7 +18,7 @@
 //
 // Invariants:
 // 1. No read is refused. A read waits only for running reads, for responses that its own flow has not read, and for
-//    `MAX_OVERDRAFT_WAIT_MS` per overdrawn response of another flow.
+//    `MAX_UNREAD_MS` per overdrawn response or stream of another flow.
 // 2. At most one overdrawn read is running, and a lane has at most one overdrawn response.
 import { assert, isYieldForced } from '@distrokv/base';
 import type { Timer, Timers } from '@distrokv/env';
@@ -33,6 +36,14 @@ export interface ReadMemory {
   tryHold(bytes: number): boolean;
   /** Like `hold`, but returns a promise to wait for if the lane is then over its share. */
   grow(bytes: number): Promise<void> | true;
+  /** Waits until the client of a stream has read some of it. Calls `reset` if it does not, and others need the memory. */
+  waitForClient(hasRead: Promise<void>, reset: () => void): Promise<void>;
+}
+
+/** Whose read it is. */
+export interface Reader {
+  readonly flow: string;
+  readonly isTenant: boolean;
 }
 
 export type Read<Request, Reply> = (request: Request, call: ServerCall, memory: ReadMemory) => Reply | Promise<Reply>;
@@ -55,7 +66,7 @@ const VALUE_BYTES = 2 << 20;
 /** What a scan may read before it first reports its size. */
 const FIRST_SCAN_BYTES = 256 << 10;
 const MAX_RUNNING_SCANS = 128;
-/** A connection may have this many streams even in a full lane, because a client may read several in step. */
+/** The oldest connection of a lane may have this many streams even if the lane is full, because a client may read several in step. */
 const MIN_STREAMS = 16;
 /** The work that one event-loop iteration starts before further reads wait. A read costs 1, plus 1 per 4 KiB. */
 const WORK_PER_ITERATION = 512;
@@ -63,17 +74,19 @@ const WORK_PER_ITERATION = 512;
 const QUEUED_WORK_PER_ITERATION = 256;
 /** The count of work is reset only once it has reached this, which spares most iterations a callback. */
 const RESET_WORK = 128;
-/** How long an overdrawn response that its client has not read keeps other lanes from overdrawing. */
-const MAX_OVERDRAFT_WAIT_MS = 5000;
+/** How long an unread stream keeps others from starting, and an unread overdrawn response others from overdrawing. */
+const MAX_UNREAD_MS = 5000;
+const TENANT_FRACTION = 1 / 5;
 
 const CANCELLED = new GrpcError('cancelled', 'context canceled', { isAnswer: true });
 
 /** The memory of a caller in this process, which holds the whole response itself. */
-const UNLIMITED: ReadMemory = { hold: () => {}, tryHold: () => true, grow: () => true };
+const UNLIMITED: ReadMemory = { hold: () => {}, tryHold: () => true, grow: () => true, waitForClient: (hasRead) => hasRead };
 
 class Lane {
   readonly name: string;
   readonly kind: ReadKind;
+  readonly isTenant: boolean;
   readonly connections: Map<string, Connection> = new Map();
   /** The connections that have queued reads, in the order of their turns. */
   readonly waiting: Set<Connection> = new Set();
@@ -82,8 +95,9 @@ class Lane {
   running = 0;
   isOverdrawn = false;
 
-  constructor(name: string, kind: ReadKind) {
+  constructor(name: string, kind: ReadKind, isTenant: boolean) {
     this.name = name;
+    this.isTenant = isTenant;
     this.kind = kind;
   }
 }
@@ -128,6 +142,10 @@ class Ticket implements ReadMemory {
   grow(bytes: number): Promise<void> | true {
     return this.tryHold(bytes) || this.isOverdrawn || this.isReleased || this.#queue.pause(this);
   }
+
+  waitForClient(hasRead: Promise<void>, reset: () => void): Promise<void> {
+    return this.#queue.waitForClient(this, hasRead, reset);
+  }
 }
 
 export class ReadQueue {
@@ -135,7 +153,7 @@ export class ReadQueue {
   runningBytes = 0;
   readonly #timers: Timers;
   readonly #budgetBytes: number;
-  readonly #flowOf: (call: ServerCall) => string;
+  readonly #readerOf: (call: ServerCall) => Reader;
   /** A lane may run this many gets, and all lanes together twice as many. */
   readonly #maxPointsPerLane: number;
   readonly #lanes = new Map<string, Lane>();
@@ -151,10 +169,10 @@ export class ReadQueue {
   #work = 0;
   #isScheduled = false;
 
-  constructor(timers: Timers, budgetBytes: number, flowOf: (call: ServerCall) => string) {
+  constructor(timers: Timers, budgetBytes: number, readerOf: (call: ServerCall) => Reader) {
     this.#timers = timers;
     this.#budgetBytes = budgetBytes;
-    this.#flowOf = flowOf;
+    this.#readerOf = readerOf;
     this.#maxPointsPerLane = Math.max(2, Math.floor(budgetBytes / VALUE_BYTES / 2));
   }
 
@@ -214,6 +232,21 @@ export class ReadQueue {
     return new Promise((resolve) => (ticket.resume = resolve));
   }
 
+  /** See `ReadMemory.waitForClient`. */
+  waitForClient(ticket: Ticket, hasRead: Promise<void>, reset: () => void): Promise<void> {
+    const timer = this.#timers.every(MAX_UNREAD_MS, () => {
+      if (this.#keepsOthersWaiting(ticket)) reset();
+    });
+    return hasRead.finally(() => timer.cancel());
+  }
+
+  #keepsOthersWaiting({ connection: own }: Ticket): boolean {
+    for (const lane of this.#waiting)
+      if (lane.kind === 'stream' && (lane === own?.lane || this.#usedBytes >= this.#budgetBytes))
+        for (const other of lane.waiting) if (other !== own && other.started < MIN_STREAMS) return true;
+    return false;
+  }
+
   #run<Request, Reply>(ticket: Ticket, request: Request, read: Read<Request, Reply>): Reply | Promise<Reply> {
     let reply: Reply | Promise<Reply> | undefined;
     try {
@@ -231,9 +264,10 @@ export class ReadQueue {
 
   #join(ticket: Ticket): Connection {
     const { call, kind } = ticket;
-    const name = `${kind} ${this.#flowOf(call)}`;
+    const { flow, isTenant } = this.#readerOf(call);
+    const name = `${kind} ${flow}`;
     let lane = this.#lanes.get(name);
-    if (lane === undefined) this.#lanes.set(name, (lane = new Lane(name, kind)));
+    if (lane === undefined) this.#lanes.set(name, (lane = new Lane(name, kind, isTenant)));
     let connection = lane.connections.get(call.peer);
     if (connection === undefined) lane.connections.set(call.peer, (connection = { lane, queue: new Set(), started: 0 }));
     ticket.connection = connection;
@@ -241,17 +275,27 @@ export class ReadQueue {
     return connection;
   }
 
-  #hasRoom({ bytes }: Lane): boolean {
-    return bytes < Math.max(this.#budgetBytes - this.#usedBytes, this.#budgetBytes / 128);
+  #shareOf({ isTenant }: Lane): number {
+    return Math.max((this.#budgetBytes - this.#usedBytes) * (isTenant ? TENANT_FRACTION : 1), this.#budgetBytes / 128);
   }
 
-  #hasSlot({ kind, running }: Lane): boolean {
-    if (kind !== 'point') return running < MAX_RUNNING_SCANS;
-    return running < this.#maxPointsPerLane && this.#runningPoints < 2 * this.#maxPointsPerLane;
+  #hasRoom(lane: Lane): boolean {
+    return lane.bytes < this.#shareOf(lane);
   }
 
-  #mayStart({ lane, started }: Connection): boolean {
-    return this.#hasSlot(lane) && (started < (lane.kind === 'stream' ? MIN_STREAMS : 1) || this.#hasRoom(lane));
+  #hasSlot({ isTenant, kind, running }: Lane): boolean {
+    const fraction = isTenant ? TENANT_FRACTION : 1;
+    if (kind !== 'point') return running < fraction * MAX_RUNNING_SCANS;
+    return running < fraction * this.#maxPointsPerLane && this.#runningPoints < 2 * this.#maxPointsPerLane;
+  }
+
+  #mayStart(connection: Connection): boolean {
+    const { lane, started } = connection;
+    if (!this.#hasSlot(lane)) return false;
+    const limitBytes = 2 * this.#shareOf(lane);
+    if (lane.kind !== 'stream') return started > 0 ? this.#hasRoom(lane) : !lane.isTenant || lane.bytes < limitBytes;
+    if (started > 0 && started < MIN_STREAMS && lane.connections.values().next().value === connection) return true;
+    return this.#usedBytes < this.#budgetBytes && (started < MIN_STREAMS ? lane.bytes < limitBytes : this.#hasRoom(lane));
   }
 
   /** Returns the first of the lane's waiting connections that may start a read. */
@@ -300,7 +344,7 @@ export class ReadQueue {
     this.#countRunning(ticket, -1);
     ticket.state = 'sending';
     if (ticket.isReleased || ticket.call.onRelease === undefined || ticket.bytes === 0) return this.#free(ticket);
-    if (ticket === this.#overdraft) this.#overdraftTimer = this.#timers.after(MAX_OVERDRAFT_WAIT_MS, () => this.#endOverdraft());
+    if (ticket === this.#overdraft) this.#overdraftTimer = this.#timers.after(MAX_UNREAD_MS, () => this.#endOverdraft());
     this.#wake();
   }
 

@@ -9,11 +9,13 @@ import { ApiError, type Store } from '@distrokv/mvcc';
 import type { quotapb } from '@distrokv/proto';
 import { TokenBucket } from '../common/token-bucket.ts';
 import { tooManyRequests } from '../consensus/replica/errors.ts';
+import type { InputTurns } from './input-turns.ts';
 import { RestingCalls } from './resting-calls.ts';
 
 /** The share of the member's time, for a user with a rate limit and for any other sender. */
 const MS_PER_SECOND = { limited: 250, other: 500 } as const;
-const BURST_MS = 100;
+/** What a sender may take at once. The others may have to wait for all of it. */
+const BURST_MS = { limited: 30, other: 100 } as const;
 /** Further debt is forgiven, so a sender waits for at most 2 s, well within the usual timeouts. */
 const MAX_DEBT_MS = 500;
 /** A shorter rest is not worth a timer. */
@@ -56,6 +58,7 @@ export class Sender {
   unsentBytes = 0;
   /** The oldest first (connections.ts). */
   readonly connections: Set<CallConnection> = new Set();
+  input: InputTurns | undefined;
   readonly #host: SenderHost;
   #resting: RestingCalls | undefined;
   #cachedBuckets: Buckets | undefined;
@@ -92,9 +95,10 @@ export class Sender {
     const { limit } = this;
     if (this.#cachedBuckets !== undefined && this.#cachedBuckets.limit === limit) return this.#cachedBuckets;
     const [nowMs, writeRate] = [this.#nowMs, limit?.limits?.maxWriteRate ?? 0];
+    const kind = limit === undefined ? 'other' : 'limited';
     return (this.#cachedBuckets = {
       limit,
-      time: new TokenBucket(MS_PER_SECOND[limit === undefined ? 'other' : 'limited'], BURST_MS, nowMs),
+      time: new TokenBucket(MS_PER_SECOND[kind], BURST_MS[kind], nowMs),
       refusals: new TokenBucket(PROMPT_REFUSALS.perSecond, PROMPT_REFUSALS.burst, nowMs),
       requests: limit && new TokenBucket(limit.requestsPerSecond, limit.burst, nowMs),
       writtenBytes: writeRate === 0 ? undefined : new TokenBucket(writeRate, writeRate, nowMs),
