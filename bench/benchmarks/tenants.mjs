@@ -34,6 +34,11 @@ export const options = {
   rounds: number('rounds, each on a new cluster', 3),
   warmup: number('seconds of load before the first measurement', 20),
   scale: number("factor on the careless tenants' data and concurrency", 1, { min: 0.001 }),
+  nice: number(
+    "nice value of the careless tenant's process; with few cores, 19 keeps that client's own work from delaying the members",
+    0,
+    { min: 0 },
+  ),
   tenantFlags: command('flags of "distrokv tenant add" for the careless tenants, as in --tenant-flags="--bytes 1GiB"', [], 'none'),
   distrokv: distrokvOption(),
 };
@@ -87,11 +92,11 @@ async function loadAsRoot(endpoints, seconds) {
   await Promise.all(endpoints.map(loadMember));
 }
 
-async function measureBeside(kind, cluster, quiet, { seconds, scale, tenantFlags }) {
+async function measureBeside(kind, cluster, quiet, { nice, seconds, scale, tenantFlags }) {
   await addTenant(cluster.endpoints, kind, tenantFlags);
   const endpoint = await waitFor('a leader', () => findLeader(cluster.endpoints), { timeoutMs: 10_000, intervalMs: 200 });
   const job = { kind, endpoint, scale, settleMs: 1000 * seconds * SETTLE_SHARE };
-  await using tenant = startDialog([process.execPath, CARELESS_PROGRAM, JSON.stringify(job)]);
+  await using tenant = startDialog(['nice', '-n', String(nice), process.execPath, CARELESS_PROGRAM, JSON.stringify(job)]);
   await tenant.nextLine();
   for (const { pid } of cluster.members) resetPeakMemory(pid);
   const beside = await quiet.measure(seconds);
