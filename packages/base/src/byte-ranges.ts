@@ -65,7 +65,11 @@ export function copyRange(from: Uint8Array, start: number, end: number, into: Ui
     return next;
   }
   if (end > from.length || next > into.length) throw new RangeError('byte range is out of bounds');
-  nativeCopy.call(from, into, at, start, end);
+  // Node passes a copy of a whole array to `set`, which moves unaligned shared memory one byte at a time, 20 times as
+  // slowly. The block cache and the memtables are shared memory, so the last byte is copied separately.
+  const last = from[end - 1] as number;
+  nativeCopy.call(from, into, at, start, end - 1);
+  into[next - 1] = last;
   return next;
 }
 
