@@ -15,5 +15,6 @@ export * from './random.ts';
 export * from './byte-ranges.ts';
 export * from './redact.ts';
 export * from './sha1.ts';
+export * from './slab-copy.ts';
 export * from './varint.ts';
 export * from './yield-points.ts';

@@ -16,5 +16,5 @@ let crc32Native: ReturnType<typeof nodeZlib>['crc32'] | undefined;
 export function crc32(bytes: Uint8Array, seed = 0, start = 0, end: number = bytes.length): number {
   if (end - start < NATIVE_MIN_BYTES) return crc32Pure(bytes, seed, start, end);
   crc32Native ??= nodeZlib().crc32;
-  return crc32Native(bytes.subarray(start, end), seed >>> 0);
+  return crc32Native(start === 0 && end === bytes.length ? bytes : bytes.subarray(start, end), seed >>> 0);
 }

@@ -309,3 +309,24 @@ test('inspection and dumps show value files', async () => {
     [0, 49, 98],
   ]);
 });
+
+test('a long non-blocking scan caches only the values at its start', async () => {
+  const engine = await open(createMemoryEnv({ seed: 1 }), { memtableBytes: 4 << 20, blockCacheBytes: 64 << 20 });
+  const data = engine.keyspace('data');
+  for (const n of upTo(160)) {
+    engine.unlogged().put(data, keyOf(n), new Uint8Array(100_000), n + 1);
+    await engine.unlogged().commit();
+  }
+  await engine.flush();
+  const iterator = data.iterator({ patient: true });
+  let bytes = 0;
+  for (let step = iterator.advance(); step !== false; step = iterator.advance()) {
+    if (step === true) bytes += iterator.value.length;
+    else await step;
+  }
+  iterator.close();
+  assert.equal(bytes, 16_000_000);
+  const { blockCacheBytes } = engine.stats();
+  assert.ok(blockCacheBytes > 4 << 20 && blockCacheBytes < 10 << 20, `${blockCacheBytes} bytes are cached`);
+  await engine.close();
+});

@@ -54,7 +54,12 @@ export interface Cursor extends StoredValue {
   /** `next` and `prev` may be called only while `valid` is true. */
   next(): void;
   prev(): void;
+  /**
+   * Moves forward over older versions of the current key, as far as that needs no comparison and no read. The cursor
+   * stays on the same key. Returns the number of entries that it moved.
+   */
+  skipVersions?(): number;
 }
 
 /** The entry that a cursor is on. */
-export type CursorEntry = Omit<Cursor, 'valid' | 'seek' | 'seekBefore' | 'next' | 'prev'>;
+export type CursorEntry = Omit<Cursor, 'valid' | 'seek' | 'seekBefore' | 'next' | 'prev' | 'skipVersions'>;

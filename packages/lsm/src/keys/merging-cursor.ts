@@ -70,6 +70,13 @@ export class MergingCursor {
     this.#updateTop();
   }
 
+  /** Like `step` in a forward scan that is done with the current key. Returns how many more of its versions it passed. */
+  stepOverVersions(): number {
+    const skipped = (this.top as Cursor).skipVersions?.() ?? 0;
+    this.step();
+    return skipped;
+  }
+
   #updateTop(): void {
     const first = this.#heap[0];
     this.top = first === undefined ? undefined : this.#sources[first];

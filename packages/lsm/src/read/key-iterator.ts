@@ -4,8 +4,7 @@
 //
 // A `patient` iterator is non-blocking: when a block would need a disk read, the step is aborted and later resumes with
 // a seek (non-blocking-source.ts).
-import { EMPTY, compareRanges, copyRange, equalRanges, ensureCapacity, isYieldForced } from '@distrokv/base';
-import { copyOut, allocateSmall } from '../keys/slab-copy.ts';
+import { EMPTY, allocateSmall, compareRanges, copyOut, copyRange, equalRanges, ensureCapacity, isYieldForced } from '@distrokv/base';
 import type { Entry, KeyIterator } from '../engine.ts';
 import { type Cursor, type RefCounted, NEWEST } from '../keys/cursor.ts';
 import { LsmError } from '../errors.ts';
@@ -70,7 +69,7 @@ export class RangeIterator implements KeyIterator {
   /** The internal key of the last entry that was saved. */
   #key: Uint8Array = allocateSmall(INITIAL_KEY_BYTES);
   #keyLength = 0;
-  /** The view that `key` returned last. It is reused for keys of the same length, since they occupy the same buffer. */
+  /** The view of `#key` that `key` returned last. It is reused for keys of the same length. */
   #keyView: Uint8Array = EMPTY;
   #valueBytes: Uint8Array = EMPTY;
   /** The block that contains the value. The iterator holds it because the cursor may already have moved on. */
@@ -108,7 +107,7 @@ export class RangeIterator implements KeyIterator {
 
   get key(): Uint8Array {
     const length = Math.max(0, this.#keyLength - 1);
-    if (this.#keyView.length !== length || this.#keyView.buffer !== this.#key.buffer) this.#keyView = this.#key.subarray(1, 1 + length);
+    if (this.#keyView.length !== length) this.#keyView = this.#key.subarray(1, 1 + length);
     return this.#keyView;
   }
 
@@ -210,7 +209,7 @@ export class RangeIterator implements KeyIterator {
       if (this.#isVersionSeekPending) return this.#seekVisibleVersion();
       // Going forward, seek past the versions newer than `at`, which come first.
       if (this.#state === 'needs-seek') this.#entries.seek(this.#seekTarget, reverse ? NEWEST : this.#range.at);
-      else if (this.#state === 'needs-step') this.#entries.step();
+      else if (this.#state === 'needs-step') this.entriesPassed += this.#entries.stepOverVersions();
       this.#state = 'positioned';
       return reverse ? this.#backward() : this.#forward();
     } catch (error) {
@@ -320,13 +319,20 @@ export class RangeIterator implements KeyIterator {
           }
         }
         olderSkipsLeft = MAX_SEQUENTIAL_VERSIONS;
-      } else if (--olderSkipsLeft === 0) {
+      } else if (--olderSkipsLeft <= 0) {
         this.#seekPastVersions();
         if ((skipsLeft -= MAX_SEQUENTIAL_VERSIONS) <= 0) return undefined;
         continue;
       }
-      if (isTooNew) newerSkipsLeft--;
-      entries.step();
+      if (isTooNew) {
+        newerSkipsLeft--;
+        entries.step();
+      } else {
+        const skipped = entries.stepOverVersions();
+        this.entriesPassed += skipped;
+        olderSkipsLeft -= skipped;
+        skipsLeft -= skipped;
+      }
       if (--skipsLeft <= 0 || newerSkipsLeft === 0) {
         this.#saveProgress();
         return undefined;
@@ -398,7 +404,10 @@ export class RangeIterator implements KeyIterator {
 
   #saveEntry(entry: Cursor): void {
     const { keyBytes, keyStart, keyEnd } = entry;
-    this.#key = ensureCapacity(this.#key, 0, keyEnd - keyStart);
+    if (keyEnd - keyStart > this.#key.length) {
+      this.#key = ensureCapacity(this.#key, 0, keyEnd - keyStart);
+      this.#keyView = EMPTY;
+    }
     this.#keyLength = copyRange(keyBytes, keyStart, keyEnd, this.#key, 0);
     this.#saveValue(entry);
   }

@@ -22,6 +22,11 @@ const MAX_READ_AHEAD_BYTES = 4 << 20;
  * back to blocking reads.
  */
 const MAX_WAITS_WITHOUT_PROGRESS = 64;
+/**
+ * A scan caches only this much of the values that it reads. A longer one would displace what other reads use, and
+ * faulting in cache memory costs more than reading a value again from the page cache.
+ */
+const MAX_CACHED_VALUE_BYTES = 8 << 20;
 
 /** Thrown to abort an iterator's step. A single instance is enough because its stack trace is never used. */
 const WOULD_BLOCK = new Error('reading the block would block the event loop');
@@ -55,6 +60,8 @@ export class NonBlockingSource implements BlockSource, ValueSource {
    */
   #prefetch: Prefetch | undefined;
   #waitsWithoutProgress = 0;
+  /** The size of the values that were read from files. */
+  #readValueBytes = 0;
 
   constructor(policy: DiskReadPolicy) {
     this.#policy = policy;
@@ -78,7 +85,8 @@ export class NonBlockingSource implements BlockSource, ValueSource {
       cached.hold();
       return cached;
     }
-    const [offset, length] = [page.offset(blockIndex), page.byteLength(blockIndex)];
+    page.locate(blockIndex);
+    const { childOffset: offset, childBytes: length } = page;
     const isTimed = this.#beginRead(this.#data, table, offset, length);
     const block = table.blockSync(page, blockIndex, offset, length, 1);
     if (isTimed) this.#policy.end();
@@ -89,7 +97,8 @@ export class NonBlockingSource implements BlockSource, ValueSource {
     const cached = file.cached(handle);
     if (cached !== undefined) return cached;
     const isTimed = this.#beginRead(this.#data, file, handle.offset, handle.recordBytes);
-    const value = file.readSync(handle, true);
+    const value = file.readSync(handle, this.#readValueBytes < MAX_CACHED_VALUE_BYTES);
+    this.#readValueBytes += handle.valueBytes;
     if (isTimed) this.#policy.end(handle.valueBytes);
     return value;
   }

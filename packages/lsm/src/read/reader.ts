@@ -18,12 +18,11 @@
 // When the data is in memory, a point lookup allocates nothing but its result and runs synchronously, even through the
 // asynchronous API, because a round trip through Node's thread pool costs ten times as much as the read. The OS page
 // cache counts as memory here (disk-read-policy.ts).
-import { compareRanges, isYieldForced } from '@distrokv/base';
+import { compareRanges, copyOut, isYieldForced } from '@distrokv/base';
 import { approximateBytes } from './approximate-bytes.ts';
 import { BlockCursor } from '../table/block-cursor.ts';
 import { BlockPromoter } from '../row-cache/block-promotion.ts';
 import type { Block } from '../table/block.ts';
-import { copyOut } from '../keys/slab-copy.ts';
 import { type Cursor, NEWEST, type StoredValue } from '../keys/cursor.ts';
 import type { SeekCompactionTrigger } from './seek-compaction.ts';
 import type { DiskReadPolicy, ReadMode } from './disk-read-policy.ts';

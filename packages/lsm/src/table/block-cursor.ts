@@ -130,6 +130,20 @@ export class BlockCursor implements EntryFields {
     this.#readAt(this.#block as Block, this.valueEnd);
   }
 
+  /** See `Cursor.skipVersions`. Between restart points, an entry with the same key shares all of it and adds nothing. */
+  skipVersions(): number {
+    const block = this.#block as Block;
+    const { bytes, restartsAt } = block;
+    const length = this.keyEnd;
+    if (this.#slot !== FORWARD || length >= 0x80) return 0;
+    let skipped = 0;
+    for (let at = this.valueEnd; at < restartsAt && bytes[at] === length && bytes[at + 1] === 0; at = this.valueEnd, skipped++) {
+      this.#readHeader(block, at, length);
+      this.#entryAt = at;
+    }
+    return skipped;
+  }
+
   prevInBlock(): void {
     const block = this.#block as Block;
     if (this.#slot > 0) this.#loadSlot(this.#slot - 1);

@@ -72,8 +72,13 @@ export class KeyScan {
 
   /** Returns the current key's record, with a borrowed value. */
   record(): Work<KeyRecord> {
-    const value = this.#keys.readValue();
+    const value = this.readRecord();
     return value instanceof Promise ? afterWait(value, () => this.record()) : decodeRecord(value);
+  }
+
+  /** Returns the current key's encoded record, which is borrowed, or a promise to wait for before the next call. */
+  readRecord(): Uint8Array | Promise<void> {
+    return this.#keys.readValue();
   }
 
   /** Continues at `key`. It may be called only while the scan is on a key. */

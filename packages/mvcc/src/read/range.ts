@@ -10,14 +10,14 @@
 // A range can be arbitrarily large, and it shares the event loop with Raft. It therefore runs in steps (steps.ts) and
 // is charged against the response size limit as it grows. `rangeChunks` streams a range in key order without holding
 // all of it in memory.
-import { EMPTY, type Revision, assert, copyRange, isYieldForced, revision } from '@distrokv/base';
+import { EMPTY, type Revision, assert, copyOut, isYieldForced, revision } from '@distrokv/base';
 import type { KeyValue as Entry, Keyspace, PointReads } from '@distrokv/lsm';
 import { etcdserverpb as pb, type mvccpb } from '@distrokv/proto';
 import { ResponseSizeLimit, MAX_RANGE_BYTES, keyValueBytes, responseTooLarge } from '../response-size-limit.ts';
 import { type KeyRange, isEmptyRange, keyRange } from '../key-range.ts';
 import type { RangeSummaries, RangeSummary } from './range-summaries.ts';
 import type { SegmentCounts } from './segment-counts.ts';
-import { type KeyRecord, decodeRecord } from '../storage/record.ts';
+import { type KeyRecord, RecordHead, decodeRecord } from '../storage/record.ts';
 import { type Order, sortSteps } from './sort.ts';
 import { StepWork, type Steps, type Work, after, isSteps } from '../steps.ts';
 import type { Gaps } from './gaps.ts';
@@ -29,7 +29,7 @@ export const ADMISSION_CHECK_BYTES: number = 256 << 10;
 /** Reading a value of at least this size takes a step of its own. */
 export const LARGE_VALUE_BYTES: number = 64 << 10;
 
-/** A smaller value is always copied to Node's pool of small buffers. */
+/** A smaller value is always copied to a slab that small copies share. */
 const MIN_ARENA_BYTES = 1024;
 
 /** Memory that a caller lends for the large values of a response. */
@@ -141,8 +141,9 @@ function* scanRange(kv: Keyspace, request: pb.RangeRequest, range: KeyRange, opt
       count++;
       let valueBytes = 0;
       if (kvs.length < fetchLimit && (!filtered || passesFilters(request, keys.header(), keys.modRevision))) {
-        const record = withValues ? keys.record() : undefined;
-        const found = toKeyValue(keys, isSteps(record) ? yield* record : record, valueMemory);
+        let record = withValues ? keys.readRecord() : undefined;
+        for (; record instanceof Promise; record = keys.readRecord()) yield record;
+        const found = toKeyValue(keys, record, valueMemory);
         valueBytes = found.value.length;
         sizeLimit.add(keyValueBytes(found));
         kvs.push(found);
@@ -258,8 +259,9 @@ export function* rangeChunks(
           chunk = [];
           chunkBytes = 0;
         }
-        const record = valueBytes === 0 ? undefined : keys.record();
-        const found = toKeyValue(keys, isSteps(record) ? yield* record : record, valueMemory);
+        let record = valueBytes === 0 ? undefined : keys.readRecord();
+        for (; record instanceof Promise; record = keys.readRecord()) yield record;
+        const found = toKeyValue(keys, record, valueMemory);
         measure?.(found, length);
         chunk.push(found);
         chunkBytes += bytes;
@@ -317,23 +319,21 @@ function needsValues({ countOnly, keysOnly, sortTarget }: pb.RangeRequest): bool
   return !countOnly && (!keysOnly || sortTarget === pb.SortTarget.VALUE);
 }
 
-/** Copies the scan's current key, with its value if `record` is given. */
-function toKeyValue(keys: KeyScan, record: KeyRecord | undefined, memory?: ValueMemory): mvccpb.KeyValue {
-  return keyValue(
-    Buffer.from(keys.key),
-    keys.modRevision,
-    record ?? keys.header(),
-    record ? copyOf(record.value, 0, record.value.length, memory) : EMPTY,
-  );
+/** Scratch space for the record header that `toKeyValue` parses. */
+const head = new RecordHead();
+
+/** Copies the scan's current key, with its value if the encoded `record` is given. */
+function toKeyValue(keys: KeyScan, record: Uint8Array | undefined, memory?: ValueMemory): mvccpb.KeyValue {
+  const key = copyOut(keys.key, 0, keys.key.length);
+  if (record === undefined) return keyValue(key, keys.modRevision, keys.header(), EMPTY);
+  const value = copyOf(record, head.read(record, 0, record.length), record.length, memory);
+  return { key, createRevision: head.createRevision, modRevision: keys.modRevision, version: head.version, value, lease: head.lease };
 }
 
 /** Copies a value into `memory` if that takes it, and otherwise into a new buffer. */
 function copyOf(bytes: Uint8Array, start: number, end: number, memory: ValueMemory | undefined): Uint8Array {
   const lent = end - start >= MIN_ARENA_BYTES ? memory?.copy(bytes, start, end) : undefined;
-  if (lent !== undefined) return lent;
-  const copy = Buffer.allocUnsafe(end - start);
-  copyRange(bytes, start, end, copy, 0);
-  return copy;
+  return lent ?? copyOut(bytes, start, end);
 }
 
 export function keyValue(key: Uint8Array, modRevision: number, record: KeyRecord, value: Uint8Array = record.value): mvccpb.KeyValue {

@@ -151,3 +151,13 @@ for (const seed of [1, 2, 3])
       if (random.chance(0.4)) await f.del(del('k/', { end: 'k0' }));
     }
   });
+
+test('keys with many versions are counted in shorter segments', async () => {
+  const f = await StoreFixture.open();
+  for (let version = 0; version < 10; version++) await f.apply(...putEach(700, String(version)));
+  await f.flush();
+  assert.equal(f.range(all({ limit: 1 })).count, 700);
+  const counts = [...f.store.reads.caches.segments.all()].map(({ count }) => count);
+  assert.ok(counts.length >= 3 && counts.every((count) => count < 250), `segments of ${counts.join(', ')} keys`);
+  assert.equal(f.range(range(keyOf(123), { end: keyOf(678), limit: 1 })).count, 555);
+});

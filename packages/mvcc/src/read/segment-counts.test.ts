@@ -16,6 +16,9 @@ function scanOf(keys: readonly Uint8Array[]): KeyScan {
     get key() {
       return keys[position];
     },
+    get cost() {
+      return Math.max(0, position);
+    },
     advance: () => ++position < keys.length,
     seek: (key: Uint8Array) => void (position = keys.filter((each) => Buffer.compare(each, key) < 0).length - 1),
   };

@@ -1,9 +1,9 @@
 // Counts the keys of large ranges without scanning them.
 //
 // The first page of a list reports the number of keys up to the end of its range, which can be millions. A scan that
-// counts them records its way as *segments* of about a thousand keys. Any later scan, of any range, adds up the segments
-// that it crosses and reads only the keys at both ends. Segments are recorded as the scan goes, so concurrent scans share
-// their work, and a scan that is canceled has not been in vain.
+// counts them records its way as *segments* of about a thousand keys, or fewer if they have many old versions. Any later
+// scan, of any range, adds up the segments that it crosses and reads only the keys at both ends. Segments are recorded as
+// the scan goes, so concurrent scans share their work, and a scan that is canceled has not been in vain.
 //
 // Every creation and deletion updates its segment, so segments never become stale. A count at an earlier revision is
 // corrected by the keys that were created and deleted since (turnover.ts).
@@ -34,10 +34,13 @@ export class SegmentCounts {
   readonly #maxSegments: number;
   #segments: Segment[] = [];
   #segmentKeys: number;
+  /** A segment is also full when its scan has visited this many entries. */
+  #segmentCost: number;
 
   constructor(turnover: Turnover, segmentKeys: number = INITIAL_SEGMENT_KEYS, maxSegments: number = MAX_SEGMENTS) {
     this.#turnover = turnover;
     this.#segmentKeys = segmentKeys;
+    this.#segmentCost = 2 * segmentKeys;
     this.#maxSegments = maxSegments;
     turnover.onChange((sign, bytes, start, end) => this.#update(sign, bytes, start, end));
   }
@@ -57,11 +60,12 @@ export class SegmentCounts {
       from = known?.to ?? from;
       if (end !== undefined && compareBytes(from, end) >= 0) return total;
       if (!isPositioned || known !== undefined) keys.seek(from);
-      const { count, to } = yield* this.#scanSegment(keys, this.#boundAfter(from), work);
+      const fullAtCost = keys.cost + this.#segmentCost;
+      const { count, to } = yield* this.#scanSegment(keys, this.#boundAfter(from), fullAtCost, work);
       total += count;
       const upTo = to ?? end;
       // A short segment is kept only if it continues another, or every small range would leave one.
-      const isUseful = count >= this.#segmentKeys || known !== undefined || isYieldForced('step');
+      const isUseful = count >= this.#segmentKeys || keys.cost >= fullAtCost || known !== undefined || isYieldForced('step');
       if (upTo !== undefined && isUseful) yield* this.#add({ from, to: upTo, count }, at);
       if (to === undefined) return total;
       from = to;
@@ -69,7 +73,12 @@ export class SegmentCounts {
   }
 
   /** Counts keys until `bound` or until a segment is full. `to` is undefined if the scan has ended. */
-  *#scanSegment(keys: KeyScan, bound: Uint8Array | undefined, work: StepWork): Steps<{ count: number; to: Uint8Array | undefined }> {
+  *#scanSegment(
+    keys: KeyScan,
+    bound: Uint8Array | undefined,
+    fullAtCost: number,
+    work: StepWork,
+  ): Steps<{ count: number; to: Uint8Array | undefined }> {
     let count = 0;
     for (let has = keys.advance(); has !== false; has = keys.advance()) {
       if (has !== true) {
@@ -77,7 +86,7 @@ export class SegmentCounts {
         continue;
       }
       if (bound !== undefined && compareBytes(keys.key, bound) >= 0) return { count, to: bound };
-      const isFull = count >= this.#segmentKeys || (count > 0 && isYieldForced('step'));
+      const isFull = count >= this.#segmentKeys || (count > 0 && (keys.cost >= fullAtCost || isYieldForced('step')));
       if (isFull && keys.key.length <= MAX_BOUND_BYTES) return { count, to: new Uint8Array(keys.key) };
       count++;
       if (work.add(0)) yield;
@@ -135,6 +144,7 @@ export class SegmentCounts {
       if (isAdjacent) i++;
     }
     this.#segments = merged.length > 0.75 * this.#maxSegments ? [] : merged;
+    if (this.#segments === merged) this.#segmentCost *= 2;
     const total = this.#segments.reduce((sum, { count }) => sum + count, 0);
     this.#segmentKeys = Math.max(this.#segmentKeys, Math.ceil(total / Math.max(1, this.#segments.length)));
   }
