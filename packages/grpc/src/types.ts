@@ -35,6 +35,12 @@ export interface ServerCall {
    * that was sent or the call was canceled. If that has happened already, the listener is called at once.
    */
   onRelease?(listener: () => void): void;
+  /**
+   * Defined for a unary call through an in-process channel. Promises that the server keeps and reuses no part of
+   * `response`, so that the caller receives the object itself if the handler returns it. `byteLength` is its encoded
+   * size, for the server's counts.
+   */
+  handOver?(response: object, byteLength: number): void;
   /** The buffer pool for a response that is returned as `Encoded`, if the call is on a connection. */
   readonly memory?: MessageMemory;
   /** The timeout that the client set for the whole call, if any. */

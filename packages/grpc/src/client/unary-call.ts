@@ -59,7 +59,12 @@ export class UnaryCall extends Call {
 
   #onMessage(message: Uint8Array, isOwned: boolean): void {
     if (this.#hasResponse) throw new GrpcError('internal', 'the server sent more than one response to a unary call');
-    this.#response = decodeResponse(this.method.response, message, isOwned);
+    this.onResponse(decodeResponse(this.method.response, message, isOwned));
+  }
+
+  /** Receives the response, which the caller will own. */
+  onResponse(response: unknown): void {
+    this.#response = response;
     this.#hasResponse = true;
   }
 

@@ -1,6 +1,7 @@
 // A channel to a server in the same process, without a socket. Both sides use the ordinary call classes, joined by an
 // in-memory stream that delivers synchronously (stream.ts), so deadlines, statuses and backpressure behave as they do
-// over a connection. Messages are still encoded, so that neither side can mutate the other's objects.
+// over a connection. Messages are still encoded, so that neither side can mutate the other's objects, except for a
+// response that its handler gives away (unary-call.ts).
 import type { Call } from '../client/call.ts';
 import { BaseChannel, MAX_MESSAGE_BYTES } from '../client/base-channel.ts';
 import { GrpcError } from '../status.ts';

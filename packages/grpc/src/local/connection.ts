@@ -2,6 +2,7 @@
 // request headers.
 import type { Stream } from '@distrokv/http2';
 import type { Call as ClientCall } from '../client/call.ts';
+import { UnaryCall as ClientUnaryCall } from '../client/unary-call.ts';
 import type { Call, CallHost } from '../server/call.ts';
 import { type CallRequest, trailersOnlyHeaders } from '../server/request.ts';
 import type { Router } from '../server/router.ts';
@@ -10,6 +11,7 @@ import { UnaryCall } from '../server/unary-call.ts';
 import { ReceivedMetadata } from '../wire/metadata.ts';
 import { errorTrailers } from '../wire/trailers.ts';
 import { ClientEnd, ServerEnd } from './stream.ts';
+import { LocalUnaryCall } from './unary-call.ts';
 
 export class LocalConnection {
   readonly host: CallHost;
@@ -26,7 +28,7 @@ export class LocalConnection {
     const request = this.#requestOf(clientCall);
     const serverEnd = new ServerEnd(clientCall, this.host.memory);
     const clientEnd = new ClientEnd(serverEnd);
-    const serverCall = this.#serve(request, serverEnd);
+    const serverCall = this.#serve(request, serverEnd, clientCall);
     clientEnd.serverCall = serverCall;
     if (serverCall === undefined)
       serverEnd.sendHeaders([...trailersOnlyHeaders, ...errorTrailers(this.#router.unimplementedError(request.path))], true);
@@ -34,12 +36,13 @@ export class LocalConnection {
     return clientEnd;
   }
 
-  #serve(request: CallRequest, serverEnd: ServerEnd): Call | undefined {
+  #serve(request: CallRequest, serverEnd: ServerEnd, caller: ClientCall): Call | undefined {
     const { route } = request;
     if (route === undefined) return undefined;
-    return route.kind === 'unary'
-      ? new UnaryCall(this.host, request, serverEnd, route)
-      : new StreamCall(this.host, request, serverEnd, route);
+    if (route.kind !== 'unary') return new StreamCall(this.host, request, serverEnd, route);
+    return caller instanceof ClientUnaryCall && caller.method.response === route.method.response
+      ? new LocalUnaryCall(this.host, request, serverEnd, route, caller)
+      : new UnaryCall(this.host, request, serverEnd, route);
   }
 
   /** The request has no timeout, because the client call enforces the deadline and cancels the server call. */

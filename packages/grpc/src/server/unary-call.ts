@@ -10,7 +10,7 @@ import { ChunkedResponse, StreamChunkWriter } from './chunked-response.ts';
 import type { CallRequest } from './request.ts';
 import type { Route } from './router.ts';
 
-type UnaryRoute = Extract<Route, { kind: 'unary' }>;
+export type UnaryRoute = Extract<Route, { kind: 'unary' }>;
 
 export class UnaryCall extends Call {
   requestBytes = 0;
@@ -107,9 +107,7 @@ export class UnaryCall extends Call {
     if (this.done) return;
     if (response instanceof ChunkedResponse) return void this.#respondInChunks(response);
     try {
-      const bytes = this.encode(this.#route.method.response, response);
-      this.#beginResponse(bytes.length - PREFIX_BYTES);
-      this.stream.sendData(bytes);
+      this.sendResponse(response);
     } catch (error) {
       this.fail(error); // The response cannot be encoded, or the headers exceed the client's size limit.
       return;
@@ -117,8 +115,14 @@ export class UnaryCall extends Call {
     this.succeed();
   }
 
+  protected sendResponse(response: unknown): void {
+    const bytes = this.encode(this.#route.method.response, response);
+    this.beginResponse(bytes.length - PREFIX_BYTES);
+    this.stream.sendData(bytes);
+  }
+
   async #respondInChunks({ write }: ChunkedResponse): Promise<void> {
-    const writer = (this.#writer = new StreamChunkWriter(this.stream, this.host.memory, (byteLength) => this.#beginResponse(byteLength)));
+    const writer = (this.#writer = new StreamChunkWriter(this.stream, this.host.memory, (byteLength) => this.beginResponse(byteLength)));
     try {
       await write(writer);
       assert(writer.isComplete, 'a chunked response ended before its declared length');
@@ -128,7 +132,7 @@ export class UnaryCall extends Call {
     }
   }
 
-  #beginResponse(byteLength: number): void {
+  protected beginResponse(byteLength: number): void {
     this.ensureHeadersSent();
     this.counts.sent++;
     this.counts.sentBytes += byteLength;

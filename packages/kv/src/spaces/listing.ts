@@ -26,15 +26,23 @@ const MAX_PAGE_KEYS = 10_000;
 /** Later pages are sized to about this many bytes. */
 const TARGET_PAGE_BYTES = 512 << 10;
 
-/** Wraps `read` as a Listing. Every loop and every `toArray` starts a new read. */
-export function listing<T>(session: Session, read: () => AsyncGenerator<T, void, undefined>): Listing<T> {
-  const readAll = async (): Promise<T[]> => {
-    const all: T[] = [];
-    for await (const item of read()) all.push(item);
-    return all;
-  };
+/**
+ * Wraps `read` as a Listing. Every loop and every `toArray` starts a new read. `readAll` returns the same items, for a
+ * source that has a faster way than a promise for each.
+ */
+export function listing<T>(
+  session: Session,
+  read: () => AsyncGenerator<T, void, undefined>,
+  readAll: () => Promise<T[]> = () => collect(read()),
+): Listing<T> {
   // A loop advances at the application's pace, or never, so `close` does not wait for it.
   return { [Symbol.asyncIterator]: read, toArray: () => session.accept(readAll) };
+}
+
+async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
+  const all: T[] = [];
+  for await (const item of items) all.push(item);
+  return all;
 }
 
 export function list<V, K>(ns: Namespace<V, K>, options: ListOptions<K>): Listing<[K, V]> {
@@ -51,12 +59,13 @@ function listRange<V, K, T>(
   options: ListOptions<K>,
   decode: (pair: mvccpb.KeyValue) => T,
 ): Listing<T> {
-  return listing(ns.session, async function* () {
+  /** Skipped rows do not count toward the limit, so with `onUnreadable` it is not known how many to fetch. */
+  const fetch = (): ReturnType<typeof pages> =>
+    pages(ns, options.onUnreadable === undefined ? options : { ...options, limit: undefined }, method === 'keys');
+  async function* read(): AsyncGenerator<T, void, undefined> {
     let remaining = limitOf(checkOptions(method, options, LIST_OPTIONS));
     if (remaining === 0) return;
-    // Skipped rows do not count toward the limit, so it is not known how many to fetch.
-    const range = options.onUnreadable === undefined ? options : { ...options, limit: undefined };
-    for await (const { pairs } of pages(ns, range, method === 'keys')) {
+    for await (const { pairs } of fetch()) {
       for (const pair of pairs) {
         const row = decodeOrSkip(decode, pair, options);
         if (row === SKIPPED) continue;
@@ -64,7 +73,20 @@ function listRange<V, K, T>(
         if (--remaining === 0) return;
       }
     }
-  });
+  }
+  async function readAll(): Promise<T[]> {
+    const limit = limitOf(checkOptions(method, options, LIST_OPTIONS));
+    const all: T[] = [];
+    if (limit === 0) return all;
+    for await (const { pairs } of fetch()) {
+      for (const pair of pairs) {
+        const row = decodeOrSkip(decode, pair, options);
+        if (row !== SKIPPED && all.push(row) === limit) return all;
+      }
+    }
+    return all;
+  }
+  return listing(ns.session, read, readAll);
 }
 
 export const SKIPPED: unique symbol = Symbol('skipped');

@@ -21,6 +21,7 @@ export class Namespace<V, K> {
   readonly values: Codec<V>;
   readonly keys: Codec<K>;
   readonly #decodeRange: RangeDecoder<V>;
+  readonly #decodeKeyRange: RangeDecoder<K>;
   readonly #encodeKeyInPlace: InPlaceEncoder;
   /** A reused buffer that holds the prefix, followed by the last key that was looked up. */
   readonly #lookupBuffer: Uint8Array;
@@ -31,6 +32,7 @@ export class Namespace<V, K> {
     this.values = values;
     this.keys = keys;
     this.#decodeRange = rangeDecoderOf(values);
+    this.#decodeKeyRange = rangeDecoderOf(keys);
     this.#encodeKeyInPlace = inPlaceEncoderOf(keys);
     this.#lookupBuffer = concatBytes([prefix, new Uint8Array(LOOKUP_KEY_BYTES)]);
   }
@@ -52,7 +54,7 @@ export class Namespace<V, K> {
   /** Decodes a full key. Like `decodeValue`, it throws KvError `unreadable` if the codec fails. */
   decodeKey({ key, modRevision }: Pick<mvccpb.KeyValue, 'key' | 'modRevision'>): K {
     try {
-      return this.keys.decode(key.subarray(this.prefix.length));
+      return this.#decodeKeyRange(key, this.prefix.length, key.length);
     } catch (cause) {
       throw unreadable('the key', key, modRevision, cause);
     }

@@ -36,6 +36,13 @@ export function* encodeRange({ header, kvs, more, count }: pb.RangeResponse, mem
   return encoded;
 }
 
+/** Returns the size of a response without encoding its pairs. */
+export function encodedRangeLength({ header, kvs, more, count }: pb.RangeResponse): number {
+  let byteLength = pb.RangeResponse.encode({ header, kvs: [], more, count }).length;
+  for (const kv of kvs) byteLength += fieldLength(lengthOf(kv));
+  return byteLength;
+}
+
 /** Returns the bytes that a pair adds to an encoded response, if its value has `valueBytes`. */
 export function encodedLength(kv: mvccpb.KeyValue, valueBytes: number): number {
   return fieldLength(lengthOf(kv, valueBytes));

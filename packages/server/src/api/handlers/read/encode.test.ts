@@ -6,7 +6,7 @@ import { Encoded } from '@distrokv/grpc';
 import type { Steps } from '@distrokv/mvcc';
 import { type MessageType, etcdserverpb as pb, type mvccpb } from '@distrokv/proto';
 import { encodeDeleteRange, encodeLeaseList, encodeTxn, isLargeTxn } from './encode.ts';
-import { encodeRange } from './encode-range.ts';
+import { encodeRange, encodedRangeLength } from './encode-range.ts';
 
 const header = pb.ResponseHeader.create({ clusterId: 1n, memberId: 2n, revision: 3, raftTerm: 4 });
 
@@ -53,6 +53,7 @@ test('a range of any size encodes to the same bytes in steps as at once', () => 
     const response = pb.RangeResponse.create({ header, kvs: pairs(count, valueBytes), more: count % 2 === 1, count });
     const { result } = run(encodeRange(response));
     assert.ok(wireBytes(pb.RangeResponse, result).equals(pb.RangeResponse.encode(response)), `${count} pairs of ${valueBytes} bytes`);
+    assert.equal(encodedRangeLength(response), result.message.length);
   }
 });
 

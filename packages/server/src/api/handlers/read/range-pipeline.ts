@@ -4,6 +4,7 @@
 //    authorized again, so that permissions are checked against the same state that is read.
 // 2. Read. The store produces the result in steps, which run in time slices.
 // 3. Encode. A large response is encoded in time slices too. One that exceeds its share of memory is streamed in chunks.
+//    A caller in this process receives the response as it is.
 //
 // Each stage returns a promise only if it has to wait. Async functions would add a fifth to the cost of reading a
 // single key.
@@ -15,7 +16,7 @@ import { type ServiceContext, header } from '../context.ts';
 import type { AdmissionController } from '../../../admission/controller.ts';
 import { type Read, type ReadMemory, growIn, heapBytesOf } from '../../../admission/read-queue.ts';
 import { chunkedRange, chunkedResult } from './chunked-range.ts';
-import { encodeRange } from './encode-range.ts';
+import { encodeRange, encodedRangeLength } from './encode-range.ts';
 import { encodingCost, isSmall } from './encode.ts';
 import { ValueArena } from './value-arena.ts';
 import { kvRows } from '../../pipeline/methods.ts';
@@ -133,6 +134,11 @@ export class RangePipeline {
     memory: ReadMemory,
     arena: ValueArena | undefined,
   ): RangeReply | Promise<RangeReply> {
+    if (call.handOver !== undefined) {
+      // The store has copied the keys and values for this response alone.
+      call.handOver(response, encodedRangeLength(response));
+      return response;
+    }
     const { kvs } = response;
     const cost = encodingCost(kvs);
     // A response with too many pairs to have a cost has reported its size while it was read.
