@@ -20,7 +20,7 @@ import { untilHealthy, untilLeader } from '../world/health.ts';
 import type { Machine } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
 
-const SIZE: LoadSize = { keys: 2400, valueBytes: 280_000, calls: 40 };
+const SIZE: LoadSize = { keys: 2400, valueBytes: 560_000, calls: 40 };
 const LIMITS = { requestsPerSecond: 200, burst: 200, limits: { maxLeases: 50, maxLeaseTtl: 0, maxWatches: 60, maxWriteRate: 1 << 20 } };
 const LOAD_MS = 1500;
 const THINK_MS = 100;
@@ -75,13 +75,19 @@ async function checkMemory({ operator }: World, machine: Machine, load: Load, ex
   const { parts } = await operator.unary(machine, usage.Usage.methods.memory, {});
   for (const { name, bytes, limitBytes } of parts.filter((part) => CLIENT_PARTS.includes(part.name))) {
     // The witness of the scenario may have a call in flight.
-    const maxBytes = expected === 'empty' ? 1024 : limitBytes + (name === 'events' ? SIZE.calls * SMALL_BATCH_BYTES : 0);
+    const maxBytes = expected === 'empty' ? 1024 : allowedBytes(name, limitBytes);
     if (bytes > maxBytes)
       throw new Violation(
         'liveness',
         `the memory for ${name} is not ${expected} with the load ${load.name}: ${bytes} of ${maxBytes} bytes`,
       );
   }
+}
+
+function allowedBytes(part: string, limitBytes: number): number {
+  // One tenant gets half of the memory for calls. The quiet one needs less than one large request.
+  if (part === 'calls') return limitBytes / 2 + SIZE.valueBytes;
+  return limitBytes + (part === 'events' ? SIZE.calls * SMALL_BATCH_BYTES : 0);
 }
 
 class SimulatedHost implements LoadHost {
