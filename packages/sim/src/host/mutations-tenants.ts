@@ -76,6 +76,11 @@ export const tenantMutations: readonly Mutation[] = [
     file: 'mvcc/dist/apply/deletions.js',
     find: 'return awaited.length === 0 ?',
     replace: 'return true ?',
+    also: [
+      { file: 'mvcc/dist/steps.js', find: 'this.#done < WORK_PER_STEP', replace: 'false' },
+      { file: 'mvcc/dist/apply/key-deletes.js', find: 'this.#steps >= MAX_STEPS', replace: 'true' },
+      { file: 'server/dist/consensus/replica/applier.js', find: '.yield()', replace: '.sleep(200)' },
+    ],
   },
   {
     name: 'deletions: synced watchers miss the keys that are deleted in the background',
@@ -88,5 +93,20 @@ export const tenantMutations: readonly Mutation[] = [
     file: 'mvcc/dist/compare.js',
     find: 'for (const { key } of changes)',
     replace: 'for (const { key } of [])',
+    also: [
+      { file: 'mvcc/dist/compare.js', find: 'cost <= MAX_APPLIED_COST', replace: 'false' },
+      {
+        file: 'server/dist/admission/write-gate.js',
+        find: 'this.#scanned.add(scanned);',
+        replace: 'this.#scanned.add(scanned); await env.timers.sleep(300);',
+      },
+      // A random compare of a range rarely holds. This one holds until the next write to the range.
+      {
+        file: 'sim/dist/api/draw-calls.js',
+        find: '...union,',
+        replace:
+          "rangeEnd: bytesOf('\\0'), result: pb.CompareResult.LESS, target: pb.CompareTarget.MOD, targetUnion: { case: 'modRevision', value: revision + 3 },",
+      },
+    ],
   },
 ];
