@@ -26,6 +26,7 @@ const summaries = {
   'memory-peak': 'peak memory under large values, ranges, deletes and catch-up',
   'cpu-profile': 'CPU time per put and range, by stage of the request path',
   app: 'starts, listings and single calls of the TypeScript API, compared with SQLite and Redis',
+  'lone-request': 'system calls, thread hops, promises and allocations of one request, beside those of bare Node',
   reloads: 'failed requests and dead or repeated jobs while the example application is reloaded',
   takeover: 'the pause of other processes when the owner of a shared store is killed',
   'exactly-once': 'errors and the final count of increments while leaders or owners are killed',
