@@ -15,6 +15,9 @@ import { StreamTable } from './stream-table.ts';
 import type { HeaderList } from './header-list.ts';
 import type { ConnectionHandler, PeerSettings, SharedAbuseLimiter, StreamReset } from './types.ts';
 
+/** The payload of grpc-go's PINGs that measure the bandwidth-delay product. */
+const BDP_PING = Uint8Array.of(2, 4, 16, 16, 9, 14, 7, 7);
+
 /** Abuse limiter tokens that the peer earns through useful work. */
 const TOKENS_PER_DATA_FRAME = 3; // The peer may respond with two WINDOW_UPDATE frames and a PING.
 const TOKENS_PER_COMPLETED_STREAM = 0.5; // This is less than the cost of resetting a stream that has already completed.
@@ -60,6 +63,7 @@ export class ConnectionCore<Context> implements StreamHost<Context>, SenderEvent
   /** Number of charged frames since the last `takeOutput` call. Each may have added a response to the output. */
   #unreadResponses = 0;
   #outputNotified = true; // The creator of a connection takes the preface without being notified.
+  #holdsAck = false;
 
   constructor(isServer: boolean, handler: ConnectionHandler<Context>, limits: Limits, shared: SharedAbuseLimiter | undefined) {
     this.isServer = isServer;
@@ -269,7 +273,24 @@ export class ConnectionCore<Context> implements StreamHost<Context>, SenderEvent
     this.handler.onOutput();
   }
 
+  /**
+   * grpc-go follows every message that it receives with a PING, to estimate the bandwidth-delay product. On a quiet
+   * connection, the acknowledgment of that PING waits for other output or the next tick, which saves a write per message.
+   * The estimate matters only while the window limits a transfer, and then there is other output.
+   */
+  acknowledgePing(bytes: Uint8Array, from: number): void {
+    this.releaseHeldAck();
+    this.#holdsAck = this.sender.queuedBytes === 0 && BDP_PING.every((byte, i) => bytes[from + i] === byte);
+    if (!this.#holdsAck) this.sender.output.ping(bytes, from, true);
+  }
+
+  releaseHeldAck(): void {
+    if (this.#holdsAck && !this.closed) this.sender.output.ping(BDP_PING, 0, true);
+    this.#holdsAck = false;
+  }
+
   takeOutput(): readonly Uint8Array[] {
+    if (this.sender.output.length > 0) this.releaseHeldAck();
     this.#outputNotified = false;
     this.#unreadResponses = 0;
     this.firstUnsentId = this.streams.nextLocalId;

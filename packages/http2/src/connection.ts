@@ -150,6 +150,7 @@ class Http2Connection<Context> implements ClientConnection<Context> {
   tick(nowMs: number, afterStall: boolean = false): void {
     if (this.#core.closed) return;
     this.#core.ticks++;
+    this.#core.releaseHeldAck();
     try {
       this.#keepalive.tick(nowMs, {
         settingsReceived: this.#control.settingsReceived,

@@ -166,7 +166,7 @@ export class ControlFrames<Context> {
       if (!this.#keepalive.onPong(bytes, from)) this.#core.chargeFor('unsolicited PING ACK frames');
       return;
     }
-    this.#core.sender.output.ping(bytes, from, true);
+    this.#core.acknowledgePing(bytes, from);
     this.#core.chargeFor('PING frames');
     this.#keepalive.onPing();
   }

@@ -400,3 +400,27 @@ test('invalid options are rejected', () => {
     );
   }
 });
+
+describe("grpc-go's PING that estimates the bandwidth-delay product", () => {
+  const payload = '\x02\x04\x10\x10\x09\x0e\x07\x07';
+  const ack = `PING ${payload} ACK`;
+
+  test('is acknowledged after the next output, or at the next tick', () => {
+    const probe = Probe.ready('server');
+    const stream = probe.open(1);
+    assert.deepEqual(probe.send(ping(payload)).lines(), []);
+    stream.sendData(zeros(10));
+    assert.deepEqual(probe.lines(), ['DATA 1 10 bytes', ack]);
+    assert.deepEqual(probe.send(ping(payload)).lines(), []);
+    probe.connection.tick(1000);
+    assert.deepEqual(probe.lines(), [ack]);
+    assert.deepEqual(probe.send(ping(payload), ping('12345678')).lines(), [ack, 'PING 12345678 ACK']);
+  });
+
+  test('is acknowledged at once while data waits for the window', () => {
+    const probe = Probe.ready('server');
+    probe.open(1).sendData(zeros(100_000));
+    probe.frames();
+    assert.deepEqual(probe.send(ping(payload)).lines(), [ack]);
+  });
+});
