@@ -10,8 +10,8 @@ interface Reader<T> {
 
 export interface InboxOptions<T> {
   readonly buffer: MessageBuffer;
-  /** Throws GrpcError if the message is invalid. */
-  readonly decode: (bytes: Uint8Array) => T;
+  /** Throws GrpcError if the message is invalid. Unless `isOwned`, `bytes` is borrowed. */
+  readonly decode: (bytes: Uint8Array, isOwned: boolean) => T;
   /** Returns `bytes` to the flow-control window. */
   readonly consume: (bytes: number) => void;
   /** Called when a message cannot be parsed or exceeds the size limit. Reads fail with the same error. */
@@ -56,6 +56,8 @@ export class Inbox<T> implements AsyncIterable<T>, AsyncIterator<T, undefined> {
       this.#options.consume(bytes.length);
       return;
     }
+    const whole = this.#readers.length === 1 ? this.#options.buffer.inPlace(bytes) : undefined;
+    if (whole !== undefined) return this.#handOver(whole, bytes.length);
     this.#options.buffer.push(bytes);
     this.#unconsumedBytes += bytes.length;
     if (this.#readers.length > 0) this.#serveReaders();
@@ -76,6 +78,18 @@ export class Inbox<T> implements AsyncIterable<T>, AsyncIterator<T, undefined> {
   abort(error: GrpcError): void {
     this.#options.buffer.clear();
     this.close(error);
+  }
+
+  /** Decodes a borrowed message for the reader that waits for it, as a unary call does. */
+  #handOver(message: Uint8Array, wireBytes: number): void {
+    const reader = this.#readers.pop() as Reader<T>;
+    try {
+      reader.resolve({ done: false, value: this.#options.decode(message, false) });
+    } catch (error) {
+      this.#fail(error as GrpcError);
+      return reader.reject(error);
+    }
+    this.#options.consume(wireBytes);
   }
 
   #serveReaders(): void {
@@ -100,7 +114,7 @@ export class Inbox<T> implements AsyncIterable<T>, AsyncIterator<T, undefined> {
     let value: T | undefined;
     try {
       bytes = buffer.next();
-      if (bytes !== undefined) value = decode(bytes);
+      if (bytes !== undefined) value = decode(bytes, true);
     } catch (error) {
       this.#fail(error as GrpcError);
       throw error;

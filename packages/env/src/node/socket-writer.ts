@@ -57,12 +57,13 @@ export class SocketWriter {
     if (!socket.writable) return;
     let written = this.#fd !== undefined && socket.writableLength === 0 ? tryWrite(this.#fd, chunks) : 0;
     if (written === length) return;
-    socket.cork();
+    // Corking a single chunk would only send it through the stream's queue.
+    if (chunks.length > 1) socket.cork();
     for (const chunk of chunks) {
       if (written < chunk.length) socket.write(written === 0 ? chunk : chunk.subarray(written));
       written = Math.max(0, written - chunk.length);
     }
-    socket.uncork();
+    if (chunks.length > 1) socket.uncork();
   }
 }
 

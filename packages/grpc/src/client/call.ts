@@ -14,6 +14,8 @@ import { statusOf, statusOfHttp } from '../wire/trailers.ts';
 export interface StreamOpener {
   /** Returns undefined if the connection has closed. */
   openStream(call: Call, endStream: boolean): Stream<Call> | undefined;
+  /** Called when the whole request of a unary call has been passed to its stream. */
+  onRequestSent?(): void;
 }
 
 /** The part of a channel that its calls depend on. */

@@ -95,6 +95,10 @@ export class ClientConnection implements ConnectionHandler<Call> {
     return this.#connection.openStream(block, endStream, call, call.metadataHeaders);
   }
 
+  onRequestSent(): void {
+    this.#transport.onRequest();
+  }
+
   /** Whether a probe is waiting for its ack. */
   get isProbing(): boolean {
     return this.#probing;

@@ -29,7 +29,7 @@ export class StreamCall extends Call implements ClientStream<unknown, unknown> {
     this.#zeroCopy = options.sendsLasting ?? false;
     this.responses = new Inbox({
       buffer: new MessageBuffer(owner.maxReceiveBytes, this),
-      decode: (bytes) => decodeResponse(method.response, bytes, true),
+      decode: (bytes, isOwned) => decodeResponse(method.response, bytes, isOwned),
       consume: (bytes) => this.stream?.consume(bytes),
       onInvalidMessage: (error) => this.abort(error),
     });

@@ -34,6 +34,7 @@ export class UnaryCall extends Call {
   protected override onOpen(connection: StreamOpener): void {
     this.stream = connection.openStream(this, false);
     this.stream?.sendData(this.#request, true);
+    connection.onRequestSent?.();
   }
 
   override onData(bytes: Uint8Array): void {

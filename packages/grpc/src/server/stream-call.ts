@@ -27,10 +27,10 @@ export class StreamCall extends Call implements ServerStream<unknown, unknown> {
     this.#route = route;
     this.requests = new Inbox({
       buffer: new MessageBuffer(host.maxReceiveBytes, request),
-      decode: (bytes) => {
+      decode: (bytes, isOwned) => {
         route.counts.received++;
         route.counts.receivedBytes += bytes.length;
-        const decoded = decodeRequest(route.method.request, bytes, true);
+        const decoded = decodeRequest(route.method.request, bytes, isOwned);
         route.counts.observer?.received(this, decoded, bytes.length);
         return decoded;
       },

@@ -114,6 +114,12 @@ export class MessageBuffer {
     return this.#bytes + (this.#assembly?.length ?? 0);
   }
 
+  /** Returns a view of the message if `bytes` holds exactly the next one, which then need not be pushed. */
+  inPlace(bytes: Uint8Array): Uint8Array | undefined {
+    const isNext = !this.hasPartialMessage && isOneMessage(bytes) && bytes.length - PREFIX_BYTES <= this.#maxBytes;
+    return isNext ? bytes.subarray(PREFIX_BYTES) : undefined;
+  }
+
   /** Adds a copy of `bytes`. */
   push(bytes: Uint8Array): void {
     let from = 0;

@@ -34,6 +34,14 @@ const LINGER_MS = 5000;
  */
 const LINGER_BYTES = 256 << 10;
 
+/**
+ * Requests that leave together are answered together, and their callers then call again together. Client and server
+ * would take turns, each idle while the other works. Several batches in flight keep both busy.
+ */
+const BATCHES_IN_FLIGHT = 2;
+/** A smaller batch is not worth a system call of its own. */
+const MIN_BATCH_REQUESTS = 16;
+
 export class Transport implements SocketEvents {
   readonly socket: Socket;
   readonly connection: Connection;
@@ -49,6 +57,7 @@ export class Transport implements SocketEvents {
   /** True during `onData`, which flushes when it is done. */
   #receiving = false;
   #flushScheduled = false;
+  #unflushedRequests = 0;
   #socketFull = false;
   #paused = false;
   #ending = false;
@@ -90,7 +99,7 @@ export class Transport implements SocketEvents {
     if (this.meter === undefined) this.connection.receive(bytes);
     else this.#receiveMetered(this.meter, bytes);
     this.#receiving = false;
-    this.flush();
+    this.flush(true);
     if (this.connection.congested && !this.#paused) {
       this.#paused = true;
       this.socket.pause();
@@ -145,6 +154,12 @@ export class Transport implements SocketEvents {
     beforeNextEvent(() => this.flush(true));
   }
 
+  /** Records that the output has another complete request, and writes it if that makes a full batch. */
+  onRequest(): void {
+    const batchRequests = Math.max(MIN_BATCH_REQUESTS, this.connection.openStreams / BATCHES_IN_FLIGHT);
+    if (++this.#unflushedRequests >= batchRequests && !this.#receiving) this.flush(true);
+  }
+
   /** Records that all of `bytes` has moved from its stream's queue into the connection's output. */
   onDataMoved(bytes: Uint8Array): void {
     this.#buffersInOutput.push(bytes);
@@ -155,6 +170,7 @@ export class Transport implements SocketEvents {
     const { meter } = this;
     const startMs = meter === undefined ? 0 : this.#host.env.clock.monotonicMs();
     this.#flushScheduled = false;
+    this.#unflushedRequests = 0;
     if (this.#buffersInSocket.length > 0 && this.socket.waitingBytes === 0) this.#recycle();
     while (!this.#socketFull) {
       // Buffers that move during `takeOutput` belong to the next batch of output, so collect the list first.
