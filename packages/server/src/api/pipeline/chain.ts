@@ -35,6 +35,8 @@ export type ServiceHandlers<S extends Service> = {
 };
 
 type Call<Request, Response> = (request: Request, call: ServerCall) => Promise<Response>;
+/** Returns the response, or a promise if it has to wait or fails. */
+type Serve = (request: unknown, call: ServerCall) => unknown;
 
 /**
  * The calls that a service makes on behalf of its own caller. They take no tokens, reject with the store's errors, and
@@ -96,17 +98,17 @@ export class Chain {
     return this.#audited(endpoint, async (request, { metadata, peer, peerCommonName, isOwnProcess, tracked }: ServerCall & Credentials) => {
       const call = { metadata, peer, peerCommonName, isOwnProcess, tracked, signal: NEVER_ABORTED } as ServerCall & Credentials;
       const reply = await this.#attempt(endpoint, request, call, true, true);
-      return reply instanceof EncodedMessage ? method.response.decode(reply.message) : (reply as Response);
-    });
+      return reply instanceof EncodedMessage ? method.response.decode(reply.message) : reply;
+    }) as Call<Request, Response>;
   }
 
   /** The audit log is the outermost link, so that it sees every rejection, and a repeated call only once. */
-  #audited<Response>({ audit, isInternal }: Endpoint, serve: Call<unknown, Response>): Call<unknown, Response> {
-    return this.#context.audit?.observe(audit, serve, isInternal) ?? serve;
+  #audited({ audit, isInternal }: Endpoint, serve: Serve): Serve {
+    return this.#context.audit?.observe(audit, (request, call) => Promise.resolve(serve(request, call)), isInternal) ?? serve;
   }
 
   /** `isAdmitted` is true once the call has been charged, and `mayCatchUp` false once it has waited for that. */
-  #attempt(endpoint: Endpoint, request: unknown, call: ServerCall, isAdmitted: boolean, mayCatchUp: boolean): Promise<unknown> {
+  #attempt(endpoint: Endpoint, request: unknown, call: ServerCall, isAdmitted: boolean, mayCatchUp: boolean): unknown {
     const context = this.#context;
     const { admission, config, replica, store } = context;
     const authRevision = store.auth.revision;
@@ -128,7 +130,7 @@ export class Chain {
         if (sender.isTenant && !endpoint.isUrgent) release = admission.hold(call, sender);
         if (sender.limit !== undefined && !endpoint.isUrgent && sender.resting.mustWait) {
           const kept = owned(request);
-          const rested = sender.resting.add(call.deadlineMs, () => this.#attempt(endpoint, kept, call, true, mayCatchUp));
+          const rested = sender.resting.add(call.deadlineMs, () => Promise.resolve(this.#attempt(endpoint, kept, call, true, mayCatchUp)));
           return release === undefined ? rested : rested.finally(release);
         }
       }
@@ -148,7 +150,7 @@ export class Chain {
     }
     if (!(result instanceof Promise)) {
       release?.();
-      return Promise.resolve(result);
+      return result;
     }
     if (release !== undefined) result.then(release, release);
     return result.catch((error: unknown) => {
@@ -217,10 +219,10 @@ export class Chain {
  * Moves the number of a write from the request to the call, where the proposer finds it. The links see a plain request.
  * Like a PING, the probe for numbers concerns only the connection, and passes no link.
  */
-function numbered(serve: Call<unknown, unknown>, decode: NonNullable<Endpoint['borrow']>, answersProbe: boolean): Call<unknown, unknown> {
-  const handler = (request: unknown, call: ServerCall & { writeId?: keyspb.WriteId }): Promise<unknown> => {
+function numbered(serve: Serve, decode: NonNullable<Endpoint['borrow']>, answersProbe: boolean): Serve {
+  const handler = (request: unknown, call: ServerCall & { writeId?: keyspb.WriteId }): unknown => {
     if (!(request instanceof NumberedWrite)) return serve(request, call);
-    if (request.id === NUMBER_PROBE.id && answersProbe) return Promise.resolve(pb.TxnResponse.create({ succeeded: false }));
+    if (request.id === NUMBER_PROBE.id && answersProbe) return pb.TxnResponse.create({ succeeded: false });
     call.writeId = request.id;
     return serve(request.request, call);
   };
