@@ -380,10 +380,22 @@ export function createClient(options: ClientOptions): Client {
     get(key, options = {}) {
       const { limit = 0, revision = 0, serializable = false, keysOnly = false, countOnly = false } = options;
       const { sort, minModRevision = 0, maxModRevision = 0, minCreateRevision = 0, maxCreateRevision = 0 } = options;
-      const order = sort && { sortTarget: sortTargets[sort.by], sortOrder: sort.descending ? pb.SortOrder.DESCEND : pb.SortOrder.ASCEND };
-      const filters = { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision };
-      const fields = { ...keyRange(key, options), limit, revision, serializable, keysOnly, countOnly, ...order, ...filters };
-      const request = pb.RangeRequest.create(fields);
+      const range = keyRange(key, options);
+      const request: pb.RangeRequest = {
+        key: range.key,
+        rangeEnd: range.rangeEnd,
+        limit,
+        revision,
+        sortOrder: sort ? (sort.descending ? pb.SortOrder.DESCEND : pb.SortOrder.ASCEND) : pb.SortOrder.NONE,
+        sortTarget: sortTargets[sort?.by ?? 'key'],
+        serializable,
+        keysOnly,
+        countOnly,
+        minModRevision,
+        maxModRevision,
+        minCreateRevision,
+        maxCreateRevision,
+      };
       if (options.skipCount !== true) return pool.call(kv.range, request, 'read', options);
       // etcd and older members ignore the metadata, and count.
       const send: Send<pb.RangeResponse> = (channel, call) =>

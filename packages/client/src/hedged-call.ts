@@ -126,7 +126,8 @@ export class HedgedCall<A> implements Hedgeable {
     this.#inFlight++;
     this.dueMs = nowMs + UNRESPONSIVE_MS;
     route.onCallStart(nowMs);
-    this.#send(route.channel, { timeoutMs: remainingMs, failsIfRefused, ...(signal && { signal }) }).then(
+    const options = signal ? { timeoutMs: remainingMs, failsIfRefused, signal } : { timeoutMs: remainingMs, failsIfRefused };
+    this.#send(route.channel, options).then(
       (response) => {
         route.onCallEnd(true);
         this.#dispatcher.reportSuccess(route);

@@ -25,5 +25,7 @@ export function isWithin({ key: start, rangeEnd }: Range, key: Uint8Array): bool
 
 /** Converts a key to a string with one character per byte, for use as a Map key. */
 export function mapKeyOf(key: Uint8Array): string {
+  // A short array lives on V8's heap, and reading its `buffer` would move it to a new allocation outside.
+  if (key.length <= 64) return Reflect.apply(String.fromCharCode, undefined, key) as string;
   return Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1');
 }

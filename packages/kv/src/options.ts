@@ -6,12 +6,15 @@ export type OptionNames<O> = { readonly [K in keyof O]-?: true };
 
 /** Returns `options`. Throws a TypeError if it is not an object or has an unknown property. */
 export function checkOptions<O extends object>(method: string, options: O, names: OptionNames<O>): O {
-  const validNames = (): string => Object.keys(names).join(', ');
   if (typeof (options as unknown) !== 'object' || options === null || Array.isArray(options))
     throw new TypeError(
-      `${method}: expected an options object (${validNames()}), got ${Array.isArray(options) ? 'an array' : typeof options}`,
+      `${method}: expected an options object (${listOf(names)}), got ${Array.isArray(options) ? 'an array' : typeof options}`,
     );
   for (const name in options)
-    if (!Object.hasOwn(names, name)) throw new TypeError(`${method}: unknown option ${name}; valid options are ${validNames()}`);
+    if (!Object.hasOwn(names, name)) throw new TypeError(`${method}: unknown option ${name}; valid options are ${listOf(names)}`);
   return options;
+}
+
+function listOf(names: object): string {
+  return Object.keys(names).join(', ');
 }

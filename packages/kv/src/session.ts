@@ -41,6 +41,8 @@ export interface Peeked {
   readonly start: number;
   readonly end: number;
   readonly modRevision: number;
+  /** The current revision of the store. */
+  readonly revision: number;
 }
 
 interface SessionOptions {
@@ -140,6 +142,12 @@ export class Session {
     return this.#peek(key, end);
   }
 
+  /** Like `peek`, within a call that has been accepted. */
+  peekAccepted(key: Uint8Array, signal?: AbortSignal): ReturnType<Peek> {
+    this.throwIfStopped(signal);
+    return this.#peek(key, key.length);
+  }
+
   /** Runs a request that has no side effects. Like `write`, it converts client errors to KvErrors. */
   read<A>(options: Call, request: (signal: SignalOption) => Promise<A>): Promise<A> {
     return this.#call(options, false, request);
@@ -156,21 +164,30 @@ export class Session {
     return this.#call(options, true, request);
   }
 
-  async #call<A>({ signal, pipeline, deadlineMs }: WriteCall, isWrite: boolean, request: (signal: SignalOption) => Promise<A>): Promise<A> {
-    this.throwIfStopped(signal);
-    const { stay } = this.env;
-    stay?.begin();
+  /** Not async, for the same reason as `WaitGroup.run`. */
+  #call<A>({ signal, pipeline, deadlineMs }: WriteCall, isWrite: boolean, request: (signal: SignalOption) => Promise<A>): Promise<A> {
+    this.env.stay?.begin();
     try {
-      if (signal === undefined && pipeline === undefined && deadlineMs === undefined)
-        return await request(isWrite ? EXACTLY_ONCE : NO_SIGNAL);
-      const remaining = deadlineMs !== undefined && { timeoutMs: this.timeoutUntil(deadlineMs) };
-      return await request({ ...(signal && { signal: allowManyListeners(signal) }), ...remaining, isExactlyOnce: isWrite, pipeline });
+      this.throwIfStopped(signal);
+      let options = isWrite ? EXACTLY_ONCE : NO_SIGNAL;
+      if (signal !== undefined || pipeline !== undefined || deadlineMs !== undefined) {
+        const remaining = deadlineMs !== undefined && { timeoutMs: this.timeoutUntil(deadlineMs) };
+        options = { ...(signal && { signal: allowManyListeners(signal) }), ...remaining, isExactlyOnce: isWrite, pipeline };
+      }
+      return request(options).then(this.#endCall, this.#failCall);
     } catch (error) {
-      throw asKvError(error);
-    } finally {
-      stay?.end();
+      return Promise.reject(error as Error).catch(this.#failCall);
     }
   }
+
+  readonly #endCall = <A>(result: A): A => {
+    this.env.stay?.end();
+    return result;
+  };
+
+  readonly #failCall = (error: unknown): never => {
+    throw asKvError(this.#endCall(error));
+  };
 
   /** Returns the timeout of a further request of a call. It leaves a healthy cluster the time to respond. */
   timeoutUntil(deadlineMs: number): number {

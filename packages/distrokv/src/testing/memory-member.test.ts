@@ -89,3 +89,29 @@ test('a new store keeps every acknowledged write after a power loss at any point
     );
   }
 });
+
+test('a transaction reads from memory, except for a key that was written after its first read', async () => {
+  const testEnv = createTestEnvironment();
+  const server = await startMember(testEnv, { fs: new MemoryFileSystem() });
+  await testEnv.time.until(server.ready);
+  const env = clientEnv(testEnv);
+  const client = createInProcessClient(server, { name: 'store', env });
+  let requests = 0;
+  const get: typeof client.get = (key, options) => (requests++, client.get(key, options));
+  const kv = storeOn({ ...client, get }, { env, close: () => client.close(), peek: (key, end) => server.peek(key, end) });
+  for (const key of ['old', 'first', 'later', 'changed']) await kv.set(key, '1');
+  const seen: unknown[] = [];
+  await kv.transaction(async (tx) => {
+    const first = await tx.get('first');
+    if (seen.length === 0) await kv.set('changed', '2');
+    seen.push([first, await tx.get('old'), await tx.get('later'), await tx.get('changed')]);
+    tx.set('first', '2');
+  });
+  assert.deepEqual(seen, [
+    ['1', '1', '1', '1'],
+    ['1', '1', '1', '2'],
+  ]);
+  assert.equal(requests, 1);
+  await kv.close();
+  testEnv.time.close();
+});

@@ -146,7 +146,10 @@ export async function commit(
       changes.push(keyChange(keyspb.KeyChangeKind.PUT, write, write.expiry));
     else others.push(write);
   }
-  if (changes.length === 0) return commitWithLeases(session, conditions, others, call);
+  if (changes.length === 0) {
+    const request = toTxn(conditions, others);
+    return outcomeOf(conditions, await session.write(call, (signal) => session.client.txn(request, signal)));
+  }
   const txn = conditions.length + others.length === 0 ? undefined : toTxn(conditions, others);
   const response = await session.keys.write({ txn, changes }, call);
   if (response === undefined) return commitWithSwaps(session, conditions, writes, call, retries);
@@ -213,6 +216,10 @@ async function commitWithLeases(
     const request = toTxn(conditions, writes, new Map(expiring.map((write, i) => [write, leases[i]])));
     return session.write(call, (signal) => session.client.txn(request, signal));
   });
+  return outcomeOf(conditions, response);
+}
+
+function outcomeOf(conditions: readonly Condition[], response: pb.TxnResponse): Outcome {
   return response.succeeded ? { response, counters: [] } : explainFailure(conditions, response);
 }
 

@@ -31,9 +31,8 @@ export function get<V, K>(ns: Namespace<V, K>, key: K, options: ReadOptions = NO
   }
 }
 
-async function getFromServer<V, K>(ns: Namespace<V, K>, key: K, options: ReadOptions): Promise<V | undefined> {
-  const found = await read(ns, ns.encodeKey(key), options);
-  return found && ns.decodeValue(found);
+function getFromServer<V, K>(ns: Namespace<V, K>, key: K, options: ReadOptions): Promise<V | undefined> {
+  return read(ns, ns.encodeKey(key), options).then(({ kvs }) => kvs[0] && ns.decodeValue(kvs[0]));
 }
 
 export async function getMany<V, K>(ns: Namespace<V, K>, keys: Iterable<K>, options: ReadOptions): Promise<(V | undefined)[]> {
@@ -76,7 +75,7 @@ export async function readKeys(
 export async function entry<V, K>(ns: Namespace<V, K>, key: K, options: ReadOptions): Promise<Entry<V>> {
   checkOptions('entry', options, READ_OPTIONS);
   const { session } = ns;
-  const pair = await read(ns, ns.encodeKey(key), options);
+  const [pair] = (await read(ns, ns.encodeKey(key), options)).kvs;
   if (pair === undefined) return { value: undefined, revision: 0, created: 0, version: 0, expires: undefined };
   const { modRevision: revision, createRevision: created, version, lease } = pair;
   const value = ns.decodeValue(pair);
@@ -97,11 +96,7 @@ export async function readExpiry(
   return { atMs: expiresAtMs > 0 ? expiresAtMs : env.clock.wallMs() + remainingMs, remainingMs };
 }
 
-async function read<V, K>(
-  { session }: Namespace<V, K>,
-  key: Uint8Array,
-  { at, ...options }: ReadOptions,
-): Promise<mvccpb.KeyValue | undefined> {
-  const revision = at === undefined ? 0 : checkRevision(at);
-  return (await session.read(options, (signal) => session.client.get(key, { revision, ...signal }))).kvs[0];
+function read<V, K>({ session }: Namespace<V, K>, key: Uint8Array, options: ReadOptions): Promise<pb.RangeResponse> {
+  const revision = options.at === undefined ? undefined : checkRevision(options.at);
+  return session.read(options, (call) => session.client.get(key, revision === undefined ? call : { revision, ...call }));
 }

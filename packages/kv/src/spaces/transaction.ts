@@ -15,7 +15,7 @@ import { newJobFor } from '../queue/queue.ts';
 import type { NewJob } from '../queue/send.ts';
 import { checkOptions } from '../options.ts';
 import { ConflictRetries } from '../conflict-retries.ts';
-import type { Session } from '../session.ts';
+import type { Peeked, Session } from '../session.ts';
 import type { Guard } from '../call.ts';
 import type { Bounds, Transaction } from '../space.ts';
 import {
@@ -61,8 +61,8 @@ type AttemptResult<T> = { readonly result: T; readonly error?: undefined } | { r
 class Attempt {
   readonly #session: Session;
   readonly #options: Guard;
-  /** The revision of the first read, which all later reads use. */
-  #revision: Promise<number> | undefined;
+  /** The revision of the first read, which all later reads use. It is a promise while that read is in flight. */
+  #revision: number | Promise<number> | undefined;
   /** Set if a read failed because its revision was compacted. The attempt must then be retried. */
   #compactedError: KvError | undefined;
   readonly #keysRead = new Map<string, Condition>();
@@ -112,7 +112,7 @@ class Attempt {
 
   in<V, K>(ns: Namespace<V, K>): Transaction<V, K> {
     return {
-      get: async (key) => this.#get(ns, ns.encodeKey(key)),
+      get: (key) => this.#get(ns, key),
       list: async (options = {}) => this.#list(ns, checkOptions('list', options, { ...BOUND_OPTIONS, limit: true })),
       set: (key, value, options = {}) => {
         const { ttl } = checkOptions('set', options, { ttl: true });
@@ -146,17 +146,33 @@ class Attempt {
     if (!this.#jobs.has(identity)) this.#jobs.set(identity, unlessDuplicate);
   }
 
-  async #get<V, K>(ns: Namespace<V, K>, key: Uint8Array): Promise<V | undefined> {
-    const buffered = this.#writes.get(mapKeyOf(key));
+  async #get<V, K>(ns: Namespace<V, K>, typedKey: K): Promise<V | undefined> {
+    const key = ns.encodeKey(typedKey);
+    const id = mapKeyOf(key);
+    const buffered = this.#writes.get(id);
     if (buffered !== undefined && !('by' in buffered)) return 'deleteRange' in buffered ? undefined : ns.decodeValue(asPair(buffered));
+    const peeked = buffered === undefined ? this.#peek(key) : undefined;
+    if (peeked !== undefined) {
+      this.#keysRead.set(id, unchanged(key, peeked.modRevision));
+      return ns.decodePeeked(typedKey, peeked);
+    }
     const { pair } = await this.#read(async (at) => {
       const { kvs, header } = await this.#session.read(this.#options, (signal) =>
         this.#session.client.get(key, { revision: at ?? 0, ...signal }),
       );
       return { pair: kvs[0], revision: at ?? header?.revision ?? 0 };
     });
-    this.#keysRead.set(mapKeyOf(key), unchanged(key, pair?.modRevision ?? 0));
+    this.#keysRead.set(id, unchanged(key, pair?.modRevision ?? 0));
     return buffered === undefined ? pair && ns.decodeValue(pair) : ns.decodeValue(asPair(buffered, pair));
+  }
+
+  /** The latest value of a key is also its value at this attempt's revision, unless it was written after that. */
+  #peek(key: Uint8Array): Peeked | undefined {
+    this.#throwIfEnded();
+    const at = this.#revision;
+    if (at instanceof Promise) return undefined;
+    const peeked = this.#session.peekAccepted(key, this.#options.signal);
+    return typeof peeked === 'object' && peeked.modRevision <= (this.#revision = at ?? peeked.revision) ? peeked : undefined;
   }
 
   async #list<V, K>(
@@ -190,7 +206,7 @@ class Attempt {
     try {
       if (this.#revision !== undefined) return await read(await this.#revision);
       const first = read(undefined);
-      this.#revision = first.then(({ revision }) => revision);
+      this.#revision = first.then(({ revision }) => (this.#revision = revision));
       this.#revision.catch(() => undefined);
       return await first;
     } catch (error) {

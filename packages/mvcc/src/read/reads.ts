@@ -52,6 +52,8 @@ class PeekedValue {
   start = 0;
   end = 0;
   modRevision = 0;
+  /** The current revision of the store. */
+  revision = 0;
 }
 
 export interface ReadsOptions {
@@ -130,6 +132,7 @@ export class Reads {
     peeked.start = head.read(found.bytes, found.start, found.end);
     peeked.end = found.end;
     peeked.modRevision = found.version;
+    peeked.revision = this.#state.revision;
     return peeked;
   }
 
