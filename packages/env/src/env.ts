@@ -97,6 +97,8 @@ export interface Clock {
   wallMs(): number;
   /** Returns the CPU time that all threads of the process have used. Absent if computation takes no time on this clock. */
   cpuMs?(): number;
+  /** Returns the time that this thread's event loop has spent waiting for events. Absent wherever `cpuMs` is. */
+  idleMs?(): number;
 }
 
 export interface Timer {
@@ -254,9 +256,10 @@ export interface File {
   truncate(size: number): Promise<void>;
   /**
    * Makes the contents and size durable (fdatasync). After a failure, every write since the last successful sync is in
-   * an unknown state, so the caller must stop instead of retrying.
+   * an unknown state, so the caller must stop instead of retrying. With `blocks`, it may run on the calling thread, which
+   * saves the hop to another.
    */
-  sync(): Promise<void>;
+  sync(blocks?: boolean): Promise<void>;
   close(): Promise<void>;
   /**
    * Like `close`, but frees the file descriptor immediately. The file must be read-only and have no calls in flight.

@@ -10,10 +10,12 @@ export async function syncOrFail(file: File): Promise<void> {
   try {
     await file.sync();
   } catch (error) {
-    throw new LsmError('failed', `fsync of ${file.path} failed, so its contents are unknown: ${messageOf(error)}`, {
-      cause: error,
-    });
+    throw syncFailed(file, error);
   }
+}
+
+export function syncFailed({ path }: File, cause: unknown): LsmError {
+  return new LsmError('failed', `fsync of ${path} failed, so its contents are unknown: ${messageOf(cause)}`, { cause });
 }
 
 /**

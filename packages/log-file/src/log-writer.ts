@@ -2,7 +2,7 @@
 import { EMPTY, assert, crc32Pure, writeUint32 } from '@distrokv/base';
 import { type Env, type File, crc32 } from '@distrokv/env';
 import { EXTRA_BYTES, HEADER_BYTES, type LogContents, type LogKind, MAX_LOG_BYTES, RECORD_HEADER_BYTES } from './log-file.ts';
-import { isTransient, syncOrFail } from './fsync.ts';
+import { isTransient, syncFailed, syncOrFail } from './fsync.ts';
 
 /** Preallocation reuses one buffer for up to this many zeros. It is never written to, so it takes no physical memory. */
 const SHARED_ZERO_BYTES = 1 << 20;
@@ -176,14 +176,14 @@ export class LogWriter {
     this.#isTorn = false;
   }
 
-  /** Makes all records appended so far durable. Throws LsmError `failed`, which is fatal. */
-  async sync(): Promise<void> {
+  /** Makes all records appended so far durable. Throws LsmError `failed`, which is fatal. For `blocks`, see `File.sync`. */
+  async sync(blocks: boolean = false): Promise<void> {
     const end = this.#end;
     try {
-      await syncOrFail(this.#file);
+      await this.#file.sync(blocks);
     } catch (error) {
       this.#hasFailed = true;
-      throw error;
+      throw syncFailed(this.#file, error);
     }
     this.#synced = end;
   }

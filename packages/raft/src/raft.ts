@@ -447,7 +447,9 @@ export class Raft {
   status(): RaftStatus {
     const { id, log, configuration, configurationIndex } = this.#member;
     return {
-      ...this.#currentSoftState(),
+      role: this.#role.role,
+      leader: this.#role.leader,
+      term: this.#member.term,
       id,
       commit: log.commit,
       applied: log.applied,

@@ -11,7 +11,6 @@ import { fromNode, withFsError } from './errors.ts';
 import type { HeldLock } from './lock/held-lock.ts';
 
 const close = promisify(fs.close);
-const fdatasync = promisify(fs.fdatasync);
 const ftruncate = promisify(fs.ftruncate);
 const write = promisify(fs.write);
 
@@ -110,11 +109,29 @@ export class NodeFile implements File {
     });
   }
 
-  sync(): Promise<void> {
-    return this.#call('sync', async () => {
-      await fdatasync(this.#fd);
-      // If the lock was taken over during the sync, the new holder may have read the file before this data reached it.
-      this.#checkLocks('sync');
+  // Uses callbacks like `read`, because every write of a client waits for a sync.
+  sync(blocks: boolean = false): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#checkOpen('sync');
+      const finish = (error: unknown): void => {
+        try {
+          if (error !== null) throw fromNode(error, 'sync', this.path);
+          // If the lock was taken over during the sync, the new holder may have read the file before this data reached it.
+          this.#checkLocks('sync');
+          resolve();
+        } catch (failure) {
+          reject(failure as Error);
+        }
+        this.#endCall();
+      };
+      this.#inFlight++;
+      try {
+        if (!blocks) return fs.fdatasync(this.#fd, finish);
+        fs.fdatasyncSync(this.#fd);
+      } catch (thrown) {
+        return finish(thrown);
+      }
+      finish(null);
     });
   }
 

@@ -26,3 +26,7 @@ export function cpuMs(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1000;
 }
+
+export function idleMs(): number {
+  return process.getBuiltinModule('node:perf_hooks').performance.nodeTiming.idleTime;
+}

@@ -65,6 +65,7 @@ function fileTests(createFixture: CreateFixture): void {
     assert.equal(await file.read(into, 11), 0);
     assert.equal(await file.read(into, 500), 0);
     await file.sync();
+    await file.sync(true);
     await file.close();
     assert.equal(await textOf(env, `${directory}/a`), 'Jello world');
     assert.equal(await env.fs.sizeOf(`${directory}/a`), 11);
@@ -130,6 +131,7 @@ function fileTests(createFixture: CreateFixture): void {
       () => file.write(utf8('x'), 0),
       () => file.truncate(0),
       () => file.sync(),
+      () => file.sync(true),
       () => file.close(),
     ]) {
       await rejectsWith(call(), 'closed', path);
@@ -282,6 +284,7 @@ function lockTests(createFixture: CreateFixture): void {
       () => file.write(utf8('lost'), 0),
       () => file.truncate(0),
       () => file.sync(),
+      () => file.sync(true),
       () => fs.open(b, 'create'),
       () => fs.open(a, 'write'),
       () => fs.makeDirectory(b),

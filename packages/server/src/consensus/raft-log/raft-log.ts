@@ -9,8 +9,8 @@
 // an earlier index, and the later batch wins. Log truncation (`compact`) deletes whole segments from the front. Recent
 // entries are read from memory (`entry-cache.ts`), and older ones from the files.
 //
-// Writes use group commit: all writes that queue up during one sync share the next. Syncs run off the event loop.
-// Running them on it would save about 10% of CPU time, but a slow disk would then stall the whole member.
+// Writes use group commit: all writes that queue up during one sync share the next. Syncs run off the event loop,
+// so that a slow disk does not stall the whole member, unless a write allows otherwise (`blocking-syncs.ts`).
 //
 // Invariants:
 //
@@ -36,6 +36,7 @@ import {
 import type { Env, Logger } from '@distrokv/env';
 import type { LogWriter } from '@distrokv/log-file';
 import type { Entry, HardState, LogStorage } from '@distrokv/raft';
+import { BlockingSyncs } from './blocking-syncs.ts';
 import { type BatchRecord, type LogIdentity, type SegmentHeader, encodeBatch } from './codec.ts';
 import { LogState } from './log-state.ts';
 import { type SpareFile, createSegment, hasSegment, recoverSegments } from './recovery.ts';
@@ -49,6 +50,8 @@ export interface LogWrite {
   readonly entries: readonly Entry[];
   /** Syncs even if the write is empty. Such a sync has nothing to write, so it does not count in the statistics. */
   readonly probesDisk?: boolean;
+  /** Whether no peer depends on this member's event loop, which may then wait for the sync. */
+  readonly mayBlock?: boolean;
   /** Called once the write is durable. */
   readonly onDurable: () => void;
 }
@@ -94,6 +97,8 @@ const EMPTY_LOG_START: Pick<SegmentHeader, 'previousIndex' | 'previousTerm' | 'h
   hardState: { term: term(0), vote: undefined, commit: logIndex(0) },
 };
 const DISK_FULL_RETRY_MS = 500;
+/** For a larger write, the hop to the thread pool is a small part of the cost. */
+const MAX_BLOCKING_BYTES = 32 << 10;
 
 export class RaftLog implements LogStorage {
   /** The duration of writes in seconds, excluding syncs. */
@@ -120,6 +125,9 @@ export class RaftLog implements LogStorage {
   #removing: Promise<void> | undefined;
   #stopped = false;
   readonly #syncLatency = new SyncLatency();
+  readonly #blockingSyncs: BlockingSyncs;
+  /** The size of the newest file, with its preallocated space, at the last sync. */
+  #syncedFileBytes = 0;
   /** Settles when the next group of writes is durable, or cannot be written. It exists only while it is awaited. */
   #nextSync: Deferred<void> | undefined;
   #failure: { readonly error: unknown } | undefined;
@@ -151,6 +159,7 @@ export class RaftLog implements LogStorage {
     this.#preallocator = preallocator;
     this.#spares = new SpareSegments(this.#env, this.#directory, this.#segmentBytes);
     this.#hardState = state.hardState;
+    this.#blockingSyncs = new BlockingSyncs(this.#env.clock);
   }
 
   get identity(): LogIdentity {
@@ -302,15 +311,16 @@ export class RaftLog implements LogStorage {
 
   async #processQueue(): Promise<void> {
     try {
-      while (this.#queue.length > 0) {
+      // Only the first group may block. The event loop must turn before the next one.
+      for (let isFirst = true; this.#queue.length > 0; isFirst = false) {
         const group = this.#queue;
         this.#queue = [];
         const appended: AppendedWrite[] = [];
         for (const write of group) {
-          if ('onEnded' in write) await this.#endSegment(write, appended);
-          else appended.push({ write, location: await this.#append(write, appended) });
+          const wait = 'onEnded' in write ? this.#endSegment(write, appended) : this.#append(write, appended);
+          if (wait !== undefined) await wait;
         }
-        await this.#syncAndReport(appended);
+        await this.#syncAndReport(appended, isFirst);
       }
       this.#writing = undefined;
     } catch (error) {
@@ -322,33 +332,51 @@ export class RaftLog implements LogStorage {
     }
   }
 
-  async #append(write: LogWrite, appended: AppendedWrite[]): Promise<AppendedWrite['location']> {
-    if (!write.hardState && write.entries.length === 0) return undefined;
+  /** Adds the write to `appended`. Returns a promise only if it has to wait for a new segment or for disk space. */
+  #append(write: LogWrite, appended: AppendedWrite[]): Promise<void> | undefined {
+    if (!write.hardState && write.entries.length === 0) return void appended.push({ write, location: undefined });
     const record = encodeBatch(write);
     const first = write.entries[0]?.index;
     const overwritesEarlierSegment = first !== undefined && first <= this.#state.current.header.previousIndex;
     const startMs = this.#env.clock.monotonicMs();
     const isSegmentFull = this.#writer.byteLength >= this.#segmentBytes && !this.#preallocator.isFull;
-    if (overwritesEarlierSegment || isSegmentFull) await this.#writeToNewSegment(write, record, appended);
-    else
-      await this.#retryWhileDiskFull(
-        () => this.#preallocator.append(this.#writer, record),
-        () => this.#writer.rewind(),
-      );
-    this.writes.observe((this.#env.clock.monotonicMs() - startMs) / 1000);
-    this.writtenBytes += record.byteLength;
-    if (write.hardState) this.#hardState = write.hardState;
-    return { offset: this.#writer.byteLength - record.byteLength, length: record.byteLength };
+    const finish = (): undefined => {
+      this.writes.observe((this.#env.clock.monotonicMs() - startMs) / 1000);
+      this.writtenBytes += record.byteLength;
+      if (write.hardState) this.#hardState = write.hardState;
+      appended.push({ write, location: { offset: this.#writer.byteLength - record.byteLength, length: record.byteLength } });
+    };
+    if (overwritesEarlierSegment || isSegmentFull) return this.#writeToNewSegment(write, record, appended).then(finish);
+    try {
+      this.#preallocator.append(this.#writer, record);
+    } catch (error) {
+      const append = (): void => this.#preallocator.append(this.#writer, record);
+      return this.#retryAfter(error, append, () => this.#writer.rewind()).then(finish);
+    }
+    return finish();
   }
 
-  async #syncAndReport(appended: AppendedWrite[]): Promise<void> {
+  /** A file that has grown needs a commit of the file system's journal, which may wait for the writes of others. */
+  #mayBlock(appended: readonly AppendedWrite[]): boolean {
+    const fileBytes = this.#writer.byteLength + this.#writer.roomBytes;
+    const hasGrown = fileBytes !== this.#syncedFileBytes;
+    this.#syncedFileBytes = fileBytes;
+    const only = appended.length === 1 ? appended[0] : undefined;
+    return !hasGrown && only?.write.mayBlock === true && (only.location?.length ?? 0) <= MAX_BLOCKING_BYTES;
+  }
+
+  async #syncAndReport(appended: AppendedWrite[], mayBlock = false): Promise<void> {
     if (appended.some((p) => p.location !== undefined)) {
+      const blocks = this.#blockingSyncs.begin(this.#mayBlock(appended) && mayBlock);
       const startMs = this.#env.clock.monotonicMs();
-      await this.#writer.sync();
+      await this.#writer.sync(blocks);
       const tookMs = this.#env.clock.monotonicMs() - startMs;
+      this.#blockingSyncs.end(tookMs);
       this.#syncLatency.record(tookMs);
       this.syncs.observe(tookMs / 1000);
     } else if (appended.some(({ write }) => write.probesDisk)) await this.#writer.sync();
+    // The callbacks must not run within `write`.
+    else await Promise.resolve();
     for (const { write, location } of appended) if (location) this.#state.addBatch(write, location);
     // Run the callbacks only after the state is fully updated, because they read the log.
     for (const { write } of appended) write.onDurable();
@@ -404,21 +432,27 @@ export class RaftLog implements LogStorage {
    * Retries `work` for as long as the disk is full. This is safe because the write has not been acknowledged, and
    * earlier writes stay readable. Any other failure is fatal.
    */
-  async #retryWhileDiskFull(work: () => void | Promise<void>, undo: () => Promise<void> = async () => {}): Promise<void> {
+  #retryWhileDiskFull(work: () => Promise<void>): Promise<void> {
+    return work().catch((error: unknown) => this.#retryAfter(error, work));
+  }
+
+  /** Like `#retryWhileDiskFull`, once `work` has failed with `error`. */
+  async #retryAfter(error: unknown, work: () => void | Promise<void>, undo?: () => Promise<void>): Promise<void> {
     for (;;) {
+      if (this.#stopped || !isDiskFull(error)) throw error;
+      if (!this.#isReserveExhausted)
+        this.#logger.error('the disk is full: this member accepts no writes until space is freed', { path: error.path });
+      this.#isReserveExhausted = true;
+      this.#takeNextSync()?.reject(error);
+      this.#preallocator.onFull();
+      await undo?.();
+      await this.#env.timers.sleep(DISK_FULL_RETRY_MS);
       try {
         await work();
         this.#isReserveExhausted = false;
         return;
-      } catch (error) {
-        if (this.#stopped || !isDiskFull(error)) throw error;
-        if (!this.#isReserveExhausted)
-          this.#logger.error('the disk is full: this member accepts no writes until space is freed', { path: error.path });
-        this.#isReserveExhausted = true;
-        this.#takeNextSync()?.reject(error);
-        this.#preallocator.onFull();
-        await undo();
-        await this.#env.timers.sleep(DISK_FULL_RETRY_MS);
+      } catch (next) {
+        error = next;
       }
     }
   }

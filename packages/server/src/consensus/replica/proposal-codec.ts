@@ -13,6 +13,8 @@ export interface ProposalId {
 }
 
 const FIXED_BYTES = 12;
+/** Scratch space for the fixed part of a proposal. */
+const fixed = new DataView(new ArrayBuffer(FIXED_BYTES));
 const INITIAL_BUFFER_BYTES = 64 << 10;
 /** A larger buffer is not reused for the next proposal. */
 const MAX_RETAINED_BYTES = 2 << 20;
@@ -77,16 +79,16 @@ export class ProposalReader implements ProposalId, LogSlice {
    */
   constructor(data: Uint8Array) {
     const reader = new VarintReader(data);
-    const fixed = reader.take(FIXED_BYTES);
+    reader.skip(FIXED_BYTES);
     this.sequence = reader.varint();
     this.end = reader.at;
     while (!reader.done) reader.skip(reader.varint());
-    if (!reader.ok || fixed.length < FIXED_BYTES) throw new StoreError('corrupt', 'cannot decode a proposal in the Raft log');
-    const view = new DataView(fixed.buffer, fixed.byteOffset);
+    if (!reader.ok || data.length < FIXED_BYTES) throw new StoreError('corrupt', 'cannot decode a proposal in the Raft log');
+    for (let i = 0; i < FIXED_BYTES; i++) fixed.setUint8(i, data[i] as number);
     this.data = data;
     this.#reader = reader;
-    this.origin = memberId(view.getBigUint64(0));
-    this.session = view.getUint32(8);
+    this.origin = memberId(fixed.getBigUint64(0));
+    this.session = fixed.getUint32(8);
   }
 
   get hasNext(): boolean {

@@ -91,7 +91,8 @@ export class ReadBarrier {
 
   #newGroup(isRecallable: boolean): ReaderGroup {
     const { now, timeoutMs } = this.#options;
-    const readers: ReaderGroup = { ...deferred<Recalled | undefined>(), isRecallable, expiresMs: now() + timeoutMs, count: 0 };
+    const { promise, resolve, reject } = deferred<Recalled | undefined>();
+    const readers: ReaderGroup = { promise, resolve, reject, isRecallable, expiresMs: now() + timeoutMs, count: 0 };
     this.#queued.push(readers);
     return readers;
   }

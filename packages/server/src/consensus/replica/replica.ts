@@ -532,6 +532,7 @@ export class Replica {
         hardState,
         entries,
         probesDisk,
+        mayBlock: this.isCurrent,
         onDurable: () => this.#guard(() => this.#persisted(writeId, messagesAfterPersist)),
       });
     }
