@@ -41,8 +41,8 @@ export interface Peeked {
   readonly start: number;
   readonly end: number;
   readonly modRevision: number;
-  /** The current revision of the store. */
-  readonly revision: number;
+  /** The current revision of the store. Without it, transactions make regular requests. */
+  readonly revision?: number;
 }
 
 interface SessionOptions {

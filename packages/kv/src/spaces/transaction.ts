@@ -172,7 +172,8 @@ class Attempt {
     const at = this.#revision;
     if (at instanceof Promise) return undefined;
     const peeked = this.#session.peekAccepted(key, this.#options.signal);
-    return typeof peeked === 'object' && peeked.modRevision <= (this.#revision = at ?? peeked.revision) ? peeked : undefined;
+    if (typeof peeked !== 'object' || peeked.revision === undefined) return undefined;
+    return peeked.modRevision <= (this.#revision = at ?? peeked.revision) ? peeked : undefined;
   }
 
   async #list<V, K>(

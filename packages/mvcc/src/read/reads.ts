@@ -52,8 +52,8 @@ class PeekedValue {
   start = 0;
   end = 0;
   modRevision = 0;
-  /** The current revision of the store. */
-  revision = 0;
+  /** The current revision of the store. It is optional only because the released type lacks it. */
+  revision?: number = 0;
 }
 
 export interface ReadsOptions {
