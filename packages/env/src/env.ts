@@ -97,8 +97,11 @@ export interface Clock {
   wallMs(): number;
   /** Returns the CPU time that all threads of the process have used. Absent if computation takes no time on this clock. */
   cpuMs?(): number;
-  /** Returns the time that this thread's event loop has spent waiting for events. Absent wherever `cpuMs` is. */
-  idleMs?(): number;
+  /**
+   * Returns the number of iterations that this thread's event loop has begun, plus the I/O events of the earlier ones, or NaN
+   * if the runtime does not count them. Absent wherever `cpuMs` is.
+   */
+  loopEvents?(): number;
 }
 
 export interface Timer {

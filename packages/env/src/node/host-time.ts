@@ -27,6 +27,8 @@ export function cpuMs(): number {
   return (user + system) / 1000;
 }
 
-export function idleMs(): number {
-  return process.getBuiltinModule('node:perf_hooks').performance.nodeTiming.idleTime;
+export function loopEvents(): number {
+  const { nodeTiming } = process.getBuiltinModule('node:perf_hooks').performance;
+  const counts = (nodeTiming as Partial<typeof nodeTiming> | undefined)?.uvMetricsInfo;
+  return counts === undefined ? NaN : counts.loopCount + counts.events;
 }

@@ -5,12 +5,12 @@ import { clusterId, logIndex, memberId, term } from '@distrokv/base';
 import { type FileSystem, createMemoryEnv, silentLogger } from '@distrokv/env';
 import { RaftLog } from './raft-log.ts';
 
-const ORDINARY = { tookMs: 0.25, busyMs: 0, mayBlock: true, bytes: 10, chained: 0 };
+const ORDINARY = { tookMs: 0.25, events: 1, mayBlock: true, bytes: 10, chained: 0 };
 
 /** Returns a function that writes entries one at a time, and resolves with how many of their syncs have blocked. */
 async function openLog(): Promise<(count: number, changes?: Partial<typeof ORDINARY>) => Promise<number>> {
   const env = createMemoryEnv({ seed: 1 });
-  let [nowMs, idleMs, blocked, conditions] = [0, 0, 0, ORDINARY];
+  let [nowMs, events, blocked, conditions] = [0, 0, 0, ORDINARY];
   const openFile = env.fs.open.bind(env.fs);
   const open: FileSystem['open'] = async (path, mode) => {
     const file = await openFile(path, mode);
@@ -18,13 +18,13 @@ async function openLog(): Promise<(count: number, changes?: Partial<typeof ORDIN
     file.sync = (blocks) => {
       nowMs += conditions.tookMs;
       if (blocks === true) blocked++;
-      else idleMs += conditions.tookMs - conditions.busyMs;
+      else events += conditions.events;
       return sync();
     };
     return file;
   };
   const log = await RaftLog.open({
-    env: { ...env, fs: Object.assign(env.fs, { open }), clock: { monotonicMs: () => nowMs, wallMs: () => nowMs, idleMs: () => idleMs } },
+    env: { ...env, fs: Object.assign(env.fs, { open }), clock: { monotonicMs: () => nowMs, wallMs: () => nowMs, loopEvents: () => events } },
     logger: silentLogger,
     directory: '/raft',
     identity: { clusterId: clusterId(1n), memberId: memberId(1n) },
@@ -58,7 +58,7 @@ for (const [what, changes, atMost] of [
   ['writes are large', { bytes: 40_000 }, 0],
   ['the disk becomes slow', { tookMs: 3 }, 1],
   ['each write follows from the last, without a turn of the event loop', { chained: 1 }, 1],
-  ['the event loop has other work', { busyMs: 0.2 }, 31],
+  ['the event loop has other work', { events: 2 }, 31],
 ] as const)
   test(`syncs stop blocking when ${what}`, async () => {
     const blockedOf = await openLog();

@@ -10,14 +10,14 @@ import type { Clock } from '@distrokv/env';
 const [WATCHED_FROM, BLOCKING_FROM] = [4, 16];
 const SYNCS_PER_PROBE = 32;
 const MAX_SYNC_MS = 2;
-/** Starting a sync and taking its result keep the event loop busy too. */
-const MAX_BUSY_MS = 0.1;
+/** The result of a sync takes one iteration, whose events are counted only at its end. */
+const OWN_EVENTS = 1;
 
 export class BlockingSyncs {
   readonly #clock: Clock;
   #series = 0;
-  /** The event loop's idle time when the current sync began, if that sync is being watched. */
-  #idleMs: number | undefined;
+  /** `Clock.loopEvents` when the current sync began, if that sync is being watched. */
+  #events: number | undefined;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -25,14 +25,14 @@ export class BlockingSyncs {
 
   /** Returns whether the next sync should block. One that is not `allowed` to ends the series. */
   begin(allowed: boolean): boolean {
-    if (!allowed || this.#clock.idleMs === undefined) this.#series = 0;
+    if (!allowed || this.#clock.loopEvents === undefined) this.#series = 0;
     const blocks = this.#series >= BLOCKING_FROM && this.#series % SYNCS_PER_PROBE !== 0;
-    this.#idleMs = blocks || this.#series < WATCHED_FROM ? undefined : this.#clock.idleMs?.();
+    this.#events = blocks || this.#series < WATCHED_FROM ? undefined : this.#clock.loopEvents?.();
     return blocks;
   }
 
   end(tookMs: number): void {
-    const busyMs = this.#idleMs === undefined ? 0 : tookMs - ((this.#clock.idleMs?.() ?? 0) - this.#idleMs);
-    this.#series = tookMs > MAX_SYNC_MS || busyMs > MAX_BUSY_MS ? 0 : this.#series + 1;
+    const wasIdle = this.#events === undefined || (this.#clock.loopEvents?.() ?? NaN) - this.#events <= OWN_EVENTS;
+    this.#series = wasIdle && tookMs <= MAX_SYNC_MS ? this.#series + 1 : 0;
   }
 }

@@ -30,8 +30,9 @@ export class ProposalWriter {
   #end = 0;
 
   begin(id: ProposalId): void {
-    this.#bytes.writeBigUInt64BE(id.origin, 0);
-    this.#bytes.writeUInt32BE(id.session, 8);
+    fixed.setBigUint64(0, id.origin);
+    fixed.setUint32(8, id.session);
+    for (let i = 0; i < FIXED_BYTES; i++) this.#bytes[i] = fixed.getUint8(i);
     this.#end = writeVarint(this.#bytes, FIXED_BYTES, id.sequence);
   }
 
