@@ -24,7 +24,11 @@ async function openLog(): Promise<(count: number, changes?: Partial<typeof ORDIN
     return file;
   };
   const log = await RaftLog.open({
-    env: { ...env, fs: Object.assign(env.fs, { open }), clock: { monotonicMs: () => nowMs, wallMs: () => nowMs, loopEvents: () => events } },
+    env: {
+      ...env,
+      fs: Object.assign(env.fs, { open }),
+      clock: { monotonicMs: () => nowMs, wallMs: () => nowMs, loopEvents: () => events },
+    },
     logger: silentLogger,
     directory: '/raft',
     identity: { clusterId: clusterId(1n), memberId: memberId(1n) },
