@@ -82,6 +82,18 @@ test('the block cache grows for frequently reread blocks but not for occasional 
   assert.ok(bytesAtHighRate > 3 * INITIAL_CAPACITY_BYTES, `${bytesAtHighRate} bytes`);
 });
 
+test('repeated scans do not grow the block cache', async (t) => {
+  const { engine } = await open(t);
+  await write(engine, 0);
+  for (let round = 0; round < 6; round++) {
+    const keys = engine.keyspace('kv').iterator({ reverse: round % 2 === 1 });
+    while (keys.next());
+    keys.close();
+  }
+  const { blockCacheBytes } = engine.stats();
+  assert.ok(blockCacheBytes <= INITIAL_CAPACITY_BYTES, `${blockCacheBytes} bytes`);
+});
+
 test('point reads fill the row cache with correct values and do not also cache their blocks', async (t) => {
   const { engine } = await open(t);
   const isDeleted = (i: number): boolean => i % 21 === 0;

@@ -3,6 +3,9 @@
 // The OS page cache holds the blocks too, so a miss costs only a few microseconds, and a cache that kept everything
 // would mostly hold blocks that save no work. The capacity therefore starts small. It grows while rereading the blocks
 // that did not fit costs about 2% of a CPU core or more.
+//
+// Blocks that a scan steps into do not count. It takes many entries from each, so caching them would speed it up by only
+// a few percent, at the price of keeping the whole range in memory.
 import type { Clock } from '@distrokv/env';
 
 /**
@@ -47,7 +50,7 @@ export class CacheGrowth {
     return this.#lastMissBytes > 0;
   }
 
-  /** Discounts the last miss, because the requested key is now in the row cache and will not cause another. */
+  /** Discounts the last miss, because a scan caused it, or its key is now in the row cache and will not cause another. */
   discountLastMiss(): void {
     this.#missedBytes -= this.#lastMissBytes;
     this.#lastMissBytes = 0;

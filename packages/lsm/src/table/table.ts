@@ -159,6 +159,11 @@ export class Table extends TableReader {
     return this.#readShared(offset, length, insert);
   }
 
+  /** Called when a scan steps from one block to the next, which is no reason for the cache to grow (cache-growth.ts). */
+  discountLastMiss(): void {
+    this.#cache.growth?.discountLastMiss();
+  }
+
   /**
    * Prefetches the whole index and filter into the cache. Returns undefined if that is already done, or if they are too
    * large.

@@ -180,6 +180,7 @@ export class RunCursor extends BlockCursor implements Cursor {
       }
     }
     this.firstInBlock(this.#blockOf(table));
+    table.discountLastMiss();
   }
 
   #prevBlock(): void {
@@ -196,6 +197,7 @@ export class RunCursor extends BlockCursor implements Cursor {
       return;
     }
     this.lastInBlock(this.#blockOf(table));
+    table.discountLastMiss();
   }
 
   #lastBlockOf(table: Table): void {
