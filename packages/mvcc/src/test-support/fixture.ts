@@ -49,7 +49,7 @@ export class StoreFixture {
     const keys = this.#engine.keyspace('kv').iterator({ gte: key, lt: rangeEnd, at: revision || this.#store.state.revision });
     const entries = keys.nextMany(Infinity);
     keys.close();
-    return entries.map(({ key: found, version, value }) => keyValue(Buffer.from(found), version, decodeRecord(Buffer.from(value))));
+    return entries.map(({ key: found, version, value }) => keyValue(new Uint8Array(found), version, decodeRecord(new Uint8Array(value))));
   }
 
   /** Applies the commands as one log entry. Returns the result or the `ApiError` of each. */
