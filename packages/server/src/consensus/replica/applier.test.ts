@@ -70,7 +70,7 @@ test('the part of a delete that finishes in the background is charged to its sen
     onApplied: () => applied.resolve(),
     onConfiguration: () => {},
     onLevel: () => Promise.resolve(),
-    onFatal: applied.reject,
+    onFatal: (error) => applied.reject(error),
   });
   const laterPayers = new Set<unknown>();
   applier.meter = { isOn: () => true, charge: (payer) => laterPayers.add(payer), onRemoteProposal: () => {} };

@@ -91,8 +91,7 @@ export class ReadBarrier {
 
   #newGroup(isRecallable: boolean): ReaderGroup {
     const { now, timeoutMs } = this.#options;
-    const { promise, resolve, reject } = deferred<Recalled | undefined>();
-    const readers: ReaderGroup = { promise, resolve, reject, isRecallable, expiresMs: now() + timeoutMs, count: 0 };
+    const readers: ReaderGroup = Object.assign(deferred<Recalled | undefined>(), { isRecallable, expiresMs: now() + timeoutMs, count: 0 });
     this.#queued.push(readers);
     return readers;
   }
