@@ -62,7 +62,7 @@ export function assemble(resources: Resources, recovered: Recovered, flush: () =
     memtables,
     rows,
     cache,
-    reads,
+    reader,
     flush: flushUnlessDiskFull,
     stopThread: () => thread?.stopIfIdle() ?? true,
   });

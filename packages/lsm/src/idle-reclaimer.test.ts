@@ -44,11 +44,12 @@ test('an idle store releases the memory used by a burst and keeps working', asyn
   assert.deepEqual([engine.stats().memtableBytes, engine.stats().flushes], [0, 1]);
 
   for (let i = 0; i < KEYS; i++) assert.equal(kv.getSync(utf8(`key ${i}`))?.length, VALUE.length);
+  const borrowed = kv.peekSync(utf8('key 0'));
   runIdleCheck();
   assert.ok(engine.stats().blockCacheBytes > 0, 'the reads kept the store from being idle');
   runIdleCheck();
   const { blockCacheBytes, rowCacheBytes } = engine.stats();
-  assert.deepEqual([blockCacheBytes, rowCacheBytes], [0, 0]);
+  assert.deepEqual([blockCacheBytes, rowCacheBytes, borrowed?.bytes.length], [0, 0, 0]);
   // The background thread may still have work.
   for (; pendingCheck !== undefined; await host.timers.sleep(1)) runIdleCheck();
 

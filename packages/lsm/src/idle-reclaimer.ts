@@ -3,9 +3,11 @@
 // A burst of activity leaves a half-full memtable, the arenas of earlier memtables, cached rows and blocks, and the
 // background thread. They would stay allocated for as long as the engine is open, although the host may need the
 // memory. So while a significant amount is in use, the reclaimer periodically counts the reads and writes since its
-// previous check. If there were few, it flushes the memtable and releases the rest.
-import type { Timer, Timers } from '@distrokv/env';
+// previous check. If there were few, it flushes the memtable, releases the rest, and requests a garbage
+// collection, without which the process would keep the memory.
+import { type Timer, type Timers, requestGc } from '@distrokv/env';
 import type { Memtables } from './memtable/memtable-list.ts';
+import type { Reader } from './read/reader.ts';
 import type { RowCache } from './row-cache/row-cache.ts';
 import type { BlockCache } from './table/block-cache.ts';
 
@@ -25,8 +27,7 @@ export interface IdleReclaimerOptions {
   readonly memtables: Memtables;
   readonly rows: RowCache;
   readonly cache: BlockCache;
-  /** Returns the number of keys read so far. */
-  readonly reads: () => number;
+  readonly reader: Pick<Reader, 'reads' | 'releaseIdleMemory'>;
   readonly flush: () => void;
   /** Stops the background thread unless it has work. Returns whether no thread is running now. */
   readonly stopThread: () => boolean;
@@ -74,18 +75,21 @@ export class IdleReclaimer {
 
   /** Releases memory if the engine was idle since the previous check. Returns true if nothing is left to release. */
   #reclaimIfIdle(): boolean {
-    const { memtables, rows, cache, reads, flush, stopThread } = this.#options;
-    const operations = memtables.sequence + reads();
+    const { memtables, rows, cache, reader, flush, stopThread } = this.#options;
+    const operations = memtables.sequence + reader.reads;
     const isBusy = operations - this.#lastOperations >= BUSY_OPERATIONS;
     this.#lastOperations = operations;
     if (isBusy) return false;
     rows.clear();
+    reader.releaseIdleMemory();
     cache.releaseIdleMemory();
     memtables.releaseIdleMemory();
     if (memtables.activeBytes >= MIN_RECLAIM_BYTES) {
       flush();
       return false;
     }
-    return stopThread() && cache.dataBytes < MIN_RECLAIM_BYTES;
+    if (!stopThread() || cache.dataBytes >= MIN_RECLAIM_BYTES) return false;
+    requestGc();
+    return true;
   }
 }

@@ -1,4 +1,4 @@
-// Triggers garbage collection of the buffers that a worker thread discards.
+// Triggers garbage collection of discarded buffers.
 //
 // Buffers live outside V8's heap. On a thread that allocates little else, V8 lets 64 MiB of them accumulate before it
 // collects, which is half the memory budget of a small member.
@@ -7,6 +7,9 @@ import { clearInterval, setInterval } from 'node:timers';
 const CHECK_INTERVAL_MS = 10;
 /** Less growth than this does not justify a collection. */
 const GC_THRESHOLD_BYTES = 4 << 20;
+
+/** More than the growth in buffers at which V8 starts a collection. */
+const GC_TRIGGER_BYTES = 80 << 20;
 
 /** The lowest buffer usage of this thread since the last full collection. */
 let baselineBytes = Infinity;
@@ -24,6 +27,19 @@ export async function withBufferGc<T>(work: () => T | Promise<T>): Promise<T> {
     return await work();
   } finally {
     clearInterval(timer);
+  }
+}
+
+/**
+ * Makes V8 start an incremental collection, which pauses the thread only briefly and needs no flag. V8 does not count
+ * shared buffers, so a process that allocates little would keep a discarded one for good. An ordinary buffer counts even
+ * if it is never touched, and then takes no physical memory.
+ */
+export function requestGc(): void {
+  try {
+    void new ArrayBuffer(GC_TRIGGER_BYTES);
+  } catch {
+    // Without the address space for it, V8 has already collected.
   }
 }
 

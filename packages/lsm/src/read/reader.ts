@@ -18,7 +18,7 @@
 // When the data is in memory, a point lookup allocates nothing but its result and runs synchronously, even through the
 // asynchronous API, because a round trip through Node's thread pool costs ten times as much as the read. The OS page
 // cache counts as memory here (disk-read-policy.ts).
-import { compareRanges, copyOut, isYieldForced } from '@distrokv/base';
+import { EMPTY, compareRanges, copyOut, isYieldForced } from '@distrokv/base';
 import { approximateBytes } from './approximate-bytes.ts';
 import { BlockCursor } from '../table/block-cursor.ts';
 import { BlockPromoter } from '../row-cache/block-promotion.ts';
@@ -127,6 +127,11 @@ export class Reader {
   peekSync(lookup: PointLookup): Peek | undefined {
     this.#find(lookup, false, false);
     return this.#found.exists ? this.#found : undefined;
+  }
+
+  /** Lets go of the buffer that the last result points into, which may be a whole memtable's. */
+  releaseIdleMemory(): void {
+    this.#found.bytes = EMPTY;
   }
 
   /** See `Keyspace.peek`. */

@@ -95,7 +95,6 @@ export class Reads {
   readonly #state: StoreState;
   readonly #caches: RangeCaches;
   /** The result object that `peek` reuses. */
-  readonly #peeked = new PeekedValue();
 
   constructor(options: ReadsOptions) {
     const { turnover } = options;
@@ -127,7 +126,8 @@ export class Reads {
     if (found === 'unread') return undefined;
     this.#options.counts.ranges++;
     if (found === undefined) return 'absent';
-    const peeked = this.#peeked;
+    // An object that was kept for reuse would keep a memtable's buffer alive in an idle store.
+    const peeked = new PeekedValue();
     peeked.bytes = found.bytes;
     peeked.start = head.read(found.bytes, found.start, found.end);
     peeked.end = found.end;
