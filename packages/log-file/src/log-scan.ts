@@ -75,8 +75,8 @@ async function isTailZeroed(window: Window, end: number, salt: number, path: str
 }
 
 export function areZeros(bytes: Uint8Array): boolean {
-  for (let i = 0; i < bytes.length; i++) if (bytes[i] !== 0) return false;
-  return true;
+  // A native comparison of each byte with the next. A loop would take milliseconds for the preallocated tail of a log.
+  return bytes.length === 0 || (bytes[0] === 0 && Buffer.compare(bytes.subarray(1), bytes.subarray(0, -1)) === 0);
 }
 
 class Window {

@@ -25,7 +25,7 @@ import { LsmError } from './errors.ts';
 import { DiskSpace } from './log/disk-space.ts';
 import { rejectForeignDirectory } from './log/foreign-directory.ts';
 import type { Segment } from './log/wal-segments.ts';
-import { diskBytesFor, resolveSettings } from './options.ts';
+import { START_DELAY_MS, diskBytesFor, resolveSettings } from './options.ts';
 import { type Resources, type Recovered, recover } from './recovery.ts';
 import { BlockCache } from './table/block-cache.ts';
 import { CacheGrowth } from './table/cache-growth.ts';
@@ -87,7 +87,10 @@ class LsmEngine implements Engine {
     this.#lock = lock;
     this.#components = assemble(resources, recovered, () => void this.flush().catch(() => {}));
     this.#components.flusher.wake();
-    if (recovered.runs.length > 0) this.#components.compactor.wake();
+    if (recovered.runs.length === 0) return;
+    const { settings, compactor, health } = this.#components;
+    const timer = settings.env.timers.after(START_DELAY_MS, () => compactor.wake());
+    health.onStop(() => timer.cancel());
   }
 
   keyspace(name: string): Keyspace {

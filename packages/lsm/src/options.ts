@@ -12,6 +12,12 @@ export interface Settings extends Required<Omit<EngineOptions, 'directoryIsLocke
 /** Writes stall while this many frozen memtables are waiting to be flushed. */
 export const MAX_FROZEN = 2;
 
+/**
+ * How long an engine waits after opening before it grows its disk reserve and resumes compaction. Both would slow down
+ * the first requests, and a short-lived process would throw the work away.
+ */
+export const START_DELAY_MS = 1000;
+
 /** The active memtable plus the frozen ones. */
 const MAX_MEMTABLES = 1 + MAX_FROZEN;
 

@@ -84,8 +84,9 @@ export async function recover({ settings, files, cache, owner, space }: Resource
     parentsSynced?.catch(() => {}); // Awaited below, unless something else fails first.
     manifest = await startManifest(settings, stored, recordKeyspacesAtCreation ? { keyspaces: newKeyspaces } : {});
     await removeOrphans(settings, manifest.state, valueFiles);
-    // Release the reserve, because the following steps may need disk space.
-    await space.release();
+    // The following steps may need the space of the reserve.
+    const isSpaceShort = await space.isShort();
+    if (isSpaceShort) await space.release();
     const walOptions = { env, directory, memtableBytes: settings.memtableBytes, isSynced: settings.wal === 'sync', space };
     // Without a WAL, any segments past the end of the replayed log stay until the store is reopened after a flush.
     const nextSegment = Math.max(state.walFrom, ((hasLog ? log.segments.at(-1)?.number : numbers.at(-1)) ?? 0) + 1);
@@ -94,10 +95,9 @@ export async function recover({ settings, files, cache, owner, space }: Resource
     if (newKeyspaces.length > 0 && !recordKeyspacesAtCreation)
       await manifest.append({ keyspaces: newKeyspaces, ...(hasLog ? { walFrom: state.walFrom, hasLog } : {}) });
     // Size the reserve for one memtable, or for the store's contents if they are smaller.
-    space.reserveFor(Math.min(memtables.limitBytes, tableBytes + sealed.byteLength));
-    await space.fillReserve();
-    await space.checkFreeSpace();
+    const memoryBytes = Math.min(memtables.limitBytes, tableBytes + sealed.byteLength);
     await parentsSynced;
+    await (isSpaceShort ? space.reserveNow(memoryBytes) : space.reserveLater(memoryBytes));
     logger.info('opened the storage engine', { directory, tables: tables.length, replayed: memtables.active.entries });
     return { manifest, runs, memtables, keyspaces, sealed, wal, nextSegment };
   } catch (error) {

@@ -9,6 +9,7 @@
 // automatically.
 import { type Env, FsError, type Logger, type Timer } from '@distrokv/env';
 import { RESERVE } from '../file-names.ts';
+import { START_DELAY_MS } from '../options.ts';
 
 const POLL_INTERVAL_MS = 500;
 const CHUNK_BYTES = 1 << 20;
@@ -26,6 +27,8 @@ const RESERVE_FACTOR = 1.25;
 const GROWTH = 1.25;
 const INITIAL_RESERVE_BYTES = 64 << 10;
 const INITIAL_RESERVE_FRACTION = 1 / 16;
+/** A disk with this much free space is unlikely to fill up within `START_DELAY_MS`. */
+const AMPLE_FREE_BYTES = 2 ** 30;
 
 /** Work that is waiting for disk space. */
 export interface BlockedWork {
@@ -55,6 +58,7 @@ export class DiskSpace {
   #reserveBytes: number;
   #borrowers = 0;
   #timer: Timer | undefined;
+  #startTimer: Timer | undefined;
   #isFull = false;
   #isClosed = false;
 
@@ -127,13 +131,29 @@ export class DiskSpace {
     });
   }
 
+  /** Whether the disk has so little free space that a start must use `release` and `reserveNow`. */
+  async isShort(): Promise<boolean> {
+    return (await this.#freeBytes()) < AMPLE_FREE_BYTES;
+  }
+
   /**
-   * Called at startup. Marks the disk full if the free space is less than the size of the reserve, so that polling
-   * starts before any write has failed.
+   * Fills the reserve at startup. Marks the disk full if the free space is then less than the size of the reserve, so
+   * that polling starts before any write has failed.
    */
-  async checkFreeSpace(): Promise<void> {
-    const freeBytes = await this.#freeBytes();
-    if (freeBytes < this.#reserveBytes) this.markFull();
+  async reserveNow(memoryBytes: number): Promise<void> {
+    this.reserveFor(memoryBytes);
+    await this.fillReserve();
+    if ((await this.#freeBytes()) < this.#reserveBytes) this.markFull();
+  }
+
+  /** Keeps the reserve of the previous run, and grows it after the start. Writing it takes longer than opening a store. */
+  async reserveLater(memoryBytes: number): Promise<void> {
+    const { fs, timers } = this.#options.env;
+    const keptBytes = (await fs.sizeOf(this.#path).catch(() => undefined)) ?? 0;
+    if (keptBytes < this.#reserveBytes) await this.fillReserve();
+    else this.#reserveBytes = keptBytes;
+    if (memoryBytes * RESERVE_FACTOR > this.#reserveBytes)
+      this.#startTimer = timers.after(START_DELAY_MS, () => this.reserveFor(memoryBytes));
   }
 
   /**
@@ -143,6 +163,7 @@ export class DiskSpace {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#timer?.cancel();
+    this.#startTimer?.cancel();
     await this.#enqueue(() => this.#resize(this.#isFull ? this.#reserveBytes : this.#initialBytes));
   }
 
