@@ -59,6 +59,7 @@ export class MemberState {
   hasLowPriority = false;
   readonly fitness: FitnessJudge = new FitnessJudge(this);
   #isLeaderDown = false;
+  readonly #startTerm: Term;
 
   constructor(options: RaftOptions) {
     const { id, hardState, storage, applied, random } = options;
@@ -80,6 +81,7 @@ export class MemberState {
     this.#loadConfigurations(applied);
     this.#readContext = random.uint32() * 0x10_0000;
     this.resetElectionTimer();
+    this.#startTerm = this.term;
     this.#startQuietPeriod(); // The member may have acknowledged a heartbeat just before it crashed.
   }
 
@@ -236,6 +238,12 @@ export class MemberState {
   startPreVoteRetryTimer(): void {
     this.#electionElapsed = 0;
     this.#randomizedTimeoutTicks = 1 + this.#random.below(Math.ceil(this.limits.electionTicks / 4));
+  }
+
+  /** See `Raft.campaignSoon`. */
+  shortenFirstTimeout(): void {
+    const isUndisturbed = this.term === this.#startTerm && this.#ticksSinceLeader === Infinity;
+    if (this.term > 0 && isUndisturbed && !this.hasLowPriority) this.startPreVoteRetryTimer();
   }
 
   get ticksSinceLeader(): number {

@@ -104,6 +104,14 @@ export class Raft {
   }
 
   /**
+   * Shortens the first election timeout after a restart to a few ticks, as etcd does. If the whole cluster has restarted,
+   * there is no leader to wait for. It has no effect once the member has heard from a leader or a candidate.
+   */
+  campaignSoon(): void {
+    this.#member.shortenFirstTimeout();
+  }
+
+  /**
    * Reports evidence that a peer's process is gone. A follower of that peer stops waiting for it: it grants pre-votes
    * and campaigns. A wrong report is safe. The leader is replaced only if a quorum has given up on it, and not before
    * the quiet period of its lease has ended.

@@ -28,6 +28,7 @@ export interface LeadershipOptions extends Pick<
 export class Leadership {
   readonly #options: LeadershipOptions;
   #isStopping = false;
+  #hasMetAllVoters = false;
   #lastTickMs = Infinity;
   /** The number of heartbeats that this member, as the leader, sent more than one heartbeat interval late. */
   lateHeartbeats = 0;
@@ -45,6 +46,14 @@ export class Leadership {
     // A target that cannot win its election would depose the leader for nothing.
     const canLead = isServing && this.isConnectedToQuorum && !this.#isStopping && !this.#diskFullMembers().has(id);
     raft.selfReport = { priority, syncMs: log.syncMs, stallMs: stalls?.starvedMs ?? 0, canLead };
+    if (!this.#hasMetAllVoters) this.#campaignIfAllConnected();
+  }
+
+  /** A quorum is not enough, because a missing voter may be the only one to know that the others' data is stale. */
+  #campaignIfAllConnected(): void {
+    const { id, raft, peers } = this.#options;
+    this.#hasMetAllVoters = raft.status().configuration.voters.every((voter) => voter === id || peers.levelOf?.(voter) !== undefined);
+    if (this.#hasMetAllVoters) raft.campaignSoon();
   }
 
   noteTick(sinceStartMs: number): void {

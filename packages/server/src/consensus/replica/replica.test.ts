@@ -57,6 +57,16 @@ test('a single member serves linearizable reads locally once it has reapplied it
   assert.equal(replica.isCurrent, false);
 });
 
+test('after a restart, an election begins within a few ticks if all members are back, and otherwise after the timeout', async () => {
+  for (const returning of [3, 2]) {
+    const replicas = await started(3, 2);
+    for (const id of replicas.ids) await replicas.crash(id);
+    for (const id of replicas.ids.slice(0, returning)) await replicas.start(id);
+    await replicas.time.advance(700);
+    assert.equal(replicas.leader() !== undefined, returning === 3);
+  }
+});
+
 test('a follower forwards a command to the leader, and every member can then read the write', async () => {
   const replicas = await started(3, 2);
   const follower = replicas.ids.find((id) => id !== replicas.leader()) as number;
