@@ -287,6 +287,9 @@ export class Member {
 
   /** Opens the ports and starts all components. Returns the addresses on which clients are served. */
   async start(): Promise<string[]> {
+    const { config, storage } = this.#options;
+    // Clients log in again after a restart.
+    if (storage.store.auth.isOn && config.listenClientUrls.length > 0) this.#auth.passwords.warmUp();
     await this.#auth.rootPassword?.start();
     await this.#space.start();
     await this.#sender.start();
@@ -300,7 +303,6 @@ export class Member {
     this.#addresses.start();
     this.#trimmer.start();
     // An embedded store may close before the first periodic truncation. A backup has yet to find out what it needs.
-    const { config, storage } = this.#options;
     if (storage.store.members.length === 1 && config.backup === undefined) void this.#trimmer.truncate();
     this.#integrity.start();
     if (storage.discardReplaced) void this.join().then(() => (this.#stopped ? undefined : storage.discardReplaced?.()));

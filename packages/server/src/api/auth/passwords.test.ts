@@ -1,5 +1,6 @@
 // Tests the real bcrypt threads. `password-queue.test.ts` covers how they are shared.
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { type TestContext, test } from 'node:test';
 import { fromUtf8, utf8 } from '@distrokv/base';
 import { createNodeEnv } from '@distrokv/env';
@@ -38,4 +39,18 @@ test('stopping fails the running and the waiting logins', async (t) => {
     (await logins).map(({ status }) => status),
     ['rejected', 'rejected'],
   );
+});
+
+test('a warm-up starts the thread that the first login then uses', async (t) => {
+  const { hash } = await setUp(t);
+  const passwords = new Passwords(createNodeEnv(), CHEAPEST_COST);
+  t.after(() => passwords.stop());
+  const started = once(process, 'worker');
+  passwords.warmUp();
+  await started;
+  const onWorker = t.mock.fn();
+  process.on('worker', onWorker);
+  t.after(() => process.off('worker', onWorker));
+  assert.ok(await passwords.matches('right', hash, { user: 'shop', signal: new AbortController().signal }));
+  assert.equal(onWorker.mock.callCount(), 0);
 });

@@ -13,6 +13,8 @@ export const MAX_PASSWORD_BYTES = 72;
 const SALT_BYTES = 16;
 /** A worker thread is stopped after it has been idle for this long. */
 const IDLE_MS = 60_000;
+/** Enough rounds for V8 to optimize bcrypt, and a sixteenth of the default. */
+const WARM_UP_COST = 6;
 /** New passwords, and the member's own checks, take their turns under a name that no user can have. */
 const ADMINISTRATION = '';
 
@@ -34,11 +36,19 @@ export class Passwords {
   readonly #cost: number;
   readonly #workers = new Set<Worker>();
   #queue: PasswordQueue | undefined;
+  #warmingUp: Promise<unknown> | undefined;
   #isStopped = false;
 
   constructor(env: Env, cost: number) {
     this.#env = env;
     this.#cost = cost;
+  }
+
+  /** Starts a thread and has it compile bcrypt, which together take three times as long as a login. */
+  warmUp(): void {
+    if (!this.#env.fs.isHost) return;
+    const work = { kind: 'hash', password: '', salt: new Uint8Array(SALT_BYTES), cost: WARM_UP_COST } as const;
+    this.#warmingUp = this.#submit(work).catch(() => {});
   }
 
   /** Returns the bcrypt hash in the format that etcd stores. */
@@ -61,6 +71,8 @@ export class Passwords {
 
   async #submit(work: PasswordWork, login?: Login): Promise<string> {
     if (!this.#env.fs.isHost) return runInline(work);
+    // A job that arrived earlier would start a second thread.
+    await this.#warmingUp;
     // Most members never hash a password, and need not load `node:crypto`.
     const { PasswordQueue } = await import('./password-queue.ts');
     if (this.#isStopped) throw serverStopped();
