@@ -5,7 +5,7 @@ import { resolve } from 'node:path';
 import { builtinModules } from 'node:module';
 import { rolldown } from 'rolldown';
 import { minifySync } from 'rolldown/utils';
-import { workerEntries } from './entry-points.mjs';
+import { libraryEntries, workerEntries } from './entry-points.mjs';
 import { moduleSet } from './module-set.mjs';
 import { plainMembers } from './plain-members.mjs';
 import { thinMap } from './thin-map.mjs';
@@ -13,21 +13,28 @@ import { thinMap } from './thin-map.mjs';
 const within = (folder, names) => names.map((name) => `${folder}/${name}`);
 const except = (names) => names.map((name) => `!${name}`);
 
-/** Code that a member needs only if it listens for clients: HTTP beside gRPC, and everything that is served there. */
-const clientPorts = within('server', ['client-ports', 'common/call-latency', 'http']);
-/** Code that a member needs only if it has peers or uses TLS. */
-const peerPorts = within('server', ['common/tls-files', 'consensus/membership/join', 'consensus/peers', 'port-probe']);
-/** The part of peers/ that every member needs. */
-const peerBasics = within('server/consensus/peers', ['address', 'handshake', 'transport']);
+/** The protobuf packages that only members use. */
+const memberProtocols = ['health', 'lease', 'peer', 'reflection', 'v3election', 'v3lock'].flatMap((name) => [name, `${name}.codec`]);
 
 /**
- * The modules of each chunk, lowest first. A chunk also takes what its modules import, unless an earlier chunk has it.
- * One more file costs a short command as much as a thousand lines, so one chunk holds what every client needs, and
- * another what most commands need.
+ * The modules of each chunk, lowest first. A chunk also takes the modules that define what its own modules import,
+ * unless an earlier chunk has them. Most chunks therefore name only their roots, and a module that is imported
+ * dynamically stays out of them. One more file costs a start as much as a thousand lines, so there are few.
  */
 const chunks = {
-  // `byte-size` would otherwise join `commands`, and an embedded store would load the CLI with it.
-  client: ['base', 'env/node', 'http2', 'grpc/client', 'proto', 'client', ...within('distrokv', ['byte-size', 'open', 'version'])],
+  // Worker threads need this chunk, but not the next.
+  env: [
+    // `byte-size` would otherwise join `commands`, and an embedded store would load the CLI with it.
+    ...['base', 'env/node', '!base/checksum', 'distrokv/byte-size'],
+    ...except(within('env/node', ['lock', 'certificates/crl', 'certificates/crl-file', 'certificates/self-signed'])),
+  ],
+  client: [
+    ...['http2', 'grpc/client', 'proto', 'client', ...within('distrokv', ['open', 'version'])],
+    ...except(within('proto/generated', ['descriptors', ...memberProtocols])),
+    ...except(within('proto/recipes', ['queue-control', 'queue-keys', 'queue-records'])),
+  ],
+  // A server loads this chunk and `env` twice, before and after it re-executes itself.
+  'runtime-flags': ['distrokv/cli/runtime/runtime-flags'],
   commands: [
     ...within('distrokv/cli', ['program', 'process-host', 'runtime/gc-flags', 'runtime/gc-scheduler', 'kv/kv', 'kv/lease-id']),
     ...within('distrokv/cli', ['host', 'integer', 'ports', 'dns-search', 'client/variables', 'output/record', 'output/simple']),
@@ -35,53 +42,27 @@ const chunks = {
   ],
   pictures: ['pictures'],
   dashboard: ['dashboard'],
-  lsm: ['env', 'log-file', 'lsm', '!lsm/tools'],
-  // The chunks that follow import all of `lsm`, and a member needs none of the tools that are left for this one.
-  'lsm-tools': ['lsm/tools'],
+  lsm: ['lsm/open', 'env/node/lock/lock'],
   kv: ['kv'],
-  raft: ['raft'],
-  mvcc: ['mvcc'],
-  grpc: ['grpc', '!grpc/server/reflection'],
-  // `peerBasics` come along as imports.
-  server: ['server', ...except(clientPorts), ...except(peerPorts)],
-  peers: [...peerPorts, ...except(peerBasics)],
-  ports: [...clientPorts, 'grpc/server/reflection'],
+  server: ['server/start', 'distrokv/memory-limit'],
+  embedded: ['distrokv/embedded/open-member'],
+  peers: within('server', ['consensus/peers/grpc-peer-transport', 'port-probe']),
+  ports: within('server', ['client-ports', 'http/routes']),
 };
-
-/** Modules that join a chunk only through imports: clients do not need them, or members need them only on demand. */
-const onDemand = [
-  'base/checksum',
-  ...within('env', ['memory', 'node/lock', 'node/certificates/crl', 'node/certificates/crl-file', 'node/certificates/self-signed']),
-  ...within('proto/generated', ['descriptors', 'health', 'lease', 'peer', 'reflection', 'v3election', 'v3lock']).flatMap((name) =>
-    name.endsWith('descriptors') ? [name] : [name, `${name}.codec`],
-  ),
-  ...within('server/data-dir', ['evidence', 'losses', 'new-history', 'new-member', 'rebuild', 'replay', 'salvage-store']),
-  ...within('proto/recipes', ['queue-control', 'queue-keys', 'queue-records']),
-  ...within('server/api', ['audit', 'auth/bcrypt', 'auth/http-credentials', 'auth/jwt']),
-  ...within('server/operations', ['backup', 'etcd-snapshot', 'recovery']),
-  ...within('server', [
-    'common/thread-entry',
-    'common/dates',
-    'common/http-responses',
-    'http/gateway/web-socket',
-    'data-dir/timeline-record',
-  ]),
-];
 
 /** Writes the bundle into `folder`, with one entry file for each of `entryFiles`. Returns the paths of its modules. */
 export async function bundle(root, folder, entryFiles) {
   const { peerDependencies } = JSON.parse(readFileSync(`${root}/package.json`, 'utf8'));
   const entries = Object.entries(entryFiles).map(([name, file]) => [name, resolve(root, file)]);
-  const files = new Set(entries.map(([, file]) => file));
-  const isOnDemand = moduleSet(root, onDemand);
   const build = await rolldown({
-    input: Object.fromEntries(entries),
+    input: Object.fromEntries(entries.map(([name, file]) => [name, name in libraryEntries ? FACADE_PREFIX + file : file])),
     cwd: root,
     platform: 'node',
     // ES module builds can be tree-shaken. The CommonJS build of the AWS SDK would bring every operation of S3.
     resolve: { mainFields: ['module', 'main'], conditionNames: ['module', 'node', 'import', 'default'] },
     external: [/^node:/, ...builtinModules, ...Object.keys(peerDependencies)],
     plugins: [
+      facades,
       compiledByTypeScript,
       plainMembers(root),
       builtinsByCall,
@@ -107,10 +88,7 @@ export async function bundle(root, folder, entryFiles) {
       chunkFileNames: 'part-[name].js',
       codeSplitting: {
         groups: [
-          ...Object.entries(chunks).map(([name, modules]) => {
-            const contains = moduleSet(root, modules);
-            return { name, test: (id) => contains(id) && !files.has(id) && !isOnDemand(id) };
-          }),
+          ...Object.entries(chunks).map(([name, modules]) => ({ name, test: moduleSet(root, modules) })),
           // One file instead of forty; only s3-bucket.ts imports it.
           { name: 'aws-sdk', test: /node_modules[\\/]@(aws|aws-sdk|smithy)[\\/]/ },
         ],
@@ -127,6 +105,18 @@ export async function bundle(root, folder, entryFiles) {
     await build.close();
   }
 }
+
+const FACADE_PREFIX = '\0facade:';
+
+/**
+ * Each entry point of the library is a module that only re-exports its workspace. If the workspace's `index.js` were the
+ * entry point, a chunk that imports one of its names would take all of them.
+ */
+const facades = {
+  name: 'facades',
+  resolveId: (id) => (id.startsWith(FACADE_PREFIX) ? id : undefined),
+  load: (id) => (id.startsWith(FACADE_PREFIX) ? `export * from ${JSON.stringify(id.slice(FACADE_PREFIX.length))};` : undefined),
+};
 
 /** Passes on the compiler's source maps, so that stack traces name TypeScript. Libraries and generated code get none. */
 const compiledByTypeScript = {

@@ -6,18 +6,27 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { repository } from '../support/cluster.ts';
 
-test('a client command loads four files at startup, and no TLS, crypto or HTTP module', () => {
-  const files = new Set(['main.js']);
+function loadedBy(entry: string): { files: string[]; modules: ReadonlySet<string> } {
+  const files = new Set([entry]);
   const modules = new Set<string>();
   for (const file of files) {
     const text = fs.readFileSync(path.join(repository, 'dist', file), 'utf8');
     for (const [, other = ''] of text.matchAll(/^import .*"\.\/([\w-]+\.js)";$/gm)) files.add(other);
     for (const [, name = ''] of text.matchAll(/^const [^=]* = process\.getBuiltinModule\("node:([\w/]+)"\);/gm)) modules.add(name);
   }
-  assert.deepEqual([...files].sort(), ['main.js', 'part-client.js', 'part-commands.js', 'part-rolldown-runtime.js']);
+  return { files: [...files].sort(), modules };
+}
+
+test('a client command loads six files at startup, and no TLS, crypto or HTTP module', () => {
+  const { files, modules } = loadedBy('main.js');
+  assert.deepEqual(files, ['main.js', 'part-client.js', 'part-commands.js', 'part-env.js', 'part-rolldown-runtime.js', 'runtime-flags.js']);
   assert.ok(modules.has('fs'));
   assert.deepEqual(
     [...modules].filter((name) => /^(tls|crypto|https?|http2|worker_threads|inspector)$/.test(name)),
     [],
   );
+});
+
+test('before a server re-executes itself, it loads neither the client nor the commands', () => {
+  assert.deepEqual(loadedBy('runtime-flags.js').files, ['part-env.js', 'part-rolldown-runtime.js', 'runtime-flags.js']);
 });

@@ -112,7 +112,7 @@ function importClosure(file: string, imports = STATIC_IMPORT): string[] {
 }
 
 test('importing `distrokv` loads neither the storage engine nor the CLI', () => {
-  assert.deepEqual(importClosure('index.js'), ['index.js', 'part-client.js', 'part-kv.js', 'part-rolldown-runtime.js']);
+  assert.deepEqual(importClosure('index.js'), ['index.js', 'part-client.js', 'part-env.js', 'part-kv.js', 'part-rolldown-runtime.js']);
 });
 
 /** Returns the code of every file that an application can load, even through a dynamic import. */
@@ -139,11 +139,25 @@ test('no entry point depends on `import.meta`, which a CommonJS bundle lacks', (
   );
 });
 
-test('an embedded store that listens on no port does not load the code for client ports', () => {
-  const loaded = importClosure('part-open-member.js');
-  assert.ok(loaded.includes('part-server.js'));
-  assert.ok(fs.existsSync(path.join(installed, 'dist', 'part-ports.js')));
-  assert.ok(!loaded.includes('part-ports.js'));
+test('an embedded store loads no code for ports, peers, backups or repairs, and not `node:crypto`', () => {
+  const read = (file: string): string => fs.readFileSync(path.join(installed, 'dist', file), 'utf8');
+  const code = importClosure('part-embedded.js').map(read).join('');
+  assert.match(code, /^\/\/ packages\/server\/dist\/member\.js$/m);
+  const unused = [
+    'client-ports',
+    'http/gateway',
+    'grpc-peer-transport',
+    'auto-membership',
+    'operations/backup',
+    'tools/repair',
+    'descriptors',
+  ];
+  for (const name of unused) {
+    const comment = new RegExp(`^// packages/.*/${name}\\b.*`, 'm');
+    assert.match(libraryCode(), comment);
+    assert.equal(comment.exec(code)?.[0], undefined);
+  }
+  assert.equal(/^const [^=]* = process\.getBuiltinModule\("node:crypto"\)/m.exec(code)?.[0], undefined);
 });
 
 test('the CRL parser is loaded only for a CRL, and works', async () => {
@@ -264,7 +278,7 @@ for (const each of [...readers, engine, store]) await each.close();
 
 test('internal classes have ordinary properties, and none of them is reachable from the public API', () => {
   const plain = /\w\$[A-Z]\w+/;
-  assert.match(fs.readFileSync(path.join(installed, 'dist/part-raft.js'), 'utf8'), plain);
+  assert.match(fs.readFileSync(path.join(installed, 'dist/part-server.js'), 'utf8'), plain);
   fs.writeFileSync(path.join(projectDirectory, 'printer.js'), inspectorProgram);
   const paths = run('printer.js').split('\n');
   assert.ok(paths.includes('.data.name'));

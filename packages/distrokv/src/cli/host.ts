@@ -46,8 +46,8 @@ export interface Host {
    */
   enterServerMode(onCrash: (error: unknown) => void, memoryLimitBytes?: number): void;
   /**
-   * Applies the garbage collector settings. Call it after the server has started, because any Node module that is
-   * loaded afterwards has to be compiled from source.
+   * Saves the compile cache and applies the garbage collector settings. Call it after the server has started, because
+   * any Node module that is loaded afterwards has to be compiled from source.
    */
   tuneGc(memoryLimitBytes?: number): void;
   /**

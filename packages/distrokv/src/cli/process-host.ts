@@ -69,6 +69,8 @@ export function createProcessHost(): ProcessHost {
       process.on('unhandledRejection', crash);
     },
     tuneGc(memoryLimitBytes) {
+      // Node (22.10 and later) would write its compile cache only at exit, which a server that is killed never reaches.
+      (process.getBuiltinModule('node:module') as { flushCompileCache?: () => void }).flushCompileCache?.();
       for (const flag of gcFlags(process.versions.v8, memoryLimitBytes)) setFlagsFromString(flag);
     },
     onStopRequest,

@@ -3,6 +3,7 @@
 import { basename, dirname, resolve } from 'node:path';
 import { type Env, type FileLock, createNodeEnv } from '@distrokv/env';
 import { type KeyspaceOptions, type RepairReport, repairStore } from '@distrokv/lsm';
+import { prepareRepair } from '@distrokv/server';
 import { usage } from '../errors.ts';
 import type { Host } from '../host.ts';
 import { goQuote } from '../output/escape.ts';
@@ -60,7 +61,7 @@ function describeReport(report: RepairReport): string {
 }
 
 async function repairMember(host: Host, env: Env, store: string, format: LsmFormat): Promise<void> {
-  const [{ prepareRepair }, text] = await Promise.all([import('@distrokv/server'), import('../repair/report.ts')]);
+  const text = await import('../repair/report.ts');
   const path = dirname(resolve(store));
   await checkOwner(path);
   const repair = await prepareRepair(env, path, { allowsPeers: true });

@@ -61,13 +61,9 @@ export function addServerCommand(program: Command, host: Host): void {
     command.addOption(new Option(`--${flag.name} ${flag.kind === 'boolean' ? '[value]' : '<value>'}`).hideHelp());
   command.addOption(new Option(supervisedFlag).hideHelp());
   command.action(async (name: string | undefined, clientPort: string | undefined) => {
-    const [{ runServer }, { startServer }] = await Promise.all([import('./run.ts'), import('@distrokv/server')]);
+    const { runServer } = await import('./run.ts');
     const positionals = name === undefined ? ([] as const) : clientPort === undefined ? ([name] as const) : ([name, clientPort] as const);
-    await runServer(
-      host,
-      { positionals, flags: givenFlags(command), supervised: command.getOptionValue('supervised') === true },
-      startServer,
-    );
+    await runServer(host, { positionals, flags: givenFlags(command), supervised: command.getOptionValue('supervised') === true });
   });
 }
 

@@ -1,7 +1,7 @@
 // Implements `distrokv server`: resolves the configuration, starts a member, and shuts it down gracefully on request.
 import { messageOf } from '@distrokv/base';
 import { createNodeEnv, type Logger } from '@distrokv/env';
-import type { RunningServer, StartOptions } from '@distrokv/server';
+import { type RunningServer, type StartOptions, startServer } from '@distrokv/server';
 import { CommandError } from '../errors.ts';
 import { type Host, type Output, usesColor } from '../host.ts';
 import { expandLegacyArguments } from './legacy-arguments.ts';
@@ -26,7 +26,7 @@ export interface ServerCommand {
 export type StartServer = (options: StartOptions) => Promise<RunningServer>;
 
 /** Resolves when the server has stopped after a stop request. Throws CommandError or ServerError. */
-export async function runServer(host: Host, command: ServerCommand, start: StartServer): Promise<void> {
+export async function runServer(host: Host, command: ServerCommand, start: StartServer = startServer): Promise<void> {
   const [name, clientPort] = command.positionals;
   const legacy = name === undefined ? { flags: [], warning: undefined } : await expandLegacyArguments(name, clientPort);
   const settings = await gatherSettings({
