@@ -259,7 +259,8 @@ export class StandbyDirectory {
 
   async #keepServersOut(): Promise<void> {
     await writeMarker(this.#env.fs, this.#path, 'RESTORING', '');
-    await removeMarkers(this.#env.fs, this.#path, 'VERSION');
+    // A standby commits with its own marker. A stray INSTALL would keep the promoted member from starting.
+    await removeMarkers(this.#env.fs, this.#path, 'VERSION', 'INSTALL');
   }
 
   async #enter(state: Exclude<State, 'stopped'>): Promise<void> {

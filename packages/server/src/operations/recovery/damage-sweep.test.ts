@@ -89,7 +89,7 @@ for (const [variant, sample] of singles) sweep(`damage is never silent: ${nameOf
 sweep(`damage is never silent: ${nameOf(THREE)}`, { random: 6, isQuick: true, always: [/^force.*raftlog record at 28 flipped/] }, () =>
   clusterRuns(THREE, SEED),
 );
-sweep('damage is never silent: standby', { random: 2, always: [/db\.next\/manifest missing/] }, () => standbyRuns(SINGLE));
+sweep('damage is never silent: standby', { random: 2, always: [/db\.next\/manifest missing/, /INSTALL empty/] }, () => standbyRuns(SINGLE));
 
 const TABLE_BLOCK = /sst block at 0 flipped/;
 const FIRST_LOG_RECORD = /raftlog record at 28 flipped/;
