@@ -94,7 +94,6 @@ export class Reads {
   readonly #deletions: Deletions;
   readonly #state: StoreState;
   readonly #caches: RangeCaches;
-  /** The result object that `peek` reuses. */
 
   constructor(options: ReadsOptions) {
     const { turnover } = options;
