@@ -31,13 +31,14 @@ async function closedStore(): Promise<MemoryEnv> {
 
 const reserveBytes = async (env: MemoryEnv): Promise<number> => (await env.fs.sizeOf(`/db/${RESERVE}`)) ?? 0;
 
-test('a store grows its reserve and resumes compaction only some time after it has opened', async () => {
+test('a store opens before its reserve is complete, and resumes compaction only some time later', async () => {
   const env = await closedStore();
   const engine = await open(env, 2);
-  await env.time.advance(START_DELAY_MS / 2);
-  assert.deepEqual([await reserveBytes(env), engine.stats().merges], [64 << 10, 0]);
+  assert.ok((await reserveBytes(env)) < MIB);
+  await env.time.advance(START_DELAY_MS / 10);
+  assert.ok((await reserveBytes(env)) > MIB && engine.stats().merges === 0);
   await env.time.advance(START_DELAY_MS);
-  assert.ok((await reserveBytes(env)) > MIB && engine.stats().merges > 0);
+  assert.ok(engine.stats().merges > 0);
   await engine.close();
 });
 

@@ -13,7 +13,7 @@ export interface Settings extends Required<Omit<EngineOptions, 'directoryIsLocke
 export const MAX_FROZEN = 2;
 
 /**
- * How long an engine waits after opening before it grows its disk reserve and resumes compaction. Both would slow down
+ * How long an engine waits after opening before it resumes compaction. That would slow down
  * the first requests, and a short-lived process would throw the work away.
  */
 export const START_DELAY_MS = 1000;

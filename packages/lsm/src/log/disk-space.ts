@@ -9,7 +9,6 @@
 // automatically.
 import { type Env, FsError, type Logger, type Timer } from '@distrokv/env';
 import { RESERVE } from '../file-names.ts';
-import { START_DELAY_MS } from '../options.ts';
 
 const POLL_INTERVAL_MS = 500;
 const CHUNK_BYTES = 1 << 20;
@@ -27,7 +26,7 @@ const RESERVE_FACTOR = 1.25;
 const GROWTH = 1.25;
 const INITIAL_RESERVE_BYTES = 64 << 10;
 const INITIAL_RESERVE_FRACTION = 1 / 16;
-/** A disk with this much free space is unlikely to fill up within `START_DELAY_MS`. */
+/** A disk with this much free space is unlikely to fill up while the reserve is being written. */
 const AMPLE_FREE_BYTES = 2 ** 30;
 
 /** Work that is waiting for disk space. */
@@ -58,7 +57,6 @@ export class DiskSpace {
   #reserveBytes: number;
   #borrowers = 0;
   #timer: Timer | undefined;
-  #startTimer: Timer | undefined;
   #isFull = false;
   #isClosed = false;
 
@@ -146,14 +144,13 @@ export class DiskSpace {
     if ((await this.#freeBytes()) < this.#reserveBytes) this.markFull();
   }
 
-  /** Keeps the reserve of the previous run, and grows it after the start. Writing it takes longer than opening a store. */
+  /** Keeps the reserve of the previous run, and grows it in the background. Writing it takes longer than opening a store. */
   async reserveLater(memoryBytes: number): Promise<void> {
-    const { fs, timers } = this.#options.env;
+    const { fs } = this.#options.env;
     const keptBytes = (await fs.sizeOf(this.#path).catch(() => undefined)) ?? 0;
     if (keptBytes < this.#reserveBytes) await this.fillReserve();
     else this.#reserveBytes = keptBytes;
-    if (memoryBytes * RESERVE_FACTOR > this.#reserveBytes)
-      this.#startTimer = timers.after(START_DELAY_MS, () => this.reserveFor(memoryBytes));
+    this.reserveFor(memoryBytes);
   }
 
   /**
@@ -163,7 +160,6 @@ export class DiskSpace {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#timer?.cancel();
-    this.#startTimer?.cancel();
     await this.#enqueue(() => this.#resize(this.#isFull ? this.#reserveBytes : this.#initialBytes));
   }
 
