@@ -1,4 +1,4 @@
-// Tests what a listing of an embedded store costs, in encodings and promises.
+// Tests what a listing of an embedded store costs, in promises and in turns of the event loop.
 import assert from 'node:assert/strict';
 import { rm } from 'node:fs/promises';
 import { test } from 'node:test';
@@ -10,7 +10,7 @@ const keyOf = (n: number): string => String(n).padStart(3, '0');
 /** Returns the very bytes that the store delivers. */
 const uncopied: Codec<Uint8Array> = { encode: (value) => value, decode: (value) => value };
 
-test('an embedded listing passes on the copies that the scan made, without a promise for each', async (t) => {
+test('an embedded listing needs no promise for each row, yields between pages, and returns values that the caller owns', async (t) => {
   const directory = temporaryDirectory();
   t.after(() => rm(directory, { recursive: true }));
   await using kv = await open(directory);
@@ -23,10 +23,13 @@ test('an embedded listing passes on the copies that the scan made, without a pro
   const listed = await space.list({ limit: 100 }).toArray().finally(stop);
   assert.deepEqual(listed, rows);
   assert.ok(promises < 100, `${promises} promises`);
-  // The scan copies into shared slabs, whereas the decoder would give each short value a buffer of its own.
-  assert.ok(new Set(listed.map(([, value]) => value.buffer)).size <= 2);
 
-  for (const [, value] of listed) value.fill(0xff);
+  let hasYielded = false;
+  setImmediate(() => (hasYielded = true));
+  for (let page = 0; page < 50; page++) await space.list({ limit: 100 }).toArray();
+  assert.ok(hasYielded);
+
+  for (const [, value] of listed) structuredClone(value.fill(0xff), { transfer: [value.buffer as ArrayBuffer] });
   assert.deepEqual(await space.list().toArray(), rows);
   assert.deepEqual(await space.get(keyOf(7)), Uint8Array.of(7, 1, 2));
 });

@@ -39,7 +39,8 @@ export function allocateSmall(length: number): Uint8Array {
 
 /** Reserves `length` bytes of the slab and returns their offset. It may replace `slab` and `buffer`. */
 function allocateFromSlab(length: number): number {
-  if (used + length > SLAB_BYTES) {
+  // The length is 0 if a caller has transferred the buffer of a value.
+  if (used + length >= slab.length) {
     slab = new Uint8Array(SLAB_BYTES);
     buffer = slab.buffer;
     used = 0;

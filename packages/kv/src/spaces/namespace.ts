@@ -71,7 +71,7 @@ export class Namespace<V, K> {
 
   decodeValue({ key, value, modRevision }: mvccpb.KeyValue): V {
     try {
-      return this.values.decode(value);
+      return this.#decodeRange(value, 0, value.length);
     } catch (cause) {
       throw unreadable('the value of', key, modRevision, cause);
     }

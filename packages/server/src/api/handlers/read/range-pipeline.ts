@@ -28,6 +28,9 @@ const STREAMED_BYTES = 3 << 19;
 /** A larger response that cannot be streamed is at least encoded in chunks. */
 const MAX_ENCODED_BYTES = 4 << 20;
 
+/** A caller in this process decodes its values on the same event loop, which takes longer than encoding them would. */
+const LOCAL_COST_FACTOR = 4;
+
 /** A range response as an object, as bytes that are already encoded, or as a stream of chunks. */
 type RangeReply = pb.RangeResponse | EncodedMessage | ChunkedResponse;
 
@@ -137,7 +140,7 @@ export class RangePipeline {
     if (call.handOver !== undefined) {
       // The store has copied the keys and values for this response alone.
       call.handOver(response, encodedRangeLength(response));
-      return response;
+      return this.#admission.admitResponse(response, LOCAL_COST_FACTOR * encodingCost(response.kvs), call);
     }
     const { kvs } = response;
     const cost = encodingCost(kvs);
