@@ -89,6 +89,8 @@ class LsmEngine implements Engine {
     this.#components.flusher.wake();
     if (recovered.runs.length === 0) return;
     const { settings, compactor, health } = this.#components;
+    // Writers wait for a backlog, and a series of short-lived processes would let it grow.
+    if (compactor.backlog > 0) compactor.wake();
     const timer = settings.env.timers.after(START_DELAY_MS, () => compactor.wake());
     health.onStop(() => timer.cancel());
   }
