@@ -85,8 +85,10 @@ export class WatchClient extends StreamClient<WatchAction, pb.WatchRequest, pb.W
 
   #cancel(watched: WatchRecord | undefined): void {
     if (!watched || watched.id === undefined || watched.isCancelled || !this.stream) return;
-    // If a compaction has just ended this watch, its ID goes to the one that asks for it, which would be canceled instead.
-    if (watched.id !== 0 && this.#awaitingCreation.some(({ request }) => request.watchId === watched.id)) return;
+    // If a compaction has just ended this watch, its ID can go to a new one, which would be canceled instead.
+    const mayTakeId = ({ request }: WatchRecord): boolean =>
+      request.watchId === 0 ? watched.request.watchId !== 0 : request.watchId === watched.id;
+    if (this.#awaitingCreation.some(mayTakeId)) return;
     watched.isCancelled = true;
     this.stream.send({ requestUnion: { case: 'cancelRequest', value: { watchId: watched.id } } });
   }
