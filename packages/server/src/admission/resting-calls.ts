@@ -52,8 +52,8 @@ export class RestingCalls {
     let started = 0;
     // The iterator also visits the calls that are added meanwhile.
     for (const call of this.#calls) {
-      for (let restMs = this.#sender.restMs; restMs > 0 && clock.monotonicMs() < call.expiresMs; restMs = this.#sender.restMs)
-        await timers.sleep(Math.min(restMs, call.expiresMs - clock.monotonicMs()));
+      const waitMs = (): number => Math.min(this.#sender.restMs, call.expiresMs - clock.monotonicMs());
+      for (let ms = waitMs(); ms > 0; ms = waitMs()) await timers.sleep(ms);
       if (started++ % MAX_STARTS_PER_ITERATION === 0) await timers.yield();
       const startMs = clock.monotonicMs();
       if (startMs >= call.expiresMs) call.refuse(tooManyRequests());
