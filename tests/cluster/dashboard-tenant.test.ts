@@ -64,8 +64,7 @@ test('a tenant lands on its keys and limits, exports TTLs, finds its locks and s
   await page.waitForText(landing);
   assert.equal(await page.evaluate('location.hash'), '#keys/shop/');
   await saveScreenshot(page, 'tenant-keys');
-  await page.evaluate('window.isOld = true; location.reload()');
-  await page.waitFor('window.isOld === undefined');
+  await page.load(() => page.evaluate('location.reload()'));
   await page.waitForText(landing);
   assert.ok(!(await page.evaluate<string>('JSON.stringify([sessionStorage, localStorage, document.cookie])')).includes(PASSWORD));
 
@@ -91,7 +90,7 @@ test('a tenant lands on its keys and limits, exports TTLs, finds its locks and s
   await page.evaluate('location.hash = "#storage"');
   await page.waitFor('location.hash === "#keys/shop/"');
 
-  await clickButton(page, 'Sign out');
+  await page.load(() => clickButton(page, 'Sign out'));
   await signIn(page, 'root');
   await page.waitForText(/Storage[^]*root\s+Sign out[^]*Manage members[^]*Full or nearly full quotas[^]*bank\/\s+1 of 1 keys\s+100 %/);
   await saveScreenshot(page, 'root-cluster');

@@ -1,6 +1,7 @@
 // Drives a headless Chromium over the DevTools protocol. The protocol runs over a pipe, so it needs neither a port nor
 // a library.
 import { type ChildProcess, spawn } from 'node:child_process';
+import { EventEmitter, once } from 'node:events';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -21,8 +22,11 @@ const flags = [
 /** The interval at which `Page.waitFor` evaluates its condition. */
 const POLL_INTERVAL_MS = 50;
 
-interface DevToolsResponse {
+/** The response to a call, which has its `id`, or an event. */
+interface DevToolsMessage {
   readonly id?: number;
+  readonly method?: string;
+  readonly sessionId?: string;
   readonly result?: Record<string, unknown>;
   readonly error?: { readonly message: string };
 }
@@ -36,6 +40,7 @@ export class Browser {
   readonly #process: ChildProcess;
   readonly #profileDirectory: string;
   readonly #pending = new Map<number, PendingCall>();
+  readonly #events = new EventEmitter();
   #id = 0;
 
   /** Launches Chromium, or returns undefined if it is not installed. */
@@ -55,16 +60,17 @@ export class Browser {
     (this.#process.stdio[4] as Readable).setEncoding('utf8').on('data', (chunk: string) => {
       const messages = (rest + chunk).split('\0');
       rest = messages.pop() ?? '';
-      for (const message of messages) this.#onResponse(JSON.parse(message) as DevToolsResponse);
+      for (const message of messages) this.#onMessage(JSON.parse(message) as DevToolsMessage);
     });
     this.#process.on('exit', () => {
       for (const { reject } of this.#pending.values()) reject(new Error('the browser exited'));
     });
   }
 
-  #onResponse({ id, result = {}, error }: DevToolsResponse): void {
-    const call = id === undefined ? undefined : this.#pending.get(id);
-    if (id === undefined || call === undefined) return;
+  #onMessage({ id, method, sessionId, result = {}, error }: DevToolsMessage): void {
+    if (id === undefined) return void this.#events.emit(`${sessionId} ${method}`);
+    const call = this.#pending.get(id);
+    if (call === undefined) return;
     this.#pending.delete(id);
     if (error === undefined) call.resolve(result);
     else call.reject(new Error(error.message));
@@ -79,7 +85,13 @@ export class Browser {
   async open(url: string, options: PageOptions = {}): Promise<Page> {
     const { targetId } = await this.send('Target.createTarget', { url: 'about:blank' });
     const { sessionId } = await this.send('Target.attachToTarget', { targetId, flatten: true });
-    const page = new Page((method, params) => this.send(method, params, sessionId as string));
+    const page = new Page(
+      (method, params) => this.send(method, params, sessionId as string),
+      (event) => once(this.#events, `${sessionId as string} ${event}`),
+    );
+    // Until the blank page has loaded, its load event could be mistaken for that of `url`.
+    await page.waitFor('document.readyState === "complete"');
+    await this.send('Page.enable', {}, sessionId as string);
     await page.emulate(options);
     await page.navigate(url);
     return page;
@@ -101,9 +113,11 @@ export interface PageOptions {
 
 export class Page {
   readonly #send: (method: string, params?: object) => Promise<Record<string, unknown>>;
+  readonly #nextEvent: (name: string) => Promise<unknown>;
 
-  constructor(send: (method: string, params?: object) => Promise<Record<string, unknown>>) {
+  constructor(send: (method: string, params?: object) => Promise<Record<string, unknown>>, nextEvent: (name: string) => Promise<unknown>) {
     this.#send = send;
+    this.#nextEvent = nextEvent;
   }
 
   async emulate({ width = 1280, height = 900, isDark = false }: PageOptions): Promise<void> {
@@ -111,8 +125,13 @@ export class Page {
     await this.#send('Emulation.setEmulatedMedia', { features: [{ name: 'prefers-color-scheme', value: isDark ? 'dark' : 'light' }] });
   }
 
-  async navigate(url: string): Promise<void> {
-    await this.#send('Page.navigate', { url });
+  navigate(url: string): Promise<void> {
+    return this.load(() => this.#send('Page.navigate', { url }));
+  }
+
+  /** Runs an action that replaces the document, and waits for the new one. An evaluation during the change would fail. */
+  async load(action: () => Promise<unknown>): Promise<void> {
+    await Promise.all([this.#nextEvent('Page.loadEventFired'), action()]);
   }
 
   /** Evaluates a JavaScript expression in the page and returns its value. A promise is awaited. */
