@@ -71,9 +71,9 @@ async function openListedFile(files: FilePool, path: string): Promise<PooledFile
   }
 }
 
-/** Throws LsmError `corrupt` on a short read. */
-export async function readExactly(file: PooledFile, offset: number, length: number): Promise<Uint8Array> {
-  const bytes = new Uint8Array(length);
+/** Reuses `memory` if it is large enough. Throws LsmError `corrupt` on a short read. */
+export async function readExactly(file: PooledFile, offset: number, length: number, memory?: Uint8Array): Promise<Uint8Array> {
+  const bytes = memory !== undefined && memory.length >= length ? memory.subarray(0, length) : new Uint8Array(length);
   const bytesRead = await file.read(bytes, offset);
   if (bytesRead < length) throw corrupt(file.path, offset + bytesRead, 'unexpected end of file');
   return bytes;

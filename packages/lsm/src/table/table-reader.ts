@@ -69,12 +69,12 @@ export class TableReader {
     return this.file.warm(offset, length);
   }
 
-  /** Reads raw bytes from the file, bypassing the cache. */
-  readData(offset: number, length: number): Promise<Uint8Array> {
-    return readExactly(this.file, offset, length);
+  /** Reads raw bytes from the file, bypassing the cache. Reuses `memory` if it is large enough. */
+  readData(offset: number, length: number, memory?: Uint8Array): Promise<Uint8Array> {
+    return readExactly(this.file, offset, length, memory);
   }
 
-  /** Like `readData`, but blocks the thread. Reuses `memory` if it is large enough. */
+  /** Like `readData`, but blocks the thread. */
   readDataSync(offset: number, length: number, memory?: Uint8Array): Uint8Array {
     const bytes = memory !== undefined && memory.length >= length ? memory.subarray(0, length) : new Uint8Array(length);
     this.checkFullRead(length, this.file.readSync(bytes, offset), offset);

@@ -1,6 +1,9 @@
 // Checks an SSTable's internal consistency: the checksum of every block, the order of all entries, and whether the
 // index, filter and properties agree with the entries. It bypasses the block cache, so as not to evict what readers
 // use.
+//
+// A member's scrubber runs this half of the time, also when the process is otherwise idle. V8 returns its heap to the
+// operating system only while little is allocated, so checking a block's checksum needs no buffer and no promise.
 import { compareBytes, compareRanges, copyRange, ensureCapacity } from '@distrokv/base';
 import { BlockCursor } from '../table/block-cursor.ts';
 import type { Block } from '../table/block.ts';
@@ -25,6 +28,7 @@ const CHUNK_BYTES = 256 << 10;
 export async function checkTable(table: Table, step: (bytes: number) => Promise<void>, checksumsOnly: boolean): Promise<readonly Fault[]> {
   const checker = new TableChecker(table, checksumsOnly);
   await checker.filter(() => step(0));
+  const memory = new Uint8Array(Math.min(CHUNK_BYTES, table.byteLength));
   let counted = 0;
   for (let number = 0; number < table.root.count; number++) {
     const page = await checker.page(number);
@@ -33,14 +37,13 @@ export async function checkTable(table: Table, step: (bytes: number) => Promise<
       while (end < page.count && page.offset(end) + page.byteLength(end) - page.offset(first) <= CHUNK_BYTES) end++;
       const start = page.offset(first);
       const length = page.offset(end - 1) + page.byteLength(end - 1) - start;
-      const bytes = await table.readData(start, length).catch(() => undefined);
+      const bytes = await table.readData(start, length, memory).catch(() => undefined);
       for (let i = first; i < end; i++) {
-        const handle = { offset: page.offset(i), byteLength: page.byteLength(i) };
-        const at = handle.offset - start;
+        const offset = page.offset(i);
+        const byteLength = page.byteLength(i);
         // If the whole chunk cannot be read, some of its blocks may still be readable.
-        const read = async (): Promise<Uint8Array> =>
-          bytes?.subarray(at, at + handle.byteLength) ?? (await table.readData(handle.offset, handle.byteLength));
-        await checker.block({ number, page, block: i }, handle.offset, read);
+        const block = bytes?.subarray(offset - start, offset - start + byteLength) ?? (await checker.read(offset, byteLength));
+        if (block !== undefined) checker.block({ number, page, block: i }, offset, block);
       }
       counted += length;
       await step(length);
@@ -111,12 +114,18 @@ class TableChecker {
     return page;
   }
 
-  async block(indexed: IndexedBlock, offset: number, read: () => Promise<Uint8Array>): Promise<void> {
-    await this.#attempt(offset, async () => {
-      const bytes = await read();
+  /** Reads one block. Returns undefined if it is unreadable. */
+  read(offset: number, byteLength: number): Promise<Uint8Array | undefined> {
+    return this.#attempt(offset, () => this.#table.readData(offset, byteLength));
+  }
+
+  block(indexed: IndexedBlock, offset: number, bytes: Uint8Array): void {
+    try {
       if (this.#checksumsOnly) checkBlock(bytes, this.#table.path, offset);
       else this.#checkEntries(indexed, offset, bytes);
-    });
+    } catch (error) {
+      this.#addFault(error, offset);
+    }
   }
 
   /** Runs `work`, which reads the data at `offset`, and records its failure as a fault. */

@@ -1,10 +1,12 @@
 // Verification detects every changed byte that opening or reading the store would, and modifies nothing.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { promiseHooks } from 'node:v8';
 import { concatBytes, seededRandom, utf8 } from '@distrokv/base';
 import { MemoryFileSystem, createMemoryEnv } from '@distrokv/env';
 import { RECORD_HEADER_BYTES } from '@distrokv/log-file';
 import { CODEC_NONE } from '../table/compression.ts';
+import { PooledFile } from '../table/file-pool.ts';
 import { openEngine } from '../open.ts';
 import { FOOTER_BYTES, TRAILER_BYTES, decodeFooter, sealBlock } from '../table/table-format.ts';
 import { DIRECTORY, filesOf, makeStore, replace, storeOptions } from '../test-support/fixture-store.ts';
@@ -172,4 +174,23 @@ test('verifying a directory without a store is an error', async () => {
   const env = createMemoryEnv({ seed: 1 });
   await env.fs.makeDirectory(DIRECTORY);
   await assert.rejects(verifyStore(env, DIRECTORY), { code: 'invalid' });
+});
+
+test('checking the checksums of an SSTable reads into one buffer, and needs no promise for each block', async (t) => {
+  const [blocks, blockBytes] = [1000, 4096];
+  const env = createMemoryEnv({ seed: 1 });
+  const engine = await openEngine({ env, ...storeOptions, blockBytes, memtableBytes: 8 << 20, separateValueBytes: Infinity });
+  t.after(() => engine.close());
+  const batch = engine.batch();
+  for (let i = 0; i < blocks; i++) batch.put(engine.keyspace('meta'), utf8(`key ${i}`), new Uint8Array(blockBytes));
+  await engine.write(batch);
+  await engine.flush();
+  const read = t.mock.method(PooledFile.prototype, 'read');
+  let promises = 0;
+  const stopCounting = promiseHooks.onInit(() => promises++);
+  const { faults, tableBytes } = await engine.verify({ checksumsOnly: true }).finally(() => stopCounting());
+  const buffers = new Set(read.mock.calls.map(({ arguments: [into] }) => into.buffer));
+  assert.deepEqual(faults, []);
+  assert.ok([...buffers].reduce((sum, { byteLength }) => sum + byteLength, 0) < tableBytes / 2);
+  assert.ok(promises < blocks, `${promises} promises`);
 });
