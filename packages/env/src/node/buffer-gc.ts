@@ -34,9 +34,14 @@ export async function withBufferGc<T>(work: () => T | Promise<T>): Promise<T> {
  * Makes V8 start an incremental collection, which pauses the thread only briefly and needs no flag. V8 does not count
  * shared buffers, so a process that allocates little would keep a discarded one for good. An ordinary buffer counts even
  * if it is never touched, and then takes no physical memory.
+ *
+ * That collection leaves the free pages of the heap with the process, which after a burst can be 100 MiB. V8's memory
+ * reducer returns them once the allocation rates are low, but on Node 24 it takes a rate of exactly zero in the C++ heap
+ * for a high one. A `vm.Script` is a small object in that heap.
  */
 export function requestGc(): void {
   try {
+    void new (process.getBuiltinModule('node:vm').Script)('');
     void new ArrayBuffer(GC_TRIGGER_BYTES);
   } catch {
     // Without the address space for it, V8 has already collected.
