@@ -289,7 +289,7 @@ export class Member {
   async start(): Promise<string[]> {
     const { config, storage } = this.#options;
     // Clients log in again after a restart.
-    if (storage.store.auth.isOn && config.listenClientUrls.length > 0) this.#auth.passwords.warmUp();
+    const warmingUp = storage.store.auth.isOn && config.listenClientUrls.length > 0 ? this.#auth.passwords.warmUp() : undefined;
     await this.#auth.rootPassword?.start();
     await this.#space.start();
     await this.#sender.start();
@@ -307,6 +307,8 @@ export class Member {
     this.#integrity.start();
     if (storage.discardReplaced) void this.join().then(() => (this.#stopped ? undefined : storage.discardReplaced?.()));
     await this.#startBackups();
+    // After this, the CLI sets V8 flags with which a thread has to compile Node's own modules again.
+    await warmingUp;
     return addresses;
   }
 

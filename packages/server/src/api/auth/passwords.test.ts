@@ -46,7 +46,7 @@ test('a warm-up starts the thread that the first login then uses', async (t) => 
   const passwords = new Passwords(createNodeEnv(), CHEAPEST_COST);
   t.after(() => passwords.stop());
   const started = once(process, 'worker');
-  passwords.warmUp();
+  void passwords.warmUp();
   await started;
   const onWorker = t.mock.fn();
   process.on('worker', onWorker);

@@ -44,11 +44,12 @@ export class Passwords {
     this.#cost = cost;
   }
 
-  /** Starts a thread and has it compile bcrypt, which together take three times as long as a login. */
-  warmUp(): void {
+  /** Starts a thread and has it compile bcrypt, which together take three times as long as a login. Never rejects. */
+  async warmUp(): Promise<void> {
     if (!this.#env.fs.isHost) return;
     const work = { kind: 'hash', password: '', salt: new Uint8Array(SALT_BYTES), cost: WARM_UP_COST } as const;
     this.#warmingUp = this.#submit(work).catch(() => {});
+    await this.#warmingUp;
   }
 
   /** Returns the bcrypt hash in the format that etcd stores. */
