@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { test } from 'node:test';
+import { Command } from 'commander';
 import { createProgram, runCommandLine } from './program.ts';
 import { FakeHost } from '../test-support/fake-host.ts';
 import { version } from '../version.ts';
@@ -16,6 +17,12 @@ test('--version prints the version of the package', async () => {
   const manifest = JSON.parse(await readFile(new URL('../../package.json', import.meta.url), 'utf8')) as { version: string };
   assert.equal(version, manifest.version);
   assert.deepEqual(await run('--version'), { code: 0, out: `distrokv ${version} (etcd API 3.7)\n`, err: '' });
+});
+
+test('--version does not build the command tree', async (t) => {
+  const command = t.mock.method(Command.prototype, 'command');
+  await run('--version');
+  assert.equal(command.mock.callCount(), 1);
 });
 
 test('every command has help, and the main commands have examples', async () => {

@@ -76,7 +76,7 @@ function configureUsageErrors(command: Command, name: string): void {
 
 /** Runs one command line (without the program name) and resolves to the exit code. It throws only if there is a bug. */
 export async function runCommandLine(argv: readonly string[], host: Host): Promise<number> {
-  const program = createProgram(host, argv[0]);
+  const program = createProgram(host, argv[0] === '--version' ? 'version' : argv[0]);
   let running: Command | undefined;
   program.hook('preAction', (_, command) => void (running = command));
   try {
