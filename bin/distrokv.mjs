@@ -11,8 +11,7 @@ if (major < 20 || (major === 20 && minor < 19)) {
     reexecWithFlags();
   }
   // The compile cache (Node 22 and later) speeds up the next start.
-  const { enableCompileCache } = await import('node:module');
-  enableCompileCache?.();
+  process.getBuiltinModule('node:module').enableCompileCache?.();
   const { main } = await import('../dist/main.js');
   await main(process.argv.slice(2));
 }

@@ -33,8 +33,6 @@ const chunks = {
     ...except(within('proto/generated', ['descriptors', ...memberProtocols])),
     ...except(within('proto/recipes', ['queue-control', 'queue-keys', 'queue-records'])),
   ],
-  // A server loads this chunk and `env` twice, before and after it re-executes itself.
-  'runtime-flags': ['distrokv/cli/runtime/runtime-flags'],
   commands: [
     ...within('distrokv/cli', ['program', 'process-host', 'runtime/gc-flags', 'runtime/gc-scheduler', 'kv/kv', 'kv/lease-id']),
     ...within('distrokv/cli', ['host', 'integer', 'ports', 'dns-search', 'client/variables', 'output/record', 'output/simple']),
@@ -43,15 +41,33 @@ const chunks = {
   pictures: ['pictures'],
   dashboard: ['dashboard'],
   lsm: ['lsm/open', 'env/node/lock/lock'],
-  kv: ['kv'],
+  // `distrokv/cbor` is the only entry point that needs its codec.
+  kv: ['kv', '!kv/codecs/cbor'],
   server: ['server/start', 'distrokv/memory-limit'],
   embedded: ['distrokv/embedded/open-member'],
   peers: within('server', ['consensus/peers/grpc-peer-transport', 'port-probe']),
   ports: within('server', ['client-ports', 'http/routes']),
 };
 
+/**
+ * A server loads this entry twice, before and after it re-executes itself, and without the compile cache. It therefore
+ * gets its own copy of the few functions that it needs, instead of a whole chunk.
+ */
+const SELF_CONTAINED_ENTRY = 'runtime-flags';
+
 /** Writes the bundle into `folder`, with one entry file for each of `entryFiles`. Returns the paths of its modules. */
 export async function bundle(root, folder, entryFiles) {
+  const { [SELF_CONTAINED_ENTRY]: alone, ...sharing } = entryFiles;
+  if (alone !== undefined) await write(root, folder, { [SELF_CONTAINED_ENTRY]: alone }, false);
+  const groups = [
+    ...Object.entries(chunks).map(([name, modules]) => ({ name, test: moduleSet(root, modules) })),
+    // One file instead of forty; only s3-bucket.ts imports it.
+    { name: 'aws-sdk', test: /node_modules[\\/]@(aws|aws-sdk|smithy)[\\/]/ },
+  ];
+  return write(root, folder, sharing, { groups });
+}
+
+async function write(root, folder, entryFiles, codeSplitting) {
   const { peerDependencies } = JSON.parse(readFileSync(`${root}/package.json`, 'utf8'));
   const entries = Object.entries(entryFiles).map(([name, file]) => [name, resolve(root, file)]);
   const build = await rolldown({
@@ -86,13 +102,7 @@ export async function bundle(root, folder, entryFiles) {
       format: 'esm',
       entryFileNames: ({ name }) => `${name in workerEntries ? WORKER_PREFIX : ''}${name}.js`,
       chunkFileNames: 'part-[name].js',
-      codeSplitting: {
-        groups: [
-          ...Object.entries(chunks).map(([name, modules]) => ({ name, test: moduleSet(root, modules) })),
-          // One file instead of forty; only s3-bucket.ts imports it.
-          { name: 'aws-sdk', test: /node_modules[\\/]@(aws|aws-sdk|smithy)[\\/]/ },
-        ],
-      },
+      codeSplitting,
       minifyInternalExports: false,
       // The type declarations contain the TSDoc.
       comments: { jsdoc: false },

@@ -17,9 +17,9 @@ function loadedBy(entry: string): { files: string[]; modules: ReadonlySet<string
   return { files: [...files].sort(), modules };
 }
 
-test('a client command loads six files at startup, and no TLS, crypto or HTTP module', () => {
+test('a client command loads five files at startup, and no TLS, crypto or HTTP module', () => {
   const { files, modules } = loadedBy('main.js');
-  assert.deepEqual(files, ['main.js', 'part-client.js', 'part-commands.js', 'part-env.js', 'part-rolldown-runtime.js', 'runtime-flags.js']);
+  assert.deepEqual(files, ['main.js', 'part-client.js', 'part-commands.js', 'part-env.js', 'part-rolldown-runtime.js']);
   assert.ok(modules.has('fs'));
   assert.deepEqual(
     [...modules].filter((name) => /^(tls|crypto|https?|http2|worker_threads|inspector)$/.test(name)),
@@ -27,6 +27,14 @@ test('a client command loads six files at startup, and no TLS, crypto or HTTP mo
   );
 });
 
-test('before a server re-executes itself, it loads neither the client nor the commands', () => {
-  assert.deepEqual(loadedBy('runtime-flags.js').files, ['part-env.js', 'part-rolldown-runtime.js', 'runtime-flags.js']);
+test('before a server re-executes itself, it loads one file and only `node:fs`', () => {
+  assert.deepEqual(loadedBy('runtime-flags.js'), { files: ['runtime-flags.js'], modules: new Set(['fs']) });
+});
+
+test('a server does not load `node:crypto` unless its settings need it', () => {
+  const read = (file: string): string => fs.readFileSync(path.join(repository, 'dist', file), 'utf8');
+  const chunks = fs.readdirSync(path.join(repository, 'dist')).filter((file) => /^part-.*\.js$/.test(file));
+  const { files, modules } = loadedBy(chunks.find((file) => read(file).includes('async function runServer(')) ?? '');
+  assert.ok(files.includes('part-server.js'));
+  assert.ok(!modules.has('crypto'));
 });

@@ -139,7 +139,7 @@ test('no entry point depends on `import.meta`, which a CommonJS bundle lacks', (
   );
 });
 
-test('an embedded store loads no code for ports, peers, backups or repairs, and not `node:crypto`', () => {
+test('an embedded store loads no code for ports, peers, backups, repairs or CBOR, and not `node:crypto`', () => {
   const read = (file: string): string => fs.readFileSync(path.join(installed, 'dist', file), 'utf8');
   const code = importClosure('part-embedded.js').map(read).join('');
   assert.match(code, /^\/\/ packages\/server\/dist\/member\.js$/m);
@@ -151,6 +151,7 @@ test('an embedded store loads no code for ports, peers, backups or repairs, and 
     'operations/backup',
     'tools/repair',
     'descriptors',
+    'codecs/cbor',
   ];
   for (const name of unused) {
     const comment = new RegExp(`^// packages/.*/${name}\\b.*`, 'm');

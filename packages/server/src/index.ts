@@ -28,7 +28,8 @@ export { DEFAULT_MEMORY_BYTES, LEAST_MEMORY_BYTES } from './common/memory-budget
 export { ETCD_API_VERSION } from './api/handlers/maintenance.ts';
 export { Archive, type ArchiveOptions } from './operations/backup/archive.ts';
 export { DirectoryBackupTarget } from './operations/backup/directory-target.ts';
-export { keyIdOf, parseBackupKeys } from './operations/backup/encryption-keys.ts';
+export { parseBackupKeys } from './operations/backup/encryption-keys.ts';
+export { keyIdOf } from './operations/backup/key-id.ts';
 export type { BackupPlace, BackupSettings, ScanOptions, StoredObject } from './common/backup-target.ts';
 
 // Internal: the components of a member, for the simulator, the embedded store and the command line.

@@ -1,9 +1,9 @@
 // Generates the self-signed certificate (RFC 5280) that a member uses with `--auto-tls`.
 //
 // It encrypts traffic, but authenticates the member only to clients that already trust this exact certificate.
-import { X509Certificate, createHash, generateKeyPairSync, randomBytes, sign } from 'node:crypto';
 import { isIP } from 'node:net';
 import { utf8 } from '@distrokv/base';
+import { nodeCrypto } from '../builtin.ts';
 import { der, tags } from './der.ts';
 import { encodePem } from './pem.ts';
 
@@ -26,6 +26,7 @@ export function createSelfSignedCertificate(
   years: number,
   nowMs: number,
 ): { readonly cert: string; readonly key: string } {
+  const { createHash, generateKeyPairSync, randomBytes, sign } = nodeCrypto();
   const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const publicBytes = publicKey.export({ type: 'spki', format: 'der' });
   // A 127-bit serial number is positive in DER without a padding byte.
@@ -56,6 +57,7 @@ export function createSelfSignedCertificate(
 }
 
 export function hasExpired(certificate: Uint8Array, nowMs: number): boolean {
+  const { X509Certificate } = nodeCrypto();
   return Date.parse(new X509Certificate(certificate).validTo) <= nowMs;
 }
 

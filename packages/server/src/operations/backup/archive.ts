@@ -4,7 +4,8 @@
 import type { Env } from '@distrokv/env';
 import { ServerError } from '../../common/errors.ts';
 import { readKeyId, seal, unseal } from './envelope.ts';
-import { NO_KEY, keyIdOf } from './encryption-keys.ts';
+import { NO_KEY } from './encryption-keys.ts';
+import { keyIdOf } from './key-id.ts';
 import type { BackupPlace, ScanOptions, StoredObject } from '../../common/backup-target.ts';
 
 /** Options for {@link Archive}. */

@@ -1,18 +1,9 @@
-// Backup encryption keys: key IDs, and the format of the key file.
-import { createHash } from 'node:crypto';
+// Backup encryption keys, and the format of the key file.
 import { ServerError } from '../../common/errors.ts';
 
 export const KEY_BYTES = 32;
 /** The key ID of objects that are not encrypted. */
 export const NO_KEY = '00000000';
-
-/**
- * Returns eight hexadecimal digits that identify a key in objects and messages without revealing it.
- * @internal
- */
-export function keyIdOf(key: Uint8Array | undefined): string {
-  return key === undefined ? NO_KEY : createHash('sha256').update('distrokv backup key id').update(key).digest('hex').slice(0, 8);
-}
 
 /**
  * Parses a backup key file, which holds one 32-byte key per line in hexadecimal or base64. The first key encrypts, and

@@ -7,7 +7,8 @@ import { etcdserverpb as pb } from '@distrokv/proto';
 import { BackupFixture } from '../../test-support/backup-fixture.ts';
 import { Archive } from './archive.ts';
 import { DirectoryBackupTarget } from './directory-target.ts';
-import { keyIdOf, parseBackupKeys } from './encryption-keys.ts';
+import { parseBackupKeys } from './encryption-keys.ts';
+import { keyIdOf } from './key-id.ts';
 
 const [OLD, NEW] = [Buffer.alloc(32, 1), Buffer.alloc(32, 2)];
 

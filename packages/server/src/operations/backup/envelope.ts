@@ -12,7 +12,8 @@ import { promisify } from 'node:util';
 import { deflateRaw, deflateRawSync, inflateRaw, inflateRawSync } from 'node:zlib';
 import { type Env, sha256 } from '@distrokv/env';
 import { ServerError } from '../../common/errors.ts';
-import { KEY_BYTES, keyIdOf } from './encryption-keys.ts';
+import { KEY_BYTES } from './encryption-keys.ts';
+import { keyIdOf } from './key-id.ts';
 
 export const LAYOUT = 2;
 const MAGIC = 'DKVB';
