@@ -8,7 +8,7 @@ import { DiskReadPolicy } from './disk-read-policy.ts';
 /**
  * Creates a policy with a fake clock. The test sets the duration of each read and ends event-loop iterations by hand.
  */
-function setUp(diskReads: () => number | undefined = () => undefined): { read: (ms: number) => boolean; endIteration: () => void } {
+function setUp(diskReads: () => number | undefined = () => undefined) {
   let nowMs = 0;
   let deferred: (() => void)[] = [];
   const { timers } = createNodeEnv();
@@ -19,12 +19,14 @@ function setUp(diskReads: () => number | undefined = () => undefined): { read: (
   );
   return {
     /** Returns whether the read ran synchronously. */
-    read(ms) {
+    read(ms: number, meanwhile = () => {}) {
       if (policy.begin() !== 'now') return false;
+      meanwhile();
       nowMs += ms;
       policy.end();
       return true;
     },
+    wait: (ms: number) => void (nowMs += ms),
     endIteration() {
       const callbacks = deferred;
       deferred = [];
@@ -60,6 +62,16 @@ test('a slow read sends the following reads to the background, in proportion to 
   }
 });
 
+test('rare reads return from the background after a hundred times the duration of the slow one', () => {
+  const { read, wait, endIteration } = setUp();
+  assert.ok(read(4));
+  endIteration();
+  wait(390);
+  assert.ok(!read(0));
+  wait(10);
+  assert.ok(read(0));
+});
+
 test('slow reads without disk activity send nothing to the background until there are too many in a row', () => {
   let diskReads: number | undefined = 7;
   const { read, endIteration } = setUp(() => diskReads);
@@ -68,11 +80,8 @@ test('slow reads without disk activity send nothing to the background until ther
       endIteration();
       return read(4);
     });
-  assert.deepEqual(slowReads(2), [true, false], 'the first slow read has no baseline and counts as a disk read');
-  let background = 1;
-  while (!read(0)) background++;
-  assert.equal(background, 2000);
   for (let i = 0; i < 3; i++) {
+    diskReads += 100; // Another thread has read from the disk.
     assert.ok(slowReads(7).every((blocked) => blocked));
     endIteration();
     assert.ok(read(0.003), 'a fast read runs synchronously');
@@ -80,8 +89,9 @@ test('slow reads without disk activity send nothing to the background until ther
   assert.ok(slowReads(8).every((blocked) => blocked));
   assert.ok(!slowReads(1)[0], 'a disk that the OS does not count is detected');
   while (!read(0));
-  diskReads++;
-  assert.deepEqual(slowReads(2), [true, false], 'a counted disk read is detected');
+  endIteration();
+  assert.ok(read(4, () => void (diskReads = 1000)));
+  assert.ok(!slowReads(1)[0], 'a counted disk read is detected');
   while (!read(0));
   diskReads = undefined;
   assert.deepEqual(slowReads(2), [true, false], 'without a counter, every slow read is a disk read');

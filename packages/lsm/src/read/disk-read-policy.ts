@@ -5,7 +5,8 @@
 // thread pool takes ten times as long. A real disk read takes 100 µs, or 10 ms on a spinning disk, and must not block
 // the event loop. The only way to learn where a block is, is to read it, so recent reads predict the next ones: after a
 // slow synchronous read, a number of reads proportional to its duration go to the thread pool before another
-// synchronous read is tried. Averaged over all reads, the event loop blocks on the disk for at most 2 µs per read.
+// synchronous read is tried. Averaged over all reads, the event loop blocks on the disk for at most 2 µs per read. If
+// reads are rare, that number would last for minutes, so it expires: the event loop then blocks for 1% of the time.
 //
 // A read is also slow if its thread was descheduled. On a busy machine that happens a hundred times per second and
 // would send most cached reads to the thread pool, so the policy asks the OS whether a disk read really took place.
@@ -23,6 +24,8 @@ const DECODE_MS_PER_BYTE = 4e-6;
 const BACKGROUND_READS_PER_SLOW_MS = 500;
 /** Caps that number, in case the disk or the process was paused. */
 const MAX_BACKGROUND_READS = 4096;
+/** That number expires after this many times the duration of the slow read. */
+const EXPIRY_FACTOR = 100;
 /**
  * After this many consecutive slow reads that the OS did not count as disk reads, assume a disk that it does not
  * account for.
@@ -45,6 +48,7 @@ export class DiskReadPolicy {
   #lastDiskReads = 0;
   /** The number of reads that must still go to the thread pool. */
   #backgroundReadsLeft = 0;
+  #backgroundUntilMs = 0;
   #unexplainedSlowReads = 0;
   #startMs = 0;
   /** The time spent in synchronous reads during this iteration, or undefined before the first one. */
@@ -65,12 +69,14 @@ export class DiskReadPolicy {
    */
   begin(): ReadMode {
     if (isYieldForced('disk-read')) return 'background';
-    if (this.#backgroundReadsLeft > 0) {
+    if (this.#backgroundReadsLeft > 0 && this.#clock.monotonicMs() < this.#backgroundUntilMs) {
       this.#backgroundReadsLeft--;
       return 'background';
     }
     if (this.#blockedMs === undefined) {
       this.#blockedMs = 0;
+      // The count is that of the whole process, so an older one would blame this read for a compaction's.
+      this.#lastDiskReads = this.#diskReads() ?? 0;
       this.#timers.defer(() => {
         this.#blockedMs = undefined;
         this.#nextIteration = undefined;
@@ -86,8 +92,10 @@ export class DiskReadPolicy {
     const elapsedMs = this.#clock.monotonicMs() - this.#startMs;
     this.#blockedMs = (this.#blockedMs ?? 0) + elapsedMs;
     if (elapsedMs < SLOW_READ_MS + bytes * DECODE_MS_PER_BYTE) this.#unexplainedSlowReads = 0;
-    else if (this.#wasDiskRead())
+    else if (this.#wasDiskRead()) {
       this.#backgroundReadsLeft = Math.min(MAX_BACKGROUND_READS, Math.ceil(elapsedMs * BACKGROUND_READS_PER_SLOW_MS));
+      this.#backgroundUntilMs = this.#startMs + EXPIRY_FACTOR * elapsedMs;
+    }
   }
 
   /** Resolves when a read that got `next-iteration` should call `begin` again. All waiters share one promise. */
