@@ -22,3 +22,13 @@ test('a sorted range with a limit uses bounded memory and returns a prefix of th
         assert.deepEqual(toResponse(runSteps(steps)), { ...unlimited, kvs: unlimited.kvs.slice(0, limit), more: true });
       }
 });
+
+test('a search for the oldest of many small keys keeps few candidates', async () => {
+  const f = await StoreFixture.open();
+  for (let i = 1000; i > 0; i--) await f.put(put(`k${i}`, ''));
+  const request = { ...range('k', { end: 'l' }), sortTarget: pb.SortTarget.CREATE, sortOrder: pb.SortOrder.ASCEND, limit: 1 };
+  let prunings = 0;
+  const { steps, toResponse } = f.store.reads.rangeSteps(request, (_bytes, count) => (prunings++, count === 2));
+  assert.deepEqual(toResponse(runSteps(steps)).kvs, f.range(range('k1000')).kvs);
+  assert.ok(prunings >= 5, `${prunings} prunings`);
+});

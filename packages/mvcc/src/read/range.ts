@@ -25,6 +25,8 @@ import { KeyScan, type KeyScanOptions } from './key-scan.ts';
 
 /** Each time a response grows by this many bytes, the scan prunes its candidates and calls `hasRoom`. */
 export const ADMISSION_CHECK_BYTES: number = 256 << 10;
+/** The same for candidates beyond twice the limit, because a small pair takes ten times its size in the heap. */
+const MAX_SPARE_CANDIDATES = 128;
 
 /** Reading a value of at least this size takes a step of its own. */
 export const LARGE_VALUE_BYTES: number = 64 << 10;
@@ -116,6 +118,7 @@ function* scanRange(kv: Keyspace, request: pb.RangeRequest, range: KeyRange, opt
   const fetchAll = !isByKey && (filtered || request.sortOrder !== pb.SortOrder.NONE);
   const fetchLimit = request.countOnly ? 0 : fetchAll || request.limit <= 0 ? Infinity : request.limit + 1;
   const reverse = isByKey && request.sortOrder === pb.SortOrder.DESCEND && !request.countOnly;
+  const pruneAbove = fetchAll && request.limit > 0 ? 2 * (request.limit + 1) : Infinity;
   let kvs: mvccpb.KeyValue[] = [];
   const cached = summaries && (yield* summaries.get(range, at));
   if (cached !== undefined && (fetchLimit === 0 || cached.count === 0)) return { kvs, more: false, count: cached.count };
@@ -148,8 +151,8 @@ function* scanRange(kv: Keyspace, request: pb.RangeRequest, range: KeyRange, opt
         sizeLimit.add(keyValueBytes(found));
         kvs.push(found);
       }
-      if (sizeLimit.bytes >= nextCheckBytes || isYieldForced('admission')) {
-        if (fetchAll && request.limit > 0 && kvs.length > 2 * (request.limit + 1)) keepOnly(yield* pruneToLimit(request, kvs));
+      if (sizeLimit.bytes >= nextCheckBytes || kvs.length > pruneAbove + MAX_SPARE_CANDIDATES || isYieldForced('admission')) {
+        if (kvs.length > pruneAbove) keepOnly(yield* pruneToLimit(request, kvs));
         const waiting = checkRoom(hasRoom, sizeLimit);
         if (waiting !== undefined) yield waiting;
         nextCheckBytes = sizeLimit.bytes + ADMISSION_CHECK_BYTES;
