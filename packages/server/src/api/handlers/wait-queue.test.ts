@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { getEventListeners } from 'node:events';
 import { test } from 'node:test';
-import { clusterId, fromUtf8, memberId, utf8 } from '@distrokv/base';
+import { clusterId, forceYields, fromUtf8, memberId, utf8 } from '@distrokv/base';
 import { silentLogger } from '@distrokv/env';
 import { GrpcError, type ServerCall } from '@distrokv/grpc';
 import { isReadOnlyTxn } from '@distrokv/mvcc';
@@ -254,6 +254,22 @@ test('a canceled Lock call removes its key from the queue', async () => {
   const rejected = assert.rejects(Promise.resolve(locked), { code: 'cancelled' });
   queue.controller.abort(new GrpcError('cancelled', 'context canceled'));
   await queue.finish(rejected);
+  assert.deepEqual(await queue.keys(), ['line/1']);
+});
+
+test('the scans of a canceled call stop, and its writes continue', async (t) => {
+  const queue = await TestQueue.open();
+  await queue.grant(1n, 2n);
+  await queue.join(1n);
+  const canceled = new WaitQueue(queue.context, queue.kv, utf8('line'), { ...anonymousCall, signal: AbortSignal.abort() });
+  // Makes every scan long.
+  forceYields((point) => point === 'step' || point === 'slice');
+  t.after(() => forceYields(undefined));
+  const waiter = await queue.finish(canceled.enqueue(2n, utf8('')));
+  for (const read of [() => canceled.first(), () => canceled.leaders([]).next(), () => canceled.wait(waiter, [AbortSignal.abort()])])
+    await queue.finish(assert.rejects(read, { code: 'cancelled' }));
+  assert.deepEqual(await queue.keys(), ['line/1', 'line/2']);
+  await queue.finish(canceled.leave(waiter));
   assert.deepEqual(await queue.keys(), ['line/1']);
 });
 

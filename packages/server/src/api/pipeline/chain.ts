@@ -10,7 +10,7 @@
 // No function on the path of a put or a range is async, because that would add two promises to every call.
 import { defined } from '@distrokv/base';
 import { EncodedMessage, GrpcError, type Handlers, type ServerCall } from '@distrokv/grpc';
-import { ApiError, StaleCallerError, isBorrowed, owned } from '@distrokv/mvcc';
+import { ApiError, StaleCallerError, isBorrowed, isReadOnlyTxn, owned } from '@distrokv/mvcc';
 import { type Method, NUMBER_PROBE, NumberedWrite, type Service, acceptingNumbers, etcdserverpb as pb, type keyspb } from '@distrokv/proto';
 import { failureOf } from '../audit/outcome.ts';
 import type { Credentials } from '../../common/credentials.ts';
@@ -39,8 +39,8 @@ type Call<Request, Response> = (request: Request, call: ServerCall) => Promise<R
 type Serve = (request: unknown, call: ServerCall) => unknown;
 
 /**
- * The calls that a service makes on behalf of its own caller. They take no tokens, reject with the store's errors, and
- * continue if the caller cancels, so that they can clean up after it.
+ * The calls that a service makes on behalf of its own caller. They take no tokens, and reject with the store's errors.
+ * If the caller cancels, a read stops, but a write continues, so that it can clean up after the caller.
  */
 export interface InternalCalls {
   readonly range: Call<pb.RangeRequest, pb.RangeResponse>;
@@ -85,18 +85,32 @@ export class Chain {
 
   internalCalls(kv: ServiceHandlers<typeof pb.KV>, lease: ServiceHandlers<typeof pb.Lease>): InternalCalls {
     return {
-      range: this.#internal(pb.KV.methods.range, kv.range),
+      range: this.#internal(pb.KV.methods.range, kv.range, () => true),
       put: this.#internal(pb.KV.methods.put, kv.put),
       deleteRange: this.#internal(pb.KV.methods.deleteRange, kv.deleteRange),
-      txn: this.#internal(pb.KV.methods.txn, kv.txn),
+      txn: this.#internal(pb.KV.methods.txn, kv.txn, isReadOnlyTxn),
       grant: this.#internal(pb.Lease.methods.leaseGrant, lease.leaseGrant),
     };
   }
 
-  #internal<Request, Response>(method: Method<Request, Response>, handler: unknown): Call<Request, Response> {
+  #internal<Request, Response>(
+    method: Method<Request, Response>,
+    handler: unknown,
+    onlyReads?: (request: Request) => boolean,
+  ): Call<Request, Response> {
     const endpoint = endpointOf(this.#context, method, handler, true);
-    return this.#audited(endpoint, async (request, { metadata, peer, peerCommonName, isOwnProcess, tracked }: ServerCall & Credentials) => {
-      const call = { metadata, peer, peerCommonName, isOwnProcess, tracked, signal: NEVER_ABORTED } as ServerCall & Credentials;
+    return this.#audited(endpoint, async (request, outer: ServerCall & Credentials) => {
+      const { metadata, peer, peerCommonName, isOwnProcess, tracked } = outer;
+      const call = {
+        metadata,
+        peer,
+        peerCommonName,
+        isOwnProcess,
+        tracked,
+        get signal() {
+          return onlyReads?.(request as Request) === true ? outer.signal : NEVER_ABORTED;
+        },
+      } as ServerCall & Credentials;
       const reply = await this.#attempt(endpoint, request, call, true, true);
       return reply instanceof EncodedMessage ? method.response.decode(reply.message) : reply;
     }) as Call<Request, Response>;
