@@ -14,6 +14,8 @@ const COUNT_WAIT_MS = 200;
 let openFiles: number | undefined;
 /** Set while a count is in flight. Resolves when that count is done, or after `COUNT_WAIT_MS`. */
 let counting: Promise<void> | undefined;
+/** The reading that waits for that count. Its callers share it, so a flood of calls reads /proc once. */
+let reading: Promise<ProcessUsage> | undefined;
 
 /** Updates `openFiles`. This does use the thread pool, because the list grows with the number of connections. */
 function countOpenFiles(): Promise<void> {
@@ -33,8 +35,12 @@ function countOpenFiles(): Promise<void> {
   }));
 }
 
-export async function processUsage(): Promise<ProcessUsage> {
-  await countOpenFiles();
+export function processUsage(): Promise<ProcessUsage> {
+  return (reading ??= countOpenFiles().then(readUsage));
+}
+
+function readUsage(): ProcessUsage {
+  reading = undefined;
   const [limits = '', status = '', net = ''] = ['limits', 'status', 'net/netstat'].map((name) => read(`/proc/self/${name}`));
   const numberIn = (text: string, pattern: RegExp): number | undefined => {
     const found = pattern.exec(text)?.[1];
