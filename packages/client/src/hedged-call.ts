@@ -126,7 +126,10 @@ export class HedgedCall<A> implements Hedgeable {
     this.#inFlight++;
     this.dueMs = nowMs + UNRESPONSIVE_MS;
     route.onCallStart(nowMs);
-    const options = signal ? { timeoutMs: remainingMs, failsIfRefused, signal } : { timeoutMs: remainingMs, failsIfRefused };
+    const splitsBurst = kind === 'read';
+    const options = signal
+      ? { timeoutMs: remainingMs, failsIfRefused, splitsBurst, signal }
+      : { timeoutMs: remainingMs, failsIfRefused, splitsBurst };
     this.#send(route.channel, options).then(
       (response) => {
         route.onCallEnd(true);

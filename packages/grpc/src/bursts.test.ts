@@ -134,7 +134,7 @@ test('a client that stalls reads the keepalive PING ack before it times out', as
   channel.close();
 });
 
-test('a client sends a burst of calls in a few writes, so that the server need not wait for the last call', async () => {
+test('a client can send a burst of calls in a few writes, so that the server need not wait for the last call', async () => {
   await using world = await createWorld();
   const env = world.env('client');
   let writes = 0;
@@ -144,14 +144,15 @@ test('a client sends a burst of calls in a few writes, so that the server need n
     return Object.assign(socket, { write: (bytes: Uint8Array, isLast?: boolean) => (isLast === true && writes++, write(bytes, isLast)) });
   };
   const channel = createChannel('server:1', { env: { ...env, net: { ...env.net, connect } } });
-  const writesFor = async (calls: number): Promise<number> => {
+  const writesFor = async (calls: number, splitsBurst = true): Promise<number> => {
     writes = 0;
-    const responses = Promise.all(Array.from({ length: calls }, () => channel.unary(Echo.methods.unary, echoRequest(1))));
+    const responses = Promise.all(Array.from({ length: calls }, () => channel.unary(Echo.methods.unary, echoRequest(1), { splitsBurst })));
     await world.time.advance(500);
     await responses;
     return writes;
   };
   await writesFor(1);
   assert.deepEqual([await writesFor(15), await writesFor(64), await writesFor(1000)], [1, 3, 7]);
+  assert.equal(await writesFor(64, false), 1);
   channel.close();
 });

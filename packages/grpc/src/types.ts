@@ -30,6 +30,12 @@ export interface ServerCall {
   readonly isOnConnection?: boolean;
   /** Whether the call's connection has response data that waits for the client to read. */
   readonly isBacklogged?: boolean;
+  /** The bytes of responses that wait in the call's queue. */
+  readonly unsentBytes?: number;
+  /** The bytes that have left that queue so far. */
+  readonly sentBytes?: number;
+  /** Discards the queue and cancels the call. The client sees the status `internal`. */
+  reset?(): void;
   /**
    * Sets the one listener that is called when the call has ended and the server no longer holds its response, because
    * that was sent or the call was canceled. If that has happened already, the listener is called at once.
@@ -143,10 +149,6 @@ export interface ServerStream<Request, Response> extends ServerCall {
   sendFramed(messages: Uint8Array): boolean;
   /** The buffer pool for messages that are sent as `Encoded`. */
   readonly memory: MessageMemory;
-  /** The bytes in the queue. */
-  readonly unsentBytes?: number;
-  /** Discards the queue and cancels the call. The client sees the status `internal`. */
-  reset?(): void;
   /**
    * Resolves when the queue can accept more messages. Rejects with GrpcError `cancelled` if the call has ended, and
    * that rejection need not be handled.
@@ -460,6 +462,13 @@ export interface CallOptions {
    * @defaultValue false
    */
   readonly failsIfRefused?: boolean;
+  /**
+   * Whether a burst of such unary calls may be written in several batches, so that the server starts before the last call
+   * is made. It suits reads. Writes that arrive together share a sync, and so cost less in one batch.
+   *
+   * @defaultValue false
+   */
+  readonly splitsBurst?: boolean;
   /**
    * Enables zero-copy sends on a stream. Large byte fields are not copied, so the caller must not modify them until
    * they have been written.

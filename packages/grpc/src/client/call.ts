@@ -14,7 +14,7 @@ import { statusOf, statusOfHttp } from '../wire/trailers.ts';
 export interface StreamOpener {
   /** Returns undefined if the connection has closed. */
   openStream(call: Call, endStream: boolean): Stream<Call> | undefined;
-  /** Called when the whole request of a unary call has been passed to its stream. */
+  /** Called when the whole request of a unary call with `splitsBurst` has been passed to its stream. */
   onRequestSent?(): void;
 }
 

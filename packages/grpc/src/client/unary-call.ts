@@ -12,6 +12,7 @@ export class UnaryCall extends Call {
   /** Allocated only off the fast path, as when the response is compressed or arrives in several chunks. */
   #buffer: MessageBuffer | undefined;
   #response: unknown;
+  readonly #splitsBurst: boolean;
   #hasResponse = false;
 
   constructor(
@@ -23,6 +24,7 @@ export class UnaryCall extends Call {
   ) {
     super(owner, method, options);
     this.#request = frame(method.request, request);
+    this.#splitsBurst = options.splitsBurst === true;
     this.#resolve = settle.resolve;
     this.#reject = settle.reject;
   }
@@ -34,7 +36,7 @@ export class UnaryCall extends Call {
   protected override onOpen(connection: StreamOpener): void {
     this.stream = connection.openStream(this, false);
     this.stream?.sendData(this.#request, true);
-    connection.onRequestSent?.();
+    if (this.#splitsBurst) connection.onRequestSent?.();
   }
 
   override onData(bytes: Uint8Array): void {
