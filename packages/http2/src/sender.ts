@@ -191,6 +191,7 @@ export class Sender<Context> {
   #debitWindows(stream: Http2Stream<Context>, n: number): void {
     this.window -= n;
     stream.sendWindow -= n;
+    stream.sentBytes += n;
   }
 
   #onEndStreamWritten(stream: Http2Stream<Context>): void {

@@ -50,6 +50,7 @@ export class Http2Stream<Context> implements Stream<Context> {
   /** The send credit in bytes. It can be negative after the peer reduces SETTINGS_INITIAL_WINDOW_SIZE (§6.9.2). */
   sendWindow: number;
   queuedBytes = 0;
+  sentBytes = 0;
   /** Chunks waiting to be sent. The first `headOffset` bytes of the first chunk have already been sent. */
   queue: Uint8Array[] = [];
   headOffset = 0;

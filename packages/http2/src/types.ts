@@ -36,6 +36,8 @@ export interface Stream<Context = unknown> {
   readonly closed: boolean;
   /** Bytes passed to `sendData` that are waiting for flow-control credit or for the output to be taken. */
   readonly queuedBytes: number;
+  /** Bytes passed to `sendData` that no longer wait. */
+  readonly sentBytes: number;
 
   /**
    * Sends a server's response headers, which any number of `1xx` responses may precede, or either endpoint's trailers.

@@ -13,6 +13,7 @@ const FRAME_BYTES = 16 << 10;
 /** Tracks the unconsumed bytes in one direction, for backpressure. */
 class SendWindow {
   bytes = 0;
+  releasedBytes = 0;
   #isFull = false;
 
   acquire(bytes: number): boolean {
@@ -24,6 +25,7 @@ class SendWindow {
   /** Returns true if the window was full and the sender may now resume. */
   release(bytes: number): boolean {
     this.bytes -= bytes;
+    this.releasedBytes += bytes;
     if (!this.#isFull || this.bytes >= HIGH_WATER_MARK_BYTES / 2) return false;
     this.#isFull = false;
     return true;
@@ -48,6 +50,10 @@ export class ServerEnd implements Stream {
 
   get queuedBytes(): number {
     return this.responses.bytes;
+  }
+
+  get sentBytes(): number {
+    return this.responses.releasedBytes;
   }
 
   sendHeaders(headers: HeaderBlock | HeaderList, endStream = false, extra?: HeaderList): boolean {
@@ -99,6 +105,10 @@ export class ClientEnd implements Stream<ClientCall> {
 
   get queuedBytes(): number {
     return this.#serverEnd.requests.bytes;
+  }
+
+  get sentBytes(): number {
+    return this.#serverEnd.requests.releasedBytes;
   }
 
   sendHeaders(): boolean {

@@ -49,3 +49,28 @@ test('an arriving request is judged by its declared size, at its first piece', a
   await assert.rejects(channel.unary(Echo.methods.unary, LARGE), { code: 'resource-exhausted' });
   assert.deepEqual(events, [Echo.methods.unary.request.encode(LARGE).length, 'released']);
 });
+
+test('each large message of a stream draws on the budget until the handler has it, and a refusal ends the call', async (t) => {
+  const { channel, server } = await createPair(t, {
+    async chat(call) {
+      for await (const _ of call.requests) call.send(echoResponse(0));
+    },
+  });
+  let [budgets, released] = [0, 0];
+  server.budgetArrivingRequests(() => {
+    const isRefused = ++budgets === 3;
+    return {
+      expect() {
+        if (isRefused) throw new GrpcError('resource-exhausted', 'too large');
+      },
+      release: () => void released++,
+    };
+  });
+  const stream = channel.stream(Echo.methods.chat);
+  const responses = stream.responses[Symbol.asyncIterator]();
+  const ask = (request: ReturnType<typeof echoRequest>): Promise<unknown> => (stream.send(request), responses.next());
+  for (const request of [LARGE, echoRequest(0), LARGE]) await ask(request);
+  assert.deepEqual([budgets, released], [2, 2]);
+  await assert.rejects(ask(LARGE), { code: 'resource-exhausted' });
+  assert.equal(released, 3);
+});

@@ -106,6 +106,19 @@ export abstract class Call implements ServerCall, Expirable {
     return this.host.isBacklogged === true;
   }
 
+  get unsentBytes(): number {
+    return this.stream.queuedBytes;
+  }
+
+  get sentBytes(): number {
+    return this.stream.sentBytes;
+  }
+
+  reset(): void {
+    this.stream.reset(ErrorCode.internalError);
+    this.cancel();
+  }
+
   onRelease(listener: () => void): void {
     if (this.#isReleased) listener();
     else this.#onRelease = listener;

@@ -1,11 +1,11 @@
 // The server side of a client-streaming, server-streaming or bidirectional call. All three look the same on the wire,
 // so they share the bidirectional implementation.
-import { ErrorCode, type Stream } from '@distrokv/http2';
+import type { Stream } from '@distrokv/http2';
 import { Encoded } from '../encoded.ts';
 import { Inbox } from '../inbox.ts';
 import { Outbox } from '../outbox.ts';
 import type { GrpcError } from '../status.ts';
-import type { ServerStream } from '../types.ts';
+import type { ArrivingBudget, ServerStream } from '../types.ts';
 import { MessageBuffer, PREFIX_BYTES, decodeRequest, lengthAt } from '../wire/framing.ts';
 import { Call, type CallHost, CANCELLED } from './call.ts';
 import type { CallRequest } from './request.ts';
@@ -14,10 +14,16 @@ import { requestCountError } from './unary-call.ts';
 
 export type StreamRoute = Exclude<Route, { kind: 'unary' }>;
 
+/** A request up to this size costs no more than its stream, and draws on no budget while it arrives. */
+const SMALL_REQUEST_BYTES = 4 << 10;
+
 export class StreamCall extends Call implements ServerStream<unknown, unknown> {
   readonly requests: Inbox<unknown>;
   readonly #route: StreamRoute;
   readonly #outbox = new Outbox();
+  readonly #buffer: MessageBuffer;
+  /** Set from the first piece of a large request until the handler takes it. */
+  #budget: ArrivingBudget | undefined;
   /** The bytes of the last message that the handler has yet to send, when a message spans several sends. */
   #partialMessageBytes = 0;
 
@@ -25,9 +31,11 @@ export class StreamCall extends Call implements ServerStream<unknown, unknown> {
     super(host, request, stream, route.counts);
     request.client.streams++;
     this.#route = route;
+    this.#buffer = new MessageBuffer(host.maxReceiveBytes, request);
     this.requests = new Inbox({
-      buffer: new MessageBuffer(host.maxReceiveBytes, request),
+      buffer: this.#buffer,
       decode: (bytes, isOwned) => {
+        this.#releaseBudget();
         route.counts.received++;
         route.counts.receivedBytes += bytes.length;
         const decoded = decodeRequest(route.method.request, bytes, isOwned);
@@ -54,6 +62,26 @@ export class StreamCall extends Call implements ServerStream<unknown, unknown> {
     }
     if (bytes.length > 0) this.requests.push(bytes);
     if (endStream) this.requests.close(undefined);
+    else if (!this.done && this.#buffer.expectedBytes > SMALL_REQUEST_BYTES) this.#reserve();
+  }
+
+  #reserve(): void {
+    try {
+      // Flow control bounds the messages that are complete.
+      if (!this.#buffer.hasMessage) (this.#budget ??= this.host.arrivingBudgetOf?.(this))?.expect(this.#buffer.expectedBytes);
+    } catch (error) {
+      this.abort(error as GrpcError);
+    }
+  }
+
+  #releaseBudget(): void {
+    this.#budget?.release();
+    this.#budget = undefined;
+  }
+
+  protected override markDone(status: number): void {
+    this.#releaseBudget();
+    super.markDone(status);
   }
 
   override onWritable(): void {
@@ -82,15 +110,6 @@ export class StreamCall extends Call implements ServerStream<unknown, unknown> {
 
   writable(): Promise<void> {
     return this.#outbox.writable();
-  }
-
-  get unsentBytes(): number {
-    return this.stream.queuedBytes;
-  }
-
-  reset(): void {
-    this.stream.reset(ErrorCode.internalError);
-    this.cancel();
   }
 
   stopWindowGrowth(): void {

@@ -182,14 +182,15 @@ export class Leases {
     id: bigint,
     nonBlocking = false,
     sizeLimit: ResponseSizeLimit = new ResponseSizeLimit(Infinity),
-    check?: (key: Uint8Array) => void,
+    check?: (key: Uint8Array) => Promise<void> | undefined,
   ): Steps<Uint8Array[]> {
     const keys: Uint8Array[] = [];
-    const collect = (key: Uint8Array): void => {
-      check?.(key);
+    const collect = (key: Uint8Array): Promise<void> | undefined => {
+      const pending = check?.(key);
       sizeLimit.add(key.length);
       if (sizeLimit.isOver) throw responseTooLarge(sizeLimit.mostBytes, "request the lease's TTL without its keys");
       keys.push(key);
+      return pending;
     };
     yield* this.eachKeyOf(id, collect, nonBlocking);
     return keys;

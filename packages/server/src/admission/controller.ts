@@ -34,7 +34,7 @@ import { ClientWrites, type WriteCall } from './client-writes.ts';
 import { Connections } from './connections.ts';
 import { HistoryShares } from './history-shares.ts';
 import { pace } from './pacing.ts';
-import { type Read, ReadQueue, growIn } from './read-queue.ts';
+import { type Read, type ReadMemory, ReadQueue, growIn } from './read-queue.ts';
 import type { Sender } from './sender.ts';
 import { Senders, type SendersHost } from './senders.ts';
 import { Quota, type QuotaSources } from './storage-quota.ts';
@@ -103,8 +103,10 @@ export class AdmissionController {
     replica.onDiskFull(() => queues.rejectGrowingCommands(new ApiError('no-space')));
     replica.meterWith({
       isOn: (nowMs) => senders.isContended(nowMs),
-      charge(payer, user, ms) {
-        ((payer as Sender | undefined) ?? (user === undefined ? undefined : senders.ofUser(user)))?.charge(ms);
+      charge(payer, user, ms, isBackground) {
+        const sender = (payer as Sender | undefined) ?? (user === undefined ? undefined : senders.ofUser(user));
+        if (isBackground) sender?.owe(ms);
+        else sender?.charge(ms);
       },
       onRemoteProposal(origin, bytes) {
         senders.noteWork(origin);
@@ -138,7 +140,11 @@ export class AdmissionController {
 
   /** Counts a tenant's call until the result is called, or throws if the tenant has no room for it. */
   hold(call: ServerCall, sender: Sender): () => void {
-    const bytes = bytesOf(call);
+    return this.holdBytes(sender, bytesOf(call));
+  }
+
+  /** The same for memory that a stream keeps. */
+  holdBytes(sender: Sender, bytes: number): () => void {
     this.#reserve(sender, bytes);
     return () => this.memory.countCall(sender, -bytes);
   }
@@ -197,6 +203,12 @@ export class AdmissionController {
   /** Runs `steps` in the shared time slices. Work that needs a single step returns, or throws, synchronously. */
   run<T>(steps: Steps<T>, caller: WaitingCall | undefined): T | Promise<T> {
     return this.#scheduler.run(this.#paced(steps, caller && this.senders.limitedOf(caller)), caller, this.flowOf);
+  }
+
+  /** Runs a read with a large response in its turn. `stepsOf` must authorize it again, because it may have waited. */
+  async scan<T>(call: ServerCall, stepsOf: (memory: ReadMemory) => Steps<T>): Promise<T> {
+    const read: Read<undefined, T> = (_request, _call, memory) => this.run(stepsOf(memory), call);
+    return this.reads.admit('scan', undefined, call, read, read);
   }
 
   /** Like `run`, but always returns a promise. */

@@ -80,3 +80,12 @@ test('a read that is cancelled before its first paced step is cleaned up', () =>
   pace(env, steps, senderOf('shop')).return('cancelled');
   assert.equal(steps.next().done, true);
 });
+
+test('background work makes nobody wait, but doubles the cost of the next work until it is repaid', () => {
+  const { senderOf, read, restOf } = setUp();
+  const [debtor, other] = [senderOf('a'), senderOf('b')];
+  debtor.owe(300);
+  assert.equal(debtor.restMs, 0);
+  const extraMs = restOf(read(1000, 1), debtor) - restOf(read(1000, 1), other);
+  assert.ok(Math.abs(extraMs - 4 * 300) < 20, `${extraMs} ms`);
+});

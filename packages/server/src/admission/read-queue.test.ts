@@ -1,7 +1,6 @@
 // Tests the admission of reads in simulated time, with reads that grow step by step and clients that read on command.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { deferred } from '@distrokv/base';
 import { SimulatedTime } from '@distrokv/env';
 import type { ServerCall } from '@distrokv/grpc';
 import { anonymousCall } from '../test-support/anonymous-call.ts';
@@ -13,7 +12,9 @@ const BUDGET_BYTES = 128 * MIB;
 interface Reader {
   isStarted: boolean;
   isDone: boolean;
+  isReset: boolean;
   bytes: number;
+  sentBytes: number;
   /** The client has read the response, or has canceled the call. */
   release: () => void;
 }
@@ -27,19 +28,32 @@ class Fixture {
   /** The most that all reads and unread responses have held at once. */
   peakBytes = 0;
   readonly #holders = new Set<Reader>();
+  readonly #peers = new Set<string>();
 
   /** Starts a read that grows by 1 MiB per millisecond. `peer` is the user, a colon and the connection. */
   read(kind: ReadKind, peer: string, mib: number): Reader {
     let [listener, isReleased] = [(): void => {}, false];
-    const ended = deferred<void>();
     const release = (): void => {
       if (!isReleased) listener();
       isReleased = true;
-      ended.resolve();
       this.#holders.delete(reader);
     };
-    const reader: Reader = { isStarted: false, isDone: false, bytes: 0, release };
-    const call: ServerCall = { ...anonymousCall, peer, isBacklogged: true, onRelease: (given) => void (listener = given) };
+    const reader: Reader = { isStarted: false, isDone: false, isReset: false, bytes: 0, sentBytes: 0, release };
+    const call: ServerCall = {
+      ...anonymousCall,
+      peer,
+      isBacklogged: this.#peers.has(peer),
+      unsentBytes: 1,
+      get sentBytes() {
+        return reader.sentBytes;
+      },
+      onRelease: (given) => void (listener = given),
+      reset() {
+        reader.isReset = true;
+        release();
+      },
+    };
+    this.#peers.add(peer);
     const read: Read<undefined, void> = async (_request, _call, memory) => {
       reader.isStarted = true;
       this.#holders.add(reader);
@@ -54,7 +68,6 @@ class Fixture {
         else await memory.grow(reader.bytes);
       }
       reader.isDone = true;
-      if (kind === 'stream') void memory.waitForClient(ended.promise, release);
     };
     Promise.resolve(this.queue.admit(kind, undefined, call, read, read)).catch(() => {});
     return reader;
@@ -83,19 +96,19 @@ test('thirty large lists all finish within half of the budget and one response, 
   assert.equal(doneOf(lists), 30);
   // Each read exceeds the share by at most one step.
   assert.ok(f.peakBytes <= BUDGET_BYTES / 2 + (30 + 40 + 7) * MIB, `${f.peakBytes / MIB} MiB`);
-  assert.equal(f.queue.runningBytes, 0);
+  assert.equal(f.queue.usedBytes, 0);
 });
 
-test('a user who reads no responses holds one oversized response, and delays those of others only briefly', async () => {
+test('a user who reads its responses slowly holds one oversized response, and delays those of others only briefly', async () => {
   const f = new Fixture();
   const unread = times(5, (i) => f.read('scan', `shop:${i}`, 200));
   await f.time.advance(300);
   const other = f.read('scan', 'billing:0', 200);
-  await f.time.advance(10_000);
+  for (let i = 0; i < 10; i++) await f.time.advance(1000).then(() => unread.forEach((reader) => reader.sentBytes++));
   assert.deepEqual([doneOf(unread), other.isDone], [1, true]);
   for (const reader of [...unread, other]) reader.release();
   await f.time.advance(10);
-  assert.deepEqual([doneOf(unread), f.queue.runningBytes], [5, 0]);
+  assert.deepEqual([doneOf(unread), f.queue.usedBytes], [5, 0]);
 });
 
 test('a connection that reads no responses blocks itself, but not the other connections of its user', async () => {
@@ -128,7 +141,11 @@ test('a get of another user overtakes a flood of gets that are served from memor
 test("a tenant's unread responses are bounded, however many connections it has", async () => {
   for (const kind of ['point', 'scan', 'stream'] as const) {
     const f = new Fixture();
-    for (let i = 0; i < 200; i++) f.read(kind, `tenant:${i}`, 1);
+    for (const pauseMs of [5, 0])
+      for (let i = 0; i < 200; i++) {
+        f.read(kind, `tenant:${pauseMs}-${i}`, 1);
+        if (pauseMs > 0) await f.time.advance(pauseMs);
+      }
     await f.time.advance(1000);
     assert.ok(f.peakBytes < BUDGET_BYTES / 2, `${kind}: ${f.peakBytes / MIB} MiB`);
     const other = f.read(kind, 'other:1', 10);
@@ -164,4 +181,43 @@ test('a client can read several streams in step, whatever they hold', async () =
     await f.time.advance(20);
   }
   assert.ok(streams.every(({ isStarted }) => isStarted));
+});
+
+test('a large response that is read from memory counts until it has been sent', () => {
+  const { queue } = new Fixture();
+  const read: Read<number, void> = (bytes, _call, memory) => memory.hold(bytes);
+  for (const bytes of [100, MIB]) void queue.admit('point', bytes, { ...anonymousCall, onRelease: () => {} }, read, read);
+  assert.equal(queue.usedBytes, MIB);
+});
+
+for (const kind of ['point', 'scan', 'txn', 'stream'] as const) {
+  test(`a ${kind} that keeps other connections waiting is reset if it is unread, but not if it is read slowly`, async () => {
+    const f = new Fixture();
+    const readers = times(100, (i) => f.read(kind, `tenant:${i}`, 1));
+    await f.time.advance(100);
+    const [unread, ...slow] = readers.filter(({ isDone }) => isDone);
+    for (let second = 0; second < 7; second++) {
+      for (const reader of readers) if (reader !== unread) reader.sentBytes++;
+      await f.time.advance(1000);
+    }
+    assert.deepEqual([unread?.isReset, slow.length > 0, slow.some(({ isReset }) => isReset)], [true, true, false]);
+  });
+
+  if (kind !== 'stream')
+    test(`one stalled connection of a tenant does not delay a ${kind} on another`, async () => {
+      const f = new Fixture();
+      times(3, () => f.read(kind, 'tenant:stalled', 60));
+      await f.time.advance(500);
+      assert.ok(f.read(kind, 'tenant:healthy', 0).isDone);
+    });
+}
+
+test('unread responses of users without a rate limit are reset while they fill the budget', async () => {
+  const f = new Fixture();
+  for (let i = 0; i < 300; i++) {
+    f.read('point', `client-${i}:1`, 1);
+    await f.time.advance(2);
+  }
+  await f.time.advance(7000);
+  assert.ok(f.queue.usedBytes < BUDGET_BYTES, `${f.queue.usedBytes / MIB} MiB`);
 });

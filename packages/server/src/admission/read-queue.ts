@@ -6,19 +6,21 @@
 //
 // - A read starts unless its lane has too many running, or is over its share. Then it waits, round-robin by lane and
 //   within a lane by connection. A connection that holds nothing may start a read even in a full lane, so that one
-//   client that has stopped reading does not block the other clients of its user. For streams and for tenants, that ends
-//   at twice the share, and no connection starts its first stream while the whole budget is used.
-// - A stream whose client has stopped reading is reset if it keeps another connection's stream from starting.
+//   client that has stopped reading does not block the other clients of its user. For streams, and beyond a tenant's first
+//   few connections, that ends at twice the share. No connection starts its first stream while the whole budget is used.
+// - A call whose client has stopped reading is reset if another connection waits for its memory. So is a unary one
+//   while the whole budget is used.
 // - The size of a response is unknown in advance, so a read reports it as it grows. Beyond the lane's share, the read
 //   is streamed if it can be, and otherwise pauses. One paused read at a time may overdraw the budget and finish.
 // - Reads that are served from memory need no time slice, so they are limited by their number in each event-loop
 //   iteration.
 //
-// While none of these limits is near, a read that finishes synchronously is only counted, and joins no lane.
+// While none of these limits is near, a read that finishes synchronously is only counted, and joins no lane unless
+// its response is large.
 //
 // Invariants:
-// 1. No read is refused. A read waits only for running reads, for responses that its own flow has not read, and for
-//    `MAX_UNREAD_MS` per overdrawn response or stream of another flow.
+// 1. No read is refused. A read waits only for running reads, for responses that are being read, for those of its
+//    own connection, and for about `MAX_UNREAD_MS` per unread response of another.
 // 2. At most one overdrawn read is running, and a lane has at most one overdrawn response.
 import { assert, isYieldForced } from '@distrokv/base';
 import type { Timer, Timers } from '@distrokv/env';
@@ -36,8 +38,6 @@ export interface ReadMemory {
   tryHold(bytes: number): boolean;
   /** Like `hold`, but returns a promise to wait for if the lane is then over its share. */
   grow(bytes: number): Promise<void> | true;
-  /** Waits until the client of a stream has read some of it. Calls `reset` if it does not, and others need the memory. */
-  waitForClient(hasRead: Promise<void>, reset: () => void): Promise<void>;
 }
 
 /** Whose read it is. */
@@ -68,20 +68,27 @@ const FIRST_SCAN_BYTES = 256 << 10;
 const MAX_RUNNING_SCANS = 128;
 /** The oldest connection of a lane may have this many streams even if the lane is full, because a client may read several in step. */
 const MIN_STREAMS = 16;
+/** This many connections of a tenant may have a read even if the lane is full. */
+const MIN_CONNECTIONS = 8;
+/** A socket takes a smaller response at once. */
+const LARGE_RESPONSE_BYTES = 64 << 10;
+/** While less than this part of the budget is used, every lane has room. */
+const CALM_FRACTION = 1 / 8;
 /** The work that one event-loop iteration starts before further reads wait. A read costs 1, plus 1 per 4 KiB. */
 const WORK_PER_ITERATION = 512;
 /** The work that one iteration takes from the queues, which leaves the rest for new arrivals. */
 const QUEUED_WORK_PER_ITERATION = 256;
 /** The count of work is reset only once it has reached this, which spares most iterations a callback. */
 const RESET_WORK = 128;
-/** How long an unread stream keeps others from starting, and an unread overdrawn response others from overdrawing. */
+/** How long an unread response keeps other reads waiting, and an unread overdrawn response others from overdrawing. */
 const MAX_UNREAD_MS = 5000;
+const UNREAD_CHECK_MS = 1000;
 const TENANT_FRACTION = 1 / 5;
 
 const CANCELLED = new GrpcError('cancelled', 'context canceled', { isAnswer: true });
 
 /** The memory of a caller in this process, which holds the whole response itself. */
-const UNLIMITED: ReadMemory = { hold: () => {}, tryHold: () => true, grow: () => true, waitForClient: (hasRead) => hasRead };
+const UNLIMITED: ReadMemory = { hold: () => {}, tryHold: () => true, grow: () => true };
 
 class Lane {
   readonly name: string;
@@ -93,6 +100,8 @@ class Lane {
   readonly paused: Set<Ticket> = new Set();
   bytes = 0;
   running = 0;
+  /** The connections that have started reads. */
+  holders = 0;
   isOverdrawn = false;
 
   constructor(name: string, kind: ReadKind, isTenant: boolean) {
@@ -121,6 +130,9 @@ class Ticket implements ReadMemory {
   isOverdrawn = false;
   /** Whether the transport has released the call. */
   isReleased = false;
+  /** What the client had read at the last check, and for how long that had not changed. */
+  sentBytes = -1;
+  unreadMs = 0;
   /** Continues a read that is queued or paused. */
   resume: (() => void) | undefined = undefined;
   readonly #queue: ReadQueue;
@@ -142,15 +154,9 @@ class Ticket implements ReadMemory {
   grow(bytes: number): Promise<void> | true {
     return this.tryHold(bytes) || this.isOverdrawn || this.isReleased || this.#queue.pause(this);
   }
-
-  waitForClient(hasRead: Promise<void>, reset: () => void): Promise<void> {
-    return this.#queue.waitForClient(this, hasRead, reset);
-  }
 }
 
 export class ReadQueue {
-  /** The bytes of the reads that are running. */
-  runningBytes = 0;
   readonly #timers: Timers;
   readonly #budgetBytes: number;
   readonly #readerOf: (call: ServerCall) => Reader;
@@ -160,12 +166,14 @@ export class ReadQueue {
   /** The lanes that have queued reads and those that have paused ones, in the order of their turns. */
   readonly #waiting = new Set<Lane>();
   readonly #paused = new Set<Lane>();
+  readonly #sending = new Set<Ticket>();
   /** The bytes of all reads and unsent responses that are not overdrawn. */
   #usedBytes = 0;
   #running = 0;
   #runningPoints = 0;
   #overdraft: Ticket | undefined;
   #overdraftTimer: Timer | undefined;
+  #unreadTimer: Timer | undefined;
   #work = 0;
   #isScheduled = false;
 
@@ -174,6 +182,11 @@ export class ReadQueue {
     this.#budgetBytes = budgetBytes;
     this.#readerOf = readerOf;
     this.#maxPointsPerLane = Math.max(2, Math.floor(budgetBytes / VALUE_BYTES / 2));
+  }
+
+  /** The bytes of all reads and unsent responses, except for those that have overdrawn the budget. */
+  get usedBytes(): number {
+    return this.#usedBytes;
   }
 
   /**
@@ -192,7 +205,11 @@ export class ReadQueue {
     if (call.isOwnProcess === true && call.isOnConnection !== true) return read(request, call, UNLIMITED);
     const ticket = new Ticket(this, kind, call);
     const isForced = isYieldForced('admission');
-    const isCalm = this.#waiting.size === 0 && this.#running < this.#maxPointsPerLane && this.#work < WORK_PER_ITERATION;
+    const isCalm =
+      this.#usedBytes < CALM_FRACTION * this.#budgetBytes &&
+      this.#waiting.size === 0 &&
+      this.#running < this.#maxPointsPerLane &&
+      this.#work < WORK_PER_ITERATION;
     if (!isCalm || isForced || kind === 'stream' || call.isBacklogged === true) {
       const connection = this.#join(ticket);
       const isNext = connection.queue.size === 0 && this.#work < WORK_PER_ITERATION && !isForced;
@@ -211,7 +228,6 @@ export class ReadQueue {
       const added = bytes - ticket.bytes;
       laneOf(ticket).bytes += added;
       if (!ticket.isOverdrawn) this.#usedBytes += added;
-      if (ticket.state === 'running') this.runningBytes += added;
     }
     ticket.bytes = bytes;
   }
@@ -232,17 +248,27 @@ export class ReadQueue {
     return new Promise((resolve) => (ticket.resume = resolve));
   }
 
-  /** See `ReadMemory.waitForClient`. */
-  waitForClient(ticket: Ticket, hasRead: Promise<void>, reset: () => void): Promise<void> {
-    const timer = this.#timers.every(MAX_UNREAD_MS, () => {
-      if (this.#keepsOthersWaiting(ticket)) reset();
-    });
-    return hasRead.finally(() => timer.cancel());
+  /** Runs periodically for as long as memory is short. */
+  #resetUnread(): void {
+    this.#unreadTimer = undefined;
+    if (!this.#isShort || this.#sending.size === 0) return;
+    this.#unreadTimer = this.#timers.after(UNREAD_CHECK_MS, () => this.#resetUnread());
+    for (const ticket of this.#sending) {
+      const { sentBytes = 0, unsentBytes = 0 } = ticket.call;
+      ticket.unreadMs = sentBytes === ticket.sentBytes && unsentBytes > 0 ? ticket.unreadMs + UNREAD_CHECK_MS : 0;
+      ticket.sentBytes = sentBytes;
+    }
+    const unread = [...this.#sending].filter((ticket) => ticket.unreadMs >= MAX_UNREAD_MS && this.#isInTheWay(ticket));
+    for (const { call } of unread) call.reset?.();
   }
 
-  #keepsOthersWaiting({ connection: own }: Ticket): boolean {
+  #isInTheWay(ticket: Ticket): boolean {
+    const own = connectionOf(ticket);
+    const isFull = this.#usedBytes >= this.#budgetBytes;
+    if (isFull && ticket.kind !== 'stream') return true;
+    for (const { connection } of own.lane.paused) if (connection !== own) return true;
     for (const lane of this.#waiting)
-      if (lane.kind === 'stream' && (lane === own?.lane || this.#usedBytes >= this.#budgetBytes))
+      if (lane === own.lane ? !this.#hasRoom(lane) || isFull : lane.kind === 'stream' && isFull)
         for (const other of lane.waiting) if (other !== own && other.started < MIN_STREAMS) return true;
     return false;
   }
@@ -293,7 +319,8 @@ export class ReadQueue {
     const { lane, started } = connection;
     if (!this.#hasSlot(lane)) return false;
     const limitBytes = 2 * this.#shareOf(lane);
-    if (lane.kind !== 'stream') return started > 0 ? this.#hasRoom(lane) : !lane.isTenant || lane.bytes < limitBytes;
+    if (lane.kind !== 'stream')
+      return started > 0 ? this.#hasRoom(lane) : !lane.isTenant || lane.holders < MIN_CONNECTIONS || lane.bytes < limitBytes;
     if (started > 0 && started < MIN_STREAMS && lane.connections.values().next().value === connection) return true;
     return this.#usedBytes < this.#budgetBytes && (started < MIN_STREAMS ? lane.bytes < limitBytes : this.#hasRoom(lane));
   }
@@ -325,7 +352,7 @@ export class ReadQueue {
     const bytes = Math.max(ticket.bytes, ticket.kind === 'point' ? 0 : FIRST_SCAN_BYTES);
     ticket.state = 'running';
     ticket.bytes = 0;
-    connection.started++;
+    if (connection.started++ === 0) connection.lane.holders++;
     this.#countRunning(ticket, 1);
     this.resize(ticket, bytes);
   }
@@ -333,17 +360,18 @@ export class ReadQueue {
   #countRunning(ticket: Ticket, sign: 1 | -1): void {
     laneOf(ticket).running += sign;
     this.#running += sign;
-    this.runningBytes += sign * ticket.bytes;
     if (ticket.kind === 'point') this.#runningPoints += sign;
   }
 
   #finish(ticket: Ticket): void {
     if (ticket.kind === 'point') this.#spend(ticket.bytes >>> 12);
+    if (ticket.state === 'new' && ticket.bytes >= LARGE_RESPONSE_BYTES) this.#start(ticket, this.#join(ticket));
     if (ticket.state !== 'running') return;
     this.#unpause(ticket);
     this.#countRunning(ticket, -1);
     ticket.state = 'sending';
     if (ticket.isReleased || ticket.call.onRelease === undefined || ticket.bytes === 0) return this.#free(ticket);
+    this.#sending.add(ticket);
     if (ticket === this.#overdraft) this.#overdraftTimer = this.#timers.after(MAX_UNREAD_MS, () => this.#endOverdraft());
     this.#wake();
   }
@@ -360,7 +388,8 @@ export class ReadQueue {
 
   #free(ticket: Ticket): void {
     this.resize(ticket, 0);
-    connectionOf(ticket).started--;
+    this.#sending.delete(ticket);
+    if (--connectionOf(ticket).started === 0) laneOf(ticket).holders--;
     if (ticket.isOverdrawn) laneOf(ticket).isOverdrawn = false;
     if (ticket === this.#overdraft) this.#endOverdraft();
     this.#leave(ticket);
@@ -395,7 +424,11 @@ export class ReadQueue {
   }
 
   #wake(): void {
-    if (this.#waiting.size + this.#paused.size > 0) this.#schedule();
+    if (this.#isShort) this.#schedule();
+  }
+
+  get #isShort(): boolean {
+    return this.#waiting.size + this.#paused.size > 0 || this.#usedBytes >= this.#budgetBytes;
   }
 
   #schedule(): void {
@@ -406,6 +439,7 @@ export class ReadQueue {
       this.#work = 0;
       this.#resumePaused();
       this.#startQueued();
+      if (this.#unreadTimer === undefined) this.#resetUnread();
     });
   }
 

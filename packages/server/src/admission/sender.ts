@@ -18,6 +18,8 @@ const MS_PER_SECOND = { limited: 250, other: 500 } as const;
 const BURST_MS = { limited: 30, other: 100 } as const;
 /** Further debt is forgiven, so a sender waits for at most 2 s, well within the usual timeouts. */
 const MAX_DEBT_MS = 500;
+/** The most that it can owe for background work. */
+const MAX_OWED_MS = 5000;
 /** A shorter rest is not worth a timer. */
 const MIN_REST_MS = 4;
 /** The rate is more than a client causes that backs off, and the burst is more than it usually has in flight. */
@@ -64,6 +66,7 @@ export class Sender {
   #cachedBuckets: Buckets | undefined;
   readonly #renewed = new Set<bigint>();
   #renewedSinceMs = -Infinity;
+  #owedMs = 0;
 
   constructor(host: SenderHost, flow: string, user: string) {
     this.#host = host;
@@ -109,7 +112,17 @@ export class Sender {
 
   /** Records time that the member has spent on this sender. */
   charge(ms: number): void {
-    this.#buckets.time.charge(ms, this.#nowMs, MAX_DEBT_MS);
+    const repaidMs = Math.min(ms, this.#owedMs);
+    this.#owedMs -= repaidMs;
+    this.#buckets.time.charge(ms + repaidMs, this.#nowMs, MAX_DEBT_MS);
+  }
+
+  /**
+   * Records time for work that runs on without waiting for the sender. As a debt, it would stop all of the sender's
+   * clients for seconds. Instead, its next work costs double until that time is repaid.
+   */
+  owe(ms: number): void {
+    this.#owedMs = Math.min(MAX_OWED_MS, this.#owedMs + ms);
   }
 
   /** How long its next piece of work must wait, because it is in debt. */

@@ -4,7 +4,7 @@ import { type TestContext, test } from 'node:test';
 import { utf8 } from '@distrokv/base';
 import type { Channel } from '@distrokv/grpc';
 import type { Steps } from '@distrokv/mvcc';
-import { type Method, authpb, keyspb, etcdserverpb as pb, quotapb, usage } from '@distrokv/proto';
+import { type Method, authpb, browse, keyspb, etcdserverpb as pb, quotapb, usage } from '@distrokv/proto';
 // Loaded now, because simulated time does not wait for an import.
 import '../api/auth/bcrypt.ts';
 import { LEAST_MEMORY_BYTES } from '../common/memory-budget.ts';
@@ -228,4 +228,44 @@ test('a put that keeps its value counts toward the write rate with that value', 
   const request = pb.PutRequest.create({ key, ignoreValue: true });
   await fixture.call('a', txn, { success: [{ request: { case: 'requestPut', value: request } }] });
   await assert.rejects(fixture.call('a', put, request), { message: 'etcdserver: too many requests' });
+});
+
+test('every read with a large response is admitted', async (t) => {
+  const fixture = await Fixture.start(t, 1000);
+  const [key, prefix] = [utf8('a/large'), utf8('a/')];
+  const { id } = await fixture.call('a', leaseGrant, { ttl: 100 });
+  await fixture.call('a', put, { key, value: new Uint8Array(256 << 10), lease: id });
+  const isCreated = pb.Compare.create({ key, target: pb.CompareTarget.MOD, targetUnion: { case: 'modRevision', value: 1 } });
+  const calls: [Method<never, unknown, 'unary'>, object][] = [
+    [txn, { compare: [isCreated], success: [putOp('a/large')], failure: [rangeOp('a/large')] }],
+    [leaseTimeToLive, { id, keys: true }],
+    [leaseLeases, {}],
+    [browse.Browse.methods.list, { prefix }],
+    [browse.Browse.methods.search, { prefix, text: utf8('large') }],
+  ] as never;
+  const resize = t.mock.method(ReadQueue.prototype, 'resize');
+  for (const [method, fields] of calls) {
+    resize.mock.resetCalls();
+    await fixture.call('a', method, fields as never);
+    assert.ok(
+      resize.mock.calls.some(({ arguments: [, bytes] }) => bytes > 0),
+      method.path,
+    );
+  }
+});
+
+test("the long keys of a tenant's watches count toward its calls until the watches end", async (t) => {
+  const fixture = await Fixture.start(t, 1000);
+  const stream = fixture.connect().stream(pb.Watch.methods.watch, fixture.as('a'));
+  const responses = stream.responses[Symbol.asyncIterator]();
+  const ask = async (requestUnion: pb.WatchRequest['requestUnion']): Promise<pb.WatchResponse> => {
+    stream.send({ requestUnion });
+    return (await fixture.members.waitFor(responses.next())).value as pb.WatchResponse;
+  };
+  const create = () => ask({ case: 'createRequest', value: pb.WatchCreateRequest.create({ key: utf8('a/'.padEnd(4000, 'x')) }) });
+  let count = 0;
+  while (count < 1000 && !(await create()).canceled) count++;
+  assert.ok(count > 400 && count < 600, `${count} watches`);
+  await ask({ case: 'cancelRequest', value: { watchId: 0 } });
+  assert.deepEqual([(await create()).cancelReason, (await create()).cancelReason], ['', 'etcdserver: too many requests']);
 });

@@ -8,16 +8,20 @@ import { type ServiceContext, header } from './context.ts';
 import { encodingCost } from './read/encode.ts';
 import type { Principal } from '../auth/principal.ts';
 import type { ServiceHandlers } from '../pipeline/chain.ts';
+import { browseRows } from '../pipeline/methods.ts';
+import { type Policy, authorize } from '../pipeline/policy.ts';
 
 /** The time limit of one call, measured from its first step. */
 const TIME_LIMIT_MS = 500;
+/** About the largest response. */
+const RESPONSE_BYTES = 1 << 20;
 
 export function browseHandlers(context: ServiceContext): ServiceHandlers<typeof browse.Browse> {
   return {
-    list: (request, call, principal) => serveBrowse(context, call, principal, request, listSteps),
-    count: (request, call, principal) => serveBrowse(context, call, principal, request, countSteps),
-    search: (request, call, principal) =>
-      serveBrowse(context, call, principal, request, searchSteps).then((result) =>
+    list: (request, call) => serveBrowse(context, call, browseRows.list, request, listSteps),
+    count: (request, call) => serveBrowse(context, call, browseRows.count, request, countSteps),
+    search: (request, call) =>
+      serveBrowse(context, call, browseRows.search, request, searchSteps).then((result) =>
         context.admission.admitResponse(result, encodingCost(result.kvs), call),
       ),
     author: (request, call) => authorOf(context, request, call),
@@ -43,23 +47,25 @@ type BrowseRequest = Pick<browse.CountRequest, 'prefix' | 'start' | 'revision' |
 
 type WithHeader<T> = T & { readonly header: pb.ResponseHeader };
 
-async function serveBrowse<R extends BrowseRequest, T>(
+function serveBrowse<R extends BrowseRequest, T>(
   context: ServiceContext,
   call: ServerCall,
-  principal: Principal | undefined,
+  row: Pick<Policy<R, unknown>, 'access'>,
   request: R,
   stepsOf: (scope: BrowseScope, request: R) => Steps<T>,
 ): Promise<WithHeader<T>> {
   const { admission, env, store } = context;
-  const spans = readableSpans(principal, request);
-  const deadlineMs = env.clock.monotonicMs() + TIME_LIMIT_MS;
-  const isPastDeadline = (): boolean => env.clock.monotonicMs() >= deadlineMs;
-  const { revision, steps } = store.reads.walk(
-    request.revision,
-    (kv, at, gaps) => stepsOf({ kv, at, gaps, spans, isPastDeadline }, request),
-    spans,
-  );
-  return { ...(await admission.runAsync(steps, call)), header: header(context, revision) };
+  let revision = 0;
+  const result = admission.scan(call, (memory) => {
+    const spans = readableSpans(authorize(context, row, request, call), request);
+    const deadlineMs = env.clock.monotonicMs() + TIME_LIMIT_MS;
+    const isPastDeadline = (): boolean => env.clock.monotonicMs() >= deadlineMs;
+    const walk = store.reads.walk(request.revision, (kv, at, gaps) => stepsOf({ kv, at, gaps, spans, isPastDeadline }, request), spans);
+    ({ revision } = walk);
+    memory.hold(RESPONSE_BYTES);
+    return walk.steps;
+  });
+  return result.then((found) => ({ ...found, header: header(context, revision) }));
 }
 
 /** Returns the requested key spans without those that the caller may not read. */

@@ -14,6 +14,7 @@ import { EMPTY } from '@distrokv/base';
 import type { Encoded, ServerCall } from '@distrokv/grpc';
 import { ApiError, type Lease, type Steps, secondsLeft } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
+import { type ReadMemory, heapBytesOf } from '../../admission/read-queue.ts';
 import type { Sender } from '../../admission/sender.ts';
 import { budgetOf } from '../../common/memory-budget.ts';
 import { noLeader, serverStopped } from '../../consensus/replica/errors.ts';
@@ -25,6 +26,9 @@ import { type KeepAliveCall, RenewalBudget, RenewalPipeline } from './lease-rene
 import type { ServiceHandlers } from '../pipeline/chain.ts';
 import { leaseRows } from '../pipeline/methods.ts';
 import { authorize } from '../pipeline/policy.ts';
+
+/** An ID in the heap and in the response. */
+const LISTED_LEASE_BYTES = 48;
 
 export class LeaseService {
   readonly #context: ServiceContext;
@@ -44,9 +48,9 @@ export class LeaseService {
       leaseGrant: (request, call, principal) => this.#grant(request, call, principal),
       leaseRevoke: (request, call, principal) => this.#revoke(request, call, principal),
       leaseKeepAlive: (call) => this.#keepAlive(call),
-      leaseTimeToLive: ({ id, keys }, call, principal) =>
-        keys ? admission.runAsync(this.#describeWithKeys(id, principal), call) : this.#describe(id),
-      leaseLeases: (_request, call, principal) => this.#list(call, principal),
+      leaseTimeToLive: (request, call) =>
+        request.keys ? admission.scan(call, (memory) => this.#describeWithKeys(request, call, memory)) : this.#describe(request.id),
+      leaseLeases: (request, call) => admission.scan(call, (memory) => this.#list(request, call, memory)),
     };
   }
 
@@ -119,25 +123,30 @@ export class LeaseService {
   }
 
   /** The lease and its keys are read in one state, and permission is checked on the very keys that are returned. */
-  *#describeWithKeys(id: bigint, principal: Principal | undefined): Steps<pb.LeaseTimeToLiveResponse> {
+  *#describeWithKeys(request: pb.LeaseTimeToLiveRequest, call: ServerCall, memory: ReadMemory): Steps<pb.LeaseTimeToLiveResponse> {
     const { store } = this.#context;
+    const { id } = request;
     yield* store.betweenCommands(() => [store.leases.rangeOf(id) ?? []].flat());
     const response = this.#describe(id);
-    const check = (key: Uint8Array): void => principal?.rights.checkRead({ key, rangeEnd: EMPTY });
-    return { ...response, keys: yield* store.leases.keysOf(id, true, store.reads.newRoom(), check) };
+    const principal = authorize(this.#context, leaseRows.leaseTimeToLive, request, call);
+    const size = store.reads.newRoom();
+    const check = (key: Uint8Array): Promise<void> | undefined => {
+      principal?.rights.checkRead({ key, rangeEnd: EMPTY });
+      const room = memory.grow(heapBytesOf(size.bytes, size.count));
+      return room === true ? undefined : room;
+    };
+    return { ...response, keys: yield* store.leases.keysOf(id, true, size, check) };
   }
 
   /** The header is taken in the same step that reads the leases, so that both reflect the same state. */
-  *#listIds(): Steps<[pb.ResponseHeader, bigint[]]> {
+  *#list(request: pb.LeaseLeasesRequest, call: ServerCall, memory: ReadMemory): Steps<pb.LeaseLeasesResponse | Encoded> {
     const { store } = this.#context;
-    return [header(this.#context, store.state.revision), yield* store.leases.list()];
-  }
-
-  async #list(call: ServerCall, principal: Principal | undefined): Promise<pb.LeaseLeasesResponse | Encoded> {
-    const { admission } = this.#context;
-    const [listHeader, ids] = await admission.runAsync(this.#listIds(), call);
-    const visible = principal === undefined || principal.isRoot ? ids : await admission.runAsync(this.#visible(ids, principal, call), call);
-    return admission.runAsync(encodeLeaseList(listHeader, visible), call);
+    const principal = authorize(this.#context, leaseRows.leaseLeases, request, call);
+    const listHeader = header(this.#context, store.state.revision);
+    const ids = yield* store.leases.list();
+    memory.hold(LISTED_LEASE_BYTES * ids.length);
+    const visible = principal === undefined || principal.isRoot ? ids : yield* this.#visible(ids, principal, call);
+    return yield* encodeLeaseList(listHeader, visible);
   }
 
   /**

@@ -61,8 +61,15 @@ export class Transactions {
     const holds = store.holds(swap);
     if (holds === true) return this.#propose(txn);
     if (holds === undefined || !replica.isCurrent) return this.#predictBranch({ ...txn, request: owned(txn.request) });
-    const read = store.reads.failedTxn(swap.put.key, swap.readsElse);
-    return isSteps(read) ? admission.run(read, txn.call) : read;
+    const readNow: Read<BorrowedTxn, pb.TxnResponse | undefined> = ({ put, readsElse }, call, memory) => {
+      const read = store.reads.failedTxn(put.key, readsElse);
+      return held(isSteps(read) ? admission.run(read, call) : read, memory);
+    };
+    // If the read has to wait for its turn, the compare may hold by then.
+    const reply = admission.reads.admit('point', swap, txn.call, readNow, () => undefined);
+    if (!(reply instanceof Promise)) return reply as pb.TxnResponse;
+    const kept = { ...txn, request: owned(txn.request) };
+    return reply.then((response) => response ?? this.#predictBranch(kept));
   }
 
   #predictBranch(txn: PendingTxn): TxnResult {

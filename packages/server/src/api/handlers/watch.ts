@@ -35,6 +35,9 @@ import { watchRows } from '../pipeline/methods.ts';
 import { authorize } from '../pipeline/policy.ts';
 import { WatchOutput } from './watch-output.ts';
 
+/** Shorter keys take less memory than the rest of a watch, and are bounded by the number of watches. */
+const LONG_KEY_BYTES = 512;
+
 /** etcd's allowance beyond the maximum request size, above which a response is split into fragments. */
 const FRAGMENT_OVERHEAD_BYTES = 512 << 10;
 /** The watch ID of a response that applies to all watchers of the stream, or to none. */
@@ -169,6 +172,8 @@ class WatchStream implements WatchSink {
   readonly #watches = new Map<number, Watcher>();
   /** The IDs of the watchers that accept fragments. */
   readonly #fragmented = new Set<number>();
+  /** Releases the memory of each watch of a tenant that has long keys. */
+  readonly #releases = new Map<number, () => void>();
   /** For each watcher that wants progress notifications, its `givenAt` at the last timer. If that stays, it is idle. */
   readonly #notified = new Map<number, number>();
   readonly #requiresLeader: boolean;
@@ -305,9 +310,15 @@ class WatchStream implements WatchSink {
     if (request.watchId !== 0 && this.#watches.has(request.watchId)) return reject('mvcc: duplicate watch ID provided on the WatchStream');
     // A token may have been unknown when the stream began. All watches of a stream count toward one sender.
     if (this.#watches.size === 0) this.#output.sender = admission.senders.of(this.#call);
+    const release = this.#hold(key.length + request.rangeEnd.length);
+    if (release instanceof GrpcError) return reject(release.message);
     const refusal = this.#output.sender.addWatch();
-    if (refusal !== undefined) return reject(reasonOf(refusal));
+    if (refusal !== undefined) {
+      release?.();
+      return reject(reasonOf(refusal));
+    }
     const id = request.watchId !== 0 ? request.watchId : this.#freeId();
+    if (release !== undefined) this.#releases.set(id, release);
     const options: WatchOptions = {
       range,
       startRevision: request.startRevision,
@@ -326,6 +337,18 @@ class WatchStream implements WatchSink {
     this.#send({ header: header(this.#context, revision), watchId: id, created: true });
   }
 
+  /** Counts a tenant's long keys toward its calls. Returns the function that releases them, or the refusal. */
+  #hold(keyBytes: number): (() => void) | GrpcError | undefined {
+    const { sender } = this.#output;
+    if (keyBytes < LONG_KEY_BYTES || !sender.isTenant) return undefined;
+    try {
+      // The store keeps them once as bytes, and once in a string that identifies the range.
+      return this.#context.admission.holdBytes(sender, 2 * keyBytes);
+    } catch (error) {
+      return error as GrpcError;
+    }
+  }
+
   /** Returns why the client may not watch the range, or undefined if it may. */
   #denialReason(request: pb.WatchCreateRequest): string | undefined {
     try {
@@ -341,6 +364,8 @@ class WatchStream implements WatchSink {
   #remove(watcher: Watcher): void {
     this.#context.store.watches.remove(watcher);
     if (this.#watches.delete(watcher.tag)) this.#output.sender.removeWatch();
+    this.#releases.get(watcher.tag)?.();
+    this.#releases.delete(watcher.tag);
     this.#fragmented.delete(watcher.tag);
     this.#notified.delete(watcher.tag);
   }

@@ -312,7 +312,7 @@ const legacyRows: Rows<typeof kvservice.KVService> = {
 
 const BY_PREFIX = { access: readsSomeOfPrefix, keys: reads(prefixOf), audit: audit.read(audit.readsPrefix) } as const;
 
-const browseRows: Rows<typeof browse.Browse> = {
+export const browseRows: Rows<typeof browse.Browse> = {
   list: { ...RANGE, ...BY_PREFIX, expiry: observed.byPrefix, routes: ['browse/list'] },
   count: { ...RANGE, ...BY_PREFIX, expiry: observed.byPrefix, routes: ['browse/count'] },
   search: { ...RANGE, ...BY_PREFIX, expiry: observed.byPrefix, routes: ['browse/search'] },

@@ -73,7 +73,11 @@ test('the part of a delete that finishes in the background is charged to its sen
     onFatal: (error) => applied.reject(error),
   });
   const laterPayers = new Set<unknown>();
-  applier.meter = { isOn: () => true, charge: (payer) => laterPayers.add(payer), onRemoteProposal: () => {} };
+  applier.meter = {
+    isOn: () => true,
+    charge: (payer, _user, _ms, isBackground) => isBackground && laterPayers.add(payer),
+    onRemoteProposal: () => {},
+  };
   const writer = new ProposalWriter();
   writer.begin({ origin: memberId(1n), session: 1, sequence: 1 });
   writer.add(new LogCommand({ kind: 'delete-range', request: pb.DeleteRangeRequest.create({ key: utf8('k'), rangeEnd: utf8('l') }) }));

@@ -41,7 +41,7 @@ export interface ApplyMeter {
   /** Whether commands are worth timing one by one. */
   isOn(nowMs: number): boolean;
   /** `payer` was given with a command of this member. `user` is known for that of any member while authentication is enabled. */
-  charge(payer: unknown, user: string | undefined, ms: number): void;
+  charge(payer: unknown, user: string | undefined, ms: number, isBackground: boolean): void;
   /** Receives the size of each proposal that no client of this member waits for. */
   onRemoteProposal(origin: MemberId, bytes: number): void;
 }
@@ -90,7 +90,7 @@ export class Applier {
 
   #runDeletion(steps: Steps<void>): void {
     const { env } = this.#options;
-    const charge = this.#timed && this.#chargerOf(this.#timed);
+    const charge = this.#timed && this.#chargerOf(this.#timed, true);
     const running: Promise<void> = env.timers
       .yield()
       .then(() => runInSlices(env, charge === undefined ? steps : timed(env, steps, charge), undefined))
@@ -246,15 +246,15 @@ export class Applier {
   #charge(applied: EntryProgress): void {
     if (this.#timed === undefined) return;
     const nowMs = this.#options.env.clock.monotonicMs();
-    this.#chargerOf(applied)(nowMs - this.#commandStartMs);
+    this.#chargerOf(applied, false)(nowMs - this.#commandStartMs);
     this.#commandStartMs = nowMs;
   }
 
   /** Returns a function that charges the sender of the current command, also after that command has ended. */
-  #chargerOf({ proposal, results }: EntryProgress): (ms: number) => void {
+  #chargerOf({ proposal, results }: EntryProgress, isBackground: boolean): (ms: number) => void {
     const { proposals, store } = this.#options;
     const [payer, user] = [results && proposals.payerOf?.(proposal.sequence, proposal.count - 1), store.authors.user];
-    return (ms) => this.meter?.charge(payer, user, ms);
+    return (ms) => this.meter?.charge(payer, user, ms, isBackground);
   }
 
   #resume(applied: EntryProgress): EntryProgress | Promise<EntryProgress> {

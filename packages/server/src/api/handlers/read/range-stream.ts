@@ -38,7 +38,7 @@ export async function streamRange(context: ServiceContext, request: pb.RangeRequ
     for (let message = first; ; message = await readNext(memory)) {
       const isWritable = call.send(message.encoded);
       if (message.isLast) return;
-      if (!isWritable) await memory.waitForClient(call.writable(), () => call.reset?.());
+      if (!isWritable) await call.writable();
     }
   } finally {
     chunks?.return(undefined as never); // Releases the range's resources if the client canceled the call.
