@@ -10,6 +10,7 @@ import type { BackupPlace } from '../../common/backup-target.ts';
 import { planRestore } from './restore-plan.ts';
 import { type RestoreBackupOptions, restoreBackup } from './point-in-time-restore.ts';
 import { Archive } from './archive.ts';
+import { LogShipper, type LogShipperOptions } from './log-shipper.ts';
 import { promoteStandby } from './standby-promotion.ts';
 import { followBackup } from './standby.ts';
 import { isSuperseded, listTimelines } from './timelines.ts';
@@ -78,6 +79,23 @@ test('a restored cluster records its parent timeline and supersedes it only if t
       ['restore', parent, false],
     ],
   );
+});
+
+test('a base backup whose leader never wrote a head is no sign of a fork, even if the log has moved past it', async () => {
+  const { t } = await clusterWithBackup();
+  await t.stop();
+  for (const name of await t.names(/head$/)) await t.target.remove(name);
+  const archive = new Archive(t.target);
+  const options = {
+    env: t.env,
+    archive,
+    timeline: (await listTimelines(archive))[0]?.id,
+    store: { cluster: {} },
+    log: { firstIndex: () => 1000, lastIndex: () => 2000, whenDurable: () => undefined },
+    marks: { take: () => ({ index: 2000 }) },
+  };
+  const shipper = await t.waitFor(LogShipper.attach(options as unknown as LogShipperOptions));
+  assert.deepEqual([shipper.base, shipper.end], [undefined, 2000]);
 });
 
 test('members with empty disks join a restored member, and a forced new cluster gets its own timeline', async () => {

@@ -134,8 +134,9 @@ export class LogShipper {
     const end = base && contiguousEnd(segments, base.index);
     const continues = end !== undefined && end >= log.firstIndex() - 1;
     // The previous version may have written this directory for another cluster with the same UUID, and no entries are
-    // left to compare. Assume a fork.
-    if (base && !continues && head === undefined && store.cluster.timeline === undefined) throw this.#forkError();
+    // left to compare. Assume a fork. A newer base backup without a head only means that its leader failed in between.
+    const mayBeLegacy = base && head === undefined && manifest?.isLegacy !== false;
+    if (mayBeLegacy && !continues && store.cluster.timeline === undefined) throw this.#forkError();
     this.#clockOffsetMs = Math.max(head?.clockMs ?? 0, manifest?.clockMs ?? 0) - env.clock.monotonicMs();
     this.#end = continues ? end : now.index;
     this.base = continues && base && manifest ? { ...base, ...manifest } : undefined;
