@@ -32,8 +32,8 @@ export interface ServerCall {
   readonly isBacklogged?: boolean;
   /** The bytes of responses that wait in the call's queue. */
   readonly unsentBytes?: number;
-  /** The bytes that have left that queue so far. */
-  readonly sentBytes?: number;
+  /** A number that changes while the client reads. */
+  readonly progress?: number;
   /** Discards the queue and cancels the call. The client sees the status `internal`. */
   reset?(): void;
   /**

@@ -42,6 +42,8 @@ export class Sender<Context> {
   maxFrameSize: number = MIN_MAX_FRAME_SIZE;
   /** Total bytes queued across all streams. */
   queuedBytes = 0;
+  /** The DATA that has been written to the output so far. */
+  sentBytes = 0;
   /** Streams that have queued data and a positive send window, in round-robin order. */
   readonly #ready = new Set<Http2Stream<Context>>();
   #isPumping = false;
@@ -191,6 +193,7 @@ export class Sender<Context> {
   #debitWindows(stream: Http2Stream<Context>, n: number): void {
     this.window -= n;
     stream.sendWindow -= n;
+    this.sentBytes += n;
     stream.sentBytes += n;
   }
 

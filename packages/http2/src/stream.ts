@@ -9,6 +9,7 @@ import type { Stream } from './types.ts';
 
 /** The connection operations that a stream delegates to. */
 export interface StreamHost<Context> {
+  readonly sender: { readonly sentBytes: number };
   sendHeaders(stream: Http2Stream<Context>, headers: HeaderBlock | HeaderList, endStream: boolean, extra?: HeaderList): boolean;
   sendData(stream: Http2Stream<Context>, bytes: Uint8Array, endStream: boolean): boolean;
   consume(stream: Http2Stream<Context>, bytes: number): void;
@@ -64,6 +65,10 @@ export class Http2Stream<Context> implements Stream<Context> {
     this.sendWindow = sendWindow;
     this.window = window;
     this.openedAtTick = openedAtTick;
+  }
+
+  get progress(): number {
+    return this.sendWindow > 0 ? this.#host.sender.sentBytes : this.sentBytes;
   }
 
   sendHeaders(headers: HeaderBlock | HeaderList, endStream = false, extra?: HeaderList): boolean {

@@ -36,8 +36,11 @@ export interface Stream<Context = unknown> {
   readonly closed: boolean;
   /** Bytes passed to `sendData` that are waiting for flow-control credit or for the output to be taken. */
   readonly queuedBytes: number;
-  /** Bytes passed to `sendData` that no longer wait. */
-  readonly sentBytes: number;
+  /**
+   * A number that changes while the peer reads. Streams take turns, so one that has credit shares the progress of its
+   * connection.
+   */
+  readonly progress: number;
 
   /**
    * Sends a server's response headers, which any number of `1xx` responses may precede, or either endpoint's trailers.

@@ -52,7 +52,7 @@ export class ServerEnd implements Stream {
     return this.responses.bytes;
   }
 
-  get sentBytes(): number {
+  get progress(): number {
     return this.responses.releasedBytes;
   }
 
@@ -107,7 +107,7 @@ export class ClientEnd implements Stream<ClientCall> {
     return this.#serverEnd.requests.bytes;
   }
 
-  get sentBytes(): number {
+  get progress(): number {
     return this.#serverEnd.requests.releasedBytes;
   }
 

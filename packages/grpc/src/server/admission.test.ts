@@ -1,10 +1,13 @@
 // Tests the hooks with which a server's owner limits its clients: connection meters, and budgets for arriving requests.
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { connect, constants } from 'node:http2';
 import { test } from 'node:test';
+import { mvccpb } from '@distrokv/proto';
 import { GrpcError } from '../status.ts';
 import { Echo, echoRequest, echoResponse } from '../test-support/echo-service.ts';
 import { createPair } from '../test-support/pair.ts';
-import type { ConnectionMeter } from '../types.ts';
+import type { ConnectionMeter, ServerCall } from '../types.ts';
 
 const KEY = new Uint8Array(1 << 20).fill(7);
 const LARGE = { ...echoRequest(0), key: KEY };
@@ -73,4 +76,24 @@ test('each large message of a stream draws on the budget until the handler has i
   assert.deepEqual([budgets, released], [2, 2]);
   await assert.rejects(ask(LARGE), { code: 'resource-exhausted' });
   assert.equal(released, 3);
+});
+
+test('the progress of a call shows whether its client reads, and a reset discards an unread response', async (t) => {
+  const calls: ServerCall[] = [];
+  const large = { ...echoResponse(0), kvs: [mvccpb.KeyValue.create({ value: KEY })] };
+  const { port } = await createPair(t, { unary: (_request, call) => (calls.push(call), large) });
+  const session = connect(`http://127.0.0.1:${port}`);
+  t.after(() => session.destroy());
+  const stream = session.request({ ':method': 'POST', ':path': Echo.methods.unary.path, 'content-type': 'application/grpc' });
+  stream.end(Buffer.alloc(5));
+  await once(stream, 'response');
+  const call = calls[0] as Required<ServerCall>;
+  const { progress, unsentBytes } = call;
+  assert.ok(unsentBytes > KEY.length / 2);
+  for (let read = 0; read < KEY.length / 4; read += (stream.read() as Buffer | null)?.length ?? 0) await once(stream, 'readable');
+  assert.notEqual(call.progress, progress);
+  const failed = once(stream, 'error');
+  call.reset();
+  stream.resume();
+  assert.deepEqual([call.unsentBytes, (await failed, stream.rstCode)], [0, constants.NGHTTP2_INTERNAL_ERROR]);
 });

@@ -106,12 +106,13 @@ export abstract class Call implements ServerCall, Expirable {
     return this.host.isBacklogged === true;
   }
 
+  /** What a closed in-process stream has handed to its caller is no longer the call's to discard. */
   get unsentBytes(): number {
-    return this.stream.queuedBytes;
+    return this.stream.closed ? 0 : this.stream.queuedBytes;
   }
 
-  get sentBytes(): number {
-    return this.stream.sentBytes;
+  get progress(): number {
+    return this.stream.progress;
   }
 
   reset(): void {

@@ -75,7 +75,7 @@ class LocalStream implements Stream {
   readonly id = 0;
   /** The bytes that the caller has taken since it asked for a pause. */
   queuedBytes = 0;
-  sentBytes = 0;
+  progress = 0;
   context: unknown = undefined;
   closed = false;
   readonly #caller: LocalCaller;
@@ -92,7 +92,7 @@ class LocalStream implements Stream {
   }
 
   sendData(bytes: Uint8Array): boolean {
-    this.sentBytes += bytes.length;
+    this.progress += bytes.length;
     if (this.closed || this.#deliver(bytes)) return true;
     this.queuedBytes += bytes.length;
     return false;

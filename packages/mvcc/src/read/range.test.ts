@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { seededRandom } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
+import { ResponseSizeLimit } from '../response-size-limit.ts';
 import { runSteps } from '../steps.ts';
 import { StoreFixture } from '../test-support/fixture.ts';
 import { put, range } from '../test-support/requests.ts';
@@ -23,12 +24,16 @@ test('a sorted range with a limit uses bounded memory and returns a prefix of th
       }
 });
 
-test('a search for the oldest of many small keys keeps few candidates', async () => {
+test('a search for the oldest of many small keys keeps few candidates', async (t) => {
   const f = await StoreFixture.open();
   for (let i = 1000; i > 0; i--) await f.put(put(`k${i}`, ''));
   const request = { ...range('k', { end: 'l' }), sortTarget: pb.SortTarget.CREATE, sortOrder: pb.SortOrder.ASCEND, limit: 1 };
-  let prunings = 0;
-  const { steps, toResponse } = f.store.reads.rangeSteps(request, (_bytes, count) => (prunings++, count === 2));
+  const add = Reflect.get(ResponseSizeLimit.prototype, 'add');
+  const sizes = t.mock.method(ResponseSizeLimit.prototype, 'add', function (this: ResponseSizeLimit, bytes: number) {
+    assert.ok(this.count < 200, 'too many candidates');
+    add.call(this, bytes);
+  });
+  const { steps, toResponse } = f.store.reads.rangeSteps(request);
   assert.deepEqual(toResponse(runSteps(steps)).kvs, f.range(range('k1000')).kvs);
-  assert.ok(prunings >= 5, `${prunings} prunings`);
+  assert.ok(sizes.mock.callCount() >= 1000);
 });

@@ -25,7 +25,7 @@ import { KeyScan, type KeyScanOptions } from './key-scan.ts';
 
 /** Each time a response grows by this many bytes, the scan prunes its candidates and calls `hasRoom`. */
 export const ADMISSION_CHECK_BYTES: number = 256 << 10;
-/** The same for candidates beyond twice the limit, because a small pair takes ten times its size in the heap. */
+/** It also prunes at this many candidates beyond twice the limit, because a small pair takes ten times its size in the heap. */
 const MAX_SPARE_CANDIDATES = 128;
 
 /** Reading a value of at least this size takes a step of its own. */
@@ -151,7 +151,8 @@ function* scanRange(kv: Keyspace, request: pb.RangeRequest, range: KeyRange, opt
         sizeLimit.add(keyValueBytes(found));
         kvs.push(found);
       }
-      if (sizeLimit.bytes >= nextCheckBytes || kvs.length > pruneAbove + MAX_SPARE_CANDIDATES || isYieldForced('admission')) {
+      if (kvs.length > pruneAbove + MAX_SPARE_CANDIDATES) keepOnly(yield* pruneToLimit(request, kvs));
+      if (sizeLimit.bytes >= nextCheckBytes || isYieldForced('admission')) {
         if (kvs.length > pruneAbove) keepOnly(yield* pruneToLimit(request, kvs));
         const waiting = checkRoom(hasRoom, sizeLimit);
         if (waiting !== undefined) yield waiting;

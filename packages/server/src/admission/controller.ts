@@ -205,10 +205,13 @@ export class AdmissionController {
     return this.#scheduler.run(this.#paced(steps, caller && this.senders.limitedOf(caller)), caller, this.flowOf);
   }
 
-  /** Runs a read with a large response in its turn. `stepsOf` must authorize it again, because it may have waited. */
-  async scan<T>(call: ServerCall, stepsOf: (memory: ReadMemory) => Steps<T>): Promise<T> {
+  /**
+   * Runs a read with a large response in its turn. `stepsOf` must authorize it again, because it may have waited. See
+   * `ReadQueue.admit` for `deleted`.
+   */
+  async scan<T>(call: ServerCall, stepsOf: (memory: ReadMemory) => Steps<T>, deleted?: Promise<unknown>): Promise<T> {
     const read: Read<undefined, T> = (_request, _call, memory) => this.run(stepsOf(memory), call);
-    return this.reads.admit('scan', undefined, call, read, read);
+    return this.reads.admit('scan', undefined, call, read, read, deleted);
   }
 
   /** Like `run`, but always returns a promise. */

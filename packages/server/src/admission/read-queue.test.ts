@@ -14,7 +14,7 @@ interface Reader {
   isDone: boolean;
   isReset: boolean;
   bytes: number;
-  sentBytes: number;
+  progress: number;
   /** The client has read the response, or has canceled the call. */
   release: () => void;
 }
@@ -38,14 +38,14 @@ class Fixture {
       isReleased = true;
       this.#holders.delete(reader);
     };
-    const reader: Reader = { isStarted: false, isDone: false, isReset: false, bytes: 0, sentBytes: 0, release };
+    const reader: Reader = { isStarted: false, isDone: false, isReset: false, bytes: 0, progress: 0, release };
     const call: ServerCall = {
       ...anonymousCall,
       peer,
       isBacklogged: this.#peers.has(peer),
       unsentBytes: 1,
-      get sentBytes() {
-        return reader.sentBytes;
+      get progress() {
+        return reader.progress;
       },
       onRelease: (given) => void (listener = given),
       reset() {
@@ -104,7 +104,7 @@ test('a user who reads its responses slowly holds one oversized response, and de
   const unread = times(5, (i) => f.read('scan', `shop:${i}`, 200));
   await f.time.advance(300);
   const other = f.read('scan', 'billing:0', 200);
-  for (let i = 0; i < 10; i++) await f.time.advance(1000).then(() => unread.forEach((reader) => reader.sentBytes++));
+  for (let i = 0; i < 10; i++) await f.time.advance(1000).then(() => unread.forEach((reader) => reader.progress++));
   assert.deepEqual([doneOf(unread), other.isDone], [1, true]);
   for (const reader of [...unread, other]) reader.release();
   await f.time.advance(10);
@@ -197,7 +197,7 @@ for (const kind of ['point', 'scan', 'txn', 'stream'] as const) {
     await f.time.advance(100);
     const [unread, ...slow] = readers.filter(({ isDone }) => isDone);
     for (let second = 0; second < 7; second++) {
-      for (const reader of readers) if (reader !== unread) reader.sentBytes++;
+      for (const reader of readers) if (reader !== unread) reader.progress++;
       await f.time.advance(1000);
     }
     assert.deepEqual([unread?.isReset, slow.length > 0, slow.some(({ isReset }) => isReset)], [true, true, false]);
@@ -220,4 +220,15 @@ test('unread responses of users without a rate limit are reset while they fill t
   }
   await f.time.advance(7000);
   assert.ok(f.queue.usedBytes < BUDGET_BYTES, `${f.queue.usedBytes / MIB} MiB`);
+});
+
+test('a read that fails holds nothing, even if its call continues', async () => {
+  const { queue } = new Fixture();
+  const fail: Read<undefined, never> = (_request, _call, memory) => {
+    memory.tryHold(MIB);
+    throw new Error('not ready');
+  };
+  for (const read of [fail, async (...args: Parameters<typeof fail>) => fail(...args)])
+    await assert.rejects(async () => queue.admit('scan', undefined, { ...anonymousCall, onRelease: () => {} }, read, read));
+  assert.equal(queue.usedBytes, 0);
 });

@@ -130,8 +130,8 @@ class Ticket implements ReadMemory {
   isOverdrawn = false;
   /** Whether the transport has released the call. */
   isReleased = false;
-  /** What the client had read at the last check, and for how long that had not changed. */
-  sentBytes = -1;
+  /** The call's progress at the last check, and for how long that had not changed. */
+  progress = -1;
   unreadMs = 0;
   /** Continues a read that is queued or paused. */
   resume: (() => void) | undefined = undefined;
@@ -254,9 +254,9 @@ export class ReadQueue {
     if (!this.#isShort || this.#sending.size === 0) return;
     this.#unreadTimer = this.#timers.after(UNREAD_CHECK_MS, () => this.#resetUnread());
     for (const ticket of this.#sending) {
-      const { sentBytes = 0, unsentBytes = 0 } = ticket.call;
-      ticket.unreadMs = sentBytes === ticket.sentBytes && unsentBytes > 0 ? ticket.unreadMs + UNREAD_CHECK_MS : 0;
-      ticket.sentBytes = sentBytes;
+      const { progress = 0, unsentBytes = 0 } = ticket.call;
+      ticket.unreadMs = progress === ticket.progress && unsentBytes > 0 ? ticket.unreadMs + UNREAD_CHECK_MS : 0;
+      ticket.progress = progress;
     }
     const unread = [...this.#sending].filter((ticket) => ticket.unreadMs >= MAX_UNREAD_MS && this.#isInTheWay(ticket));
     for (const { call } of unread) call.reset?.();
@@ -274,18 +274,30 @@ export class ReadQueue {
   }
 
   #run<Request, Reply>(ticket: Ticket, request: Request, read: Read<Request, Reply>): Reply | Promise<Reply> {
-    let reply: Reply | Promise<Reply> | undefined;
+    let reply: Reply | Promise<Reply>;
     try {
       if (ticket.isReleased) throw CANCELLED;
       reply = read(request, ticket.call, ticket);
-    } finally {
-      if (!(reply instanceof Promise)) this.#finish(ticket);
+    } catch (error) {
+      this.#fail(ticket);
+      throw error;
     }
-    if (!(reply instanceof Promise)) return reply;
+    if (!(reply instanceof Promise)) {
+      this.#finish(ticket);
+      return reply;
+    }
     if (ticket.state === 'new') this.#start(ticket, this.#join(ticket));
-    const finish = (): void => this.#finish(ticket);
-    reply.then(finish, finish);
+    reply.then(
+      () => this.#finish(ticket),
+      () => this.#fail(ticket),
+    );
     return reply;
+  }
+
+  /** The call may be attempted again, and the release that ends it would then be reported only to the new ticket. */
+  #fail(ticket: Ticket): void {
+    this.resize(ticket, 0);
+    this.#finish(ticket);
   }
 
   #join(ticket: Ticket): Connection {

@@ -1,7 +1,7 @@
 // Tests the limits of a tenant that concern its leases, connections and large deletes, on a complete member in simulated time.
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { utf8 } from '@distrokv/base';
+import { fromUtf8, utf8 } from '@distrokv/base';
 import type { Channel } from '@distrokv/grpc';
 import type { Steps } from '@distrokv/mvcc';
 import { type Method, authpb, browse, keyspb, etcdserverpb as pb, quotapb, usage } from '@distrokv/proto';
@@ -232,25 +232,25 @@ test('a put that keeps its value counts toward the write rate with that value', 
 
 test('every read with a large response is admitted', async (t) => {
   const fixture = await Fixture.start(t, 1000);
-  const [key, prefix] = [utf8('a/large'), utf8('a/')];
+  const [key, prefix] = [utf8('a/large'.padEnd(300_000, 'e')), utf8('a/')];
   const { id } = await fixture.call('a', leaseGrant, { ttl: 100 });
-  await fixture.call('a', put, { key, value: new Uint8Array(256 << 10), lease: id });
+  await fixture.call('a', put, { key, lease: id });
   const isCreated = pb.Compare.create({ key, target: pb.CompareTarget.MOD, targetUnion: { case: 'modRevision', value: 1 } });
   const calls: [Method<never, unknown, 'unary'>, object][] = [
-    [txn, { compare: [isCreated], success: [putOp('a/large')], failure: [rangeOp('a/large')] }],
+    [txn, { compare: [isCreated], success: [putOp(fromUtf8(key))], failure: [rangeOp(fromUtf8(key))] }],
     [leaseTimeToLive, { id, keys: true }],
     [leaseLeases, {}],
     [browse.Browse.methods.list, { prefix }],
     [browse.Browse.methods.search, { prefix, text: utf8('large') }],
   ] as never;
+  const admit = t.mock.method(ReadQueue.prototype, 'admit');
   const resize = t.mock.method(ReadQueue.prototype, 'resize');
   for (const [method, fields] of calls) {
+    admit.mock.resetCalls();
     resize.mock.resetCalls();
     await fixture.call('a', method, fields as never);
-    assert.ok(
-      resize.mock.calls.some(({ arguments: [, bytes] }) => bytes > 0),
-      method.path,
-    );
+    assert.equal(admit.mock.callCount(), 1, method.path);
+    assert.ok(resize.mock.calls.some(({ arguments: [, bytes] }) => bytes > 256 << 10) || method === leaseLeases, method.path);
   }
 });
 
@@ -267,5 +267,8 @@ test("the long keys of a tenant's watches count toward its calls until the watch
   while (count < 1000 && !(await create()).canceled) count++;
   assert.ok(count > 400 && count < 600, `${count} watches`);
   await ask({ case: 'cancelRequest', value: { watchId: 0 } });
-  assert.deepEqual([(await create()).cancelReason, (await create()).cancelReason], ['', 'etcdserver: too many requests']);
+  assert.deepEqual(
+    [(await create()).cancelReason, (await create()).cancelReason],
+    ['', 'rpc error: code = ResourceExhausted desc = etcdserver: too many requests'],
+  );
 });

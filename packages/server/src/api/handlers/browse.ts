@@ -4,6 +4,7 @@ import { compareBytes, prefixEnd } from '@distrokv/base';
 import type { ServerCall } from '@distrokv/grpc';
 import { type BrowseScope, type Steps, countSteps, listSteps, searchSteps } from '@distrokv/mvcc';
 import { type browse, etcdserverpb as pb } from '@distrokv/proto';
+import type { ReadMemory } from '../../admission/read-queue.ts';
 import { type ServiceContext, header } from './context.ts';
 import { encodingCost } from './read/encode.ts';
 import type { Principal } from '../auth/principal.ts';
@@ -56,7 +57,7 @@ function serveBrowse<R extends BrowseRequest, T>(
 ): Promise<WithHeader<T>> {
   const { admission, env, store } = context;
   let revision = 0;
-  const result = admission.scan(call, (memory) => {
+  const start = (memory: ReadMemory): Steps<T> => {
     const spans = readableSpans(authorize(context, row, request, call), request);
     const deadlineMs = env.clock.monotonicMs() + TIME_LIMIT_MS;
     const isPastDeadline = (): boolean => env.clock.monotonicMs() >= deadlineMs;
@@ -64,8 +65,9 @@ function serveBrowse<R extends BrowseRequest, T>(
     ({ revision } = walk);
     memory.hold(RESPONSE_BYTES);
     return walk.steps;
-  });
-  return result.then((found) => ({ ...found, header: header(context, revision) }));
+  };
+  const deleted = store.deletions.waitFor(readableSpans(undefined, request), request.revision || store.state.revision);
+  return admission.scan(call, start, deleted).then((found) => ({ ...found, header: header(context, revision) }));
 }
 
 /** Returns the requested key spans without those that the caller may not read. */

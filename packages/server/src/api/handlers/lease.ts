@@ -27,8 +27,10 @@ import type { ServiceHandlers } from '../pipeline/chain.ts';
 import { leaseRows } from '../pipeline/methods.ts';
 import { authorize } from '../pipeline/policy.ts';
 
-/** An ID in the heap and in the response. */
-const LISTED_LEASE_BYTES = 48;
+/** What it takes to sort and encode one lease's ID. */
+const LISTED_LEASE_BYTES = 100;
+/** A shorter list never waits for memory. */
+const SMALL_LIST_BYTES = 256 << 10;
 
 export class LeaseService {
   readonly #context: ServiceContext;
@@ -49,7 +51,9 @@ export class LeaseService {
       leaseRevoke: (request, call, principal) => this.#revoke(request, call, principal),
       leaseKeepAlive: (call) => this.#keepAlive(call),
       leaseTimeToLive: (request, call) =>
-        request.keys ? admission.scan(call, (memory) => this.#describeWithKeys(request, call, memory)) : this.#describe(request.id),
+        request.keys
+          ? admission.scan(call, (memory) => this.#describeWithKeys(request, call, memory), this.#deleteOf(request.id))
+          : this.#describe(request.id),
       leaseLeases: (request, call) => admission.scan(call, (memory) => this.#list(request, call, memory)),
     };
   }
@@ -122,6 +126,12 @@ export class LeaseService {
     return pb.LeaseTimeToLiveResponse.create({ header: header(this.#context, store.state.revision), id, ...times });
   }
 
+  /** Returns a promise if keys of the lease may be being deleted. */
+  #deleteOf(id: bigint): Promise<unknown> | undefined {
+    const { deletions, leases, state } = this.#context.store;
+    return deletions.pending.length === 0 ? undefined : deletions.waitFor([leases.rangeOf(id) ?? []].flat(), state.revision);
+  }
+
   /** The lease and its keys are read in one state, and permission is checked on the very keys that are returned. */
   *#describeWithKeys(request: pb.LeaseTimeToLiveRequest, call: ServerCall, memory: ReadMemory): Steps<pb.LeaseTimeToLiveResponse> {
     const { store } = this.#context;
@@ -132,15 +142,21 @@ export class LeaseService {
     const size = store.reads.newRoom();
     const check = (key: Uint8Array): Promise<void> | undefined => {
       principal?.rights.checkRead({ key, rangeEnd: EMPTY });
-      const room = memory.grow(heapBytesOf(size.bytes, size.count));
+      const bytes = heapBytesOf(size.bytes, size.count);
+      const room = bytes < SMALL_LIST_BYTES || memory.grow(bytes);
       return room === true ? undefined : room;
     };
-    return { ...response, keys: yield* store.leases.keysOf(id, true, size, check) };
+    const keys = yield* store.leases.keysOf(id, true, size, check);
+    memory.hold(heapBytesOf(size.bytes, size.count));
+    return { ...response, keys };
   }
 
   /** The header is taken in the same step that reads the leases, so that both reflect the same state. */
   *#list(request: pb.LeaseLeasesRequest, call: ServerCall, memory: ReadMemory): Steps<pb.LeaseLeasesResponse | Encoded> {
     const { store } = this.#context;
+    const bytes = LISTED_LEASE_BYTES * store.leases.size;
+    const room = bytes < SMALL_LIST_BYTES || memory.grow(bytes);
+    if (room !== true) yield room;
     const principal = authorize(this.#context, leaseRows.leaseLeases, request, call);
     const listHeader = header(this.#context, store.state.revision);
     const ids = yield* store.leases.list();

@@ -35,8 +35,8 @@ import { watchRows } from '../pipeline/methods.ts';
 import { authorize } from '../pipeline/policy.ts';
 import { WatchOutput } from './watch-output.ts';
 
-/** Shorter keys take less memory than the rest of a watch, and are bounded by the number of watches. */
-const LONG_KEY_BYTES = 512;
+/** The limit on the number of watches bounds shorter keys, so a brief shortage of memory never refuses an ordinary watch. */
+const LONG_KEY_BYTES = 2048;
 
 /** etcd's allowance beyond the maximum request size, above which a response is split into fragments. */
 const FRAGMENT_OVERHEAD_BYTES = 512 << 10;
@@ -156,7 +156,8 @@ const goCodes: Readonly<Record<string, string>> = {
 };
 
 /** As in etcd, the reason for a denial is a gRPC status in Go's format. */
-const reasonOf = ({ status, message }: ApiError): string => `rpc error: code = ${goCodes[status] ?? 'Unknown'} desc = ${message}`;
+const reasonOf = ({ status, message }: { readonly status: GrpcError['code']; readonly message: string }): string =>
+  `rpc error: code = ${goCodes[status] ?? 'Unknown'} desc = ${message}`;
 
 /** Returns the keys of a watcher in etcd's notation. */
 function requestOf({ group }: Watcher): pb.WatchCreateRequest {
@@ -311,7 +312,7 @@ class WatchStream implements WatchSink {
     // A token may have been unknown when the stream began. All watches of a stream count toward one sender.
     if (this.#watches.size === 0) this.#output.sender = admission.senders.of(this.#call);
     const release = this.#hold(key.length + request.rangeEnd.length);
-    if (release instanceof GrpcError) return reject(release.message);
+    if (release instanceof GrpcError) return reject(reasonOf({ status: release.code, message: release.message }));
     const refusal = this.#output.sender.addWatch();
     if (refusal !== undefined) {
       release?.();
