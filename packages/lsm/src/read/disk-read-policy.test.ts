@@ -19,7 +19,7 @@ function setUp(diskReads: () => number | undefined = () => undefined) {
   );
   return {
     /** Returns whether the read ran synchronously. */
-    read(ms: number, meanwhile = () => {}) {
+    read: (ms: number, meanwhile = () => {}) => {
       if (policy.begin() !== 'now') return false;
       meanwhile();
       nowMs += ms;
@@ -27,7 +27,7 @@ function setUp(diskReads: () => number | undefined = () => undefined) {
       return true;
     },
     wait: (ms: number) => void (nowMs += ms),
-    endIteration() {
+    endIteration: () => {
       const callbacks = deferred;
       deferred = [];
       assert.ok(callbacks.length <= 1, 'at most one callback is deferred per iteration');
