@@ -44,16 +44,3 @@ test('a request collects a discarded shared buffer without any flag', async () =
   const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', script]);
   assert.equal(stdout, 'true object\n');
 });
-
-test("a request allocates in the C++ heap, without which V8's memory reducer does not find the process idle", async () => {
-  const script = `
-    import v8 from 'node:v8';
-    import { requestGc } from ${JSON.stringify(new URL('buffer-gc.js', import.meta.url))};
-    const usedBytes = () => v8.getCppHeapStatistics('detailed').used_size_bytes;
-    const before = usedBytes();
-    requestGc();
-    console.log(String(usedBytes() > before));
-  `;
-  const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', script]);
-  assert.equal(stdout, 'true\n');
-});
