@@ -57,13 +57,23 @@ export class Gaps {
     return { low, high, at, scanCost: cached.scanCost };
   }
 
-  /** Records a gap in place of those that it overlaps. */
+  /**
+   * Records a gap in place of what it overlaps. The rest of those gaps is kept: a scan that has reached a new key in a gap
+   * needs it next.
+   */
   add(gap: Gap): void {
     const { low, high, at, scanCost } = gap;
     if (scanCost < MIN_SCAN_COST || low.length + high.length > MAX_KEY_BYTES || !this.#turnover.isComplete(at)) return;
-    this.#gaps = this.#gaps.filter((other) => compareBytes(other.high, low) <= 0 || compareBytes(high, other.low) <= 0);
     // The copies keep the cache from holding on to larger buffers.
-    this.#gaps.push({ ...gap, low: new Uint8Array(low), high: new Uint8Array(high) });
-    if (this.#gaps.length > MAX_GAPS) this.#gaps.shift();
+    const added = { ...gap, low: new Uint8Array(low), high: new Uint8Array(high) };
+    this.#gaps = [...this.#gaps.flatMap((other) => partsOutside(other, added)), added].slice(-MAX_GAPS);
   }
+}
+
+function partsOutside(gap: Gap, { low, high }: Gap): Gap[] {
+  if (compareBytes(gap.high, low) <= 0 || compareBytes(high, gap.low) <= 0) return [gap];
+  return [
+    { ...gap, high: low },
+    { ...gap, low: high },
+  ].filter((part) => compareBytes(part.low, part.high) < 0);
 }

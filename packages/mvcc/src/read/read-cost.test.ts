@@ -126,6 +126,18 @@ test('deleted keys are scanned once, wherever they lie and whichever range cross
   }
 });
 
+test('a scan that meets a new key in a gap still skips the rest of that gap', async () => {
+  for (const request of [all(), all(DESCEND)]) {
+    const f = await StoreFixture.open();
+    await f.apply(...putEach(30_000, 'v'));
+    await f.del(del('k/', { end: 'k0' }));
+    stepsOf(f, all());
+    for (const n of [2000, 28_000]) await f.put(put(keyOf(n)));
+    const steps = stepsOf(f, request);
+    assert.ok(steps <= 8, `${steps} steps`);
+  }
+});
+
 for (const seed of [1, 2, 3])
   test(`scans are exact while keys appear in gaps, also within a transaction or a log entry (seed ${seed})`, async () => {
     const random = seededRandom(seed);
