@@ -37,8 +37,8 @@ export interface Stream<Context = unknown> {
   /** Bytes passed to `sendData` that are waiting for flow-control credit or for the output to be taken. */
   readonly queuedBytes: number;
   /**
-   * A number that changes while the peer reads. Streams take turns, so one that has credit shares the progress of its
-   * connection.
+   * A number that changes while the peer reads. Streams are served round-robin, so one with an open send window
+   * reports the progress of its connection.
    */
   readonly progress: number;
 

@@ -106,7 +106,7 @@ export abstract class Call implements ServerCall, Expirable {
     return this.host.isBacklogged === true;
   }
 
-  /** What a closed in-process stream has handed to its caller is no longer the call's to discard. */
+  /** Zero for a closed stream: an in-process caller then owns the bytes, so a reset could not free them. */
   get unsentBytes(): number {
     return this.stream.closed ? 0 : this.stream.queuedBytes;
   }

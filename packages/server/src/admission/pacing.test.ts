@@ -81,7 +81,7 @@ test('a read that is cancelled before its first paced step is cleaned up', () =>
   assert.equal(steps.next().done, true);
 });
 
-test('background work makes nobody wait, but doubles the cost of the next work until it is repaid', () => {
+test('background work does not delay its sender, but doubles the charge for later work until it is repaid', () => {
   const { senderOf, read, restOf } = setUp();
   const [debtor, other] = [senderOf('a'), senderOf('b')];
   debtor.owe(300);

@@ -27,7 +27,7 @@ import type { ServiceHandlers } from '../pipeline/chain.ts';
 import { leaseRows } from '../pipeline/methods.ts';
 import { authorize } from '../pipeline/policy.ts';
 
-/** What it takes to sort and encode one lease's ID. */
+/** The memory needed to sort and encode one lease ID. */
 const LISTED_LEASE_BYTES = 100;
 /** A shorter list never waits for memory. */
 const SMALL_LIST_BYTES = 256 << 10;
