@@ -14,7 +14,21 @@ import { Api } from '../support/api.ts';
 import { TestCluster, freePorts, repository } from '../support/cluster.ts';
 import { unless } from '../support/programs.ts';
 
-const PUTS = 20;
+const PUTS = 30;
+const TIMEOUT_MS = 5000;
+
+/** Puts each key until that succeeds. A client that stayed would fail at least every third put. */
+async function putAllElsewhere(keys: readonly string[], put: (key: string) => Promise<unknown>): Promise<void> {
+  let failures = 0;
+  for (const key of keys)
+    while (
+      !(await put(key).then(
+        () => true,
+        () => false,
+      ))
+    )
+      assert.ok(++failures < keys.length / 3, key);
+}
 
 async function untilStatus(endpoint: string, status: number): Promise<void> {
   while ((await fetch(`http://${endpoint}/readyz`)).status !== status) await sleep(50);
@@ -60,28 +74,37 @@ function grpcJs(t: TestContext, endpoints: readonly string[], policy: string): (
   };
   const client = new KV(`ipv4:${endpoints.join()}`, grpc.credentials.createInsecure(), options);
   t.after(() => client.close());
-  return (key) => promisify(client['put'] as (request: object, done: () => void) => void).call(client, { key: Buffer.from(key) });
+  return (key) =>
+    promisify(client['put'] as (request: object, options: object, done: () => void) => void).call(
+      client,
+      { key: Buffer.from(key) },
+      { deadline: Date.now() + TIMEOUT_MS },
+    );
 }
 
-test('grpc-js and the SDK leave a member that is cut off, and a client without another endpoint learns why', async (t) => {
+test('grpc-js and the SDK leave a member that is cut off, and Patroni gets a broken connection', async (t) => {
   await using cluster = await TestCluster.start(3);
   const cutOff = await behindRelay(t, cluster);
   await using store = await connect(cluster.endpoints);
-  const clients = {
-    round_robin: grpcJs(t, cluster.endpoints, 'round_robin'),
-    pick_first: grpcJs(t, cluster.endpoints, 'pick_first'),
-    sdk: (key: string) => store.set(key, ''),
-  };
-  const alone = grpcJs(t, [cluster.endpoint(0)], 'pick_first');
-  for (const put of [alone, ...Object.values(clients)]) for (let i = 0; i < PUTS; i++) await put('before');
+  const clients = ['round_robin', 'pick_first'].map((policy) => grpcJs(t, cluster.endpoints, policy));
+  const set = (key: string): Promise<unknown> => store.set(key, '');
+  for (const put of [set, ...clients]) for (let i = 0; i < PUTS; i++) await put('before');
   await cutOff();
-  for (const [name, put] of Object.entries(clients)) for (let i = 0; i < PUTS; i++) await put(`${name}/${i}`);
+  const post = async (route: string, agent: string): Promise<string> => {
+    const request = { method: 'POST', body: '{"key":"YQ==","ID":"1"}', headers: { 'user-agent': agent } };
+    const response = await fetch(`http://${cluster.endpoint(0)}/v3/${route}`, request);
+    return `${response.status} ${await response.text()}`;
+  };
+  const keys = Array.from({ length: PUTS }, (_, i) => `k/${i}`);
+  await Promise.all([
+    ...clients.map((put) => putAllElsewhere(keys, put)),
+    ...keys.map(set),
+    ...['kv/put', 'kv/range', 'lease/keepalive'].flatMap((route) => [
+      post(route, 'curl/8.0').then((text) => assert.match(text, /^503 .*request timed out/)),
+      assert.rejects(post(route, 'Patroni/3.0.2 Python/3.11.2 Linux'), TypeError),
+    ]),
+  ]);
   assert.ok((await redirectedBy(cluster.endpoint(0))) > 0);
-  await assert.rejects(alone('after'), /UNAVAILABLE: etcdserver: (no leader|request timed out)/);
-
-  const response = await fetch(`http://${cluster.endpoint(0)}/v3/kv/put`, { method: 'POST', body: '{"key":"YQ=="}' });
-  assert.equal(response.status, 503);
-  assert.match(await response.text(), /use another member: this one cannot reach the leader/);
 });
 
 // `etcd grpc-proxy` is a long-lived user of the Go client, which passes each put on without repeating it.
@@ -119,7 +142,7 @@ test(
     for (const key of keys.slice(0, PUTS)) await api.put(key, '');
     await untilWatched(PUTS);
     await cutOff();
-    for (const key of keys.slice(PUTS)) await api.put(key, '');
+    await putAllElsewhere(keys.slice(PUTS), (key) => api.put(key, ''));
     await untilWatched(keys.length);
     for (const each of watched) assert.deepEqual(keysOf(each), keys);
     assert.ok((await redirectedBy(cluster.endpoint(0))) > 0);

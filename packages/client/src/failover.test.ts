@@ -60,6 +60,20 @@ for (const [name, start] of Object.entries(failureModes))
     }
   });
 
+test('a call outlasts a time without a leader that is shorter than its timeout', async () => {
+  const sim = new Simulation();
+  let attempts = 0;
+  const put = (): pb.PutResponse => {
+    if (++attempts < 5) throw new GrpcError('unavailable', 'etcdserver: no leader');
+    return pb.PutResponse.create();
+  };
+  const client = sim.connect([await sim.serve('first', { kv: { put } })]);
+  assert.equal((await sim.run(client.put('k', 'v'))).error, undefined);
+  attempts = -Infinity;
+  assert.equal(((await sim.run(client.put('k', 'v'))).error as ClientError).message, 'etcdserver: no leader');
+  await client.close();
+});
+
 test('a client that reaches only a learner gets a retryable unreachable error', async () => {
   const sim = new Simulation();
   const learner = await sim.serve('second', failingWith('failed-precondition', 'etcdserver: rpc not supported for learner'));

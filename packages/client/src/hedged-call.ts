@@ -10,7 +10,7 @@
 // acknowledges PINGs keeps the read for its share of the timeout. Writes are never hedged, because they could be
 // applied twice. An idempotent write can opt in by being sent as a read (see `CallKind`).
 //
-// A member that is unfit refuses a call. It serves the same call if that comes back, so it is tried once more, last.
+// A member that cannot serve refuses a call. It accepts the call on the next connection, so it is tried once more, last.
 //
 // Otherwise each endpoint gets at most one attempt, and all attempts share one deadline. Losing attempts are not cancelled; their
 // results are ignored.

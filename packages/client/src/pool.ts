@@ -13,7 +13,7 @@ import { type Endpoint, readEndpoint, splitEndpoints } from './endpoints.ts';
 import { type Dispatcher, HedgedCall, type HedgedCallOptions, type Pipeline, type Send } from './hedged-call.ts';
 import { ClientError } from './errors.ts';
 import { type CallKind, closedError, toClientError } from './outcome.ts';
-import { combineFailures, isThrottled, mayResendAfterOutage } from './retry-policy.ts';
+import { combineFailures, isLeaderless, isThrottled, mayResendAfterOutage } from './retry-policy.ts';
 import { LinkedSignal } from './linked-signal.ts';
 import { retryAfter } from './retry.ts';
 import { TokenSource, unlessCancelled } from './token-source.ts';
@@ -286,9 +286,11 @@ export class Pool implements Dispatcher, Disposable {
   }
 
   /** Whether a call that has run out of endpoints should back off and start over. */
-  #shouldResend(error: unknown, { pipeline, waitsOutOutages = false }: PoolCall): boolean {
+  #shouldResend(error: unknown, { pipeline, timeoutMs, waitsOutOutages = false }: PoolCall): boolean {
     if (pipeline !== undefined) return false;
-    const { localServer } = this.#options;
+    const { isDiagnostic = false, localServer } = this.#options;
+    // A member reports this early so that the call can go elsewhere. etcd would have kept it waiting for a leader.
+    if (isLeaderless(error) && !isDiagnostic && timeoutMs !== Infinity) return true;
     const waits = localServer === undefined ? waitsOutOutages && this.#hasReachedMember : !localServer.hasFailed;
     return isThrottled(error) || (waits && mayResendAfterOutage(error));
   }
@@ -384,7 +386,9 @@ export class Pool implements Dispatcher, Disposable {
   reportSuccess(route: Route): void {
     this.#hasReachedMember = true;
     route.markHealthy();
-    if (route !== this.#current && !this.#current.isHealthy(this.clock.monotonicMs())) this.#current = route;
+    // A member that steps aside drains its connections, and answers the next one late.
+    const current = this.#current;
+    if (route !== current && !(current.isHealthy(this.clock.monotonicMs()) && current.channel.isReady)) this.#current = route;
   }
 
   reportFailure(route: Route): void {

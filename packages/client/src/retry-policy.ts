@@ -75,6 +75,11 @@ export function isThrottled(error: unknown): boolean {
   return error instanceof ClientError && error.message === TOO_MANY_REQUESTS;
 }
 
+/** Whether a member turned the request away, without any effect, because it has no leader. */
+export function isLeaderless(error: unknown): boolean {
+  return error instanceof ClientError && !error.maybeApplied && error.message === 'etcdserver: no leader';
+}
+
 /** Whether the cluster was unavailable, and the call is safe to send again. */
 export function mayResendAfterOutage(error: unknown): boolean {
   return error instanceof ClientError && !error.maybeApplied && isUnavailable(error) && isTemporaryFailure(error);

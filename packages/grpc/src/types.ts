@@ -90,8 +90,10 @@ export interface ServerCall {
 export interface CallConnection {
   /** See `ServerCall.peer`. */
   readonly peer: string;
-  /** When the server answered the client's preface, on its monotonic clock. */
-  readonly openedMs: number;
+  /** Whether the client's first bytes held no request. */
+  readonly hasAwaitedHandshake: boolean;
+  /** The shortest timeout of its calls in the last minute or two of its use, or Infinity if none had one. */
+  readonly shortestTimeoutMs: number;
   /** Sends GOAWAY. The client starts no further calls on the connection, which closes when those in flight have ended. */
   drain(): void;
   /** Closes the connection at once. Its calls are canceled. */
@@ -102,6 +104,9 @@ export interface CallConnection {
   readonly unsentBytes: number;
   owner: ConnectionOwner | undefined;
 }
+
+/** Resolves when a new connection may be answered. If it resolves with a function, that is called with the connection. */
+export type ConnectionHold = Promise<((connection: CallConnection) => void) | void>;
 
 /** Whoever a handler holds responsible for a connection. */
 export interface ConnectionOwner {
@@ -384,7 +389,7 @@ export interface Server {
    * resolves. A gRPC client sends no calls on such a connection. A client that sends a request anyway, as browsers and
    * probes do, is answered at once. A connection that is held for 10 s is closed.
    */
-  holdConnections(hold: (peer: string) => Promise<void> | undefined): void;
+  holdConnections(hold: (peer: string) => ConnectionHold | undefined): void;
   /** Calls `budgetFor` for each unary request that arrives in pieces. Its result applies in addition to `maxArrivingBytes`. */
   budgetArrivingRequests(budgetFor: (call: ServerCall) => ArrivingBudget | undefined): void;
   /** Stops accepting calls, waits up to `graceMs` (default 1000) for those in flight, and then cancels the rest. */
@@ -567,5 +572,11 @@ export interface ChannelOptions {
    * @defaultValue The target, or "localhost" for a Unix socket.
    */
   readonly authority?: string;
+  /**
+   * The `user-agent` header, for tests that stand in for another client.
+   *
+   * @internal
+   */
+  readonly userAgent?: string;
   readonly http2?: ConnectionOptions;
 }

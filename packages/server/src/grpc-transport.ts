@@ -55,6 +55,7 @@ function noPeerTransport({ onUnsent }: PeerOptions): PeerTransport {
     connectedSinceMs: () => undefined,
     sendSnapshot: reject,
     promote: reject,
+    renew: reject,
     listen: () => Promise.resolve(),
     close: () => Promise.resolve(),
   };

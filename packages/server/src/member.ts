@@ -136,6 +136,7 @@ export class Member {
       onJoin: (peerUrls, replace) => this.#services.cluster.join(peerUrls, replace),
       onObserve: (request) => this.#services.observe(request),
       ...(manager && { onSurvey: (request) => manager.onSurvey(request) }),
+      onRenew: (request) => this.#services.forwarding.onRenew(request),
       onPromote: (learner) => this.#services.cluster.promote(learner),
     });
     this.#bootstrapCheck = new BootstrapCheck({

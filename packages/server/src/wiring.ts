@@ -24,6 +24,7 @@ import { keysHandlers } from './api/handlers/keys.ts';
 import { ExpiryTask } from './api/tasks/expiry.ts';
 import { kvHandlers } from './api/handlers/kv.ts';
 import { FormatUpgrade } from './api/tasks/format-upgrade.ts';
+import { LeaseForwarding } from './api/handlers/lease-forwarding.ts';
 import { LeaseService } from './api/handlers/lease.ts';
 import { lockHandlers } from './api/handlers/lock.ts';
 import { maintenanceHandlers } from './api/handlers/maintenance.ts';
@@ -57,6 +58,7 @@ export class Services {
   readonly #lease: LeaseService;
   readonly #maintenanceMetrics: MaintenanceMetrics;
   readonly #statusReporter: StatusReporter;
+  readonly forwarding: LeaseForwarding;
   readonly #traffic: TrafficService;
   #dashboard: Dashboard | undefined;
   #warningTimer: Timer | undefined;
@@ -76,7 +78,8 @@ export class Services {
     this.keyExpiry = new ExpiryTask(context);
     this.#chain = new Chain(context, this.keyExpiry);
     this.#watch = new WatchService(context);
-    this.#lease = new LeaseService(context, this.keyExpiry);
+    this.forwarding = new LeaseForwarding(context);
+    this.#lease = new LeaseService(context, this.keyExpiry, this.forwarding);
     this.#maintenanceMetrics = new MaintenanceMetrics(context.env.clock);
     this.#traffic = new TrafficService(context);
   }
@@ -109,6 +112,7 @@ export class Services {
     };
     for (const service of clientServices) clients.addService(service, this.#chain.serve(service, handlers[service.typeName]));
     redirector.start();
+    this.forwarding.start();
     clients.holdConnections?.((peer) => redirector.hold(peer));
     clients.budgetArrivingRequests?.((call) => context.admission.arrivingBudgetOf(call));
     if (audit !== undefined) clients.observeHttp?.((request, response) => audit.onHttpResponse(request, response));

@@ -11,9 +11,11 @@ export class RequestHeaders {
   readonly #authority: string;
   readonly #scheme: 'http' | 'https';
   readonly #blocks = new Map<string, Map<number, HeaderBlock>>();
+  readonly #userAgent: string;
   #count = 0;
 
-  constructor(authority: string, scheme: 'http' | 'https') {
+  constructor(authority: string, scheme: 'http' | 'https', userAgent: string = USER_AGENT) {
+    this.#userAgent = userAgent;
     this.#authority = authority;
     this.#scheme = scheme;
   }
@@ -24,7 +26,7 @@ export class RequestHeaders {
     if (cached !== undefined) return cached;
     const block = new HeaderBlock([
       ...[':method', 'POST', ':scheme', this.#scheme, ':path', path, ':authority', this.#authority],
-      ...['te', 'trailers', 'content-type', 'application/grpc', 'user-agent', USER_AGENT],
+      ...['te', 'trailers', 'content-type', 'application/grpc', 'user-agent', this.#userAgent],
       ...['grpc-accept-encoding', ACCEPT_ENCODING],
       ...(timeoutMs === Infinity ? [] : ['grpc-timeout', formatTimeout(timeoutMs)]),
     ]);

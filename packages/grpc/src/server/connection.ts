@@ -15,7 +15,7 @@ import {
   startsLikeHttp2,
 } from '@distrokv/http2';
 import { GrpcError } from '../status.ts';
-import type { ArrivingBudget, CallConnection, ConnectionOwner, ServerCall, ServerOptions } from '../types.ts';
+import type { ArrivingBudget, CallConnection, ConnectionHold, ConnectionOwner, ServerCall, ServerOptions } from '../types.ts';
 import type { BufferPool } from '../wire/buffer-pool.ts';
 import type { Deadlines } from '../wire/deadlines.ts';
 import type { SharedFrames } from '../wire/shared-frames.ts';
@@ -32,6 +32,8 @@ import { UnaryCall } from './unary-call.ts';
 
 /** A connection that is still held, or whose protocol is still unknown, is closed after this long. */
 const FIRST_BYTES_TIMEOUT_MS = 10_000;
+/** A call with an unusually short timeout is forgotten after two of these periods. */
+const TIMEOUT_PERIOD_MS = 60_000;
 
 /** The server state that its connections share. */
 export interface ConnectionHost extends TransportHost {
@@ -44,7 +46,7 @@ export interface ConnectionHost extends TransportHost {
   readonly sharedFrames: SharedFrames;
   readonly newConnections: Set<NewConnection>;
   /** See `Server.holdConnections`. */
-  hold(peer: string): Promise<void> | undefined;
+  hold(peer: string): ConnectionHold | undefined;
   /** See `Server.budgetArrivingRequests`. */
   arrivingBudgetOf(call: ServerCall): ArrivingBudget | undefined;
   readonly connections: Set<ServerConnection>;
@@ -87,8 +89,8 @@ export class NewConnection implements SocketEvents {
   #hold(): boolean {
     if (this.#isHeld) return true;
     const released = this.#host.hold(this.#socket.remote);
-    void released?.then(() => {
-      if (this.#host.newConnections.has(this)) this.#handOffToHttp2(concatBytes(this.#received));
+    void released?.then((onOpen) => {
+      if (this.#host.newConnections.has(this)) this.#handOffToHttp2(concatBytes(this.#received), onOpen ?? undefined);
     });
     return (this.#isHeld = released !== undefined);
   }
@@ -115,9 +117,11 @@ export class NewConnection implements SocketEvents {
     this.#socket.destroy();
   }
 
-  #handOffToHttp2(received: Uint8Array): void {
+  #handOffToHttp2(received: Uint8Array, onOpen?: (connection: CallConnection) => void): void {
     this.#host.newConnections.delete(this);
-    new ServerConnection(this.#socket, this.#host, this.#address).receive(received);
+    const connection = new ServerConnection(this.#socket, this.#host, this.#address, isOnlyHandshake(received));
+    onOpen?.(connection);
+    connection.receive(received);
   }
 
   #handOffToHttp1(received: Uint8Array): void {
@@ -144,11 +148,15 @@ export class ServerConnection implements ConnectionHandler<StreamContext>, CallH
   readonly partialRequests: PartialRequestBudget;
   readonly isOnConnection = true;
   readonly connection: CallConnection = this;
-  readonly openedMs: number;
+  readonly hasAwaitedHandshake: boolean;
   readonly isOwnProcess: boolean;
   /** The last tick at which it had a call, or had had one since the tick before. */
   busyMs: number;
   #hasHadCall = false;
+  /** The shortest timeouts of the current period, and of the last one that had any. */
+  #shortestTimeoutMs = Infinity;
+  #earlierTimeoutMs = Infinity;
+  #periodStartMs: number;
   #owner: ConnectionOwner | undefined;
   readonly #host: ConnectionHost;
   readonly #address: AddressState;
@@ -160,9 +168,10 @@ export class ServerConnection implements ConnectionHandler<StreamContext>, CallH
   #reportedBadHeaders = false;
   #dataListeners: Set<() => void> | undefined;
 
-  constructor(socket: Socket, host: ConnectionHost, address: AddressState) {
+  constructor(socket: Socket, host: ConnectionHost, address: AddressState, hasAwaitedHandshake: boolean) {
     this.#host = host;
     this.#address = address;
+    this.hasAwaitedHandshake = hasAwaitedHandshake;
     this.peer = socket.remote;
     this.isOwnProcess = socket.isTrusted === true;
     this.peerCommonName = socket.tls?.peerCommonName;
@@ -171,8 +180,8 @@ export class ServerConnection implements ConnectionHandler<StreamContext>, CallH
     this.memory = host.buffers;
     this.partialRequests = host.partialRequests;
     this.#connection = createServerConnection<StreamContext>(this, host.http2, address);
-    this.openedMs = this.busyMs = host.env.clock.monotonicMs();
-    this.#connection.tick(this.openedMs);
+    this.#periodStartMs = this.busyMs = host.env.clock.monotonicMs();
+    this.#connection.tick(this.busyMs);
     this.#transport = new Transport(socket, this.#connection, host, () => this.#onSocketClosed(), address);
     host.connections.add(this);
     socket.open(this.#transport);
@@ -197,7 +206,8 @@ export class ServerConnection implements ConnectionHandler<StreamContext>, CallH
   onHeaders(stream: Stream<StreamContext>, headers: HeaderList, endStream: boolean): void {
     this.#hasHadCall = true;
     const request = this.#requestOf(headers);
-    const { rejection, route } = request;
+    const { rejection, route, timeoutMs } = request;
+    if (timeoutMs !== undefined && timeoutMs < this.#shortestTimeoutMs) this.#shortestTimeoutMs = timeoutMs;
     if (rejection !== undefined || route === undefined) this.#handleUnrouted(stream, request, headers, endStream);
     else if (route.kind === 'unary') {
       const call = new UnaryCall(this, request, stream, route);
@@ -278,6 +288,10 @@ export class ServerConnection implements ConnectionHandler<StreamContext>, CallH
     return this.#connection.openStreams === 0;
   }
 
+  get shortestTimeoutMs(): number {
+    return Math.min(this.#shortestTimeoutMs, this.#earlierTimeoutMs);
+  }
+
   get owner(): ConnectionOwner | undefined {
     return this.#owner;
   }
@@ -304,6 +318,8 @@ export class ServerConnection implements ConnectionHandler<StreamContext>, CallH
   tick(nowMs: number, afterStall: boolean): void {
     if (this.#hasHadCall || !this.isIdle) this.busyMs = nowMs;
     this.#hasHadCall = false;
+    if (nowMs - this.#periodStartMs >= TIMEOUT_PERIOD_MS && this.#shortestTimeoutMs !== Infinity)
+      [this.#earlierTimeoutMs, this.#shortestTimeoutMs, this.#periodStartMs] = [this.#shortestTimeoutMs, Infinity, nowMs];
     this.#transport.tick(nowMs, afterStall);
   }
 

@@ -34,6 +34,7 @@ import type {
   Server,
   ServerCall,
   ServerOptions,
+  ConnectionHold,
 } from '../types.ts';
 import { BufferPool } from '../wire/buffer-pool.ts';
 import { SharedFrames } from '../wire/shared-frames.ts';
@@ -78,7 +79,7 @@ class GrpcServer implements Server, LocalServer {
   #onConnectionRemoved: () => void = () => {};
   readonly #addresses: AddressLimiter;
   #lastTickMs: number;
-  #hold: (peer: string) => Promise<void> | undefined = () => undefined;
+  #hold: (peer: string) => ConnectionHold | undefined = () => undefined;
   #budgetFor: (call: ServerCall) => ArrivingBudget | undefined = () => undefined;
 
   constructor(options: ServerOptions) {
@@ -192,7 +193,7 @@ class GrpcServer implements Server, LocalServer {
     }
   }
 
-  holdConnections(hold: (peer: string) => Promise<void> | undefined): void {
+  holdConnections(hold: (peer: string) => ConnectionHold | undefined): void {
     this.#hold = hold;
   }
 

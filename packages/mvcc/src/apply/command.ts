@@ -22,6 +22,11 @@ export class LogCommand {
   readonly byteLength: number;
   /** The part of `byteLength` that the number of the write takes. */
   readonly writeIdBytes: number;
+  /**
+   * Whether the proposer keeps waiting through an outage until the command's deadline: `never`, only `if-submitted`, when
+   * an early error would leave its outcome unknown, or `always`. It is not part of the encoding.
+   */
+  patience: 'never' | 'if-submitted' | 'always' = 'never';
   readonly #caller: Uint8Array;
   readonly #writeId: keyspb.WriteId | undefined;
   readonly #tag: number;

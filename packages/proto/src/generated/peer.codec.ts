@@ -38,6 +38,8 @@ import type {
   ProposeConfiguration,
   ReadIndex,
   ReadIndexResponse,
+  RenewRequest,
+  RenewResponse,
   RequestVote,
   RequestVoteResponse,
   SnapshotFile,
@@ -1014,6 +1016,75 @@ export function readPromoteResponse(r: Reader, end: number, _before: PromoteResp
 }
 
 export function writePromoteResponse(_w: Writer, _m: PromoteResponse): void {}
+
+export function createRenewRequest(fields: Partial<RenewRequest>): RenewRequest {
+  return {
+    id: fields.id ?? 0n,
+    isAuthenticated: fields.isAuthenticated ?? false,
+    user: fields.user ?? '',
+    authRevision: fields.authRevision ?? 0,
+  };
+}
+
+export function readRenewRequest(r: Reader, end: number, before: RenewRequest): RenewRequest {
+  let { id, isAuthenticated, user, authRevision } = before;
+  while (r.at < end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8:
+        id = r.int64();
+        break;
+      case 16:
+        isAuthenticated = r.bool();
+        break;
+      case 26:
+        user = r.string();
+        break;
+      case 32:
+        authRevision = r.uint64Number();
+        break;
+      default:
+        r.unknown(tag, [1, 2, 3, 4]);
+    }
+  }
+  r.leave(end);
+  return { id, isAuthenticated, user, authRevision };
+}
+
+export function writeRenewRequest(w: Writer, m: RenewRequest): void {
+  if (m.authRevision !== 0) w.int64Number(32, m.authRevision);
+  if (m.user !== '') w.string(26, m.user);
+  if (m.isAuthenticated) w.bool(16, m.isAuthenticated);
+  if (m.id !== 0n) w.int64(8, m.id);
+}
+
+export function createRenewResponse(fields: Partial<RenewResponse>): RenewResponse {
+  return { ttl: fields.ttl ?? 0, revision: fields.revision ?? 0 };
+}
+
+export function readRenewResponse(r: Reader, end: number, before: RenewResponse): RenewResponse {
+  let { ttl, revision } = before;
+  while (r.at < end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8:
+        ttl = r.int64Number();
+        break;
+      case 16:
+        revision = r.int64Number();
+        break;
+      default:
+        r.unknown(tag, [1, 2]);
+    }
+  }
+  r.leave(end);
+  return { ttl, revision };
+}
+
+export function writeRenewResponse(w: Writer, m: RenewResponse): void {
+  if (m.revision !== 0) w.int64Number(16, m.revision);
+  if (m.ttl !== 0) w.int64Number(8, m.ttl);
+}
 
 export function createMeetRequest(fields: Partial<MeetRequest>): MeetRequest {
   return { clusterId: fields.clusterId ?? 0n, memberId: fields.memberId ?? 0n };

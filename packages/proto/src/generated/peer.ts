@@ -491,6 +491,36 @@ export const PromoteResponse: GeneratedType<PromoteResponse> = messageType(
   {},
 );
 
+/** The request of `Peer.Renew`. */
+export interface RenewRequest {
+  readonly id: bigint;
+  /** Whether authentication is enabled on the sender. If so, the next two fields identify the client. */
+  readonly isAuthenticated: boolean;
+  readonly user: string;
+  readonly authRevision: number;
+}
+export const RenewRequest: GeneratedType<RenewRequest> = messageType(
+  'distrokv.peer.RenewRequest',
+  codec.createRenewRequest,
+  codec.readRenewRequest,
+  codec.writeRenewRequest,
+  { id: 1, isAuthenticated: 2, user: 3, authRevision: 4 },
+);
+
+/** The response of `Peer.Renew`. */
+export interface RenewResponse {
+  /** In seconds, or 0 if the lease does not exist. */
+  readonly ttl: number;
+  readonly revision: number;
+}
+export const RenewResponse: GeneratedType<RenewResponse> = messageType(
+  'distrokv.peer.RenewResponse',
+  codec.createRenewResponse,
+  codec.readRenewResponse,
+  codec.writeRenewResponse,
+  { ttl: 1, revision: 2 },
+);
+
 /** The request of `Peer.Meet`. */
 export interface MeetRequest {
   /** The ids derived from the caller's configuration. */
@@ -849,6 +879,8 @@ export const Peer: {
     readonly join: Method<JoinRequest, JoinResponse, 'unary'>;
     /** Forwards a learner promotion to the leader, the only member that knows whether the learner has caught up. */
     readonly promote: Method<PromoteRequest, PromoteResponse, 'unary'>;
+    /** Asks the leader to renew a lease for a member that cannot apply the renewal itself. */
+    readonly renew: Method<RenewRequest, RenewResponse, 'unary'>;
     /**
      * The bootstrap check. An initial member with an empty data directory uses it to find out whether it has
      * participated before, in which case it must not vote under its old id.
@@ -878,6 +910,7 @@ export const Peer: {
     snapshot: { path: '/distrokv.peer.Peer/Snapshot', kind: 'bidi-stream', request: SnapshotFrame, response: SnapshotRequest },
     join: { path: '/distrokv.peer.Peer/Join', kind: 'unary', request: JoinRequest, response: JoinResponse },
     promote: { path: '/distrokv.peer.Peer/Promote', kind: 'unary', request: PromoteRequest, response: PromoteResponse },
+    renew: { path: '/distrokv.peer.Peer/Renew', kind: 'unary', request: RenewRequest, response: RenewResponse },
     meet: { path: '/distrokv.peer.Peer/Meet', kind: 'unary', request: MeetRequest, response: MeetResponse },
     borrow: { path: '/distrokv.peer.Peer/Borrow', kind: 'bidi-stream', request: SnapshotRequest, response: SnapshotFrame },
     compare: { path: '/distrokv.peer.Peer/Compare', kind: 'unary', request: CompareRequest, response: CompareResponse },

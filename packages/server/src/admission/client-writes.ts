@@ -1,6 +1,7 @@
 // The way of a client's command into the Raft log. Its row in the command table fills in the stages:
 //
 //   feature level → space → the user's write rate → the tenant's share of space → size → fair queue → gate → replica
+import type { ServerCall } from '@distrokv/grpc';
 import {
   ApiError,
   type Caller,
@@ -16,6 +17,7 @@ import {
   owned,
 } from '@distrokv/mvcc';
 import { keyspb, etcdserverpb as pb } from '@distrokv/proto';
+import { isPatient, patienceOfWrite } from '../common/clients.ts';
 import type { Replica } from '../consensus/replica/replica.ts';
 import type { HistoryShares } from './history-shares.ts';
 import { asTxn, namesReservedLease, proposePutBack } from './put-back.ts';
@@ -25,7 +27,7 @@ import { mayBeUnfinished } from './write-gate.ts';
 import type { WriteQueues } from './write-queues.ts';
 
 /** The call that a command comes from. The chain sets `writeId` if the client has numbered it. */
-export interface WriteCall {
+export interface WriteCall extends Pick<ServerCall, 'isOwnProcess' | 'metadata'> {
   readonly deadlineMs?: number | undefined;
   readonly writeId?: keyspb.WriteId;
 }
@@ -75,7 +77,7 @@ export class ClientWrites<Call extends WriteCall> {
     if (!fits) return Promise.reject(new ApiError('no-space'));
     // An alarm in the local store may already have been disarmed in the cluster.
     const kept = { kind: command.kind, request: owned(command.request) } as Unguarded;
-    return replica.linearize().then(() => {
+    return replica.linearize(isPatient(call)).then(() => {
       if (store.alarms.has(pb.AlarmType.NOSPACE)) throw new ApiError('no-space');
       return this.#enqueueWithinShare(kept, bytes, author, call, sender);
     });
@@ -95,6 +97,7 @@ export class ClientWrites<Call extends WriteCall> {
     if (call.writeId !== undefined) command = { kind: command.kind, request: command.request, writeId: call.writeId } as Unguarded;
     const logged: LogCommand | ApiError = replica.proposer.encode(command, author);
     if (logged instanceof ApiError) return Promise.reject(logged);
+    logged.patience = patienceOfWrite(call);
     const applied = queues.submit(sender, logged, call.deadlineMs);
     if (!mayBeUnfinished(logged)) return applied;
     return applied.then((result: unknown) =>

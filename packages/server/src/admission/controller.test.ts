@@ -40,8 +40,8 @@ async function startCluster(seed: number) {
       return replicas.time.timers.sleep(1 + bytes / LOG_BYTES_PER_MS);
     });
   }
-  const put = async (id: number, peer: string, key = 'k'): Promise<unknown> =>
-    services.get(id)?.put(pb.PutRequest.create({ key: utf8(key), value: utf8('v') }), { ...anonymousCall, peer });
+  const put = async (id: number, peer: string, key = 'k', call = {}): Promise<unknown> =>
+    services.get(id)?.put(pb.PutRequest.create({ key: utf8(key), value: utf8('v') }), { ...anonymousCall, ...call, peer });
   const leader = replicas.leader() as number;
   return { replicas, put, leader, follower: (leader % 3) + 1 };
 }
@@ -72,10 +72,12 @@ for (const flooded of ['leader', 'follower'] as const)
     assert.deepEqual(replicas.failures, []);
   });
 
-test('queued writes fail with "no leader" when the member is cut off, and are never applied', async () => {
+test('queued writes of an impatient client fail with "no leader" when the member is cut off, and are never applied', async () => {
   const { replicas, put, leader, follower } = await startCluster(2);
   replicas.isolated.add(follower);
-  const outcomes = Array.from({ length: FLOOD }, () => put(follower, 'flood').catch((error: Error) => error.message));
+  const outcomes = Array.from({ length: FLOOD }, () =>
+    put(follower, 'flood', 'k', { isOwnProcess: true }).catch((error: Error) => error.message),
+  );
   await replicas.time.advance(8000);
   assert.equal((await Promise.all(outcomes)).at(-1), 'etcdserver: no leader');
   replicas.isolated.clear();

@@ -99,7 +99,7 @@ export class AdmissionController {
     this.queues = queues;
     const finish = (unfinished: Unfinished<CommandResult>, call: ServerCall): Promise<CommandResult> => this.#finish(unfinished, call);
     this.#writes = new ClientWrites({ store, replica, quota: this.quota, shares: this.shares, queues, finish });
-    replica.outages.onLeaderless(() => queues.failQueued(noLeader()));
+    replica.outages.onLeaderless(() => queues.failImpatient(noLeader()));
     replica.onDiskFull(() => queues.rejectGrowingCommands(new ApiError('no-space')));
     replica.meterWith({
       isOn: (nowMs) => senders.isContended(nowMs),

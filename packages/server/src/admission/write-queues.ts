@@ -134,14 +134,22 @@ export class WriteQueues<S extends { readonly flow: string }> {
     }
   }
 
+  /** Called when no leader is expected soon. */
+  failImpatient(error: Error): void {
+    this.#rejectIf(({ patience }) => patience !== 'always', error);
+  }
+
   /** Called when the disk is full. Rejects the queued writes that add data. */
   rejectGrowingCommands(error: Error): void {
+    this.#rejectIf(({ command }) => command === undefined || addsData(command), error);
+  }
+
+  #rejectIf(fails: (logged: LogCommand) => boolean, error: Error): void {
     for (const flow of this.#flows.values()) {
       const writes: QueuedWrite[] = [];
       while (flow.first !== undefined) writes.push(this.#dequeue(flow, flow.first));
       for (const write of writes) {
-        const { command } = write.logged;
-        if (command === undefined || addsData(command)) write.reject(error);
+        if (fails(write.logged)) write.reject(error);
         else this.#append(flow, write);
       }
       this.#drain(flow);

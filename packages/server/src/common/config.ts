@@ -313,6 +313,12 @@ export interface ServerConfig {
    */
   readonly holdsFeatureLevel?: boolean | undefined;
   /**
+   * Whether this member steers its clients to other members while it is unfit or starting. Without that, it still hands
+   * over leadership and fails its probes.
+   * @defaultValue true
+   */
+  readonly steersClients?: boolean | undefined;
+  /**
    * An integer from 0 to 100. The leader hands over to a voter with a higher priority that has stayed healthy.
    * @defaultValue 1
    */

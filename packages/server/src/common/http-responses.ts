@@ -19,3 +19,11 @@ export function methodNotAllowed(): HttpResponse {
   const response = text(405, 'Method Not Allowed');
   return { ...response, headers: { ...response.headers, allow: 'GET' } };
 }
+
+/** Thrown by a body that breaks its connection on purpose. */
+export class BrokenConnection extends Error {}
+
+/** A body whose client sees the connection close before the response is complete. */
+export const brokenBody: AsyncIterable<string> = {
+  [Symbol.asyncIterator]: () => ({ next: () => Promise.reject(new BrokenConnection()) }),
+};

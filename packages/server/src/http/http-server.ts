@@ -19,7 +19,7 @@ import {
   sendHttp2Response,
   headerValue,
 } from './protocol-adapters.ts';
-import { text } from '../common/http-responses.ts';
+import { BrokenConnection, text } from '../common/http-responses.ts';
 import { SocketStream } from './socket-stream.ts';
 import type { HttpHandler, HttpObserver, HttpRequest, HttpResponse } from '../common/http-types.ts';
 
@@ -157,7 +157,7 @@ export class HttpServer {
       await respond(await this.#respond(fromHttp2Request(exchange)));
     } catch (error) {
       if (exchange.signal.aborted) return;
-      this.#logger.error('HTTP handler failed', { path: headerValue(exchange, ':path'), error });
+      if (!(error instanceof BrokenConnection)) this.#logger.error('HTTP handler failed', { path: headerValue(exchange, ':path'), error });
       if (hasResponded) exchange.abort();
       else await respond(text(500, messageOf(error)));
     }
@@ -206,7 +206,7 @@ export class HttpServer {
       await sendHttp1Response(outgoing, await this.#respond(fromHttp1Request(incoming, disconnected.signal)));
     } catch (error) {
       if (disconnected.signal.aborted) return;
-      this.#logger.error('HTTP handler failed', { path: incoming.url, error });
+      if (!(error instanceof BrokenConnection)) this.#logger.error('HTTP handler failed', { path: incoming.url, error });
       if (outgoing.headersSent) outgoing.destroy();
       else await sendHttp1Response(outgoing, text(500, messageOf(error)));
     }

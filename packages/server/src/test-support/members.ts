@@ -57,8 +57,8 @@ export class Members {
   }
 
   /** Returns a channel to a member's client port. The caller must close it. */
-  channel(name: string): Channel {
-    return this.machine(name).connect();
+  channel(name: string, userAgent?: string): Channel {
+    return this.machine(name).connect(userAgent === undefined ? {} : { userAgent });
   }
 
   /** Partitions two hosts from each other, or heals the partition. Traffic is held back in the meantime. */

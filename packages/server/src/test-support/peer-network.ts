@@ -41,7 +41,7 @@ export class TestPeer {
 
   constructor(id: number, url: string, env: ReturnType<typeof createMemoryEnv>) {
     this.#id = id;
-    const unused = {} as Pick<PeerOptions, 'onSnapshot' | 'onJoin' | 'onPromote'>;
+    const unused = {} as Pick<PeerOptions, 'onSnapshot' | 'onJoin' | 'onPromote' | 'onRenew'>;
     this.peers = new Peers({
       ...unused,
       ...anonymousPeerOptions,

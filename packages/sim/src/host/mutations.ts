@@ -233,7 +233,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'reads skip the read barrier',
     file: 'server/dist/consensus/replica/replica.js',
-    find: 'const ready = this.#readBarrier.wait(isRecallable);',
+    find: 'const ready = this.#readBarrier.wait(isPatient);',
     replace: 'const ready = Promise.resolve();',
   },
   {

@@ -1,17 +1,19 @@
 // Gray failures: members that are half alive. The seed selects the failure and the members that have it, so that
 // consecutive seeds enumerate every combination.
 //
-// While a minority has failed, a client that lists all members must hardly notice, its watch and its lease must move,
+// While a minority has failed, a client that lists all members must hardly notice, its watch and its lease must go on,
 // and the probes must single out the failed members. While a majority has failed, the probes must say whether the
-// cluster can still commit, and no member may step aside for being as slow as the others. A client with one endpoint
-// must not see a failure on a member that is merely slow.
+// cluster can still commit, and no member may step aside for being as slow as the others. No client repeats a call. One
+// with a single endpoint must not see a failure on a member that is merely slow, or in an outage that is shorter than its
+// timeout, and must never lose a watch.
 import { deferred, utf8 } from '@distrokv/base';
+import type { Channel } from '@distrokv/grpc';
 import { etcdserverpb as pb, health } from '@distrokv/proto';
 import type { StorageSizes } from '@distrokv/server';
 import type { HistoryEntry } from '../history.ts';
 import { pick, range, shuffled } from '../random-choice.ts';
 import { Violation } from '../violation.ts';
-import { Balancer } from '../workload/balancer.ts';
+import { Balancer, RUST_CLIENT } from '../workload/balancer.ts';
 import { Witness } from '../workload/witness.ts';
 import { startCluster, untilHealthy, untilLeader } from '../world/health.ts';
 import type { Machine } from '../world/machine.ts';
@@ -24,6 +26,8 @@ const FAILURE_MS = 9000;
 /** Time for a verdict and, if the leader was cut off, for an election with a split vote. */
 const REACTION_MS = 4500;
 const UNNOTICED_MS = 250;
+/** No request may fail sooner, which is just below the request timeout. */
+const PATIENCE_MS = 6900;
 const LEASE_TTL_SECONDS = 6;
 
 interface Failure {
@@ -33,15 +37,15 @@ interface Failure {
   readonly serves: boolean;
   /** Whether a member is unfit if it alone has this failure. */
   readonly isUnfit: boolean;
-  /** The share of requests that may fail or be slow while a minority has it. A starved member is slow even to refuse. */
+  /** The share of requests that may fail or be slow while a minority has it. The call at which a connection is drained stays. */
   readonly maxAffected: number;
 }
 
 const FAILURES = {
-  'hung disk': { inject: (_, machine) => machine.disk.hangUntilHealed(), serves: false, isUnfit: true, maxAffected: 0 },
+  'hung disk': { inject: (_, machine) => machine.disk.hangUntilHealed(), serves: false, isUnfit: true, maxAffected: 0.04 },
   'slow disk': { inject: slowDisk, serves: true, isUnfit: false, maxAffected: 0 },
   starvation: { inject: (_, machine) => machine.starve(10, 190), serves: true, isUnfit: true, maxAffected: 0.1 },
-  partition: { inject: cutOff, serves: false, isUnfit: true, maxAffected: 0 },
+  partition: { inject: cutOff, serves: false, isUnfit: true, maxAffected: 0.04 },
 } satisfies Record<string, Failure>;
 
 const VICTIMS = ['a follower', 'the leader', 'two members', 'all members'] as const;
@@ -66,10 +70,20 @@ export async function grayScenario(world: World, seed: number): Promise<void> {
 
   using balancer = new Balancer(world, world.machines);
   using single = new Balancer(world, failed.slice(0, 1));
-  const [witness, singleWitness] = [new Witness(world, 'r/all/'), new Witness(world, 'r/one/')];
+  using unsteered = new Balancer(world, failed.slice(0, 1), RUST_CLIENT);
+  const witnesses = ['all', 'one', 'unsteered'].map((client) => new Witness(world, `r/${client}/`));
   let isOver = false;
-  const loads = Promise.all([witness.run(balancer, 20, () => isOver), singleWitness.run(single, 250, () => isOver)]);
+  const loads = Promise.all(
+    [balancer, single, unsteered].map((client, i) => (witnesses[i] as Witness).run(client, i === 0 ? 20 : 250, () => isOver)),
+  );
   const streams = await followWatchAndLease(world, balancer);
+  let hasWatchEnded = false;
+  const watch = (channel: Channel): Promise<unknown> => channel.stream(pb.Watch.methods.watch).responses[Symbol.asyncIterator]().next();
+  for (const client of [single, unsteered])
+    void client.call(Infinity, watch).then(
+      () => (hasWatchEnded = true),
+      () => (hasWatchEnded = true),
+    );
   await world.sleep(1000);
 
   world.trace.note('fault', when);
@@ -86,7 +100,7 @@ export async function grayScenario(world: World, seed: number): Promise<void> {
   for (const machine of world.machines) {
     const count = balancer.dialed.slice(dials).filter((dialed) => dialed === machine).length;
     const mayStepAside = isMinority ? !isFit(machine) : !isCommon;
-    expect(count <= (mayStepAside ? 4 : 0), `${machine.name} drained ${count} connections with ${when}`);
+    expect(count <= (mayStepAside ? FAILURE_MS / 1000 : 0), `${machine.name} drained ${count} connections with ${when}`);
   }
   const endMs = world.time.monotonicMs();
   for (const heal of heals) heal();
@@ -95,13 +109,16 @@ export async function grayScenario(world: World, seed: number): Promise<void> {
   await world.sleep(5000);
   await Promise.all(world.machines.map((machine) => expectProbes(world, machine, true, `the end of ${when}`)));
   isOver = true;
-  const [operations, singleOperations] = await loads;
+  const [operations = [], ...others] = await loads;
+  const singleOperations = others.flat();
   const during = operations.filter((entry) => entry.startMs >= startMs + REACTION_MS && entry.startMs < endMs);
   const affected = during.filter((entry) => hasFailed(entry) || entry.endMs - entry.startMs > UNNOTICED_MS).length;
   expect(!isMinority || affected <= failure.maxAffected * during.length, `${affected} of ${during.length} requests noticed ${when}`);
   expect(!failure.serves || ![...operations, ...singleOperations].some(hasFailed), `a request failed with ${when}`);
-  witness.check();
-  singleWitness.check();
+  const failedEarly = [...operations, ...singleOperations].find((entry) => hasFailed(entry) && entry.endMs - entry.startMs < PATIENCE_MS);
+  expect(failedEarly === undefined, `a request failed before its timeout with ${when}`);
+  expect(!hasWatchEnded, `a watch without hasleader ended with ${when}`);
+  for (const witness of witnesses) witness.check();
   await streams.finish();
 }
 
@@ -121,7 +138,7 @@ async function expectProbes(world: World, machine: Machine, isFit: boolean, when
   channel.close();
 }
 
-/** Keeps a watch on all keys and a lease's keep-alive open on every member in turn, and resumes each when it ends. */
+/** Keeps a watch on all keys and a lease's keep-alive open on every member in turn, and resumes each when it ends, as Kubernetes does. */
 async function followWatchAndLease(
   world: World,
   balancer: Balancer,
@@ -137,7 +154,7 @@ async function followWatchAndLease(
   const followers = range(2 * world.machines.length).map((i) => {
     let revision = 1;
     const watch: Parameters<Balancer['call']>[1] = async (channel, { failsIfRefused = false }) => {
-      const stream = channel.stream(pb.Watch.methods.watch, { signal, failsIfRefused });
+      const stream = channel.stream(pb.Watch.methods.watch, { signal, failsIfRefused, metadata: { hasleader: 'true' } });
       const value = pb.WatchCreateRequest.create({ key: utf8('r'), rangeEnd: utf8('s'), startRevision: revision + 1 });
       stream.send({ requestUnion: { case: 'createRequest', value } });
       for await (const { events } of stream.responses)
@@ -147,7 +164,7 @@ async function followWatchAndLease(
         }
     };
     const keepAlive: Parameters<Balancer['call']>[1] = async (channel, { failsIfRefused = false }) => {
-      const stream = channel.stream(pb.Lease.methods.leaseKeepAlive, { signal, failsIfRefused });
+      const stream = channel.stream(pb.Lease.methods.leaseKeepAlive, { signal, failsIfRefused, metadata: { hasleader: 'true' } });
       const timer = time.timers.every(500, () => stream.send({ id: 1n }));
       try {
         for await (const { ttl } of stream.responses) if (ttl > 0) heardAtMs[i] = time.monotonicMs();

@@ -1,11 +1,15 @@
 // A client that chooses members as etcd's Go client does: in rotation among those that it is connected to, without any
-// health check. It retries a call once if that was refused, and never after an error.
+// health check. Unlike that client it never repeats a call, not even a refused one, because no member may rely on that.
 import { type CallOptions, type Channel, GrpcError } from '@distrokv/grpc';
 import type { Machine } from '../world/machine.ts';
 import { ignoreStatus } from '../world/session.ts';
 import type { World } from '../world/world.ts';
 
 const POLL_MS = 1;
+/** Members steer a client with this user agent. */
+export const GO_CLIENT = 'grpc-go/1.81.0';
+/** Members leave a client with this user agent alone. */
+export const RUST_CLIENT = 'tonic/0.14.2';
 
 export class Balancer implements Disposable {
   /** The members that it has dialed, once for each time. */
@@ -16,23 +20,17 @@ export class Balancer implements Disposable {
   readonly #dialing = new Set<Channel>();
   #next = 0;
 
-  constructor(world: World, machines: readonly Machine[]) {
+  constructor(world: World, machines: readonly Machine[], userAgent: string = GO_CLIENT) {
     this.#world = world;
-    this.#machines = new Map(machines.map((machine) => [machine.connect(), machine]));
+    this.#machines = new Map(machines.map((machine) => [machine.connect({ userAgent }), machine]));
     this.#channels = [...this.#machines.keys()];
   }
 
   async call<T>(timeoutMs: number, send: (channel: Channel, options: CallOptions, machine: Machine) => Promise<T>): Promise<T> {
     const { time } = this.#world;
-    // As in Go, some microseconds pass before a call is sent, so no two have the same timeout.
-    const deadlineMs = time.monotonicMs() + timeoutMs - (this.#next % 1000) / 1000;
-    const attempt = async (): Promise<T> => {
-      const channel = await this.#pick(deadlineMs);
-      return send(channel, { timeoutMs: deadlineMs - time.monotonicMs(), failsIfRefused: true }, this.#machines.get(channel) as Machine);
-    };
-    return attempt().catch((error: unknown) =>
-      error instanceof GrpcError && error.wasRefused ? attempt() : Promise.reject(error as Error),
-    );
+    const deadlineMs = time.monotonicMs() + timeoutMs;
+    const channel = await this.#pick(deadlineMs);
+    return send(channel, { timeoutMs: deadlineMs - time.monotonicMs(), failsIfRefused: true }, this.#machines.get(channel) as Machine);
   }
 
   [Symbol.dispose](): void {

@@ -217,7 +217,7 @@ class DirectCall<Q, A> implements ClientStream<Q, A> {
 
   #serverStream(): ServerStream<Q, A> {
     const { metadata = {}, timeoutMs, isOnConnection } = this.#options;
-    const entries = new Map(Object.entries(metadata as Record<string, string>));
+    const entries = new Map(Object.entries({ 'user-agent': 'grpc-typescript-distrokv/sim', ...(metadata as Record<string, string>) }));
     const abort = this.#abort;
     return {
       path: this.#method.path,

@@ -92,6 +92,7 @@ export class DirectTransport {
       levelOf: (peer) => (this.#connectedSinceMs(process, peer) === undefined ? undefined : OWN_LEVEL),
       sendSnapshot: (to, source) => this.#snapshot(process, host.machineOf(to), source),
       promote: (leader, learner) => this.#request(process, host.machineOf(leader), (peer) => peer.onPromote(learner)),
+      renew: (leader, request) => this.#request(process, host.machineOf(leader), (peer) => peer.onRenew(request)),
       close: async () => await surveys?.close({ graceMs: 0 }),
     };
   }

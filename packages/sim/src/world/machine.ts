@@ -154,7 +154,7 @@ export class Machine {
   }
 
   /** Opens a separate channel to the client port. The caller must close it. */
-  connect(options: { readonly maxReconnectMs?: number } = {}): Channel {
+  connect(options: { readonly maxReconnectMs?: number; readonly userAgent?: string } = {}): Channel {
     const { random, time, sockets, usesGrpc } = this.#options;
     const target = `${this.name}:2379`;
     if (!usesGrpc) return new DirectChannel(target, time.timers, () => this.#process);

@@ -121,6 +121,7 @@ export function buildServerSetup(settings: Settings, hostAddress: string, variab
     leaseReads: leaseReads(read),
     leaderPriority: read.integer('leader-priority'),
     holdsFeatureLevel: read.boolean('hold-feature-level'),
+    steersClients: read.boolean('steer-clients'),
   };
   checkConfig(config);
   const level = read.choice('log-level', ['debug', 'info', 'warn', 'warning', 'error', 'dpanic', 'panic', 'fatal']) ?? 'info';

@@ -87,6 +87,7 @@ export type ServerFlagName =
   | 'leader-priority'
   | 'lease-reads'
   | 'hold-feature-level'
+  | 'steer-clients'
   | 'max-clock-drift'
   | 'memory-limit'
   | 'quota-backend-bytes'
@@ -442,6 +443,7 @@ const rows: Readonly<Record<ServerFlagName, Row>> = {
     'false',
     'do not start using newer file and log formats after an upgrade, so that a rollback stays possible; set it on every member',
   ),
+  'steer-clients': boolean('cluster', 'true', 'send clients to other members while this one is unfit or starting'),
   'leader-priority': integer('cluster', 'N', '1', 'the healthy voter with the highest priority leads; 0 to 100', { min: 0, max: 100 }),
   'lease-reads': boolean(
     'timing',

@@ -3,6 +3,7 @@ import { ApiError, type Auth } from '@distrokv/mvcc';
 import type { Replica } from '../../consensus/replica/replica.ts';
 import type { TokenOwner, Tokens } from './tokens.ts';
 import type { Credentials } from '../../common/credentials.ts';
+import { isPatient } from '../../common/clients.ts';
 import { Principal } from './principal.ts';
 
 export interface AuthenticatorOptions {
@@ -58,16 +59,16 @@ export class Authenticator {
    * state that the token was issued at. The promise resolves when waiting longer would not help. Returns undefined if
    * there is no need to wait.
    */
-  catchUp({ metadata }: Credentials): Promise<void> | undefined {
+  catchUp(call: Credentials): Promise<void> | undefined {
     const { auth, replica, tokens } = this.#options;
-    const token = tokenOf(metadata);
+    const token = tokenOf(call.metadata);
     const isTokenAhead = auth.isOn && token !== undefined && tokens.isAhead(token);
     if (replica.isReady && !isTokenAhead) return undefined;
     const markCaughtUp = (): void => {
       const owner = token === undefined ? undefined : tokens.ownerOf(token);
       if (owner) owner.isHeard = true;
     };
-    return replica.linearize().then(markCaughtUp, (error: unknown) => {
+    return replica.linearize(isPatient(call)).then(markCaughtUp, (error: unknown) => {
       // A member that is still not ready rejects the call in `principalOf`. A token that is ahead of the store must not
       // be reported as invalid.
       if (isTokenAhead && replica.isReady) throw error;

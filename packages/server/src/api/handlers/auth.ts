@@ -4,6 +4,7 @@ import { EMPTY, equalBytes, fromUtf8 } from '@distrokv/base';
 import { GrpcError, type ServerCall } from '@distrokv/grpc';
 import { ApiError, type AuthChange } from '@distrokv/mvcc';
 import { authpb, type etcdserverpb as pb } from '@distrokv/proto';
+import { isPatient } from '../../common/clients.ts';
 import { AuthRounds } from './auth-rounds.ts';
 import { type ServiceContext, header, withHeader } from './context.ts';
 import { checkPassword } from './login.ts';
@@ -23,14 +24,15 @@ export function authHandlers(context: ServiceContext): ServiceHandlers<typeof pb
   /** Bytes that this member's proposed changes will add to users and roles. */
   let pendingBytes = 0;
   const rounds = new AuthRounds(context.env);
-  const change = async (principal: Principal | undefined, request: AuthChange): Promise<pb.AuthUserAddResponse> => {
+  const change = async (call: ServerCall, principal: Principal | undefined, request: AuthChange): Promise<pb.AuthUserAddResponse> => {
     if (request.method === 'authDisable' && context.config.rootPasswordFile !== undefined)
       throw new GrpcError('failed-precondition', 'to disable authentication, first restart the members without --root-password-file');
     const toPropose = await withHashedPassword(context, request);
     const addedBytes = store.auth.checkChange(toPropose, pendingBytes);
     pendingBytes += addedBytes;
     try {
-      const propose = async (): Promise<pb.AuthUserAddResponse> => replica.propose({ kind: 'auth', request: toPropose }, principal);
+      const propose = async (): Promise<pb.AuthUserAddResponse> =>
+        replica.propose({ kind: 'auth', request: toPropose }, principal, isPatient(call));
       // Writes depend on the auth revision only while authentication is enabled.
       return withHeader(context, await (store.auth.isOn ? rounds.run(propose) : propose()));
     } finally {
@@ -38,26 +40,26 @@ export function authHandlers(context: ServiceContext): ServiceHandlers<typeof pb
     }
   };
   return {
-    authEnable: (request, _call, principal) => change(principal, { method: 'authEnable', request }),
-    authDisable: (request, _call, principal) => change(principal, { method: 'authDisable', request }),
+    authEnable: (request, call, principal) => change(call, principal, { method: 'authEnable', request }),
+    authDisable: (request, call, principal) => change(call, principal, { method: 'authDisable', request }),
     authStatus: () => ({ ...headerOnly(), enabled: store.auth.isOn, authRevision: store.auth.revision }),
     authenticate: (request, call) => authenticate(context, request, call),
-    userAdd: (request, _call, principal) => change(principal, { method: 'userAdd', request }),
+    userAdd: (request, call, principal) => change(call, principal, { method: 'userAdd', request }),
     userGet: ({ name }) => ({ ...headerOnly(), roles: orNotFound(store.auth.user(name), 'user-not-found').roles }),
     userList: () => ({ ...headerOnly(), users: store.auth.records().users.map(({ name }) => fromUtf8(name)) }),
-    userDelete: (request, _call, principal) => change(principal, { method: 'userDelete', request }),
-    userChangePassword: (request, _call, principal) => change(principal, { method: 'userChangePassword', request }),
-    userGrantRole: (request, _call, principal) => change(principal, { method: 'userGrantRole', request }),
-    userRevokeRole: (request, _call, principal) => change(principal, { method: 'userRevokeRole', request }),
-    roleAdd: (request, _call, principal) => change(principal, { method: 'roleAdd', request }),
+    userDelete: (request, call, principal) => change(call, principal, { method: 'userDelete', request }),
+    userChangePassword: (request, call, principal) => change(call, principal, { method: 'userChangePassword', request }),
+    userGrantRole: (request, call, principal) => change(call, principal, { method: 'userGrantRole', request }),
+    userRevokeRole: (request, call, principal) => change(call, principal, { method: 'userRevokeRole', request }),
+    roleAdd: (request, call, principal) => change(call, principal, { method: 'roleAdd', request }),
     roleGet: ({ role }) => {
       const { keyPermission } = orNotFound(store.auth.role(role), 'role-not-found');
       return { ...headerOnly(), perm: role === 'root' ? [ROOT_PERMISSION] : keyPermission };
     },
     roleList: () => ({ ...headerOnly(), roles: store.auth.records().roles.map(({ name }) => fromUtf8(name)) }),
-    roleDelete: (request, _call, principal) => change(principal, { method: 'roleDelete', request }),
-    roleGrantPermission: (request, _call, principal) => change(principal, { method: 'roleGrantPermission', request }),
-    roleRevokePermission: (request, _call, principal) => change(principal, { method: 'roleRevokePermission', request }),
+    roleDelete: (request, call, principal) => change(call, principal, { method: 'roleDelete', request }),
+    roleGrantPermission: (request, call, principal) => change(call, principal, { method: 'roleGrantPermission', request }),
+    roleRevokePermission: (request, call, principal) => change(call, principal, { method: 'roleRevokePermission', request }),
   };
 }
 

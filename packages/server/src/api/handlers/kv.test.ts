@@ -210,7 +210,7 @@ test('a put that waits for its token to be applied is not overwritten by a later
     isKnown = true;
     decode('other');
   };
-  const replica = { isReady: true, linearize, linearizeOrRecall: linearize };
+  const replica = { isReady: true, linearize };
   const auth = { authenticator: new Authenticator({ auth: member.store.auth, tokens, acceptsCertificates: false, replica }) };
   const config = { maxRequestBytes: 1000, quotaBytes: Infinity } as ServerConfig;
   const context = serviceContext({ ...member, auth, config, clusterId: clusterId(1n), memberId: memberId(1n) });

@@ -2,6 +2,7 @@
 // handler either reads the local store or proposes a command, and then completes the response.
 import type { Encoded, ServerCall } from '@distrokv/grpc';
 import type { etcdserverpb as pb } from '@distrokv/proto';
+import { isPatient } from '../../common/clients.ts';
 import { encodedFrom } from '../audit/outcome.ts';
 import { type ServiceContext, header, withHeader } from './context.ts';
 import type { ServiceHandlers } from '../pipeline/chain.ts';
@@ -33,8 +34,8 @@ export function kvHandlers(context: ServiceContext, ranges: RangePipeline, compa
       return result instanceof Promise ? result.then((applied) => txnReply(applied, call)) : txnReply(result, call);
     },
 
-    async compact(request) {
-      const applied = await replica.propose({ kind: 'compact', request });
+    async compact(request, call) {
+      const applied = await replica.propose({ kind: 'compact', request }, undefined, isPatient(call));
       if (request.physical) await compactor.finish();
       return withHeader(context, applied);
     },

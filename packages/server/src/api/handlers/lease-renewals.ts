@@ -16,7 +16,6 @@ import { type Deferred, deferred, defined } from '@distrokv/base';
 import { type Env, TimeSlice } from '@distrokv/env';
 import { GrpcError, type ServerStream } from '@distrokv/grpc';
 import type { etcdserverpb as pb } from '@distrokv/proto';
-import { promisesNoEffect, timedOut } from '../../consensus/replica/errors.ts';
 
 /** Every stream may have this many renewals in flight, whatever the other streams do. */
 const GUARANTEED_RENEWALS = 256;
@@ -107,11 +106,6 @@ export class RenewalPipeline {
   fail(error: unknown): void {
     this.#hasFailed = true;
     this.#done.reject(error);
-  }
-
-  /** Like `fail`, for a cause outside the stream. Its renewals in flight may still be applied. */
-  interrupt(error: unknown): void {
-    this.fail(this.#inFlight > 0 && promisesNoEffect(error) ? timedOut() : error);
   }
 
   async #read(): Promise<void> {

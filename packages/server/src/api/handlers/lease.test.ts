@@ -9,6 +9,7 @@ import type { ServerConfig } from '../../common/config.ts';
 import { Replicas } from '../../test-support/replicas.ts';
 import { chainOf, serviceContext } from '../../test-support/service-context.ts';
 import { ExpiryTask } from '../tasks/expiry.ts';
+import { LeaseForwarding } from './lease-forwarding.ts';
 import { LeaseService } from './lease.ts';
 import { anonymousCall } from '../../test-support/anonymous-call.ts';
 
@@ -26,7 +27,10 @@ class LeaseFixture {
     const all = { electionMs: 1000, quotaBytes: Infinity, ...config } as ServerConfig;
     const ids = { clusterId: clusterId(1n), memberId: memberId(1n) };
     const context = serviceContext({ ...replicas.member(1), config: all, logger: silentLogger, ...ids });
-    fixture.handlers = chainOf(context).serve(pb.Lease, new LeaseService(context, new ExpiryTask(context)).handlers);
+    fixture.handlers = chainOf(context).serve(
+      pb.Lease,
+      new LeaseService(context, new ExpiryTask(context), new LeaseForwarding(context)).handlers,
+    );
     return fixture;
   }
 

@@ -17,13 +17,15 @@ import { etcdserverpb as pb } from '@distrokv/proto';
 import { type ReadMemory, heapBytesOf } from '../../admission/read-queue.ts';
 import type { Sender } from '../../admission/sender.ts';
 import { budgetOf } from '../../common/memory-budget.ts';
-import { noLeader, serverStopped } from '../../consensus/replica/errors.ts';
+import { serverStopped } from '../../consensus/replica/errors.ts';
 import type { Principal } from '../auth/principal.ts';
 import { type ServiceContext, header, withHeader } from './context.ts';
 import { encodeLeaseList } from './read/encode.ts';
 import type { ExpiryTask } from '../tasks/expiry.ts';
+import type { LeaseForwarding } from './lease-forwarding.ts';
 import { type KeepAliveCall, RenewalBudget, RenewalPipeline } from './lease-renewals.ts';
 import type { ServiceHandlers } from '../pipeline/chain.ts';
+import { isPatient } from '../../common/clients.ts';
 import { leaseRows } from '../pipeline/methods.ts';
 import { authorize } from '../pipeline/policy.ts';
 
@@ -35,10 +37,12 @@ const SMALL_LIST_BYTES = 256 << 10;
 export class LeaseService {
   readonly #context: ServiceContext;
   readonly #clock: ExpiryTask;
+  readonly #forwarding: LeaseForwarding;
   readonly #renewals: RenewalBudget;
   readonly #pipelines = new Set<RenewalPipeline>();
 
-  constructor(context: ServiceContext, clock: ExpiryTask) {
+  constructor(context: ServiceContext, clock: ExpiryTask, forwarding: LeaseForwarding) {
+    this.#forwarding = forwarding;
     this.#context = context;
     this.#clock = clock;
     this.#renewals = new RenewalBudget(budgetOf(context.config.memoryLimitBytes).proposalQueueBytes);
@@ -81,7 +85,7 @@ export class LeaseService {
   async #revoke(request: pb.LeaseRevokeRequest, call: ServerCall, principal: Principal | undefined): Promise<pb.LeaseRevokeResponse> {
     const { admission, replica, store } = this.#context;
     const sender = admission.senders.of(call, principal);
-    if (sender.isTenant && store.leases.get(request.id) === undefined) await replica.linearize();
+    if (sender.isTenant && store.leases.get(request.id) === undefined) await replica.linearize(isPatient(call));
     if (isOfAnother(store.leases.get(request.id), sender)) throw new ApiError('permission-denied');
     return withHeader(this.#context, await admission.propose({ kind: 'lease-revoke', request }, principal, call));
   }
@@ -93,8 +97,8 @@ export class LeaseService {
   }
 
   async #keepAlive(call: KeepAliveCall): Promise<void> {
-    const { admission, auth, env, redirector, replica } = this.#context;
-    if (replica.leader === undefined) throw noLeader();
+    const { admission, auth, env, replica } = this.#context;
+    if (replica.isStale) await replica.linearize(isPatient(call));
     const caughtUp = auth.authenticator.catchUp(call);
     if (caughtUp !== undefined) await caughtUp;
     // A flow-control window of the maximum size holds 300,000 requests. On a busy member, a lease could expire while
@@ -106,12 +110,10 @@ export class LeaseService {
       call,
       budget: this.#renewals,
       waitMs: (id) => sender.paceRenewal(id),
-      renew: (id) =>
-        replica.propose({ kind: 'lease-renew', request: { id } }, authorize(this.#context, leaseRows.leaseKeepAlive, { id }, call)),
+      renew: (id) => this.#forwarding.renew(id, authorize(this.#context, leaseRows.leaseKeepAlive, { id }, call), isPatient(call)),
       withHeader: (response) => withHeader(this.#context, response),
     });
     this.#pipelines.add(pipeline);
-    using _movable = redirector.trackStream(call, (error) => pipeline.interrupt(error));
     try {
       await pipeline.run();
     } finally {

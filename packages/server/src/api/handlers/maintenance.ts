@@ -3,6 +3,7 @@ import { memberId } from '@distrokv/base';
 import { type Env, Pacer } from '@distrokv/env';
 import { GrpcError, type ServerCall, type ServerStream } from '@distrokv/grpc';
 import { etcdserverpb as pb } from '@distrokv/proto';
+import { isPatient } from '../../common/clients.ts';
 import type { EtcdSnapshotCreator } from '../../operations/etcd-snapshot/creator.ts';
 import type { MaintenanceMetrics } from './maintenance-metrics.ts';
 import { activeAlarms, alarmName } from './alarms.ts';
@@ -52,7 +53,7 @@ export function maintenanceHandlers(
       return pb.MoveLeaderResponse.create({}); // The response has no header, as in etcd.
     },
     downgrade: (request) => ({ header: header(context, store.state.revision), version: downgrade(request, ETCD_API_VERSION) }),
-    alarm: (request) => alarm(context, request),
+    alarm: (request, call) => alarm(context, request, isPatient(call)),
     defragment: () => defragment(compactor),
     hash: (_request, call) => metrics.timed(metrics.hashDuration, () => hash(context, call)),
     hashKV: (request, call) => metrics.timed(metrics.hashKvDuration, () => hashKv(context, request, call)),
@@ -133,12 +134,12 @@ function alarmText(alarm: pb.AlarmMember): string {
 /** A client may raise an alarm for any member ID and type, and every member keeps all alarms in memory. */
 const MAX_ALARMS = 1024;
 
-async function alarm(context: ServiceContext, request: pb.AlarmRequest): Promise<pb.AlarmResponse> {
+async function alarm(context: ServiceContext, request: pb.AlarmRequest, waitsForLeader: boolean): Promise<pb.AlarmResponse> {
   if (request.action === pb.AlarmAction.GET)
     return { header: header(context, context.store.state.revision), alarms: activeAlarms(context, request.alarm) };
   if (request.action === pb.AlarmAction.ACTIVATE && context.store.alarms.list(pb.AlarmType.NONE).length >= MAX_ALARMS)
     throw new GrpcError('failed-precondition', `a cluster has at most ${MAX_ALARMS} active alarms: disarm some first`, { isAnswer: true });
-  return withHeader(context, await context.replica.propose({ kind: 'alarm', request }));
+  return withHeader(context, await context.replica.propose({ kind: 'alarm', request }, undefined, waitsForLeader));
 }
 
 /** An empty store hashes to 0, which JSON output omits, but tools that compare members expect a value. */

@@ -163,7 +163,10 @@ export class WaitQueue {
   #keepAlive(id: bigint): { cancel(): void } {
     const { env, replica, store } = this.#context;
     const ttl = store.leases.get(id)?.ttl ?? DEFAULT_TTL_SECONDS;
-    const renew = (): void => void replica.propose({ kind: 'lease-renew', request: { id } }).catch(() => undefined);
+    // A member that lags would keep the lease of a waiter that it can never wake.
+    const renew = (): void => {
+      if (replica.fitness.canServe) replica.propose({ kind: 'lease-renew', request: { id } }).catch(() => undefined);
+    };
     return env.timers.every(Math.min((ttl * 1000) / 3, 60_000), renew);
   }
 }

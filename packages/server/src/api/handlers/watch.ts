@@ -32,6 +32,7 @@ import { type ServiceContext, header } from './context.ts';
 import { SLICE_MS } from '../../common/time-slices.ts';
 import type { ServiceHandlers } from '../pipeline/chain.ts';
 import { watchRows } from '../pipeline/methods.ts';
+import { requiresLeader } from '../../common/clients.ts';
 import { authorize } from '../pipeline/policy.ts';
 import { WatchOutput } from './watch-output.ts';
 
@@ -200,7 +201,7 @@ class WatchStream implements WatchSink {
     const options = { call, memory: admission.memory, copies: service.copies, maxQueuedBytes, onRoom: () => this.#onRoom() };
     this.#output = new WatchOutput(options, admission.senders.of(call));
     this.#call = call;
-    this.#requiresLeader = call.metadata.get('hasleader') === 'true';
+    this.#requiresLeader = requiresLeader(call);
     const { maxRequestBytes, watchFragmentBytes } = config;
     this.#fragmentBytes = watchFragmentBytes ?? maxRequestBytes + FRAGMENT_OVERHEAD_BYTES;
   }

@@ -16,10 +16,10 @@ import { failureOf } from '../audit/outcome.ts';
 import type { Credentials } from '../../common/credentials.ts';
 import type { Principal } from '../auth/principal.ts';
 import { NotReady, noLeader, notSupportedForLearner } from '../../consensus/replica/errors.ts';
-import type { Recalled } from '../../consensus/replica/read-barrier.ts';
 import { type ServiceContext, statusOf } from '../handlers/context.ts';
 import { logInForCall } from '../handlers/login.ts';
 import type { ExpiryTask } from '../tasks/expiry.ts';
+import { isPatient, requiresLeader } from '../../common/clients.ts';
 import { lasting } from './lasting-calls.ts';
 import { policies } from './methods.ts';
 import { type Policy, authorize } from './policy.ts';
@@ -53,11 +53,9 @@ export interface InternalCalls {
 interface Endpoint extends Policy<unknown, unknown> {
   readonly handler: (request: unknown, call: ServerCall, principal: Principal | undefined) => unknown;
   readonly isInternal: boolean;
-  readonly encode: (request: unknown) => Uint8Array;
 }
 
 const NEVER_ABORTED = new AbortController().signal;
-const RECALLED = new Error('the member stepped aside while the call waited at the read barrier');
 
 export class Chain {
   readonly #context: ServiceContext;
@@ -129,14 +127,11 @@ export class Chain {
     let result: unknown;
     let release: (() => void) | undefined;
     try {
-      if (context.redirector.isActive && valueOf(endpoint.whenUnfit, request) !== 'serves') {
-        const kept = owned(request);
-        const trial = context.redirector.intercept(call, endpoint.whenUnfit === 'moves' ? undefined : endpoint.encode(kept));
-        if (trial !== undefined) return trial.then(() => this.#attempt(endpoint, kept, call, isAdmitted, mayCatchUp));
-      }
+      if (context.redirector.isActive && !endpoint.isInternal)
+        context.redirector.intercept(call, valueOf(endpoint.dependsOn, request) === 'cluster');
       if (mayCatchUp) this.#checkMember(endpoint, request, call);
       endpoint.validate?.(request, config.maxTxnOps);
-      const barrier = replica.isCurrent ? 'none' : valueOf(endpoint.barrier, request);
+      const barrier = replica.isCurrent ? 'none' : this.#barrierOf(endpoint, request, call);
       const principal = barrier === 'read' ? undefined : authorize(context, endpoint, request, call);
       if (!isAdmitted) {
         const sender = admission.enter(call, principal, endpoint.cost);
@@ -149,14 +144,11 @@ export class Chain {
         }
       }
       // The expiry barrier includes the read barrier.
-      const wait = this.#expiryBarrier(endpoint, request, call) ?? (barrier === 'none' ? undefined : replica.linearizeOrRecall());
+      const wait = this.#expiryBarrier(endpoint, request, call) ?? (barrier === 'none' ? undefined : replica.linearize(isPatient(call)));
       if (wait === undefined) result = endpoint.handler(request, call, principal);
       else {
         request = owned(request);
-        result = wait.then((recalled) => {
-          if (recalled !== undefined) throw RECALLED;
-          return endpoint.handler(request, call, authorize(context, endpoint, request, call));
-        });
+        result = wait.then(() => endpoint.handler(request, call, authorize(context, endpoint, request, call)));
       }
     } catch (error) {
       request = owned(request);
@@ -168,7 +160,6 @@ export class Chain {
     }
     if (release !== undefined) result.then(release, release);
     return result.catch((error: unknown) => {
-      if (error === RECALLED) return this.#attempt(endpoint, request, call, isAdmitted, mayCatchUp);
       // A borrowed request has been overwritten by now, but the log has a copy of a rejected write.
       if (isBorrowed(request) && error instanceof StaleCallerError) ({ request } = error);
       // A method that the chain does not authorize may have had an effect. Its internal calls are repeated one by one.
@@ -181,20 +172,27 @@ export class Chain {
     });
   }
 
+  /** A stale member proposes nothing, so a patient write waits at the read barrier until the member has caught up. */
+  #barrierOf(endpoint: Endpoint, request: unknown, call: ServerCall): 'none' | 'read' | 'recheck' {
+    const barrier = valueOf(endpoint.barrier, request);
+    const isStream = request === call;
+    if (barrier !== 'none' || !this.#context.replica.isStale || isStream) return barrier;
+    return isPatient(call) && valueOf(endpoint.dependsOn, request) === 'cluster' ? 'recheck' : 'none';
+  }
+
   #checkMember({ servedBy }: Endpoint, request: unknown, call: ServerCall): void {
     const { replica } = this.#context;
     if (replica.isLearner && valueOf(servedBy, request) === 'voters') throw notSupportedForLearner();
-    if (replica.leader === undefined && servedBy !== 'always' && call.metadata.get('hasleader') === 'true') throw noLeader();
+    if (replica.leader === undefined && servedBy !== 'always' && requiresLeader(call)) throw noLeader();
   }
 
   /** Returns a promise if the leader is behind with deleting an expired key that the request could observe. */
-  #expiryBarrier(endpoint: Endpoint, request: unknown, call: ServerCall): Promise<Recalled | void> | undefined {
+  #expiryBarrier(endpoint: Endpoint, request: unknown, call: ServerCall): Promise<void> | undefined {
     const { expiry } = endpoint;
     if (expiry === 'none' || !this.#expiry.isBehind() || !this.#expiry.isBehind(expiry(request, undefined))) return undefined;
     const context = this.#context;
     const kept = owned(request);
-    return context.replica.linearizeOrRecall().then((recalled): Recalled | Promise<Recalled | void> => {
-      if (recalled !== undefined) return recalled;
+    return context.replica.linearize(isPatient(call)).then(() => {
       const ranges = expiry(kept, authorize(context, endpoint, kept, call));
       return this.#expiry.catchUp(ranges, call, context.admission.flowOf(call));
     });
@@ -252,7 +250,7 @@ function endpointOf(context: ServiceContext, method: Method<unknown, unknown>, h
   const access = takesStream(method) ? 'delegated' : policy.access;
   return {
     servedBy,
-    whenUnfit: isInternal ? 'serves' : policy.whenUnfit,
+    dependsOn: policy.dependsOn,
     borrow,
     validate,
     access,
@@ -266,7 +264,6 @@ function endpointOf(context: ServiceContext, method: Method<unknown, unknown>, h
     routes,
     handler: lasting(context, policy, handler as Endpoint['handler']),
     isInternal,
-    encode: (request) => method.request.encode(request),
   } as Endpoint;
 }
 

@@ -1,75 +1,81 @@
-// Holds the new connections of a member that has stepped aside, each for as long as its client can spare it.
+// Delays the handshake of the connections that replace drained ones.
 //
-// A new client may have no other endpoint, so it is held only briefly. A client that has been drained again and again
-// evidently has one, and is held longer each time, which also keeps its reconnects rare. Connections are anonymous, but
-// a drained client reconnects at once, so a host's next connection is taken for the successor of its drained one.
+// Connections are anonymous, but a drained client reconnects at once, so a host's next connection is taken for the
+// successor of its drained one. The successors of one host may be mixed up, so each is held only for as long as all of
+// their clients can spare.
 import type { Env, Timer } from '@distrokv/env';
-import { hostOf } from './refusals.ts';
 
-/** Longer than the 250 ms after which a client that uses one endpoint at a time dials the next (RFC 8305). */
-export const MIN_HOLD_MS = 500;
-/** A new client may be taken for a successor, and many give up connecting after 5 s. */
-const MAX_HOLD_MS = 4000;
-const HOLD_FACTOR = 4;
-/** A starved member takes seconds for a TLS handshake. */
-const RECONNECT_MS = 4000;
-/** Bounds the memory for clients that do not reconnect. */
-const MAX_REMEMBERED = 10_000;
-
-interface Drain {
-  readonly host: string;
-  readonly atMs: number;
-  readonly nextHoldMs: number;
+/** What is known of a connection that was drained. */
+export interface Drain {
+  readonly holdMs: number;
+  /** The shortest timeout of its client's recent calls. */
+  readonly shortestTimeoutMs: number;
+  /** The timeout of the call at which it was drained. */
+  readonly timeoutMs: number;
 }
 
+/** The drained connections of one host. */
+interface Host {
+  readonly drains: Drain[];
+  /** How many of them have no successor yet. */
+  pending: number;
+  expiry: Timer;
+}
+
+/** Bounds the work for each successor. A forgotten timeout only makes a client keep its connection. */
+const MAX_DRAINS = 256;
+
 export class ConnectionHolds {
-  readonly #env: Pick<Env, 'clock' | 'timers'>;
-  /** The drained connections that have no successor yet, oldest first. */
-  #drains: Drain[] = [];
-  /** The hold of each connection that is a successor, by its address. */
-  readonly #heldMs = new Map<string, number>();
+  readonly #timers: Env['timers'];
+  readonly #hosts = new Map<string, Host>();
   readonly #releases = new Map<Timer, () => void>();
 
-  constructor(env: Pick<Env, 'clock' | 'timers'>) {
-    this.#env = env;
+  constructor(timers: Env['timers']) {
+    this.#timers = timers;
   }
 
-  /** Resolves when the connection from `peer` may be answered. */
-  hold(peer: string): Promise<void> {
-    const { clock, timers } = this.#env;
-    const [host, oldestMs] = [hostOf(peer), clock.monotonicMs() - RECONNECT_MS];
-    while (this.#drains[0] !== undefined && this.#drains[0].atMs < oldestMs) this.#drains.shift();
-    const at = this.#drains.findLastIndex((drain) => drain.host === host);
-    const holdMs = at < 0 ? undefined : this.#drains.splice(at, 1)[0]?.nextHoldMs;
-    if (holdMs !== undefined && this.#heldMs.size < MAX_REMEMBERED) this.#heldMs.set(peer, holdMs);
+  /** Records that the connection from `peer` was drained, and expects its successor within `reconnectMs`. */
+  expectSuccessor(peer: string, drain: Drain, reconnectMs: number): void {
+    const name = hostOf(peer);
+    const { drains = [], pending = 0, expiry } = this.#hosts.get(name) ?? {};
+    expiry?.cancel();
+    if (drains.push(drain) > MAX_DRAINS) drains.shift();
+    this.#hosts.set(name, { drains, pending: pending + 1, expiry: this.#timers.after(reconnectMs, () => this.#hosts.delete(name)) });
+  }
+
+  /** Returns the drained connections that a new one from `peer` may replace. */
+  takePredecessors(peer: string): readonly Drain[] {
+    const name = hostOf(peer);
+    const host = this.#hosts.get(name);
+    if (host === undefined) return [];
+    if (--host.pending === 0) {
+      host.expiry.cancel();
+      this.#hosts.delete(name);
+    }
+    return [...host.drains];
+  }
+
+  /** Resolves after `holdMs`, or at `clear`. */
+  hold(holdMs: number): Promise<void> {
     return new Promise((resolve) => {
       const release = (): void => {
         timer.cancel();
         this.#releases.delete(timer);
         resolve();
       };
-      const timer = timers.after(holdMs ?? MIN_HOLD_MS, release);
+      const timer = this.#timers.after(holdMs, release);
       this.#releases.set(timer, release);
     });
   }
 
-  /** Records that the connection from `peer` was drained, and that its client can wait for at most `maxHoldMs`. */
-  drained(peer: string, maxHoldMs: number): void {
-    const heldMs = this.#heldMs.get(peer);
-    this.#heldMs.delete(peer);
-    const nextHoldMs = heldMs === undefined ? MIN_HOLD_MS : Math.min(MAX_HOLD_MS, maxHoldMs, HOLD_FACTOR * heldMs);
-    if (this.#drains.push({ host: hostOf(peer), atMs: this.#env.clock.monotonicMs(), nextHoldMs }) > MAX_REMEMBERED) this.#drains.shift();
-  }
-
-  /** Records that the client of the connection from `peer` has no other endpoint. */
-  kept(peer: string): void {
-    this.#heldMs.delete(peer);
-  }
-
   /** Releases all connections, and forgets their clients. */
   clear(): void {
-    this.#drains = [];
-    this.#heldMs.clear();
+    for (const { expiry } of this.#hosts.values()) expiry.cancel();
+    this.#hosts.clear();
     for (const release of [...this.#releases.values()]) release();
   }
+}
+
+function hostOf(peer: string): string {
+  return peer.slice(0, peer.lastIndexOf(':'));
 }

@@ -27,7 +27,7 @@ type Rows<S extends Service> = {
 // The kinds of methods. A row starts from one, and states the remaining columns.
 const WRITE = {
   servedBy: 'voters',
-  whenUnfit: 'refuses',
+  dependsOn: 'cluster',
   borrow: undefined,
   validate: undefined,
   acceptsPassword: false,
@@ -40,19 +40,19 @@ const READ = { ...WRITE, barrier: 'read' } as const;
 const RANGE = {
   ...READ,
   servedBy: ifSerializable('members', 'voters'),
-  whenUnfit: ifSerializable('serves', 'refuses'),
+  dependsOn: ifSerializable('member', 'cluster'),
   barrier: ifSerializable('none', 'read'),
 } as const;
 const LEGACY = { ...WRITE, access: 'delegated', expiry: 'none', routes: [] } as const;
 const RECIPE = { ...WRITE, access: 'as-client', expiry: 'none' } as const;
 const KEYLESS = { ...WRITE, cost: 0, expiry: 'none', keys: undefined } as const;
 const QUERY = { ...KEYLESS, barrier: 'read' } as const;
-const LOCAL = { ...KEYLESS, servedBy: 'members', whenUnfit: 'serves' } as const;
+const LOCAL = { ...KEYLESS, servedBy: 'members', dependsOn: 'member' } as const;
 const DIAGNOSTIC = { ...LOCAL, access: loggedIn, acceptsPassword: true } as const;
 const ADMIN = { ...KEYLESS, access: root } as const;
-const MEMBER_ADMIN = { ...ADMIN, whenUnfit: 'serves' } as const;
+const MEMBER_ADMIN = { ...ADMIN, dependsOn: 'member' } as const;
 const CLUSTER_ADMIN = { ...ADMIN, barrier: 'recheck' } as const;
-const PROBE = { ...KEYLESS, servedBy: 'always', whenUnfit: 'serves', access: 'anyone', audit: audit.read(), routes: [] } as const;
+const PROBE = { ...KEYLESS, servedBy: 'always', dependsOn: 'member', access: 'anyone', audit: audit.read(), routes: [] } as const;
 
 function ifSerializable<const T>(then: T, otherwise: T): (request: { readonly serializable: boolean }) => T {
   return ({ serializable }) => (serializable ? then : otherwise);
@@ -111,7 +111,7 @@ export const kvRows: Rows<typeof pb.KV> = {
     borrow: mvcc.readTxn,
     validate: mvcc.checkTxn,
     access: ({ rights }, request) => rights.checkTxn(request),
-    whenUnfit: (request) => (mvcc.isReadOnlyTxn(request) && mvcc.isSerializableTxn(request) ? 'serves' : 'refuses'),
+    dependsOn: (request) => (mvcc.isReadOnlyTxn(request) && mvcc.isSerializableTxn(request) ? 'member' : 'cluster'),
     barrier: (request) => (mvcc.isReadOnlyTxn(request) && !mvcc.isSerializableTxn(request) ? 'read' : 'none'),
     expiry: observed.byTxn,
     keys: { mayRead: true, accessOf: txnAccess },
@@ -154,7 +154,7 @@ const keysRows: Rows<typeof keyspb.Keys> = {
 export const watchRows: Rows<typeof pb.Watch> = {
   watch: {
     ...LOCAL,
-    whenUnfit: 'moves',
+    dependsOn: 'cluster',
     access: ({ rights }, { requestUnion: union }) => union?.case === 'createRequest' && rights.checkRead(union.value),
     keys: reads(({ requestUnion: union }) => (union?.case === 'createRequest' ? union.value.key : undefined)),
     audit: audit.read(), // A denied watch leaves its stream open, so the service reports it to `Auditor.denied`.
@@ -178,7 +178,7 @@ export const leaseRows: Rows<typeof pb.Lease> = {
   // Renewals change no key, and would make up most of a typical audit log.
   leaseKeepAlive: {
     ...LEASE_WRITE,
-    whenUnfit: 'moves',
+    dependsOn: 'cluster',
     cost: 0,
     isUrgent: true,
     throughout: loggedIn,
@@ -194,7 +194,7 @@ const clusterRows: Rows<typeof pb.Cluster> = {
     ...QUERY,
     access: loggedIn,
     acceptsPassword: true,
-    whenUnfit: ({ linearizable }) => (linearizable ? 'refuses' : 'serves'),
+    dependsOn: ({ linearizable }) => (linearizable ? 'cluster' : 'member'),
     barrier: ({ linearizable }) => (linearizable ? 'read' : 'none'),
     audit: audit.read(),
     routes: ['cluster/member/list'],
@@ -296,7 +296,7 @@ const electionRows: Rows<typeof v3electionpb.Election> = {
   leader: { ...RECIPE, keys: reads(nameOf), audit: audit.read(audit.named), routes: ['election/leader'] },
   observe: {
     ...RECIPE,
-    whenUnfit: 'moves',
+    dependsOn: 'cluster',
     throughout: readsQueue,
     keys: reads(nameOf),
     audit: audit.read(audit.named),

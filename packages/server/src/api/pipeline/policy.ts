@@ -13,11 +13,8 @@ type ByRequest<Request, T> = T | ((request: Request) => T);
 export interface Policy<Request, Response> {
   /** A learner may lag far behind, so most calls need a voter, as in etcd. `always` also ignores `hasleader`. */
   readonly servedBy: ByRequest<Request, 'voters' | 'members' | 'always'>;
-  /**
-   * What a member that has stepped aside does with the call (`redirector.ts`). It `serves` what concerns itself or may be
-   * stale, and `refuses` the rest. It also ends the open streams that it `moves`, which clients resume by themselves.
-   */
-  readonly whenUnfit: ByRequest<Request, 'serves' | 'refuses'> | 'moves';
+  /** Whether the call concerns only this `member` or may be stale, or needs the `cluster`. An unfit member steers the latter away. */
+  readonly dependsOn: ByRequest<Request, 'member' | 'cluster'>;
   /** A decoder that returns borrowed requests. */
   readonly borrow: MessageType<Request>['decode'] | undefined;
   /** Whether a client may number the request. The handler must then propose at most one command, and pass the call along. */

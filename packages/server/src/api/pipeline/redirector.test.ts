@@ -9,6 +9,8 @@ import { clientServices, policies } from './methods.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
 const KEY = utf8('k');
+const [OWN, GO, RUST] = [undefined, 'grpc-go/1.81.0', 'tonic/0.14.2'];
+const HAS_LEADER = { metadata: { hasleader: 'true' } };
 
 class Fixture {
   readonly members: Members = new Members(1);
@@ -21,11 +23,11 @@ class Fixture {
     this.#t = t;
   }
 
-  static async start(t: TestContext): Promise<Fixture> {
+  static async start(t: TestContext, config = {}): Promise<Fixture> {
     const fixture = new Fixture(t);
     const { members } = fixture;
     const initial = NAMES.map((name) => `${name}=http://${name}:2380`).join();
-    const servers = await members.waitFor(Promise.all(NAMES.map((name) => members.start(name, `http://${name}:2380`, initial))));
+    const servers = await members.waitFor(Promise.all(NAMES.map((name) => members.start(name, `http://${name}:2380`, initial, config))));
     await members.waitFor(Promise.all(servers.map(({ ready }) => ready)));
     await members.time.advance(2000);
     fixture.healthy = members.world.leader?.name ?? assert.fail();
@@ -34,8 +36,8 @@ class Fixture {
     return fixture;
   }
 
-  channel(name = this.victim): Channel {
-    const channel = this.members.channel(name);
+  channel(name = this.victim, userAgent?: string): Channel {
+    const channel = this.members.channel(name, userAgent);
     this.#t.after(() => channel.close());
     return channel;
   }
@@ -80,11 +82,8 @@ class Fixture {
   }
 }
 
-let calls = 0;
-
-async function wasRefused(channel: Channel, method: Method<unknown, unknown>, request: unknown, failsIfRefused: boolean): Promise<boolean> {
-  // Different timeouts keep the calls of the test from being taken for retries of each other.
-  const options = { failsIfRefused, timeoutMs: 2000 + ++calls };
+/** Resolves with the error of a call or of the first response of a stream, and with undefined if there is none. */
+async function errorOf(channel: Channel, method: Method<unknown, unknown>, request: unknown, options: CallOptions): Promise<unknown> {
   try {
     if (method.kind === 'unary') await channel.unary(method as Method<unknown, unknown, 'unary'>, request, options);
     else {
@@ -93,136 +92,239 @@ async function wasRefused(channel: Channel, method: Method<unknown, unknown>, re
       if (method.kind === 'server-stream') stream.finish();
       await stream.responses[Symbol.asyncIterator]().next();
     }
-    return false;
+    return undefined;
   } catch (error) {
-    return error instanceof GrpcError && error.wasRefused;
+    return error;
   }
 }
 
-test('every method is served or refused as its row says, and no retry is refused', async (t) => {
-  const fixture = await Fixture.start(t);
-  await fixture.cutOff();
-  const served: string[] = [];
-  for (const method of clientServices.flatMap(({ methods }: Service) => Object.values(methods)))
-    for (const serializable of [false, true]) {
-      const request = method.request.create(method.path.startsWith('/proto.KVService') ? { key: 'k' } : { key: KEY, serializable });
-      const rule = policies.get(method.path)?.whenUnfit;
-      const isServed = (typeof rule === 'function' ? rule(request) : rule) === 'serves';
-      const [first, second] = [fixture.channel(), fixture.channel()];
-      assert.equal(await fixture.members.waitFor(wasRefused(first, method, request, true)), !isServed, method.path);
-      await fixture.members.time.advance(5000);
-      assert.equal(await fixture.members.waitFor(wasRefused(second, method, request, false)), false, method.path);
-      for (const channel of [first, second]) channel.close();
-      if (isServed) served.push(method.path.replace(/.*\//, ''));
-      if (typeof rule !== 'function') break;
-    }
-  for (const name of ['Status', 'Snapshot', 'HashKV', 'Range', 'MemberList', 'Check']) assert.ok(served.includes(name), name);
-});
+/** Every method with a request, and with a serializable one if that changes its row. */
+const CALLS = clientServices
+  .flatMap(({ methods }: Service) => Object.values(methods))
+  .flatMap((method) => {
+    const rule = policies.get(method.path)?.dependsOn;
+    return (typeof rule === 'function' ? [false, true] : [false]).map((serializable) => {
+      const fields = method.path.startsWith('/proto.KVService') ? { key: 'k' } : { key: KEY, serializable };
+      const request = method.request.create(fields);
+      return { method, request, needsCluster: (typeof rule === 'function' ? rule(request) : rule) === 'cluster' };
+    });
+  });
 
-test('a client with one endpoint is held once, and then keeps its connection', async (t) => {
+const wasRefused = (error: unknown): boolean => error instanceof GrpcError && error.wasRefused;
+const isUnavailable = (error: unknown): boolean => error instanceof GrpcError && error.code === 'unavailable';
+
+for (const failure of ['cutOff', 'stopApplying', 'hangDisk', 'starve'] as const)
+  for (const client of [OWN, GO, RUST])
+    test(`${failure}, ${client ?? 'own client'}: every method drains, refuses or fails only as the rules allow`, async (t) => {
+      const fixture = await Fixture.start(t);
+      const { members } = fixture;
+      const canServe = failure === 'hangDisk' || failure === 'starve';
+      // A change of the access rules, the members or the feature level must be on disk before it is applied, and a lock may wait until then.
+      const calls = CALLS.filter(
+        ({ method }) => failure !== 'hangDisk' || !/\.(Auth|Cluster|Keys|Quotas|Lock|Election)\//.test(method.path),
+      );
+      const channels = calls.map(() => fixture.channel(fixture.victim, client));
+      await members.waitFor(Promise.all(channels.map((channel) => channel.ready())));
+      const generations = channels.map(({ generation }) => generation);
+      await fixture[failure](6000);
+      const options = { failsIfRefused: true, timeoutMs: 6000 };
+      const errors = calls.map(({ method, request }, i) => errorOf(channels[i] as Channel, method, request, options));
+      await members.time.advance(1000);
+      const wasDrained = channels.map(({ generation, isReady }, i) => !isReady || generation !== generations[i]);
+      for (const [i, error] of (await members.waitFor(Promise.all(errors))).entries()) {
+        const { method, needsCluster } = calls[i] ?? assert.fail();
+        assert.equal(wasDrained[i], needsCluster && client !== RUST, method.path);
+        assert.equal(wasRefused(error), needsCluster && client === OWN && !canServe, method.path);
+        // Only DistroKV's client has DistroKV's own services.
+        if (canServe || (client !== OWN && !method.path.startsWith('/distrokv.')))
+          assert.ok(!isUnavailable(error), `${method.path}: ${String(error)}`);
+      }
+    });
+
+for (const client of [GO, RUST])
+  test(`${client}: calls and streams outlast an outage that is shorter than the request timeout`, async (t) => {
+    const fixture = await Fixture.start(t);
+    const { members } = fixture;
+    const channel = fixture.channel(fixture.victim, client);
+    await fixture.call(channel, pb.Lease.methods.leaseGrant, { id: 1n, ttl: 600 });
+    let hasEnded = false;
+    void fixture.watch(channel).then(() => (hasEnded = true));
+    await fixture.cutOff(0);
+    const calls: Promise<unknown>[] = [];
+    for (let ms = 0; ms < 5500; ms += 250) {
+      calls.push(
+        errorOf(channel, pb.KV.methods.put as Method<unknown, unknown>, pb.PutRequest.create({ key: KEY }), {}),
+        errorOf(channel, pb.KV.methods.range as Method<unknown, unknown>, pb.RangeRequest.create({ key: KEY }), {}),
+        errorOf(channel, pb.Lease.methods.leaseKeepAlive as Method<unknown, unknown>, { id: 1n }, {}),
+      );
+      await members.time.advance(250);
+    }
+    await fixture.cutOff(0, false);
+    assert.deepEqual((await members.waitFor(Promise.all(calls))).filter(Boolean), []);
+    assert.equal(hasEnded, false);
+  });
+
+test('a write to a member that has restarted without a leader waits for one', async (t) => {
   const fixture = await Fixture.start(t);
   const { members } = fixture;
+  // A change of the access rules makes the commit index durable, which lets the member serve its old state.
+  await fixture.call(fixture.channel(), pb.Auth.methods.roleAdd, { name: 'role' });
+  await members.time.advance(500);
+  await fixture.cutOff(0);
+  members.machine(fixture.victim).crash('killed');
+  members.machine(fixture.victim).start();
+  await members.time.advance(15_000);
+  const channel = fixture.channel(fixture.victim, RUST);
+  await fixture.call(channel, pb.KV.methods.range, { key: KEY, serializable: true });
+  const put = errorOf(channel, pb.KV.methods.put as Method<unknown, unknown>, pb.PutRequest.create({ key: KEY }), {});
+  await members.time.advance(500);
+  await fixture.cutOff(0, false);
+  assert.equal(await members.waitFor(put), undefined);
+});
+
+test("DistroKV's client with one endpoint is held once, and then keeps its connection", async (t) => {
+  const fixture = await Fixture.start(t);
   const channel = fixture.channel();
   await fixture.call(channel, pb.KV.methods.put, { key: KEY });
   await fixture.cutOff(6000);
   await assert.rejects(fixture.call(channel, pb.KV.methods.put, { key: KEY }, { timeoutMs: 5000 }), { message: 'etcdserver: no leader' });
-  const startMs = members.time.monotonicMs();
-  await assert.rejects(fixture.call(channel, pb.KV.methods.put, { key: utf8('other') }), { message: 'etcdserver: no leader' });
   assert.equal((await fixture.call(channel, pb.KV.methods.range, { key: KEY, serializable: true })).count, 1);
-  assert.ok(members.time.monotonicMs() - startMs <= 300);
+  const { generation } = channel;
+  await assert.rejects(fixture.call(channel, pb.KV.methods.put, { key: KEY }), { message: 'etcdserver: no leader' });
+  assert.ok(channel.isReady && channel.generation === generation);
 });
 
 for (const failure of ['hangDisk', 'starve'] as const)
-  test(`${failure}: a client with one endpoint is served, however short its timeout`, async (t) => {
+  for (const client of [OWN, GO])
+    test(`${failure}, ${client ?? 'own client'}: clients of one host with one endpoint are served, and are held once`, async (t) => {
+      const fixture = await Fixture.start(t);
+      const { members } = fixture;
+      const timeoutsMs = [...(failure === 'starve' ? [] : [100, 400, 700, 1000, 1500]), 2500, 5000, 10_000, Infinity];
+      const run = async (channel: Channel, timeoutMs: number, count: number): Promise<void> => {
+        for (let n = 0; n < count; n++) {
+          // As gRPC does, the client sends what remains of its timeout once it is connected.
+          const deadlineMs = members.time.monotonicMs() + timeoutMs;
+          await channel.ready();
+          await channel.unary(pb.KV.methods.put, pb.PutRequest.create({ key: KEY }), {
+            timeoutMs: deadlineMs - members.time.monotonicMs(),
+          });
+        }
+      };
+      const channels = timeoutsMs.map(() => fixture.channel(fixture.victim, client));
+      const runAll = (count: number): Promise<unknown> =>
+        members.waitFor(Promise.all(channels.map((channel, i) => run(channel, timeoutsMs[i] ?? 0, count))));
+      await runAll(1);
+      await fixture[failure]();
+      assert.equal(await members.httpStatus(fixture.victim, 'GET /readyz'), 503);
+      await runAll(5);
+      const generations = channels.map(({ generation }) => generation);
+      await runAll(10);
+      assert.deepEqual(
+        channels.map(({ generation }) => generation),
+        generations,
+      );
+      assert.equal(await members.httpStatus(fixture.victim, 'POST /v3/lease/leases'), 200);
+    });
+
+for (const failure of ['cutOff', 'stopApplying', 'hangDisk', 'starve'] as const)
+  test(`${failure}: a watch ends only if it has asked for that, and the member cannot serve it`, async (t) => {
+    const fixture = await Fixture.start(t);
+    const endings = new Map<string, unknown>();
+    for (const [name, options] of Object.entries({ plain: {}, hasleader: HAS_LEADER }))
+      void fixture.watch(fixture.channel(fixture.victim, GO), options).then((error) => endings.set(name, error));
+    await fixture.members.time.advance(500);
+    await fixture[failure](0);
+    await fixture.members.time.advance(40_000);
+    assert.deepEqual([...endings.keys()], failure === 'cutOff' || failure === 'stopApplying' ? ['hasleader'] : []);
+    for (const ending of endings.values()) assert.match(String(ending), /use another member/);
+  });
+
+test('a short loss of peer packets ends no watch', async (t) => {
+  const fixture = await Fixture.start(t);
+  let hasEnded = false;
+  void fixture.watch(fixture.channel(fixture.victim, GO), HAS_LEADER).then(() => (hasEnded = true));
+  await fixture.members.time.advance(500);
+  await fixture.cutOff(1200);
+  await fixture.cutOff(5000, false);
+  assert.equal(hasEnded, false);
+});
+
+test('a successor that carries no call is drained again while the member cannot serve', async (t) => {
+  const fixture = await Fixture.start(t);
+  const channel = fixture.channel(fixture.victim, GO);
+  await fixture.call(channel, pb.KV.methods.put, { key: KEY });
+  await fixture.cutOff();
+  await assert.rejects(fixture.call(channel, pb.KV.methods.put, { key: KEY }), /request timed out/);
+  void channel.unary(pb.KV.methods.put, pb.PutRequest.create({ key: KEY })).catch(() => undefined);
+  await fixture.members.time.advance(600);
+  await fixture.members.waitFor(channel.ready());
+  await fixture.members.time.advance(200);
+  assert.equal(channel.isReady, false);
+});
+
+test('with steering turned off, a member that is cut off keeps its connections and watches, and fails its probes', async (t) => {
+  const fixture = await Fixture.start(t, { steersClients: false });
+  const channel = fixture.channel();
+  let hasEnded = false;
+  void fixture.watch(channel, HAS_LEADER).then(() => (hasEnded = true));
+  await fixture.members.time.advance(500);
+  const { generation } = channel;
+  await fixture.cutOff();
+  const options = { timeoutMs: 1800, failsIfRefused: true };
+  await assert.rejects(fixture.call(channel, pb.KV.methods.range, { key: KEY }, options), { code: 'deadline-exceeded' });
+  assert.deepEqual([channel.isReady, channel.generation, hasEnded], [true, generation, false]);
+  assert.equal(await fixture.members.httpStatus(fixture.victim, 'GET /readyz'), 503);
+});
+
+test('a member that has stopped applying renews leases through the leader', async (t) => {
+  const fixture = await Fixture.start(t);
+  const { members } = fixture;
+  const healthy = fixture.channel(fixture.healthy);
+  await fixture.call(healthy, pb.Lease.methods.leaseGrant, { id: 1n, ttl: 4 });
+  const stream = fixture.channel(fixture.victim, RUST).stream(pb.Lease.methods.leaseKeepAlive, HAS_LEADER);
+  const responses = stream.responses[Symbol.asyncIterator]();
+  await fixture.stopApplying();
+  for (let i = 0; i < 15; i++) {
+    stream.send({ id: 1n });
+    assert.equal((await members.waitFor(responses.next())).value?.ttl, 4);
+    await members.time.advance(1000);
+  }
+  stream.send({ id: 2n });
+  assert.equal((await members.waitFor(responses.next())).value?.ttl, 0);
+  assert.ok((await fixture.call(healthy, pb.Lease.methods.leaseTimeToLive, { id: 1n })).ttl > 0);
+});
+
+for (const client of [OWN, RUST])
+  test(`${client ?? 'own client'}: a member that has stopped applying no longer renews the lease of a lock's waiter`, async (t) => {
     const fixture = await Fixture.start(t);
     const { members } = fixture;
-    const timeoutsMs = failure === 'starve' ? [700, 900, 1300, 2500] : [100, 400, 700, 1000];
-    const channels = timeoutsMs.map(() => fixture.channel());
-    for (const channel of channels) await fixture.call(channel, pb.KV.methods.put, { key: KEY });
-    await fixture[failure]();
-    assert.equal(await members.httpStatus(fixture.victim, 'GET /readyz'), 503);
-    for (const [i, channel] of channels.entries())
-      for (let n = 0; n < 3; n++)
-        await fixture.call(channel, pb.KV.methods.put, { key: utf8(`${i}/${n}`) }, { timeoutMs: timeoutsMs[i] ?? 0 });
-    const post = (): Promise<number> => members.httpStatus(fixture.victim, 'POST /v3/lease/leases');
-    assert.deepEqual([await post(), await post()], [503, 200]);
-  });
-
-test('a client that has missed its retry is not held for longer than its timeout', async (t) => {
-  const fixture = await Fixture.start(t);
-  const channel = fixture.channel();
-  await fixture.call(channel, pb.KV.methods.put, { key: KEY });
-  await fixture.hangDisk();
-  for (let i = 0; i < 4; i++) {
-    const put = fixture.call(channel, pb.KV.methods.put, { key: utf8(`${i}`) }, { timeoutMs: 1500, failsIfRefused: true });
-    await assert.rejects(put, { wasRefused: true });
-    // The first call on a connection is on trial, and is served.
-    await fixture.call(channel, pb.KV.methods.put, { key: KEY }, { timeoutMs: 1500 });
-    await fixture.members.time.advance(100);
-  }
-});
-
-test('a call is not taken for the retry of a call like it that has gone to another member', async (t) => {
-  const fixture = await Fixture.start(t);
-  const { members } = fixture;
-  const [watching, reading, laterWatching, laterReading] = [fixture.channel(), fixture.channel(), fixture.channel(), fixture.channel()];
-  await members.waitFor(Promise.all([reading, laterWatching, laterReading].map((channel) => channel.ready())));
-  const moved = fixture.watch(watching);
-  await members.time.advance(500);
-  await fixture.cutOff();
-  assert.match(String(await moved), /use another member/);
-  const refusal = await members.waitFor(fixture.watch(laterWatching, { failsIfRefused: true }));
-  assert.ok(refusal instanceof GrpcError && refusal.wasRefused);
-  for (const channel of [reading, laterReading])
-    await assert.rejects(fixture.call(channel, pb.KV.methods.range, { key: KEY }, { timeoutMs: 5000, failsIfRefused: true }), {
-      wasRefused: true,
-    });
-});
-
-for (const [failure, moves] of [
-  ['cutOff', true],
-  ['stopApplying', true],
-  ['hangDisk', false],
-] as const)
-  test(`${failure}: a watch that came back ${moves ? 'is sent away again' : 'stays'}`, async (t) => {
-    const fixture = await Fixture.start(t);
-    await fixture[failure](3000);
+    const [healthy, channel] = [fixture.channel(fixture.healthy), fixture.channel(fixture.victim, client)];
+    await fixture.call(healthy, pb.Lease.methods.leaseGrant, { id: 1n, ttl: 600 });
+    await fixture.call(healthy, pb.Lease.methods.leaseGrant, { id: 2n, ttl: 5 });
+    const { key } = await fixture.call(healthy, v3lockpb.Lock.methods.lock, { name: KEY, lease: 1n });
     let ending: unknown;
-    void fixture.watch(fixture.channel()).then((error) => (ending = error));
-    await fixture.members.time.advance(25_000);
-    assert.equal(ending, undefined);
-    await fixture.members.time.advance(10_000);
-    assert.equal(/use another member/.test(String(ending)), moves);
+    channel.unary(v3lockpb.Lock.methods.lock, { name: KEY, lease: 2n }).catch((error: unknown) => (ending = error));
+    await members.time.advance(500);
+    await fixture.stopApplying();
+    await assert.rejects(fixture.call(channel, pb.KV.methods.put, { key: KEY }, { timeoutMs: 4000 }), /deadline exceeded/);
+    await fixture.call(healthy, v3lockpb.Lock.methods.unlock, { key });
+    await fixture.call(healthy, v3lockpb.Lock.methods.lock, { name: KEY, lease: 1n });
+    assert.match(String(ending), client === OWN ? /request timed out/ : /undefined/);
   });
 
-test('a member that has stopped applying ends its writes and lock waits, and no longer renews their leases', async (t) => {
+test('of the writes in one proposal, only one with hasleader ends early, with an unknown outcome', async (t) => {
   const fixture = await Fixture.start(t);
-  const { members } = fixture;
-  const [healthy, channel] = [fixture.channel(fixture.healthy), fixture.channel()];
-  await fixture.call(healthy, pb.Lease.methods.leaseGrant, { id: 1n, ttl: 600 });
-  await fixture.call(healthy, pb.Lease.methods.leaseGrant, { id: 2n, ttl: 5 });
-  const { key } = await fixture.call(healthy, v3lockpb.Lock.methods.lock, { name: KEY, lease: 1n });
-  const waiting = assert.rejects(channel.unary(v3lockpb.Lock.methods.lock, { name: KEY, lease: 2n }), /request timed out/);
-  await members.time.advance(500);
-  await fixture.stopApplying();
-  await assert.rejects(fixture.call(channel, pb.KV.methods.put, { key: KEY }, { timeoutMs: 4000 }), /request timed out/);
-  await members.waitFor(waiting);
-  await fixture.call(healthy, v3lockpb.Lock.methods.unlock, { key });
-  await fixture.call(healthy, v3lockpb.Lock.methods.lock, { name: KEY, lease: 1n });
-});
-
-test('of the calls in flight, a read is refused, and a forwarded write ends promptly with an unknown outcome', async (t) => {
-  const fixture = await Fixture.start(t);
-  const channel = fixture.channel();
-  await fixture.call(channel, pb.KV.methods.put, { key: KEY });
+  const channels = [GO, RUST, OWN].map((client) => fixture.channel(fixture.victim, client));
+  for (const channel of channels) await fixture.call(channel, pb.KV.methods.put, { key: KEY });
   await fixture.cutOff(0);
-  const options = { failsIfRefused: true, timeoutMs: 2500 };
-  const read = assert.rejects(channel.unary(pb.KV.methods.range, pb.RangeRequest.create({ key: KEY }), options), { wasRefused: true });
-  const write = assert.rejects(channel.unary(pb.KV.methods.put, pb.PutRequest.create({ key: KEY }), options), {
-    message: 'etcdserver: request timed out',
-    neverSent: false,
-  });
-  await fixture.members.waitFor(Promise.all([read, write]));
+  const request = pb.PutRequest.create({ key: KEY });
+  const errors = channels.map((channel, i) =>
+    errorOf(channel, pb.KV.methods.put as Method<unknown, unknown>, request, i === 0 ? HAS_LEADER : {}),
+  );
+  await fixture.members.time.advance(2500);
+  await fixture.cutOff(0, false);
+  const outcomes = await fixture.members.waitFor(Promise.all(errors));
+  assert.deepEqual(outcomes.map(String), ['GrpcError: etcdserver: request timed out', 'undefined', 'undefined']);
 });
 
 test('a lock wait ends with an unknown outcome, and keeps its place for a repeat on another member', async (t) => {
@@ -244,14 +346,14 @@ test('a lock wait ends with an unknown outcome, and keeps its place for a repeat
 test('an idle watcher is told its progress before it moves, if it could not resume otherwise', async (t) => {
   for (const compacts of [false, true]) {
     const fixture = await Fixture.start(t);
-    const stream = fixture.channel().stream(pb.Watch.methods.watch);
+    const stream = fixture.channel().stream(pb.Watch.methods.watch, HAS_LEADER);
     stream.send({ requestUnion: { case: 'createRequest', value: pb.WatchCreateRequest.create({ key: utf8('idle') }) } });
     const responses = stream.responses[Symbol.asyncIterator]();
     await fixture.members.waitFor(responses.next());
     const healthy = fixture.channel(fixture.healthy);
     for (let i = 0; i < 3; i++) await fixture.call(healthy, pb.KV.methods.put, { key: KEY });
     if (compacts) await fixture.call(healthy, pb.KV.methods.compact, { revision: 4 });
-    await fixture.cutOff();
+    await fixture.cutOff(2500);
     if (compacts) assert.equal((await responses.next()).value?.header?.revision, 4);
     await assert.rejects(responses.next(), { code: 'unavailable', message: /use another member/ });
   }

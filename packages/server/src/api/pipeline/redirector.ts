@@ -1,159 +1,143 @@
-// The link of the chain through which an unfit member sends its clients to the others, without their cooperation.
+// The link of the chain through which an unfit member steers its clients to the others, by means that lose no call.
 //
-// A gRPC client keeps using every member that it is connected to, and etcd's does not repeat a failed write. But gRPC
-// itself retries a call once if its stream was refused (RFC 9113 §8.7, gRFC A6), and it picks no connection that has
-// received GOAWAY or whose handshake is unanswered. A member that steps aside therefore drains a connection, refuses the
-// calls on it that have had no effect, ends its watches and keep-alives, and holds the client's next connection for a
-// while before it answers.
+// A gRPC client keeps using every member that it is connected to. But it starts no call on a connection that has received
+// GOAWAY, or whose handshake is unanswered. A member that has stepped aside therefore drains a connection when a call
+// arrives on it, and holds the client's next connection for a while. The call itself, and every other call and stream on
+// the old connection, goes on as if nothing had happened.
 //
-// It cannot hold that connection for long, because the client may have no other endpoint. Such a client gives itself
-// away: the refused call comes back. Its connection is then kept, and is served as well as the member can. A connection
-// that brings no refused call back is drained again, and its successor is held longer. A call that would run out of time
-// before it came back could never give its client away, so a member that can still serve it does not refuse it.
+// The client may have no other endpoint, and then its calls wait for the hold. So a hold is short compared with the
+// client's timeouts, and if a call that this member can serve may have waited, its connection is kept.
 //
-//   new ──► held ──► on trial ──► kept
-//            ▲          │          │ after KEEP_MS
-//            └─────── drained ◄────┘
+//   open ──► drained ──► held ──► open ──► kept
+//               ▲                  │        │ after KEEP_MS
+//               └──────────────────┴────────┘
 //
 // Invariants:
-// 1. Only a call whose handler has not started is refused.
-// 2. A connection is drained before a call on it is refused, so that the retry cannot pick it again.
-// 3. A call that is recognized as a retry is not refused again.
-// 4. No stream is ended while a quorum is down. No other member could do better, and not every client resumes a watch.
-// 5. Unless a quorum is down, no stream stays for much longer than `KEEP_MS` on a member that cannot serve it.
-import { EMPTY } from '@distrokv/base';
-import type { Env, Timer } from '@distrokv/env';
-import type { CallConnection, GrpcError, ServerCall } from '@distrokv/grpc';
+// 1. A member that can serve fails no call and ends no stream.
+// 2. A member that cannot serve refuses only calls of DistroKV's own client, and ends only streams with `hasleader`.
+// 3. A connection is drained before a call on it is refused, and no call on its successor is refused.
+import type { Env } from '@distrokv/env';
+import type { CallConnection, ConnectionHold, GrpcError, ServerCall } from '@distrokv/grpc';
 import { steppedAside, timedOut } from '../../consensus/replica/errors.ts';
 import type { Replica } from '../../consensus/replica/replica.ts';
-import { ConnectionHolds, MIN_HOLD_MS } from './connection-holds.ts';
-import { Refusals } from './refusals.ts';
+import { isOwnClient, isPatient, isSteerable, requiresLeader, sendsRemainingTimeout } from '../../common/clients.ts';
+import { ConnectionHolds, type Drain } from './connection-holds.ts';
 
-/** The calls that waited for a connection arrive within this time of each other, in any order. */
-const TRIAL_MS = 50;
+/** A client that uses one endpoint at a time dials the next after 250 ms (RFC 8305), so a shorter hold is useless. */
+const MIN_HOLD_MS = 300;
+/** The hold of a client whose timeouts are unknown. */
+const BLIND_HOLD_MS = 500;
+const MAX_HOLD_MS = 1000;
+/** The hold of a client that has shown that it does without this member. */
+const MAX_REPEATED_HOLD_MS = 4000;
+/** A hold and the handshakes take at most this share of a client's shortest timeout, and twice that where few calls succeed. */
+const TIMEOUT_SHARE = 1 / 3;
+/** The time that a client needs to reconnect, or to send the calls that have waited for the connection. */
+const REACTION_MS = 100;
+/** A reconnect waits for a starved member several times, each for about twice its mean wait. */
+const RECONNECT_PER_STARVED_MS = 8;
 /** The client's other endpoints may have come back by then. */
 const KEEP_MS = 30_000;
-const SWEEP_MS = 1000;
-/** The time that a retry needs besides the hold: for the refusal, the handshakes and the call itself. */
-const RETRY_MS = 250;
-/** Each of those steps waits for a starved member, for about twice its mean wait. */
-const RETRY_PER_STARVED_MS = 8;
 
 export interface RedirectorOptions {
   readonly env: Pick<Env, 'clock' | 'timers'>;
+  readonly config: { readonly steersClients?: boolean | undefined };
   readonly stalls: { readonly starvedMs: number } | undefined;
-  readonly replica: Pick<Replica, 'fitness' | 'leadership' | 'outages' | 'recallReads' | 'welcomesClients'>;
+  readonly replica: Pick<Replica, 'fitness' | 'leadership' | 'outages' | 'welcomesClients'>;
 }
 
 interface ConnectionState {
-  /** Set while the connection is on trial. */
-  trial: Promise<void> | undefined;
+  /** The connections that it may replace, until its first call. */
+  predecessors: readonly Drain[];
   keptUntilMs: number;
-  isDrained: boolean;
-}
-
-/** A stream that its client resumes on another member once it ends. */
-interface Stream {
-  readonly call: ServerCall;
-  readonly end: (error: GrpcError) => void;
-  readonly keptUntilMs: number;
+  readonly wasHeld: boolean;
 }
 
 export class Redirector {
   /** Whether the member has stepped aside. Until it does, calls need not pass through `intercept`. */
   isActive = false;
-  /** The number of calls that were refused and of streams that were ended. */
+  /** The number of connections that were drained, and of streams that were ended. */
   redirected = 0;
   readonly #context: RedirectorOptions;
-  readonly #refusals: Refusals;
-  #activeSinceMs = 0;
   #states = new WeakMap<CallConnection, ConnectionState>();
-  /** The open streams by connection. Those of the gateway have none. */
-  readonly #streams = new Map<CallConnection | undefined, Set<Stream>>();
-  readonly #waits = new Set<ServerCall>();
+  readonly #drained = new WeakSet<CallConnection>();
+  /** The long calls that end if this member is stranded. */
+  readonly #tracked = new Map<ServerCall, () => void>();
   readonly #abandoned = new WeakSet<ServerCall>();
   readonly #holds: ConnectionHolds;
-  #hasStarted = false;
-  #sweeper: Timer | undefined;
+  #welcome: Promise<void> | undefined;
 
   constructor(context: RedirectorOptions) {
     this.#context = context;
-    this.#holds = new ConnectionHolds(context.env);
-    this.#refusals = new Refusals(() => context.env.clock.monotonicMs());
+    this.#holds = new ConnectionHolds(context.env.timers);
   }
 
   start(): void {
-    const { replica } = this.#context;
-    void replica.welcomesClients.then(() => (this.#hasStarted = true));
+    const { config, replica } = this.#context;
+    if (config.steersClients === false) return;
+    this.#welcome = replica.welcomesClients.then(() => (this.#welcome = undefined));
     replica.fitness.onChange(({ stepsAside }) => {
-      if (stepsAside !== this.isActive) return stepsAside ? this.#stepAside() : this.stop();
+      if (stepsAside) this.isActive = true;
+      else if (this.isActive) this.stop();
     });
-    replica.outages.onStranded(() => this.#abandonWaits());
+    replica.outages.onStranded(() => this.#endTracked());
   }
 
   stop(): void {
     this.isActive = false;
-    this.#sweeper?.cancel();
-    this.#refusals.clear();
     this.#states = new WeakMap();
     this.#holds.clear();
   }
 
   /** See `Server.holdConnections`. */
-  hold(peer: string): Promise<void> | undefined {
-    if (!this.#hasStarted) return this.#context.replica.welcomesClients;
-    return this.isActive ? this.#holds.hold(peer) : undefined;
+  hold(peer: string): ConnectionHold | undefined {
+    if (this.#welcome !== undefined || !this.isActive) return this.#welcome;
+    const predecessors = this.#holds.takePredecessors(peer);
+    if (predecessors.length === 0 && this.#context.replica.fitness.canServe) return undefined;
+    const holdMs = predecessors.length === 0 ? BLIND_HOLD_MS : Math.min(...predecessors.map((drain) => drain.holdMs));
+    return this.#holds.hold(holdMs).then(() => (connection) => this.#opened(connection, predecessors));
   }
 
   /**
-   * Decides about a call that another member could serve. Returns undefined if this one should serve it, and a promise
-   * if the caller must wait and then ask again. Throws if the call is refused.
+   * Steers the client of a call away, if that costs it nothing. Throws if the call is refused.
    *
-   * @param request The encoded request, or undefined for a stream that the client resumes by itself.
+   * @param needsCluster Whether the call needs more than this member's own state.
    */
-  intercept(call: ServerCall, request: Uint8Array | undefined): Promise<void> | undefined {
-    const { connection } = call;
-    if (!this.#canRedirect(call)) return undefined;
-    const starvedMs = this.#context.stalls?.starvedMs ?? 0;
-    const isRetry = this.#refusals.take(call, request ?? EMPTY, starvedMs);
-    // The gateway's 503 is an ordinary error. It is final unless this member has something to offer.
-    if (connection === undefined) {
-      if (isRetry && (request === undefined || this.#canServe)) return undefined;
-      throw this.#refuse(call, request);
-    }
-    const state = this.#stateOf(connection);
+  intercept(call: ServerCall, needsCluster: boolean): void {
+    const { connection, timeoutMs = Infinity } = call;
+    if (connection === undefined || !isSteerable(call)) return;
+    const { fitness, leadership } = this.#context.replica;
     const nowMs = this.#context.env.clock.monotonicMs();
-    if (isRetry && !state.isDrained) {
-      state.keptUntilMs = nowMs + KEEP_MS;
-      this.#holds.kept(connection.peer);
-    }
-    if (isRetry || nowMs < state.keptUntilMs) return undefined;
-    if (state.trial !== undefined) return this.#canServe ? undefined : state.trial;
-    const maxHoldMs = this.#canServe ? (call.timeoutMs ?? Infinity) - RETRY_MS - RETRY_PER_STARVED_MS * starvedMs : Infinity;
-    if (maxHoldMs < MIN_HOLD_MS) return undefined;
-    this.#drain(connection, maxHoldMs);
-    const error = this.#refuse(call, request, true);
+    const state = this.#states.get(connection) ?? { predecessors: [], keptUntilMs: -Infinity, wasHeld: false };
+    const { predecessors } = state;
+    state.predecessors = [];
+    // A call that has waited for the connection has less of its timeout left than the one before the hold had.
+    const isFresh = sendsRemainingTimeout(call) && predecessors.some((drain) => Math.abs(drain.timeoutMs - timeoutMs) < REACTION_MS / 2);
+    if (predecessors.length > 0 && !isFresh && (fitness.canServe || !needsCluster)) state.keptUntilMs = nowMs + KEEP_MS;
+    if (!needsCluster || nowMs < state.keptUntilMs || leadership.isQuorumDown) return;
+
+    const shortestTimeoutMs = Math.min(
+      connection.shortestTimeoutMs,
+      ...(isFresh ? predecessors.map((each) => each.shortestTimeoutMs) : []),
+    );
+    const maxHoldMs = isFresh ? MAX_REPEATED_HOLD_MS : shortestTimeoutMs === Infinity ? BLIND_HOLD_MS : MAX_HOLD_MS;
+    const isDrained = this.#drain(connection, maxHoldMs, shortestTimeoutMs, timeoutMs);
+    if (!isDrained || fitness.canServe || state.wasHeld || !isOwnClient(call)) return;
     call.refuse?.();
-    throw error;
+    throw steppedAside(fitness.problem ?? '', true);
   }
 
-  /** Registers a stream, which `end` moves to another member. */
-  trackStream(call: ServerCall, end: Stream['end']): Disposable {
-    const { connection } = call;
-    const stream = { call, end, keptUntilMs: this.isActive ? this.#context.env.clock.monotonicMs() + KEEP_MS : -Infinity };
-    const streams = this.#streams.get(connection) ?? new Set();
-    if (this.#canRedirect(call)) this.#streams.set(connection, streams.add(stream));
-    return {
-      [Symbol.dispose]: () => {
-        if (streams.delete(stream) && streams.size === 0) this.#streams.delete(connection);
-      },
-    };
+  /** Registers a stream. If its client has asked for that, `end` is called when this member is stranded. */
+  trackStream(call: ServerCall, end: (error: GrpcError) => void): Disposable {
+    return this.#track(call, requiresLeader(call), () => end(steppedAside(this.#context.replica.fitness.problem ?? '', false)));
   }
 
-  /** Registers a call that has had an effect and waits for other clients. It fails if this member is stranded. */
+  /** Registers a call that has had an effect and waits for other clients. Unless it is patient, it fails likewise. */
   trackWait(call: ServerCall): Disposable {
-    if (this.#canRedirect(call)) this.#waits.add(call);
-    return { [Symbol.dispose]: () => void this.#waits.delete(call) };
+    return this.#track(call, !isPatient(call), () => {
+      this.#abandoned.add(call);
+      call.abort(timedOut());
+    });
   }
 
   /** Whether this member has ended a wait. Its client may be repeating the call elsewhere, so its effect must stay. */
@@ -161,71 +145,45 @@ export class Redirector {
     return this.#abandoned.has(call);
   }
 
-  #canRedirect(call: ServerCall): boolean {
-    return call.refuse !== undefined && call.isOwnProcess !== true;
+  #track(call: ServerCall, mayEnd: boolean, end: () => void): Disposable {
+    if (mayEnd && call.refuse !== undefined && call.isOwnProcess !== true) this.#tracked.set(call, end);
+    return { [Symbol.dispose]: () => void this.#tracked.delete(call) };
   }
 
-  /** Whether calls succeed here, however slowly. A member whose disk hangs applies ahead of it, until it lags. */
-  get #canServe(): boolean {
-    const { problem, isRecovering } = this.#context.replica.fitness.verdict;
-    return problem === 'starved' || problem === 'stalled-disk' || isRecovering;
-  }
-
-  #stepAside(): void {
-    const { env, replica } = this.#context;
-    this.isActive = true;
-    this.#activeSinceMs = env.clock.monotonicMs();
-    for (const connection of [...this.#streams.keys()]) this.#drain(connection);
-    this.#sweeper = env.timers.every(SWEEP_MS, () => this.#moveKeptStreams());
-    replica.recallReads();
-  }
-
-  /** A client that only listens makes no further call at which its connection could be drained. */
-  #moveKeptStreams(): void {
-    const { env, replica } = this.#context;
-    if (this.#canServe || replica.leadership.isQuorumDown) return;
-    const nowMs = env.clock.monotonicMs();
-    for (const [connection, streams] of [...this.#streams]) {
-      const [oldest] = streams;
-      if (oldest !== undefined && oldest.keptUntilMs <= nowMs) this.#drain(connection);
+  #endTracked(): void {
+    for (const [call, end] of [...this.#tracked]) {
+      this.#tracked.delete(call);
+      const { connection } = call;
+      if (connection !== undefined && isSteerable(call)) this.#drain(connection, MAX_HOLD_MS, connection.shortestTimeoutMs, Infinity);
+      this.redirected++;
+      end();
     }
   }
 
-  #stateOf(connection: CallConnection): ConnectionState {
-    const known = this.#states.get(connection);
-    if (known !== undefined) return known;
-    const state: ConnectionState = { trial: undefined, keptUntilMs: -Infinity, isDrained: false };
-    if (connection.openedMs >= this.#activeSinceMs)
-      state.trial = this.#context.env.timers.sleep(TRIAL_MS).then(() => (state.trial = undefined));
+  /** A client that balances over several endpoints would lose its next call here, so a silent successor is drained again. */
+  #opened(connection: CallConnection, predecessors: readonly Drain[]): void {
+    const { env, replica } = this.#context;
+    const state = { predecessors, keptUntilMs: -Infinity, wasHeld: true };
     this.#states.set(connection, state);
-    return state;
+    if (predecessors.length === 0) return;
+    env.timers.after(REACTION_MS, () => {
+      if (!this.isActive || replica.fitness.canServe || replica.leadership.isQuorumDown || state.predecessors.length === 0) return;
+      const shortestTimeoutMs = Math.min(...predecessors.map((each) => each.shortestTimeoutMs));
+      this.#drain(connection, MAX_REPEATED_HOLD_MS, shortestTimeoutMs, Infinity);
+    });
   }
 
-  #drain(connection: CallConnection | undefined, maxHoldMs = Infinity): void {
-    if (connection !== undefined && !this.#stateOf(connection).isDrained) {
-      this.#stateOf(connection).isDrained = true;
-      this.#holds.drained(connection.peer, maxHoldMs);
-      connection.drain();
-    }
-    if (this.#context.replica.leadership.isQuorumDown) return;
-    const streams = [...(this.#streams.get(connection) ?? [])];
-    this.#streams.get(connection)?.clear();
-    this.#streams.delete(connection);
-    for (const { call, end } of streams) end(this.#refuse(call, undefined));
-  }
-
-  #refuse(call: ServerCall, request: Uint8Array | undefined, isReset = false): GrpcError {
+  /** Returns false if the client has no time for a hold. */
+  #drain(connection: CallConnection, maxHoldMs: number, shortestTimeoutMs: number, timeoutMs: number): boolean {
+    if (this.#drained.has(connection)) return true;
+    const starvedMs = RECONNECT_PER_STARVED_MS * (this.#context.stalls?.starvedMs ?? 0);
+    const share = this.#context.replica.fitness.canServe ? TIMEOUT_SHARE : 2 * TIMEOUT_SHARE;
+    const holdMs = Math.min(maxHoldMs, share * shortestTimeoutMs - starvedMs);
+    if (holdMs < MIN_HOLD_MS) return false;
+    this.#drained.add(connection);
     this.redirected++;
-    this.#refusals.add(call, request ?? EMPTY);
-    return steppedAside(this.#context.replica.fitness.problem ?? '', isReset);
-  }
-
-  #abandonWaits(): void {
-    for (const call of this.#waits) {
-      this.#abandoned.add(call);
-      call.connection?.drain();
-      call.abort(timedOut());
-    }
-    this.#waits.clear();
+    this.#holds.expectSuccessor(connection.peer, { holdMs, shortestTimeoutMs, timeoutMs }, BLIND_HOLD_MS + 2 * starvedMs);
+    connection.drain();
+    return true;
   }
 }

@@ -41,6 +41,7 @@ export function grpcPeerTransport(options: PeerOptions, { config, env, logger }:
     observe: (member, request) => peers.observe(member, request),
     compare: (peer, comparison) => peers.compare(peer, comparison),
     promote: (leader, learner) => peers.promote(leader, learner),
+    renew: (leader, request) => peers.renew(leader, request),
     certificates: () => tls?.certificates ?? [],
     async listen() {
       tls = config.peerTls && (await TlsFiles.open(env, config.peerTls));

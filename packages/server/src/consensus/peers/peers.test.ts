@@ -28,6 +28,7 @@ const options = {
   onRemoved: () => {},
   onSnapshot: () => Promise.resolve(logIndex(0)),
   onJoin: () => Promise.reject(new Error('unexpected join')),
+  onRenew: () => Promise.reject(new Error('not used')),
   onPromote: () => Promise.resolve(),
 } satisfies Omit<PeersOptions, 'env'>;
 

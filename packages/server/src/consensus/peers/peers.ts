@@ -117,6 +117,7 @@ export class Peers implements PeerSender {
         await withGrpcStatus(this.#options.onPromote(memberId(request.memberId)));
         return {};
       },
+      renew: (request) => withGrpcStatus(this.#options.onRenew(request)),
       ping: () => ({ wallMs: Math.round(this.#options.env.clock.wallMs()) }),
       ...(this.#options.onSurvey && { survey: this.#options.onSurvey }),
       observe: (request) => {
@@ -260,6 +261,10 @@ export class Peers implements PeerSender {
 
   async promote(leader: MemberId, learner: MemberId): Promise<void> {
     await this.#channelTo(leader).unary(pb.Peer.methods.promote, { memberId: learner }, { timeoutMs: FORWARD_TIMEOUT_MS });
+  }
+
+  async renew(leader: MemberId, request: pb.RenewRequest): Promise<pb.RenewResponse> {
+    return await this.#channelTo(leader).unary(pb.Peer.methods.renew, request, { timeoutMs: FORWARD_TIMEOUT_MS });
   }
 
   /** Rejects with GrpcError. */

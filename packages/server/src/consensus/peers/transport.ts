@@ -2,7 +2,7 @@
 // simulator can run the same member code without sockets.
 import type { Socket } from '@distrokv/env';
 import type { ClusterId, Histogram, LogIndex, MemberId } from '@distrokv/base';
-import type { Channel, Server, ServerCounts } from '@distrokv/grpc';
+import type { Channel, ConnectionHold, Server, ServerCounts } from '@distrokv/grpc';
 import type { peer as pb } from '@distrokv/proto';
 import type { Message } from '@distrokv/raft';
 import type { ExpiringFile } from '../../common/certificate-expiry.ts';
@@ -217,6 +217,8 @@ export interface PeerOptions {
   readonly onSurvey?: (request: pb.SurveyRequest) => pb.SurveyResponse;
   /** Handles a request to promote a learner, which a follower has forwarded to this leader. */
   readonly onPromote: (learner: MemberId) => Promise<void>;
+  /** Handles a lease renewal that a lagging member has forwarded. */
+  readonly onRenew: (request: pb.RenewRequest) => Promise<pb.RenewResponse>;
 }
 
 /**
@@ -289,6 +291,8 @@ export interface PeerTransport extends PeerSender {
   certificates?(): readonly ExpiringFile[];
   /** Forwards a request to promote a learner to the leader. */
   promote(leader: MemberId, learner: MemberId): Promise<void>;
+  /** Forwards a lease renewal to the leader. Rejects with GrpcError. */
+  renew(leader: MemberId, request: pb.RenewRequest): Promise<pb.RenewResponse>;
   close(): Promise<void>;
 }
 
@@ -319,7 +323,7 @@ export interface ClientTransport extends Pick<Server, 'addService'> {
   /** See `OwnServer.accept`. Absent from transports that do not support embedding. */
   accept?(socket: Socket): void;
   /** See `Server.holdConnections`. Absent from transports without ports. */
-  holdConnections?(hold: (peer: string) => Promise<void> | undefined): void;
+  holdConnections?(hold: (peer: string) => ConnectionHold | undefined): void;
   /** Absent from transports without ports. */
   readonly budgetArrivingRequests?: Server['budgetArrivingRequests'];
   /** Returns the validity of the certificates in use. Absent from transports without ports. */

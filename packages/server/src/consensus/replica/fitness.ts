@@ -21,7 +21,7 @@ export class Fitness {
   /** How often this member has stepped aside. */
   stepAsides = 0;
   readonly #logger: Logger;
-  readonly #listeners: ((verdict: Verdict) => void)[] = [];
+  readonly #listeners = new Set<(verdict: Verdict) => void>();
 
   constructor(logger: Logger) {
     this.#logger = logger;
@@ -36,8 +36,15 @@ export class Fitness {
       : DESCRIPTIONS[problem];
   }
 
-  onChange(listener: (verdict: Verdict) => void): void {
-    this.#listeners.push(listener);
+  /** Whether calls succeed here, however slowly. A member whose disk hangs applies ahead of it, until it lags. */
+  get canServe(): boolean {
+    const { problem, isRecovering } = this.verdict;
+    return (problem !== 'isolated' && problem !== 'lagging') || isRecovering;
+  }
+
+  onChange(listener: (verdict: Verdict) => void): Disposable {
+    this.#listeners.add(listener);
+    return { [Symbol.dispose]: () => void this.#listeners.delete(listener) };
   }
 
   update(verdict: Verdict): void {

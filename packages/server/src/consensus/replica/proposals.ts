@@ -25,6 +25,7 @@ interface Waiter {
   readonly reject: (error: unknown) => void;
   /** See `ApplyMeter`. */
   readonly payer: unknown;
+  readonly patience: LogCommand['patience'];
 }
 
 /** The commands of a future proposal. `commands` and `waiters` are parallel arrays. */
@@ -126,7 +127,7 @@ export class Proposals {
     if (command.byteLength > maxWaitingBytes)
       return Promise.reject(requestTooLarge(`this member proposes at most ${maxWaitingBytes} bytes in one request`));
     if (this.#waitingBytes + command.byteLength > maxWaitingBytes) return Promise.reject(tooManyRequests());
-    return new Promise((resolve, reject) => this.#addToBatch(command, { resolve, reject, payer }));
+    return new Promise((resolve, reject) => this.#addToBatch(command, { resolve, reject, payer, patience: command.patience }));
   }
 
   #currentBatch(): Batch {
@@ -296,17 +297,24 @@ export class Proposals {
   }
 
   /**
-   * Fails the unsubmitted proposals, which are certain to have had no effect. Called when no leader is expected soon.
+   * Fails the impatient unsubmitted proposals, which are certain to have had no effect. Called when no leader is expected soon.
    */
   failUnsubmitted(error: Error): void {
-    for (const [sequence, pending] of [...this.#pending]) if (pending.term === undefined) this.#reject(sequence, error);
+    for (const [sequence, pending] of [...this.#pending]) if (pending.term === undefined) this.#giveUp(sequence, pending, error);
   }
 
-  /** Fails the proposals that were submitted at least `ageMs` ago, ahead of their deadline. They may still be applied. */
+  /** Fails the impatient proposals that were submitted at least `ageMs` ago. They may still be applied. */
   abandonSubmitted(ageMs: number): void {
     const { now, timeoutMs } = this.#options;
-    for (const [sequence, { term, expiresMs }] of this.#pending)
-      if (term !== undefined && expiresMs - timeoutMs + ageMs <= now()) this.#reject(sequence, timedOut());
+    for (const [sequence, pending] of this.#pending)
+      if (pending.term !== undefined && pending.expiresMs - timeoutMs + ageMs <= now()) this.#giveUp(sequence, pending, timedOut());
+  }
+
+  /** A proposal with a patient command stays until its deadline, so the outcome of its other commands is unknown. */
+  #giveUp(sequence: number, pending: Pending, error: Error): void {
+    const waits = ({ patience }: Waiter): boolean => patience === 'always' || (patience === 'if-submitted' && pending.term !== undefined);
+    if (!pending.waiters.some(waits)) this.#reject(sequence, error);
+    else for (const waiter of pending.waiters) if (waiter.patience === 'never') waiter.reject(timedOut());
   }
 
   /** Fails the proposals that have passed their deadline. They may still be applied. */

@@ -19,12 +19,9 @@ import { timedOut } from './errors.ts';
 /** A read index request without a response is retried after this time, as in etcd. */
 const RETRY_MS = 500;
 
-/** The result of a wait that `recall` has ended. The read is not linearizable yet. */
-export type Recalled = 'recalled';
-
 /** The reads that arrived in one event-loop iteration. They share a promise and a deadline. */
-interface ReaderGroup extends Deferred<Recalled | undefined> {
-  readonly isRecallable: boolean;
+interface ReaderGroup extends Deferred<void> {
+  readonly isPatient: boolean;
   readonly expiresMs: number;
   count: number;
 }
@@ -73,25 +70,15 @@ export class ReadBarrier {
    * Resolves once a read of the local store is linearizable as of this call. The caller must schedule a `flush` in this
    * event-loop iteration.
    */
-  wait(isRecallable = false): Promise<Recalled | undefined> {
-    if (this.#openGroup?.isRecallable !== isRecallable) this.#openGroup = this.#newGroup(isRecallable);
+  wait(isPatient = false): Promise<void> {
+    if (this.#openGroup?.isPatient !== isPatient) this.#openGroup = this.#newGroup(isPatient);
     this.#openGroup.count++;
     return this.#openGroup.promise;
   }
 
-  /** Ends the recallable waits, so that their reads can go to another member. */
-  recall(): void {
-    this.#openGroup = undefined;
-    for (const group of [...this.#queued, ...(this.#round?.readers ?? []), ...this.#awaitingApply.flatMap(({ readers }) => readers)]) {
-      if (!group.isRecallable) continue;
-      group.count = 0;
-      group.resolve('recalled');
-    }
-  }
-
-  #newGroup(isRecallable: boolean): ReaderGroup {
+  #newGroup(isPatient: boolean): ReaderGroup {
     const { now, timeoutMs } = this.#options;
-    const readers: ReaderGroup = Object.assign(deferred<Recalled | undefined>(), { isRecallable, expiresMs: now() + timeoutMs, count: 0 });
+    const readers: ReaderGroup = Object.assign(deferred<void>(), { isPatient, expiresMs: now() + timeoutMs, count: 0 });
     this.#queued.push(readers);
     return readers;
   }
@@ -129,7 +116,7 @@ export class ReadBarrier {
 
   #serve(readers: readonly ReaderGroup[]): void {
     this.#options.onServed();
-    for (const group of readers) group.resolve(undefined);
+    for (const group of readers) group.resolve();
   }
 
   /** Abandons the round in flight and starts a new one, because the leader has changed or the response is overdue. */
@@ -159,21 +146,26 @@ export class ReadBarrier {
   }
 
   /**
-   * Fails the reads that have no read index yet, when no leader is expected soon. Reads that only wait for their index
-   * to be applied keep waiting.
+   * Fails the impatient reads that have no read index yet, when no leader is expected soon. Reads that only wait for their
+   * index to be applied keep waiting.
    */
   failUnconfirmed(error: Error): void {
-    for (const readers of [...this.#queued, ...(this.#round?.readers ?? [])]) {
+    this.#failUnconfirmed(error, ({ isPatient }) => !isPatient);
+  }
+
+  #failUnconfirmed(error: Error, fails: (readers: ReaderGroup) => boolean): void {
+    const unconfirmed = [...(this.#round?.readers ?? []), ...this.#queued];
+    for (const readers of unconfirmed.filter(fails)) {
       this.failed += readers.count;
       readers.reject(error);
     }
-    this.#queued = [];
+    this.#queued = unconfirmed.filter((readers) => !fails(readers));
     this.#openGroup = undefined;
     this.#round = undefined;
   }
 
   failAll(error: Error): void {
-    this.failUnconfirmed(error);
+    this.#failUnconfirmed(error, () => true);
     for (const reader of this.#awaitingApply.flatMap((r) => r.readers)) reader.reject(error);
     this.#awaitingApply = [];
   }

@@ -68,8 +68,8 @@ class Cluster {
     for (const name of names) this.servers.delete(name);
   }
 
-  channel(name: string): Channel {
-    const channel = this.members.channel(name);
+  channel(name: string, userAgent?: string): Channel {
+    const channel = this.members.channel(name, userAgent);
     this.#channels.push(channel);
     return channel;
   }
@@ -239,14 +239,15 @@ test('a member that restarts without a quorum serves local reads, and ends its w
 
   const token = await cluster.login('n1');
   await cluster.call('n1', pb.KV.methods.put, { key: KEY, value: utf8('secret') }, token);
-  // Requests without a token keep coming while the member finds the leader and catches up. The first one comes back
-  // after it was refused, so the member keeps the connection.
-  const channel = cluster.channel('n3');
-  await cluster.members.waitFor(outcome(channel, pb.Lease.methods.leaseGrant));
+  // Requests without a token keep coming while the member finds the leader and catches up. Those of one client fail
+  // at once, and those of the other wait. A local call makes the member keep the connection of the first.
+  const channels = [undefined, 'tonic/0.14.2'].map((userAgent) => cluster.channel('n3', userAgent));
+  for (const method of [pb.Lease.methods.leaseGrant, pb.Maintenance.methods.status])
+    await cluster.members.waitFor(outcome(channels[0] as Channel, method));
   cluster.isolate('n3', false);
   const grants: Promise<string>[] = [];
   for (let ms = 0; ms < 3000; ms += 10) {
-    grants.push(outcome(channel, pb.Lease.methods.leaseGrant));
+    for (const channel of channels) grants.push(outcome(channel, pb.Lease.methods.leaseGrant));
     await cluster.members.time.advance(10);
   }
   await assert.rejects(cluster.members.waitFor(responses.next()), NOT_READY);

@@ -50,7 +50,7 @@ import type { DiskStatus, ReplicaOptions } from './options.ts';
 import { Outages } from './outages.ts';
 import { Proposals } from './proposals.ts';
 import { Proposer } from './proposer.ts';
-import { ReadBarrier, type Recalled } from './read-barrier.ts';
+import { ReadBarrier } from './read-barrier.ts';
 import { Readiness, mustBeDurableToApply } from './readiness.ts';
 
 const CLUSTER_UUID_BYTES = 16;
@@ -219,10 +219,14 @@ export class Replica {
 
   /**
    * Proposes a command (see `proposer.ts`), and resolves with the store's result once it is committed and applied
-   * locally. Rejects with ApiError or GrpcError. The request may be borrowed.
+   * locally. Rejects with ApiError or GrpcError. The request may be borrowed. For `isPatient`, see `linearize`.
    */
-  propose<K extends Unguarded['kind']>(command: Extract<Unguarded, { kind: K }>, author?: Caller): Promise<CommandResults[K]> {
-    return this.proposer.propose(command, author) as Promise<CommandResults[K]>;
+  propose<K extends Unguarded['kind']>(
+    command: Extract<Unguarded, { kind: K }>,
+    author?: Caller,
+    isPatient = false,
+  ): Promise<CommandResults[K]> {
+    return this.proposer.propose(command, author, isPatient) as Promise<CommandResults[K]>;
   }
 
   meterWith(meter: ApplyMeter): void {
@@ -256,6 +260,11 @@ export class Replica {
     return this.#readiness.isReady || this.isCurrent;
   }
 
+  /** Whether this member serves the state that it had before its start, and proposes nothing. */
+  get isStale(): boolean {
+    return this.#readiness.isStale;
+  }
+
   /** See `Readiness.welcomesClients`. */
   get welcomesClients(): Promise<void> {
     return this.#readiness.welcomesClients;
@@ -272,26 +281,16 @@ export class Replica {
     return this.#inheritedIndex;
   }
 
-  /** Resolves once a read of the local store is linearizable. See `read-barrier.ts`. */
-  linearize(): Promise<void> {
-    return this.#linearize(false) as Promise<void>;
-  }
-
-  /** Like `linearize`, but `recallReads` also ends the wait. */
-  linearizeOrRecall(): Promise<Recalled | void> {
-    return this.#linearize(true);
-  }
-
-  #linearize(isRecallable: boolean): Promise<Recalled | void> {
+  /**
+   * Resolves once a read of the local store is linearizable. See `read-barrier.ts`. Unless the reader `isPatient`, it
+   * fails early while no leader is expected.
+   */
+  linearize(isPatient = false): Promise<void> {
     if (this.#stopped) return Promise.reject(serverStopped());
     if (this.isCurrent) return RESOLVED;
-    const ready = this.#readBarrier.wait(isRecallable);
+    const ready = this.#readBarrier.wait(isPatient);
     this.#scheduleFlush();
     return ready;
-  }
-
-  recallReads(): void {
-    this.#readBarrier.recall();
   }
 
   /** Changes the cluster's membership. See `membership-changes.ts`. */
@@ -501,9 +500,7 @@ export class Replica {
     this.leadership.noteTick(sinceStartMs);
     this.fitness.update(this.#isParticipating || sinceStartMs < electionMs ? this.#raft.verdict : NOT_PARTICIPATING);
     // While the others are down, clients have nowhere to go, and their requests may yet complete.
-    const { problem, stepsAside, isRecovering } = this.fitness.verdict;
-    const cannotServe = (problem === 'isolated' || problem === 'lagging') && stepsAside && !isRecovering;
-    const isLeftBehind = cannotServe && this.leadership.isConnectedToQuorum;
+    const isLeftBehind = !this.fitness.canServe && this.fitness.verdict.stepsAside && this.leadership.isConnectedToQuorum;
     this.outages.tick(sinceStartMs, this.leader !== undefined, isLeftBehind, this.#raft.status().applied);
   }
 

@@ -9,11 +9,13 @@
 // not block the event loop.
 import type { Env } from '@distrokv/env';
 import { GrpcError, type LocalCall, type LocalServer, StatusCode } from '@distrokv/grpc';
+import { needsBrokenConnection } from '../../common/clients.ts';
+import { brokenBody } from '../../common/http-responses.ts';
 import type { HttpHandler, HttpRequest, HttpResponse } from '../../common/http-types.ts';
 import { runInSlices } from '../../common/time-slices.ts';
 import { JsonToWire } from './json-to-wire.ts';
 import { checkValueCount, latin1, skipSpace } from './json-syntax.ts';
-import { metadataOf } from './metadata.ts';
+import { metadataOf, userAgentOf } from './metadata.ts';
 import { splitRequests } from './request-splitter.ts';
 import { routes } from './routes.ts';
 import { type MessageSchema, type MethodSchema, methodSchema } from './schema.ts';
@@ -89,7 +91,8 @@ export class Gateway {
         return !isLarge(message);
       },
       onEnd: (error: GrpcError | undefined): void => {
-        if (error !== undefined || responseBytes === undefined)
+        if (error !== undefined && breaksConnection(error, metadata)) onResponse(httpStatus(error), brokenBody);
+        else if (error !== undefined || responseBytes === undefined)
           respondWithError(error ?? new GrpcError('internal', 'empty response'), onResponse);
         else if (!isLarge(responseBytes)) onResponse(200, jsonOf(response, responseBytes));
         else
@@ -195,6 +198,7 @@ export class Gateway {
     });
     const failure = await call.firstResult;
     if (failure === undefined) return { status: 200, headers: successHeaders, body: call };
+    if (breaksConnection(failure, caller.metadata)) return { ...errorResponse(failure), body: brokenBody };
     return call.isStarted
       ? { status: httpStatus(failure), isGrpcStatus: true, headers: errorHeaders, body: errorChunk(failure) }
       : errorResponse(failure);
@@ -222,6 +226,11 @@ function* yieldOnce(): Generator<undefined, void, undefined> {
 
 function grpcError(error: unknown): GrpcError {
   return error instanceof GrpcError ? error : new GrpcError('internal', String(error));
+}
+
+/** Whether another member might serve the call, and its client would not try one after a response. */
+function breaksConnection({ code }: GrpcError, metadata: readonly string[]): boolean {
+  return code === 'unavailable' && needsBrokenConnection(userAgentOf(metadata));
 }
 
 function httpStatus({ code }: GrpcError): number {

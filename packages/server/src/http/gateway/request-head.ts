@@ -1,7 +1,7 @@
 // Parses the request line and headers for the gateway's HTTP fast path. It accepts only the strict subset of HTTP/1.1
 // that client libraries send and leaves everything else to node:http. The two parsers therefore never disagree about
 // where a request ends, which would allow request smuggling.
-import { METADATA_PREFIX } from './metadata.ts';
+import { METADATA_PREFIX, USER_AGENT } from './metadata.ts';
 import { routes } from './routes.ts';
 import { methodSchema } from './schema.ts';
 
@@ -20,7 +20,7 @@ const requestLine = /^POST (\/v3\/[a-z/-]+) HTTP\/1\.1$/;
 const headerLine = /^([\w!#$%&'*+.^`|~-]+):[ \t]*([\x20-\x7e]*)$/;
 
 /** These headers affect neither framing nor the connection, and the gateway does not use them. */
-const ignoredHeaders = /^(?:accept(?:-encoding|-language|-charset)?|user-agent|content-type|cache-control|pragma|sec-fetch-mode)$/;
+const ignoredHeaders = /^(?:accept(?:-encoding|-language|-charset)?|content-type|cache-control|pragma|sec-fetch-mode)$/;
 
 /** Parses the head at the start of `data`. Returns undefined if it is incomplete or outside the supported subset. */
 export function parseRequestHead(data: Buffer): RequestHead | undefined {
@@ -38,6 +38,7 @@ export function parseRequestHead(data: Buffer): RequestHead | undefined {
     if (name === 'content-length' && contentLength === undefined && /^\d{1,6}$/.test(value)) contentLength = Number(value);
     else if (name === 'host') hosts++;
     else if (name === 'authorization') metadata.push(name, value.trimEnd());
+    else if (name === 'user-agent') metadata.push(USER_AGENT, value.trimEnd());
     else if (name.startsWith(METADATA_PREFIX)) metadata.push(name.slice(METADATA_PREFIX.length), value.trimEnd());
     else if (!ignoredHeaders.test(name) && !(name === 'connection' && value.toLowerCase() === 'keep-alive')) return undefined;
   }

@@ -131,7 +131,11 @@ function* distrokvMetrics(context: ServiceContext): Iterable<Metric> {
     stepAsides,
   );
   const { redirected } = context.redirector;
-  yield counter('distrokv_redirected_calls_total', 'Total number of calls and streams that were sent to other members.', redirected);
+  yield counter(
+    'distrokv_redirected_calls_total',
+    'Total number of connections drained, and streams ended, to steer clients away.',
+    redirected,
+  );
   const nowMs = context.env.clock.wallMs();
   const expiring = new Map(context.certificates().map((file) => [file.path, expiryWarning(file, nowMs) !== undefined]));
   yield gauge(

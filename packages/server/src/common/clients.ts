@@ -1,0 +1,55 @@
+// What a member may assume of a client. Every rule that depends on the kind of client is here, and
+// decisions/0025-steering-clients.md says where each was checked. Any other client is treated as etcd would treat it.
+import type { ServerCall } from '@distrokv/grpc';
+import type { LogCommand } from '@distrokv/mvcc';
+
+type Call = Pick<ServerCall, 'connection' | 'isOwnProcess' | 'metadata'>;
+
+/** The gRPC project's libraries name themselves `grpc-LANGUAGE/VERSION`, after the application's own name if it has one. */
+const GRPC_LIBRARY = /(?:^| )grpc-(?:go|java|c|node-js|typescript-distrokv)[/-]/;
+
+/** Whether the client has asked to be told when the member has no leader. etcd's Go client calls this `WithRequireLeader`. */
+export function requiresLeader({ metadata }: Call): boolean {
+  return metadata.get('hasleader') === 'true';
+}
+
+/** DistroKV's client repeats a call that has had no effect, on another member if it has one. */
+export function isOwnClient({ isOwnProcess, metadata }: Call): boolean {
+  return isOwnProcess === true || metadata.get('user-agent')?.startsWith('grpc-typescript-distrokv/') === true;
+}
+
+/**
+ * Whether the call should wait out an outage for the whole request timeout, as it would on etcd. An early error helps
+ * only a client that goes on to another member. For any other, it fails a call that could have succeeded.
+ */
+export function isPatient(call: Call): boolean {
+  return !isOwnClient(call) && !requiresLeader(call);
+}
+
+/** An early unknown outcome helps DistroKV's client only with a numbered write, whose outcome another member can tell. */
+export function patienceOfWrite(call: Call & { readonly writeId?: unknown }): LogCommand['patience'] {
+  if (requiresLeader(call)) return 'never';
+  if (!isOwnClient(call)) return 'always';
+  return call.writeId === undefined ? 'if-submitted' : 'never';
+}
+
+/**
+ * Whether the client loses no call to a GOAWAY, and prefers its other endpoints while a handshake is unanswered. A proxy
+ * passes on the user agent of its clients, but does not wait for the handshake.
+ */
+export function isSteerable({ connection, isOwnProcess, metadata }: Call): boolean {
+  return connection?.hasAwaitedHandshake === true && isOwnProcess !== true && GRPC_LIBRARY.test(metadata.get('user-agent') ?? '');
+}
+
+/** Whether a call's timeout is what remained of it, to the millisecond, once its connection was ready. gRPC's C core rounds it. */
+export function sendsRemainingTimeout({ metadata }: Call): boolean {
+  return /(?:^| )grpc-(?:go|java|node-js)[/-]/.test(metadata.get('user-agent') ?? '');
+}
+
+/**
+ * Whether a client of the gateway tries its next member only after a timeout or a broken connection. Patroni takes any
+ * response as final, and stops its database if that is an error.
+ */
+export function needsBrokenConnection(userAgent: string | undefined): boolean {
+  return userAgent?.startsWith('Patroni/') === true;
+}
