@@ -111,8 +111,8 @@ export function startDialog([program, ...args]) {
   };
 }
 
-/** Converts `{ name: 'n1' }` to `['--name=n1']`. */
-export const toFlags = (values) => Object.entries(values).map(([name, value]) => `--${name}=${value}`);
+/** Converts `{ name: 'n1' }` to `['--name=n1']`, and omits undefined values. */
+export const toFlags = (values) => Object.entries(values).flatMap(([name, value]) => (value === undefined ? [] : [`--${name}=${value}`]));
 
 /** Runs a job in a new Node process and resolves with its result. The module at `url` must call `handleJob`. */
 export async function runJob(url, job) {

@@ -55,7 +55,7 @@ function delaySyncs({ directory }, { pid }, ms) {
 }
 
 /** Lets a member run for 10 ms in every 200, as a CPU limit does. */
-function starve({ pid }) {
+export function starve({ pid }) {
   let isOver = false;
   const loop = async () => {
     for (let i = 0; !isOver || i % STARVATION.length !== 0; i++) {
@@ -72,12 +72,14 @@ function starve({ pid }) {
 }
 
 /** Drops the packets between a member and its peers. Clients still reach it. */
-function cutOff({ members, addresses }, member) {
+export function cutOff({ members, addresses }, member) {
   const address = addresses[members.indexOf(member)];
   const ports = `{ ${addresses.map(({ peerPort }) => peerPort).join(', ')} }`;
-  const marks = `meta skgid ${groupOf(address)} tcp dport ${ports} ct mark set 1; tcp dport ${address.peerPort} ct mark set 1`;
+  // The port names the table and the mark, so that several clusters can each have a member cut off.
+  const [table, mark] = [`cut${address.peerPort}`, address.peerPort];
+  const marks = `meta skgid ${groupOf(address)} tcp dport ${ports} ct mark set ${mark}; tcp dport ${address.peerPort} ct mark set ${mark}`;
   const output = `chain out { type filter hook output priority 0; ${marks}; }`;
-  const input = 'chain in { type filter hook input priority 0; ct mark 1 drop; }';
-  execFileSync('nft', ['-f', '-'], { input: `table inet cut { ${output}; ${input}; }\n` });
-  return () => void execFileSync('nft', ['delete', 'table', 'inet', 'cut']);
+  const input = `chain in { type filter hook input priority 0; ct mark ${mark} drop; }`;
+  execFileSync('nft', ['-f', '-'], { input: `table inet ${table} { ${output}; ${input}; }\n` });
+  return () => void execFileSync('nft', ['delete', 'table', 'inet', table]);
 }
