@@ -1,0 +1,37 @@
+// The failures of the matrix. Each resolves when it is over.
+import { join } from 'node:path';
+import { sleep } from '../../lib/async.mjs';
+import { startProcess } from '../../lib/processes.mjs';
+import { readFields } from '../../lib/procfs.mjs';
+import { cutOff, starve } from '../fleet/incidents.mjs';
+import { DOWN_MS, FAILURE_MS } from './schedule.mjs';
+
+/**
+ * @typedef {import('./members.mjs').Members} Members
+ * @typedef {{ needs: string[], inject: (cluster: Members) => Promise<void> }} Kind
+ * @type {Record<string, Kind>}
+ */
+const KINDS = {
+  sync: { needs: ['strace'], inject: (cluster) => blockSyncs(cluster, 2000) },
+  hung: { needs: ['strace'], inject: (cluster) => blockSyncs(cluster, FAILURE_MS) },
+  starved: { needs: [], inject: ({ target }) => endAfter(FAILURE_MS, starve(target)) },
+  loss: { needs: ['nftables', 'iproute2'], inject: (cluster) => endAfter(700, cutOff(cluster, cluster.target)) },
+  cut: { needs: ['nftables', 'iproute2'], inject: (cluster) => endAfter(FAILURE_MS, cutOff(cluster, cluster.target)) },
+  restart: { needs: [], inject: (cluster) => cluster.restartTarget('SIGTERM', 0) },
+  kill: { needs: [], inject: (cluster) => cluster.restartTarget('SIGKILL', DOWN_MS) },
+};
+
+/** @type {Record<string, Kind & { role: string }>} */
+export const FAILURES = Object.fromEntries(
+  Object.entries(KINDS).flatMap(([name, kind]) => ['follower', 'leader'].map((role) => [`${name}-${role}`, { ...kind, role }])),
+);
+
+const endAfter = (ms, end) => sleep(ms).then(end);
+
+/** The member's next sync returns only when strace is killed. */
+async function blockSyncs({ directory, target: { pid } }, ms) {
+  const command = `strace -f -qq -o /dev/null -e trace=fdatasync,fsync -e inject=fdatasync,fsync:delay_exit=60s -p ${pid}`;
+  await using tracer = startProcess(command.split(' '), join(directory, 'strace.log'));
+  await tracer.waitWhileRunning('strace to attach', () => readFields(`/proc/${pid}/status`).TracerPid > 0);
+  await sleep(ms);
+}

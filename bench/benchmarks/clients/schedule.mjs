@@ -1,0 +1,39 @@
+// The times of a trial. They are the same for every client and both servers.
+import { sleep } from '../../lib/async.mjs';
+
+/** A client starts one call per tick. */
+export const TICK_MS = 250;
+export const EVENT_INTERVAL_MS = 500;
+/** This is etcdctl's default. It outlasts an election and a slow sync. */
+export const CALL_TIMEOUT_SECONDS = 5;
+export const TTL_SECONDS = 8;
+
+/**
+ * A lasting failure outlasts a lease that a new leader has extended, and the 10 s for which Patroni retries. A client
+ * that stays on the failing member therefore loses its lease in every round, and not in some.
+ */
+export const FAILURE_MS = 14_000;
+/** A killed member returns between two of gRPC's attempts to reconnect, which come after about 9 and 16 s. */
+export const DOWN_MS = 11_000;
+
+export const START_TIMEOUT_MS = 120_000;
+export const WARM_UP_MS = 2000;
+/** Calls and events are counted for this long from the start of the failure. */
+export const WINDOW_MS = 20_000;
+/** How long the last answers and events may take after that. */
+export const SETTLE_MS = 20_000;
+
+/**
+ * Runs `task` a fixed number of times, on a schedule that catches up after a delay.
+ *
+ * @param {number} durationMs
+ * @param {number} intervalMs
+ * @param {(tick: number) => unknown} task
+ */
+export async function forEachTick(durationMs, intervalMs, task) {
+  const startMs = performance.now();
+  for (let tick = 0; tick < durationMs / intervalMs; tick++) {
+    await task(tick);
+    await sleep(Math.max(0, startMs + (tick + 1) * intervalMs - performance.now()));
+  }
+}
