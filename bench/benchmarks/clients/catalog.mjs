@@ -19,6 +19,7 @@ import { behind, startHaproxy, startNginx } from './proxies.mjs';
  * @property {number} missedEvents
  * @property {number} demotions
  * @property {number} endedStreams Watches and keep-alives that the library has given up.
+ * @property {boolean} hasLostWatch
  * @property {Record<string, number>} errors A sample of error texts, and how often each occurred.
  *
  * @typedef {object} RunningClient

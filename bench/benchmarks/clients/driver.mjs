@@ -86,6 +86,7 @@ export async function startDriver(command, job, { valueBytes = 100, ticksPerCall
       missedEvents: count - events.size,
       demotions: 0,
       endedStreams: ended.size,
+      hasLostWatch: ended.has('watch'),
       errors: sampleErrors([...errors, ...Array(unanswered).fill('a call never returned')]),
     }),
     [Symbol.asyncDispose]: () => resources.disposeAsync(),

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { UsageError } from '../../lib/options.mjs';
 
 const INSTALLER = fileURLToPath(new URL('../../clients/install', import.meta.url));
-const RERUN_VARIABLE = 'DISTROKV_BENCH_OWN_NETWORK';
+const RERUN_VARIABLE = 'BENCH_HAS_OWN_NETWORK';
 
 /**
  * @param {string[]} parts

@@ -83,6 +83,7 @@ export async function startPatroni(packages, job) {
       missedEvents: 0,
       demotions: count(DEMOTION),
       endedStreams: 0,
+      hasLostWatch: false,
       errors: sampleErrors(log.match(/(?<=^\S+ \S+ )ERROR: .+|^patroni\.\S+: .+/gm) ?? []),
     }),
     [Symbol.asyncDispose]: () => resources.disposeAsync(),

@@ -13,15 +13,15 @@ export const TTL_SECONDS = 8;
  * that stays on the failing member therefore loses its lease in every round, and not in some.
  */
 export const FAILURE_MS = 14_000;
-/** A killed member returns between two of gRPC's attempts to reconnect, which come after about 9 and 16 s. */
-export const DOWN_MS = 11_000;
 
 export const START_TIMEOUT_MS = 120_000;
 export const WARM_UP_MS = 2000;
 /** Calls and events are counted for this long from the start of the failure. */
 export const WINDOW_MS = 20_000;
-/** How long the last answers and events may take after that. */
-export const SETTLE_MS = 20_000;
+/** A killed member stays down until the last call has timed out, so that gRPC's random backoff decides nothing. */
+export const DOWN_MS = WINDOW_MS + CALL_TIMEOUT_SECONDS * 1000;
+/** How long the last answers and events may take after the window and the failure. It covers that backoff. */
+export const SETTLE_MS = 40_000;
 
 /**
  * Runs `task` a fixed number of times, on a schedule that catches up after a delay.

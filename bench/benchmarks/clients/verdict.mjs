@@ -3,28 +3,31 @@
 // A round counts against a server if one of its figures exceeds the other server's highest in any round by more than the
 // tolerance. A cell is worse if at least half of its rounds count against DistroKV. The benchmark repeats a failure for
 // as long as that holds, so one unlucky round is outvoted, and one unlucky round of etcd's shows what chance can do.
-import { EVENT_INTERVAL_MS, TICK_MS } from './schedule.mjs';
+import { WINDOW_MS } from './schedule.mjs';
 
 /** @typedef {Partial<Record<'distrokv' | 'etcd', import('./trial.mjs').Outcome>>} Round */
 
-/**
- * Elections and reconnections take a random time, so a count may exceed the control's by a tenth, and by what one
- * second adds to it. Where the control has lost nothing, there is no tolerance.
- */
-const oneSecondOf = (intervalMs) => (control) => (control === 0 ? 0 : control / 10 + 1000 / intervalMs);
+/** A client makes its calls evenly over the window. */
+const callsPerSecond = ({ calls }) => calls / (WINDOW_MS / 1000);
 
-/** The figures that are judged. Patroni and the client with large values make about one call per second. */
-const tolerances = (cell) => ({
-  failedCalls: oneSecondOf(/^(patroni|go-1mb)/.test(cell) ? 1000 : TICK_MS),
-  missedEvents: oneSecondOf(EVENT_INTERVAL_MS),
-  lostLeases: () => 0,
-  demotions: () => 0,
-});
+/** The figures that are judged, and by how much each may exceed the control's. */
+const CRITERIA = [
+  {
+    read: ({ failedCalls }) => failedCalls,
+    // Elections and reconnections take a random time. Where the control fails no call, chance is no excuse.
+    tolerance: (highest, figures) => (highest === 0 ? 0 : highest / 10 + Math.max(1, callsPerSecond(figures))),
+  },
+  // A watch that has ended misses every later event. When it ended only decides how many of those the window holds.
+  { read: ({ missedEvents, hasLostWatch }) => (hasLostWatch ? Infinity : missedEvents) },
+  { read: ({ lostLeases }) => lostLeases },
+  { read: ({ demotions }) => demotions },
+];
 
 function faresWorse(rounds, cell, server, control) {
-  return Object.entries(tolerances(cell)).some(([figure, tolerance]) => {
-    const highest = Math.max(...rounds.map((round) => round[control][cell][figure]));
-    return 2 * rounds.filter((round) => round[server][cell][figure] > highest + tolerance(highest)).length >= rounds.length;
+  return CRITERIA.some(({ read, tolerance = () => 0 }) => {
+    const highest = Math.max(...rounds.map((round) => read(round[control][cell])));
+    const exceeds = (figures) => read(figures) > highest + tolerance(highest, figures);
+    return 2 * rounds.filter((round) => exceeds(round[server][cell])).length >= rounds.length;
   });
 }
 

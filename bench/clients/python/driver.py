@@ -15,12 +15,19 @@ def report(line):
     os.write(1, (" ".join(line.split()) + "\n").encode())
 
 
+def describe(error):
+    cause = error.__context__ or error
+    if hasattr(cause, "details"):
+        return f"{cause.code().name}: {cause.details()}"
+    return f"{error!r} {getattr(error, 'detail_text', '')}"
+
+
 def start_etcd3():
     import etcd3
 
     def on_response(response):
         if isinstance(response, Exception):
-            report(f"ended watch: {response}")
+            report(f"ended watch: {describe(response)}")
             # The library's thread has no watch left, and would spin for as long as the member is down.
             threading.Event().wait()
         for event in response.events:
@@ -56,7 +63,7 @@ def call(command):
             report("note renew: the lease has expired")
         report("ok")
     except Exception as error:
-        report(f"failed {command}: {error!r} {getattr(error, 'detail_text', '')} {error.__context__ or ''}")
+        report(f"failed {command}: {describe(error)}")
 
 
 client, refresh = {"etcd3": start_etcd3, "etcd3gw": start_etcd3gw}[library]()
