@@ -4,7 +4,7 @@ import { sleep } from '../../lib/async.mjs';
 import { startProcess } from '../../lib/processes.mjs';
 import { readFields } from '../../lib/procfs.mjs';
 import { cutOff, starve } from '../fleet/incidents.mjs';
-import { DOWN_MS, FAILURE_MS } from './schedule.mjs';
+import { DOWN_MS, FAILURE_MS, WINDOW_MS } from './schedule.mjs';
 
 /**
  * @typedef {import('./members.mjs').Members} Members
@@ -15,8 +15,8 @@ const KINDS = {
   sync: { needs: ['strace'], inject: (cluster) => blockSyncs(cluster, 2000) },
   hung: { needs: ['strace'], inject: (cluster) => blockSyncs(cluster, FAILURE_MS) },
   starved: { needs: [], inject: ({ target }) => endAfter(FAILURE_MS, starve(target)) },
-  loss: { needs: ['nftables', 'iproute2'], inject: (cluster) => endAfter(700, cutOff(cluster, cluster.target)) },
-  cut: { needs: ['nftables', 'iproute2'], inject: (cluster) => endAfter(FAILURE_MS, cutOff(cluster, cluster.target)) },
+  loss: { needs: ['nftables', 'iproute2'], inject: (cluster) => dropPackets(cluster, 700) },
+  cut: { needs: ['nftables', 'iproute2'], inject: (cluster) => dropPackets(cluster, FAILURE_MS) },
   restart: { needs: [], inject: (cluster) => cluster.restartTarget('SIGTERM', 0) },
   kill: { needs: [], inject: (cluster) => cluster.restartTarget('SIGKILL', DOWN_MS) },
 };
@@ -27,6 +27,9 @@ export const FAILURES = Object.fromEntries(
 );
 
 const endAfter = (ms, end) => sleep(ms).then(end);
+
+/** Running nft blocks this process, so the expired rules stay until the calls are over. */
+const dropPackets = (cluster, ms) => endAfter(WINDOW_MS + 1000, cutOff(cluster, cluster.target, ms));
 
 /** The member's next sync returns only when strace is killed. */
 async function blockSyncs({ directory, target: { pid } }, ms) {

@@ -62,7 +62,9 @@ export async function startPatroni(packages, job) {
   const env = { PYTHONPATH: readableCopy(packages), HOME: home, LC_ALL: 'C' };
   const patroni = cleanup.use(startProcess(command, join(job.directory, `${job.name}.log`), env));
   const isPrimary = () => patroni.output().match(GOOD_CYCLE);
-  await patroni.waitWhileRunning(`${job.name} to run a primary`, isPrimary, { timeoutMs: START_TIMEOUT_MS, intervalMs: 200 });
+  await patroni
+    .waitWhileRunning(`${job.name} to run a primary`, isPrimary, { timeoutMs: START_TIMEOUT_MS, intervalMs: 200 })
+    .catch((error) => Promise.reject(new Error(`${error.message}\n${patroni.output().slice(-2000)}`)));
 
   let log = '';
   const count = (pattern) => log.match(pattern)?.length ?? 0;

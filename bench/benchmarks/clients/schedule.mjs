@@ -9,8 +9,8 @@ export const CALL_TIMEOUT_SECONDS = 5;
 export const TTL_SECONDS = 8;
 
 /**
- * A lasting failure outlasts a lease that a new leader has extended, and the 10 s for which Patroni retries. A client
- * that stays on the failing member therefore loses its lease in every round, and not in some.
+ * A lasting failure outlasts a lease that a new leader has extended. A client that stays on a member that cannot renew
+ * it therefore loses its lease in every round, and not in some.
  */
 export const FAILURE_MS = 14_000;
 

@@ -88,8 +88,9 @@ async function startTrial({ failure, server, command, cells, parts, logs }, clea
 
   return async () => {
     const before = await warmUp().catch(asSetupError);
+    const failing = inject(cluster);
     const startedAt = new Date();
-    const [after] = await Promise.all([work(WINDOW_MS).then(readLeases), inject(cluster), writeEvents(channel)]);
+    const [after] = await Promise.all([work(WINDOW_MS).then(readLeases), failing, writeEvents(channel)]);
     const deadlineMs = performance.now() + SETTLE_MS;
     while (performance.now() < deadlineMs && !clients.every((client) => client.isSettled(EVENTS))) await sleep(100);
     const figuresOf = (i) => ({ lostLeases: Number(after[i] !== before[i]), ...clients[i].figures(EVENTS) });
@@ -110,7 +111,7 @@ async function startClients(cells, job, cleanup) {
       (error) => errors.push(error),
     );
   });
-  if (errors.length > 0) throw errors[0];
+  if (errors.length > 0) throw new Error(errors.map(({ message }) => message).join('\n'), { cause: errors[0] });
   return clients;
 }
 

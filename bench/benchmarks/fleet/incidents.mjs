@@ -71,15 +71,19 @@ export function starve({ pid }) {
   };
 }
 
-/** Drops the packets between a member and its peers. Clients still reach it. */
-export function cutOff({ members, addresses }, member) {
+/**
+ * Drops the packets between a member and its peers. Clients still reach it. The kernel lets them pass again after
+ * `limitMs`, which is exact even on a busy machine.
+ */
+export function cutOff({ members, addresses }, member, limitMs = 3_600_000) {
   const address = addresses[members.indexOf(member)];
   const ports = `{ ${addresses.map(({ peerPort }) => peerPort).join(', ')} }`;
   // The port names the table and the mark, so that several clusters can each have a member cut off.
   const [table, mark] = [`cut${address.peerPort}`, address.peerPort];
   const marks = `meta skgid ${groupOf(address)} tcp dport ${ports} ct mark set ${mark}; tcp dport ${address.peerPort} ct mark set ${mark}`;
   const output = `chain out { type filter hook output priority 0; ${marks}; }`;
-  const input = `chain in { type filter hook input priority 0; ct mark ${mark} drop; }`;
-  execFileSync('nft', ['-f', '-'], { input: `table inet ${table} { ${output}; ${input}; }\n` });
+  const dropped = `set dropped { type mark; flags timeout; elements = { ${mark} timeout ${limitMs}ms }; }`;
+  const input = 'chain in { type filter hook input priority 0; ct mark @dropped drop; }';
+  execFileSync('nft', ['-f', '-'], { input: `table inet ${table} { ${dropped}; ${output}; ${input}; }\n` });
   return () => void execFileSync('nft', ['delete', 'table', 'inet', table]);
 }

@@ -13,7 +13,7 @@ for (;;) {
   const watcher = client.watch().key('events').watcher();
   const [{ header }] = await once(watcher, 'connected');
   if (header.member_id === member) {
-    watcher.on('put', (kv) => report(`event ${kv.value}`));
+    watcher.on('put', (kv) => report(`event ${kv.value.toString()}`));
     watcher.on('disconnected', (error) => report(`note watch: ${error}`));
     watcher.on('error', (error) => report(`ended watch: ${error}`));
     break;
