@@ -30,7 +30,10 @@ const commands = {
     description: 'lint and run the main tests; `test -- --all` runs all, and `test NAME…` those whose path contains NAME',
     action: runTests,
   },
-  soak: { description: 'run the simulator and the randomized tests from a fresh seed, then every mutation', action: runSoak },
+  soak: {
+    description: 'run the simulator and the randomized tests from a fresh seed, every mutation, and the matrix of clients',
+    action: runSoak,
+  },
   dev: { description: 'rebuild and rerun tests when a source file changes', action: dev },
   coverage: { description: 'run tests and report line coverage; takes the arguments of `test`', action: runCoverage },
   bench: {

@@ -7,16 +7,17 @@ import { parseArgs } from 'node:util';
 import { Failure, log, run } from './processes.mjs';
 import { testSources } from './test-files.mjs';
 
-const defaults = { seeds: 1_000, mutations: 500, scale: 3, calls: 1 };
+const defaults = { seeds: 1_000, mutations: 500, scale: 3, calls: 1, clients: 5 };
 const SWEEP_TIMEOUT_MS = 3 * 3_600_000;
 
-const HELP = `npm run soak -- [OPTION…]   run the simulator and the randomized tests from a fresh seed, the whole sweeps of damage and of calls, and every mutation
+const HELP = `npm run soak -- [OPTION…]   run the simulator and the randomized tests from a fresh seed, the whole sweeps of damage and of calls, every mutation, and the matrix of clients
 
   --from N        first seed (default: random)
   --seeds N       number of simulator seeds (default ${defaults.seeds})
   --calls N       number of whole sweeps of calls against failures (default ${defaults.calls})
   --scale N       multiplier for the iterations of randomized tests (default ${defaults.scale})
   --mutations N   number of seeds within which each mutation must be detected (default ${defaults.mutations})
+  --clients N     most rounds of each failure in \`npm run bench -- clients\`, which needs root and etcd (default ${defaults.clients})
 
 A size of 0 omits that step. A failed step does not stop the others.
 `;
@@ -29,8 +30,14 @@ export async function runSoak({ root, node }, args) {
     process.stdout.write(HELP);
     return;
   }
-  const { from, seeds, calls, scale, mutations } = { from: randomInt(1_000_000, 1_000_000_000), ...defaults, ...parseNumbers(args) };
-  log(`to repeat this run: npm run soak -- --from ${from} --seeds ${seeds} --calls ${calls} --scale ${scale} --mutations ${mutations}`);
+  const { from, seeds, calls, scale, mutations, clients } = {
+    from: randomInt(1_000_000, 1_000_000_000),
+    ...defaults,
+    ...parseNumbers(args),
+  };
+  log(
+    `to repeat this run: npm run soak -- --from ${from} --seeds ${seeds} --calls ${calls} --scale ${scale} --mutations ${mutations} --clients ${clients}`,
+  );
   const failed = [];
   const step = async (label, command, env) => {
     log(label);
@@ -57,6 +64,7 @@ export async function runSoak({ root, node }, args) {
     });
   // Mutations keep their fixed seeds. With fresh ones, a rarely triggered mutation could survive by chance.
   if (mutations > 0) await simulate('--mutations', `${mutations}`);
+  if (clients > 0) await step(`npm run bench -- clients --rounds ${clients}`, ['bench', 'clients', '--rounds', `${clients}`]);
   if (failed.length > 0) throw new Failure(`these steps failed:\n${failed.map((label) => `  ${label}`).join('\n')}`);
   log(`the soak run from seed ${from} passed`);
 }

@@ -11,11 +11,18 @@ permissions:
 jobs:
   soak:
     runs-on: ubuntu-24.04
-    # The power-loss test is randomized, and needs root to mount a file system.
+    # The power-loss test is randomized, and needs root to mount a file system. So does the matrix of clients, to drop packets.
     container:
       image: node:20-bookworm
       options: --privileged --init
     timeout-minutes: 350
     steps:
       - uses: actions/checkout@v4
-      - run: npm run soak
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-version: 2.9.0-0
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      # The matrix of clients needs the etcd that .ci/env builds.
+      - run: source .ci/env && npm run soak
+        shell: bash
