@@ -6,6 +6,9 @@ import { readFields } from '../../lib/procfs.mjs';
 import { cutOff, starve } from '../fleet/incidents.mjs';
 import { DOWN_MS, FAILURE_MS, WINDOW_MS } from './schedule.mjs';
 
+/** The member is slow, but can serve. With the 5% of `fleet`, these clients would overload either server. */
+const STARVATION = { stoppedMs: 130, runningMs: 50 };
+
 /**
  * @typedef {import('./members.mjs').Members} Members
  * @typedef {{ needs: string[], inject: (cluster: Members) => Promise<void> }} Kind
@@ -14,7 +17,7 @@ import { DOWN_MS, FAILURE_MS, WINDOW_MS } from './schedule.mjs';
 const KINDS = {
   sync: { needs: ['strace'], inject: (cluster) => blockSyncs(cluster, 2000) },
   hung: { needs: ['strace'], inject: (cluster) => blockSyncs(cluster, FAILURE_MS) },
-  starved: { needs: [], inject: ({ target }) => endAfter(FAILURE_MS, starve(target)) },
+  starved: { needs: [], inject: ({ target }) => endAfter(FAILURE_MS, starve(target, STARVATION)) },
   loss: { needs: ['nftables', 'iproute2'], inject: (cluster) => dropPackets(cluster, 700) },
   cut: { needs: ['nftables', 'iproute2'], inject: (cluster) => dropPackets(cluster, FAILURE_MS) },
   restart: { needs: [], inject: (cluster) => cluster.restartTarget('SIGTERM', 0) },

@@ -7,10 +7,6 @@ import { startProcess } from '../../lib/processes.mjs';
 
 const SLOW_SYNC_MS = 200;
 const HUNG_SYNC_MS = 10_000;
-const STARVATION = [
-  ['SIGSTOP', 190],
-  ['SIGCONT', 10],
-];
 /** How far into its phase the leader is stopped. */
 const STOP_AFTER_MS = 1000;
 
@@ -54,12 +50,16 @@ function delaySyncs({ directory }, { pid }, ms) {
   };
 }
 
-/** Lets a member run for 10 ms in every 200, as a CPU limit does. */
-export function starve({ pid }) {
+/** Stops and continues a member in turn, as a CPU limit does. */
+export function starve({ pid }, { stoppedMs = 190, runningMs = 10 } = {}) {
+  const turns = [
+    ['SIGSTOP', stoppedMs],
+    ['SIGCONT', runningMs],
+  ];
   let isOver = false;
   const loop = async () => {
-    for (let i = 0; !isOver || i % STARVATION.length !== 0; i++) {
-      const [signal, ms] = STARVATION[i % STARVATION.length];
+    for (let i = 0; !isOver || i % turns.length !== 0; i++) {
+      const [signal, ms] = turns[i % turns.length];
       process.kill(pid, signal);
       await sleep(ms);
     }
