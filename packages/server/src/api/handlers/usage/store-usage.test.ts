@@ -65,6 +65,25 @@ test('overwritten and deleted values count as history until they are compacted',
   await assertLive(1e6);
 });
 
+test('small keys that were written once have no history, in a memtable, in SSTables and after a history compaction', async (t) => {
+  const { apply, assertLive, putAll, reclaim, store } = await openStore(t);
+  await putAll('/registry/services/endpoints/default/', 2000, 8);
+  await assertLive(store.sizeBytes);
+  await reclaim();
+  await assertLive(store.sizeBytes);
+  await apply({ kind: 'compact', request: pb.CompactionRequest.create({ revision: store.state.revision }) });
+  await assertLive(store.sizeBytes);
+  await putAll('/registry/services/endpoints/default/', 2000, 8);
+  await assertLive(store.sizeBytes / 2);
+});
+
+test('compacted versions count as history until their space is reclaimed', async (t) => {
+  const { apply, assertLive, putAll, store } = await openStore(t);
+  for (let version = 0; version < 3; version++) await putAll('a', 100, 10_000);
+  await apply({ kind: 'compact', request: pb.CompactionRequest.create({ revision: store.state.revision }) });
+  await assertLive(1e6);
+});
+
 for (const [values, valueBytes] of [
   ['separated', 60_000],
   ['inline', 900],

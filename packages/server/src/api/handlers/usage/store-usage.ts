@@ -12,13 +12,16 @@ import type { ServiceContext } from '../context.ts';
 const MAX_FOLDERS = 20;
 /** A measurement is reused for this multiple of its duration, which limits the CPU time that polling can cause. */
 const REUSE_FACTOR = 100;
-/** The typical size of what the engine stores with each key and value: the keyspace's ID and the record's header. */
-const RECORD_OVERHEAD_BYTES = 6;
+/**
+ * A generous bound on what the store keeps for each key besides its name and value: the record's header, its place in a
+ * memtable, and its entries in the index of changes and in those of leases or TTLs.
+ */
+const MAX_KEY_OVERHEAD_BYTES = 256;
 
-/** The two parts add up to the size that the quota applies to. */
+/** The two parts add up to the size that the quota applies to, so each includes its share of the overhead. */
 export interface StorageUsage {
   readonly liveBytes: number;
-  /** Old versions, the index of changes, and compacted versions whose space has not been reclaimed yet. */
+  /** Old versions, and compacted versions whose space has not been reclaimed yet. */
   readonly historyBytes: number;
 }
 
@@ -35,10 +38,12 @@ const measurements = new WeakMap<object, Measurement>();
 export async function storageUsage(sources: Sources): Promise<StorageUsage> {
   const { engine, store } = sources;
   const { total } = await recentUsage(sources);
-  const rawLiveBytes = total.liveBytes + total.keys * RECORD_OVERHEAD_BYTES;
+  const liveShare = total.historyBytes === 0 ? 1 : total.liveBytes / (total.liveBytes + total.historyBytes);
   const rawBytes = engine.tree().tables.reduce((sum, table) => sum + table.keyBytes + table.valueBytes, engine.stats().memtableBytes);
+  // The measurement skips compacted versions. They are the part of the store that the live keys cannot account for.
+  const maxLiveBytes = store.state.compactRevision > 0 ? total.liveBytes + total.keys * MAX_KEY_OVERHEAD_BYTES : Infinity;
   const { sizeBytes } = store;
-  const liveBytes = Math.round(sizeBytes * Math.min(1, rawLiveBytes / Math.max(1, rawBytes)));
+  const liveBytes = Math.round(sizeBytes * Math.min(liveShare, maxLiveBytes / Math.max(1, rawBytes)));
   return { liveBytes, historyBytes: sizeBytes - liveBytes };
 }
 
