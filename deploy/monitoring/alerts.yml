@@ -26,9 +26,46 @@ groups:
         annotations:
           { summary: 'Member {{ $labels.instance }} has no leader and cannot serve writes: it is partitioned, or quorum is lost' }
       - alert: DistroKVMemberUnfit
-        expr: distrokv_unfit == 1
+        expr: distrokv_unfit{problem="isolated"} == 1
         for: 1m
-        annotations: { summary: 'Member {{ $labels.instance }} is unfit ({{ $labels.problem }}): run distrokv status' }
+        labels: { problem: isolated }
+        annotations:
+          summary: 'Member {{ $labels.instance }} cannot reach the leader or a majority of the members: check that they are running, and the network between them'
+      - alert: DistroKVMemberUnfit
+        expr: distrokv_unfit{problem="lagging"} == 1
+        for: 1m
+        labels: { problem: lagging }
+        annotations:
+          summary: 'Member {{ $labels.instance }} is behind with applying the log: check its disk, its CPU and its link to the leader'
+      - alert: DistroKVMemberUnfit
+        expr: distrokv_unfit{problem="starved"} == 1
+        for: 1m
+        labels: { problem: starved }
+        annotations:
+          summary: 'Member {{ $labels.instance }} is starved of CPU: raise its CPU limit, or move other work off its host'
+      - alert: DistroKVMemberUnfit
+        expr: distrokv_unfit{problem="stalled-disk"} == 1
+        for: 1m
+        labels: { problem: stalled-disk }
+        annotations:
+          summary: 'Member {{ $labels.instance }} has a stalled disk: check or replace the disk'
+      - alert: DistroKVMemberUnfit
+        expr: distrokv_unfit{problem="stalled-quorum"} == 1
+        for: 1m
+        labels: { problem: stalled-quorum }
+        annotations:
+          summary: 'Member {{ $labels.instance }} cannot commit writes: start the other members that are down, and check the disks of the rest'
+      - alert: DistroKVMemberError
+        expr: distrokv_problem{problem="error"} == 1
+        for: 10m
+        annotations:
+          summary: 'Member {{ $labels.instance }} reports an error: run "distrokv status --cluster" for the cause and the remedy'
+      # Another member still reaches the peer, so it is not down.
+      - alert: DistroKVLinkBroken
+        expr: etcd_network_active_peers == 0 and on (Remote) etcd_network_active_peers == 1
+        for: 5m
+        annotations:
+          summary: 'Member {{ $labels.instance }} cannot reach {{ $labels.Remote }}: check that both ends are running, and the network between their peer ports'
       - alert: DistroKVCertificateExpires
         expr: distrokv_certificate_expiring == 1
         annotations: { summary: 'The certificate in {{ $labels.file }} of {{ $labels.instance }} is about to expire' }
@@ -45,7 +82,21 @@ groups:
         annotations: { summary: 'The cluster of {{ $labels.instance }} has not reached its desired size: run distrokv status' }
       - alert: DistroKVDiskFull
         expr: distrokv_disk_full == 1
-        annotations: { summary: 'The disk of {{ $labels.instance }} is full: puts are rejected until space is freed' }
+        annotations:
+          summary: 'Member {{ $labels.instance }} has a full disk: delete keys ("distrokv del") and compact ("distrokv compact"), or free disk space'
+      - alert: DistroKVQuotaReached
+        expr: distrokv_problem{problem="quota"} == 1
+        annotations:
+          summary: 'Member {{ $labels.instance }} has reached its storage quota: delete keys ("distrokv del") and compact ("distrokv compact"), or raise --quota-backend-bytes'
+      - alert: DistroKVNospaceAlarm
+        expr: etcd_debugging_server_alarms{alarm_type="NOSPACE"} == 1
+        for: 5m
+        annotations:
+          summary: 'Member {{ $labels.server_id }} has a NOSPACE alarm: make room on its disk and in its quota, and run "distrokv alarm disarm" if the alarm stays'
+      - alert: DistroKVCorruptAlarm
+        expr: etcd_debugging_server_alarms{alarm_type="CORRUPT"} == 1
+        annotations:
+          summary: 'Member {{ $labels.server_id }} has a CORRUPT alarm: members never raise it, so find out which client did, and then run "distrokv alarm disarm"'
       - alert: DistroKVDiskFilling
         expr: predict_linear(distrokv_disk_free_bytes[6h], 86400) < 0
         for: 30m
@@ -53,7 +104,8 @@ groups:
       - alert: DistroKVDamaged
         expr: distrokv_damaged == 1
         for: 2m
-        annotations: { summary: 'Member {{ $labels.instance }} has corrupt files and has not recovered from a peer: run distrokv status' }
+        annotations:
+          summary: 'Member {{ $labels.instance }} has corrupt data: run "distrokv status --cluster" for the cause and the remedy'
       - alert: DistroKVBackupLoss
         expr: increase(distrokv_backup_losses_total[1h]) > 0
         annotations: { summary: 'Member {{ $labels.instance }} found a backup object missing or corrupt: run distrokv backup verify' }

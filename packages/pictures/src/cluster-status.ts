@@ -5,6 +5,7 @@
 import type { LogPosition } from './log-ribbon.ts';
 import type { Role } from './roles.ts';
 import type { ClusterCondition, MemberCondition } from './health-summary.ts';
+import { type Problem, problemOf } from './problems.ts';
 
 export interface MemberStatus {
   readonly id: string;
@@ -25,7 +26,16 @@ export interface MemberStatus {
   readonly delayMs?: number;
   /** The latency of syncing the member's Raft log. */
   readonly diskMs?: number;
+  /** What the member itself reports, which includes the alarms of the others. Older versions send none of these four. */
+  readonly problems?: readonly Problem[];
+  /** The names of the peers that it has no connection to. */
+  readonly cannotReach?: readonly string[];
+  readonly isDiskSlow?: boolean;
+  /** Whether the leader's heartbeats list the member as silent or unfit. */
+  readonly isUnfit?: boolean;
+  /** Whether the member has a NOSPACE alarm, for whatever reason. Only older versions rely on this and the next. */
   readonly isDiskFull: boolean;
+  /** Whether the member has a CORRUPT alarm. */
   readonly isDamaged: boolean;
 }
 
@@ -126,9 +136,6 @@ export type StatusEvent = StatusHistory | ClusterStatus | Sample | LeaderChange;
 
 /** A member that has not responded for this long is shown as unreachable (the role `silent`). */
 const UNRESPONSIVE_AFTER_MS = 2_000;
-/** A disk is slow if its sync latency exceeds both this multiple of the fastest other disk's and `SLOW_DISK_MIN_MS`. */
-const SLOW_DISK_FACTOR = 4;
-const SLOW_DISK_MIN_MS = 5;
 
 export function roleOf({ role, heardMsAgo = Infinity, isNew }: MemberStatus): Role {
   return heardMsAgo > UNRESPONSIVE_AFTER_MS && !isNew ? 'silent' : role;
@@ -139,30 +146,29 @@ export function roleOf({ role, heardMsAgo = Infinity, isNew }: MemberStatus): Ro
  * unreachable.
  */
 export function conditionOf(from: string, { members, leaderlessMs, membership }: ClusterStatus, goneMs?: number): ClusterCondition {
+  const responding = members.filter((member) => roleOf(member) !== 'silent');
+  const leaderLacks = responding.find(({ role }) => role === 'leader')?.cannotReach;
+  const ownLacks = members.find(({ name }) => name === from)?.cannotReach ?? [];
   const conditions = members.map((member): MemberCondition => {
-    const { name, host, peerAddress, isVoter, isNew, isDiskFull, isDamaged } = member;
-    return {
-      name,
-      host,
-      peerAddress,
-      isVoter,
-      isNew,
-      isDiskFull,
-      isDamaged,
-      role: roleOf(member),
-      isDiskSlow: isDiskSlow(member, members),
-    };
+    const { name, host, peerAddress, isVoter, isNew, isDiskSlow = false, isUnfit, cannotReach } = member;
+    const identity = { name, host, peerAddress, isVoter, isNew };
+    if (responding.includes(member)) return { ...identity, role: member.role, isDiskSlow, cannotReach };
+    // If only the reporting member misses it, the fault is in their link, as the other members report too.
+    const servesLeader = ownLacks.includes(name) && leaderLacks?.includes(name) === false && isUnfit === false;
+    return { ...identity, role: servesLeader ? member.role : 'silent' };
   });
   return {
     seenFrom: from,
     members: conditions,
+    problems: members.flatMap((member) => problemsOf(member, responding.includes(member))),
     membership,
     ...(goneMs !== undefined && { goneMs }),
     ...(leaderlessMs !== undefined && { leaderlessMs }),
   };
 }
 
-function isDiskSlow({ id, diskMs = 0 }: MemberStatus, members: readonly MemberStatus[]): boolean {
-  const others = members.flatMap((other) => (other.id === id || other.diskMs === undefined ? [] : [other.diskMs]));
-  return others.length > 0 && diskMs > Math.max(SLOW_DISK_MIN_MS, SLOW_DISK_FACTOR * Math.min(...others));
+/** The last report of an unreachable member may be outdated. */
+function problemsOf({ name, problems, isDiskFull, isDamaged }: MemberStatus, isResponding: boolean): readonly Problem[] {
+  if (problems !== undefined) return isResponding ? problems : [];
+  return [...(isDiskFull ? [problemOf('nospace-alarm', name)] : []), ...(isDamaged ? [problemOf('corrupt-alarm', name)] : [])];
 }

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type MemberCondition, plainText, summarizeCluster } from './health-summary.ts';
+import { type ClusterCondition, type MemberCondition, plainText, summarizeCluster } from './health-summary.ts';
+import { problemOf } from './problems.ts';
 
 function member(name: string, role: MemberCondition['role'], overrides: Partial<MemberCondition> = {}): MemberCondition {
   const host = `10.0.0.1${name.slice(1)}`;
@@ -8,7 +9,7 @@ function member(name: string, role: MemberCondition['role'], overrides: Partial<
 }
 
 /** Returns the headline, the detail and each step as plain text. */
-function read(members: readonly MemberCondition[], overrides: { goneMs?: number; leaderlessMs?: number } = {}): string[] {
+function read(members: readonly MemberCondition[], overrides: Partial<ClusterCondition> = {}): string[] {
   const { headline, detail, steps } = summarizeCluster({ seenFrom: 'n1', members, ...overrides });
   return [headline, detail, ...steps].map(plainText);
 }
@@ -58,7 +59,7 @@ test('an unreachable member is reported with recovery steps', () => {
   assert.deepEqual(read([n1, n2, silent('n3')]), [
     'n1 is the leader. n3 is unreachable.',
     'Writes continue, but the cluster cannot tolerate another failure.',
-    'Check that it is running on 10.0.0.13 and that n1 can reach 10.0.0.13:2380.',
+    'Check that n3 is running on 10.0.0.13 and that n1 can reach 10.0.0.13:2380.',
     'If its disk is lost, restart the member with --initial-cluster-state existing --rejoin. Never restore a stale copy of its data directory.',
   ]);
   const slow = member('n2', 'follower', { isDiskSlow: true });
@@ -84,17 +85,49 @@ test('a five-member cluster reports its remaining failure tolerance', () => {
   );
 });
 
-test('full disks, slow disks and inconsistent data are reported', () => {
-  assert.deepEqual(read([n1, member('n2', 'follower', { isDiskFull: true }), n3]), [
-    'n1 is the leader. The disk on n2 is full.',
-    'Puts are rejected, but deletes still work. Free up disk space on 10.0.0.12, and writes resume automatically.',
-  ]);
-  const [headline, detail] = read([n1, member('n2', 'follower', { isDiskFull: true }), member('n3', 'silent')]);
-  assert.equal(headline, 'n1 is the leader. n3 is unreachable. The disk on n2 is full.');
-  assert.match(detail ?? '', /^Puts are rejected/);
+test('a slow disk is noted, with its effect on writes', () => {
   const slow = member('n3', 'follower', { isDiskSlow: true });
   assert.match(read([n1, n2, slow])[1] ?? '', /one failure\. n3 has a slow disk; writes do not wait for it\.$/);
-  assert.equal(read([n1, member('n2', 'follower', { isDamaged: true }), n3])[0], 'n1 is the leader. Data on n2 is inconsistent.');
+});
+
+test('an alarm is reported once, by its cause if its member names one', () => {
+  const problems = [problemOf('nospace-alarm', 'n2'), problemOf('quota', 'n2'), problemOf('nospace-alarm', 'n2')];
+  assert.deepEqual(read([n1, n2, n3], { problems }), [
+    'n1 is the leader. n2 has reached its storage quota.',
+    'Puts are rejected, but reads and deletes still work.',
+    'Member n2 has reached its storage quota: delete keys ("distrokv del") and compact ("distrokv compact"), or raise --quota-backend-bytes.',
+  ]);
+  assert.equal(read([n1, n2, silent('n3')], { problems })[0], 'n1 is the leader. n3 is unreachable. n2 has reached its storage quota.');
+});
+
+test('an unfit member uses up the tolerance, and writes are blocked once no majority has a working disk', () => {
+  const [second, third] = [problemOf('stalled-disk', 'n2'), problemOf('stalled-disk', 'n3')];
+  assert.deepEqual(read([n1, n2, n3], { problems: [second] }).slice(0, 2), [
+    'n1 is the leader. n2 has a stalled disk.',
+    'Writes continue, but the cluster cannot tolerate another failure.',
+  ]);
+  assert.deepEqual(read([n1, n2, n3], { problems: [third, second] }).slice(0, 2), [
+    'Writes are blocked. n2 and n3 have a stalled disk.',
+    'n1 is the leader, but no majority makes a write durable.',
+  ]);
+  assert.match(read([n1, n2, silent('n3')], { problems: [second] })[0] ?? '', /^Writes are blocked/);
+  assert.equal(read([n1], { problems: [problemOf('stalled-disk', 'n1')] })[0], 'Writes are blocked. n1 has a stalled disk.');
+});
+
+test('a problem of a kind that only a later release knows is reported in its own words', () => {
+  const [headline, , step] = read([n1, n2, n3], { problems: [{ kind: 'constructor', member: 'n2', text: 'the fan has stopped' }] });
+  assert.deepEqual([headline, step], ['n1 is the leader. n2 reports an error.', 'On n2, the fan has stopped.']);
+});
+
+test('a broken link is reported once, with the member that the cluster now depends on', () => {
+  const apart = [n1, member('n2', 'follower', { cannotReach: ['n3'] }), member('n3', 'follower', { cannotReach: ['n2'] })];
+  assert.deepEqual(read(apart), [
+    'n1 is the leader. n2 cannot reach n3.',
+    'Writes continue, but the others cannot form a majority without n1.',
+    'Member n2 cannot reach n3: check that both ends are running, and the network between their peer ports.',
+  ]);
+  const five = [...apart, member('n4', 'follower'), member('n5', 'follower')];
+  assert.equal(read(five)[1], 'Writes continue, and the cluster can tolerate one more failure.');
 });
 
 test('the status is marked stale when the reporting member is unreachable', () => {

@@ -1,23 +1,20 @@
 // Summarizes cluster health as a headline that can be read at a glance, a line of detail, and steps to take. The
-// dashboard and `distrokv top` show the same summary.
+// dashboard and `distrokv top` show the same summary. What is wrong with a member, and the remedy, come from that member.
 import { formatDuration, formatList, measureText } from './format.ts';
+import { type MemberLinks, type Problem, describeBrokenLink, indispensableVoters, problemRow } from './problems.ts';
 import type { Role } from './roles.ts';
 
-export interface MemberCondition {
-  readonly name: string;
+export interface MemberCondition extends MemberLinks {
   /** `silent` means that the member is unreachable. */
   readonly role: Role;
   /** The member's host, such as "10.0.0.12". */
   readonly host: string;
   /** The host and peer port, such as "10.0.0.12:2380". */
   readonly peerAddress: string;
-  readonly isVoter: boolean;
   /** Whether the member has been added to the cluster but has not started yet. */
   readonly isNew?: boolean;
-  readonly isDiskFull?: boolean;
   /** Whether syncs take several times as long as on the other members. */
   readonly isDiskSlow?: boolean;
-  readonly isDamaged?: boolean;
 }
 
 export interface ClusterCondition {
@@ -26,6 +23,8 @@ export interface ClusterCondition {
   /** How long the reporting member has been unreachable, if it is. */
   readonly goneMs?: number;
   readonly members: readonly MemberCondition[];
+  /** What the members report. Several may report the same alarm. */
+  readonly problems?: readonly Problem[];
   /** How long the cluster has had no leader, or undefined if it has one. */
   readonly leaderlessMs?: number;
   /** Set if the cluster uses automatic membership: the changes in progress, and the conditions that need an operator. */
@@ -64,20 +63,48 @@ function summarizeHealth(cluster: ClusterCondition): HealthSummary {
   const { seenFrom, goneMs, members, leaderlessMs } = cluster;
   if (goneMs !== undefined)
     return summary([harm(`${seenFrom} is unreachable.`)], `This status is ${measureText(formatDuration(goneMs))} old.`);
+  const problems = distinct(cluster.problems ?? []);
+  const remedies = problems.map(remedyStep);
   const leader = members.find(({ role }) => role === 'leader');
-  if (leader === undefined) return leaderless(members, leaderlessMs ?? 0);
+  if (leader === undefined) return { ...leaderless(members, leaderlessMs ?? 0), steps: remedies };
   const silent = members.filter(({ role }) => role === 'silent');
-  if (silent.length > 0) return someUnreachable(leader, silent, cluster);
-  const corrupt = members.filter(({ isDamaged }) => isDamaged);
-  if (corrupt.length > 0) return someCorrupt(leader, corrupt);
-  const full = members.filter(({ isDiskFull }) => isDiskFull);
-  if (full.length > 0) return summary([plain(`${leader.name} is the leader. `), diskFullHeadline(full)], diskFullAdvice(full));
-  if (members.length === 1)
-    return summary([plain(`Single-member cluster ${leader.name} is healthy.`)], 'Data is not replicated: losing the disk loses the data.');
+  const links = brokenLinks(members);
+  const notes = [...unstartedNote(members), ...slowDiskNote(members)];
+  if (silent.length + problems.length + links.length === 0) {
+    if (members.length === 1)
+      return summary(
+        [plain(`Single-member cluster ${leader.name} is healthy.`)],
+        'Data is not replicated: losing the disk loses the data.',
+      );
+    const detail = [plain(describeDurability(members)), ...notes];
+    return { headline: [plain(`${leader.name} is the leader. The cluster is healthy.`)], detail, steps: [] };
+  }
+  const isBlocked = areWritesBlocked(members, problems);
+  const faults = [
+    ...(silent.length === 0
+      ? []
+      : [
+          harm(
+            `${subject(
+              silent.map(({ name }) => name),
+              'is unreachable',
+            )}.`,
+          ),
+        ]),
+    ...problemHeadlines(problems),
+    ...links.slice(0, 1).map(({ name, peers }) => care(`${name} cannot reach ${formatList(peers)}.`)),
+  ];
   return {
-    headline: [plain(`${leader.name} is the leader. The cluster is healthy.`)],
-    detail: [plain(describeDurability(members)), ...unstartedNote(members), ...slowDiskNote(members)],
-    steps: [],
+    headline: [
+      isBlocked ? harm('Writes are blocked.') : plain(`${leader.name} is the leader.`),
+      ...faults.flatMap((fault) => [plain(' '), fault]),
+    ],
+    detail: [plain(isBlocked ? describeBlock(leader, problems) : describeImpact(members, problems)), ...notes],
+    steps: [
+      ...remedies,
+      ...links.map(({ name, peers }) => step(describeBrokenLink(name, peers))),
+      ...unreachableSteps(leader, silent, cluster),
+    ],
   };
 }
 
@@ -111,15 +138,54 @@ function leaderless(members: readonly MemberCondition[], forMs: number): HealthS
   return summary(headline, `${quorumNote} Check connectivity between ${formatList(voters.map(({ peerAddress }) => peerAddress))}.`);
 }
 
-function someUnreachable(
-  leader: MemberCondition,
-  silent: readonly MemberCondition[],
-  { members, membership }: ClusterCondition,
-): HealthSummary {
-  const names = formatList(silent.map(({ name }) => name));
+/** Drops repeated reports, and a NOSPACE alarm whose member names the cause. */
+function distinct(problems: readonly Problem[]): Problem[] {
+  const hasCause = (name: string): boolean =>
+    problems.some(({ kind, member }) => member === name && (kind === 'quota' || kind === 'disk-full'));
+  const byText = new Map(problems.map((problem) => [`${problem.member} ${problem.text}`, problem]));
+  return [...byText.values()].filter(({ kind, member }) => kind !== 'nospace-alarm' || !hasCause(member));
+}
+
+/** Returns one sentence for each kind of problem. That no write commits opens the headline instead. */
+function problemHeadlines(problems: readonly Problem[]): Span[] {
+  const causes = problems.filter(({ kind }) => kind !== 'stalled-quorum');
+  return [...new Set(causes.map(problemRow))].map((row) => {
+    const names = new Set(causes.filter((problem) => problemRow(problem) === row).map(({ member }) => member));
+    return harm(`${subject([...names], row.says)}.`);
+  });
+}
+
+const PLURALS: Readonly<Record<string, string>> = { is: 'are', has: 'have', reports: 'report', its: 'their' };
+
+function subject(names: readonly string[], predicate: string): string {
+  const sorted = names.toSorted((a, b) => a.localeCompare(b, 'en', { numeric: true }));
+  return `${formatList(sorted)} ${names.length === 1 ? predicate : predicate.replace(/\w+/g, (word) => PLURALS[word] ?? word)}`;
+}
+
+function remedyStep({ member, text }: Problem): Span[] {
+  return step(text.startsWith(`member ${member} `) ? text : `on ${member}, ${text}`);
+}
+
+/** Turns a line of a member's status into a sentence, in which flags and quoted commands are code. */
+function step(line: string): Span[] {
+  const parts = `${line.charAt(0).toUpperCase()}${line.slice(1)}.`.split(/("distrokv [^"]*"|(?<= )--[\w-]+)/);
+  return parts.map((part, i) => (i % 2 === 0 ? plain(part) : code(part)));
+}
+
+/** Returns the missing connections between running members, each pair once. */
+function brokenLinks(members: readonly MemberCondition[]): { readonly name: string; readonly peers: readonly string[] }[] {
+  const running = members.filter(({ role }) => role !== 'silent');
+  return running.flatMap(({ name, cannotReach = [] }, i) => {
+    const peers = running.filter((peer, j) => cannotReach.includes(peer.name) && (j > i || !peer.cannotReach?.includes(name)));
+    return peers.length === 0 ? [] : [{ name, peers: peers.map((peer) => peer.name) }];
+  });
+}
+
+function unreachableSteps(leader: MemberCondition, silent: readonly MemberCondition[], { membership }: ClusterCondition): Span[][] {
+  if (silent.length === 0) return [];
   const one = silent.length === 1;
   const steps = silent.map(({ host, peerAddress, name }) => [
-    plain(`Check that ${one ? 'it' : name} is running on ${host} and that ${leader.name} can reach `),
+    plain(`Check that ${name} is running on ${host} and that ${leader.name} can reach `),
     code(peerAddress),
     plain('.'),
   ]);
@@ -128,52 +194,47 @@ function someUnreachable(
     membership === undefined ? code('--initial-cluster-state existing --rejoin') : plain('an empty one, and it rejoins automatically'),
     plain('. Never restore a stale copy of its data directory.'),
   ];
-  const full = members.filter(({ isDiskFull }) => isDiskFull);
-  return {
-    headline: [
-      plain(`${leader.name} is the leader. `),
-      harm(`${names} ${one ? 'is' : 'are'} unreachable.`),
-      ...(full.length > 0 ? [plain(' '), diskFullHeadline(full)] : []),
-    ],
-    detail: [plain(full.length > 0 ? diskFullAdvice(full) : `Writes continue, ${describeTolerance(members)}.`), ...slowDiskNote(members)],
-    steps: [...steps, lost],
-  };
+  return [...steps, lost];
 }
 
-function describeTolerance(members: readonly MemberCondition[]): string {
-  const tolerance = failureTolerance(members);
-  if (tolerance === 0) return 'but the cluster cannot tolerate another failure';
-  return tolerance === 1
-    ? 'and the cluster can tolerate one more failure'
-    : `and the cluster can tolerate ${numeral(tolerance)} more failures`;
+/** Returns the voters that respond and have no problem with one of these effects. */
+function votersWithout(
+  members: readonly MemberCondition[],
+  problems: readonly Problem[],
+  ...effects: readonly string[]
+): MemberCondition[] {
+  const affected = problems.filter((problem) => effects.includes(problemRow(problem).effect)).map(({ member }) => member);
+  return members.filter(({ isVoter, name, role }) => isVoter && role !== 'silent' && !affected.includes(name));
 }
 
-function diskFullHeadline(full: readonly MemberCondition[]): Span {
-  const names = formatList(full.map(({ name }) => name));
-  return harm(full.length === 1 ? `The disk on ${names} is full.` : `The disks on ${names} are full.`);
+function areWritesBlocked(members: readonly MemberCondition[], problems: readonly Problem[]): boolean {
+  if (problems.some((problem) => problemRow(problem).effect === 'no-writes')) return true;
+  // Silence alone proves nothing: the leader may hear the members that the reporting one does not.
+  const stalled = problems.filter((problem) => problemRow(problem).effect === 'no-acks');
+  return stalled.length > 0 && votersWithout(members, stalled, 'no-acks').length < quorumSize(members);
 }
 
-function diskFullAdvice(full: readonly MemberCondition[]): string {
-  const hosts = formatList([...new Set(full.map(({ host }) => host))]);
-  return `Puts are rejected, but deletes still work. Free up disk space on ${hosts}, and writes resume automatically.`;
+function describeBlock(leader: MemberCondition, problems: readonly Problem[]): string {
+  const isAlarm = problems.some(({ kind }) => kind === 'corrupt-alarm');
+  return `${leader.name} is the leader, but ${isAlarm ? 'the alarm makes it reject every write' : 'no majority makes a write durable'}.`;
 }
 
-function someCorrupt(leader: MemberCondition, corrupt: readonly MemberCondition[]): HealthSummary {
-  const names = formatList(corrupt.map(({ name }) => name));
-  const headline = [plain(`${leader.name} is the leader. `), harm(`Data on ${names} is inconsistent.`)];
-  return summary(
-    headline,
-    `Remove ${names} from the cluster, then add ${corrupt.length === 1 ? 'it' : 'them'} back with an empty data directory.`,
-  );
-}
-
-/** Returns how many more voters can fail before the cluster loses quorum. */
-function failureTolerance(members: readonly MemberCondition[]): number {
-  return members.filter(({ isVoter, role }) => isVoter && role !== 'silent').length - quorumSize(members);
+function describeImpact(members: readonly MemberCondition[], problems: readonly Problem[]): string {
+  if (problems.some((problem) => problemRow(problem).effect === 'no-puts')) return 'Puts are rejected, but reads and deletes still work.';
+  const [fit, quorum] = [votersWithout(members, problems, 'unfit', 'no-acks'), quorumSize(members)];
+  const tolerance = fit.length - quorum;
+  if (tolerance <= 0)
+    return `Writes continue, but the cluster cannot tolerate ${fit.length === 1 && quorum === 1 ? 'a' : 'another'} failure.`;
+  const indispensable = indispensableVoters(fit, quorum);
+  if (indispensable.length > 0) return `Writes continue, but the others cannot form a majority without ${formatList(indispensable, 'or')}.`;
+  // With broken links, only single failures have been examined.
+  const isOne = tolerance === 1 || brokenLinks(fit).length > 0;
+  return `Writes continue, and the cluster can tolerate ${isOne ? 'one more failure' : `${numeral(tolerance)} more failures`}.`;
 }
 
 function describeDurability(members: readonly MemberCondition[]): string {
-  const [disks, tolerance] = [quorumSize(members), failureTolerance(members)];
+  const disks = quorumSize(members);
+  const tolerance = members.filter(({ isVoter }) => isVoter).length - disks;
   const written = `Every write is on ${disks === 1 ? 'one disk' : `${numeral(disks)} disks`} before it is acknowledged`;
   if (tolerance === 0) return `${written}, but the cluster cannot tolerate a failure.`;
   return `${written}, and the cluster can tolerate ${tolerance === 1 ? 'one failure' : `${numeral(tolerance)} failures`}.`;
@@ -186,11 +247,11 @@ function describeDurability(members: readonly MemberCondition[]): string {
 function slowDiskNote(members: readonly MemberCondition[]): Span[] {
   const slow = members.filter(({ isDiskSlow, role }) => isDiskSlow && role !== 'silent');
   if (slow.length === 0) return [];
-  const subject = `${formatList(slow.map(({ name }) => name))} ${slow.length === 1 ? 'has a slow disk' : 'have slow disks'}`;
+  const text = `${formatList(slow.map(({ name }) => name))} ${slow.length === 1 ? 'has a slow disk' : 'have slow disks'}`;
   const fastVoters = members.filter(({ isVoter, isDiskSlow, role }) => isVoter && !isDiskSlow && role !== 'silent').length;
   const waits = fastVoters < quorumSize(members);
   const disks = slow.length === 1 ? 'it' : 'them';
-  return [plain(' '), { text: subject, tone: 'care' }, plain(`; ${waits ? 'every write waits' : 'writes do not wait'} for ${disks}.`)];
+  return [plain(' '), care(text), plain(`; ${waits ? 'every write waits' : 'writes do not wait'} for ${disks}.`)];
 }
 
 function unstartedNote(members: readonly MemberCondition[]): Span[] {

@@ -21,6 +21,15 @@ export {
 } from './cluster-status.ts';
 export { type LeaderlessPeriod, type LeaderTerm, leaderHistory } from './leader-history.ts';
 export { type LogPosition, ribbon, ribbonRuler, type RibbonScale, stateOf } from './log-ribbon.ts';
+export {
+  describeBrokenLink,
+  describeProblem,
+  indispensableVoters,
+  type Problem,
+  type ProblemKind,
+  PROBLEM_TABLE,
+  problemOf,
+} from './problems.ts';
 export { type Role, roleMark } from './roles.ts';
 export { escapeXml, picture, type PictureOptions, type Shape, shape, shapeToString } from './shape.ts';
 export { type LogTail, tail, type TailScale, tailWidth } from './log-tail.ts';

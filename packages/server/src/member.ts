@@ -227,12 +227,10 @@ export class Member {
       onFatal,
     });
     this.#space.onChange((status) => (this.#replica.diskStatus = status));
-    const problems = (): readonly string[] => [
+    const errors = (): readonly string[] => [
       ...storage.problems,
-      ...this.#space.problems,
       ...this.#bootstrapCheck.problems,
       ...this.#addresses.problems,
-      ...this.#integrity.problems,
       ...(this.#backups?.problems ?? []),
       ...(audit?.log.problems ?? []),
     ];
@@ -251,7 +249,7 @@ export class Member {
       audit,
       space: this.#space,
       stalls: options.stalls,
-      problems,
+      errors,
       waitingFor: () => this.#bootstrapCheck.waitingFor ?? this.#addresses.joinProblem,
       traffic: {
         partialRequestBytes: () => this.#clients.arrivingBytes?.() ?? 0,

@@ -68,7 +68,7 @@ export class Services {
     const context = { ...member, admission: new AdmissionController(member), redirector: new Redirector(member) };
     this.#context = context;
     this.cluster = new ClusterService(context);
-    this.#statusReporter = new StatusReporter(context.env.clock, context.replica);
+    this.#statusReporter = new StatusReporter(context);
     this.#nospace = new NospaceAlarm(context);
     this.#compactor = new Compactor(context);
     this.#autoCompactor = new AutoCompactor(context);

@@ -389,6 +389,13 @@ test('get sorts, and filters by create and mod revision', async () => {
   assert.equal(await get('--min-create-rev', String(second), '--max-create-rev', String(second)), 'b');
 });
 
+test('status shows the feature level that was reached, on standard error or as a JSON field', async () => {
+  const json = await run(['status', '-w', 'json']);
+  const [{ Status }] = JSON.parse(json.out) as [{ Status: { featureLevel: number } }];
+  assert.doesNotMatch(json.err, /level/);
+  assert.match((await run(['status'])).err, new RegExp(`^Feature level reached: ${Status.featureLevel}\\.`, 'm'));
+});
+
 test('status shows live data, history and quota on a terminal, and --storage prints them for scripts', async () => {
   const usage = async (): Promise<number[]> => (await ok('status', '--storage')).split(', ').slice(1).map(Number);
   for (let version = 0; version < 4; version++) await run(['put', 'usage'], randomBytes(500_000));

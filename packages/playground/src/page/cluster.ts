@@ -9,6 +9,7 @@ import {
   strokeAt,
   tail,
   timeline,
+  problemOf,
   summarizeCluster,
   type HealthSummary,
 } from '@distrokv/pictures';
@@ -73,7 +74,6 @@ export function healthAt(moment: Moment): HealthSummary {
         host: name,
         peerAddress: `${name}:2380`,
         isVoter,
-        isDiskFull: view.disk === 'full',
         isDiskSlow: view.disk === 'slow',
       },
     ];
@@ -87,7 +87,8 @@ export function healthAt(moment: Moment): HealthSummary {
     // A reachable member that still leads an earlier term has not yet learned that it was deposed.
     return reachable.has(index) ? { ...member, role: member.role === 'leader' ? 'follower' : member.role } : { ...member, role: 'silent' };
   });
-  return summarizeCluster({ seenFrom: 'n1', members: seen, leaderlessMs: moment.atMs - lastLeaderMs(moment) });
+  const problems = views.flatMap((view, member) => (view?.disk === 'full' ? [problemOf('disk-full', nameOf(member))] : []));
+  return summarizeCluster({ seenFrom: 'n1', members: seen, problems, leaderlessMs: moment.atMs - lastLeaderMs(moment) });
 }
 
 /** A member counts as unreachable once the leader has received nothing from it for this long. */

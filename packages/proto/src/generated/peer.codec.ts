@@ -22,6 +22,8 @@ import type {
   LogMoment,
   MeetRequest,
   MeetResponse,
+  MemberHealth,
+  MemberProblem,
   MemberReport,
   ObserveRequest,
   ObserveResponse,
@@ -321,11 +323,12 @@ export function createObserveResponse(fields: Partial<ObserveResponse>): Observe
     film: fields.film ?? noItems,
     past: fields.past ?? noItems,
     traffic: fields.traffic ?? EMPTY,
+    health: fields.health,
   };
 }
 
 export function readObserveResponse(r: Reader, end: number, before: ObserveResponse): ObserveResponse {
-  let { leader, term, isCandidate, lastIndex, durableIndex, commit, applied, syncMicros, followers, film, past, traffic } = before;
+  let { leader, term, isCandidate, lastIndex, durableIndex, commit, applied, syncMicros, followers, film, past, traffic, health } = before;
   while (r.at < end) {
     const tag = r.tag();
     switch (tag) {
@@ -365,15 +368,23 @@ export function readObserveResponse(r: Reader, end: number, before: ObserveRespo
       case 98:
         traffic = r.bytes();
         break;
+      case 106:
+        health = readMemberHealth(r, r.enter(), health ?? emptyMemberHealth);
+        break;
       default:
-        r.unknown(tag, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]);
+        r.unknown(tag, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13]);
     }
   }
   r.leave(end);
-  return { leader, term, isCandidate, lastIndex, durableIndex, commit, applied, syncMicros, followers, film, past, traffic };
+  return { leader, term, isCandidate, lastIndex, durableIndex, commit, applied, syncMicros, followers, film, past, traffic, health };
 }
 
 export function writeObserveResponse(w: Writer, m: ObserveResponse): void {
+  if (m.health !== undefined) {
+    const end = w.mark();
+    writeMemberHealth(w, m.health);
+    w.close(106, end);
+  }
   if (m.traffic.length > 0) w.bytes(98, m.traffic);
   for (let i = m.past.length - 1; i >= 0; i--) {
     const end = w.mark();
@@ -398,6 +409,84 @@ export function writeObserveResponse(w: Writer, m: ObserveResponse): void {
   if (m.isCandidate) w.bool(24, m.isCandidate);
   if (m.term !== 0) w.int64Number(16, m.term);
   if (m.leader !== 0n) w.int64(8, m.leader);
+}
+
+export function createMemberHealth(fields: Partial<MemberHealth>): MemberHealth {
+  return {
+    problems: fields.problems ?? noItems,
+    unreachablePeers: fields.unreachablePeers ?? noItems,
+    hasSlowDisk: fields.hasSlowDisk ?? false,
+  };
+}
+
+export const emptyMemberHealth: MemberHealth = createMemberHealth({});
+
+export function readMemberHealth(r: Reader, end: number, before: MemberHealth): MemberHealth {
+  let { problems, unreachablePeers, hasSlowDisk } = before;
+  while (r.at < end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10:
+        problems = append(problems, readMemberProblem(r, r.enter(), emptyMemberProblem));
+        break;
+      case 18:
+        unreachablePeers = append(unreachablePeers, r.string());
+        break;
+      case 24:
+        hasSlowDisk = r.bool();
+        break;
+      default:
+        r.unknown(tag, [1, 2, 3]);
+    }
+  }
+  r.leave(end);
+  return { problems, unreachablePeers, hasSlowDisk };
+}
+
+export function writeMemberHealth(w: Writer, m: MemberHealth): void {
+  if (m.hasSlowDisk) w.bool(24, m.hasSlowDisk);
+  for (let i = m.unreachablePeers.length - 1; i >= 0; i--) {
+    w.string(18, m.unreachablePeers[i] as string);
+  }
+  for (let i = m.problems.length - 1; i >= 0; i--) {
+    const end = w.mark();
+    writeMemberProblem(w, m.problems[i] as MemberProblem);
+    w.close(10, end);
+  }
+}
+
+export function createMemberProblem(fields: Partial<MemberProblem>): MemberProblem {
+  return { kind: fields.kind ?? '', member: fields.member ?? '', text: fields.text ?? '' };
+}
+
+export const emptyMemberProblem: MemberProblem = createMemberProblem({});
+
+export function readMemberProblem(r: Reader, end: number, before: MemberProblem): MemberProblem {
+  let { kind, member, text } = before;
+  while (r.at < end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10:
+        kind = r.string();
+        break;
+      case 18:
+        member = r.string();
+        break;
+      case 26:
+        text = r.string();
+        break;
+      default:
+        r.unknown(tag, [1, 2, 3]);
+    }
+  }
+  r.leave(end);
+  return { kind, member, text };
+}
+
+export function writeMemberProblem(w: Writer, m: MemberProblem): void {
+  if (m.text !== '') w.string(26, m.text);
+  if (m.member !== '') w.string(18, m.member);
+  if (m.kind !== '') w.string(10, m.kind);
 }
 
 export function createActivity(fields: Partial<Activity>): Activity {

@@ -180,6 +180,8 @@ export interface ObserveResponse {
   readonly past: readonly Activity[];
   /** An encoded distrokv.TrafficResponse. */
   readonly traffic: Uint8Array;
+  /** Absent from older versions. */
+  readonly health: MemberHealth | undefined;
 }
 export const ObserveResponse: GeneratedType<ObserveResponse> = messageType(
   'distrokv.peer.ObserveResponse',
@@ -199,7 +201,37 @@ export const ObserveResponse: GeneratedType<ObserveResponse> = messageType(
     film: 10,
     past: 11,
     traffic: 12,
+    health: 13,
   },
+);
+
+/** A member's verdict on itself, as in its status. */
+export interface MemberHealth {
+  readonly problems: readonly MemberProblem[];
+  /** The names of the members to which it has no connection. */
+  readonly unreachablePeers: readonly string[];
+  readonly hasSlowDisk: boolean;
+}
+export const MemberHealth: GeneratedType<MemberHealth> = messageType(
+  'distrokv.peer.MemberHealth',
+  codec.createMemberHealth,
+  codec.readMemberHealth,
+  codec.writeMemberHealth,
+  { problems: 1, unreachablePeers: 2, hasSlowDisk: 3 },
+);
+
+/** See packages/pictures/src/problems.ts. */
+export interface MemberProblem {
+  readonly kind: string;
+  readonly member: string;
+  readonly text: string;
+}
+export const MemberProblem: GeneratedType<MemberProblem> = messageType(
+  'distrokv.peer.MemberProblem',
+  codec.createMemberProblem,
+  codec.readMemberProblem,
+  codec.writeMemberProblem,
+  { kind: 1, member: 2, text: 3 },
 );
 
 export interface Activity {

@@ -2406,6 +2406,8 @@ export function createStatusResponse(fields: Partial<StatusResponse>): StatusRes
     olderMembers: fields.olderMembers ?? noItems,
     warnings: fields.warnings ?? noItems,
     membershipProgress: fields.membershipProgress ?? noItems,
+    featureLevel: fields.featureLevel ?? 0,
+    unreachablePeers: fields.unreachablePeers ?? noItems,
   };
 }
 
@@ -2427,6 +2429,8 @@ export function readStatusResponse(r: Reader, end: number, before: StatusRespons
     olderMembers,
     warnings,
     membershipProgress,
+    featureLevel,
+    unreachablePeers,
   } = before;
   while (r.at < end) {
     const tag = r.tag();
@@ -2479,8 +2483,14 @@ export function readStatusResponse(r: Reader, end: number, before: StatusRespons
       case 8082:
         membershipProgress = append(membershipProgress, r.string());
         break;
+      case 8160:
+        featureLevel = r.uint32();
+        break;
+      case 8170:
+        unreachablePeers = append(unreachablePeers, r.string());
+        break;
       default:
-        r.unknown(tag, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 1000, 1001, 1010]);
+        r.unknown(tag, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 1000, 1001, 1010, 1020, 1021]);
     }
   }
   r.leave(end);
@@ -2501,10 +2511,16 @@ export function readStatusResponse(r: Reader, end: number, before: StatusRespons
     olderMembers,
     warnings,
     membershipProgress,
+    featureLevel,
+    unreachablePeers,
   };
 }
 
 export function writeStatusResponse(w: Writer, m: StatusResponse): void {
+  for (let i = m.unreachablePeers.length - 1; i >= 0; i--) {
+    w.string(8170, m.unreachablePeers[i] as string);
+  }
+  if (m.featureLevel !== 0) w.uint32(8160, m.featureLevel);
   for (let i = m.membershipProgress.length - 1; i >= 0; i--) {
     w.string(8082, m.membershipProgress[i] as string);
   }

@@ -1041,6 +1041,13 @@ export interface StatusResponse {
   readonly warnings: readonly string[];
   /** A DistroKV extension: the changes that automatic membership is making or waiting for, one line each. */
   readonly membershipProgress: readonly string[];
+  /**
+   * A DistroKV extension: the feature level that the member's store has reached. It is 0 from servers that report
+   * neither this field nor the next.
+   */
+  readonly featureLevel: number;
+  /** A DistroKV extension: the names of the members to which the responding member has no connection. */
+  readonly unreachablePeers: readonly string[];
 }
 export const StatusResponse: GeneratedType<StatusResponse> = messageType(
   'etcdserverpb.StatusResponse',
@@ -1064,6 +1071,8 @@ export const StatusResponse: GeneratedType<StatusResponse> = messageType(
     olderMembers: 1000,
     warnings: 1001,
     membershipProgress: 1010,
+    featureLevel: 1020,
+    unreachablePeers: 1021,
   },
 );
 

@@ -82,7 +82,7 @@ export const StorageRequest: GeneratedType<StorageRequest> = messageType(
   {},
 );
 
-/** The live data and the history add up to the size that the quota applies to. */
+/** The live data and the history add up to the size that the quota applies to. Each includes its share of the overhead. */
 export interface StorageResponse {
   readonly header: ResponseHeader | undefined;
   /** The space that the current value of each key takes. */

@@ -11,6 +11,8 @@ import type { DiskSpace } from '../data-dir/storage/disk-space.ts';
 const VOLUME_FRACTION = 0.5;
 /** The member warns from this fraction of its capacity, well before `AutoCompactor` discards history. */
 const WARNING_FRACTION = 0.7;
+/** A NOSPACE alarm is disarmed only below this fraction of the quota, so that it does not flap. */
+const DISARM_FRACTION = 0.9;
 /**
  * The most disk space that one LSM compaction needs with the largest default memtable: it rewrites level 0 together with
  * a base level of up to 40 memtables. In a smaller store, that is all of the data.
@@ -27,6 +29,11 @@ export interface QuotaSources {
 export function quotaOf({ config, space }: Pick<QuotaSources, 'config' | 'space'>): number {
   if (config.autoQuota !== true) return config.quotaBytes;
   return Math.max(config.quotaBytes, Math.floor((space.volumeBytes ?? 0) * VOLUME_FRACTION));
+}
+
+/** Returns whether the store is too close to its quota for a NOSPACE alarm to end. */
+export function isAtQuota(sources: QuotaSources): boolean {
+  return sources.store.sizeBytes >= DISARM_FRACTION * quotaOf(sources);
 }
 
 /**

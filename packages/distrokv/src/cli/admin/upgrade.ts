@@ -2,6 +2,7 @@
 // order to upgrade the members.
 import { hexId } from '@distrokv/base';
 import type { etcdserverpb } from '@distrokv/client';
+import { describeBrokenLink, formatList, indispensableVoters, quorumSize } from '@distrokv/pictures';
 import { CommandError } from '../errors.ts';
 import type { Host } from '../host.ts';
 import { type Globals, withClient } from '../client/globals.ts';
@@ -30,7 +31,8 @@ export async function runUpgradeCheck(host: Host, globals: Globals, isRollback =
       const status = await Promise.any(requests).catch(() => undefined);
       return { id, name: name || hexId(id), isLearner, status, ...(name === '' && { unstartedPeerUrls: peerURLs.join() }) };
     });
-    const { problems, order, hasFewVoters, hasMixedVersions } = upgradeOrder(await Promise.all(states), isRollback);
+    const { problems, warnings, order, hasFewVoters, hasMixedVersions } = upgradeOrder(await Promise.all(states), isRollback);
+    for (const warning of warnings) host.stderr.write(`Warning: ${warning}.\n`);
     if (globals.format === 'json') {
       host.stdout.write(`${JSON.stringify({ ok: problems.length === 0, problems, next: order, begun: hasMixedVersions })}\n`);
       if (problems.length > 0) throw new CommandError('failed', 'it is not safe to stop a member now');
@@ -47,6 +49,8 @@ export async function runUpgradeCheck(host: Host, globals: Globals, isRollback =
 
 export interface UpgradeOrder {
   readonly problems: readonly string[];
+  /** Links that are broken although every majority can do without them, or that could not be checked. */
+  readonly warnings: readonly string[];
   /**
    * The members that do not run the target version yet, or all members if the change has not begun. The leader comes last.
    */
@@ -65,6 +69,8 @@ export function upgradeOrder(members: readonly MemberState[], isRollback = false
     const lag = applied - status.raftAppliedIndex;
     return [...status.errors, ...(lag > MAX_LAG_ENTRIES ? [`${name} is ${lag} entries behind`] : [])];
   });
+  const hasFewVoters = members.filter(({ isLearner }) => !isLearner).length < 3;
+  const links = checkLinks(members, hasFewVoters);
   const leader = statuses.find((status) => status.leader !== 0n)?.leader;
   const notUpgraded = new Set(statuses.flatMap(({ olderMembers }) => olderMembers));
   const remaining = members.filter(
@@ -72,9 +78,30 @@ export function upgradeOrder(members: readonly MemberState[], isRollback = false
   );
   const order = [...remaining.filter(({ id }) => id !== leader), ...remaining.filter(({ id }) => id === leader)].map(({ name }) => name);
   return {
-    problems: [...new Set(problems)],
+    problems: [...new Set(problems), ...links.problems],
+    warnings: links.warnings,
     order,
-    hasFewVoters: members.filter(({ isLearner }) => !isLearner).length < 3,
+    hasFewVoters,
     hasMixedVersions: notUpgraded.size > 0,
   };
+}
+
+/** Checks that whichever member stops, the others can form a majority among themselves. */
+function checkLinks(members: readonly MemberState[], hasFewVoters: boolean): Pick<UpgradeOrder, 'problems' | 'warnings'> {
+  // A member that does not answer fails the check already, and explains the missing connections to it.
+  if (members.some(({ status }) => status === undefined)) return { problems: [], warnings: [] };
+  const links = members.map(({ name, isLearner, status }) => ({
+    name,
+    isVoter: !isLearner,
+    isReported: status?.featureLevel !== 0,
+    cannotReach: status?.unreachablePeers ?? [],
+  }));
+  const broken = links.flatMap(({ name, cannotReach }) => (cannotReach.length === 0 ? [] : [describeBrokenLink(name, cannotReach)]));
+  if (hasFewVoters) return { problems: [], warnings: broken };
+  const indispensable = indispensableVoters(links, quorumSize(links));
+  if (indispensable.length > 0)
+    return { problems: [`the others cannot form a majority without ${formatList(indispensable, 'or')}`, ...broken], warnings: [] };
+  const unreported = links.filter(({ isVoter, isReported }) => isVoter && !isReported).map(({ name }) => name);
+  const unchecked = `the links between ${formatList(unreported)} were not checked, because their version does not report them`;
+  return { problems: [], warnings: unreported.length < 2 ? broken : [...broken, unchecked] };
 }

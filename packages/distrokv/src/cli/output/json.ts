@@ -112,6 +112,7 @@ function statusOf(status: etcdserverpb.StatusResponse): JsonObject {
     storageVersion,
     dbSizeQuota,
     downgradeInfo: status.downgradeInfo && omitEmpty({ enabled, targetVersion }),
+    featureLevel: status.featureLevel,
   };
   return omitEmpty({ header: headerOf(status.header), ...rest });
 }

@@ -120,6 +120,8 @@ const status: etcdserverpb.StatusResponse = {
   olderMembers: [],
   warnings: [],
   membershipProgress: [],
+  featureLevel: 0,
+  unreachablePeers: [],
   downgradeInfo: { enabled: false, targetVersion: '' },
 };
 const endpoints: EndpointStatus[] = [

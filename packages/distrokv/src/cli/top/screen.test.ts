@@ -50,7 +50,7 @@ test('the screen shows the same summary and rows as the dashboard', () => {
     [
       'n1 is the leader. n2\ufffd[2J is unreachable.',
       'Writes continue, but the cluster cannot tolerate another failure.',
-      '  1. Check that it is running on 10.0.0.12 and that n1 can reach 10.0.0.12:2380.',
+      '  1. Check that n2\ufffd[2J is running on 10.0.0.12 and that n1 can reach 10.0.0.12:2380.',
       '  2. If its disk is lost, restart the member with --initial-cluster-state existing --rejoin. Never restore a stale copy of its data directory.',
       '',
       '  ◉ n1           leader   ▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁██▄▯▯    leader  disk 1.1 ms',
@@ -75,7 +75,10 @@ test('no line is wider than the terminal', () => {
     );
   }
   const narrow = renderScreen(sampleView(), plain, 50);
-  assert.deepEqual(narrow.slice(3, 5), ['  1. Check that it is running on 10.0.0.12 and', '     that n1 can reach 10.0.0.12:2380.']);
+  assert.deepEqual(narrow.slice(3, 5), [
+    '  1. Check that n2\ufffd[2J is running on 10.0.0.12 and',
+    '     that n1 can reach 10.0.0.12:2380.',
+  ]);
   const [long] = renderScreen(
     { ...sampleView(), status: { kind: 'pulse', atMs: 0, term: 1, members: [member('10.0.0.12:2380', 'leader', 0)] } },
     plain,

@@ -46,8 +46,8 @@ export interface ServiceContext {
   readonly certificates: () => readonly ExpiringFile[];
   /** Returns undefined if backups are not configured. */
   readonly backups: () => Pick<ContinuousBackup, 'ages' | 'failures' | 'losses'> | undefined;
-  /** Returns the problems that this member has detected with its disk, data, backups or peers, one line each. */
-  readonly problems: () => readonly string[];
+  /** Returns the problems with this member's storage, backups, audit log or peers that `problemsOf` has no kind for. */
+  readonly errors: () => readonly string[];
   /** Set if the member runs with automatic membership. */
   readonly membership?: Pick<MembershipManager, 'status'> | undefined;
   /** Why a member with an empty data directory does not take part in Raft yet. */

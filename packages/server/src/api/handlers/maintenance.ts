@@ -2,6 +2,7 @@
 import { memberId } from '@distrokv/base';
 import { type Env, Pacer } from '@distrokv/env';
 import { GrpcError, type ServerCall, type ServerStream } from '@distrokv/grpc';
+import { describeBrokenLink } from '@distrokv/pictures';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { isPatient } from '../../common/clients.ts';
 import type { EtcdSnapshotCreator } from '../../operations/etcd-snapshot/creator.ts';
@@ -14,6 +15,7 @@ import { capacityWarning, quotaOf } from '../../admission/storage-quota.ts';
 import { advanceWarnings } from '../tasks/advance-warnings.ts';
 import type { Compactor } from '../tasks/compactor.ts';
 import { downgrade } from './downgrade.ts';
+import { problemsOf, unreachablePeers } from './problems.ts';
 import type { ServiceHandlers } from '../pipeline/chain.ts';
 
 /**
@@ -70,7 +72,7 @@ async function defragment(compactor: Compactor): Promise<pb.DefragmentResponse> 
 
 function status(context: ServiceContext): pb.StatusResponse {
   const { config, store, replica } = context;
-  const { problem } = replica.fitness;
+  const unreachable = unreachablePeers(context);
   const [quotaBytes, warning] = [quotaOf(context), capacityWarning(context)];
   const raft = replica.status;
   const size = store.sizeBytes;
@@ -89,6 +91,7 @@ function status(context: ServiceContext): pb.StatusResponse {
     raftAppliedIndex: raft.applied,
     isLearner: replica.isLearner || raft.configuration.joining.includes(raft.id),
     warnings: [
+      ...(unreachable.length === 0 ? [] : [describeBrokenLink(config.name, unreachable)]),
       ...context.auth.warnings,
       ...replica.leadership.warnings,
       ...advanceWarnings(context).values(),
@@ -97,11 +100,12 @@ function status(context: ServiceContext): pb.StatusResponse {
     ],
     membershipProgress: context.membership?.status.progress ?? [],
     olderMembers: [...replica.olderMembers],
+    featureLevel: store.level,
+    unreachablePeers: unreachable,
     errors: [
       ...(raft.leader === undefined ? ['etcdserver: no leader'] : []),
-      ...(problem === undefined ? [] : [`member ${config.name} ${problem}`]),
       ...activeAlarms(context).map(alarmText),
-      ...context.problems(),
+      ...problemsOf(context).map(({ text }) => text),
     ],
   });
 }

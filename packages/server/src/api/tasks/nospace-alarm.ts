@@ -11,12 +11,10 @@ import { etcdserverpb as pb } from '@distrokv/proto';
 import type { DataFile } from '../../common/data-files.ts';
 import { removeIfExists, writeFileAtomically } from '../../common/files.ts';
 import type { ServiceContext } from '../handlers/context.ts';
-import { capacityWarning, quotaOf } from '../../admission/storage-quota.ts';
+import { capacityWarning, isAtQuota, quotaOf } from '../../admission/storage-quota.ts';
 
 const PERIOD_MS = 1000;
 const WARNING_INTERVAL_MS = 60 * 60_000;
-/** The alarm is disarmed only below this fraction of the quota, so that it does not flap. */
-const DISARM_QUOTA_RATIO = 0.9;
 /** A leader with a full disk tries to transfer leadership this often. It accepts no commands during an attempt. */
 const LEADER_TRANSFER_INTERVAL_MS = 10_000;
 /**
@@ -98,13 +96,12 @@ export class NospaceAlarm {
   }
 
   #check(): void {
-    const { config, space, store } = this.#context;
+    const { config, space } = this.#context;
     const isActive = this.#isActive;
     if (!space.isFull) this.#isOverridden = false;
     if (isActive !== this.#wasActive) this.#onAlarmChanged(isActive);
     if (space.isFull) this.raise();
-    else if (isActive && !this.#isManual && (config.autoDisarm ?? true) && store.sizeBytes < DISARM_QUOTA_RATIO * quotaOf(this.#context))
-      this.#disarm();
+    else if (isActive && !this.#isManual && (config.autoDisarm ?? true) && !isAtQuota(this.#context)) this.#disarm();
   }
 
   #warn(): void {

@@ -1,14 +1,15 @@
 // This member's fitness, as the rest of the server sees it. The Raft core makes the judgment
 // (packages/raft/src/fitness.ts); this file announces it and puts it into words.
 import type { Logger } from '@distrokv/env';
+import { describeProblem } from '@distrokv/pictures';
 import { FIT, type Problem, type Verdict } from '@distrokv/raft';
 
 const DESCRIPTIONS: Readonly<Record<Problem, string>> = {
-  isolated: 'cannot reach the leader or a majority of the members: check that they are running, and the network between them',
-  lagging: 'is behind with applying the log: check its disk, its CPU and its link to the leader',
-  starved: 'is starved of CPU: raise its CPU limit, or move other work off its host',
-  'stalled-disk': 'cannot make writes durable, because its disk has stalled: check or replace the disk',
-  'stalled-quorum': 'cannot commit writes, because too many other members are down or have a stalled disk',
+  isolated: describeProblem('isolated'),
+  lagging: describeProblem('lagging'),
+  starved: describeProblem('starved'),
+  'stalled-disk': describeProblem('stalled-disk'),
+  'stalled-quorum': describeProblem('stalled-quorum'),
 };
 
 export const PROBLEMS = Object.keys(DESCRIPTIONS) as readonly Problem[];

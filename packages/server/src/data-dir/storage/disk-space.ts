@@ -4,6 +4,7 @@
 // engine in its own, so that deletes and compactions can still free space.
 import type { Env, Logger, Timer } from '@distrokv/env';
 import type { Engine } from '@distrokv/lsm';
+import { PROBLEM_TABLE } from '@distrokv/pictures';
 import type { RaftLog } from '../../consensus/raft-log/raft-log.ts';
 import type { DiskStatus } from '../../consensus/replica/options.ts';
 
@@ -127,13 +128,8 @@ export class DiskSpace {
     const { directory, isSingleMember } = this.#options;
     if (this.reserve.isUsedUp)
       return `the disk of ${directory} is full and the reserve is exhausted: this member rejects all writes until disk space is freed`;
-    const advice = 'delete keys ("distrokv del") and compact ("distrokv compact"), or free disk space';
     const others = isSingleMember() ? '' : '; "distrokv alarm disarm" lets the other members continue without this one';
-    return `the disk of ${directory} is full: puts are rejected; ${advice}${others}`;
-  }
-
-  get problems(): readonly string[] {
-    return this.problem === undefined ? [] : [this.problem];
+    return `the disk of ${directory} is full: puts are rejected; ${PROBLEM_TABLE['disk-full'].remedy}${others}`;
   }
 
   /** Calls `listener` whenever the disk status changes. */

@@ -25,6 +25,7 @@ test("an older member's position comes from the leader, and an unreachable membe
   const replica = {
     leader: local,
     term: 3,
+    unfitMembers: [] as MemberId[],
     leaderless: { currentMs: undefined },
     status: { configuration: { voters: [local, old, gone] } },
   };
@@ -56,6 +57,10 @@ test("an older member's position comes from the leader, and an unreachable membe
       ['follower', 9, 'behind'],
     ],
   );
+  // It sends no verdict either, but the leader's heartbeats tell whether it is fit.
+  replica.unfitMembers = [old];
+  assert.equal(plainText(summarizeCluster(conditionOf('n1', await pollStatus())).headline), 'n1 is the leader. n2 is unfit.');
+  replica.unfitMembers = [];
   // A leader on an older version reports no positions, not even its own.
   replica.leader = old;
   assert.equal(logTable(await pollStatus()).rows[1]?.log, 'not reported by this version');

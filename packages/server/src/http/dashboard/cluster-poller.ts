@@ -3,7 +3,7 @@
 import { EMPTY, type MemberId, hexId, memberId } from '@distrokv/base';
 import { GrpcError } from '@distrokv/grpc';
 import { etcdserverpb, type peer as pb } from '@distrokv/proto';
-import type { LogRecording, LogPosition, MemberStatus, ClusterStatus, Sample } from '@distrokv/pictures';
+import { type LogRecording, type LogPosition, type MemberStatus, type ClusterStatus, type Sample, problemOf } from '@distrokv/pictures';
 import { activeAlarms } from '../../api/handlers/alarms.ts';
 import type { ServiceContext } from '../../api/handlers/context.ts';
 import { mergeSamples, appendActivity } from './merge-samples.ts';
@@ -143,9 +143,17 @@ export class ClusterPoller {
       ...(log !== undefined && { log }),
       ...(follower !== undefined && follower.delayMicros > 0 && { delayMs: follower.delayMicros / MICROS_PER_MS }),
       ...(response !== undefined && response.syncMicros > 0 && { diskMs: response.syncMicros / MICROS_PER_MS }),
+      ...this.#healthOf(member, response?.health),
       isDiskFull: alarms.some(({ alarm }) => alarm === etcdserverpb.AlarmType.NOSPACE),
       isDamaged: alarms.some(({ alarm }) => alarm === etcdserverpb.AlarmType.CORRUPT),
     };
+  }
+
+  /** Of a member that reports no verdict, only the leader's heartbeats tell whether it is fit. */
+  #healthOf({ id, name }: etcdserverpb.Member, health: pb.MemberHealth | undefined): Partial<MemberStatus> {
+    const isUnfit = name !== '' && this.#context.replica.unfitMembers.includes(memberId(id));
+    if (health === undefined) return { isUnfit, problems: isUnfit ? [problemOf('unfit', name)] : [] };
+    return { isUnfit, problems: health.problems, cannotReach: health.unreachablePeers, isDiskSlow: health.hasSlowDisk };
   }
 
   #roleOf({ id, isLearner }: etcdserverpb.Member, response: pb.ObserveResponse | undefined): MemberStatus['role'] {

@@ -1,9 +1,10 @@
-// Reports this member's Raft status, sync latency and recent samples, both to its own dashboard and to peers that call
+// Reports this member's Raft status, health, sync latency and recent samples, both to its own dashboard and to peers that call
 // Observe. It does no work between calls.
 import { EMPTY, type Histogram } from '@distrokv/base';
-import type { Env } from '@distrokv/env';
 import type { peer as pb } from '@distrokv/proto';
 import type { Sample } from '@distrokv/pictures';
+import type { ServiceContext } from '../../api/handlers/context.ts';
+import { problemsOf, unreachablePeers } from '../../api/handlers/problems.ts';
 import type { Replica } from '../../consensus/replica/replica.ts';
 import { encodeActivity } from './merge-samples.ts';
 
@@ -14,31 +15,28 @@ const MICROS_PER_MS = 1_000;
 const MAX_INT32 = 2 ** 31 - 1;
 const NO_RECORDING: ReturnType<Replica['recorder']['poll']> = { recording: undefined, delays: new Map() };
 
-type Observed = Pick<Replica, 'recorder' | 'logMetrics' | 'status'>;
-
 export class StatusReporter {
-  readonly #clock: Env['clock'];
-  readonly #replica: Observed;
+  readonly #context: ServiceContext;
   readonly #syncs: RecentMean;
   /** This member's recent samples. Empty if its dashboard is disabled. */
   samples: readonly Sample[] = [];
 
-  constructor(clock: Env['clock'], replica: Observed) {
-    this.#clock = clock;
-    this.#replica = replica;
-    this.#syncs = new RecentMean(replica.logMetrics.syncs);
+  constructor(context: ServiceContext) {
+    this.#context = context;
+    this.#syncs = new RecentMean(context.replica.logMetrics.syncs);
   }
 
   observe({ withPast }: Pick<pb.ObserveRequest, 'withPast'>): pb.ObserveResponse {
-    const { leader, role, term, lastIndex, durableIndex, commit, applied, match } = this.#replica.status;
-    const { recording, delays } = role === 'leader' ? this.#replica.recorder.poll() : NO_RECORDING;
-    const nowMs = this.#clock.wallMs();
+    const { env, replica } = this.#context;
+    const { leader, role, term, lastIndex, durableIndex, commit, applied, match } = replica.status;
+    const { recording, delays } = role === 'leader' ? replica.recorder.poll() : NO_RECORDING;
+    const nowMs = env.clock.wallMs();
     return {
       leader: leader ?? 0n,
       term,
       isCandidate: role === 'candidate' || role === 'pre-candidate',
       ...{ lastIndex, durableIndex, commit, applied },
-      syncMicros: Math.round(this.#syncs.at(this.#clock.monotonicMs()) * 1_000 * MICROS_PER_MS),
+      syncMicros: Math.round(this.#syncs.at(env.clock.monotonicMs()) * 1_000 * MICROS_PER_MS),
       followers: [...match].map(([memberId, index]) => ({
         memberId,
         match: index,
@@ -51,6 +49,11 @@ export class StatusReporter {
       })),
       past: this.samples.slice(withPast ? 0 : -1).map((sample) => encodeActivity(sample, nowMs)),
       traffic: EMPTY,
+      health: {
+        problems: problemsOf(this.#context),
+        unreachablePeers: unreachablePeers(this.#context),
+        hasSlowDisk: replica.fitness.verdict.hasSlowDisk,
+      },
     };
   }
 }

@@ -1,6 +1,7 @@
 // Metrics of a member's health and its part in consensus: etcd's server and disk metrics, followed by those specific to
 // DistroKV.
 import { hexId } from '@distrokv/base';
+import { PROBLEM_TABLE } from '@distrokv/pictures';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { ContinuousBackup } from '../../../operations/backup/continuous-backup.ts';
 import { expiryWarning } from '../../../common/certificate-expiry.ts';
@@ -8,6 +9,7 @@ import { PROBLEMS } from '../../../consensus/replica/fitness.ts';
 import { activeAlarms, alarmName } from '../../../api/handlers/alarms.ts';
 import type { MembershipStatus } from '../../../consensus/membership/manager.ts';
 import type { ServiceContext } from '../../../api/handlers/context.ts';
+import { problemsOf } from '../../../api/handlers/problems.ts';
 import { quotaOf } from '../../../admission/storage-quota.ts';
 import { ETCD_API_VERSION, STORAGE_VERSION } from '../../../api/handlers/maintenance.ts';
 import { type Metric, type Sample, counter, gauge, histogram } from '../../../common/metrics-format.ts';
@@ -107,7 +109,11 @@ function* distrokvMetrics(context: ServiceContext): Iterable<Metric> {
   const { replica, space, stalls, integrity: care } = context;
   const backups = context.backups();
   const { term, rejected } = replica.status;
-  yield gauge('distrokv_level', 'Feature level of the cluster. It rises once every member has been upgraded.', replica.level);
+  yield gauge('distrokv_level', 'Highest feature level that every member is known to support.', replica.level);
+  yield gauge('distrokv_level_reached', 'Feature level that the store has reached. Versions below it cannot open it.', context.store.level);
+  const reported = new Set(problemsOf(context).map(({ kind }) => kind));
+  const kinds = Object.keys(PROBLEM_TABLE).map((problem): Sample => [Number(reported.has(problem)), { problem }]);
+  yield gauge('distrokv_problem', '1 for each kind of problem that the status of this member reports.', kinds);
   yield gauge('distrokv_disk_full', 'Whether this member rejects puts because its disk is full (1) or not (0).', Number(space.isFull));
   if (space.freeBytes !== undefined)
     yield gauge('distrokv_disk_free_bytes', 'Free space in bytes on the disk of the data directory.', space.freeBytes);
