@@ -60,6 +60,7 @@ test('an unreachable member is reported with recovery steps', () => {
     'n1 is the leader. n3 is unreachable.',
     'Writes continue, but the cluster cannot tolerate another failure.',
     'Check that n3 is running on 10.0.0.13 and that n1 can reach 10.0.0.13:2380.',
+    'If it is running, "distrokv status --cluster" names its problem.',
     'If its disk is lost, restart the member with --initial-cluster-state existing --rejoin. Never restore a stale copy of its data directory.',
   ]);
   const slow = member('n2', 'follower', { isDiskSlow: true });

@@ -194,7 +194,9 @@ function unreachableSteps(leader: MemberCondition, silent: readonly MemberCondit
     membership === undefined ? code('--initial-cluster-state existing --rejoin') : plain('an empty one, and it rejoins automatically'),
     plain('. Never restore a stale copy of its data directory.'),
   ];
-  return [...steps, lost];
+  // A member that is cut off, or too starved to respond in time, may still answer a client.
+  const running = step(`if ${one ? 'it' : 'one'} is running, "distrokv status --cluster" names its problem`);
+  return [...steps, running, lost];
 }
 
 /** Returns the voters that respond and have no problem with one of these effects. */
