@@ -70,7 +70,8 @@ export function upgradeOrder(members: readonly MemberState[], isRollback = false
     return [...status.errors, ...(lag > MAX_LAG_ENTRIES ? [`${name} is ${lag} entries behind`] : [])];
   });
   const hasFewVoters = members.filter(({ isLearner }) => !isLearner).length < 3;
-  const links = checkLinks(members, hasFewVoters);
+  // A member that is down or cut off explains its missing connections.
+  const links = problems.length > 0 ? { problems: [], warnings: [] } : checkLinks(members, hasFewVoters);
   const leader = statuses.find((status) => status.leader !== 0n)?.leader;
   const notUpgraded = new Set(statuses.flatMap(({ olderMembers }) => olderMembers));
   const remaining = members.filter(
@@ -88,8 +89,6 @@ export function upgradeOrder(members: readonly MemberState[], isRollback = false
 
 /** Checks that whichever member stops, the others can form a majority among themselves. */
 function checkLinks(members: readonly MemberState[], hasFewVoters: boolean): Pick<UpgradeOrder, 'problems' | 'warnings'> {
-  // A member that does not answer fails the check already, and explains the missing connections to it.
-  if (members.some(({ status }) => status === undefined)) return { problems: [], warnings: [] };
   const links = members.map(({ name, isLearner, status }) => ({
     name,
     isVoter: !isLearner,
