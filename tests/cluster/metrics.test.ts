@@ -202,6 +202,14 @@ describe('the metrics of a three-member cluster', () => {
     });
     try {
       await member.waitForOutput('ready to serve client requests');
+      // The metric of alarms has samples only while one is active.
+      const alarm = async (action: string): Promise<unknown> => {
+        const body = JSON.stringify({ action, memberID: 5, alarm: 'NOSPACE' });
+        return await (await fetch(`http://${client}/v3/maintenance/alarm`, { method: 'POST', body })).json();
+      };
+      await alarm('ACTIVATE');
+      Object.assign(types, (await Metrics.scrape(client)).types);
+      await alarm('DEACTIVATE');
       await exceedLimits(`http://${client}/v3`);
       while (!('distrokv_backup_copy_age_seconds' in types && 'distrokv_prefix_keys' in types))
         Object.assign(types, (await Metrics.scrape(client)).types);
