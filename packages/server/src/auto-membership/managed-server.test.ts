@@ -128,12 +128,13 @@ test('status reports a pending change, a broken file and a voter that has been g
   await members.time.advance(5000);
   const { membershipProgress, warnings } = await members.status('a');
   assert.match(membershipProgress.join(), /^waiting to add d \(/);
-  assert.match(warnings.join(), /^members-file: .* no member is listed.* its previous contents stay in effect$/);
+  assert.match(warnings[0] ?? '', /^member a cannot reach c: /);
+  assert.match(warnings.slice(1).join(), /^members-file: .* no member is listed.* its previous contents stay in effect$/);
   const add = pb.MemberAddRequest.create({ peerURLs: ['http://e:2380'] });
   await assert.rejects(members.call('a', pb.Cluster.methods.memberAdd, add), { message: /add the member to the members file/ });
   for (const name of ['a', 'b']) await members.write(name, 'members', listOf('a', 'b', 'c'));
   await members.time.advance(300_000);
-  assert.match((await members.status('b')).warnings.join(), /^voter c has been unreachable for over 5 minutes/);
+  assert.match((await members.status('b')).warnings.slice(1).join(), /^voter c has been unreachable for over 5 minutes/);
 
   // With c gone, a delays its shutdown for the sake of b, but no longer than it is allowed to.
   const startMs = members.time.monotonicMs();
