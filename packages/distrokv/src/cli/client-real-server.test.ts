@@ -389,11 +389,11 @@ test('get sorts, and filters by create and mod revision', async () => {
   assert.equal(await get('--min-create-rev', String(second), '--max-create-rev', String(second)), 'b');
 });
 
-test('status shows the feature level that was reached, on standard error or as a JSON field', async () => {
+test('status shows the feature level that was reached, below the table or as a JSON field', async () => {
   const json = await run(['status', '-w', 'json']);
   const [{ Status }] = JSON.parse(json.out) as [{ Status: { featureLevel: number } }];
-  assert.doesNotMatch(json.err, /level/);
-  assert.match((await run(['status'])).err, new RegExp(`^Feature level reached: ${Status.featureLevel}\\.`, 'm'));
+  assert.doesNotMatch(json.err + (await run(['status'])).err, /level/);
+  assert.match((await run(['status', '-w', 'table'])).err, new RegExp(`^Feature level reached: ${Status.featureLevel}\\.`, 'm'));
 });
 
 test('status shows live data, history and quota on a terminal, and --storage prints them for scripts', async () => {

@@ -18,7 +18,8 @@ export async function runEndpointStatus(host: Host, globals: Globals): Promise<v
     const responding = results.filter(({ status }) => !(status instanceof Error)).map(({ endpoint }) => endpoint);
     if (globals.format === undefined && host.stdout.isTerminal) await printStorageTable(host, { ...globals, endpoints: responding });
     const level = Math.max(0, ...results.map(({ status }) => (status instanceof Error ? 0 : status.featureLevel)));
-    if (level > 0 && globals.format !== 'json')
+    // Scripts take any text on standard error for a warning, and find the level in the JSON.
+    if (level > 0 && (globals.format ?? defaultFormat(host)) === 'table')
       host.stderr.write(`Feature level reached: ${level}. A rollback needs a version that supports it.\n`);
     const notUpgraded = new Set(results.flatMap(({ status }) => (status instanceof Error ? [] : status.olderMembers)));
     if (notUpgraded.size > 0)
