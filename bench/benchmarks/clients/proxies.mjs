@@ -42,7 +42,12 @@ export function startNginx({ name, endpoints, directory, parts }, port) {
   return startProcess([join(parts.nginx, 'nginx'), '-e', 'stderr', '-c', `${path}.conf`], `${path}.log`);
 }
 
-/** @type {StartProxy} Balances connections over the members that are ready. The first goes to the first endpoint. */
+/**
+ * Balances connections over the members that are ready. The first goes to the first endpoint. A single member is not
+ * checked, as docs/operations/gray-failures.md advises, because a failed check could only leave the proxy without any.
+ *
+ * @type {StartProxy}
+ */
 export function startHaproxy({ name, endpoints, directory, parts }, port) {
   const path = join(directory, `${name}-proxy`);
   const config = `
@@ -56,7 +61,7 @@ export function startHaproxy({ name, endpoints, directory, parts }, port) {
       timeout client 1h
       timeout server 1h
       option httpchk GET /readyz
-      ${endpoints.map((endpoint, i) => `server member${i} ${endpoint} check`).join('\n')}\n`;
+      ${endpoints.map((endpoint, i) => `server member${i} ${endpoint}${endpoints.length > 1 ? ' check' : ''}`).join('\n')}\n`;
   fs.writeFileSync(`${path}.conf`, config);
   return startProcess([join(parts.haproxy, 'haproxy'), '-db', '-f', `${path}.conf`], `${path}.log`);
 }

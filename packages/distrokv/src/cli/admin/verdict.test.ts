@@ -147,7 +147,7 @@ const NOSPACE = ['disaster-recovery', 'distrokv del', 'distrokv compact'] as con
 const CASES: Readonly<Record<Exclude<ProblemKind, 'unfit'>, Case>> = {
   isolated: {
     cause: (cluster) => [cluster.leader, cluster.bystander].forEach((other) => cluster.cut(cluster.victim, other)),
-    manual: ['gray-failures', '`isolated`'],
+    manual: ['gray-failures', '`isolated`: check that the other members are running, and the network between them'],
     isCutOff: true,
   },
   lagging: {
@@ -156,16 +156,19 @@ const CASES: Readonly<Record<Exclude<ProblemKind, 'unfit'>, Case>> = {
       cluster.victim.disk.hangUntilHealed();
       await cluster.call(cluster.leader, pb.Auth.methods.roleAdd, { name: 'role' });
     },
-    manual: ['gray-failures', '`lagging`'],
+    manual: ['gray-failures', '`lagging`', PROBLEM_TABLE['lagging'].remedy],
   },
-  starved: { cause: ({ victim }) => void victim.starve(10, 190), manual: ['gray-failures', '`starved`'] },
-  'stalled-disk': { cause: ({ victim }) => void victim.disk.hangUntilHealed(), manual: ['gray-failures', '`stalled-disk`'] },
+  starved: { cause: ({ victim }) => void victim.starve(10, 190), manual: ['gray-failures', '`starved`', PROBLEM_TABLE['starved'].remedy] },
+  'stalled-disk': {
+    cause: ({ victim }) => void victim.disk.hangUntilHealed(),
+    manual: ['gray-failures', '`stalled-disk`', PROBLEM_TABLE['stalled-disk'].remedy],
+  },
   'stalled-quorum': {
     cause: ({ leader, victim, bystander }) => {
       for (const { disk } of [victim, bystander]) disk.hangUntilHealed();
       return leader;
     },
-    manual: ['gray-failures', '`stalled-quorum`'],
+    manual: ['gray-failures', '`stalled-quorum`', PROBLEM_TABLE['stalled-quorum'].remedy],
   },
   'disk-full': { cause: ({ victim }) => victim.disk.fill(0), manual: [...NOSPACE, "Free space on that member's disk"] },
   quota: {
