@@ -97,10 +97,7 @@ export interface Clock {
   wallMs(): number;
   /** Returns the CPU time that all threads of the process have used. Absent if computation takes no time on this clock. */
   cpuMs?(): number;
-  /**
-   * Returns the number of iterations that this thread's event loop has begun, plus the I/O events of the earlier ones, or NaN
-   * if the runtime does not count them. Absent wherever `cpuMs` is.
-   */
+  /** @deprecated Nothing calls it. */
   loopEvents?(): number;
 }
 
@@ -259,8 +256,8 @@ export interface File {
   truncate(size: number): Promise<void>;
   /**
    * Makes the contents and size durable (fdatasync). After a failure, every write since the last successful sync is in
-   * an unknown state, so the caller must stop instead of retrying. With `blocks`, it may run on the calling thread, which
-   * saves the hop to another.
+   * an unknown state, so the caller must stop instead of retrying. It never blocks the calling thread, and the
+   * argument has no effect.
    */
   sync(blocks?: boolean): Promise<void>;
   close(): Promise<void>;

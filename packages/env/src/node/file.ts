@@ -110,10 +110,10 @@ export class NodeFile implements File {
   }
 
   // Uses callbacks like `read`, because every write of a client waits for a sync.
-  sync(blocks: boolean = false): Promise<void> {
+  sync(): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#checkOpen('sync');
-      const finish = (error: unknown): void => {
+      fs.fdatasync(this.#fd, (error) => {
         try {
           if (error !== null) throw fromNode(error, 'sync', this.path);
           // If the lock was taken over during the sync, the new holder may have read the file before this data reached it.
@@ -123,15 +123,8 @@ export class NodeFile implements File {
           reject(failure as Error);
         }
         this.#endCall();
-      };
+      });
       this.#inFlight++;
-      try {
-        if (!blocks) return fs.fdatasync(this.#fd, finish);
-        fs.fdatasyncSync(this.#fd);
-      } catch (thrown) {
-        return finish(thrown);
-      }
-      finish(null);
     });
   }
 

@@ -26,9 +26,3 @@ export function cpuMs(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1000;
 }
-
-export function loopEvents(): number {
-  const { nodeTiming } = process.getBuiltinModule('node:perf_hooks').performance;
-  const counts = (nodeTiming as Partial<typeof nodeTiming> | undefined)?.uvMetricsInfo;
-  return counts === undefined ? NaN : counts.loopCount + counts.events;
-}

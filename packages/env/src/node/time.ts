@@ -1,13 +1,13 @@
 // The `Clock` and `Timers` implementations for Node.js.
 import { assert } from '@distrokv/base';
 import type { Clock, KeepAlive, Timer, Timers } from '../env.ts';
-import { clearInterval, clearTimeout, cpuMs, loopEvents, monotonicMs, setInterval, setTimeout, wallMs } from './host-time.ts';
+import { clearInterval, clearTimeout, cpuMs, monotonicMs, setInterval, setTimeout, wallMs } from './host-time.ts';
 import { atEndOfIteration } from './event-loop.ts';
 
 /** The longest delay of Node's timers. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
 
-export const nodeClock: Clock = { monotonicMs, wallMs, cpuMs, loopEvents };
+export const nodeClock: Clock = { monotonicMs, wallMs, cpuMs };
 
 export const nodeTimers: Timers = createTimers((handle) => handle);
 /** Timers that do not keep the process alive. */

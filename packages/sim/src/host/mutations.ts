@@ -19,7 +19,7 @@ import { featureMutations } from './mutations-features.ts';
 import { tenantMutations } from './mutations-tenants.ts';
 import { yieldMutations } from './mutations-yield.ts';
 
-const LOG_SYNC = 'await this.#writer.sync(blocks);\n            const tookMs';
+const LOG_SYNC = 'await this.#writer.sync();\n            const tookMs';
 
 /**
  * Limits each AppendEntries message to one entry, as happens when entries are large. Otherwise a follower with a

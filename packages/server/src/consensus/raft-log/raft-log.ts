@@ -10,7 +10,7 @@
 // entries are read from memory (`entry-cache.ts`), and older ones from the files.
 //
 // Writes use group commit: all writes that queue up during one sync share the next. Syncs run off the event loop,
-// so that a slow disk does not stall the whole member, unless a write allows otherwise (`blocking-syncs.ts`).
+// so that a slow disk does not stall the whole member, or the application that embeds it.
 //
 // Invariants:
 //
@@ -36,7 +36,6 @@ import {
 import type { Env, Logger } from '@distrokv/env';
 import type { LogWriter } from '@distrokv/log-file';
 import type { Entry, HardState, LogStorage } from '@distrokv/raft';
-import { BlockingSyncs } from './blocking-syncs.ts';
 import { type BatchRecord, type LogIdentity, type SegmentHeader, encodeBatch } from './codec.ts';
 import { LogState } from './log-state.ts';
 import { type SpareFile, createSegment, hasSegment, recoverSegments } from './recovery.ts';
@@ -50,8 +49,6 @@ export interface LogWrite {
   readonly entries: readonly Entry[];
   /** Syncs even if the write is empty. Such a sync has nothing to write, so it does not count in the statistics. */
   readonly probesDisk?: boolean;
-  /** Whether no peer depends on this member's event loop, which may then wait for the sync. */
-  readonly mayBlock?: boolean;
   /** Called once the write is durable. */
   readonly onDurable: () => void;
 }
@@ -97,8 +94,6 @@ const EMPTY_LOG_START: Pick<SegmentHeader, 'previousIndex' | 'previousTerm' | 'h
   hardState: { term: term(0), vote: undefined, commit: logIndex(0) },
 };
 const DISK_FULL_RETRY_MS = 500;
-/** For a larger write, the hop to the thread pool is a small part of the cost. */
-const MAX_BLOCKING_BYTES = 32 << 10;
 
 export class RaftLog implements LogStorage {
   /** The duration of writes in seconds, excluding syncs. */
@@ -125,9 +120,6 @@ export class RaftLog implements LogStorage {
   #removing: Promise<void> | undefined;
   #stopped = false;
   readonly #syncLatency = new SyncLatency();
-  readonly #blockingSyncs: BlockingSyncs;
-  /** The size of the newest file, with its preallocated space, at the last sync. */
-  #syncedFileBytes = 0;
   /** Settles when the next group of writes is durable, or cannot be written. It exists only while it is awaited. */
   #nextSync: Deferred<void> | undefined;
   #failure: { readonly error: unknown } | undefined;
@@ -159,7 +151,6 @@ export class RaftLog implements LogStorage {
     this.#preallocator = preallocator;
     this.#spares = new SpareSegments(this.#env, this.#directory, this.#segmentBytes);
     this.#hardState = state.hardState;
-    this.#blockingSyncs = new BlockingSyncs(this.#env.clock);
   }
 
   get identity(): LogIdentity {
@@ -311,8 +302,7 @@ export class RaftLog implements LogStorage {
 
   async #processQueue(): Promise<void> {
     try {
-      // Only the first group may block. The event loop must turn before the next one.
-      for (let isFirst = true; this.#queue.length > 0; isFirst = false) {
+      while (this.#queue.length > 0) {
         const group = this.#queue;
         this.#queue = [];
         const appended: AppendedWrite[] = [];
@@ -320,7 +310,7 @@ export class RaftLog implements LogStorage {
           const wait = 'onEnded' in write ? this.#endSegment(write, appended) : this.#append(write, appended);
           if (wait !== undefined) await wait;
         }
-        await this.#syncAndReport(appended, isFirst);
+        await this.#syncAndReport(appended);
       }
       this.#writing = undefined;
     } catch (error) {
@@ -356,22 +346,11 @@ export class RaftLog implements LogStorage {
     return finish();
   }
 
-  /** A file that has grown needs a commit of the file system's journal, which may wait for the writes of others. */
-  #mayBlock(appended: readonly AppendedWrite[]): boolean {
-    const fileBytes = this.#writer.byteLength + this.#writer.roomBytes;
-    const hasGrown = fileBytes !== this.#syncedFileBytes;
-    this.#syncedFileBytes = fileBytes;
-    const only = appended.length === 1 ? appended[0] : undefined;
-    return !hasGrown && only?.write.mayBlock === true && (only.location?.length ?? 0) <= MAX_BLOCKING_BYTES;
-  }
-
-  async #syncAndReport(appended: AppendedWrite[], mayBlock = false): Promise<void> {
+  async #syncAndReport(appended: AppendedWrite[]): Promise<void> {
     if (appended.some((p) => p.location !== undefined)) {
-      const blocks = this.#blockingSyncs.begin(this.#mayBlock(appended) && mayBlock);
       const startMs = this.#env.clock.monotonicMs();
-      await this.#writer.sync(blocks);
+      await this.#writer.sync();
       const tookMs = this.#env.clock.monotonicMs() - startMs;
-      this.#blockingSyncs.end(tookMs);
       this.#syncLatency.record(tookMs);
       this.syncs.observe(tookMs / 1000);
     } else if (appended.some(({ write }) => write.probesDisk)) await this.#writer.sync();

@@ -529,7 +529,6 @@ export class Replica {
         hardState,
         entries,
         probesDisk,
-        mayBlock: this.isCurrent,
         onDurable: () => this.#guard(() => this.#persisted(writeId, messagesAfterPersist)),
       });
     }
