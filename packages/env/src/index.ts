@@ -27,7 +27,7 @@ export { sha256 } from './node/sha256.ts';
 export { resolveWorkerEntry } from './node/thread-entry.ts';
 export { type Thread, lowerThreadPriority, serveThread, startThread } from './node/threads.ts';
 export { httpsOptions } from './node/tls.ts';
-export { requestGc, withBufferGc } from './node/buffer-gc.ts';
+export { withBufferGc } from './node/buffer-gc.ts';
 export { beforeNextEvent } from './node/event-loop.ts';
 export { type Presence, announcePresence } from './node/lock/presence.ts';
 export { type PrivateListener, connectPrivately, listenPrivately } from './node/lock/private-socket.ts';

@@ -1,10 +1,8 @@
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { promisify } from 'node:util';
 import { utf8 } from '@distrokv/base';
 import { type Env, createNodeEnv } from '@distrokv/env';
 import { openEngine } from './open.ts';
@@ -59,18 +57,4 @@ test('an idle store releases the memory used by a burst and keeps working', asyn
   await engine.flush();
   assert.equal(kv.count(), 2 * KEYS);
   await engine.close();
-});
-
-// The tests of `env` also run on Node 20, which lacks these statistics.
-test("a request for a collection allocates in the C++ heap, without which V8's memory reducer does not find the process idle", async () => {
-  const script = `
-    import v8 from 'node:v8';
-    import { requestGc } from ${JSON.stringify(import.meta.resolve('@distrokv/env'))};
-    const usedBytes = () => v8.getCppHeapStatistics('detailed').used_size_bytes;
-    const before = usedBytes();
-    requestGc();
-    console.log(String(usedBytes() > before));
-  `;
-  const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', script]);
-  assert.equal(stdout, 'true\n');
 });

@@ -3,9 +3,9 @@
 // A burst of activity leaves a half-full memtable, the arenas of earlier memtables, cached rows and blocks, and the
 // background thread. They would stay allocated for as long as the engine is open, although the host may need the
 // memory. So while a significant amount is in use, the reclaimer periodically counts the reads and writes since its
-// previous check. If there were few, it flushes the memtable, releases the rest, and requests a garbage
-// collection, without which the process would keep the memory.
-import { type Timer, type Timers, requestGc } from '@distrokv/env';
+// previous check. If there were few, it flushes the memtable and releases the rest. It never forces a garbage
+// collection, which would pause the host's whole heap.
+import type { Timer, Timers } from '@distrokv/env';
 import type { Memtables } from './memtable/memtable-list.ts';
 import type { Reader } from './read/reader.ts';
 import type { RowCache } from './row-cache/row-cache.ts';
@@ -88,8 +88,6 @@ export class IdleReclaimer {
       flush();
       return false;
     }
-    if (!stopThread() || cache.dataBytes >= MIN_RECLAIM_BYTES) return false;
-    requestGc();
-    return true;
+    return stopThread() && cache.dataBytes < MIN_RECLAIM_BYTES;
   }
 }

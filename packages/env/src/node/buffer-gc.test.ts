@@ -30,17 +30,3 @@ test('discarded buffers are collected when gc is exposed', async () => {
 test('the work still runs when gc is not exposed', async () => {
   assert.equal(await withBufferGc(() => 7), 7);
 });
-
-test('a request collects a discarded shared buffer without any flag', async () => {
-  const script = `
-    import { setTimeout as sleep } from 'node:timers/promises';
-    import { requestGc } from ${JSON.stringify(new URL('buffer-gc.js', import.meta.url))};
-    let isCollected = false;
-    const registry = new FinalizationRegistry(() => (isCollected = true));
-    (() => registry.register(new SharedArrayBuffer(1 << 20), 0))();
-    for (let i = 0; i < 200 && !isCollected; i++) await sleep(20).then(requestGc);
-    console.log(String(isCollected), typeof registry);
-  `;
-  const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', script]);
-  assert.equal(stdout, 'true object\n');
-});

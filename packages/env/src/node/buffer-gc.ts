@@ -1,4 +1,4 @@
-// Triggers garbage collection of discarded buffers.
+// Triggers garbage collection of the buffers that a worker thread discards.
 //
 // Buffers live outside V8's heap. On a thread that allocates little else, V8 lets 64 MiB of them accumulate before it
 // collects, which is half the memory budget of a small member.
@@ -7,9 +7,6 @@ import { clearInterval, setInterval } from 'node:timers';
 const CHECK_INTERVAL_MS = 10;
 /** Less growth than this does not justify a collection. */
 const GC_THRESHOLD_BYTES = 4 << 20;
-
-/** More than the growth in buffers at which V8 starts a collection. */
-const GC_TRIGGER_BYTES = 80 << 20;
 
 /** The lowest buffer usage of this thread since the last full collection. */
 let baselineBytes = Infinity;
@@ -27,24 +24,6 @@ export async function withBufferGc<T>(work: () => T | Promise<T>): Promise<T> {
     return await work();
   } finally {
     clearInterval(timer);
-  }
-}
-
-/**
- * Makes V8 start an incremental collection, which pauses the thread only briefly and needs no flag. V8 does not count
- * shared buffers, so a process that allocates little would keep a discarded one for good. An ordinary buffer counts even
- * if it is never touched, and then takes no physical memory.
- *
- * That collection leaves the free pages of the heap with the process, which after a burst can be 100 MiB. V8's memory
- * reducer returns them once the allocation rates are low, but on Node 24 it takes a rate of exactly zero in the C++ heap
- * for a high one. A `vm.Script` is a small object in that heap.
- */
-export function requestGc(): void {
-  try {
-    void new (process.getBuiltinModule('node:vm').Script)('');
-    void new ArrayBuffer(GC_TRIGGER_BYTES);
-  } catch {
-    // Without the address space for it, V8 has already collected.
   }
 }
 
