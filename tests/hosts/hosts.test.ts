@@ -44,6 +44,10 @@ test('Bun', { skip: unless('bun') }, (t) => writeAndReadBack(t, ['bun', '--no-in
 
 test('Deno', { skip: unless('deno') }, (t) => writeAndReadBack(t, ['deno', 'run', '--allow-all', 'main.js']));
 
+test('Deno, without the permission to list the environment', { skip: unless('deno') }, (t) =>
+  writeAndReadBack(t, ['deno', 'run', '--allow-read', '--allow-write', '--allow-net', '--allow-sys', '--allow-env=DATA_DIR', 'main.js']),
+);
+
 test('a worker thread', async (t) => {
   project.write('threaded.js', `import { Worker } from 'node:worker_threads';\nnew Worker('./main.js');\n`);
   await writeAndReadBack(t, [node, 'threaded.js']);

@@ -30,7 +30,8 @@ export function startThread<Request, Response>(entry: URL, listener: ThreadListe
     // The application's flags are not meant for this thread. A preload script would run a second time, and `--input-type`
     // forbids an entry file. V8's flags belong to the process, and still apply.
     execArgv: process.sourceMapsEnabled ? ['--enable-source-maps'] : [],
-    env: { ...process.env, NODE_OPTIONS: '' },
+    // NODE_OPTIONS is another source of flags. The thread reads no variables, and Deno needs a permission to list them.
+    env: {},
     resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MIB },
     // The thread prints nothing. Piping its output to the process's would load stream modules and block the event loop
     // for up to 8 ms.
