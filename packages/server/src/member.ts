@@ -277,8 +277,9 @@ export class Member {
       engine,
       store,
       keptEntries: options.sizes?.keptEntries ?? config.snapshotCatchUpEntries ?? serverDefaults.snapshotCatchUpEntries,
-      // When disk space is critically low, the log is not retained for the backup, which then has to start over.
-      neededAfter: () => minIndex(this.#sender.neededAfter, this.#space.isCritical ? undefined : this.#backups?.neededAfter),
+      // When disk space is critically low, the log is not retained for a repair, or for the backup, which then starts over.
+      neededAfter: () =>
+        minIndex(this.#sender.neededAfter, this.#space.isCritical ? undefined : (this.#integrity.neededAfter ?? this.#backups?.neededAfter)),
       space: this.#space,
       onFatal,
     });

@@ -9,6 +9,8 @@ import { TermRuns } from './term-runs.ts';
 
 export class LogState {
   readonly #segments: Segment[] = [];
+  /** The number of leading segments whose entries were not read. They count only for truncation. */
+  #unread = 0;
   readonly recent: EntryCache;
   #terms: TermRuns = new TermRuns(logIndex(0), term(0));
   #hardState: HardState = { term: term(0), vote: undefined, commit: logIndex(0) };
@@ -22,6 +24,15 @@ export class LogState {
     return this.#segments;
   }
 
+  get hasUnread(): boolean {
+    return this.#unread > 0;
+  }
+
+  /** Whether no segment has been read yet. */
+  get isEmpty(): boolean {
+    return this.#segments.length === this.#unread;
+  }
+
   get current(): Segment {
     return defined(this.#segments.at(-1), 'the current segment');
   }
@@ -31,7 +42,7 @@ export class LogState {
   }
 
   get firstIndex(): LogIndex {
-    return logIndex(defined(this.#segments[0], 'the first segment').header.previousIndex + 1);
+    return logIndex(defined(this.#segments[this.#unread], 'the first segment').header.previousIndex + 1);
   }
 
   get lastIndex(): LogIndex {
@@ -44,14 +55,20 @@ export class LogState {
    * interrupted: `takeBefore` releases them together, but their files are removed one by one.
    */
   takeLeftovers(previousIndex: LogIndex): Segment[] {
-    const isOverwritten = this.#segments.length > 0 && previousIndex < this.firstIndex - 1;
+    const isOverwritten = !this.isEmpty && previousIndex < this.firstIndex - 1;
     return isOverwritten ? this.#segments.splice(0) : [];
+  }
+
+  /** Adds a segment that precedes `firstIndex`. */
+  addUnread(segment: Segment): void {
+    assert(this.isEmpty, 'unread segments precede all others');
+    this.#unread = this.#segments.push(segment);
   }
 
   /** Appends a segment. Entries after the `previousIndex` of its header are overwritten. */
   addSegment(segment: Segment): void {
     const { previousIndex, previousTerm, hardState } = segment.header;
-    if (this.#segments.length === 0) this.#terms = new TermRuns(previousIndex, previousTerm);
+    if (this.isEmpty) this.#terms = new TermRuns(previousIndex, previousTerm);
     else assert(previousIndex <= this.#last && this.termAt(previousIndex) === previousTerm, 'a segment follows an entry of the log');
     this.#segments.push(segment);
     this.#last = previousIndex;
@@ -106,8 +123,11 @@ export class LogState {
   indexBeforeLast(bytes: number): LogIndex {
     let from = this.#segments.length - 1;
     let sum = this.current.byteLength;
-    while (from > 0 && sum + (this.#segments[from - 1] as Segment).byteLength <= bytes)
-      sum += (this.#segments[--from] as Segment).byteLength;
+    for (; from > 0; from--) {
+      const previous = this.#segments[from - 1] as Segment;
+      sum += from > this.#unread ? previous.byteLength : previous.file.size();
+      if (sum > bytes) break;
+    }
     return defined(this.#segments[from], 'a segment').header.previousIndex;
   }
 
@@ -123,6 +143,7 @@ export class LogState {
       if (previousIndex <= upTo && previousIndex < this.#overwrittenFrom(i)) keepFrom = i;
     }
     const taken = this.#segments.splice(0, keepFrom);
+    this.#unread = Math.max(0, this.#unread - keepFrom);
     if (taken.length > 0) this.#terms.dropBefore(logIndex(this.firstIndex - 1));
     return taken;
   }

@@ -38,7 +38,7 @@ import type { LogWriter } from '@distrokv/log-file';
 import type { Entry, HardState, LogStorage } from '@distrokv/raft';
 import { type BatchRecord, type LogIdentity, type SegmentHeader, encodeBatch } from './codec.ts';
 import { LogState } from './log-state.ts';
-import { type SpareFile, createSegment, hasSegment, recoverSegments } from './recovery.ts';
+import { type SpareFile, type UnneededUpTo, createSegment, hasSegment, recoverSegments } from './recovery.ts';
 import { Preallocator, isDiskFull } from './preallocation.ts';
 import type { RecordLocation } from './segment.ts';
 import { SpareSegments } from './spare-segments.ts';
@@ -72,6 +72,11 @@ export interface RaftLogOptions {
   readonly identity: LogIdentity | (() => Promise<LogIdentity>);
   /** The starting point of a new log. By default it starts at index 1. */
   readonly start?: Pick<SegmentHeader, 'previousIndex' | 'previousTerm' | 'hardState'>;
+  /**
+   * Lets the log begin at a later segment, which makes opening it quicker. The earlier segments stay on disk until
+   * `compact` deletes them as usual.
+   */
+  readonly unneededUpTo?: UnneededUpTo | undefined;
   /** The size at which a new segment is started. Defaults to 64 MiB. */
   readonly segmentBytes?: number;
   /**
@@ -94,6 +99,8 @@ const EMPTY_LOG_START: Pick<SegmentHeader, 'previousIndex' | 'previousTerm' | 'h
   hardState: { term: term(0), vote: undefined, commit: logIndex(0) },
 };
 const DISK_FULL_RETRY_MS = 500;
+/** Reading this fraction of a segment takes less time than loading the code. */
+const QUICKLY_READ_FRACTION = 1 / 8;
 
 export class RaftLog implements LogStorage {
   /** The duration of writes in seconds, excluding syncs. */
@@ -130,7 +137,7 @@ export class RaftLog implements LogStorage {
     await env.fs.makeDirectory(directory);
     const state = new LogState(options.recentBytes ?? DEFAULT_RECENT_BYTES);
     const preallocator = new Preallocator(options.segmentBytes ?? DEFAULT_SEGMENT_BYTES);
-    let writer = await recoverSegments(env, directory, state, preallocator.reserveBytes);
+    let writer = await recoverSegments(env, directory, state, preallocator.reserveBytes, options.unneededUpTo);
     if (!writer) {
       const identity = typeof options.identity === 'function' ? await options.identity() : options.identity;
       const created = await createSegment(env, directory, 1, { ...identity, ...(options.start ?? EMPTY_LOG_START) });
@@ -161,6 +168,11 @@ export class RaftLog implements LogStorage {
   /** The hard state as of the last durable write. */
   get hardState(): HardState {
     return this.#state.hardState;
+  }
+
+  /** Whether the files hold entries before `firstIndex`. See `RaftLogOptions.unneededUpTo`. */
+  get hasUnread(): boolean {
+    return this.#state.hasUnread;
   }
 
   /** Whether a write is in flight or queued, in which case a new write waits for a later sync. */
@@ -229,6 +241,14 @@ export class RaftLog implements LogStorage {
       this.#queue.push({ onEnded });
       this.#writing ??= this.#processQueue();
     });
+  }
+
+  /**
+   * Ends a large segment, so that the next start can leave it unread. Call it just before `close`, which waits for it, but
+   * not for disk space.
+   */
+  endLargeSegment(): void {
+    if (this.newestBytes > QUICKLY_READ_FRACTION * this.#segmentBytes && !this.isBusy && this.topUp()) void this.endSegment();
   }
 
   firstIndex(): LogIndex {

@@ -1,5 +1,6 @@
 // Creates, deletes and recovers the segments of the Raft log. Recovery reads the segments in order, verifies every
-// batch, and truncates a torn write at the end.
+// batch, and truncates a torn write at the end. Of leading segments that the caller has no use for, it reads only the
+// headers.
 import { messageOf } from '@distrokv/base';
 import type { Env, File, FileSystem } from '@distrokv/env';
 import {
@@ -9,11 +10,12 @@ import {
   LsmError,
   type OnRecord,
   type ScannedLog,
+  salvageLog,
   scanLog,
   syncDirectoryOrFail,
 } from '@distrokv/log-file';
 import { DamageError, REJOIN_FLAGS, ServerError } from '../../common/errors.ts';
-import { type BatchRecord, type LogRecord, type SegmentHeader, decodeRecord, encodeHeader } from './codec.ts';
+import { type BatchRecord, type LogIdentity, type LogRecord, type SegmentHeader, decodeRecord, encodeHeader } from './codec.ts';
 import type { LogState } from './log-state.ts';
 import { Segment } from './segment.ts';
 
@@ -25,6 +27,11 @@ export const TEMPORARY_SUFFIX = '.tmp';
  * metadata.
  */
 const EXTRA = new Uint8Array(8);
+/** Enough for the file header and the header record. */
+const HEAD_BYTES = 512;
+
+/** Resolves to the index up to which the member with this identity will read no entries, if there is one. */
+export type UnneededUpTo = (identity: LogIdentity) => Promise<number | undefined>;
 
 export function segmentPath(directory: string, sequence: number): string {
   return `${directory}/${sequence.toString().padStart(16, '0')}${SUFFIX}`;
@@ -85,10 +92,11 @@ export async function recoverSegments(
   directory: string,
   state: LogState,
   preallocatedBytes: number,
+  unneededUpTo?: UnneededUpTo,
 ): Promise<LogWriter | undefined> {
   const opened: File[] = [];
   try {
-    return await recoverInto(env, directory, state, opened, preallocatedBytes);
+    return await recoverInto(env, directory, state, opened, preallocatedBytes, unneededUpTo);
   } catch (error) {
     for (const file of opened) await file.close().catch(() => {});
     if (error instanceof ServerError && error.code === 'corrupt') throw withRemedy(error, directory);
@@ -112,13 +120,16 @@ async function recoverInto(
   state: LogState,
   opened: File[],
   preallocatedBytes: number,
+  unneededUpTo: UnneededUpTo | undefined,
 ): Promise<LogWriter | undefined> {
   const sequences = await listSegments(env.fs, directory);
   const newest = sequences.at(-1);
-  for (const sequence of sequences) {
-    const path = segmentPath(directory, sequence);
-    const file = await env.fs.open(path, 'write');
-    opened.push(file);
+  for (const sequence of sequences) opened.push(await env.fs.open(segmentPath(directory, sequence), 'write'));
+  const unread = unneededUpTo && sequences.length > 1 ? await unneededSegments(sequences, opened, unneededUpTo) : [];
+  for (const segment of unread) state.addUnread(segment);
+  for (let i = unread.length; i < sequences.length; i++) {
+    const [sequence, file] = [sequences[i] as number, opened[i] as File];
+    const { path } = file;
     const { contents, leftovers } = await loadSegment(state, sequence, file);
     if (sequence !== newest && !contents.hasZeroTail)
       throw new ServerError(
@@ -135,6 +146,24 @@ async function recoverInto(
     return await LogWriter.resume(file, contents, preallocatedBytes);
   }
   return undefined;
+}
+
+/** Returns the segments before the last one that starts at an unneeded entry, or none if a header is unreadable. */
+async function unneededSegments(sequences: readonly number[], files: readonly File[], unneededUpTo: UnneededUpTo): Promise<Segment[]> {
+  // Reading the whole log reports what is wrong with a header.
+  const segments = await Promise.all(files.map((file, i) => readHead(sequences[i] as number, file).catch(() => undefined)));
+  if (!segments.every((segment) => segment !== undefined)) return [];
+  const upTo = (await unneededUpTo((segments.at(-1) as Segment).header)) ?? -1;
+  const firstNeeded = segments.findLastIndex(({ header }) => header.previousIndex <= upTo);
+  return segments.slice(0, Math.max(0, firstNeeded));
+}
+
+async function readHead(sequence: number, file: File): Promise<Segment | undefined> {
+  const { path } = file;
+  const bytes = new Uint8Array(HEAD_BYTES);
+  const contents = salvageLog(bytes.subarray(0, await file.read(bytes, 0)), RAFT_LOG, path);
+  const header = contents?.records[0] && decodeRecord(contents.records[0], path);
+  return contents && header?.kind === 'header' ? new Segment({ sequence, path, file, salt: contents.salt, header }) : undefined;
 }
 
 async function scan(file: File, onRecord: OnRecord): Promise<ScannedLog> {
@@ -198,8 +227,7 @@ async function loadSegment(
 function checkContinuity(state: LogState, record: LogRecord): string | undefined {
   if (record.kind === 'header') {
     const { previousIndex, previousTerm } = record;
-    const first = state.segments.length === 0;
-    return first || (previousIndex <= state.lastIndex && state.termAt(previousIndex) === previousTerm)
+    return state.isEmpty || (previousIndex <= state.lastIndex && state.termAt(previousIndex) === previousTerm)
       ? undefined
       : 'the segment does not continue from the previous one';
   }

@@ -1,6 +1,6 @@
 // Raft log truncation (log compaction, §7 of the Raft paper). An entry is needed locally until its effects are in
 // synced SSTables. Some older entries are kept as well, so that a slightly lagging follower can catch up without a
-// snapshot. Entries that an in-flight snapshot or the backup still needs are kept up to a higher limit.
+// snapshot. Entries that an in-flight snapshot, the backup or a repair still needs are kept up to a higher limit.
 import { type LogIndex, logIndex } from '@distrokv/base';
 import type { Env, Timer } from '@distrokv/env';
 import { type Engine, isShortage } from '@distrokv/lsm';
@@ -23,7 +23,7 @@ export interface LogTruncatorOptions {
   readonly engine: Engine;
   readonly store: Store;
   readonly keptEntries: number;
-  /** Returns the index after which an in-flight snapshot or the backup still needs the log. */
+  /** Returns the index after which an in-flight snapshot, the backup or a repair still needs the log. */
   readonly neededAfter: () => LogIndex | undefined;
   readonly space: Pick<DiskSpace, 'isCritical'>;
   readonly onFatal: (error: unknown) => void;

@@ -8,6 +8,10 @@
 // The log must also reach forward to that index. A member may apply entries ahead of its own log, so each flush waits
 // for the log before it takes effect.
 //
+// The only member of a cluster reads no entries that its store has flushed, unless a backup may need them. Its start
+// therefore skips the segments that hold only those. A stop deletes none of them, because a repair can rebuild a corrupt
+// store from the log.
+//
 // Opening is crash-safe. The VERSION file is written last at a first start, and the next start completes whatever an
 // interrupted one left. A received Raft snapshot is also installed here, while the store is closed
 // (`data-dir/install.ts`).
@@ -19,7 +23,7 @@ import { type Engine, isShortage } from '@distrokv/lsm';
 import { Store, openStoreEngine } from '@distrokv/mvcc';
 import type { ServerConfig } from '../../common/config.ts';
 import { type DataDirectory, asServerError, openDataDirectory } from '../data-directory.ts';
-import { ServerError } from '../../common/errors.ts';
+import { DamageError, ServerError } from '../../common/errors.ts';
 import { type Bootstrap, bootstrapOf } from '../identity.ts';
 import { budgetOf } from '../../common/memory-budget.ts';
 import { IncarnationRegistry } from '../../consensus/peers/handshake.ts';
@@ -38,8 +42,6 @@ import { WitnessRecorder, readWitness } from '../witness.ts';
 import type { ReceivedSnapshot } from '../snapshot/receiver.ts';
 
 const FINAL_FLUSH_TIMEOUT_MS = 10_000;
-/** A start reads the whole Raft log. Up to this size, that takes less time than loading the code. */
-const MAX_IDLE_LOG_BYTES = 8 << 20;
 
 /**
  * The open persistent state of a member.
@@ -104,7 +106,15 @@ export interface StorageOptions {
  * @throws `ServerError`, after closing everything that was opened.
  * @internal
  */
-export async function openStorage(options: StorageOptions): Promise<Storage> {
+export function openStorage(options: StorageOptions): Promise<Storage> {
+  return open({ ...options, skipsFlushedLog: options.config.backup === undefined });
+}
+
+interface OpenOptions extends StorageOptions {
+  readonly skipsFlushedLog: boolean;
+}
+
+async function open(options: OpenOptions): Promise<Storage> {
   const { config, env, logger, onFatal } = options;
   const path = config.dataDirectory;
   const { walDirectory } = config;
@@ -121,8 +131,10 @@ export async function openStorage(options: StorageOptions): Promise<Storage> {
       },
       () => opened.witness?.stop({ flush }),
       () => opened.discarding,
-      () => (flush && config.backup === undefined ? dropIdleLog(opened) : undefined),
-      async () => opened.log?.close(),
+      async () => {
+        if (flush && config.backup === undefined && opened.store?.members.length === 1) opened.log?.endLargeSegment();
+        await opened.log?.close();
+      },
       async () => opened.engine?.close(),
       () => directory.release(),
     );
@@ -179,6 +191,8 @@ export async function openStorage(options: StorageOptions): Promise<Storage> {
     return { directory, ...parts, problems, discardReplaced: hasReplaced ? discardReplaced : undefined, install, close };
   } catch (error) {
     await close({ flush: false }).catch(() => {});
+    // A store that has lost its last flushes can continue from the entries that were skipped.
+    if (opened.log?.hasUnread === true && error instanceof DamageError) return open({ ...options, skipsFlushedLog: false });
     throw asServerError(error, path);
   }
 }
@@ -189,16 +203,6 @@ interface OpenedParts {
   log?: RaftLog;
   witness?: WitnessRecorder;
   discarding?: Promise<void>;
-}
-
-/** Empties a large Raft log that no follower needs, so that the time of the next start does not grow with the data. */
-async function dropIdleLog({ store, log }: OpenedParts): Promise<void> {
-  if (store === undefined || log === undefined || store.members.length > 1) return;
-  const isSmall = log.newestBytes <= MAX_IDLE_LOG_BYTES && log.indexBeforeLast(MAX_IDLE_LOG_BYTES) < log.firstIndex();
-  const last = log.lastIndex();
-  if (isSmall || log.isBusy || !log.topUp() || (await store.durableIndex()) < last) return;
-  await log.endSegment();
-  await log.compact(last);
 }
 
 /** Runs every step in order, even if some fail, and then throws the first failure. */
@@ -234,7 +238,7 @@ function finalFlush(engine: Engine, env: Env): Promise<void> {
  * incomplete. The next start creates what is missing.
  */
 async function openParts(
-  options: StorageOptions,
+  options: OpenOptions,
   directory: DataDirectory,
   opened: OpenedParts,
 ): Promise<{ engine: Engine; store: Store; log: RaftLog; greetings: IncarnationRegistry }> {
@@ -295,16 +299,21 @@ async function openStore(
 }
 
 async function openLog(
-  { config, env, logger, sizes, onFatal }: StorageOptions,
+  { config, env, logger, sizes, onFatal, skipsFlushedLog }: OpenOptions,
   { raft }: DataDirectory,
   identity: RaftLogOptions['identity'],
   opened: OpenedParts,
 ): Promise<RaftLog> {
+  const unneededUpTo = async (of: LogIdentity): Promise<number | undefined> => {
+    const witness = await readWitness(env.fs, config.dataDirectory, of);
+    return witness?.members === 1 ? witness.flushed?.appliedIndex : undefined;
+  };
   return (opened.log = await RaftLog.open({
     env,
     logger,
     directory: raft,
     identity,
+    unneededUpTo: skipsFlushedLog ? unneededUpTo : undefined,
     recentBytes: budgetOf(config.memoryLimitBytes).entryCacheBytes,
     ...sizes,
     onFatal,

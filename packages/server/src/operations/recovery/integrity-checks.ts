@@ -1,7 +1,7 @@
 // The background integrity checks of a running member, which find corruption before a client does. The scrubber
 // verifies SSTable checksums (`scrub.ts`), and the consistency check compares state hashes between members
 // (`consistency-check.ts`). This class also keeps the PEERS file current, which recovery needs to find the peers.
-import { logIndex } from '@distrokv/base';
+import { type LogIndex, logIndex } from '@distrokv/base';
 import type { Configuration } from '@distrokv/raft';
 import { type ServerConfig, serverDefaults } from '../../common/config.ts';
 import type { RaftLog } from '../../consensus/raft-log/raft-log.ts';
@@ -58,6 +58,11 @@ export class IntegrityChecks {
   /** Called when the cluster configuration changes. */
   onConfiguration(configuration: Configuration): void {
     this.#peersFile.update(configuration);
+  }
+
+  /** The log may hold the only intact copy of a corrupt store's data, so none of it should be truncated. */
+  get neededAfter(): LogIndex | undefined {
+    return this.#scrub.isCorrupt ? logIndex(0) : undefined;
   }
 
   get problems(): readonly string[] {

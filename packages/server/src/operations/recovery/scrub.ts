@@ -77,6 +77,10 @@ export class Scrubber {
     return this.#options.others().length > 0;
   }
 
+  get isCorrupt(): boolean {
+    return this.#corruption !== undefined;
+  }
+
   /** The problems to report in this member's status. */
   get problems(): string[] {
     if (this.#corruption === undefined) return [];
