@@ -229,6 +229,20 @@ test('a leaked lock is released with a warning when it is garbage collected', as
   assert.match((await warned)[0].message, /the lock locks\/forgotten was never released/);
 });
 
+test('a released lock, leadership or semaphore slot is garbage collected', async () => {
+  const released = async (claiming: Promise<Lock>): Promise<WeakRef<Lock>> => {
+    const handle = await claiming;
+    await handle.release();
+    return new WeakRef(handle);
+  };
+  const handles = await Promise.all([kv.lock('locks/a'), kv.elect('locks/b', 'me'), kv.semaphore('locks/c', 2)].map(released));
+  for (let i = 0; i < 20 && handles.some((handle) => handle.deref()); i++) await kv.get('locks/a').then(() => gc());
+  assert.deepEqual(
+    handles.map((handle) => handle.deref() === undefined),
+    [true, true, true],
+  );
+});
+
 test('a worker keeps the process alive, but a held lock does not', async () => {
   const program = `
     import { connect, text } from '${new URL('packages/kv/dist/index.js', `file://${repository}`).href}';

@@ -49,7 +49,7 @@ export function createLockHandle<Extra extends object>(
   if (signal.aborted) stop.abort(signal.reason);
   else signal.addEventListener('abort', () => stop.abort(signal.reason), { once: true });
   const handle = registerClaim({ fence, signal: allowManyListeners(stop.signal), release, [Symbol.asyncDispose]: release, ...extra }, key);
-  leakDetector.register(handle, { label, ownership, warn: session.env.warn });
+  leakDetector.register(handle, { label, ownership, warn: session.env.warn }, stop);
   // Closing the store releases the lock, so that waiters need not wait for the lease to expire.
   const { claims, criticalSections } = session.shutdown;
   const hold = async (): Promise<void> => {
@@ -57,6 +57,8 @@ export function createLockHandle<Extra extends object>(
     claims.add(claim);
     if (!signal.aborted) await new Promise((resolve) => signal.addEventListener('abort', resolve, { once: true }));
     claims.delete(claim);
+    // The record now reaches the handle, through the stack trace of the abort reason.
+    leakDetector.unregister(stop);
   };
   void (isHeldForLife ? hold() : criticalSections.run(hold));
   return handle;
