@@ -243,6 +243,26 @@ test('a released lock, leadership or semaphore slot is garbage collected', async
   );
 });
 
+test('every iterator that waits for a change ends when its consumer does', async () => {
+  await using live = await kv.space('quiet/', text).live();
+  const sources: readonly (() => AsyncIterable<unknown>)[] = [
+    () => kv.watch({ key: 'quiet/key' }),
+    () => kv.observe('quiet/election'),
+    () => live.changes(),
+    () => client.watch('quiet/key'),
+    () => client.observe('quiet/election'),
+  ];
+  for (const source of sources)
+    for (const fails of [false, true]) {
+      const iterator = source()[Symbol.asyncIterator]();
+      const next = iterator.next();
+      await kv.get('quiet/key');
+      if (fails) await assert.rejects(async () => iterator.throw?.(new Error('gone')), /gone/);
+      else await iterator.return?.();
+      assert.equal((await next).done, true, String(source));
+    }
+});
+
 test('a worker keeps the process alive, but a held lock does not', async () => {
   const program = `
     import { connect, text } from '${new URL('packages/kv/dist/index.js', `file://${repository}`).href}';

@@ -2,6 +2,7 @@
 // message unchanged. Endpoint selection, failover and hedging are in `pool.ts` and `hedged-call.ts`.
 import { type etcdserverpb, type mvccpb, etcdserverpb as pb } from '@distrokv/proto';
 import { type Browsing, createBrowsing } from './browse.ts';
+import { interruptible } from './interruptible.ts';
 import { type UsageReports, createUsageReports } from './usage.ts';
 import { type KeyChanges, createKeyChanges } from './keys.ts';
 import { KeyMonitor } from './key-monitor.ts';
@@ -414,7 +415,7 @@ export function createClient(options: ClientOptions): Client {
     memberList: ({ serializable = false, ...call } = {}) =>
       pool.call(cluster.memberList, pb.MemberListRequest.create({ linearizable: !serializable }), 'read', call),
     compact: (revision, { physical = false, ...call } = {}) => pool.call(kv.compact, { revision, physical }, 'write', call),
-    watch: (key, options = {}) => watch(pool, key, options),
+    watch: (key, options = {}) => interruptible((ended) => watch(pool, key, options, ended)),
     lease: (options = {}) => grantLease(pool, options),
     leaseGrant: (ttl, { id = 0n, ...call } = {}) => pool.call(lease.leaseGrant, { ttl, id }, 'write', call),
     leaseRevoke: (id, call = {}) => pool.call(lease.leaseRevoke, { id }, 'write', call),
@@ -423,7 +424,7 @@ export function createClient(options: ClientOptions): Client {
     leases: (call = {}) => pool.call(lease.leaseLeases, {}, 'read', call),
     lock: (name, options = {}) => acquire(pool, monitor, name, '', options),
     elect: (name, value, options = {}) => acquire(pool, monitor, name, value, options),
-    observe: (name, { signal } = {}) => observe(pool, name, signal),
+    observe: (name, { signal } = {}) => interruptible((ended) => observe(pool, name, signal, ended)),
     monitorKey: (key, createRevision, onDeleted) => monitor.add(toBytes(key), createRevision, onDeleted),
     ...createBrowsing(pool),
     ...createUsageReports(pool),

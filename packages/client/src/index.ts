@@ -5,6 +5,7 @@ export * from './client.ts';
 export * from './errors.ts';
 export { downgrade, type DowngradeOptions } from './downgrade.ts';
 export { parseEndpoint } from './endpoints.ts';
+export { interruptible } from './interruptible.ts';
 export { createKvServiceClient, type KvServiceClient } from './kvservice.ts';
 export type { Pipeline } from './hedged-call.ts';
 export type { KeyChanges } from './keys.ts';

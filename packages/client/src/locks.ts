@@ -203,10 +203,10 @@ function isTransientAndReachable(error: unknown): boolean {
 export async function* observe(
   pool: Pool,
   name: BytesLike,
-  signal: AbortSignal | undefined,
+  ...signals: readonly (AbortSignal | undefined)[]
 ): AsyncGenerator<mvccpb.KeyValue, void, undefined> {
   const queue = contendersOf(toBytes(name), { skipsData: true });
-  using stop = new LinkedSignal(signal);
+  using stop = new LinkedSignal(...signals);
   let shouldRetry = isTransientAndReachable;
   const read = (keys: pb.RangeRequest): Promise<pb.RangeResponse> =>
     retryUntilResponse(pool, stop.signal, () => pool.call(pb.KV.methods.range, keys, 'read', { signal: stop.signal }), shouldRetry);

@@ -66,15 +66,21 @@ const BROADCAST_WATCH_ID = -1;
 /** If a member has not created the watch after this long, the client tries another, provided that there is one. */
 const CREATE_TIMEOUT_MS = 5000;
 
-/** Implements `Client.watch`, which documents the responses and the errors. */
-export async function* watch(pool: Pool, key: BytesLike, options: WatchOptions): AsyncGenerator<pb.WatchResponse, void, undefined> {
+/** Implements `Client.watch`, which documents the responses and the errors. `ended` acts like `options.signal`. */
+export async function* watch(
+  pool: Pool,
+  key: BytesLike,
+  options: WatchOptions,
+  ended?: AbortSignal,
+): AsyncGenerator<pb.WatchResponse, void, undefined> {
   const { afterRevision } = options;
   let nextRevision = afterRevision === undefined ? (options.startRevision ?? 0) : afterRevision + 1;
   /** The highest revision that the store is known to have reached. */
   let highestRevision = afterRevision ?? 0;
   const backoff = new Backoff(pool.random);
-  const isAborted = (): boolean => options.signal?.aborted === true;
-  using stop = new LinkedSignal(options.signal, pool.closed);
+  using cancel = new LinkedSignal(options.signal, ended);
+  const isAborted = (): boolean => cancel.signal.aborted;
+  using stop = new LinkedSignal(cancel.signal, pool.closed);
   while (!isAborted()) {
     let routed: RoutedStream<pb.WatchRequest, pb.WatchResponse> | undefined;
     /** Set if the server rejected the token. The watch then retries at once with a new one. */
@@ -83,7 +89,7 @@ export async function* watch(pool: Pool, key: BytesLike, options: WatchOptions):
     try {
       sentMetadata = await pool.tokenSource?.metadata();
       const metadata = { hasleader: 'true' };
-      routed = await pool.openStream(pb.Watch.methods.watch, { metadata, ...(options.signal && { signal: options.signal }) });
+      routed = await pool.openStream(pb.Watch.methods.watch, { metadata, signal: cancel.signal });
       for await (const response of readResponses(pool, routed, createRequest(key, options, nextRevision))) {
         const revision = response.header?.revision ?? 0;
         highestRevision = Math.max(highestRevision, revision);

@@ -1,6 +1,7 @@
 // `Store.lock`, `elect` and `observe`, as thin wrappers around the client's. They share their wait queue with
 // `etcdctl lock NAME` and `etcdctl elect NAME`.
 import { fromUtf8 } from '@distrokv/base';
+import { interruptible } from '@distrokv/client';
 import { text } from '../codecs/text.ts';
 import { asKvError } from '../errors.ts';
 import type { Call } from '../call.ts';
@@ -40,10 +41,14 @@ export async function elect(session: Session, name: string, value: string, optio
 }
 
 /** Intermediate values may be skipped, but the latest never is. */
-export async function* observe(session: Session, name: string, { signal }: Call = {}): AsyncGenerator<string, void, undefined> {
+export function observe(session: Session, name: string, options: Call = {}): AsyncGenerator<string, void, undefined> {
+  return interruptible((ended) => leaders(session, name, options, ended));
+}
+
+async function* leaders(session: Session, name: string, { signal }: Call, ended: AbortSignal): AsyncGenerator<string, void, undefined> {
   const { client, env } = session;
   session.throwIfNotAccepting(signal);
-  using scope = new CancelScope(env.timers, signal, session.closed);
+  using scope = new CancelScope(env.timers, signal, session.closed, ended);
   env.stay?.begin();
   try {
     for await (const { value } of client.observe(text.encode(name), { signal: scope.signal })) yield fromUtf8(value);

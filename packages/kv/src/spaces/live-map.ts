@@ -4,7 +4,7 @@
 // the watch cannot resume, because the history was compacted or the store was rolled back, the map lists the range
 // again and reports the differences as changes.
 import { type Deferred, deferred } from '@distrokv/base';
-import { Backoff } from '@distrokv/client';
+import { Backoff, interruptible } from '@distrokv/client';
 import type { etcdserverpb, mvccpb } from '@distrokv/proto';
 import { KvError } from '../errors.ts';
 import { CancelScope } from '../cancel-scope.ts';
@@ -197,8 +197,12 @@ class LiveMap<V, K> implements Live<K, V> {
     }
   }
 
-  async *changes({ signal }: Call = {}): AsyncGenerator<K, void, undefined> {
-    using lifetime = this.#createScope(this.#lifetime.signal, signal);
+  changes(options: Call = {}): AsyncGenerator<K, void, undefined> {
+    return interruptible((ended) => this.#changes(options, ended));
+  }
+
+  async *#changes({ signal }: Call, ended: AbortSignal): AsyncGenerator<K, void, undefined> {
+    using lifetime = this.#createScope(this.#lifetime.signal, signal, ended);
     const unread = new Map<string, K>();
     this.#readers.add(unread);
     try {

@@ -1,6 +1,7 @@
 // `Space.watch`: a typed stream of changes. The watch starts at the call rather than at the first iteration, so no
 // change in between is missed.
 import { deferred } from '@distrokv/base';
+import { interruptible } from '@distrokv/client';
 import type { etcdserverpb } from '@distrokv/proto';
 import { KvError, asKvError } from '../errors.ts';
 import { CancelScope } from '../cancel-scope.ts';
@@ -43,7 +44,10 @@ export function watch<V, K>(ns: Namespace<V, K>, options: WatchOptions<K>): Watc
     scope[Symbol.dispose]();
     source.return().catch(() => undefined);
   };
-  const changes = read(ns, { source, first, signal, end });
+  const changes = interruptible((ended) => {
+    ended.addEventListener('abort', end);
+    return read(ns, { source, first, signal, end });
+  });
   return { ready: ready.promise, [Symbol.asyncIterator]: () => changes, [Symbol.asyncDispose]: async () => end() };
 }
 
