@@ -79,6 +79,7 @@ export function resolveSettings(
     background: checkOneOf('background', options.background ?? (options.env.fs.isHost ? 'thread' : 'inline'), ['inline', 'thread']),
     mergeBytesPerSecond: checkInteger('mergeBytesPerSecond', options.mergeBytesPerSecond ?? UNBOUNDED, 64 << 10, UNBOUNDED),
     beforeFlushCommit: options.beforeFlushCommit ?? (() => undefined),
+    waitsForSpace: options.waitsForSpace ?? true,
     onFatal: options.onFatal ?? (() => {}),
   };
 }

@@ -173,4 +173,10 @@ export interface ExternalLog {
    * rejection fails the flush as the same error from the disk would.
    */
   readonly beforeFlushCommit?: () => Promise<void> | undefined;
+  /**
+   * Whether a writer that has run out of memory on a full disk waits for space. If not, its stall rejects with `no-space`.
+   *
+   * @defaultValue `true`
+   */
+  readonly waitsForSpace?: boolean;
 }

@@ -253,7 +253,8 @@ export class Flusher {
     const { frozen } = this.#options.memtables;
     if (this.hasCapacity || (kind === 'unlogged' && this.#canBypassStall)) return undefined;
     this.stalls++;
-    return this.#waitForGeneration((frozen[frozen.length - MAX_FROZEN] as FrozenMemtable).generation, kind);
+    const { generation } = frozen[frozen.length - MAX_FROZEN] as FrozenMemtable;
+    return this.#waitForGeneration(generation, kind === 'unlogged' && !this.#options.settings.waitsForSpace ? 'flush' : kind);
   }
 
   get #canBypassStall(): boolean {
@@ -291,9 +292,11 @@ export class Flusher {
   }
 
   #stallError(): LsmError {
-    if (this.#lastError === undefined)
-      return new LsmError('no-space', 'the disk is full; writes are stalled until a memtable flush succeeds');
-    return resourceError(this.#lastError, 'writes are stalled until a memtable flush succeeds');
+    const { waitsForSpace, directory } = this.#options.settings;
+    const outcome = waitsForSpace
+      ? 'writes are stalled until a memtable flush succeeds'
+      : `cannot write ${directory}: fix that, and try again`;
+    return this.#lastError ? resourceError(this.#lastError, outcome) : new LsmError('no-space', `the disk is full; ${outcome}`);
   }
 
   /** Records a failed attempt, which will be retried. `isFinal` means that the retry is not immediate. */

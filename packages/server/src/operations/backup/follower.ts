@@ -5,7 +5,7 @@ import type { Env } from '@distrokv/env';
 import type { Engine } from '@distrokv/lsm';
 import { ServerError } from '../../common/errors.ts';
 import { removeTree } from '../../common/files.ts';
-import { openRebuiltEngine } from './rebuild.ts';
+import { openOfflineEngine } from '../../data-dir/offline-engine.ts';
 import type { StandbyDirectory } from './standby-directory.ts';
 
 /** `Store` is the source's view of an open engine. */
@@ -103,7 +103,7 @@ export class Follower<Store> {
   }
 
   async #openStore(open: (engine: Engine) => Store): Promise<void> {
-    const engine = await openRebuiltEngine(this.#env, this.#directory.db);
+    const engine = await openOfflineEngine(this.#env, this.#directory.db);
     try {
       this.#open = { engine, store: open(engine) };
     } catch (error) {

@@ -1,9 +1,10 @@
 // Rebuilds the store as of a restore point: downloads a base backup into a directory and replays the log on top of it.
 import { type Env, type Logger, silentLogger } from '@distrokv/env';
 import type { Engine } from '@distrokv/lsm';
-import { openStoreEngine, readState } from '@distrokv/mvcc';
+import { readState } from '@distrokv/mvcc';
 import { ServerError } from '../../common/errors.ts';
 import { removeTree } from '../../common/files.ts';
+import { openOfflineEngine } from '../../data-dir/offline-engine.ts';
 import { Archive, MissingObjectError } from './archive.ts';
 import { readBaseBackup } from './base-backup.ts';
 import { type Segment, contiguousSegments, segmentsAfter } from './catalog.ts';
@@ -58,10 +59,6 @@ export interface RebuiltPoint extends Rebuilt {
   readonly beforeChange: LogPosition | undefined;
   /** The reason why the result is earlier than the requested point, or damaged. Set only with `allowsIncomplete`. */
   readonly shortfall: string | undefined;
-}
-
-export function openRebuiltEngine(env: Env, directory: string): Promise<Engine> {
-  return openStoreEngine({ env, directory, directoryIsLocked: true });
 }
 
 /**
@@ -187,7 +184,7 @@ async function openBaseBackup(
   await removeTree(env.fs, directory);
   const fraction = plan.pieces.length === 0 ? 1 : 0.5;
   const { digest } = await download(env, archive, { base: plan.copy.name, directory }, (done) => onProgress(done * fraction));
-  const engine = await openRebuiltEngine(env, directory);
+  const engine = await openOfflineEngine(env, directory);
   const { position } = plan.moment;
   // In layout 1, the name of a base backup gives only a lower bound on its position.
   if (position === undefined || readState(engine).appliedIndex <= position.index - (position.commands === undefined ? 0 : 1))

@@ -1,9 +1,10 @@
 // Restores an etcd snapshot into the data directory of a new member, like `etcdutl snapshot restore`.
-import { StoreLoader, netChanges, openStoreEngine } from '@distrokv/mvcc';
+import { StoreLoader, netChanges } from '@distrokv/mvcc';
 import { dataPath } from '../../common/data-files.ts';
 import { encodeTimeline } from '../../data-dir/timeline-record.ts';
 import { SSTableBuilder } from './sstable-builder.ts';
 import { type InitialClusterState, type NewMemberOptions, type Restored, createMemberDirectory } from '../../data-dir/new-member.ts';
+import { openOfflineEngine } from '../../data-dir/offline-engine.ts';
 import { type SnapshotContents, EtcdSnapshotReader, type OnProgress } from './reader.ts';
 
 const LEAVES_PER_STEP = 64;
@@ -95,7 +96,7 @@ async function populateStore(
   const { scheduledCompaction, finishedCompaction } = contents.meta();
   const compacted = Math.max(scheduledCompaction, finishedCompaction);
   const tables = await SSTableBuilder.create(env, scratch);
-  const engine = await openStoreEngine({ env, directory, directoryIsLocked: true });
+  const engine = await openOfflineEngine(env, directory);
   try {
     const loader = new StoreLoader(engine);
     loader.import({ ...contents.state(), keepsAllLeases });
