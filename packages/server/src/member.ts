@@ -3,7 +3,7 @@
 //
 // A `Member` runs once, on storage that is already open. To install a Raft snapshot or recover from corruption,
 // start.ts stops it and creates another.
-import { type LogIndex, type MemberId, messageOf } from '@distrokv/base';
+import { type LogIndex, type MemberId, logIndex, messageOf } from '@distrokv/base';
 import type { Env, Logger, Socket } from '@distrokv/env';
 import type { Channel } from '@distrokv/grpc';
 import type { Auth, Lease, Peeked } from '@distrokv/mvcc';
@@ -277,12 +277,17 @@ export class Member {
       engine,
       store,
       keptEntries: options.sizes?.keptEntries ?? config.snapshotCatchUpEntries ?? serverDefaults.snapshotCatchUpEntries,
-      // When disk space is critically low, the log is not retained for a repair, or for the backup, which then starts over.
-      neededAfter: () =>
-        minIndex(this.#sender.neededAfter, this.#space.isCritical ? undefined : (this.#integrity.neededAfter ?? this.#backups?.neededAfter)),
+      neededAfter: () => minIndex(this.#sender.neededAfter, this.#retainedAfter()),
       space: this.#space,
       onFatal,
     });
+  }
+
+  /** When disk space is critically low, the log is not retained for a repair, or for the backup, which then starts over. */
+  #retainedAfter(): LogIndex | undefined {
+    if (this.#space.isCritical) return undefined;
+    const isBackupStarting = this.#options.config.backup !== undefined && this.#backups === undefined;
+    return isBackupStarting ? logIndex(0) : (this.#integrity.neededAfter ?? this.#backups?.neededAfter);
   }
 
   /** Opens the ports and starts all components. Returns the addresses on which clients are served. */

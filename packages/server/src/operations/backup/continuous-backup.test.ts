@@ -56,6 +56,26 @@ test('a hanging target is reported in the status and does not delay shutdown pas
   assert.match(t.members.warnings.join(), /the last entries of the log are not in the backup/);
 });
 
+test('a restart keeps the log for a target that is still unreachable', async () => {
+  const t = new BackupFixture();
+  const settings = { snapshotCatchUpEntries: 2 };
+  const fail = (): Promise<never> => Promise.reject(new Error('unreachable'));
+  const place: BackupPlace = { title: 's3://away', put: fail, get: fail, list: fail, remove: fail };
+  await t.start({}, 'n1', settings);
+  await t.stop();
+  await t.start({ place }, 'n1', settings);
+  for (let i = 0; i < 8; i++) await t.put(`k${i}`, 'v'.repeat(400_000));
+  await t.stop();
+  await t.start({ place }, 'n1', settings);
+  await t.advance(12_000);
+  await t.stop();
+  await t.start({}, 'n1', settings);
+  await t.advance(12_000);
+  await t.stop();
+  const [timeline] = await listTimelines(t.target);
+  assert.deepEqual([timeline?.gaps, timeline?.end.revision], [[], 9]);
+});
+
 test('a restored cluster records its parent timeline and supersedes it only if the parent has stopped', async () => {
   const { t, plan } = await clusterWithBackup();
   await t.waitFor(restoreBackup({ ...restoreOptions(t, 'drill'), plan }));

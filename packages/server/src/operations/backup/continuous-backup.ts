@@ -130,10 +130,11 @@ export class ContinuousBackup {
 
   /**
    * The index of the last shipped entry. Log truncation must keep later entries, because they are not in the backup
-   * yet.
+   * yet. Until it has read the target, a member that leads or may be about to keeps everything.
    */
   get neededAfter(): LogIndex | undefined {
-    return this.#shipper && logIndex(this.#shipper.end);
+    const { id, leader = id } = this.#options.replica;
+    return this.#shipper || leader === id ? logIndex(this.#shipper?.end ?? 0) : undefined;
   }
 
   /**
