@@ -57,9 +57,10 @@ export interface Host {
   onStopRequest(listener: StopListener): void;
   /**
    * Runs a program that inherits the standard streams and the environment, plus `variables`. Resolves to its exit code.
-   * Throws CommandError if it cannot be started.
+   * Throws CommandError if it cannot be started. A server passes `ignore` for the streams, because a child that inherits
+   * them makes them blocking for its parent too.
    */
-  run(program: readonly [string, ...string[]], variables: Readonly<Record<string, string>>): Promise<number>;
+  run(program: readonly [string, ...string[]], variables: Readonly<Record<string, string>>, stdio?: 'inherit' | 'ignore'): Promise<number>;
   /** Sends a message to the parent process, if there is an IPC channel. */
   notifyParent(message: 'ready'): void;
   /** Looks up DNS SRV records. */

@@ -153,9 +153,13 @@ function readSecret(): Promise<string> {
   });
 }
 
-function runProgram([program, ...args]: readonly [string, ...string[]], variables: Readonly<Record<string, string>>): Promise<number> {
+function runProgram(
+  [program, ...args]: readonly [string, ...string[]],
+  variables: Readonly<Record<string, string>>,
+  stdio: 'inherit' | 'ignore' = 'inherit',
+): Promise<number> {
   return new Promise((resolve, reject) => {
-    const child = spawn(program, args, { stdio: 'inherit', env: { ...process.env, ...variables } });
+    const child = spawn(program, args, { stdio, env: { ...process.env, ...variables } });
     child.once('error', (error) => reject(new CommandError('failed', `${program}: ${error.message}`, { cause: error })));
     child.once('exit', (code) => resolve(code ?? 1));
   });

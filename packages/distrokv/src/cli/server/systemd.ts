@@ -7,6 +7,9 @@ import type { Host } from '../host.ts';
 /** The sd_notify(3) messages that the server sends. */
 export type ServiceState = 'READY=1' | 'STOPPING=1' | 'WATCHDOG=1';
 
+/** Two are enough only if none is ever lost or late, and each has to start a process. */
+const PINGS_PER_TIMEOUT = 4;
+
 export class ServiceManager {
   readonly #host: Host;
   readonly #logger: Logger;
@@ -17,7 +20,7 @@ export class ServiceManager {
     this.#host = host;
     this.#logger = logger;
     const { WATCHDOG_USEC: timeout, WATCHDOG_PID: pid } = host.env;
-    const periodMs = Math.floor(Number(timeout) / 2000);
+    const periodMs = Math.floor(Number(timeout) / 1000 / PINGS_PER_TIMEOUT);
     // If WATCHDOG_PID names another process, the watchdog is meant for an ancestor from which the variables were
     // inherited.
     if (periodMs >= 1 && (!pid || Number(pid) === host.pid)) timers.every(periodMs, () => this.notify('WATCHDOG=1'));
@@ -26,7 +29,7 @@ export class ServiceManager {
   /** Does nothing unless NOTIFY_SOCKET is set. */
   notify(state: ServiceState): void {
     if (!this.#host.env['NOTIFY_SOCKET']) return;
-    this.#host.run(['systemd-notify', state], {}).then(
+    this.#host.run(['systemd-notify', state], {}, 'ignore').then(
       (code) => {
         if (code !== 0) this.#warnOnce(`systemd-notify exited with code ${code}`);
         // systemd does not acknowledge notifications, so log the setting that it needs in order to accept them.
