@@ -141,6 +141,7 @@ test(`a migration that is interrupted at any step retries or fails, and can be c
       const { isDone, fs } = await interrupt(scenario, fault, step);
       const served = await servedState(scenario, fs);
       if (isDone || served !== undefined) assert.deepEqual(served, expected, where);
+      assert.ok(isDone || fault !== 'outage', `${where} is waited out`);
       if (isDone) retried++;
       else {
         await assert.doesNotReject(migrate(scenario, { ...t.env, fs }), where);
@@ -150,4 +151,10 @@ test(`a migration that is interrupted at any step retries or fails, and can be c
     context.diagnostic(`${fault}: ${sample.length} of ${steps} steps, of which ${retried} completed and the others failed`);
   }
   await t.stop();
+});
+
+test('an outage during the first load is waited out', async () => {
+  const scenario = await createScenario();
+  assert.ok((await interrupt(scenario, 'outage', 0)).isDone);
+  await scenario.t.stop();
 });

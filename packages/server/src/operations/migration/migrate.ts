@@ -6,6 +6,7 @@
 //
 // A watch omits three things. Compactions and leases are polled, and a change to users or roles takes a new snapshot,
 // because no other call returns password hashes.
+import { messageOf } from '@distrokv/base';
 import type { Logger } from '@distrokv/env';
 import type { Engine } from '@distrokv/lsm';
 import { FollowedStore } from '@distrokv/mvcc';
@@ -148,7 +149,23 @@ class Migration implements FollowedSource<FollowedStore> {
     return new FollowedStore(engine);
   }
 
+  /** Waits out an outage of etcd, as a poll does. */
   async load(): Promise<void> {
+    const { env, source, signal, logger } = this.#options;
+    for (let logged: string | undefined; ; await env.timers.sleep(RELOAD_PAUSE_MS.first)) {
+      signal.throwIfAborted();
+      try {
+        return await this.#loadOnce();
+      } catch (error) {
+        if (signal.aborted || !source.isTemporary(error)) throw error;
+        const reason = messageOf(error);
+        if (reason !== logged) logger.warn(`${reason}; loading the snapshot again`);
+        logged = reason;
+      }
+    }
+  }
+
+  async #loadOnce(): Promise<void> {
     const { fs } = this.#options.env;
     this.#feed.close();
     await this.#verifyFrom(FIRST_KEY);
@@ -250,7 +267,7 @@ class Migration implements FollowedSource<FollowedStore> {
     if (env.clock.monotonicMs() < this.#reloadAtMs) return;
     logger.warn(`${cause}; loading a new snapshot`);
     try {
-      await this.load();
+      await this.#loadOnce();
     } finally {
       this.#reloadAtMs = env.clock.monotonicMs() + this.#reloadPauseMs;
       this.#reloadPauseMs = Math.min(2 * this.#reloadPauseMs, RELOAD_PAUSE_MS.longest);
