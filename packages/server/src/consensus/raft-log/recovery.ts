@@ -15,6 +15,7 @@ import {
   syncDirectoryOrFail,
 } from '@distrokv/log-file';
 import { DamageError, REJOIN_FLAGS, ServerError } from '../../common/errors.ts';
+import { SECTOR_BYTES, isReadError, readAroundBadSectors } from './bad-sectors.ts';
 import { type BatchRecord, type LogIdentity, type LogRecord, type SegmentHeader, decodeRecord, encodeHeader } from './codec.ts';
 import type { LogState } from './log-state.ts';
 import { Segment } from './segment.ts';
@@ -171,6 +172,10 @@ async function scan(file: File, onRecord: OnRecord): Promise<ScannedLog> {
     const contents = await scanLog(file, RAFT_LOG, onRecord);
     if (contents) return contents;
   } catch (error) {
+    // An error that does not recur, or that hits every sector, says more about the device than about the file.
+    const { badSectors = [] } = isReadError(error) ? await readAroundBadSectors(file) : {};
+    if (badSectors.length > 0 && badSectors.length * SECTOR_BYTES < file.size())
+      throw new ServerError('corrupt', `${file.path}: unreadable sector at offset ${badSectors[0]}: nothing was changed`, { cause: error });
     if (!(error instanceof LsmError)) throw error;
     if (error.code === 'newer-format') throw new ServerError('newer-format', messageOf(error), { cause: error });
     throw new ServerError('corrupt', `${messageOf(error)}: nothing was changed`, { cause: error });

@@ -2,19 +2,11 @@
 // and modifies nothing.
 import { type LogIndex, logIndex, messageOf, term } from '@distrokv/base';
 import type { FileSystem } from '@distrokv/env';
-import {
-  HEADER_BYTES,
-  MAX_LOG_BYTES,
-  RECORD_HEADER_BYTES,
-  LsmError,
-  recordAt,
-  salvageHeaderless,
-  salvageLog,
-  areZeros,
-} from '@distrokv/log-file';
+import { HEADER_BYTES, RECORD_HEADER_BYTES, LsmError, recordAt, salvageHeaderless, salvageLog, areZeros } from '@distrokv/log-file';
 import type { Entry, HardState } from '@distrokv/raft';
 import { ServerError } from '../../common/errors.ts';
 import { listDirectory } from '../../common/files.ts';
+import { SECTOR_BYTES, readAroundBadSectors } from './bad-sectors.ts';
 import { type LogIdentity, type LogRecord, decodeRecord } from './codec.ts';
 import { RAFT_LOG, segmentPath, sequencesIn } from './recovery.ts';
 
@@ -46,7 +38,9 @@ export async function salvageRaftLog(fs: FileSystem, directory: string, applied:
     const path = segmentPath(directory, sequence);
     if (i > 0 && sequence !== (sequences[i - 1] as number) + 1)
       salvage.addFault(`${segmentPath(directory, sequence - 1)}: segment is missing`);
-    salvage.addSegment(await fs.readFile(path, MAX_LOG_BYTES), path, i === sequences.length - 1);
+    const file = await fs.open(path, 'read');
+    const { bytes, badSectors } = await readAroundBadSectors(file).finally(() => file.close());
+    salvage.addSegment(bytes, badSectors, path, i === sequences.length - 1);
   }
   if (sequences.length === 0) salvage.addFault(`${directory}: no segments found`);
   return salvage;
@@ -75,14 +69,18 @@ class Salvage implements LogSalvage {
     this.isEndLost = true;
   }
 
-  addSegment(bytes: Uint8Array, path: string, isLast: boolean): void {
+  addSegment(bytes: Uint8Array, badSectors: readonly number[], path: string, isLast: boolean): void {
+    if (badSectors.length > 0) this.faults.push(`${path}: unreadable sector at offset ${badSectors[0]}`);
     const found = this.#read(bytes, path);
     if (!found) return;
     const { salt, end, proof } = found;
     // A segment gets its name only when its first record is durable.
     if (end === HEADER_BYTES && proof === undefined) this.addFault(`${path}: missing segment header record`);
-    // In the last segment, an unreadable tail is a torn write unless a later record proves that it was synced.
-    const isCorrupt = proof !== undefined || (!isLast && !areZeros(bytes.subarray(end)));
+    // In the last segment, an unreadable tail is a torn write unless a later record proves that it was synced. A bad
+    // sector may hide that proof, unless the log visibly ends before it.
+    const mayHideRecords =
+      badSectors.some((offset) => offset + SECTOR_BYTES > end) && !areZeros(bytes.subarray(end, end + RECORD_HEADER_BYTES));
+    const isCorrupt = proof !== undefined || mayHideRecords || (!isLast && !areZeros(bytes.subarray(end)));
     if (isCorrupt) this.faults.push(`${path}: corrupt record at offset ${end}`);
     // The rest of the file is usually preallocated zeros, in which no record starts.
     const readTo = isCorrupt ? Math.min(bytes.length, bytes.findLastIndex((byte) => byte !== 0) + RECORD_HEADER_BYTES) : end;

@@ -2,8 +2,8 @@
 // anything later that its store already has.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { utf8 } from '@distrokv/base';
-import { type MemoryFileSystem, createMemoryEnv } from '@distrokv/env';
+import { seededRandom, utf8 } from '@distrokv/base';
+import { FsError, type MemoryFileSystem, createMemoryEnv } from '@distrokv/env';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { writeMarker } from '../../common/data-files.ts';
 import { listDirectory, removeTree } from '../../common/files.ts';
@@ -177,4 +177,44 @@ test('force-new-cluster warns of a store that was marked as corrupt although its
   members.forgetCommittedLog();
   await members.stop(await members.waitFor(members.start('n1', URL, cluster, { forceNewCluster: true })));
   assert.match(members.warnings.join(), /n1: force-new-cluster: this member's store was marked as corrupt/);
+});
+
+/** Makes one sector of the first segment unreadable. */
+function breakSector(disk: MemoryFileSystem, offset: number): void {
+  const open = disk.open.bind(disk);
+  disk.open = async (path, mode) => {
+    const file = await open(path, mode);
+    const read = file.read.bind(file);
+    if (path === '/data/raft/0000000000000001.raftlog')
+      file.read = (into, at) =>
+        at < offset + 4096 && at + into.length > offset ? Promise.reject(new FsError('io', path, 'bad sector')) : read(into, at);
+    return file;
+  };
+}
+
+test('each unreadable sector of the log is corruption, whose repair serves every write or reports a loss', async () => {
+  const member = new SingleMember();
+  await member.start();
+  await member.put(0, 30);
+  const crashed = member.members.diskOf('n1').copy(seededRandom(1));
+  if (member.server) await member.members.stop(member.server);
+  const stopped = member.members.diskAfterCrash('n1');
+  const outcomes = [];
+  for (const image of [stopped, crashed])
+    for (let offset = 0; offset < 5 * 4096; offset += 4096) {
+      const disk = image.copy(seededRandom(1));
+      member.members.setDisk('n1', disk);
+      member.members.forgetCommittedLog();
+      breakSector(disk, offset);
+      await assert.rejects(member.start(), /unreadable sector at offset \d+.*distrokv repair/);
+      const repair = await member.prepare(disk);
+      await member.members.waitFor(repair.carryOut().finally(() => repair.close()));
+      member.members.setDisk('n1', disk.kill());
+      await member.start();
+      const isComplete = (await member.read()).length === 30;
+      assert.ok(isComplete || repair.plan.losses.length > 0, `at ${offset}`);
+      outcomes.push(isComplete);
+      if (member.server) await member.members.stop(member.server);
+    }
+  assert.deepEqual(outcomes, [true, true, true, true, true, false, false, false, true, true]);
 });
