@@ -26,6 +26,7 @@ export { allowManyListeners } from './node/abort-signal.ts';
 export { sha256 } from './node/sha256.ts';
 export { resolveWorkerEntry } from './node/thread-entry.ts';
 export { type Thread, lowerThreadPriority, serveThread, startThread } from './node/threads.ts';
+export { lookupOption } from './node/addresses.ts';
 export { httpsOptions } from './node/tls.ts';
 export { withBufferGc } from './node/buffer-gc.ts';
 export { beforeNextEvent } from './node/event-loop.ts';

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import type { LookupAddress } from 'node:dns';
 import { test } from 'node:test';
-import { rotatingLookup } from './addresses.ts';
+import { setImmediate as settle } from 'node:timers/promises';
+import { rotatingLookup, sharingLookups } from './addresses.ts';
 
 test('each attempt starts with the next address of a name, and lookup errors are passed through', () => {
   const addresses: LookupAddress[] = ['10.0.0.1', '10.0.0.2', '10.0.0.3'].map((address) => ({ address, family: 4 }));
@@ -18,4 +19,30 @@ test('each attempt starts with the next address of a name, and lookup errors are
   const fail = rotatingLookup(1, (_, __, callback) => callback(unknown, undefined as never));
   fail('misspelt', { all: true }, (error) => results.push(error));
   assert.deepEqual(results, [unknown]);
+});
+
+test('a name takes one thread however often it is looked up, and silent names take one together', async () => {
+  const running: { name: string; end(code?: string): Promise<void> }[] = [];
+  const lookUp = sharingLookups((name, _, callback) => {
+    const end = (code?: string): Promise<void> => {
+      running.splice(running.indexOf(lookup), 1);
+      callback(code === undefined ? null : Object.assign(new Error(code), { code }), []);
+      return settle();
+    };
+    const lookup = { name, end };
+    running.push(lookup);
+  });
+  const answers: string[] = [];
+  const ask = async (...names: string[]): Promise<string> => {
+    for (const name of names) lookUp(name, { all: true }, (error) => answers.push(`${name} ${error?.code ?? 'found'}`));
+    await settle();
+    return running.map(({ name }) => name).join();
+  };
+  assert.equal(await ask('a', 'a', 'b'), 'a,b');
+  for (let i = 0; i < 2; i++) await running[0]?.end('EAI_AGAIN');
+  assert.deepEqual(answers.splice(0), ['a EAI_AGAIN', 'a EAI_AGAIN', 'b EAI_AGAIN']);
+  assert.equal(await ask('a', 'b', 'healthy'), 'a,healthy');
+  for (let i = 0; i < 3; i++) await running[0]?.end();
+  assert.deepEqual(answers, ['a found', 'healthy found', 'b found']);
+  assert.equal(await ask('a', 'b'), 'a,b');
 });

@@ -1,6 +1,7 @@
 // Host name resolution, and the remote addresses of sockets.
 import type { LookupAddress, LookupAllOptions } from 'node:dns';
 import type { LookupFunction, Socket } from 'node:net';
+import { promisify } from 'node:util';
 import { nodeDns } from './builtin.ts';
 
 type Resolve = (
@@ -10,10 +11,53 @@ type Resolve = (
 ) => void;
 
 /**
+ * Keeps names that get no answer from delaying the others. libuv runs only two lookups at a time, and cannot cancel one,
+ * so the abandoned attempts to reach one dead name would fill its queue. Callers therefore share the lookup of a name,
+ * and the names whose last lookup timed out take turns on one thread.
+ */
+export function sharingLookups(resolve: Resolve): Resolve {
+  const pending = new Map<string, Promise<LookupAddress[]>>();
+  /** The end of the last lookup in each queue. A name has its own queue, unless it is silent. */
+  const queues = new Map<string, Promise<void>>();
+  const silent = new Set<string>();
+  const start = (key: string, name: string, options: LookupAllOptions): Promise<LookupAddress[]> => {
+    const queue = silent.has(name) ? '' : name;
+    const result = (queues.get(queue) ?? Promise.resolve()).then(() => promisify(resolve)(name, options));
+    const finish = (error?: NodeJS.ErrnoException): void => {
+      if (error?.code === 'EAI_AGAIN') silent.add(name);
+      else silent.delete(name);
+      pending.delete(key);
+      if (queues.get(queue) === end) queues.delete(queue);
+    };
+    const end: Promise<void> = result.then(() => finish(), finish);
+    queues.set(queue, end);
+    pending.set(key, result);
+    return result;
+  };
+  return (name, options, callback) => {
+    const key = `${name} ${options.family ?? 0} ${options.hints ?? 0}`;
+    (pending.get(key) ?? start(key, name, options)).then(
+      (addresses) => callback(null, addresses),
+      (error: NodeJS.ErrnoException) => callback(error, []),
+    );
+  };
+}
+
+const sharedLookup = sharingLookups((name, options, callback) => nodeDns().lookup(name, options, callback));
+
+/**
+ * Returns the `lookup` option of a connection. Deno has more threads for lookups, and only its own `lookup` extends the
+ * permission for a name to the addresses.
+ */
+export function lookupOption(attempt: number = 0): { readonly lookup?: LookupFunction } {
+  return attempt === 0 && 'Deno' in globalThis ? {} : { lookup: rotatingLookup(attempt) };
+}
+
+/**
  * Returns a `lookup` function for node:net that rotates a name's addresses by `attempt`. One address may accept
  * connections and then never respond, so each retry starts with the next one. Attempt 0 uses the resolver's order.
  */
-export function rotatingLookup(attempt: number, resolve: Resolve = nodeDns().lookup): LookupFunction {
+export function rotatingLookup(attempt: number, resolve: Resolve = sharedLookup): LookupFunction {
   return (name, options, callback) =>
     resolve(name, { ...options, all: true }, (error, addresses) => {
       const from = attempt % Math.max(1, addresses?.length ?? 0);
@@ -34,5 +78,5 @@ export function remoteAddressOf({ remoteAddress }: Socket): string | undefined {
 
 /** Implements `Network.resolve` with the host's resolver, which connections use too. */
 export async function resolveHost(host: string): Promise<string[]> {
-  return (await nodeDns().promises.lookup(host, { all: true })).map(({ address }) => address);
+  return (await promisify(sharedLookup)(host, { all: true })).map(({ address }) => address);
 }

@@ -17,7 +17,7 @@ import {
   hostAndPort,
   socketPathOf,
 } from '../net.ts';
-import { rotatingLookup, resolveHost, remoteAddressOf } from './addresses.ts';
+import { lookupOption, resolveHost, remoteAddressOf } from './addresses.ts';
 import { nodeNet, nodeTls } from './builtin.ts';
 import { saveChains } from './certificates/chain.ts';
 import { createCertificateCheck } from './certificates/rules.ts';
@@ -229,7 +229,7 @@ function connect(options: ConnectOptions, isQuiet: boolean): Promise<Socket> {
       return;
     }
     const path = pathOf(host);
-    const target = path !== undefined ? { path } : { host, port, ...(attempt > 0 && { lookup: rotatingLookup(attempt) }) };
+    const target = path !== undefined ? { path } : { host, port, ...lookupOption(attempt) };
     const common = { ...target, allowHalfOpen: true, noDelay: true, highWaterMark: SOCKET_QUEUE_BYTES };
     const socket: NodeSocket | Tls.TLSSocket =
       tls === undefined ? nodeNet().connect(common) : withTlsError(() => nodeTls().connect({ ...common, ...clientTlsOptions(tls, host) }));

@@ -1,6 +1,7 @@
 // The HTTP connections of an S3 target, and of the STS and SSO clients that fetch its credentials. The SDK itself
 // supports neither HTTPS_PROXY nor AWS_CA_BUNDLE.
 import { messageOf } from '@distrokv/base';
+import { lookupOption } from '@distrokv/env';
 import { NodeHttpHandler } from '@smithy/node-http-handler';
 import { HttpsProxyAgent } from 'https-proxy-agent';
 import { readFile } from 'node:fs/promises';
@@ -12,7 +13,7 @@ import type { Host } from '../host.ts';
 import { S3Error } from './s3-errors.ts';
 
 /** Idle connections are closed before a NAT gateway or load balancer silently drops them. */
-const POOL = { keepAlive: true, timeout: 15_000 } as const;
+const POOL = { keepAlive: true, timeout: 15_000, ...lookupOption() } as const;
 const TUNNEL_TIMEOUT_MS = 10_000;
 
 export type Transport = Pick<NodeHttpHandler, 'handle'>;

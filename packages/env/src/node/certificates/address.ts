@@ -2,7 +2,7 @@
 import type { TLSSocket } from 'node:tls';
 import type { X509Certificate } from 'node:crypto';
 import { NetError } from '../../net-error.ts';
-import { remoteAddressOf } from '../addresses.ts';
+import { remoteAddressOf, resolveHost } from '../addresses.ts';
 import { nodeDns } from '../builtin.ts';
 import { chainOf } from './chain.ts';
 import { altNamesOf, isForHost } from './names.ts';
@@ -23,13 +23,12 @@ async function verifyAddress(certificate: X509Certificate, address: string): Pro
   const { subjectAltName = '' } = certificate;
   const names = altNamesOf(certificate, 'DNS');
   if ((names.length === 0 && altNamesOf(certificate, 'IP Address').length === 0) || isForHost(certificate, address)) return;
-  const { lookup, reverse } = nodeDns().promises;
+  const { reverse } = nodeDns().promises;
   const matchesReverseLookup = async (): Promise<boolean> => {
     const found = await reverse(address);
     return found.some((name) => names.some((allowed) => matchesName(name.toLowerCase().replace(/\.$/, ''), allowed)));
   };
-  const matchesForwardLookup = async (name: string): Promise<boolean> =>
-    (await lookup(name, { all: true })).some((found) => found.address === address);
+  const matchesForwardLookup = async (name: string): Promise<boolean> => (await resolveHost(name)).includes(address);
   // The lookups run concurrently, because one of them can hang for a long time if no DNS server is reachable.
   const lookups =
     names.length === 0 ? [] : [matchesReverseLookup(), ...names.filter((name) => !name.startsWith('*.')).map(matchesForwardLookup)];
