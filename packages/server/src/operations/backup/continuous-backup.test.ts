@@ -2,7 +2,7 @@
 // own timeline.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createMemoryEnv } from '@distrokv/env';
+import { createMemoryEnv, silentLogger } from '@distrokv/env';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { parseEndpointUrls, parseInitialCluster, serverDefaults } from '../../common/config.ts';
 import { BackupFixture } from '../../test-support/backup-fixture.ts';
@@ -74,6 +74,22 @@ test('a restart keeps the log for a target that is still unreachable', async () 
   await t.stop();
   const [timeline] = await listTimelines(t.target);
   assert.deepEqual([timeline?.gaps, timeline?.end.revision], [[], 9]);
+});
+
+test('a restore warns if its bump stays below the revision of another timeline', async () => {
+  const { t, plan } = await clusterWithBackup();
+  await t.stop();
+  const warningsOf = async (bumpRevision: number): Promise<string> => {
+    const warnings: string[] = [];
+    const logger = { ...silentLogger, warn: (message: string) => void warnings.push(message) };
+    await t.waitFor(restoreBackup({ ...restoreOptions(t, 'new'), plan, bumpRevision, logger }));
+    return warnings.join();
+  };
+  assert.equal(await warningsOf(2e13), '');
+  await t.start({}, 'new');
+  await t.stop('new');
+  const advice = /reached revision 20000000000002, .* --bump-revision (\d+)/.exec(await warningsOf(1e9));
+  assert.equal(await warningsOf(Number(advice?.[1] ?? assert.fail('no warning'))), '');
 });
 
 test('a restored cluster records its parent timeline and supersedes it only if the parent has stopped', async () => {
