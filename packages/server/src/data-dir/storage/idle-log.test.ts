@@ -108,11 +108,11 @@ test('the log is not truncated while the store is known to be corrupt', async (t
   const member = new SoleMember(t);
   await member.run(1);
   const before = async (): Promise<void> => {
-    member.disk.damage(defined(member.paths(/\.sst$/)[0], 'an SSTable'), flipMiddle);
+    member.disk.damage(defined(member.paths(/\.sst$/).at(-1), 'the SSTable of the first key'), flipMiddle);
     await member.members.time.advance(15_000);
     assert.match(member.members.errors.join(), /corrupt SSTable/);
   };
-  await member.run(30, { snapshotCatchUpEntries: 10 }, { before });
+  await member.run(30, { snapshotCatchUpEntries: 0 }, { before });
   await member.expectLosslessRepair('the SSTable');
 });
 
