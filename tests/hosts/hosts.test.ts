@@ -45,7 +45,16 @@ test('Bun', { skip: unless('bun') }, (t) => writeAndReadBack(t, ['bun', '--no-in
 test('Deno', { skip: unless('deno') }, (t) => writeAndReadBack(t, ['deno', 'run', '--allow-all', 'main.js']));
 
 test('Deno, without the permission to list the environment', { skip: unless('deno') }, (t) =>
-  writeAndReadBack(t, ['deno', 'run', '--allow-read', '--allow-write', '--allow-net', '--allow-sys', '--allow-env=DATA_DIR', 'main.js']),
+  writeAndReadBack(t, [
+    'deno',
+    'run',
+    '--allow-read',
+    '--allow-write',
+    '--allow-net',
+    '--allow-sys',
+    '--allow-env=DATA_DIR,TMPDIR,TMP,TEMP',
+    'main.js',
+  ]),
 );
 
 test('a worker thread', async (t) => {
