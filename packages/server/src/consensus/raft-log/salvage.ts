@@ -39,8 +39,12 @@ export async function salvageRaftLog(fs: FileSystem, directory: string, applied:
     if (i > 0 && sequence !== (sequences[i - 1] as number) + 1)
       salvage.addFault(`${segmentPath(directory, sequence - 1)}: segment is missing`);
     const file = await fs.open(path, 'read');
-    const { bytes, badSectors } = await readAroundBadSectors(file).finally(() => file.close());
-    salvage.addSegment(bytes, badSectors, path, i === sequences.length - 1);
+    try {
+      const { bytes, badSectors } = await readAroundBadSectors(file);
+      salvage.addSegment(bytes, badSectors, path, i === sequences.length - 1);
+    } finally {
+      await file.close();
+    }
   }
   if (sequences.length === 0) salvage.addFault(`${directory}: no segments found`);
   return salvage;

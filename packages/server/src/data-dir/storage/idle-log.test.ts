@@ -51,7 +51,7 @@ class SoleMember {
     const { members } = this;
     const repair = await members.waitFor(prepareRepair(createMemoryEnv({ seed: 1, fs: this.disk, time: members.time }), '/data'));
     assert.deepEqual(repair.plan.losses, [], what);
-    await members.waitFor(repair.carryOut().finally(() => repair.close()));
+    await members.waitFor(repair.carryOut().then(() => repair.close()));
     await this.run(0);
   }
 }

@@ -208,7 +208,7 @@ test('each unreadable sector of the log is corruption, whose repair serves every
       breakSector(disk, offset);
       await assert.rejects(member.start(), /unreadable sector at offset \d+.*distrokv repair/);
       const repair = await member.prepare(disk);
-      await member.members.waitFor(repair.carryOut().finally(() => repair.close()));
+      await member.members.waitFor(repair.carryOut().then(() => repair.close()));
       member.members.setDisk('n1', disk.kill());
       await member.start();
       const isComplete = (await member.read()).length === 30;
