@@ -62,7 +62,6 @@ export class WatchHub {
   #waiting: Watcher[] = [];
   /** The remaining steps of the slice of history that is being read. */
   #catchUpSteps: Steps<void> | undefined;
-  #servedSink: WatchSink | undefined;
   #revision: number;
   #size = 0;
   #syncedCount = 0;
@@ -289,15 +288,9 @@ export class WatchHub {
       const first = this.#queue.next();
       if (!first) return false;
       this.#catchUpSteps = this.#serve(first);
-      this.#servedSink = first.sink;
     }
     if (this.#catchUpSteps.next().done === true) this.#catchUpSteps = undefined;
     return true;
-  }
-
-  /** Charges the time of the last step to the sink whose turn it was. */
-  chargeStep(ms: number): void {
-    this.#servedSink?.charge?.(ms);
   }
 
   /**

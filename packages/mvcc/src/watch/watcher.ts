@@ -26,8 +26,6 @@ export interface WatchSink {
   readonly hasRoom: boolean;
   /** Whether the sink is short of memory, so that its watchers should catch up in small batches. */
   readonly prefersSmallBatches?: boolean;
-  /** Receives the time that a step of catching up has taken on behalf of its watchers. */
-  charge?(ms: number): void;
   /**
    * Called when backpressure has blocked a watcher. Pass the watcher to `WatchHub.resume` once the sink can accept
    * events again.

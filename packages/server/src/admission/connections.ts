@@ -1,5 +1,5 @@
-// Shares a member's connections among users. A connection belongs to the user of its latest call, which pays for the time
-// that it takes and, if that user is a tenant, for its memory.
+// Shares a member's connections among users. A connection belongs to the user of its latest call. It is read in that
+// user's turns and, if the user is a tenant, counts toward its memory.
 //
 // A user may have as many connections as the process can still accept. Beyond that, each new connection closes the user's
 // oldest idle one, whose client reconnects if it is ever used again. A tenant without an idle one is refused.
@@ -8,7 +8,6 @@ import type { CallConnection, ConnectionMeter, ConnectionOwner } from '@distrokv
 import type { ClientMemory } from './client-memory.ts';
 import { InputTurns } from './input-turns.ts';
 import type { Sender } from './sender.ts';
-import type { Senders } from './senders.ts';
 
 /** The memory of an idle connection with TLS. */
 const CONNECTION_BYTES = 32 << 10;
@@ -27,12 +26,10 @@ class Owner implements ConnectionOwner {
 
 export class Connections {
   readonly #env: Pick<Env, 'timers'> & Partial<Pick<Env, 'net'>>;
-  readonly #senders: Senders;
   readonly #memory: ClientMemory;
 
-  constructor(env: Pick<Env, 'timers'> & Partial<Pick<Env, 'net'>>, senders: Senders, memory: ClientMemory) {
+  constructor(env: Pick<Env, 'timers'> & Partial<Pick<Env, 'net'>>, memory: ClientMemory) {
     this.#env = env;
-    this.#senders = senders;
     this.#memory = memory;
   }
 
@@ -48,15 +45,7 @@ export class Connections {
     const release = (): void => void (sender.connections.delete(connection) && this.#memory.countCall(sender, -bytes));
     sender.connections.add(connection);
     this.#memory.countCall(sender, bytes);
-    connection.owner = new Owner(sender, isLimited ? this.#inputOf(sender) : undefined, release);
-  }
-
-  #inputOf(sender: Sender): InputTurns {
-    return (sender.input ??= new InputTurns({
-      timers: this.#env.timers,
-      debtor: sender,
-      charge: (ms) => this.#senders.charge(sender, ms),
-    }));
+    connection.owner = new Owner(sender, isLimited ? (sender.input ??= new InputTurns(this.#env.timers)) : undefined, release);
   }
 
   #makeRoom(added: CallConnection, sender: Sender): void {

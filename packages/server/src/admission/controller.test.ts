@@ -105,28 +105,35 @@ test('all connections of a user are one flow, and anonymous connections are sepa
   assert.deepEqual([countFlows(true, calls), countFlows(false, calls)], [4, 5]);
 });
 
-test('only the long reads of a user with a rate limit are paced', async () => {
+/** A controller on a clock that only work advances, with a rate limit for the user `shop`. */
+async function metered() {
   const replicas = new Replicas(1, 1);
   await replicas.start(1);
   const member = replicas.member(1);
   member.store.rateLimits.set(quotapb.RateLimit.create({ user: 'shop', requestsPerSecond: 1000 }));
   const identify = ({ peerCommonName = '' }: Credentials): Principal => new Principal(member.store.auth, peerCommonName);
-  let [workedMs, rests] = [0, 0];
-  const sleep = (): Promise<void> => Promise.resolve(void rests++);
-  const env = { clock: { monotonicMs: () => workedMs }, timers: { defer: setImmediate, sleep } };
+  const time = { nowMs: 0 };
+  const env = { clock: { monotonicMs: () => time.nowMs }, timers: { defer: setImmediate, sleep: () => assert.fail('work is delayed') } };
   const store = { auth: { isOn: true }, rateLimits: member.store.rateLimits };
-  const admission = new AdmissionController({
-    ...member,
-    env,
-    config: {},
-    store,
-    auth: { authenticator: { identify } },
-  } as unknown as AdmissionContext);
+  const context = { ...member, env, config: {}, store, auth: { authenticator: { identify } } };
+  return { admission: new AdmissionController(context as unknown as AdmissionContext), time };
+}
+
+test('the long reads of a user with a rate limit are not throttled, and do not throttle its writes', async () => {
+  const { admission, time } = await metered();
   function* longRead(): Steps<void> {
-    for (let i = 0; i < 10; i++, workedMs += 100) yield;
+    for (let i = 0; i < 10; i++, time.nowMs += 100) yield;
   }
-  await admission.runAsync(longRead(), { ...anonymousCall, peerCommonName: 'search' });
-  assert.equal(rests, 0);
   await admission.runAsync(longRead(), { ...anonymousCall, peerCommonName: 'shop' });
-  assert.ok(rests > 0);
+  assert.equal(admission.senders.ofUser('shop').throttleMs, 0);
+});
+
+test("only a user with a rate limit is throttled, to a quarter of the log's time and for at most 2 s", async () => {
+  const { senders } = (await metered()).admission;
+  const throttleAfter = (user: string, ms: number): number => {
+    senders.ofUser(user).charge(ms);
+    return senders.ofUser(user).throttleMs;
+  };
+  assert.deepEqual([throttleAfter('shop', 30), throttleAfter('shop', 100), throttleAfter('shop', 60_000)], [0, 400, 2000]);
+  assert.equal(throttleAfter('search', 60_000), 0);
 });

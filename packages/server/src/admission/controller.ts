@@ -4,9 +4,10 @@
 // at once. Without limits, one client would exhaust memory, delay all others, or stall the event loop and with it Raft's
 // heartbeats. So whatever a request takes is charged to its sender (`sender.ts`), and each resource is shared out:
 //
-// - Time. Work is measured, whatever its kind: applying commands, long reads, catching up watchers, and a connection's
-//   input and output. A sender in debt waits. Long work also runs in time slices, round-robin (`time-slices.ts`).
-// - The Raft log and the disk (`client-writes.ts`).
+// - The event loop. Long work runs in time slices (`time-slices.ts`), and input is read in turns (`input-turns.ts`). Both
+//   go round-robin, and neither is throttled, so a sender's short calls never wait for its long ones.
+// - The Raft log and the disk (`client-writes.ts`). The log is the one thing that cannot be shared once work has started.
+//   So a user with a rate limit is charged for the time of its commands, and throttled before it proposes more.
 // - Memory, of reads (`read-queue.ts`), of queued writes (`write-queues.ts`) and of the rest (`client-memory.ts`).
 // - File descriptors (`connections.ts`).
 //
@@ -33,7 +34,6 @@ import { ClientMemory } from './client-memory.ts';
 import { ClientWrites, type WriteCall } from './client-writes.ts';
 import { Connections } from './connections.ts';
 import { HistoryShares } from './history-shares.ts';
-import { pace } from './pacing.ts';
 import { type Read, type ReadMemory, ReadQueue, growIn } from './read-queue.ts';
 import type { Sender } from './sender.ts';
 import { Senders, type SendersHost } from './senders.ts';
@@ -85,14 +85,14 @@ export class AdmissionController {
     this.#scheduler = schedulerOf(env);
     this.senders = senders;
     this.memory = new ClientMemory(env, budget);
-    this.#connections = new Connections(env, senders, this.memory);
+    this.#connections = new Connections(env, this.memory);
     this.reads = new ReadQueue(env.timers, budget.readBytes, (call) => senders.of(call));
     this.quota = new Quota(context);
     this.shares = new HistoryShares(store, senders, () => this.quota.freeBytes);
     const gate = new WriteGate({
       env,
       store,
-      run: (steps, sender, signal) => this.#scheduler.runAsync(this.#paced(steps, sender), { signal }, () => sender.flow),
+      run: (steps, sender, signal) => this.#scheduler.runAsync(steps, { signal }, () => sender.flow),
       submit: replica.proposer.submit,
     });
     const queues = new WriteQueues({ clock: env.clock, timers: env.timers, capacityBytes: budget.proposalQueueBytes, gate });
@@ -102,11 +102,9 @@ export class AdmissionController {
     replica.outages.onLeaderless(() => queues.failImpatient(noLeader()));
     replica.onDiskFull(() => queues.rejectGrowingCommands(new ApiError('no-space')));
     replica.meterWith({
-      isOn: (nowMs) => senders.isContended(nowMs),
-      charge(payer, user, ms, isBackground) {
-        const sender = (payer as Sender | undefined) ?? (user === undefined ? undefined : senders.ofUser(user));
-        if (isBackground) sender?.owe(ms);
-        else sender?.charge(ms);
+      isOn: (nowMs) => store.rateLimits.size > 0 && senders.isContended(nowMs),
+      charge(sender, user, ms, isBackground) {
+        if (!isBackground) ((sender as Sender | undefined) ?? (user === undefined ? undefined : senders.ofUser(user)))?.charge(ms);
       },
       onRemoteProposal(origin, bytes) {
         senders.noteWork(origin);
@@ -202,7 +200,7 @@ export class AdmissionController {
 
   /** Runs `steps` in the shared time slices. Work that needs a single step returns, or throws, synchronously. */
   run<T>(steps: Steps<T>, caller: WaitingCall | undefined): T | Promise<T> {
-    return this.#scheduler.run(this.#paced(steps, caller && this.senders.limitedOf(caller)), caller, this.flowOf);
+    return this.#scheduler.run(steps, caller, this.flowOf);
   }
 
   /**
@@ -216,11 +214,7 @@ export class AdmissionController {
 
   /** Like `run`, but always returns a promise. */
   runAsync<T>(steps: Steps<T>, caller: WaitingCall | undefined): Promise<T> {
-    return this.#scheduler.runAsync(this.#paced(steps, caller && this.senders.limitedOf(caller)), caller, this.flowOf);
-  }
-
-  #paced<T>(steps: Steps<T>, sender: Sender | undefined): Steps<T> {
-    return sender?.limit === undefined ? steps : pace(this.#context.env, steps, sender);
+    return this.#scheduler.runAsync(steps, caller, this.flowOf);
   }
 
   /**

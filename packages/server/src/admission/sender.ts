@@ -10,18 +10,13 @@ import type { quotapb } from '@distrokv/proto';
 import { TokenBucket } from '../common/token-bucket.ts';
 import { tooManyRequests } from '../consensus/replica/errors.ts';
 import type { InputTurns } from './input-turns.ts';
-import { RestingCalls } from './resting-calls.ts';
 
-/** The share of the member's time, for a user with a rate limit and for any other sender. */
-const MS_PER_SECOND = { limited: 250, other: 500 } as const;
-/** What a sender may take at once. The others may have to wait for all of it. */
-const BURST_MS = { limited: 30, other: 100 } as const;
-/** Further debt is forgiven, so a sender waits for at most 2 s, well within the usual timeouts. */
+/** The share of the log's time that a user with a rate limit gets, and what it may take at once. */
+const APPLY_MS = { perSecond: 250, burst: 30 } as const;
+/** Further debt is forgiven, so a write is throttled for at most 2 s, well within the usual timeouts. */
 const MAX_DEBT_MS = 500;
-/** The most that it can owe for background work. */
-const MAX_OWED_MS = 5000;
-/** A shorter rest is not worth a timer. */
-const MIN_REST_MS = 4;
+/** A shorter delay is not worth a timer. */
+const MIN_THROTTLE_MS = 4;
 /** The rate is more than a client causes that backs off, and the burst is more than it usually has in flight. */
 const PROMPT_REFUSALS = { perSecond: 200, burst: 1000 } as const;
 /** A random duration keeps the client's retries from arriving in waves. */
@@ -41,7 +36,7 @@ type Timed = Pick<ServerCall, 'deadlineMs'> | undefined;
 interface Buckets {
   /** A limit that is set again is a new object, and so starts with full buckets. */
   readonly limit: quotapb.RateLimit | undefined;
-  readonly time: TokenBucket;
+  readonly applyMs: TokenBucket | undefined;
   readonly refusals: TokenBucket;
   readonly requests: TokenBucket | undefined;
   readonly writtenBytes: TokenBucket | undefined;
@@ -62,11 +57,9 @@ export class Sender {
   readonly connections: Set<CallConnection> = new Set();
   input: InputTurns | undefined;
   readonly #host: SenderHost;
-  #resting: RestingCalls | undefined;
   #cachedBuckets: Buckets | undefined;
   readonly #renewed = new Set<bigint>();
   #renewedSinceMs = -Infinity;
-  #owedMs = 0;
 
   constructor(host: SenderHost, flow: string, user: string) {
     this.#host = host;
@@ -87,7 +80,7 @@ export class Sender {
   /** Whether forgetting it would lose nothing that matters. */
   get isIdle(): boolean {
     const held = this.watches + this.pendingWriteBytes + this.callBytes + this.unsentBytes + this.connections.size;
-    return held === 0 && this.limit === undefined && this.restMs === 0;
+    return held === 0 && this.limit === undefined;
   }
 
   get #nowMs(): number {
@@ -98,10 +91,9 @@ export class Sender {
     const { limit } = this;
     if (this.#cachedBuckets !== undefined && this.#cachedBuckets.limit === limit) return this.#cachedBuckets;
     const [nowMs, writeRate] = [this.#nowMs, limit?.limits?.maxWriteRate ?? 0];
-    const kind = limit === undefined ? 'other' : 'limited';
     return (this.#cachedBuckets = {
       limit,
-      time: new TokenBucket(MS_PER_SECOND[kind], BURST_MS[kind], nowMs),
+      applyMs: limit && new TokenBucket(APPLY_MS.perSecond, APPLY_MS.burst, nowMs),
       refusals: new TokenBucket(PROMPT_REFUSALS.perSecond, PROMPT_REFUSALS.burst, nowMs),
       requests: limit && new TokenBucket(limit.requestsPerSecond, limit.burst, nowMs),
       writtenBytes: writeRate === 0 ? undefined : new TokenBucket(writeRate, writeRate, nowMs),
@@ -110,29 +102,16 @@ export class Sender {
 
   // --- Time. ---
 
-  /** Records time that the member has spent on this sender. */
+  /** Records the time for which one of its commands has held up the log. Only a user with a rate limit is charged. */
   charge(ms: number): void {
-    const repaidMs = Math.min(ms, this.#owedMs);
-    this.#owedMs -= repaidMs;
-    this.#buckets.time.charge(ms + repaidMs, this.#nowMs, MAX_DEBT_MS);
+    this.#buckets.applyMs?.charge(ms, this.#nowMs, MAX_DEBT_MS);
   }
 
-  /**
-   * Records time for work that runs on without waiting for the sender. As a debt, it would stop all of the sender's
-   * clients for seconds. Instead, its next work costs double until that time is repaid.
-   */
-  owe(ms: number): void {
-    this.#owedMs = Math.min(MAX_OWED_MS, this.#owedMs + ms);
-  }
-
-  /** How long its next piece of work must wait, because it is in debt. */
-  get restMs(): number {
-    const restMs = this.#cachedBuckets?.time.isInDebt === true ? this.#buckets.time.charge(0, this.#nowMs, MAX_DEBT_MS) : 0;
-    return restMs < MIN_REST_MS ? 0 : restMs;
-  }
-
-  get resting(): RestingCalls {
-    return (this.#resting ??= new RestingCalls(this.#host.env, this));
+  /** How long its next write must wait before it is proposed. */
+  get throttleMs(): number {
+    if (this.#cachedBuckets?.applyMs?.isInDebt !== true) return 0;
+    const ms = this.#buckets.applyMs?.charge(0, this.#nowMs, MAX_DEBT_MS) ?? 0;
+    return ms < MIN_THROTTLE_MS ? 0 : ms;
   }
 
   // --- Rates. ---

@@ -53,14 +53,9 @@ export class Senders {
     this.#lastSource = source;
   }
 
-  /** A sender that has the member to itself may use all of it, and runs up no debt. */
+  /** A sender that has the member to itself may use all of it, and is not charged. */
   isContended(nowMs: number): boolean {
     return nowMs - this.#switchedMs < CONTENDED_MS;
-  }
-
-  /** Charges a sender, unless it is alone. */
-  charge(sender: Sender, ms: number): void {
-    if (this.isContended(this.#host.env.clock.monotonicMs())) sender.charge(ms);
   }
 
   #identify(call: Credentials): Caller | undefined {

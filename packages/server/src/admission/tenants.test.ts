@@ -10,6 +10,7 @@ import '../api/auth/bcrypt.ts';
 import { LEAST_MEMORY_BYTES } from '../common/memory-budget.ts';
 import { Members } from '../test-support/members.ts';
 import { ReadQueue } from './read-queue.ts';
+import { Sender } from './sender.ts';
 
 const { leaseGrant, leaseKeepAlive, leaseLeases, leaseRevoke, leaseTimeToLive } = pb.Lease.methods;
 const { deleteRange, put, range, rangeStream, txn } = pb.KV.methods;
@@ -207,6 +208,27 @@ test('calls that wait for a large delete hold up no call that concerns other key
   assert.deepEqual((await members.waitFor(ownKeys)).keys, []);
   assert.equal((await members.waitFor(ownQuotas)).quotas[0]?.usedKeys, 0);
   await members.waitFor(revoked);
+});
+
+test("a tenant's reads and watches advance while its writes are throttled", async (t) => {
+  const fixture = await Fixture.start(t, 1000);
+  const { members } = fixture;
+  const key = utf8('a/1');
+  const { header } = await fixture.call('a', put, { key });
+  const throttle = t.mock.getter(Sender.prototype, 'throttleMs', () => 1000);
+  let isWritten = false;
+  const written = fixture.send('a', put, { key }).then(() => (isWritten = true));
+  assert.equal((await fixture.call('a', range, { key })).count, 1);
+  const stream = fixture.connect().stream(pb.Watch.methods.watch, fixture.as('a'));
+  const responses = stream.responses[Symbol.asyncIterator]();
+  const value = pb.WatchCreateRequest.create({ key, startRevision: header?.revision ?? 0 });
+  stream.send({ requestUnion: { case: 'createRequest', value } });
+  await members.waitFor(responses.next());
+  assert.equal((await members.waitFor(responses.next())).value?.events.length, 1);
+  await members.time.advance(2000);
+  assert.equal(isWritten, false);
+  throttle.mock.restore();
+  await members.waitFor(written);
 });
 
 test('the reads of a transaction that writes draw on the memory of reads', async (t) => {

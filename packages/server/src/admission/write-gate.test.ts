@@ -30,7 +30,8 @@ for (const command of WAITING)
       },
     });
     const queues = new WriteQueues({ clock: time, timers: time.timers, capacityBytes: 1 << 20, gate });
-    const submit = (flow: string, each: Command): Promise<unknown> => queues.submit({ flow, restMs: 0 } as Sender, new LogCommand(each));
+    const submit = (flow: string, each: Command): Promise<unknown> =>
+      queues.submit({ flow, throttleMs: 0 } as Sender, new LogCommand(each));
     const writes = [...Array.from({ length: 10 }, () => submit('busy', DELETE)), submit('quiet', command)];
     await time.advance(5);
     assert.deepEqual(proposed, ['busy']);

@@ -1,6 +1,6 @@
 // What a client's command waits for at the head of its queue, so that it does not hold up the log once it is there:
 //
-// 1. Its sender's debt.
+// 1. The throttle of a user with a rate limit whose commands have taken more than their share of the log's time.
 // 2. Deletes of ranges in its keys. Behind one in the log, it would have to wait for it (mvcc/src/apply/deletions.ts).
 //    It does not wait for those that are proposed meanwhile, or a stream of small deletes would starve it.
 // 3. The scan of its compares, which then need only be validated (mvcc/src/compare.ts).
@@ -61,14 +61,14 @@ export class WriteGate implements Gate<Sender> {
   }
 
   isOpen(logged: LogCommand, sender: Sender): boolean {
-    return sender.restMs === 0 && this.#deleteAhead(logged, sender) === undefined && !this.#needsScan(logged);
+    return sender.throttleMs === 0 && this.#deleteAhead(logged, sender) === undefined && !this.#needsScan(logged);
   }
 
   async pass(logged: LogCommand, sender: Sender, signal: AbortSignal): Promise<LogCommand> {
     const { env, run, store } = this.#options;
-    const { restMs } = sender;
-    const wait = restMs > 0 ? env.timers.sleep(restMs) : this.#deleteAhead(logged, sender);
-    if (restMs === 0 && wait !== undefined && !this.#waitingSince.has(logged)) this.#waitingSince.set(logged, this.#lastDelete);
+    const { throttleMs } = sender;
+    const wait = throttleMs > 0 ? env.timers.sleep(throttleMs) : this.#deleteAhead(logged, sender);
+    if (throttleMs === 0 && wait !== undefined && !this.#waitingSince.has(logged)) this.#waitingSince.set(logged, this.#lastDelete);
     if (wait !== undefined || !this.#needsScan(logged)) return Promise.resolve(wait).then(() => logged);
     const command = logged.decode();
     const txn = txnOf(unguarded(command)) as pb.TxnRequest;

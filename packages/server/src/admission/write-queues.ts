@@ -16,7 +16,6 @@ import type { Clock, Timer, Timers } from '@distrokv/env';
 import { type CommandResult, type LogCommand, addsData } from '@distrokv/mvcc';
 import { tooManyRequests } from '../consensus/replica/errors.ts';
 import { Contention } from './contention.ts';
-import { expiryOf } from './resting-calls.ts';
 import { WriteWindow, costOf } from './write-window.ts';
 
 /**
@@ -26,6 +25,9 @@ import { WriteWindow, costOf } from './write-window.ts';
 const SHARE_OF_FREE = 15;
 /** A flow has stalled if none of its writes completes between two checks at this interval. */
 const STALL_CHECK_MS = 750;
+const MAX_WAIT_MS = 5000;
+/** A write is refused after this part of its time, so that its client learns that it had no effect. */
+const DEADLINE_FRACTION = 0.8;
 
 /** The last stage before the log. A write that it stops keeps the rest of its flow waiting. */
 export interface Gate<S> {
@@ -214,7 +216,8 @@ export class WriteQueues<S extends { readonly flow: string }> {
       this.refused++;
       return Promise.reject(tooManyRequests());
     }
-    const [logged, expiresMs] = [borrowed.keep(), expiryOf(clock.monotonicMs(), deadlineMs)];
+    const [logged, nowMs] = [borrowed.keep(), clock.monotonicMs()];
+    const expiresMs = nowMs + Math.min(MAX_WAIT_MS, DEADLINE_FRACTION * (deadlineMs - nowMs));
     return new Promise((resolve, reject) =>
       this.#append(flow, { logged, bytes: byteLength, cost, expiresMs, resolve, reject, next: undefined }),
     );

@@ -1,8 +1,7 @@
 // The output of one watch stream. All responses pass through it in order, and it tells the stream when to stop producing.
 //
 // While its connection is blocked, it queues up to `watchQueueBytes`, as far as its sender has memory for that
-// (`admission/client-memory.ts`). Without such memory, it takes a small batch whenever all before it has left. It takes
-// nothing while its user has a rate limit and is in debt.
+// (`admission/client-memory.ts`). Without such memory, it takes a small batch whenever all before it has left.
 import { type Encoded, FanOut, type ServerStream, type SharedCopies } from '@distrokv/grpc';
 import type { EventBatch } from '@distrokv/mvcc';
 import type { etcdserverpb as pb } from '@distrokv/proto';
@@ -43,7 +42,6 @@ export class WatchOutput implements Output, Waiter {
   }
 
   get hasRoom(): boolean {
-    if (this.sender.limit !== undefined && this.sender.restMs > 0) return false;
     if (this.hasMemory) return !this.#isBlocked || this.#queuedBytes + this.fanOut.pendingBytes < this.#options.maxQueuedBytes;
     return !this.#needsMemory && this.#isEmpty && this.fanOut.pendingBytes < SMALL_BATCH_BYTES;
   }

@@ -135,12 +135,7 @@ export class WatchService {
     try {
       await env.timers.yield();
       const slice = new TimeSlice(env, SLICE_MS);
-      for (let startMs = slice.sinceMs; store.watches.step();) {
-        const nowMs = env.clock.monotonicMs();
-        store.watches.chargeStep(nowMs - startMs);
-        if (slice.isOver(nowMs)) await slice.next();
-        startMs = Math.max(nowMs, slice.sinceMs);
-      }
+      while (store.watches.step()) if (slice.isOver()) await slice.next();
     } catch (error) {
       onFatal(error);
     } finally {
@@ -281,11 +276,9 @@ class WatchStream implements WatchSink {
     if (caughtUp !== undefined) await caughtUp;
     for await (const { requestUnion } of this.#call.requests) {
       if (this.#isEnded) return;
-      const startMs = env.clock.monotonicMs();
       if (requestUnion?.case === 'createRequest') this.#create(requestUnion.value);
       if (requestUnion?.case === 'cancelRequest') this.#cancel(requestUnion.value.watchId);
       if (requestUnion?.case === 'progressRequest') this.#respondToProgressRequest();
-      this.charge(env.clock.monotonicMs() - startMs);
       if (!this.hasRoom) {
         this.#output.waitForRoom();
         await new Promise<void>((resolve) => (this.#resumeReading = resolve));
@@ -430,12 +423,6 @@ class WatchStream implements WatchSink {
 
   get prefersSmallBatches(): boolean {
     return !this.#output.hasMemory;
-  }
-
-  /** The watches of a user without a rate limit take turns with those of others, but never rest. */
-  charge(ms: number): void {
-    const { sender } = this.#output;
-    if (sender.limit !== undefined) this.#context.admission.senders.charge(sender, ms);
   }
 
   park(watcher: Watcher): void {

@@ -137,11 +137,6 @@ export class Chain {
         const sender = admission.enter(call, principal, endpoint.cost);
         isAdmitted = true;
         if (sender.isTenant && !endpoint.isUrgent) release = admission.hold(call, sender);
-        if (sender.limit !== undefined && !endpoint.isUrgent && sender.resting.mustWait) {
-          const kept = owned(request);
-          const rested = sender.resting.add(call.deadlineMs, () => Promise.resolve(this.#attempt(endpoint, kept, call, true, mayCatchUp)));
-          return release === undefined ? rested : rested.finally(release);
-        }
       }
       // The expiry barrier includes the read barrier.
       const wait = this.#expiryBarrier(endpoint, request, call) ?? (barrier === 'none' ? undefined : replica.linearize(isPatient(call)));

@@ -37,7 +37,7 @@ export interface Policy<Request, Response> {
   readonly acceptsPassword: boolean;
   /** The tokens that a call takes from its user's rate limit. */
   readonly cost: 0 | 1;
-  /** Whether the call keeps or releases what others wait for. It then starts even if its user is in debt or short of memory. */
+  /** Whether the call keeps or releases what others wait for. It then starts even if its user is short of memory. */
   readonly isUrgent?: boolean;
   /**
    * Whether the call passes the read barrier. A `read` is authorized after it, against the state that it reads.
