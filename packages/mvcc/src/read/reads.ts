@@ -17,6 +17,7 @@ import { rangesOfTxn } from '../txn-parts.ts';
 import { type StoreHash, hashStore } from '../hash/store-hash.ts';
 import type { Change, History } from '../storage/history.ts';
 import type { StoreCounts } from '../store-counts.ts';
+import { countDeletedKeys } from './delete-cost.ts';
 import { RangeSummaries } from './range-summaries.ts';
 import { SegmentCounts } from './segment-counts.ts';
 import {
@@ -139,6 +140,11 @@ export class Reads {
   peekSize(key: Uint8Array): number {
     const found = this.#kv.prefixes.peek(key);
     return found === undefined || found === 'unread' ? 0 : found.valueLength;
+  }
+
+  /** See `countDeletedKeys`. */
+  countDeletedKeys(requests: readonly pb.DeleteRangeRequest[]): number {
+    return countDeletedKeys(this.#kv, requests, this.#state.revision, this.#caches.gaps);
   }
 
   /** Returns a size limit for one response. */

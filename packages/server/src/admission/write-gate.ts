@@ -1,8 +1,8 @@
 // What a client's command waits for at the head of its queue, so that it does not hold up the log once it is there:
 //
 // 1. The throttle of a user with a rate limit whose commands have taken more than their share of the log's time.
-// 2. Deletes of ranges in its keys. Behind one in the log, it would have to wait for it (mvcc/src/apply/deletions.ts).
-//    It does not wait for those that are proposed meanwhile, or a stream of small deletes would starve it.
+// 2. Large deletes of its keys. Behind one in the log, it would have to wait for it (mvcc/src/apply/deletions.ts). It does
+//    not wait for those that are proposed meanwhile, or a stream of them would starve it. A small delete is an ordinary write.
 // 3. The scan of its compares, which then need only be validated (mvcc/src/compare.ts).
 import { type Deferred, deferred } from '@distrokv/base';
 import type { Env } from '@distrokv/env';
@@ -10,6 +10,7 @@ import {
   type Command,
   type CommandResult,
   type KeyRange,
+  LARGE_DELETE_KEYS,
   LogCommand,
   type Steps,
   type Store,
@@ -17,6 +18,7 @@ import {
   type Unguarded,
   definitionOf,
   hasRange,
+  keyRange,
   mayHaveRemainder,
   overlaps,
   partsOf,
@@ -29,9 +31,7 @@ import type { etcdserverpb as pb } from '@distrokv/proto';
 import type { Sender } from './sender.ts';
 import type { Gate } from './write-queues.ts';
 
-/** Each may hold up the log for 2 ms before its cost is known. */
-const MAX_DELETES_PER_SENDER = 8;
-const NO_PARTS: readonly TxnPart[] = [];
+const NONE: readonly never[] = [];
 
 export interface WriteGateOptions {
   readonly env: Pick<Env, 'timers'>;
@@ -40,10 +40,9 @@ export interface WriteGateOptions {
   readonly submit: (logged: LogCommand, sender: Sender) => Promise<CommandResult>;
 }
 
-/** A command that deletes ranges, from its proposal until it has been applied. */
+/** A command that may delete many keys, from its proposal until it has been applied. */
 interface DeleteInFlight {
   readonly number: number;
-  readonly sender: Sender;
   readonly ranges: readonly KeyRange[];
   readonly applied: Deferred<void>;
 }
@@ -61,13 +60,13 @@ export class WriteGate implements Gate<Sender> {
   }
 
   isOpen(logged: LogCommand, sender: Sender): boolean {
-    return sender.throttleMs === 0 && this.#deleteAhead(logged, sender) === undefined && !this.#needsScan(logged);
+    return sender.throttleMs === 0 && this.#deleteAhead(logged) === undefined && !this.#needsScan(logged);
   }
 
   async pass(logged: LogCommand, sender: Sender, signal: AbortSignal): Promise<LogCommand> {
     const { env, run, store } = this.#options;
     const { throttleMs } = sender;
-    const wait = throttleMs > 0 ? env.timers.sleep(throttleMs) : this.#deleteAhead(logged, sender);
+    const wait = throttleMs > 0 ? env.timers.sleep(throttleMs) : this.#deleteAhead(logged);
     if (throttleMs === 0 && wait !== undefined && !this.#waitingSince.has(logged)) this.#waitingSince.set(logged, this.#lastDelete);
     if (wait !== undefined || !this.#needsScan(logged)) return Promise.resolve(wait).then(() => logged);
     const command = logged.decode();
@@ -78,11 +77,20 @@ export class WriteGate implements Gate<Sender> {
     return scanned;
   }
 
-  propose(logged: LogCommand, sender: Sender): Promise<CommandResult> {
+  countDeletedKeys(logged: LogCommand): number {
+    const deletes = rangeDeletes(logged);
+    try {
+      return deletes.length === 0 ? 0 : this.#options.store.reads.countDeletedKeys(deletes);
+    } catch {
+      return LARGE_DELETE_KEYS; // The applier reads the same keys, and reports the failure.
+    }
+  }
+
+  propose(logged: LogCommand, sender: Sender, deletedKeys: number): Promise<CommandResult> {
     const result = this.#options.submit(logged, sender);
-    const ranges = deletedRanges(logged);
-    if (ranges === undefined) return result;
-    const inFlight = { number: ++this.#lastDelete, sender, ranges, applied: deferred<void>() };
+    if (deletedKeys < LARGE_DELETE_KEYS) return result;
+    const ranges = rangeDeletes(logged).map(({ key, rangeEnd }) => keyRange(key, rangeEnd));
+    const inFlight = { number: ++this.#lastDelete, ranges, applied: deferred<void>() };
     const end = (): void => {
       this.#deletes.delete(inFlight);
       inFlight.applied.resolve();
@@ -96,7 +104,7 @@ export class WriteGate implements Gate<Sender> {
     return rangeParts(logged).some((part) => part.case === 'compare') && !this.#scanned.has(logged);
   }
 
-  #deleteAhead(logged: LogCommand, sender: Sender): Promise<unknown> | undefined {
+  #deleteAhead(logged: LogCommand): Promise<unknown> | undefined {
     const { deletions } = this.#options.store;
     if (this.#deletes.size + deletions.pending.length === 0) return undefined;
     const command = unguarded(logged.decode());
@@ -107,12 +115,7 @@ export class WriteGate implements Gate<Sender> {
       command.kind === 'lease-revoke'
         ? this.#hasKeyIn(command.request.id, deleted)
         : scope === 'everything' || scope.some((range) => deleted.some((each) => overlaps(range, each)));
-    let own = 0;
-    const isDelete = deletedRanges(logged) !== undefined;
-    for (const { number, sender: other, ranges, applied } of this.#deletes) {
-      if (isDelete && other === sender && ++own === MAX_DELETES_PER_SENDER) return applied.promise;
-      if (number <= since && concerns(ranges)) return applied.promise;
-    }
+    for (const { number, ranges, applied } of this.#deletes) if (number <= since && concerns(ranges)) return applied.promise;
     return (deletions.affecting(scope, row.addedBytes(command.request))[0] ?? deletions.pending.find(({ range }) => concerns([range])))
       ?.ended;
   }
@@ -141,7 +144,7 @@ function rangeParts({ command }: LogCommand): readonly TxnPart[] {
   const inner = command && unguarded(command);
   if (inner?.kind === 'delete-range' && inner.request.rangeEnd.length > 0) return [{ case: 'requestDeleteRange', value: inner.request }];
   const txn = inner && txnOf(inner);
-  return txn !== undefined && hasRange(txn) ? partsOf(txn).filter((part) => !rangeOf(part).single) : NO_PARTS;
+  return txn !== undefined && hasRange(txn) ? partsOf(txn).filter((part) => !rangeOf(part).single) : NONE;
 }
 
 /** Returns whether the result of a command may be `Unfinished`. */
@@ -152,8 +155,7 @@ export function mayBeUnfinished({ command }: LogCommand): boolean {
   return txn !== undefined && mayHaveRemainder(txn);
 }
 
-function deletedRanges(logged: LogCommand): readonly KeyRange[] | undefined {
+function rangeDeletes(logged: LogCommand): readonly pb.DeleteRangeRequest[] {
   const parts = rangeParts(logged);
-  const ranges = parts.length === 0 ? undefined : parts.filter((part) => part.case === 'requestDeleteRange').map(rangeOf);
-  return ranges?.length === 0 ? undefined : ranges;
+  return parts.length === 0 ? NONE : parts.flatMap((part) => (part.case === 'requestDeleteRange' ? part.value : []));
 }

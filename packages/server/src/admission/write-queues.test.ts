@@ -35,6 +35,7 @@ class Pipeline {
     const gate = {
       isOpen: () => this.closedUntil === undefined,
       pass: (logged: LogCommand) => Promise.resolve(this.closedUntil).then(() => logged),
+      countDeletedKeys: () => 0,
       propose,
     };
     this.queues = new WriteQueues({ clock: this.time, timers: this.time.timers, capacityBytes, gate });

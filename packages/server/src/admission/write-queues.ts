@@ -16,7 +16,7 @@ import type { Clock, Timer, Timers } from '@distrokv/env';
 import { type CommandResult, type LogCommand, addsData } from '@distrokv/mvcc';
 import { tooManyRequests } from '../consensus/replica/errors.ts';
 import { Contention } from './contention.ts';
-import { WriteWindow, costOf } from './write-window.ts';
+import { KEY_COST, WriteWindow, costOf } from './write-window.ts';
 
 /**
  * A flow may hold this many times the memory that is still free (Choudhury and Hahne's dynamic threshold). One flow can
@@ -34,7 +34,9 @@ export interface Gate<S> {
   isOpen(logged: LogCommand, sender: S): boolean;
   /** Resolves, with a command that has the same effect, when `isOpen` is worth asking again. `signal` may end it early. */
   pass(logged: LogCommand, sender: S, signal: AbortSignal): Promise<LogCommand>;
-  propose(logged: LogCommand, sender: S): Promise<CommandResult>;
+  /** Estimates how many keys the command's range deletes would remove now. */
+  countDeletedKeys(logged: LogCommand): number;
+  propose(logged: LogCommand, sender: S, deletedKeys: number): Promise<CommandResult>;
 }
 
 const LEFT_GATE = new Error('the write no longer waits at the gate');
@@ -165,9 +167,12 @@ export class WriteQueues<S extends { readonly flow: string }> {
     return this.#window.admits(inFlightCost + cost) && !isYieldForced('admission');
   }
 
-  #propose(flow: Flow<S>, logged: LogCommand, cost: number): Promise<CommandResult> {
+  #propose(flow: Flow<S>, logged: LogCommand, namedCost: number): Promise<CommandResult> {
     const { byteLength } = logged;
-    const result = this.#options.gate.propose(logged, flow.sender);
+    const { gate } = this.#options;
+    const deletedKeys = gate.countDeletedKeys(logged);
+    const cost = namedCost + KEY_COST * deletedKeys;
+    const result = gate.propose(logged, flow.sender, deletedKeys);
     const { stalls } = flow;
     flow.inFlight++;
     flow.inFlightCost += cost;

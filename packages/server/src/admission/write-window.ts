@@ -19,8 +19,8 @@ import { type LogCommand, definitionOf, unguarded } from '@distrokv/mvcc';
 
 /** A command takes about as much CPU time as this many bytes of its payload. */
 const COMMAND_COST = 1024;
-/** The same for each further key or range that it names. */
-const KEY_COST = 256;
+/** The same for each further key or range that it names, and for each key that it deletes from a range. */
+export const KEY_COST = 256;
 /** Every flow may have this much in flight, which is more than most clients ever use. */
 const MIN_WINDOW = 128 << 10;
 const INITIAL_WINDOW = 1 << 20;
