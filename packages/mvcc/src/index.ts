@@ -50,6 +50,6 @@ export { LARGE_DELETE_KEYS } from './read/delete-cost.ts';
 export { EventBatch, eventBytes } from './watch/event-batch.ts';
 export type { WatchHub } from './watch/watch-hub.ts';
 export type { WatchedRange, WatchedRanges } from './watch/watched-ranges.ts';
-export type { WatchOptions, WatchSink, Watcher } from './watch/watcher.ts';
+export type { RevisionPart, StreamableRevision, WatchOptions, WatchSink, Watcher } from './watch/watcher.ts';
 export { BorrowedTxn } from './fast-path/compare-and-swap.ts';
 export { openStoreEngine } from './storage/open-engine.ts';

@@ -53,7 +53,7 @@ import { WatchHub } from './watch/watch-hub.ts';
 export interface StoreMemory {
   /** The size of the key metadata cache: a power of two from 64 KiB to the default of 8 MiB. */
   readonly headsBytes?: number;
-  /** The size limit for one response, and for the watch events of one revision. The default is `MAX_RANGE_BYTES`. */
+  /** The size limit for one response, and for a revision's events unless they are streamed. The default is `MAX_RANGE_BYTES`. */
   readonly answerBytes?: number;
 }
 
@@ -78,8 +78,10 @@ export class Store extends ReplicatedState {
   readonly #writes: CommandWrites;
   readonly #deletes: KeyDeletes;
   readonly #retention: Retention;
-  /** The compaction revision as of the last committed entry; the history before it has been deleted. */
+  /** The compaction revision as of the last committed entry. */
   #historyTrimmedTo = Math.max(0, this.state.compactRevision);
+  /** The changes before this revision have been deleted. What a watch has kept goes with a later compaction, even after a restart. */
+  #changesKeptFrom = 0;
   #isEntryOpen = false;
   /** Whether the engine's open write holds entries that have been committed. */
   #isWriteShared = false;
@@ -102,6 +104,7 @@ export class Store extends ReplicatedState {
       revision: state.revision,
       compactRevision: () => state.compactRevision,
       revisionBytes: answerBytes,
+      retain: () => this.#retention.hold(),
       incomplete: () => this.deletions.pending,
     });
     this.#retention = new Retention(this.spaces.kv, state.compactRevision, () => this.#onCompact());
@@ -227,7 +230,9 @@ export class Store extends ReplicatedState {
 
   /** Runs once per entry, however many compactions it has, because one atomic write holds only a few range tombstones. */
   #trimHistory(compactRevision: number): void {
-    this.keys.history.forget(this.#historyTrimmedTo, compactRevision);
+    const keptFrom = this.watches.beforeCompaction(compactRevision);
+    this.keys.history.forget(this.#changesKeptFrom, keptFrom);
+    this.#changesKeptFrom = keptFrom;
     this.authors.forget(compactRevision);
     this.#historyTrimmedTo = compactRevision;
   }

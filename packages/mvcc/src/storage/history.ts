@@ -88,13 +88,19 @@ export class History {
    * `corrupt` on a malformed record.
    */
   *keysFrom(at: number, subRevision: number): Generator<Uint8Array, void, undefined> {
+    for (const { key } of this.changesFrom(at, subRevision)) yield key;
+  }
+
+  /** Like `keysFrom`, with the sub-revision of each key. A revision that etcd has compacted may skip some. */
+  *changesFrom(at: number, subRevision: number): Generator<{ readonly position: number; readonly key: Uint8Array }, void, undefined> {
     const records = this.#spaces.changes.iterator({ gte: this.#recordOf(at, subRevision), lt: recordKey(at + 1, 0) });
     try {
       while (records.next()) {
         const key = Buffer.from(records.key);
         // A record that starts in an earlier revision holds this revision from its first change.
         let next = key.readBigUInt64BE(0) === BigInt(at) ? key.readUInt32BE(8) : 0;
-        for (const change of changesIn(key, records.value)) if (change.revision === at && next++ >= subRevision) yield change.key;
+        for (const change of changesIn(key, records.value))
+          if (change.revision === at && next++ >= subRevision) yield { position: next - 1, key: change.key };
       }
     } finally {
       records.close();

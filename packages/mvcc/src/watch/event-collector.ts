@@ -3,7 +3,7 @@
 import { assert } from '@distrokv/base';
 import type { mvccpb } from '@distrokv/proto';
 import { ResponseSizeLimit } from '../response-size-limit.ts';
-import { type EventBatch, batchOf, eventBytes } from './event-batch.ts';
+import { EventBatch, eventBytes } from './event-batch.ts';
 
 /** A batch with several revisions is split when it exceeds this size. */
 const MAX_MULTI_REVISION_BYTES = 1 << 20;
@@ -13,7 +13,7 @@ export class EventCollector {
   /** The first revision that was not fully collected, or Infinity if nothing is missing. */
   missedFrom: number = Infinity;
   /**
-   * The revision whose events exceed the size limit, or Infinity if there is none. Nothing is collected from that
+   * The revision whose events exceed a size limit, or Infinity if there is none. Nothing is collected from that
    * revision on.
    */
   tooLargeAt: number = Infinity;
@@ -25,12 +25,19 @@ export class EventCollector {
   #bytesBefore = 0;
   /** Tracks the size of the current revision. */
   readonly #revisionLimit: ResponseSizeLimit;
+  readonly #streamedBytes: number;
 
   /**
-   * A revision is delivered atomically and so must fit in memory. One that exceeds `revisionBytes` is not delivered.
+   * A revision is not collected if it exceeds `revisionBytes`, which a single event never does, or `streamedBytes`.
    */
-  constructor(revisionBytes: number) {
+  constructor(revisionBytes: number, streamedBytes: number = Infinity) {
     this.#revisionLimit = new ResponseSizeLimit(revisionBytes);
+    this.#streamedBytes = streamedBytes;
+  }
+
+  /** The revision of the last event that was added. */
+  get revision(): number {
+    return this.#revision;
   }
 
   /** Adds the next event and returns its size. Events must be added in revision order. */
@@ -48,7 +55,7 @@ export class EventCollector {
     this.#bytes += bytes;
     if (this.#bytes > MAX_MULTI_REVISION_BYTES && this.#countBefore > 0) this.#splitBatch();
     this.#revisionLimit.add(bytes);
-    if (this.#revisionLimit.isOver) {
+    if (this.#revisionLimit.isOver || this.#bytes - this.#bytesBefore > this.#streamedBytes) {
       this.miss(revision);
       this.tooLargeAt = revision;
     }
@@ -70,13 +77,13 @@ export class EventCollector {
 
   /** Finishes the last batch. No events may be added afterward. */
   end(): void {
-    if (this.#events.length > 0) this.batches.push(batchOf(this.#events, this.#bytes));
+    if (this.#events.length > 0) this.batches.push(new EventBatch(this.#events));
   }
 
   /** Moves the events before the current revision into their own batch. */
   #splitBatch(): void {
     const before = this.#events.slice(0, this.#countBefore);
-    this.batches.push(batchOf(before, this.#bytesBefore));
+    this.batches.push(new EventBatch(before));
     this.#events = this.#events.slice(this.#countBefore);
     this.#bytes -= this.#bytesBefore;
     this.#countBefore = 0;

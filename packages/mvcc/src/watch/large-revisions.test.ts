@@ -2,14 +2,16 @@
 // are lost.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { logIndex, seededRandom, term, utf8 } from '@distrokv/base';
-import type { mvccpb, etcdserverpb as pb } from '@distrokv/proto';
+import { fromUtf8, logIndex, seededRandom, term, utf8 } from '@distrokv/base';
+import { type mvccpb, etcdserverpb as pb } from '@distrokv/proto';
 import type { Command } from '../commands/table.ts';
 import { keyRange } from '../key-range.ts';
+import type { StoreMemory } from '../store.ts';
 import { StoreFixture } from '../test-support/fixture.ts';
 import { del, put } from '../test-support/requests.ts';
 import { RecordingSink, showEvent, watch } from '../test-support/watching.ts';
 import { type EventBatch, eventBytes } from './event-batch.ts';
+import type { StreamableRevision, Watcher } from './watcher.ts';
 
 const LARGE = 'x'.repeat(300_000);
 const KEYS = Array.from({ length: 30 }, (_, i) => `k${String(i).padStart(2, '0')}`);
@@ -30,8 +32,8 @@ const shape = ({ type, kv, prevKv }: mvccpb.Event): unknown[] => [
 const bytesOf = (batches: readonly EventBatch[]): number =>
   batches.flatMap(({ events }) => events).reduce((sum, event) => sum + eventBytes(event), 0);
 
-async function filled(): Promise<StoreFixture> {
-  const f = await StoreFixture.open();
+async function filled(memory: StoreMemory = {}): Promise<StoreFixture> {
+  const f = await StoreFixture.open(1, memory);
   for (const key of KEYS) await f.put(put(key, LARGE));
   return f;
 }
@@ -59,7 +61,7 @@ test('large previous values from one entry are delivered incrementally, in respo
   assert.deepEqual(later.all.map(showEvent), withPrevKv.all.slice(-2).map(showEvent));
 });
 
-test('a large revision is delivered atomically, is read and encoded in steps, and is abandoned if it is compacted', async () => {
+test('for a sink that cannot stream, a large revision is delivered atomically, is read in steps, and is abandoned if it is compacted', async () => {
   const f = await filled();
   const { watches } = f.store;
   const sink = new RecordingSink(watches);
@@ -68,12 +70,9 @@ test('a large revision is delivered atomically, is read and encoded in steps, an
   assert.equal(sink.batches.length, 0);
   let steps = 0;
   while (watches.step()) steps++;
-  assert.ok(steps > 12, `${steps} steps`);
+  assert.ok(steps > 6, `${steps} steps`);
   const [batch, ...others] = sink.batches;
   assert.deepEqual([batch?.events.length, others.length], [KEYS.length, 0]);
-  const parts = (batch as EventBatch).parts.map(({ encoded }) => encoded);
-  assert.ok(parts.length > 5 && parts.every(({ length }) => length < RESPONSE_BYTES + LARGE.length));
-  assert.ok(Buffer.concat(parts).equals((batch as EventBatch).encoded));
 
   for (const key of KEYS) await f.put(put(key, LARGE));
   while (watches.step());
@@ -85,6 +84,81 @@ test('a large revision is delivered atomically, is read and encoded in steps, an
   while (watches.step());
   assert.equal(sink.compactedAt, revision + 1);
   assert.equal(sink.all.at(-1)?.type, 0, 'no part of an incompletely read revision is delivered');
+});
+
+class StreamingSink extends RecordingSink {
+  readonly streamed: StreamableRevision[] = [];
+
+  stream(_watcher: Watcher, revision: StreamableRevision): void {
+    this.streamed.push(revision);
+  }
+}
+
+const eventsOf = (large: StreamableRevision): mvccpb.Event[] =>
+  large.parts.flatMap((part) => pb.WatchResponse.decode(large.read(part)).events);
+
+test('a revision above the size limit is streamed in small parts, which the watchers of a group share', async () => {
+  const f = await filled({ answerBytes: 2 << 20 });
+  const { watches } = f.store;
+  const sinks = [0, 1, 2].map(() => new StreamingSink(watches));
+  for (const [i, sink] of sinks.entries()) watches.create(watch(i < 2 ? all : keyRange(utf8('k1'), utf8('k2')), { prevKv: true }), sink);
+  await f.del(del('k', { end: 'l' }));
+  await f.put(put('k15', 'later'));
+  while (watches.step());
+  const [first, second, narrow] = sinks.map(({ streamed }) => streamed[0]) as [StreamableRevision, StreamableRevision, StreamableRevision];
+  assert.equal(first, second);
+  for (const [large, keys] of [
+    [first, KEYS],
+    [narrow, KEYS.slice(10, 20)],
+  ] as const) {
+    assert.ok(large.isOverSizeLimit && large.parts.every(({ byteLength }) => byteLength < LARGE.length + 100));
+    assert.deepEqual(
+      eventsOf(large).map(showEvent),
+      keys.map((key) => `${large.revision} delete ${key} (${LARGE})`),
+    );
+  }
+  for (const sink of sinks) assert.deepEqual(sink.all.map(showEvent), [`${first.revision + 1} put k15=later`]);
+});
+
+test('a streamed revision outlasts history compactions, and its changes go with the first one after its release', async () => {
+  const f = await StoreFixture.open(1, { answerBytes: 1 << 20 });
+  const { watches, keys } = f.store;
+  const names = Array.from({ length: 3000 }, (_, i) => `k${1000 + i}`);
+  await f.apply(...names.map((key): Command => ({ kind: 'put', request: put(key, 'v'.repeat(500)) })));
+  const sink = new StreamingSink(watches);
+  watches.create(watch(all, { prevKv: true }), sink);
+  await f.del(del('k', { end: 'l' }));
+  while (watches.step());
+  const large = sink.streamed[0] as StreamableRevision;
+  const compactAll = async (): Promise<void> => {
+    await f.apply(...names.map((key): Command => ({ kind: 'put', request: put(`other/${key}`) })));
+    await f.compact(f.store.state.revision);
+    await f.store.reclaim();
+  };
+  assert.equal(large.delaysCompaction, false);
+  await compactAll();
+  await compactAll();
+  assert.equal(large.delaysCompaction, true);
+  assert.deepEqual(
+    eventsOf(large).map(({ prevKv }) => prevKv?.value.length),
+    names.map(() => 500),
+  );
+  large.release();
+  await compactAll();
+  assert.deepEqual([...keys.history.between(0, large.revision)], []);
+});
+
+test('the events of one revision for many groups are read a few groups at a time', async () => {
+  const f = await StoreFixture.open();
+  const { watches } = f.store;
+  const names = Array.from({ length: 80 }, (_, i) => `k${100 + i}`);
+  for (const key of names) await f.put(put(key, LARGE));
+  await f.del(del('k', { end: 'l' }));
+  const sink = new StreamingSink(watches);
+  for (const key of names)
+    watches.create(watch(keyRange(utf8(key), utf8('')), { prevKv: true, startRevision: f.store.state.revision }), sink);
+  for (let before = 0; watches.step(); before = sink.batches.length) assert.ok(bytesOf(sink.batches.slice(before)) < 9e6);
+  assert.deepEqual(sink.all.map(({ kv }) => fromUtf8(kv?.key ?? utf8(''))).sort(), names);
 });
 
 test('changes that overflow the change buffer are read from the history', async () => {

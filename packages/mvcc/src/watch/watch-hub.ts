@@ -13,18 +13,19 @@
 // 1. Ordered and unique: a watcher's `next` revision only increases, and no event before it is delivered.
 // 2. Reliable: every event from `next` on is delivered, unless the watcher is canceled through `compacted` or
 //    `tooLarge`.
-// 3. Atomic: the events of one revision are delivered in one batch.
+// 3. Atomic: the events of one revision are delivered in one batch, or as one stream if they are large (large-revisions.ts).
 // 4. Bookmarkable: a synced watcher has been handed every event up to the hub's `revision`.
 // 5. No event follows a batch whose header revision covers it. etcd's gRPC proxy drops such events as duplicates.
 import { FairQueue, assert, isYieldForced } from '@distrokv/base';
 import type { mvccpb } from '@distrokv/proto';
 import { type Changes, NO_CHANGES } from '../apply/command-writes.ts';
-import type { Change, History } from '../storage/history.ts';
+import type { Change } from '../storage/history.ts';
 import type { KeyRange } from '../key-range.ts';
 import type { Steps } from '../steps.ts';
-import { type EventBatch, SMALL_BATCH_BYTES } from './event-batch.ts';
+import type { EventBatch } from './event-batch.ts';
 import { EventCollector } from './event-collector.ts';
 import { WatchGroups } from './group-registry.ts';
+import { type LargeRevision, LargeRevisions, type LargeRevisionsOptions } from './large-revisions.ts';
 import { type WatchedRanges, watchedRanges } from './watched-ranges.ts';
 import { type WatchGroup, type WatchOptions, type WatchSink, Watcher, overlapping } from './watcher.ts';
 
@@ -42,13 +43,15 @@ const SLICE_COST = 1000;
 const SLICE_REVISIONS = 1000;
 /** The maximum number of watchers that are served at once. The rest fall behind and are served by later steps. */
 const MAX_DELIVERIES = 10_000;
+/** A group's events of one revision are streamed above this size. */
+const STREAMED_BYTES = 1 << 20;
+/** For a sink that prefers small batches, a slice ends with the revision that takes it to the first size. */
+const SMALL = { sliceBytes: 16 << 10, streamedBytes: 48 << 10 } as const;
+/** Once a slice holds this much, the groups that have no event of its last revision yet are left to another slice. */
+const MAX_SLICE_BYTES = 8 << 20;
 
-export interface WatchHubOptions {
-  readonly history: History;
+export interface WatchHubOptions extends LargeRevisionsOptions {
   readonly revision: number;
-  readonly compactRevision: () => number;
-  /** The size limit for the events of one revision. Exceeding it cancels the watchers that match those events. */
-  readonly revisionBytes: number;
   /** The ranges in which the events of a revision are not all in the history yet. Their watchers wait for `onComplete`. */
   readonly incomplete: () => readonly { readonly range: KeyRange }[];
 }
@@ -60,6 +63,9 @@ export class WatchHub {
   readonly #queue = new FairQueue<Watcher>();
   /** The watchers that are behind in a range that is incomplete. */
   #waiting: Watcher[] = [];
+  readonly #large: LargeRevisions;
+  /** The queued watchers whose next revision is large. Each of their turns measures a part of it. */
+  readonly #measuring = new Map<Watcher, LargeRevision>();
   /** The remaining steps of the slice of history that is being read. */
   #catchUpSteps: Steps<void> | undefined;
   #revision: number;
@@ -71,6 +77,7 @@ export class WatchHub {
   constructor(options: WatchHubOptions) {
     this.#options = options;
     this.#revision = options.revision;
+    this.#large = new LargeRevisions(options);
   }
 
   /** The revision up to which all events have been delivered to the synced watchers. */
@@ -125,6 +132,8 @@ export class WatchHub {
     if (watcher.state === 'synced') this.#unsync(watcher);
     else watcher.group.leaveBehind(watcher);
     watcher.state = 'ended';
+    this.#measuring.get(watcher)?.release();
+    this.#measuring.delete(watcher);
     this.#groups.leave(watcher.group);
     this.#size--;
   }
@@ -132,6 +141,11 @@ export class WatchHub {
   /** Resumes parked watchers once their sink can accept events again. */
   resume(watchers: Iterable<Watcher>): void {
     for (const watcher of watchers) if (watcher.state === 'behind') this.#enqueue(watcher);
+  }
+
+  /** See `LargeRevisions.beforeCompaction`. */
+  beforeCompaction(compactRevision: number): number {
+    return this.#large.beforeCompaction(compactRevision);
   }
 
   onComplete(): void {
@@ -197,7 +211,7 @@ export class WatchHub {
     group.gathered = undefined;
     collector.end();
     const { batches, missedFrom } = collector;
-    for (const sinkGroup of group.crews()) {
+    for (const sinkGroup of group.sinkGroups()) {
       for (const [i, batch] of batches.entries()) {
         if (sinkGroup.watchers.length === 0) break;
         sinkGroup.givenAt = this.#revision;
@@ -300,6 +314,8 @@ export class WatchHub {
   *#serve(first: Watcher): Steps<void> {
     first.isQueued = false;
     if (first.state !== 'behind') return;
+    const large = this.#measuring.get(first);
+    if (large !== undefined) return this.#measure(first, large);
     const compacted = this.#options.compactRevision();
     if (first.next < compacted) {
       this.remove(first);
@@ -309,6 +325,15 @@ export class WatchHub {
     else first.sink.park(first);
   }
 
+  #measure(watcher: Watcher, large: LargeRevision): void {
+    if (!large.measure()) return this.#enqueue(watcher);
+    this.#measuring.delete(watcher);
+    watcher.givenAt = this.#revision;
+    watcher.sink.stream?.(watcher, large);
+    if (!isEnded(watcher)) this.#advance(watcher, large.revision + 1);
+    this.#onDelivered();
+  }
+
   /**
    * Returns `first` together with the queued watchers that are only slightly ahead of it, so that they share one
    * history scan.
@@ -316,9 +341,9 @@ export class WatchHub {
   #batchOf(first: Watcher): Watcher[] {
     const isNear = (watcher: Watcher): boolean => {
       const { state, next, sink } = watcher;
-      return (
-        state === 'behind' && next >= first.next && next < first.next + SLICE_REVISIONS && sink.hasRoom && !this.#isIncomplete(watcher)
-      );
+      const isAlike = (sink.stream === undefined) === (first.sink.stream === undefined) && !this.#measuring.has(watcher);
+      const isAhead = next >= first.next && next < first.next + SLICE_REVISIONS;
+      return state === 'behind' && isAhead && isAlike && sink.hasRoom && !this.#isIncomplete(watcher);
     };
     const batch = [first, ...this.#queue.extract(isNear, MAX_DELIVERIES - 1)];
     for (const watcher of batch) watcher.isQueued = false;
@@ -331,7 +356,6 @@ export class WatchHub {
 
   *#readFor(watchers: readonly Watcher[]): Steps<void> {
     const { groups, endRevision } = yield* this.#readGroups(watchers);
-    for (const collector of groups.values()) for (const batch of collector.batches) yield* batch.encodeParts();
     for (const watcher of watchers) {
       // The watcher may have been canceled meanwhile, even by an earlier delivery in this loop.
       if (watcher.state === 'behind') this.#catchUp(watcher, groups.get(watcher.group) as EventCollector, endRevision);
@@ -344,9 +368,10 @@ export class WatchHub {
    * `endRevision`.
    */
   *#readGroups(watchers: readonly Watcher[]): Steps<{ readonly groups: Groups; readonly endRevision: number }> {
-    const groups = new Map(watchers.map(({ group }) => [group, new EventCollector(this.#options.revisionBytes)] as const));
     const { next: from, sink } = watchers[0] as Watcher;
-    const maxBytes = sink.prefersSmallBatches === true ? SMALL_BATCH_BYTES : Infinity;
+    const maxBytes = sink.prefersSmallBatches === true ? SMALL.sliceBytes : Infinity;
+    const streamedBytes = streamedBytesOf(sink);
+    const groups = new Map(watchers.map(({ group }) => [group, new EventCollector(this.#options.revisionBytes, streamedBytes)] as const));
     assert(from >= this.#options.compactRevision(), 'history must not be read before the compaction revision');
     const to = Math.min(this.#revision, from + SLICE_REVISIONS - 1);
     let revision = 0;
@@ -357,7 +382,7 @@ export class WatchHub {
       if (costOfStep >= SLICE_COST) {
         yield;
         costOfStep = 0;
-        if (!watchers.some(({ state }) => state === 'behind')) break;
+        if (!watchers.some(({ state, group }) => state === 'behind' && groups.get(group)?.missedFrom === Infinity)) break;
         // A revision that was compacted between steps cannot be read to its end.
         if (revision < this.#options.compactRevision()) {
           for (const collector of groups.values()) collector.miss(revision);
@@ -368,7 +393,8 @@ export class WatchHub {
       let bytes = 0;
       this.#groups.find(change.key, (group) => {
         const collector = groups.get(group);
-        if (collector === undefined) return;
+        if (collector === undefined || collector.missedFrom <= revision) return;
+        if (totalBytes >= MAX_SLICE_BYTES && collector.revision < revision) return collector.miss(revision);
         const found = event(group.prevKv);
         if (group.wants(found)) bytes = Math.max(bytes, collector.add(found));
       });
@@ -383,8 +409,9 @@ export class WatchHub {
   /**
    * Delivers the collected batches to a watcher that is behind. They contain all of its events before `endRevision`.
    */
-  #catchUp(watcher: Watcher, { batches, tooLargeAt }: EventCollector, endRevision: number): void {
-    const missedFrom = Math.min(endRevision, tooLargeAt);
+  #catchUp(watcher: Watcher, collector: EventCollector, endRevision: number): void {
+    const { batches, tooLargeAt } = collector;
+    const missedFrom = Math.min(endRevision, collector.missedFrom);
     for (const [i, all] of batches.entries()) {
       const batch = all.from(watcher.next);
       if (!batch) continue;
@@ -394,11 +421,19 @@ export class WatchHub {
       watcher.givenAt = this.#revision;
     }
     if (tooLargeAt < Infinity && watcher.next <= tooLargeAt) {
-      this.remove(watcher);
-      watcher.sink.tooLarge(watcher, tooLargeAt);
-      return;
+      if (watcher.sink.stream === undefined) {
+        this.remove(watcher);
+        return watcher.sink.tooLarge(watcher, tooLargeAt);
+      }
+      // If a compaction has passed the revision during the slice, the watcher's next turn cancels it.
+      if (tooLargeAt >= this.#options.compactRevision()) this.#measuring.set(watcher, this.#large.acquire(watcher.group, tooLargeAt));
     }
-    watcher.next = Math.max(watcher.next, missedFrom);
+    this.#advance(watcher, missedFrom);
+  }
+
+  /** Continues a watcher that is behind, and has every event before revision `next`. */
+  #advance(watcher: Watcher, next: number): void {
+    watcher.next = Math.max(watcher.next, next);
     if (watcher.next > this.#revision) this.#sync(watcher);
     else this.#enqueue(watcher);
   }
@@ -424,6 +459,12 @@ export class WatchHub {
     this.#syncedCount--;
     watcher.group.unsync(watcher);
   }
+}
+
+function streamedBytesOf(sink: WatchSink): number {
+  if (sink.stream === undefined) return Infinity;
+  if (isYieldForced('backpressure')) return 0;
+  return sink.prefersSmallBatches === true ? SMALL.streamedBytes : STREAMED_BYTES;
 }
 
 function isEnded({ state }: Watcher): boolean {

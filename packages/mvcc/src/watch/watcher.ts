@@ -18,13 +18,36 @@ export interface WatchOptions {
   readonly noDelete: boolean;
 }
 
+/** The events among a revision's changes from position `from` up to `to`. There is at least one. */
+export interface RevisionPart {
+  readonly from: number;
+  readonly to: number;
+  /** Their size as the `events` field of a WatchResponse. */
+  readonly byteLength: number;
+}
+
+/** A watcher's events of one revision, which are read from the history a part at a time (large-revisions.ts). */
+export interface StreamableRevision {
+  readonly revision: number;
+  readonly parts: readonly RevisionPart[];
+  readonly byteLength: number;
+  readonly eventCount: number;
+  /** Whether the events exceed the size limit of a response that is held in memory as a whole. */
+  readonly isOverSizeLimit: boolean;
+  /** Whether the history has been compacted up to this revision, so that it keeps space from being reclaimed. */
+  readonly delaysCompaction: boolean;
+  /** Returns the encoded events of a part, which must not be modified. */
+  read(part: RevisionPart): Uint8Array;
+  release(): void;
+}
+
 /** Receives the events of one or more watchers. The hub never calls it from within `create`. */
 export interface WatchSink {
   /** Sinks of the same flow share one turn when lagging watchers catch up. */
   readonly flow?: string;
   /** Whether the sink can accept more events now. False applies backpressure. */
   readonly hasRoom: boolean;
-  /** Whether the sink is short of memory, so that its watchers should catch up in small batches. */
+  /** Whether the sink is short of memory, so that its watchers should catch up in batches of at most 64 KiB. */
   readonly prefersSmallBatches?: boolean;
   /**
    * Called when backpressure has blocked a watcher. Pass the watcher to `WatchHub.resume` once the sink can accept
@@ -40,6 +63,12 @@ export interface WatchSink {
    * has run out of capacity.
    */
   events(tags: readonly number[], maxWatchers: number, batch: EventBatch, revision: number): number;
+  /**
+   * Delivers one revision that is too large for a batch, even under backpressure. The sink must send it after the
+   * watcher's earlier events and before its later ones, and then release it. A sink without this method gets every
+   * revision as a batch, up to the size limit.
+   */
+  stream?(watcher: Watcher, revision: StreamableRevision): void;
   /** Called when a watcher is canceled because its next revision has been compacted. */
   compacted(watcher: Watcher, compactRevision: number): void;
   /** Called when a watcher is canceled because its events at `revision` exceed the size limit. */
@@ -69,7 +98,7 @@ export class Watcher {
    */
   next: number;
   /** The watcher's sink group while it is synced and has started, and its index in that group. */
-  crew: SinkGroup | undefined;
+  sinkGroup: SinkGroup | undefined;
   place = 0;
   /** Whether the watcher is in the hub's catch-up queue. */
   isQueued = false;
@@ -90,7 +119,7 @@ export class Watcher {
 
   /** The store's revision at the last delivery to this watcher or its sink group, or 0 if there has been none. */
   get givenAt(): number {
-    return Math.max(this.#deliveredAt, this.crew?.givenAt ?? 0);
+    return Math.max(this.#deliveredAt, this.sinkGroup?.givenAt ?? 0);
   }
 
   set givenAt(revision: number) {
@@ -116,7 +145,7 @@ export class WatchGroup {
   /** The number of watchers in the group, in any state but `ended`. */
   size = 0;
   /** The synced watchers that have reached their start revision, and so receive every new event. */
-  #crews: SinkGroup | Map<WatchSink, SinkGroup> | undefined;
+  #sinkGroups: SinkGroup | Map<WatchSink, SinkGroup> | undefined;
   /** The synced watchers whose start revision is in the future. */
   #future: Set<Watcher> | undefined;
   #behind: Set<Watcher> | undefined;
@@ -143,22 +172,23 @@ export class WatchGroup {
   }
 
   /** Returns a copy of the sink groups, because sinks may cancel watchers while the caller iterates. */
-  crews(): readonly SinkGroup[] {
-    return this.#crews instanceof Map ? [...this.#crews.values()] : this.#crews === undefined ? [] : [this.#crews];
+  sinkGroups(): readonly SinkGroup[] {
+    return this.#sinkGroups instanceof Map ? [...this.#sinkGroups.values()] : this.#sinkGroups === undefined ? [] : [this.#sinkGroups];
   }
 
   /** Adds a synced watcher that has reached its start revision. */
   addStarted(watcher: Watcher): void {
-    const crews = this.#crews;
-    const known = crews instanceof Map ? crews.get(watcher.sink) : crews;
+    const sinkGroups = this.#sinkGroups;
+    const known = sinkGroups instanceof Map ? sinkGroups.get(watcher.sink) : sinkGroups;
     if (known?.sink === watcher.sink) return known.add(watcher);
-    const crew = new SinkGroup(watcher);
-    if (crews === undefined) this.#crews = crew;
-    else this.#crews = (crews instanceof Map ? crews : new Map([[crews.sink, crews]])).set(crew.sink, crew);
+    const sinkGroup = new SinkGroup(watcher);
+    if (sinkGroups === undefined) this.#sinkGroups = sinkGroup;
+    else
+      this.#sinkGroups = (sinkGroups instanceof Map ? sinkGroups : new Map([[sinkGroups.sink, sinkGroups]])).set(sinkGroup.sink, sinkGroup);
   }
 
   get hasSynced(): boolean {
-    return this.#crews !== undefined || this.early.size > 0;
+    return this.#sinkGroups !== undefined || this.early.size > 0;
   }
 
   get early(): ReadonlySet<Watcher> {
@@ -184,12 +214,12 @@ export class WatchGroup {
   }
 
   unsync(watcher: Watcher): void {
-    const { crew } = watcher;
-    if (crew === undefined) return void this.#future?.delete(watcher);
-    crew.remove(watcher);
-    if (crew.watchers.length > 0) return;
-    if (this.#crews instanceof Map && this.#crews.size > 1) this.#crews.delete(crew.sink);
-    else this.#crews = undefined;
+    const { sinkGroup } = watcher;
+    if (sinkGroup === undefined) return void this.#future?.delete(watcher);
+    sinkGroup.remove(watcher);
+    if (sinkGroup.watchers.length > 0) return;
+    if (this.#sinkGroups instanceof Map && this.#sinkGroups.size > 1) this.#sinkGroups.delete(sinkGroup.sink);
+    else this.#sinkGroups = undefined;
   }
 
   wants(event: mvccpb.Event): boolean {
@@ -220,7 +250,7 @@ export class SinkGroup {
   constructor(first: Watcher) {
     this.sink = first.sink;
     this.watchers = [first];
-    first.crew = this;
+    first.sinkGroup = this;
     first.place = 0;
   }
 
@@ -233,7 +263,7 @@ export class SinkGroup {
 
   add(watcher: Watcher): void {
     watcher.place = this.watchers.push(watcher) - 1;
-    watcher.crew = this;
+    watcher.sinkGroup = this;
     this.#tags = undefined;
   }
 
@@ -248,6 +278,6 @@ export class SinkGroup {
     }
     this.#tags = undefined;
     watcher.givenAt = this.givenAt;
-    watcher.crew = undefined;
+    watcher.sinkGroup = undefined;
   }
 }

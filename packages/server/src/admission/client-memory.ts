@@ -4,8 +4,7 @@
 //
 // - Calls: the connections, calls in progress and requests of tenants. Beyond its share, a tenant is refused.
 // - Unsent events: what watch streams have produced and clients have not read. Beyond its share, a sender's streams send
-//   one small batch at a time, and catch up from the history. If that is not enough, the outputs that have not moved
-//   for a while are dropped. Their clients resume, and lose nothing.
+//   one small batch at a time, and catch up from the history. They never wait for memory that other streams hold.
 //
 // The transport does not report when bytes leave. They are counted when they are sent, and measured again later.
 import type { Env, Timer } from '@distrokv/env';
@@ -14,26 +13,19 @@ import type { Sender } from './sender.ts';
 
 /** Outputs are measured at the first interval while a stream waits for room, and otherwise at the second. */
 const MEASURE_MS = { waiting: 10, otherwise: 250 } as const;
-const STALLED_MS = 5000;
 
 /** A stream or a connection. */
 export interface Output {
   readonly unsentBytes: number;
-  /** Discards those bytes, in a way that makes the client resume its watches. */
-  drop(): void;
 }
 
 interface Backlog {
   readonly sender: Sender;
   bytes: number;
-  changedMs: number;
 }
 
 /** A stream that cannot send. */
 export interface Waiter {
-  readonly sender: Sender;
-  /** Whether it has sent all that it has, and needs room for more than a small batch. */
-  readonly isStarved: boolean;
   /** Returns false if it must wait on. */
   resume(): boolean;
 }
@@ -41,14 +33,14 @@ export interface Waiter {
 export class ClientMemory {
   callBytes = 0;
   unsentBytes = 0;
-  readonly #env: Pick<Env, 'clock' | 'timers'>;
+  readonly #env: Pick<Env, 'timers'>;
   readonly #budget: Pick<MemoryBudget, 'callBytes' | 'eventBytes'>;
   readonly #backlogs = new Map<Output, Backlog>();
   readonly #waiters = new Set<Waiter>();
   #timer: Timer | undefined;
   #isUrgent = false;
 
-  constructor(env: Pick<Env, 'clock' | 'timers'>, budget: Pick<MemoryBudget, 'callBytes' | 'eventBytes'>) {
+  constructor(env: Pick<Env, 'timers'>, budget: Pick<MemoryBudget, 'callBytes' | 'eventBytes'>) {
     this.#env = env;
     this.#budget = budget;
   }
@@ -76,7 +68,7 @@ export class ClientMemory {
   /** Counts bytes that have been given to an output. */
   countSent(sender: Sender, output: Output, bytes: number): void {
     let backlog = this.#backlogs.get(output);
-    if (backlog === undefined) this.#backlogs.set(output, (backlog = { sender, bytes: 0, changedMs: this.#env.clock.monotonicMs() }));
+    if (backlog === undefined) this.#backlogs.set(output, (backlog = { sender, bytes: 0 }));
     this.#resize(backlog, backlog.bytes + bytes);
     this.#schedule(!this.hasRoomForEvents(sender));
   }
@@ -105,30 +97,15 @@ export class ClientMemory {
   }
 
   #measure(): void {
-    const nowMs = this.#env.clock.monotonicMs();
     let hasMoved = false;
     this.#timer = undefined;
     for (const [output, backlog] of this.#backlogs) {
       const { unsentBytes } = output;
-      if (unsentBytes !== backlog.bytes) [backlog.changedMs, hasMoved] = [nowMs, true];
+      hasMoved ||= unsentBytes !== backlog.bytes;
       this.#resize(backlog, unsentBytes);
       if (unsentBytes === 0) this.#backlogs.delete(output);
     }
-    for (const sender of new Set([...this.#waiters].flatMap((waiter) => (waiter.isStarved ? waiter.sender : []))))
-      this.#makeRoom(sender, nowMs);
     for (const waiter of [...this.#waiters]) if (waiter.resume()) this.#waiters.delete(waiter);
     if (this.#backlogs.size + this.#waiters.size > 0) this.#schedule(hasMoved && this.#waiters.size > 0);
-  }
-
-  /** Drops stalled outputs, those of the sender that holds the most first. */
-  #makeRoom(sender: Sender, nowMs: number): void {
-    if (this.hasRoomForEvents(sender)) return;
-    const stalled = [...this.#backlogs].filter(([, { changedMs }]) => nowMs - changedMs >= STALLED_MS);
-    for (const [output, backlog] of stalled.sort(([, a], [, b]) => b.sender.unsentBytes - a.sender.unsentBytes || b.bytes - a.bytes)) {
-      if (this.hasRoomForEvents(sender)) return;
-      this.#resize(backlog, 0);
-      this.#backlogs.delete(output);
-      output.drop();
-    }
   }
 }

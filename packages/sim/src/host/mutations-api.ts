@@ -97,8 +97,8 @@ export const apiMutations: readonly Mutation[] = [
   {
     name: 'history compaction hides a delete at the compaction revision from watchers',
     file: 'mvcc/dist/store.js',
-    find: 'this.keys.history.forget(this.#historyTrimmedTo, compactRevision);',
-    replace: 'this.keys.history.forget(this.#historyTrimmedTo, compactRevision + 1);',
+    find: 'this.keys.history.forget(this.#changesKeptFrom, keptFrom);',
+    replace: 'this.keys.history.forget(this.#changesKeptFrom, keptFrom + 1);',
   },
   // --- Leases ---
   {
@@ -171,8 +171,8 @@ export const apiMutations: readonly Mutation[] = [
   {
     name: 'watch events are delivered in reverse order',
     file: 'mvcc/dist/watch/event-collector.js',
-    find: 'this.batches.push(batchOf(this.#events, this.#bytes));',
-    replace: 'this.batches.push(batchOf(this.#countBefore > 0 ? this.#events.reverse() : this.#events, this.#bytes));',
+    find: 'this.batches.push(new EventBatch(this.#events));',
+    replace: 'this.batches.push(new EventBatch(this.#countBefore > 0 ? this.#events.reverse() : this.#events));',
   },
   {
     name: 'the event of a created key looks like an update',

@@ -2,21 +2,32 @@
 //
 // While its connection is blocked, it queues up to `watchQueueBytes`, as far as its sender has memory for that
 // (`admission/client-memory.ts`). Without such memory, it takes a small batch whenever all before it has left.
-import { type Encoded, FanOut, type ServerStream, type SharedCopies } from '@distrokv/grpc';
-import type { EventBatch } from '@distrokv/mvcc';
+//
+// A large revision is read from the history as the client takes it, and the responses behind it wait.
+import type { Timer, Timers } from '@distrokv/env';
+import { Encoded, FanOut, type ServerStream, type SharedCopies } from '@distrokv/grpc';
+import type { EventBatch, Steps } from '@distrokv/mvcc';
 import type { etcdserverpb as pb } from '@distrokv/proto';
 import type { ClientMemory, Output, Waiter } from '../../admission/client-memory.ts';
 import type { Sender } from '../../admission/sender.ts';
+import { StreamedRevision } from './streamed-revision.ts';
 
 const SMALL_BATCH_BYTES = 64 << 10;
+/** How long a client may read nothing while its large revision keeps a history compaction from reclaiming space. */
+const MAX_STALL_MS = 60_000;
 
 export interface WatchOutputOptions {
   readonly call: ServerStream<pb.WatchRequest, pb.WatchResponse | Encoded>;
+  readonly timers: Pick<Timers, 'every' | 'yield'>;
   readonly memory: ClientMemory;
   readonly copies: SharedCopies<pb.WatchResponse>;
   readonly maxQueuedBytes: number;
   /** Called when it has room again, after `waitForRoom`. */
   readonly onRoom: () => void;
+  /** Runs steps in the stream's time slices. It must stop the member if they fail for any reason but the end of the call. */
+  readonly run: (steps: Steps<void>) => void;
+  /** Called after `MAX_STALL_MS`. It must close the output. */
+  readonly onStalled: () => void;
 }
 
 export class WatchOutput implements Output, Waiter {
@@ -24,11 +35,13 @@ export class WatchOutput implements Output, Waiter {
   readonly fanOut: FanOut<pb.WatchResponse>;
   readonly #options: WatchOutputOptions;
   /** The messages that wait for the connection to become writable. It is empty unless `#isBlocked` is true. */
-  #queue: Encoded[] = [];
+  #queue: (Encoded | StreamedRevision)[] = [];
   #queuedBytes = 0;
   #isBlocked = false;
-  /** Whether a batch was too large for the sender's memory. */
-  #needsMemory = false;
+  /** The revisions that are queued or being sent. */
+  #streamed: Set<StreamedRevision> | undefined;
+  #stallTimer: Timer | undefined;
+  #sentBytes = 0;
   #isClosed = false;
 
   constructor(options: WatchOutputOptions, sender: Sender) {
@@ -42,43 +55,44 @@ export class WatchOutput implements Output, Waiter {
   }
 
   get hasRoom(): boolean {
+    if (this.#streamed !== undefined) return false;
     if (this.hasMemory) return !this.#isBlocked || this.#queuedBytes + this.fanOut.pendingBytes < this.#options.maxQueuedBytes;
-    return !this.#needsMemory && this.#isEmpty && this.fanOut.pendingBytes < SMALL_BATCH_BYTES;
+    return this.#queuedBytes === 0 && this.#hasLeft && this.fanOut.pendingBytes < SMALL_BATCH_BYTES;
   }
 
-  /** A batch that is too large comes again in smaller ones, unless it is one large revision. That waits for memory. */
+  /** A batch that is too large comes again in smaller ones, or is streamed. */
   accepts(batch: EventBatch): boolean {
-    if (this.hasMemory || (batch.parts.length === 0 && batch.encoded.length <= SMALL_BATCH_BYTES)) return this.hasRoom;
-    this.#needsMemory ||= batch.isSmallest;
-    return false;
+    return this.hasRoom && (this.hasMemory || batch.encoded.length <= SMALL_BATCH_BYTES);
   }
 
-  get #isEmpty(): boolean {
-    return this.unsentBytes === 0 && (this.#options.call.connection?.unsentBytes ?? 0) === 0;
+  /** Whether everything that was given to the transport has left the member. */
+  get #hasLeft(): boolean {
+    const { unsentBytes = 0, connection } = this.#options.call;
+    return unsentBytes === 0 && (connection?.unsentBytes ?? 0) === 0;
   }
 
   get unsentBytes(): number {
     return this.#queuedBytes + (this.#options.call.unsentBytes ?? 0);
   }
 
-  drop(): void {
-    this.#options.call.reset?.();
-  }
-
   waitForRoom(): void {
     this.#options.memory.wait(this);
-  }
-
-  get isStarved(): boolean {
-    return this.#needsMemory && !this.#isClosed && this.#isEmpty;
   }
 
   resume(): boolean {
     if (this.#isClosed) return true;
     if (!this.hasRoom) return false;
-    this.#needsMemory = false;
     this.#options.onRoom();
     return this.hasRoom;
+  }
+
+  /** Sends a revision after the responses that have been added, and releases it. */
+  stream(revision: StreamedRevision): void {
+    (this.#streamed ??= new Set()).add(revision);
+    this.#stallTimer ??= this.#watchForStall();
+    this.fanOut.flush();
+    if (this.#isBlocked) this.#queue.push(revision);
+    else this.#startStreaming(revision);
   }
 
   /** Sends the pending responses. While the connection is blocked, they accumulate instead. */
@@ -97,22 +111,31 @@ export class WatchOutput implements Output, Waiter {
     this.#isClosed = true;
     this.#queue = [];
     this.#queuedBytes = 0;
+    for (const revision of this.#streamed ?? []) this.#release(revision);
+  }
+
+  #count({ length }: Uint8Array): void {
+    const { call, memory } = this.#options;
+    memory.countSent(this.sender, this, length);
+    if (call.connection !== undefined) memory.countSent(this.sender, call.connection, 0);
   }
 
   #emit(messages: Encoded): void {
-    const { call, memory } = this.#options;
-    memory.countSent(this.sender, this, messages.bytes.length);
-    if (call.connection !== undefined) memory.countSent(this.sender, call.connection, 0);
+    this.#count(messages.bytes);
     if (!this.#isBlocked) return this.#send(messages);
     this.#queue.push(messages);
     this.#queuedBytes += messages.bytes.length;
   }
 
+  #write(messages: Encoded): boolean {
+    this.#sentBytes += messages.bytes.length;
+    return this.#options.call.send(messages);
+  }
+
   #send(messages: Encoded): void {
-    const { call } = this.#options;
-    if (call.send(messages)) return;
+    if (this.#write(messages)) return;
     this.#isBlocked = true;
-    call.writable().then(
+    this.#options.call.writable().then(
       () => this.#drain(),
       () => undefined, // The call has ended.
     );
@@ -123,12 +146,62 @@ export class WatchOutput implements Output, Waiter {
     this.#isBlocked = false;
     let sent = 0;
     for (; sent < this.#queue.length && !this.#isBlocked; sent++) {
-      const messages = this.#queue[sent] as Encoded;
-      this.#queuedBytes -= messages.bytes.length;
-      this.#send(messages);
+      const next = this.#queue[sent] as Encoded | StreamedRevision;
+      if (next instanceof StreamedRevision) this.#startStreaming(next);
+      else {
+        this.#queuedBytes -= next.bytes.length;
+        this.#send(next);
+      }
     }
     this.#queue = this.#queue.slice(sent);
     this.flushNow();
     this.resume();
+  }
+
+  // --- Large revisions. ---
+
+  #startStreaming(revision: StreamedRevision): void {
+    this.#isBlocked = true;
+    this.#options.run(this.#streamSteps(revision));
+  }
+
+  *#streamSteps(revision: StreamedRevision): Steps<void> {
+    const { call, memory, timers } = this.#options;
+    const maySend = (): boolean => this.#isClosed || this.hasMemory || this.#hasLeft;
+    // The caller may be in the middle of the queue.
+    yield Promise.resolve();
+    while (!revision.isDone) {
+      // A socket that has room takes the last chunk at the end of this event.
+      if (!maySend()) yield timers.yield();
+      if (!maySend()) yield new Promise<void>((resolve) => memory.wait({ resume: () => maySend() && (resolve(), true) }));
+      if (this.#isClosed) return;
+      yield this.#sendChunk(revision) ? undefined : call.writable();
+    }
+    this.#release(revision);
+    this.#drain();
+  }
+
+  #sendChunk(revision: StreamedRevision): boolean {
+    const chunk = revision.next(this.hasMemory ? Infinity : SMALL_BATCH_BYTES);
+    this.#count(chunk);
+    return this.#write(new Encoded(chunk));
+  }
+
+  #release(revision: StreamedRevision): void {
+    if (this.#streamed?.delete(revision) !== true) return;
+    revision.events.release();
+    if (this.#streamed.size > 0) return;
+    this.#stallTimer?.cancel();
+    this.#streamed = this.#stallTimer = undefined;
+  }
+
+  #watchForStall(): Timer {
+    const { call, onStalled, timers } = this.#options;
+    let lastReadBytes = -1;
+    return timers.every(MAX_STALL_MS, () => {
+      const readBytes = this.#sentBytes - (call.unsentBytes ?? 0);
+      if (readBytes === lastReadBytes && [...(this.#streamed ?? [])].some(({ events }) => events.delaysCompaction)) onStalled();
+      lastReadBytes = readBytes;
+    });
   }
 }

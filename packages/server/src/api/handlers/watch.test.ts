@@ -3,13 +3,14 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { clusterId, deferred, fromUtf8, memberId, utf8 } from '@distrokv/base';
 import { silentLogger } from '@distrokv/env';
-import type { Encoded, ServerStream } from '@distrokv/grpc';
-import type { AuthChange, WatchHub } from '@distrokv/mvcc';
+import type { Encoded, GrpcError, ServerStream } from '@distrokv/grpc';
+import type { AuthChange, Command, WatchHub } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { type ServerConfig, serverDefaults } from '../../common/config.ts';
 import { stubAuth } from '../../test-support/auth-stub.ts';
 import { Replicas } from '../../test-support/replicas.ts';
 import { chainOf, serviceContext } from '../../test-support/service-context.ts';
+import { ClientMemory } from '../../admission/client-memory.ts';
 import { WatchService } from './watch.ts';
 
 const PROGRESS_MS = 10_000;
@@ -37,6 +38,8 @@ class FakeCall {
   readonly sent: pb.WatchResponse[] = [];
   readonly controller = new AbortController();
   isSlow = false;
+  /** What it has been given while it was slow. */
+  unsentBytes = 0;
   readonly #messages = new MessageSplitter();
   #requests: pb.WatchRequest[] = [];
   #wake = deferred<void>();
@@ -53,6 +56,7 @@ class FakeCall {
 
   drain(): void {
     this.isSlow = false;
+    this.unsentBytes = 0;
     this.#writable.resolve();
     this.#writable = deferred();
   }
@@ -60,15 +64,18 @@ class FakeCall {
   get stream(): ServerStream<pb.WatchRequest, pb.WatchResponse> {
     const call = {
       signal: this.controller.signal,
+      isOnConnection: true,
       metadata: { get: (name: string) => (this.requiresLeader && name === 'hasleader' ? 'true' : undefined) },
       requests: this.#read(),
       send: ({ bytes }: Encoded) => {
         for (const message of this.#messages.split(bytes)) this.sent.push(pb.WatchResponse.decode(message));
+        if (this.isSlow) this.unsentBytes += bytes.length;
         return !this.isSlow;
       },
       memory: { allocate: () => undefined, share: () => {}, giveBack: () => {} },
       writable: () => this.#writable.promise,
     };
+    Object.defineProperty(call, 'unsentBytes', { get: () => this.unsentBytes });
     return call as unknown as ServerStream<pb.WatchRequest, pb.WatchResponse>;
   }
 
@@ -85,6 +92,8 @@ class WatchFixture {
   readonly replicas = new Replicas(1, 1);
   readonly call = new FakeCall();
   ended: Promise<unknown> = Promise.resolve();
+  /** Serves another stream of the same sender. Resolves with the error that ends it. */
+  serve: (call: FakeCall) => Promise<unknown> = () => Promise.resolve();
 
   /**
    * If `missed` is not empty, the member commits these changes and restarts, so that they are in its log but not
@@ -119,9 +128,9 @@ class WatchFixture {
     };
     const served = serviceContext(context);
     const service = new WatchService(served);
-    fixture.ended = Promise.resolve(chainOf(served).serve(pb.Watch, service.handlers).watch(fixture.call.stream)).catch(
-      (error: unknown) => error,
-    );
+    const { watch } = chainOf(served).serve(pb.Watch, service.handlers);
+    fixture.serve = (call) => Promise.resolve(watch(call.stream)).catch((error: unknown) => error);
+    fixture.ended = fixture.serve(fixture.call);
     return fixture;
   }
 
@@ -131,6 +140,12 @@ class WatchFixture {
 
   settle(): Promise<void> {
     return this.replicas.time.settle();
+  }
+
+  async apply(command: Extract<Command, { kind: 'compact' | 'delete-range' }>): Promise<void> {
+    const done = this.replicas.member(1).replica.propose(command);
+    await this.settle();
+    await done;
   }
 
   async put(key: string, value: string): Promise<void> {
@@ -342,5 +357,66 @@ test('a revision of several MiB is sent as one message, or in fragments if the w
       responses.map(({ fragment }) => fragment),
       responses.map((_, i) => i < responses.length - 1),
     );
+  }
+});
+
+const LARGE_KEYS = Array.from({ length: 20 }, (_, i) => `k${String(i).padStart(2, '0')}`);
+const LARGE_VALUE = 'v'.repeat(400_000);
+
+/** Deletes 8 MB under a watch with prev_kv whose client has stopped reading. */
+async function stalledAtLargeDelete(): Promise<WatchFixture> {
+  const fixture = await WatchFixture.start();
+  for (const key of LARGE_KEYS) await fixture.put(key, LARGE_VALUE);
+  fixture.call.create('k', { rangeEnd: utf8('l'), prevKv: true });
+  await fixture.settle();
+  fixture.call.isSlow = true;
+  await fixture.apply({ kind: 'delete-range', request: pb.DeleteRangeRequest.create({ key: utf8('k'), rangeEnd: utf8('l') }) });
+  return fixture;
+}
+
+const sizesOf = ({ sent }: FakeCall): number[][] =>
+  sent.slice(1).map(({ events }) => events.map(({ kv, prevKv }) => (prevKv ?? kv)?.value.length ?? 0));
+
+test('a large revision is read as its client takes it, and later responses follow it', async () => {
+  const fixture = await stalledAtLargeDelete();
+  const { call } = fixture;
+  await fixture.put('k00', 'new');
+  await fixture.replicas.time.advance(200_000);
+  let rounds = 0;
+  for (; call.sent.length < 3 && rounds < 100; rounds++) {
+    call.drain();
+    call.isSlow = true;
+    await fixture.replicas.time.advance(300);
+    assert.ok(call.unsentBytes < 2 * LARGE_VALUE.length, `${call.unsentBytes} bytes at once`);
+  }
+  assert.ok(rounds >= LARGE_KEYS.length);
+  assert.deepEqual(sizesOf(call), [LARGE_KEYS.map(() => LARGE_VALUE.length), [3]]);
+});
+
+test('a watch that is being read advances while others hold all memory for events, and they are not ended', async (t) => {
+  const fixture = await stalledAtLargeDelete();
+  t.mock.method(ClientMemory.prototype, 'hasRoomForEvents', () => false);
+  const other = new FakeCall();
+  void fixture.serve(other);
+  other.create('config');
+  await fixture.settle();
+  for (const bytes of [10, 50_000, 100_000, 1_000_000, 10]) await fixture.put('config', 'x'.repeat(bytes));
+  await fixture.replicas.time.advance(10_000);
+  assert.deepEqual(sizesOf(other).flat(), [10, 50_000, 100_000, 1_000_000, 10]);
+  fixture.call.drain();
+  await fixture.replicas.time.advance(1000);
+  assert.deepEqual(sizesOf(fixture.call), [LARGE_KEYS.map(() => LARGE_VALUE.length)]);
+});
+
+test('a large revision that has begun survives a compaction, unless its client then reads nothing for minutes', async () => {
+  for (const stallMs of [59_000, 121_000]) {
+    const fixture = await stalledAtLargeDelete();
+    await fixture.put('elsewhere', '');
+    await fixture.apply({ kind: 'compact', request: pb.CompactionRequest.create({ revision: fixture.watches.revision }) });
+    await fixture.replicas.time.advance(stallMs);
+    fixture.call.drain();
+    await fixture.replicas.time.advance(1000);
+    if (stallMs < 60_000) assert.deepEqual(sizesOf(fixture.call), [LARGE_KEYS.map(() => LARGE_VALUE.length)]);
+    else assert.deepEqual([((await fixture.ended) as GrpcError).code, fixture.watches.size], ['unavailable', 0]);
   }
 });

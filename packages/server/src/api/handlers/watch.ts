@@ -22,7 +22,19 @@
 import { type Deferred, EMPTY, Histogram, concatBytes, deferred, exponentialBounds } from '@distrokv/base';
 import { TimeSlice, type Timer } from '@distrokv/env';
 import { type Encoded, GrpcError, type ServerStream, SharedCopies } from '@distrokv/grpc';
-import { ApiError, EventBatch, type WatchOptions, type WatchSink, type Watcher, eventBytes, isEmptyRange, keyRange } from '@distrokv/mvcc';
+import {
+  ApiError,
+  EventBatch,
+  MAX_RANGE_BYTES,
+  type Steps,
+  type StreamableRevision,
+  type WatchOptions,
+  type WatchSink,
+  type Watcher,
+  eventBytes,
+  isEmptyRange,
+  keyRange,
+} from '@distrokv/mvcc';
 import { etcdserverpb as pb, type mvccpb } from '@distrokv/proto';
 import type { Principal } from '../auth/principal.ts';
 import type { TrackedCall } from '../auth/revocations.ts';
@@ -34,6 +46,7 @@ import type { ServiceHandlers } from '../pipeline/chain.ts';
 import { watchRows } from '../pipeline/methods.ts';
 import { requiresLeader } from '../../common/clients.ts';
 import { authorize } from '../pipeline/policy.ts';
+import { StreamedRevision } from './streamed-revision.ts';
 import { WatchOutput } from './watch-output.ts';
 
 /** The limit on the number of watches bounds shorter keys, so a brief shortage of memory never refuses an ordinary watch. */
@@ -41,8 +54,13 @@ const LONG_KEY_BYTES = 2048;
 
 /** etcd's allowance beyond the maximum request size, above which a response is split into fragments. */
 const FRAGMENT_OVERHEAD_BYTES = 512 << 10;
+/** A larger batch of several events is sent to each watcher without a copy. */
+const MAX_COPIED_BYTES = 1 << 20;
+/** The gateway holds each fragment of a streamed revision several times over. */
+const STREAMED_FRAGMENT_BYTES = 1 << 20;
 /** The watch ID of a response that applies to all watchers of the stream, or to none. */
 const NO_WATCHER = -1;
+const STALLED = 'the client stopped reading a revision that has since been compacted: resume the watches';
 const ZERO_BYTE = Uint8Array.of(0);
 
 type Call = ServerStream<pb.WatchRequest, pb.WatchResponse | Encoded>;
@@ -191,9 +209,18 @@ class WatchStream implements WatchSink {
   constructor(context: ServiceContext, call: Call, service: WatchService) {
     this.#context = context;
     this.#service = service;
-    const { admission, config } = context;
+    const { admission, config, env } = context;
     const maxQueuedBytes = config.watchQueueBytes ?? serverDefaults.watchQueueBytes;
-    const options = { call, memory: admission.memory, copies: service.copies, maxQueuedBytes, onRoom: () => this.#onRoom() };
+    const options = {
+      call,
+      timers: env.timers,
+      memory: admission.memory,
+      copies: service.copies,
+      maxQueuedBytes,
+      onRoom: () => this.#onRoom(),
+      run: (steps: Steps<void>) => this.#runInSlices(steps),
+      onStalled: () => this.end(new GrpcError('unavailable', STALLED, { isAnswer: true })),
+    };
     this.#output = new WatchOutput(options, admission.senders.of(call));
     this.#call = call;
     this.#requiresLeader = requiresLeader(call);
@@ -440,20 +467,16 @@ class WatchStream implements WatchSink {
     if (fanOut.pendingBytes === 0) this.#service.scheduleFlush(this);
     const header = this.#service.header(revision);
     const offered = Math.min(maxWatchers, ids.length);
-    const { parts } = batch;
-    const isMultipart = parts.length > 0;
-    const isLarge = isMultipart || batch.encoded.length >= this.#fragmentBytes;
+    const isLarge = batch.encoded.length >= this.#fragmentBytes;
+    const isShared = batch.encoded.length > MAX_COPIED_BYTES && batch.events.length > 1;
     let accepted = 0;
     while (accepted < offered && this.#output.accepts(batch)) {
       const id = ids[accepted] as number;
       if (isLarge && this.#fragmented.has(id)) {
-        this.#addFragments(id, header, isMultipart ? parts : [batch]);
+        this.#addFragments(id, header, batch);
         accepted++;
-      } else if (isMultipart) {
-        fanOut.addLarge(
-          responsePrefix(header, id, false),
-          parts.map(({ encoded }) => encoded),
-        );
+      } else if (isShared) {
+        fanOut.addLarge(responsePrefix(header, id, false), [batch.encoded]);
         accepted++;
       } else accepted = fanOut.addCopies({ before: header, after: batch.encoded }, ids, accepted, isLarge ? accepted + 1 : offered);
     }
@@ -461,10 +484,30 @@ class WatchStream implements WatchSink {
     return accepted;
   }
 
-  #addFragments(watchId: number, header: Uint8Array, parts: readonly EventBatch[]): void {
-    const fragments = parts.flatMap((part) =>
-      part.encoded.length < this.#fragmentBytes ? part : fragmentsOf(part.events, this.#fragmentBytes),
+  stream(watcher: Watcher, events: StreamableRevision): void {
+    const { tag } = watcher;
+    const isFragmented = this.#fragmented.has(tag);
+    // The JSON gateway and a caller in this process hold a whole message in the member's memory.
+    const isTooLarge = this.#call.isOnConnection === true ? events.byteLength > MAX_RANGE_BYTES : events.isOverSizeLimit;
+    if (isTooLarge && !isFragmented) {
+      events.release();
+      return this.tooLarge(watcher, events.revision);
+    }
+    const header = this.#service.header(events.revision);
+    const fieldsOf = (isFragment: boolean): Uint8Array => responsePrefix(header, tag, isFragment);
+    this.#service.sentEvents += events.eventCount;
+    this.#output.stream(
+      new StreamedRevision(events, isFragmented ? Math.min(this.#fragmentBytes, STREAMED_FRAGMENT_BYTES) : Infinity, fieldsOf),
     );
+  }
+
+  #runInSlices(steps: Steps<void>): void {
+    const { admission, onFatal } = this.#context;
+    admission.runAsync(steps, this.#call).catch((error: unknown) => (error instanceof GrpcError ? this.end(error) : onFatal(error)));
+  }
+
+  #addFragments(watchId: number, header: Uint8Array, { events }: EventBatch): void {
+    const fragments = fragmentsOf(events, this.#fragmentBytes);
     for (const [i, { encoded }] of fragments.entries()) {
       const isFragment = i < fragments.length - 1;
       this.#output.fanOut.addLarge(responsePrefix(header, watchId, isFragment), [encoded]);

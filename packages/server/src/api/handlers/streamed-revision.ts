@@ -1,0 +1,55 @@
+// Produces the responses of one watcher for a revision that is too large to hold, a chunk at a time. They are one gRPC
+// message, or fragments if the watcher accepts them.
+import type { RevisionPart, StreamableRevision } from '@distrokv/mvcc';
+
+/** The compression flag and the length that precede a gRPC message. */
+const PREFIX_BYTES = 5;
+
+/** Encodes all fields of a response except its events. `isFragment` is true if more fragments follow. */
+type FieldsOf = (isFragment: boolean) => Uint8Array;
+
+export class StreamedRevision {
+  readonly events: StreamableRevision;
+  readonly #fragmentBytes: number;
+  readonly #fieldsOf: FieldsOf;
+  /** The next part, the bytes of it that have been produced, and the part with which the next message begins. */
+  #part = 0;
+  #offset = 0;
+  #messageEnd = 0;
+
+  /** A fragment stays below `fragmentBytes`, unless it is a single part. */
+  constructor(events: StreamableRevision, fragmentBytes: number, fieldsOf: FieldsOf) {
+    this.events = events;
+    this.#fragmentBytes = fragmentBytes;
+    this.#fieldsOf = fieldsOf;
+  }
+
+  get isDone(): boolean {
+    return this.#part === this.events.parts.length;
+  }
+
+  /** Returns the beginning of a message, or at most `maxBytes` of its events. */
+  next(maxBytes: number): Uint8Array {
+    if (this.#part === this.#messageEnd) return this.#beginMessage();
+    const encoded = this.events.read(this.events.parts[this.#part] as RevisionPart);
+    const chunk = encoded.subarray(this.#offset, this.#offset + maxBytes);
+    this.#offset += chunk.length;
+    if (this.#offset === encoded.length) [this.#part, this.#offset] = [this.#part + 1, 0];
+    // A piece is copied, or a client that stops reading would keep the whole part in memory.
+    return chunk.length === encoded.length ? encoded : new Uint8Array(chunk);
+  }
+
+  #beginMessage(): Uint8Array {
+    const { parts } = this.events;
+    let bytes = 0;
+    for (let part = parts[this.#messageEnd]; part !== undefined; part = parts[++this.#messageEnd]) {
+      if (bytes > 0 && bytes + part.byteLength >= this.#fragmentBytes) break;
+      bytes += part.byteLength;
+    }
+    const fields = this.#fieldsOf(this.#messageEnd < parts.length);
+    const front = Buffer.alloc(PREFIX_BYTES + fields.length);
+    front.writeUInt32BE(fields.length + bytes, 1);
+    front.set(fields, PREFIX_BYTES);
+    return front;
+  }
+}
