@@ -46,7 +46,7 @@ export { type LoadedState, StoreLoader, recordBytes } from './state/loader.ts';
 export * from './released.ts';
 export { hasPut, revisionHeader } from './txn.ts';
 export { StepWork, type Steps, isSteps, runSteps } from './steps.ts';
-export { LARGE_DELETE_KEYS } from './read/delete-cost.ts';
+export { LARGE_DELETE_KEYS } from './read/range-cost.ts';
 export { EventBatch, eventBytes } from './watch/event-batch.ts';
 export type { WatchHub } from './watch/watch-hub.ts';
 export type { WatchedRange, WatchedRanges } from './watch/watched-ranges.ts';

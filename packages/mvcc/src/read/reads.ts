@@ -17,7 +17,7 @@ import { rangesOfTxn } from '../txn-parts.ts';
 import { type StoreHash, hashStore } from '../hash/store-hash.ts';
 import type { Change, History } from '../storage/history.ts';
 import type { StoreCounts } from '../store-counts.ts';
-import { countDeletedKeys } from './delete-cost.ts';
+import { LARGE_DELETE_KEYS, countKeys } from './range-cost.ts';
 import { RangeSummaries } from './range-summaries.ts';
 import { SegmentCounts } from './segment-counts.ts';
 import {
@@ -142,9 +142,16 @@ export class Reads {
     return found === undefined || found === 'unread' ? 0 : found.valueLength;
   }
 
-  /** See `countDeletedKeys`. */
+  /** Estimates how many keys these deletes would remove now. See `countKeys`. */
   countDeletedKeys(requests: readonly pb.DeleteRangeRequest[]): number {
-    return countDeletedKeys(this.#kv, requests, this.#state.revision, this.#caches.gaps);
+    const ranges = requests.map(({ key, rangeEnd, prevKv }) => ({ key, rangeEnd, withValues: prevKv }));
+    return countKeys(this.#kv, ranges, this.#state.revision, this.#caches.gaps);
+  }
+
+  /** Returns true if a range is known to cost no more than a get of a large value. */
+  isShort({ key, rangeEnd, revision: requested }: pb.RangeRequest): boolean {
+    const ranges = [{ key, rangeEnd, withValues: true }];
+    return requested <= 0 && countKeys(this.#kv, ranges, this.#state.revision, this.#caches.gaps) < LARGE_DELETE_KEYS;
   }
 
   /** Returns a size limit for one response. */

@@ -27,7 +27,7 @@ import type { Timer, Timers } from '@distrokv/env';
 import { GrpcError, type ServerCall } from '@distrokv/grpc';
 import type { RoomCheck } from '@distrokv/mvcc';
 
-/** A get of one key, any other range, a transaction that may turn out to only read, or a RangeStream. */
+/** A get of one key or of a few, any other range, a transaction that may turn out to only read, or a RangeStream. */
 export type ReadKind = 'point' | 'scan' | 'txn' | 'stream';
 
 /** A running read's part of the budget. */
@@ -187,6 +187,12 @@ export class ReadQueue {
   /** The bytes of all reads and unsent responses, except for those that have overdrawn the budget. */
   get usedBytes(): number {
     return this.#usedBytes;
+  }
+
+  /** Returns whether a scan would wait for large ones of its own flow. */
+  isBehindLargeScans(call: ServerCall): boolean {
+    const lane = this.#lanes.size === 0 ? undefined : this.#lanes.get(`scan ${this.#readerOf(call).flow}`);
+    return lane !== undefined && lane.bytes > lane.running * FIRST_SCAN_BYTES && !(this.#hasSlot(lane) && this.#hasRoom(lane));
   }
 
   /**

@@ -1,7 +1,7 @@
 // Tests the limits of a tenant that concern its leases, connections and large deletes, on a complete member in simulated time.
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { fromUtf8, utf8 } from '@distrokv/base';
+import { deferred, fromUtf8, utf8 } from '@distrokv/base';
 import type { Channel } from '@distrokv/grpc';
 import type { Steps } from '@distrokv/mvcc';
 import { type Method, authpb, browse, keyspb, etcdserverpb as pb, quotapb, usage } from '@distrokv/proto';
@@ -229,6 +229,33 @@ test("a tenant's reads and watches advance while its writes are throttled", asyn
   assert.equal(isWritten, false);
   throttle.mock.restore();
   await members.waitFor(written);
+});
+
+test("a tenant's list of a few keys does not wait for its large lists", async (t) => {
+  const fixture = await Fixture.start(t, 1000);
+  const { members } = fixture;
+  const { reads } = members.machine('n1').store;
+  await fixture.call('a', put, { key: utf8('a/few/1') });
+  for (let i = 0; i < 3; i++) await fixture.call('a', put, { key: utf8(`a/data/${i}`), value: new Uint8Array(1 << 20) });
+  // Each large list stops before it returns its result.
+  const end = deferred<void>();
+  const rangeSteps = reads.rangeSteps.bind(reads);
+  t.mock.method(reads, 'rangeSteps', (...args: Parameters<typeof rangeSteps>) => {
+    const { steps, toResponse } = rangeSteps(...args);
+    function* held(): typeof steps {
+      try {
+        return yield* steps;
+      } finally {
+        if (fromUtf8(args[0].key) === 'a/data/') yield end.promise;
+      }
+    }
+    return { steps: held(), toResponse };
+  });
+  const lists = Array.from({ length: 4 }, () => fixture.send('a', range, DATA));
+  await members.time.advance(200);
+  assert.equal((await fixture.call('a', range, { key: utf8('a/few/'), rangeEnd: utf8('a/few0') })).count, 1);
+  end.resolve();
+  await members.waitFor(Promise.all(lists));
 });
 
 test('the reads of a transaction that writes draw on the memory of reads', async (t) => {

@@ -49,8 +49,10 @@ export class RangePipeline {
   }
 
   serve(request: pb.RangeRequest, call: ServerCall): RangeReply | Promise<RangeReply> {
-    return this.#admission.reads.admit(
-      request.rangeEnd.length === 0 ? 'point' : 'scan',
+    const { reads } = this.#admission;
+    const isShort = request.rangeEnd.length === 0 || (reads.isBehindLargeScans(call) && this.#context.store.reads.isShort(request));
+    return reads.admit(
+      isShort ? 'point' : 'scan',
       request,
       call,
       this.#readAndEncode,

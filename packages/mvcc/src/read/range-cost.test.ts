@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import type { Command } from '../commands/table.ts';
 import { StoreFixture } from '../test-support/fixture.ts';
 import { del, put } from '../test-support/requests.ts';
-import { LARGE_DELETE_KEYS } from './delete-cost.ts';
+import { LARGE_DELETE_KEYS } from './range-cost.ts';
 
 const keyOf = (i: number): string => `k${String(i).padStart(5, '0')}`;
 
