@@ -235,6 +235,13 @@ export const apiMutations: readonly Mutation[] = [
     find: 'this.#output.fanOut.addLarge(responsePrefix(header, watchId, isFragment), [encoded]);',
     replace: 'if (this.hasRoom) this.#output.fanOut.addLarge(responsePrefix(header, watchId, isFragment), [encoded]);',
   },
+  {
+    name: 'a watcher skips the revision after a streamed one',
+    file: 'mvcc/dist/watch/watch-hub.js',
+    find: 'this.#advance(watcher, large.revision + 1);',
+    replace: 'this.#advance(watcher, large.revision + 2);',
+    features: ['auth', 'large-values'],
+  },
   // --- Chunked ranges ---
   {
     name: 'a chunk of a range is sent twice',
