@@ -1,6 +1,7 @@
 // The stored form of a counter: a safe integer in decimal, which the codecs `json` and `text` both read. The server
 // applies the same rules (mvcc/src/apply/key-change-applier.ts).
-import { quote, utf8 } from '@distrokv/base';
+import { equalBytes, messageOf, quote, utf8 } from '@distrokv/base';
+import { type Codec, readsCounters } from './codecs/codec.ts';
 import { KvError } from './errors.ts';
 
 /** A sign and the 16 digits of the largest safe integer. */
@@ -29,6 +30,24 @@ export function addAmounts(key: Uint8Array, a: number, b: number): number {
 
 export function encodeCounter(value: number): Uint8Array {
   return utf8(String(value));
+}
+
+/** Throws a TypeError if a space would not read the counter back as `count`. */
+export type CounterCheck = (count: number) => void;
+
+/** Returns undefined if the codec needs no check. Otherwise the client must compute each count, to check it before it is written. */
+export function counterCheckOf<V>(codec: Codec<V>): CounterCheck | undefined {
+  if (readsCounters(codec)) return undefined;
+  return (count) => {
+    try {
+      const read = codec.decode(encodeCounter(count));
+      const isSame = typeof read === 'object' ? equalBytes(codec.encode(read), encodeCounter(count)) : String(read) === String(count);
+      if (!isSame) throw new TypeError(`it would return ${String(read)}`);
+    } catch (cause) {
+      const problem = `increment: a counter is decimal text, and this space's codec does not read ${count} back (${messageOf(cause)})`;
+      throw new TypeError(`${problem}; keep counters in a space of json(), or call update`, { cause });
+    }
+  };
 }
 
 export function notACounter(key: Uint8Array): KvError {

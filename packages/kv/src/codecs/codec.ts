@@ -56,6 +56,18 @@ export function isEnclosed(codec: { readonly encode: object }): boolean {
   return ENCLOSED in codec.encode;
 }
 
+const READS_COUNTERS = Symbol.for('distrokv.readsCounters');
+
+/** Marks a codec that reads every counter as its value, so that the server can increment one unchecked. */
+export function markReadsCounters<T>(codec: Codec<T>): Codec<T> {
+  Object.assign(codec.decode, { [READS_COUNTERS]: true });
+  return codec;
+}
+
+export function readsCounters(codec: { readonly decode: object }): boolean {
+  return READS_COUNTERS in codec.decode;
+}
+
 export function inPlaceEncoderOf(codec: object): InPlaceEncoder {
   return inPlaceEncoders.get(codec) ?? noFastPath;
 }

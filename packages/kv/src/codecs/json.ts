@@ -1,7 +1,7 @@
 // The JSON codec. Its types reject values that do not survive a round trip, and an optional schema validates both
 // writes and reads.
 import { fromUtf8Range } from '@distrokv/base';
-import { type Codec, createCodec, markEnclosed } from './codec.ts';
+import { type Codec, createCodec, markEnclosed, markReadsCounters } from './codec.ts';
 import { type StandardSchemaV1, validatorOf } from './standard-schema.ts';
 import { toUtf8 } from './to-utf8.ts';
 
@@ -65,7 +65,8 @@ export function json<T>(schema?: StandardSchemaV1<unknown, T>): Codec<T> {
     if (schema !== undefined) checked(JSON.parse(text));
     return toUtf8(text);
   };
-  return createCodec(markEnclosed(encode), (bytes, start, end) => checked(JSON.parse(fromUtf8Range(bytes, start, end))));
+  const codec = createCodec(markEnclosed(encode), (bytes, start, end) => checked(JSON.parse(fromUtf8Range(bytes, start, end))));
+  return schema === undefined ? markReadsCounters(codec) : codec;
 }
 
 function stringify(value: unknown): string {

@@ -8,7 +8,7 @@
 // The read set and the writes must each fit within the server's limit on operations per transaction.
 import { compareBytes } from '@distrokv/base';
 import { mvccpb } from '@distrokv/proto';
-import { addAmounts, addToCounter, checkAmount, encodeCounter } from '../counter.ts';
+import { type CounterCheck, addAmounts, addToCounter, checkAmount, counterCheckOf, encodeCounter } from '../counter.ts';
 import { KvError, orRolledBack } from '../errors.ts';
 import { successor, mapKeyOf, isWithin, singleKeyRange } from '../key-range.ts';
 import { newJobFor } from '../queue/queue.ts';
@@ -70,6 +70,7 @@ class Attempt {
   readonly #writes = new Map<string, Write>();
   /** The jobs with a caller's ID, by index key. The first one with an ID is sent. */
   readonly #jobs = new Map<string, Operation>();
+  #hasCheckedIncrement = false;
   #isEnded = false;
 
   constructor(session: Session, options: Guard) {
@@ -81,6 +82,7 @@ class Attempt {
     let result: T;
     try {
       result = await run();
+      if (this.#hasCheckedIncrement) await this.#computeCounters();
     } catch (error) {
       if (this.#compactedError === undefined) throw error;
       return { error: this.#compactedError };
@@ -120,7 +122,8 @@ class Attempt {
       },
       increment: (key, by = 1, options = {}) => {
         const expiry = this.#session.expiryOf(checkOptions('increment', options, { ttl: true }).ttl);
-        const increment = { key: ns.encodeKey(key), by: checkAmount(by), expiry };
+        const increment = { key: ns.encodeKey(key), by: checkAmount(by), expiry, check: counterCheckOf(ns.values) };
+        this.#hasCheckedIncrement ||= increment.check !== undefined;
         this.#write(followedBy(this.#writes.get(mapKeyOf(increment.key)), increment));
       },
       delete: (key) => this.#write({ deleteRange: singleKeyRange(ns.encodeKey(key)) }),
@@ -156,14 +159,32 @@ class Attempt {
       this.#keysRead.set(id, unchanged(key, peeked.modRevision));
       return ns.decodePeeked(typedKey, peeked);
     }
+    const pair = await this.#fetch(key);
+    return buffered === undefined ? pair && ns.decodeValue(pair) : ns.decodeValue(asPair(buffered, pair));
+  }
+
+  /** Reads a stored key, and adds it to the read set. */
+  async #fetch(key: Uint8Array): Promise<mvccpb.KeyValue | undefined> {
     const { pair } = await this.#read(async (at) => {
       const { kvs, header } = await this.#session.read(this.#options, (signal) =>
         this.#session.client.get(key, { revision: at ?? 0, ...signal }),
       );
       return { pair: kvs[0], revision: at ?? header?.revision ?? 0 };
     });
-    this.#keysRead.set(id, unchanged(key, pair?.modRevision ?? 0));
-    return buffered === undefined ? pair && ns.decodeValue(pair) : ns.decodeValue(asPair(buffered, pair));
+    this.#keysRead.set(mapKeyOf(key), unchanged(key, pair?.modRevision ?? 0));
+    return pair;
+  }
+
+  /** Turns each increment whose result must be checked into a read and a put. */
+  async #computeCounters(): Promise<void> {
+    const compute = async (write: Write): Promise<void> => {
+      if (!('by' in write) || write.check === undefined) return;
+      const pair = await this.#fetch(write.key);
+      this.#write(
+        followedBy(pair ? { key: write.key, value: pair.value, expiry: 'keep' } : { deleteRange: singleKeyRange(write.key) }, write),
+      );
+    };
+    await Promise.all([...this.#writes.values()].map(compute));
   }
 
   /** The latest value of a key is also its value at this attempt's revision, unless it was written after that. */
@@ -224,19 +245,22 @@ class Attempt {
   }
 }
 
-type Write = Put | Increment | Deletion;
+type CheckedIncrement = Increment & { readonly check: CounterCheck | undefined };
+type Write = Put | CheckedIncrement | Deletion;
 
 function keyOf(write: Write): Uint8Array {
   return 'deleteRange' in write ? write.deleteRange.key : write.key;
 }
 
 /** Combines an increment with the write that is already buffered for its key. */
-function followedBy(earlier: Write | undefined, increment: Increment): Write {
-  const { key, by, expiry } = increment;
+function followedBy(earlier: Write | undefined, increment: CheckedIncrement): Write {
+  const { key, by, expiry, check } = increment;
   if (earlier === undefined) return increment;
-  if ('deleteRange' in earlier) return { key, value: encodeCounter(by), expiry };
-  if ('by' in earlier) return { ...earlier, by: addAmounts(key, earlier.by, by) };
-  return { ...earlier, value: encodeCounter(addToCounter(key, earlier.value, by)) };
+  if ('by' in earlier) return { ...earlier, by: addAmounts(key, earlier.by, by), check: check ?? earlier.check };
+  const put = 'deleteRange' in earlier ? { key, value: undefined, expiry } : earlier;
+  const count = addToCounter(key, put.value, by);
+  check?.(count);
+  return { ...put, value: encodeCounter(count) };
 }
 
 /** Presents a buffered write as a stored key-value pair. An increment is added to `stored`. */

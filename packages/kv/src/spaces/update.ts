@@ -13,10 +13,12 @@ import type { Namespace } from './namespace.ts';
 
 const UPDATE_OPTIONS: OptionNames<UpdateOptions> = { ttl: true, holding: true, signal: true };
 
-interface Update {
+export interface Update {
   readonly key: Uint8Array;
   /** Undefined keeps the key's expiry. */
   readonly expiry: Expiry | undefined;
+  /** Whether `expiry` applies only if the update creates the key. */
+  readonly expiresIfNew?: boolean;
   /** Runs the caller's function. It works on bytes, because the calls of a batch may use different codecs. */
   readonly change: (old: mvccpb.KeyValue | undefined) => { readonly value: unknown; readonly encoded: Uint8Array };
 }
@@ -36,11 +38,12 @@ export async function update<V, K>(ns: Namespace<V, K>, key: K, change: (old: V 
     // A batch runs in the asynchronous context of the call that started it, which may be another request.
     change: ns.session.env.bindContext?.(run) ?? run,
   };
-  const { session } = ns;
-  return (await session.order.add(input.key, input, options, {
-    kind: 'update',
-    run: (calls, shared) => commitUpdates(session, calls, shared),
-  })) as V;
+  return (await applyUpdate(ns.session, input, options)) as V;
+}
+
+/** Resolves to the `value` of the change that was committed. */
+export function applyUpdate(session: Session, input: Update, options: Guard): Promise<unknown> {
+  return session.order.add(input.key, input, options, { kind: 'update', run: (calls, shared) => commitUpdates(session, calls, shared) });
 }
 
 function checkUpdateResult(value: unknown): void {
@@ -81,9 +84,10 @@ function runChanges(
     if (call.isSettled) continue;
     try {
       const { value, encoded } = call.input.change(current);
+      const expiry = call.input.expiresIfNew === true && current !== undefined ? undefined : call.input.expiry;
       // The copy keeps a function that modifies its argument, such as a byte array, from changing an earlier result.
       current = mvccpb.KeyValue.create({ ...stored, key, value: calls.length > 1 ? Uint8Array.from(encoded) : encoded });
-      put = { key, value: encoded, expiry: call.input.expiry ?? put?.expiry ?? (stored && 'keep') };
+      put = { key, value: encoded, expiry: expiry ?? put?.expiry ?? (stored && 'keep') };
       outcomes.push(() => call.resolve(value));
     } catch (error) {
       outcomes.push(() => call.reject(error));
