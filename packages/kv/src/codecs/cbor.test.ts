@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { hex, seededRandom } from '@distrokv/base';
+import fc from 'fast-check';
 import { cbor } from './cbor.ts';
 import { isEnclosed } from './codec.ts';
 import type { StandardSchemaV1 } from './standard-schema.ts';
@@ -38,6 +39,37 @@ test('a value that would not survive is rejected, and stored data cannot set a p
     assert.throws(() => codec.encode({ value }), { name: 'TypeError', message: /^cbor: unsupported type/ });
   assert.equal(Object.getPrototypeOf(roundTrip(JSON.parse('{"__proto__":{"isAdmin":true}}'))), Object.prototype);
   for (const damaged of [[], [0xc1, 0x60], [0x82, 0x01], [0x01, 0x01]]) assert.throws(() => codec.decode(Uint8Array.from(damaged)));
+});
+
+test('any value of the supported types comes back equal', () => {
+  const all = { withBigInt: true, withDate: true, withMap: true, withSet: true, withTypedArray: true, stringUnit: 'binary' } as const;
+  const isComparable = (value: unknown): boolean => !fc.stringify(value).includes('new Date(NaN)');
+  fc.assert(
+    fc.property(fc.anything(all).filter(isComparable), (value) => assert.deepEqual(roundTrip([value, '\uFEFFa']), [value, '\uFEFFa'])),
+    { seed: 1, numRuns: 500 },
+  );
+});
+
+test('an error keeps its name, cause and properties, and one without them keeps its bytes', () => {
+  const declined = Object.assign(new RangeError('declined', { cause: new Error('limit') }), { code: 'E_CARD', cents: 5n });
+  assert.deepEqual(roundTrip(declined), declined);
+  const read = roundTrip(Object.assign(new AggregateError([declined], 'all'), { name: 'PaymentError' })) as AggregateError;
+  assert.deepEqual([read.name, read.message, read.errors], ['PaymentError', 'all', [declined]]);
+  assert.equal(hex(codec.encode(new Error('a'))), 'd81b82654572726f726161');
+  assert.throws(() => codec.encode(Object.assign(declined, { self: declined })), /circular/);
+});
+
+test('a built-in object that would come back as something else is rejected', () => {
+  const extended = [new Date(0), new Map(), new Set(), /a/].map((value) => Object.assign(value, { zone: 'UTC' }));
+  for (const value of [new ArrayBuffer(1), new DataView(new ArrayBuffer(1)), ...extended])
+    assert.throws(() => codec.encode({ value }), { name: 'TypeError', message: /^cbor: unsupported type/ });
+});
+
+test('each byte array that is read has a buffer of its own', () => {
+  const arrays = [new Uint8Array(0), new Uint8Array(0), new Float32Array(0), Uint8Array.of(1)];
+  const stored = Buffer.from(codec.encode(arrays));
+  const read = [...(codec.decode(stored) as typeof arrays), codec.decode(Uint8Array.of(0x40)), codec.decode(Uint8Array.of(0x40))];
+  assert.equal(new Set([stored.buffer, ...read.map((array) => (array as Uint8Array).buffer)]).size, 7);
 });
 
 test('as a codec for keys, it tells a space that they have no prefixes', () => assert.ok(isEnclosed(codec)));

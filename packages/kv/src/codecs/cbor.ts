@@ -1,17 +1,19 @@
 // The CBOR codec, which is the entry point `distrokv/cbor`. Nothing else imports it, so only its users load the library.
 import { messageOf } from '@distrokv/base';
-import { TAG_DATE_EPOCH, decode, encode } from 'cborg/extended';
+import { type EncodeOptions, Tagged, Token, Tokenizer, Type, objectToTokens } from 'cborg';
+import { TAG_DATE_EPOCH, dateEncoder, decode, encode, mapEncoder, regExpEncoder, setEncoder } from 'cborg/extended';
 import { dateAt } from '../date.ts';
 import { type Codec, markEnclosed } from './codec.ts';
-import { isOpaque, typeTag } from './json.ts';
+import { describeIfLossy, describeIfPrivate, typeTag } from './hidden-state.ts';
 import { type StandardSchemaV1, validatorOf } from './standard-schema.ts';
 
 /**
  * Returns a codec for values with `Date`, `Map`, `Set`, `bigint` and bytes, in the standard format CBOR (RFC 8949). The type
  * is checked only at compile time. An instance of your own class is read as a plain object, and a `Buffer` as a `Uint8Array`.
+ * An error keeps its name, message, cause and enumerable properties, but not its stack.
  *
- * Writing a function, a symbol, a cycle, or a built-in object such as a promise or a `Blob` rejects with a `TypeError`. Reading
- * runs no code from the data.
+ * Writing a function, a symbol, a cycle, an instance with private fields, or a built-in object such as a promise, a `Blob` or an
+ * `ArrayBuffer` rejects with a `TypeError`. Reading runs no code from the data.
  *
  * @example
  * ```ts
@@ -30,7 +32,7 @@ export function cbor<T = unknown>(): Codec<T>;
 export function cbor<In, Out extends In>(schema: StandardSchemaV1<In, Out>): Codec<Out>;
 export function cbor<T>(schema?: StandardSchemaV1<unknown, T>): Codec<T> {
   const checked = validatorOf('cbor', schema);
-  const read = (bytes: Uint8Array): T => checked(decode(bytes, DECODING));
+  const read = (bytes: Uint8Array): T => checked(parse(bytes));
   return {
     encode: markEnclosed((value) => {
       const bytes = encodeOrThrow(value);
@@ -52,7 +54,58 @@ function encodeOrThrow(value: unknown): Uint8Array {
   }
 }
 
-const ENCODING = {
+type TypeEncoder = NonNullable<EncodeOptions['typeEncoders']>[string];
+
+function unsupported(what: string): never {
+  throw new TypeError(`unsupported type: ${what}`);
+}
+
+/** The tag of such a type has no room for the properties that a subclass adds. */
+function withoutProperties(encoder: TypeEncoder): TypeEncoder {
+  return (value: object, ...rest) =>
+    Object.keys(value).length > 0 ? unsupported(`${typeTag(value)} with properties of its own`) : encoder(value, ...rest);
+}
+
+/** An object with a class name and constructor arguments. For an error, those are its message and, if it has any, its properties. */
+const TAG_OBJECT = 27;
+const HIDDEN_ERROR_PROPERTIES = ['cause', 'errors'];
+const ERROR_CLASSES = [EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError];
+/** The errors that are being encoded. The library cannot see a cycle through the copy of their properties. */
+const openErrors = new Set<Error>();
+
+const encodeError: TypeEncoder = (error: Error, _type, options, ancestors) => {
+  const { name, message } = error;
+  const names = [...Object.keys(error), ...HIDDEN_ERROR_PROPERTIES.filter((each) => Object.hasOwn(error, each))];
+  const entries = names.filter((each) => each !== 'name' && each !== 'message').map((each) => [each, Reflect.get(error, each)] as const);
+  const properties = Object.fromEntries(entries);
+  const lossy = describeIfPrivate(error, { ...properties, name, message, stack: error.stack });
+  if (lossy !== undefined) unsupported(lossy);
+  if (typeof (name as unknown) !== 'string' || typeof (message as unknown) !== 'string')
+    unsupported('Error whose name or message is not a string');
+  if (openErrors.has(error)) throw new TypeError('an error contains circular references');
+  openErrors.add(error);
+  try {
+    const tagged = new Tagged(TAG_OBJECT, [name, message, ...(entries.length > 0 ? [properties] : [])]);
+    return objectToTokens(tagged, options, ancestors) as Token[];
+  } finally {
+    openErrors.delete(error);
+  }
+};
+
+function decodeError(readContent: () => unknown): Error {
+  const content = readContent();
+  const [name, message, properties = {}] = (Array.isArray(content) ? content : []) as unknown[];
+  if (typeof name !== 'string' || typeof message !== 'string') throw new TypeError('an error must have a name and a message');
+  const error = new (ERROR_CLASSES.find((each) => each.name === name) ?? Error)(message);
+  // Unlike an assignment, this cannot set the prototype.
+  const define = (key: string, value: unknown, enumerable: boolean): Error =>
+    Object.defineProperty(error, key, { value, enumerable, writable: true, configurable: true });
+  if (error.name !== name) define('name', name, false);
+  for (const [key, value] of Object.entries(properties ?? {})) define(key, value, !HIDDEN_ERROR_PROPERTIES.includes(key));
+  return error;
+}
+
+const ENCODING: EncodeOptions = {
   typeEncoders: {
     /** The library would replace a lone surrogate. Null leaves the string to it. */
     string(text: string): null {
@@ -61,14 +114,41 @@ const ENCODING = {
     },
     /** The library takes a built-in type that it does not know for a plain object, and would store `{}`. */
     Object(value: object): null {
-      if (isOpaque(value)) throw new TypeError(`unsupported type: ${typeTag(value)}`);
-      return null;
+      const lossy = describeIfLossy(value);
+      return lossy === undefined ? null : unsupported(lossy);
     },
+    Error: encodeError,
+    Date: withoutProperties(dateEncoder),
+    Map: withoutProperties(mapEncoder),
+    Set: withoutProperties(setEncoder),
+    RegExp: withoutProperties(regExpEncoder),
+    // Both would be read as a Uint8Array.
+    ArrayBuffer: () => unsupported('ArrayBuffer; wrap it in a Uint8Array'),
+    DataView: () => unsupported('DataView; wrap its buffer in a Uint8Array'),
   },
 };
 
+/** The library returns one shared array for all empty byte strings, so transferring its buffer would break every later read. */
+class OwnBytesTokenizer extends Tokenizer {
+  override next(): Token {
+    const token = super.next();
+    return token.type === Type.bytes && token.encodedLength === 1 ? new Token(Type.bytes, new Uint8Array(0), 1) : token;
+  }
+}
+
+function parse(bytes: Uint8Array): unknown {
+  // The slices of a Buffer would be views.
+  const plain = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
+  return decode(plain, { tags: DECODING.tags, tokenizer: new OwnBytesTokenizer(plain, DECODING) });
+}
+
 const DECODING = {
+  // A tokenizer of one's own does not get the library's defaults.
+  allowIndefinite: true,
+  allowUndefined: true,
+  allowBigInt: true,
   tags: {
+    [TAG_OBJECT]: decodeError,
     /** A date is stored in fractional seconds. The library truncates them, which loses a millisecond of some dates. */
     [TAG_DATE_EPOCH](readContent: () => unknown): Date {
       const seconds = readContent();

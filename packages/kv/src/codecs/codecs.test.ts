@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { compareBytes, hex, utf8 } from '@distrokv/base';
 import fc from 'fast-check';
 import { bytes } from './bytes.ts';
+import { cbor } from './cbor.ts';
 import { json } from './json.ts';
 import type { StandardSchemaV1 } from './standard-schema.ts';
 import { text } from './text.ts';
@@ -43,6 +44,61 @@ test('json rejects values that would not round-trip', () => {
     assert.throws(() => any.encode(value), { name: 'TypeError', message: new RegExp(`^JSON cannot represent a ${kind}`) });
   assert.deepEqual(any.decode(any.encode({ a: {}, b: new (class Empty {})() })), { a: {}, b: {} });
   assert.throws(() => any.decode(utf8('{')), SyntaxError);
+});
+
+test('json rejects an error, bytes, an invalid date and a function in an array, and follows toJSON', () => {
+  for (const value of [
+    Object.assign(new Error('a'), { code: 'E' }),
+    Uint8Array.of(1),
+    new Date(Number.NaN),
+    [() => 1],
+    { toJSON: () => [Infinity] },
+  ])
+    assert.throws(() => json().encode({ value }), { name: 'TypeError', message: /^JSON cannot represent/ });
+  const written = { date: new Date(0), url: new URL('http://localhost/'), omitted: undefined };
+  assert.deepEqual(json().decode(json().encode(written)), { date: '1970-01-01T00:00:00.000Z', url: 'http://localhost/' });
+});
+
+test('an instance is stored as its properties, unless its data is private', () => {
+  class Sealed {
+    readonly #cents = 1250;
+    cents(): number {
+      return this.#cents;
+    }
+  }
+  class Money extends Sealed {
+    readonly currency = 'EUR';
+    get amount(): number {
+      return this.cents() / 100;
+    }
+  }
+  class Serializable extends Sealed {
+    readonly currency = 'EUR';
+    toJSON(): number {
+      return this.cents();
+    }
+  }
+  /** A compiler for older runtimes turns a private field into this. */
+  const fields = new WeakMap<object, number>();
+  class Compiled {
+    readonly currency = (fields.set(this, 1250), 'EUR');
+    get cents(): number | undefined {
+      return fields.get(this);
+    }
+  }
+  class Named extends Sealed {
+    readonly name = 'Ada';
+    get initial(): string {
+      return this.name.charAt(0);
+    }
+  }
+  for (const each of [json(), cbor()]) {
+    for (const value of [new Sealed(), new Money(), new Compiled()])
+      assert.throws(() => each.encode({ value }), { name: 'TypeError', message: /(Sealed|Money|Compiled) with private fields/ });
+    assert.deepEqual(each.decode(each.encode(new Named())), { name: 'Ada' });
+  }
+  assert.throws(() => cbor().encode(new Serializable()), /Serializable with private fields/);
+  assert.equal(json().decode(json().encode(new Serializable())), 1250);
 });
 
 /** A schema like those of Zod or Valibot: a required name, and a visit count that defaults to 0. */

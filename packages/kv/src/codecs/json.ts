@@ -1,7 +1,9 @@
 // The JSON codec. Its types reject values that do not survive a round trip, and an optional schema validates both
 // writes and reads.
 import { fromUtf8Range } from '@distrokv/base';
+import { isDate } from '../date.ts';
 import { type Codec, createCodec, markEnclosed, markReadsCounters } from './codec.ts';
+import { describeIfLossy } from './hidden-state.ts';
 import { type StandardSchemaV1, validatorOf } from './standard-schema.ts';
 import { toUtf8 } from './to-utf8.ts';
 
@@ -27,7 +29,8 @@ export function json(): Codec<unknown>;
  * Returns a JSON codec for values of type `T`. The type is checked only at compile time; pass a schema to validate
  * values at run time.
  *
- * Writing a value that JSON would lose, such as `NaN`, a `Map` or a promise, rejects with a `TypeError`.
+ * Writing a value that JSON would lose, such as `NaN`, a `Map`, an error or an instance with private fields, rejects with a
+ * `TypeError`. An object with `toJSON`, such as a `Date`, is stored and read as the result of that method.
  *
  * @example
  * ```ts
@@ -72,32 +75,33 @@ export function json<T>(schema?: StandardSchemaV1<unknown, T>): Codec<T> {
 function stringify(value: unknown): string {
   const text = JSON.stringify(value) as string | undefined;
   if (text === undefined) throw new TypeError(`JSON cannot represent ${typeof value}`);
-  // JSON.stringify turns NaN, Infinity and array holes into null, and a Map or a promise into {}. Only output with
-  // those needs the slower check.
-  if (text.includes('null') || text.includes('{}')) JSON.stringify(value, rejectLossyValue);
+  rejectLossyValue(value, '');
   return text;
 }
 
-function rejectLossyValue(this: unknown, name: string, value: unknown): unknown {
-  const isHole = value === undefined && Array.isArray(this);
-  const isLost = typeof value === 'number' ? !Number.isFinite(value) : isHole || isOpaque(value);
-  if (isLost)
-    throw new TypeError(
-      `JSON cannot represent ${typeof value === 'number' || isHole ? value : `a ${typeTag(value)}`}${name && ` (in ${name})`}`,
-    );
-  return value;
-}
-
 /**
- * Returns the built-in type name, such as `Map`, `Promise` or `Error`. Instances of user-defined classes give `Object`.
+ * Throws for what `JSON.stringify` silently turns into null, or stores without its data. A `toJSON` method and the omission of a
+ * property that is undefined or a function are deliberate. `original` has no cycle.
  */
-export function typeTag(value: unknown): string {
-  return Object.prototype.toString.call(value).slice(8, -1);
+function rejectLossyValue(original: unknown, name: string | number): void {
+  let value = original;
+  if (typeof value === 'object' && value !== null && 'toJSON' in value && typeof value.toJSON === 'function') {
+    if (isDate(value)) return Number.isNaN(value.getTime()) ? reject('an invalid Date', name) : undefined;
+    value = (value as { toJSON(name: string): unknown }).toJSON(String(name));
+  }
+  if (typeof value === 'number') return Number.isFinite(value) ? undefined : reject(String(value), name);
+  if (value === undefined || typeof value === 'function' || typeof value === 'symbol')
+    return typeof name === 'number' ? reject(value === undefined ? 'undefined' : `a ${typeof value}`, name) : undefined;
+  if (typeof value !== 'object' || value === null) return;
+  if (Array.isArray(value)) {
+    for (let i = 0; i < value.length; i++) rejectLossyValue(value[i], i);
+    return;
+  }
+  const lossy = describeIfLossy(value);
+  if (lossy !== undefined) reject(`a ${lossy}`, name);
+  for (const key of Object.keys(value)) rejectLossyValue((value as Record<string, unknown>)[key], key);
 }
 
-/** Whether `value` is a built-in object that keeps its contents elsewhere than in properties, as a `Map` or a `Blob` does. */
-export function isOpaque(value: unknown): boolean {
-  return (
-    typeof value === 'object' && value !== null && !Array.isArray(value) && typeTag(value) !== 'Object' && Object.keys(value).length === 0
-  );
+function reject(what: string, name: string | number): never {
+  throw new TypeError(`JSON cannot represent ${what}${name === '' ? '' : ` (in ${name})`}`);
 }
