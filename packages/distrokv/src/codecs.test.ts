@@ -2,7 +2,19 @@
 // rejected. The tests in packages/kv/src/codecs cover each codec's own range of values.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Codec, type Space, type StandardSchemaV1, bytes, json, text, tuple } from '@distrokv/kv';
+import {
+  type Codec,
+  type Job,
+  type Queue,
+  type Space,
+  type StandardSchemaV1,
+  type Store,
+  type Transaction,
+  bytes,
+  json,
+  text,
+  tuple,
+} from '@distrokv/kv';
 import { setUp } from './test-support/store-fixture.ts';
 
 // The workspace does not export it, because only the published package has an entry point for it.
@@ -33,22 +45,133 @@ const masked: Codec<string> = {
 
 interface Sample {
   readonly codec: Codec<unknown>;
+  readonly value: unknown;
+  /** A value that the codec cannot keep. */
+  readonly invalid: unknown;
   /** How the codec reads a counter of 5. Without it, an increment must be rejected. */
   readonly five?: unknown;
 }
 
+class Money {
+  readonly #cents = 1250;
+  get cents(): number {
+    return this.#cents;
+  }
+}
+
+const LONG = 'é'.repeat(100);
+const RICH = { at: new Date(1), none: new Uint8Array(0), error: Object.assign(new Error(LONG), { code: 'E' }), map: new Map([[1n, -0]]) };
+
 const SAMPLES: Readonly<Record<string, Sample>> = {
-  text: { codec: text, five: '5' },
-  bytes: { codec: bytes, five: Uint8Array.of(0x35) },
-  json: { codec: json(), five: 5 },
-  'json with a schema of numbers': { codec: json(stock), five: 5 },
-  'json with a schema of objects': { codec: json(user) },
-  cbor: { codec: cbor() },
-  'cbor with a schema': { codec: cbor(user) },
-  tuple: { codec: tuple() },
-  'a custom codec of decimals': { codec: decimal, five: 5n },
-  'a custom codec that decodes in place': { codec: masked },
+  text: { codec: text, value: LONG, invalid: '\ud800', five: '5' },
+  'empty text': { codec: text, value: '', invalid: 5, five: '5' },
+  bytes: { codec: bytes, value: new Uint8Array(100).fill(255), invalid: 'a', five: Uint8Array.of(0x35) },
+  json: { codec: json(), value: { list: [null, LONG] }, invalid: new Money(), five: 5 },
+  'json of null': { codec: json(), value: null, invalid: Number.NaN, five: 5 },
+  'json with a schema of numbers': { codec: json(stock), value: 0, invalid: -1, five: 5 },
+  'json with a schema of objects': { codec: json(user), value: { name: 'Ada' }, invalid: {} },
+  cbor: { codec: cbor(), value: RICH, invalid: new Money() },
+  'cbor with a schema': { codec: cbor(user), value: { name: 'Ada' }, invalid: {} },
+  tuple: { codec: tuple(), value: ['a\0', 1.5, -1n, false, Uint8Array.of(0)], invalid: [null] },
+  'a custom codec of decimals': { codec: decimal, value: 2n ** 70n, invalid: Object.create(null), five: 5n },
+  'a custom codec that decodes in place': { codec: masked, value: LONG, invalid: 5 },
 };
+
+type Values = Space<unknown>;
+type Jobs = Queue<unknown>;
+
+/** The compiler requires each method to be listed, as a call that takes or returns a value, or with null. */
+type EachMethod<Interface, Run> = Readonly<Record<keyof Interface, Run | null>>;
+type Write = (space: Values, key: string, value: unknown) => Promise<unknown>;
+type Read = (space: Values, key: string, revision: number) => Promise<unknown>;
+type Access = { readonly write: Write } | { readonly read: Read };
+
+const SPACE_CALLS: EachMethod<Values, Access> = {
+  set: { write: (space, key, value) => space.set(key, value, { ttl: '1h' }) },
+  setMany: { write: (space, key, value) => space.setMany([[key, value]]) },
+  update: { write: (space, key, value) => space.update(key, () => value).then(() => space.update(key, (old) => old)) },
+  touch: { write: (space, key, value) => space.set(key, value).then(() => space.touch(key, '1h')) },
+  get: { read: (space, key) => space.get(key) },
+  getMany: { read: async (space, key, at) => (await space.getMany([key, key], { at }))[1] },
+  entry: { read: async (space, key) => (await space.entry(key)).value },
+  list: { read: async (space, key) => (await space.list({ gte: key }).toArray())[0]?.[1] },
+  search: { read: async (space, key) => new Map(await space.search(key).toArray()).get(key) },
+  watch: {
+    async read(space, key, from) {
+      for await (const change of space.watch({ key, from })) return change.type === 'set' ? change.value : change;
+      return undefined;
+    },
+  },
+  live: {
+    async read(space, key) {
+      await using live = await space.live();
+      return live.get(key);
+    },
+  },
+  // These two have tables of their own.
+  ...{ increment: null, transaction: null },
+  ...{ delete: null, clear: null, keys: null, count: null, folders: null, space: null },
+};
+
+const TRANSACTION_CALLS: EachMethod<Transaction<unknown>, Access> = {
+  set: {
+    write: (space, key, value) =>
+      space.transaction(async (tx) => {
+        tx.set(key, value);
+        await Promise.all([tx.get(key), tx.list()]);
+      }),
+  },
+  get: { read: (space, key) => space.transaction((tx) => tx.get(key)) },
+  list: { read: (space, key) => space.transaction(async (tx) => new Map(await tx.list()).get(key)) },
+  ...{ increment: null, send: null, delete: null, in: null },
+};
+
+const ACCESSES = [SPACE_CALLS, TRANSACTION_CALLS].flatMap((table, i) =>
+  Object.entries(table).map(([name, access]) => ({ name: i === 0 ? name : `tx.${name}`, ...access })),
+) as readonly { name: string; write?: Write; read?: Read }[];
+
+const SENDS: Readonly<Record<string, (kv: Store, queue: Jobs, value: unknown) => Promise<unknown>>> = {
+  send: (_, queue, value) => queue.send(value),
+  replace: (_, queue, value) => queue.send(value, { id: 'a', onDuplicate: 'replace' }),
+  'tx.send': (kv, queue, value) => kv.transaction(async (tx) => tx.send(queue, value)),
+  schedule: (_, queue, value) => queue.schedule('a', value, { cron: '* * * * * *' }),
+};
+
+for (const [name, { codec, value, invalid }] of Object.entries(SAMPLES)) {
+  test(`${name}: each read of a space returns what each write stored`, async (t) => {
+    const space = (await setUp(t)).kv.space('s/', codec);
+    for (const { name: key, write } of ACCESSES) {
+      if (write === undefined) continue;
+      await assert.rejects(write(space, key, invalid), TypeError, key);
+      assert.equal(await space.get(key), undefined);
+      await write(space, key, value);
+      const { revision } = await space.entry(key);
+      for (const { name: call, read } of ACCESSES) if (read) assert.deepEqual(await read(space, key, revision), value, `${key}, ${call}`);
+    }
+  });
+
+  test(`${name}: a job keeps its value through a retry, its death and its result`, async (t) => {
+    const { kv, until } = await setUp(t);
+    for (const [call, send] of Object.entries(SENDS)) {
+      const queue = kv.queue(call, codec, { results: codec });
+      await assert.rejects(send(kv, queue, invalid), TypeError, call);
+      await send(kv, queue, value);
+      const [seen, ids] = [[] as unknown[], new Set<string>()];
+      const handler = async (received: unknown, { id }: Job): Promise<unknown> => {
+        await queue.unschedule('a');
+        if (ids.add(id) && seen.push(received) <= 2) throw new Error('failed');
+        return value;
+      };
+      await using _worker = queue.work(handler, { attempts: 2 });
+      await until(async () => (await queue.counts()).dead === 1);
+      const [id = ''] = ids;
+      const reported = [(await queue.get(id))?.value, (await queue.list('dead').toArray())[0]?.value, await queue.dead.get(id)];
+      await queue.retry(id);
+      await until(async () => (await queue.get(id))?.state === 'done');
+      assert.deepEqual([...seen, ...reported, (await queue.wait(id))?.result], new Array(7).fill(value), call);
+    }
+  });
+}
 
 const INCREMENTS: Readonly<Record<string, (space: Space<unknown>, key: string, by: number) => Promise<unknown>>> = {
   increment: (space, key, by) => space.increment(key, by),

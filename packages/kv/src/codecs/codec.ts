@@ -82,6 +82,11 @@ export function rangeDecoderOf<T>(codec: Codec<T>): RangeDecoder<T> {
   return read ?? ((bytes, start, end) => codec.decode(copyRange(bytes, start, end)));
 }
 
+/** Decodes bytes that the caller goes on using, or that are part of a larger buffer. */
+export function decodeBorrowed<T>(codec: Codec<T>, bytes: Uint8Array): T {
+  return rangeDecoderOf(codec)(bytes, 0, bytes.length);
+}
+
 export function copyRange(bytes: Uint8Array, start: number, end: number): Uint8Array {
   return new Uint8Array(bytes.subarray(start, end));
 }

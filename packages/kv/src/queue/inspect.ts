@@ -13,6 +13,7 @@ import {
 } from '@distrokv/proto';
 import type { Call } from '../call.ts';
 import { CancelScope } from '../cancel-scope.ts';
+import { decodeBorrowed } from '../codecs/codec.ts';
 import { retryTransient } from '../coordination/retry.ts';
 import { dateAt } from '../date.ts';
 import { KvError } from '../errors.ts';
@@ -125,7 +126,7 @@ function statusOf<T, R>(queue: QueueConfig<T, R>, { id, todo, busy, tries, error
 /** A job often dies because its value cannot be decoded, and it must still be possible to see that. */
 function decodeOrUndefined<T, R>({ values }: QueueConfig<T, R>, { value }: mvccpb.KeyValue): T | undefined {
   try {
-    return values.decode(value);
+    return decodeBorrowed(values, value);
   } catch {
     return undefined;
   }
@@ -135,7 +136,7 @@ function resultOf<T, R>({ results }: QueueConfig<T, R>, { id, result }: StoredJo
   if (result === undefined || results === undefined) return undefined;
   const { key, value, modRevision: revision } = result;
   try {
-    return { id, state: 'done', result: results.decode(value) };
+    return { id, state: 'done', result: decodeBorrowed(results, value) };
   } catch (cause) {
     throw new KvError('unreadable', `cannot decode the result ${quote(key)}: ${messageOf(cause)}`, { key, revision, cause });
   }

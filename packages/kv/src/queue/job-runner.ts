@@ -1,7 +1,7 @@
 // Runs the handler on a claimed job and applies the worker's retry policy to the outcome.
 import { messageOf } from '@distrokv/base';
 import { type QueueKeys, describeError } from '@distrokv/proto';
-import type { Codec } from '../codecs/codec.ts';
+import { type Codec, decodeBorrowed } from '../codecs/codec.ts';
 import { type Duration, toMs } from '../duration.ts';
 import { KvError } from '../errors.ts';
 import type { Session } from '../session.ts';
@@ -74,7 +74,7 @@ export class JobRunner<T, R> {
     const { handler, timeoutMs } = this.#policy;
     using running = new RunningJob(session, claimed);
     try {
-      const work = handler(values.decode(claimed.value), running.job);
+      const work = handler(decodeBorrowed(values, claimed.value), running.job);
       const result = await (timeoutMs === undefined ? work : running.within(timeoutMs, work));
       const { usedSignal } = running;
       // A handler that was told to stop may have returned early, so the job must run again.
