@@ -205,3 +205,19 @@ test('a schema checks the count of each increment, and only a new counter gets t
   await advance(7000);
   assert.equal(await space.count(), 0);
 });
+
+test('no write stores a field that the schema strips, and keys keep their bytes', async (t) => {
+  const { kv, admin } = await setUp(t);
+  const secret = { name: 'Ada', password: 'secret' };
+  for (const codec of [json(user), cbor(user)] as Codec<unknown>[]) {
+    const space = kv.space('s/', codec);
+    for (const { name, write } of ACCESSES) await write?.(space, name, secret);
+    for (const [name, send] of Object.entries(SENDS)) await send(kv, kv.queue(name, codec), secret);
+    assert.deepEqual(await space.update('a', () => secret), { name: 'Ada' });
+    const { kvs } = await admin.get('', { prefix: true });
+    await kv.clear({});
+    assert.deepEqual([kvs.length > 8, kvs.filter(({ value }) => Buffer.from(value).includes('secret'))], [true, []]);
+  }
+  await kv.set('keys/{"id":1,"name":"Ada"}', 'found');
+  assert.equal(await kv.space('keys/', text, json(user)).get({ id: 1, name: 'Ada' } as never), 'found');
+});

@@ -5,7 +5,7 @@ import { TAG_DATE_EPOCH, dateEncoder, decode, encode, mapEncoder, regExpEncoder,
 import { dateAt } from '../date.ts';
 import { type Codec, markEnclosed } from './codec.ts';
 import { describeIfLossy, describeIfPrivate, typeTag } from './hidden-state.ts';
-import { type StandardSchemaV1, validatorOf } from './standard-schema.ts';
+import { type StandardSchemaV1, schemaEncoder, validatorOf } from './standard-schema.ts';
 
 /**
  * Returns a codec for values with `Date`, `Map`, `Set`, `bigint` and bytes, in the standard format CBOR (RFC 8949). The type
@@ -32,16 +32,8 @@ export function cbor<T = unknown>(): Codec<T>;
 export function cbor<In, Out extends In>(schema: StandardSchemaV1<In, Out>): Codec<Out>;
 export function cbor<T>(schema?: StandardSchemaV1<unknown, T>): Codec<T> {
   const checked = validatorOf('cbor', schema);
-  const read = (bytes: Uint8Array): T => checked(parse(bytes));
-  return {
-    encode: markEnclosed((value) => {
-      const bytes = encodeOrThrow(value);
-      // Validate the round-tripped value, so that the writer fails instead of a later reader.
-      if (schema !== undefined) read(bytes);
-      return bytes;
-    }),
-    decode: read,
-  };
+  const write = schema === undefined ? encodeOrThrow : schemaEncoder(checked, encodeOrThrow, parse);
+  return { encode: markEnclosed(write), decode: (bytes) => checked(parse(bytes)) };
 }
 
 function encodeOrThrow(value: unknown): Uint8Array {

@@ -56,6 +56,22 @@ export function isEnclosed(codec: { readonly encode: object }): boolean {
   return ENCLOSED in codec.encode;
 }
 
+const VERBATIM = Symbol.for('distrokv.verbatim');
+
+/** Marks an encoder that stores a schema's output. `verbatim` validates the same way, but encodes its input. */
+export function markNormalizing<T>(encode: (value: T) => Uint8Array, verbatim: (value: T) => Uint8Array): (value: T) => Uint8Array {
+  return Object.assign(encode, { [VERBATIM]: verbatim });
+}
+
+export function isNormalizing(codec: { readonly encode: object }): boolean {
+  return VERBATIM in codec.encode;
+}
+
+/** Keys are not normalized. A schema may reorder their properties, and keys that are already stored would not be found. */
+export function keyEncoderOf<T>(codec: Codec<T>): Pick<Codec<T>, 'encode'> {
+  return isNormalizing(codec) ? { encode: Reflect.get(codec.encode, VERBATIM) as Codec<T>['encode'] } : codec;
+}
+
 const READS_COUNTERS = Symbol.for('distrokv.readsCounters');
 
 /** Marks a codec that reads every counter as its value, so that the server can increment one unchecked. */

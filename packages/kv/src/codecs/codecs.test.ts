@@ -3,8 +3,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { compareBytes, hex, utf8 } from '@distrokv/base';
 import fc from 'fast-check';
+import { z } from 'zod';
 import { bytes } from './bytes.ts';
 import { cbor } from './cbor.ts';
+import type { Codec } from './codec.ts';
 import { json } from './json.ts';
 import type { StandardSchemaV1 } from './standard-schema.ts';
 import { text } from './text.ts';
@@ -114,14 +116,31 @@ const userSchema: StandardSchemaV1<{ name: string; visits?: number }, { name: st
   },
 };
 
-test('a schema validates on write and on read, and its input is what is stored', () => {
+test('a schema validates on write and on read, and its output is what is stored', () => {
   const users = json(userSchema);
   assert.deepEqual(users.decode(utf8('{"name":"Ada"}')), { name: 'Ada', visits: 0 });
   assert.throws(() => users.decode(utf8('{"name":7}')), { name: 'TypeError', message: 'name: expected a string' });
   assert.throws(() => users.encode({ name: 7 } as never), { name: 'TypeError' });
-  assert.equal(Buffer.from(users.encode({ name: 'Ada' } as never)).toString(), '{"name":"Ada"}');
+  assert.equal(Buffer.from(users.encode({ name: 'Ada' } as never)).toString(), '{"visits":0,"name":"Ada"}');
   const asyncSchema = { '~standard': { ...userSchema['~standard'], validate: async () => ({ value: 1 }) } };
   assert.throws(() => json(asyncSchema as unknown as StandardSchemaV1<number>).encode(1), /asynchronous schemas are not supported/);
+});
+
+test('a field that a schema strips is not stored, and a transformation is applied once', () => {
+  const cents = z.number().transform((euros) => 100 * euros);
+  const renamed = z.object({ old: z.string().optional(), name: z.string().optional() }).transform(({ old }) => ({ name: old }));
+  const cases: readonly (readonly [schema: z.ZodType, written: unknown, stored: unknown, read: unknown])[] = [
+    [z.object({ name: z.string().trim() }), { name: ' Ada', password: 'a' }, { name: 'Ada' }, { name: 'Ada' }],
+    [z.array(z.object({ cents })), [{ cents: 2, password: 'a' }], [{ cents: 2 }], [{ cents: 200 }]],
+    [renamed, { old: 'Ada' }, { old: 'Ada' }, { name: 'Ada' }],
+    [z.coerce.bigint(), '5', undefined, 5n],
+  ];
+  for (const make of [json, cbor] as ((schema?: unknown) => Codec<unknown>)[])
+    for (const [schema, written, stored, read] of cases) {
+      const encoded = make(schema).encode(written);
+      if (stored !== undefined) assert.deepEqual(make().decode(encoded), stored);
+      assert.deepEqual([make(schema).decode(encoded), make(schema).decode(make().encode(written))], [read, read]);
+    }
 });
 
 const part = fc.oneof(

@@ -4,7 +4,7 @@ import { fromUtf8Range } from '@distrokv/base';
 import { isDate } from '../date.ts';
 import { type Codec, createCodec, markEnclosed, markReadsCounters } from './codec.ts';
 import { describeIfLossy } from './hidden-state.ts';
-import { type StandardSchemaV1, validatorOf } from './standard-schema.ts';
+import { type StandardSchemaV1, schemaEncoder, validatorOf } from './standard-schema.ts';
 import { toUtf8 } from './to-utf8.ts';
 
 /**
@@ -43,7 +43,8 @@ export function json(): Codec<unknown>;
 export function json<T extends Json<T>>(): Codec<T>;
 /**
  * Returns a JSON codec that validates every write and read with a synchronous Standard Schema, such as one from Zod,
- * Valibot or ArkType.
+ * Valibot or ArkType. A write stores the schema's output, with its defaults and without the fields that it strips. If the
+ * schema would change that output again on a read, the write stores the input, without the stripped fields that are not needed.
  *
  * The schema's output must also be valid input, so that a value can be read, modified and written back. Use a schema
  * that keeps unknown fields, such as `z.looseObject`. Otherwise an older version of the application strips the fields
@@ -62,12 +63,8 @@ export function json<T extends Json<T>>(): Codec<T>;
 export function json<In, Out extends In>(schema: StandardSchemaV1<In, Out>): Codec<Out>;
 export function json<T>(schema?: StandardSchemaV1<unknown, T>): Codec<T> {
   const checked = validatorOf('json', schema);
-  const encode = (value: T): Uint8Array => {
-    const text = stringify(value);
-    // Validate the round-tripped value, so that the writer fails instead of a later reader.
-    if (schema !== undefined) checked(JSON.parse(text));
-    return toUtf8(text);
-  };
+  const write = (value: unknown): Uint8Array => toUtf8(stringify(value));
+  const encode = schema === undefined ? write : schemaEncoder(checked, write, (bytes) => JSON.parse(fromUtf8Range(bytes, 0, bytes.length)));
   const codec = createCodec(markEnclosed(encode), (bytes, start, end) => checked(JSON.parse(fromUtf8Range(bytes, start, end))));
   return schema === undefined ? markReadsCounters(codec) : codec;
 }

@@ -2,7 +2,15 @@
 // bytes of the etcd API and back.
 import { compareBytes, concatBytes, messageOf, prefixEnd, quote } from '@distrokv/base';
 import type { mvccpb } from '@distrokv/proto';
-import { type Codec, type RangeDecoder, type InPlaceEncoder, rangeDecoderOf, inPlaceEncoderOf, isEnclosed } from '../codecs/codec.ts';
+import {
+  type Codec,
+  type RangeDecoder,
+  type InPlaceEncoder,
+  rangeDecoderOf,
+  inPlaceEncoderOf,
+  isEnclosed,
+  keyEncoderOf,
+} from '../codecs/codec.ts';
 import { afterTuples, isTuple } from '../codecs/tuple.ts';
 import { KvError } from '../errors.ts';
 import { type Range, ZERO, successor } from '../key-range.ts';
@@ -22,6 +30,7 @@ export class Namespace<V, K> {
   readonly keys: Codec<K>;
   readonly #decodeRange: RangeDecoder<V>;
   readonly #decodeKeyRange: RangeDecoder<K>;
+  readonly #keyEncoder: Pick<Codec<K>, 'encode'>;
   readonly #encodeKeyInPlace: InPlaceEncoder;
   /** A reused buffer that holds the prefix, followed by the last key that was looked up. */
   readonly #lookupBuffer: Uint8Array;
@@ -33,13 +42,14 @@ export class Namespace<V, K> {
     this.keys = keys;
     this.#decodeRange = rangeDecoderOf(values);
     this.#decodeKeyRange = rangeDecoderOf(keys);
+    this.#keyEncoder = keyEncoderOf(keys);
     this.#encodeKeyInPlace = inPlaceEncoderOf(keys);
     this.#lookupBuffer = concatBytes([prefix, new Uint8Array(LOOKUP_KEY_BYTES)]);
   }
 
   /** Returns the full key in the store, including the prefix. */
   encodeKey(key: K): Uint8Array {
-    const suffix = this.keys.encode(key);
+    const suffix = this.#keyEncoder.encode(key);
     return this.prefix.length === 0 ? suffix : concatBytes([this.prefix, suffix]);
   }
 

@@ -2,6 +2,7 @@
 // another, each on the result of the previous one, and share a commit.
 import { mvccpb } from '@distrokv/proto';
 import type { Guard } from '../call.ts';
+import { isNormalizing } from '../codecs/codec.ts';
 import { ConflictRetries } from '../conflict-retries.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
 import type { BatchedCall } from '../order/pipeline.ts';
@@ -30,7 +31,8 @@ export async function update<V, K>(ns: Namespace<V, K>, key: K, change: (old: V 
   const run: Update['change'] = (old) => {
     const value = change(old && ns.decodeValue(old));
     checkUpdateResult(value);
-    return { value, encoded: ns.values.encode(value) };
+    const encoded = ns.values.encode(value);
+    return { value: isNormalizing(ns.values) ? ns.values.decode(encoded) : value, encoded };
   };
   const input: Update = {
     key: ns.encodeKey(key),
