@@ -97,3 +97,16 @@ test('close ignores what it is passed as a callback, and declares no parameter',
     await assert.rejects(kv.get('a'), { code: 'closed' });
   }
 });
+
+test('the signal of a live map covers only its load, so that it can be a timeout, and disposing of the map stops it', async (t) => {
+  const { kv, advance } = await setUp(t);
+  const timeout = new AbortController();
+  const live = await kv.live({ signal: timeout.signal });
+  timeout.abort();
+  await kv.set('a', '');
+  await live.sync();
+  await live[Symbol.asyncDispose]();
+  await kv.set('b', '');
+  await advance(1000);
+  assert.deepEqual([...live.keys()], ['a']);
+});
