@@ -51,7 +51,9 @@ async function replace(session: Session, keys: QueueKeys, { id, key, value }: Ne
       );
     const compare = (['job', 'dead'] as const).map((folder) => isModifiedAt(keys.of(folder, id), stored[folder]?.modRevision ?? 0));
     compare.push(isCreatedAt(keys.of('busy', id), busy?.createRevision ?? 0));
-    const success = (['tries', 'error', 'dead', 'reason', 'result'] as const).map((folder) => remove(keys.of(folder, id)));
+    const success = (['tries', 'dead', 'reason', 'result'] as const).map((folder) => remove(keys.of(folder, id)));
+    // Under steady follow-ups, the last error is all that shows that every run fails.
+    if (!followUp || todo === undefined) success.push(remove(keys.of('error', id)));
     const wanted = keys.readTodo(key) as JobKey;
     // A worker that knows nothing of follow-ups deletes the key that it has claimed.
     const job = busy && todo && equalBytes(todo.key, key) ? keys.todo(id, wanted.lane, wanted.dueMs + 1) : wanted;

@@ -90,9 +90,14 @@ export class JobClaims {
 }
 
 /** Ends a claim whose job has been replaced by a follow-up, which can then start. */
-export function releaseClaim(keys: QueueKeys, id: string, fence: number): Partial<etcdserverpb.TxnRequest> {
+export function releaseClaim(
+  keys: QueueKeys,
+  id: string,
+  fence: number,
+  changes: readonly etcdserverpb.RequestOp[] = [],
+): Partial<etcdserverpb.TxnRequest> {
   const busy = keys.of('busy', id);
-  return { compare: [isCreatedAt(busy, fence)], success: [remove(busy), remove(keys.of('next', id))] };
+  return { compare: [isCreatedAt(busy, fence)], success: [remove(busy), remove(keys.of('next', id)), ...changes] };
 }
 
 function nextTry(todo: QueuedJob, pair: mvccpb.KeyValue): NextTry {

@@ -1,6 +1,7 @@
 // Records how an attempt ended: the job is done, is due again later, is dead, or is handed back. Each acknowledgement
 // is conditional on being from the latest claim, so a late or repeated one has no effect. It also requires the job to be
-// the one that was claimed. If a follow-up has replaced it, the outcome is discarded, and only the claim is released.
+// the one that was claimed. If a follow-up has replaced it, the claim is released, and of the outcome only the
+// job's last error is recorded.
 import type { etcdserverpb } from '@distrokv/client';
 import { type Failure, type QueueKeys, type Tries, encodeRecord, isAtFirstKey, keyspb, etcdserverpb as pb } from '@distrokv/proto';
 import { isTransient, retryTransient } from '../coordination/retry.ts';
@@ -17,14 +18,17 @@ import type { TxnBatcher, TxnResult } from './txn-batcher.ts';
 type Changes = readonly etcdserverpb.RequestOp[];
 type Reason = Pick<Failure, 'message' | 'stack' | 'attempts'>;
 
+/** `superseded` means that a follow-up had replaced the job, and `lost` that the claim had ended. */
+export type Recorded = 'applied' | 'superseded' | 'lost';
+
 export interface FinishedJob extends ClaimedJob {
   /** Whether the handler relied on its claim, so that losing the claim may have cut its work short. */
   readonly needsClaim: boolean;
 }
 
 /**
- * The methods resolve to whether the acknowledgement is known to have been applied. They retry until the lease is lost
- * or, once the worker is stopping, for the shutdown grace period, and then reject. The job then runs again.
+ * The methods resolve to whether, or how, the acknowledgement is known to have been applied. They retry until the lease is
+ * lost or, once the worker is stopping, for the shutdown grace period, and then reject. The job then runs again.
  *
  * A completion is retried even after the lease appears lost. A server that was stalled or down may still hold the claim.
  */
@@ -62,7 +66,7 @@ export class JobOutcomes {
     const txn = acknowledgement(this.#keys, job, this.#removals(job));
     const { succeeded } = await this.#retryingCompletion(() => write(txn));
     if (succeeded) return true;
-    const release = releaseClaim(this.#keys, job.todo.id, job.fence);
+    const release = releaseClaim(this.#keys, job.todo.id, job.fence, [remove(this.#keys.of('error', job.todo.id))]);
     if ((await this.#retryingCompletion(() => this.#batcher.submit(release))).succeeded || job.needsClaim) return false;
     // The claim has ended, but the work is done.
     const compare = [isAbsent(job.busy), isLatestClaim(this.#keys, job)];
@@ -72,12 +76,12 @@ export class JobOutcomes {
   /** Gives up the claim. The job keeps its place, and the run counts as neither an attempt nor a crash. */
   async handBack(job: ClaimedJob): Promise<boolean> {
     const txn = { compare: isCurrent(this.#keys, job), success: [remove(job.busy), this.#undoAttempt(job)] };
-    return (await this.#retrying(job, () => this.#batcher.submit(txn))).succeeded || this.#releaseSuperseded(job);
+    return (await this.#apply(job, txn, [])) === 'applied';
   }
 
   /** Makes the job due at `dueMs`. The run counts as neither an attempt nor a failure. */
-  postpone(job: ClaimedJob, dueMs: number): Promise<boolean> {
-    return this.#reschedule(job, dueMs, this.#undoAttempt(job));
+  async postpone(job: ClaimedJob, dueMs: number): Promise<boolean> {
+    return (await this.#reschedule(job, dueMs, this.#undoAttempt(job), [])) === 'applied';
   }
 
   #undoAttempt({ todo, attempt, crashes }: ClaimedJob): etcdserverpb.RequestOp {
@@ -94,19 +98,21 @@ export class JobOutcomes {
     return { ttlMs: 0, wallClock: false, expiresAtMs: Math.ceil((this.#session.env.clock.wallMs() + keepMs) / stepMs) * stepMs };
   }
 
-  requeue(job: ClaimedJob, reason: Reason, delayMs: number): Promise<boolean> {
-    return this.#reschedule(job, this.#session.env.clock.wallMs() + delayMs, this.#putFailure('error', job, reason));
+  requeue(job: ClaimedJob, reason: Reason, delayMs: number): Promise<Recorded> {
+    const error = this.#putFailure('error', job, reason);
+    return this.#reschedule(job, this.#session.env.clock.wallMs() + delayMs, error, [error]);
   }
 
-  #reschedule(job: ClaimedJob, atMs: number, change: etcdserverpb.RequestOp): Promise<boolean> {
+  #reschedule(job: ClaimedJob, atMs: number, change: etcdserverpb.RequestOp, ifSuperseded: Changes): Promise<Recorded> {
     const keys = this.#keys;
     const { id, lane, dueMs } = job.todo;
     const later = keys.todo(id, lane, Math.max(atMs, dueMs + 1));
-    return this.#move(job, later.key, [put(keys.of('job', id), keys.formatPosition(later)), change]);
+    return this.#move(job, later.key, [put(keys.of('job', id), keys.formatPosition(later)), change], ifSuperseded);
   }
 
-  deadLetter(job: ClaimedJob, reason: Reason): Promise<boolean> {
-    return this.#move(job, this.#keys.of('dead', job.todo.id), [...this.#removals(job), this.#putFailure('reason', job, reason)]);
+  deadLetter(job: ClaimedJob, reason: Reason): Promise<Recorded> {
+    const changes = [...this.#removals(job), this.#putFailure('reason', job, reason)];
+    return this.#move(job, this.#keys.of('dead', job.todo.id), changes, [this.#putFailure('error', job, reason)]);
   }
 
   #removals({ todo }: ClaimedJob): Changes {
@@ -124,28 +130,28 @@ export class JobOutcomes {
    * copied first by a plain put, which is no larger than the request that sent it, so a crash duplicates the job
    * instead of losing it.
    */
-  async #move(job: ClaimedJob, to: Uint8Array, changes: Changes): Promise<boolean> {
+  async #move(job: ClaimedJob, to: Uint8Array, changes: Changes, ifSuperseded: Changes): Promise<Recorded> {
     try {
-      return await this.#acknowledge(job, [put(to, job.value), ...changes]);
+      return await this.#apply(job, acknowledgement(this.#keys, job, [put(to, job.value), ...changes]), ifSuperseded);
     } catch (error) {
       if (!isTooLargeError(error)) throw error;
     }
     const { client } = this.#session;
     const check = { compare: isCurrent(this.#keys, job), success: [get(job.busy)] };
-    if (!(await this.#retrying(job, () => client.txn(check, { isReadOnly: true }))).succeeded) return this.#releaseSuperseded(job);
+    if (!(await this.#retrying(job, () => client.txn(check, { isReadOnly: true }))).succeeded)
+      return this.#releaseSuperseded(job, ifSuperseded);
     await this.#retrying(job, () => client.put(to, job.value));
-    return this.#acknowledge(job, changes);
+    return this.#apply(job, acknowledgement(this.#keys, job, changes), ifSuperseded);
   }
 
-  async #acknowledge(job: ClaimedJob, changes: Changes): Promise<boolean> {
-    const txn = acknowledgement(this.#keys, job, changes);
-    return (await this.#retrying(job, () => this.#batcher.submit(txn))).succeeded || this.#releaseSuperseded(job);
+  async #apply(job: ClaimedJob, txn: Partial<pb.TxnRequest>, ifSuperseded: Changes): Promise<Recorded> {
+    return (await this.#retrying(job, () => this.#batcher.submit(txn))).succeeded ? 'applied' : this.#releaseSuperseded(job, ifSuperseded);
   }
 
   /** Follows an acknowledgement that was not applied. The worker may still have the claim, which would block the follow-up. */
-  async #releaseSuperseded(job: ClaimedJob): Promise<false> {
-    await this.#retrying(job, () => this.#batcher.submit(releaseClaim(this.#keys, job.todo.id, job.fence)));
-    return false;
+  async #releaseSuperseded(job: ClaimedJob, changes: Changes): Promise<Recorded> {
+    const release = releaseClaim(this.#keys, job.todo.id, job.fence, changes);
+    return (await this.#retrying(job, () => this.#batcher.submit(release))).succeeded ? 'superseded' : 'lost';
   }
 
   #retrying<A>({ lease }: ClaimedJob, request: () => Promise<A>): Promise<A> {

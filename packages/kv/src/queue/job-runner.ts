@@ -109,17 +109,18 @@ export class JobRunner<T, R> {
       ? this.#outcomes.deadLetter(claimed, reason)
       : this.#outcomes.requeue(claimed, reason, this.#delayMs(claimed, error));
     // A job that no longer has its claim, for example because it was cancelled, is expected to throw.
-    const hadClaim = await recorded.catch(() => true);
-    if (hadClaim) this.warn(claimed, `failed${isFinal ? ' and is not retried' : ''}, attempt ${attempt} of ${attempts}: ${reason.message}`);
-    return recorded;
+    const outcome = await recorded.catch(() => undefined);
+    const sequel = outcome === 'superseded' ? ' and has a follow-up' : isFinal ? ' and is not retried' : '';
+    if (outcome !== 'lost') this.warn(claimed, `failed${sequel}, attempt ${attempt} of ${attempts}: ${reason.message}`);
+    return (await recorded) === 'applied';
   }
 
   /** Ends a job whose last attempt was interrupted, or was made by a worker that allows more attempts. */
-  #giveUp(claimed: ClaimedJob): Promise<boolean> {
+  async #giveUp(claimed: ClaimedJob): Promise<boolean> {
     const attempts = claimed.attempt - 1;
     const message = `no attempts are left after attempt ${attempts}: its worker crashed or lost its lease, or allowed more attempts`;
     this.warn(claimed, `is not retried, because ${message}`);
-    return this.#outcomes.deadLetter(claimed, { message, stack: '', attempts });
+    return (await this.#outcomes.deadLetter(claimed, { message, stack: '', attempts })) === 'applied';
   }
 
   #delayMs(claimed: ClaimedJob, error: unknown): number {

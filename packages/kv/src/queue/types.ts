@@ -53,8 +53,9 @@ export interface QueueSendOptions extends SendOptions, Call {
    */
   readonly onDuplicate?: 'ignore' | 'throw' | 'replace' | undefined;
   /**
-   * With `onDuplicate: 'replace'`, also replaces a job that is running. That run goes on, but its outcome is discarded. The
-   * job then runs once more, with the last value that was sent and not before its `delay`.
+   * With `onDuplicate: 'replace'`, also replaces a job that is running. That run goes on, but its result is discarded. The
+   * job then runs once more, with the last value that was sent and not before its `delay`. A failure of the replaced run is
+   * not retried, but causes a warning and is the job's `error` until a run succeeds.
    *
    * @defaultValue `false`
    */
