@@ -1,7 +1,8 @@
 // Jobs that are replaced again and again, as in a debounce. queue.test.ts has the single replacement.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PermanentError, text } from '@distrokv/kv';
+import { deferred } from '@distrokv/base';
+import { PermanentError, type SendOptions, text } from '@distrokv/kv';
 import { setUp } from './test-support/store-fixture.ts';
 
 const FOLLOW_UP = { id: 'page', onDuplicate: 'replace', followUp: true } as const;
@@ -22,4 +23,55 @@ test('runs that fail under steady follow-ups are reported, until one succeeds', 
     warnings,
     [1, 2].map((run) => `queue q: job page failed and has a follow-up, attempt 1 of 5: failure ${run}`),
   );
+});
+
+test('a transaction follows up a running job, or rejects and writes nothing', async (t) => {
+  const { kv, until, count } = await setUp(t);
+  const [queue, runs, mayEnd] = [kv.queue('q', text), [] as string[], deferred<void>()];
+  const save = (value: string, options: SendOptions): Promise<void> =>
+    kv.transaction(async (tx) => (tx.set('page', value), tx.send(queue, value, { id: 'page', ...options })));
+  queue.work((value) => runs.push(value) && mayEnd.promise, { concurrency: 2 });
+  await save('first', { onDuplicate: 'throw' });
+  await until(() => runs.length === 1);
+  for (const onDuplicate of ['throw', 'replace'] as const) await assert.rejects(save('dropped', { onDuplicate }), { code: 'conflict' });
+  assert.equal(await kv.get('page'), 'first');
+  await Promise.all([save('second', FOLLOW_UP), save('second', FOLLOW_UP)]);
+  mayEnd.resolve();
+  await until(async () => (await count('q/')) === 0);
+  assert.deepEqual(runs, ['first', 'second']);
+});
+
+test('a transaction runs again if the duplicate appears before its commit', async (t) => {
+  let beforeCommit: (() => Promise<unknown>) | undefined;
+  const { kv, client } = await setUp(t);
+  const queue = kv.queue('q', text);
+  const txn = client.txn.bind(client);
+  t.mock.method(client, 'txn', async (...[request, options]: Parameters<typeof txn>) => {
+    const [response, interfere] = [await txn(request, options), beforeCommit];
+    beforeCommit = undefined;
+    await interfere?.();
+    return response;
+  });
+  beforeCommit = () => queue.send('other', { id: 'a', delay: '1h' });
+  await kv.transaction(async (tx) => tx.send(queue, 'own', { id: 'a', onDuplicate: 'replace' }));
+  beforeCommit = () => queue.send('other', { id: 'b', delay: '1h' });
+  await assert.rejects(
+    kv.transaction(async (tx) => tx.send(queue, 'own', { id: 'b', onDuplicate: 'throw' })),
+    { code: 'conflict' },
+  );
+  assert.deepEqual([(await queue.get('a'))?.value, (await queue.counts()).delayed], ['own', 1]);
+});
+
+test('the sends of one ID in a transaction act in order, and 29 replacements fit', async (t) => {
+  const { kv } = await setUp(t);
+  const queue = kv.queue('q', text);
+  const sendAll = (...modes: SendOptions['onDuplicate'][]): Promise<void> =>
+    kv.transaction(async (tx) => modes.forEach((onDuplicate, i) => tx.send(queue, `${i}`, { id: '0', onDuplicate })));
+  await assert.rejects(sendAll('ignore', 'throw'), { code: 'conflict' });
+  await sendAll('throw', 'replace', 'ignore');
+  await assert.rejects(sendAll('throw', 'replace'), { code: 'conflict' });
+  assert.equal((await queue.get('0'))?.value, '1');
+  for (const value of ['a', 'b'])
+    await kv.transaction(async (tx) => Array.from({ length: 29 }, (_, i) => tx.send(queue, value, { id: `${i}`, onDuplicate: 'replace' })));
+  assert.equal((await queue.get('28'))?.value, 'b');
 });

@@ -400,7 +400,11 @@ export interface Transaction<V, K = string> {
   increment(key: K, by?: number, options?: { readonly ttl?: Ttl | undefined }): void;
   /** Buffers the deletion of a key. */
   delete(key: K): void;
-  /** Enqueues a job if, and only if, the transaction commits. The queue must belong to the same store. */
+  /**
+   * Enqueues a job if, and only if, the transaction commits. The queue must belong to the same store. Where
+   * {@link Queue.send} would reject with `conflict`, the transaction does, and writes nothing. With an `onDuplicate` other than
+   * `ignore`, each job counts as up to four keys read.
+   */
   send<T, R = unknown>(queue: Queue<T, R>, value: NoInfer<T>, options?: SendOptions): void;
   /**
    * Returns a handle to the same transaction in another space of the same store.

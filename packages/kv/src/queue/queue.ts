@@ -36,8 +36,8 @@ export function queue<T, R>(session: Session, root: Space<string>, name: string,
   const newJob = (value: T, options: SendOptions): NewJob => factory.create(values.encode(value), options);
   const instance: Queue<T, R> = {
     async send(value, options = {}) {
-      const job = newJob(value, checkOptions('send', options, { ...SEND_OPTIONS, onDuplicate: true, followUp: true, signal: true }));
-      await enqueue(session, keys, job, options);
+      const job = newJob(value, checkOptions('send', options, { ...SEND_OPTIONS, signal: true }));
+      await enqueue(session, job, options);
       return job.id;
     },
     work: (handler, options = {}) => new QueueWorker(config, handler, options),

@@ -12,7 +12,7 @@ import { type Duration, toMs } from '../duration.ts';
 import type { OptionNames } from '../options.ts';
 import type { SendOptions } from './types.ts';
 
-export const SEND_OPTIONS: OptionNames<SendOptions> = { delay: true, priority: true, id: true };
+export const SEND_OPTIONS: OptionNames<SendOptions> = { delay: true, priority: true, id: true, onDuplicate: true, followUp: true };
 const MAX_PRIORITY = 100;
 const MAX_ID_BYTES = 256;
 const RANDOM_BYTES = 8;
@@ -20,9 +20,12 @@ const RANDOM_BYTES = 8;
 const GENERATED_ID = /^[0-9a-f]{24}-([0-9a-z]+)(?:_(-?\d+))?$/;
 
 export interface NewJob {
+  readonly queue: QueueKeys;
   readonly id: string;
   readonly key: Uint8Array;
   readonly value: Uint8Array;
+  readonly onDuplicate: NonNullable<SendOptions['onDuplicate']>;
+  readonly followUp: boolean;
   /** For a caller's ID, the nested transaction that replaces the plain put of `key`, and the index entry that it writes. */
   readonly unlessDuplicate?: { readonly operation: etcdserverpb.RequestOp; readonly indexKey: Uint8Array };
 }
@@ -39,19 +42,31 @@ export class JobFactory {
   }
 
   /** Throws a TypeError if an option is invalid. */
-  create(value: Uint8Array, { delay, priority = 0, id }: SendOptions): NewJob {
+  create(value: Uint8Array, options: SendOptions): NewJob {
+    const { delay, priority = 0, id } = options;
+    const common = { queue: this.#keys, value, ...checkDuplicateOptions(options) };
     checkPriority(priority);
     const nowMs = this.#env.clock.wallMs();
     const dueMs = Math.ceil(delay === undefined ? nowMs : dueTimeMs(delay, nowMs));
     if (id !== undefined) {
       const job = this.#keys.todo(checkName('id', id), priorityLane(priority), dueMs);
       const operation = enqueueUnlessDuplicate(this.#keys, job, value);
-      return { id, key: job.key, value, unlessDuplicate: { operation, indexKey: this.#keys.of('job', id) } };
+      return { ...common, id, key: job.key, unlessDuplicate: { operation, indexKey: this.#keys.of('job', id) } };
     }
     const unique = (this.#count++ >>> 0).toString(16).padStart(8, '0') + hex(this.#env.random.bytes(RANDOM_BYTES));
     const generated = `${unique}-${dueMs.toString(36)}${priority === 0 ? '' : `_${priority}`}`;
-    return { id: generated, key: (firstKeyOf(this.#keys, generated) as JobKey).key, value };
+    return { ...common, id: generated, key: (firstKeyOf(this.#keys, generated) as JobKey).key };
   }
+}
+
+function checkDuplicateOptions({ id, onDuplicate = 'ignore', followUp = false }: SendOptions): Pick<NewJob, 'onDuplicate' | 'followUp'> {
+  if (!['ignore', 'throw', 'replace'].includes(onDuplicate))
+    throw new TypeError(`send: onDuplicate must be 'ignore', 'throw' or 'replace', got ${JSON.stringify(onDuplicate)}`);
+  if (followUp !== false && (followUp !== true || onDuplicate !== 'replace'))
+    throw new TypeError("send: followUp must be true or false, and true needs onDuplicate: 'replace'");
+  if (id === undefined && onDuplicate !== 'ignore')
+    throw new TypeError('send: onDuplicate needs the id option, which identifies the duplicate');
+  return { onDuplicate, followUp };
 }
 
 /** A date in the past means now, so that the job does not overtake those that are waiting. */

@@ -31,16 +31,12 @@ export interface SendOptions {
    */
   readonly priority?: number | undefined;
   /**
-   * The ID of the job, at most 256 bytes long. Nothing is sent if the queue already has a job with this ID, whether
-   * that job is unfinished, dead, or done with a result that is still kept.
+   * The ID of the job, at most 256 bytes long. By default, nothing is sent if the queue already has a job with this ID,
+   * whether that job is unfinished, dead, or done with a result that is still kept.
    *
    * @defaultValue a unique ID
    */
   readonly id?: string | undefined;
-}
-
-/** Options for {@link Queue.send}. */
-export interface QueueSendOptions extends SendOptions, Call {
   /**
    * What happens if the queue already has a job with this `id`.
    *
@@ -61,6 +57,9 @@ export interface QueueSendOptions extends SendOptions, Call {
    */
   readonly followUp?: boolean | undefined;
 }
+
+/** Options for {@link Queue.send}. */
+export interface QueueSendOptions extends SendOptions, Call {}
 
 /** A running job. It is a {@link Claim} until its handler ends, so writes can be fenced with `holding: job`. */
 export interface Job extends Claim {

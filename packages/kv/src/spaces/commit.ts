@@ -4,7 +4,7 @@
 // Increments and expiries need DistroKV's Keys service. Without it, an expiry becomes a lease, and an increment becomes
 // a compare-and-swap.
 import { EMPTY, quote } from '@distrokv/base';
-import { keyspb, type mvccpb, etcdserverpb as pb } from '@distrokv/proto';
+import { isCreatedAt, keyspb, type mvccpb, etcdserverpb as pb } from '@distrokv/proto';
 import { stillHeld } from '../claims.ts';
 import { ConflictRetries } from '../conflict-retries.ts';
 import { addToCounter, encodeCounter } from '../counter.ts';
@@ -80,6 +80,18 @@ export function unchanged(key: Uint8Array, revision: number, keysOnly = true): C
       const [actual, expected] = [found, revision].map((rev) => (rev === 0 ? 'absent' : `at revision ${rev}`));
       return new KvError('conflict', `${quote(key)} is ${actual}, but was expected to be ${expected}`, { key, revision: found });
     },
+  };
+}
+
+/** Requires the key's create revision to be `revision`, where 0 means that it is absent. */
+export function createdAt(key: Uint8Array, revision: number): Condition {
+  return {
+    compare: isCreatedAt(key, revision),
+    probe: pb.RangeRequest.create({ key, keysOnly: true }),
+    diagnose: ([pair]) =>
+      (pair?.createRevision ?? 0) === revision
+        ? undefined
+        : new KvError('conflict', `${quote(key)} was created or deleted concurrently`, { key }),
   };
 }
 

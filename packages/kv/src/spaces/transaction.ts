@@ -11,6 +11,7 @@ import { mvccpb } from '@distrokv/proto';
 import { type CounterCheck, addAmounts, addToCounter, checkAmount, counterCheckOf, encodeCounter } from '../counter.ts';
 import { KvError, orRolledBack } from '../errors.ts';
 import { successor, mapKeyOf, isWithin, singleKeyRange } from '../key-range.ts';
+import { type PlannedSend, mergeSends, planSend } from '../queue/enqueue.ts';
 import { newJobFor } from '../queue/queue.ts';
 import type { NewJob } from '../queue/send.ts';
 import { checkOptions } from '../options.ts';
@@ -22,7 +23,6 @@ import {
   type Condition,
   type Deletion,
   type Increment,
-  type Operation,
   type Put,
   checkClaim,
   commit,
@@ -68,8 +68,8 @@ class Attempt {
   readonly #keysRead = new Map<string, Condition>();
   readonly #rangesRead: Condition[] = [];
   readonly #writes = new Map<string, Write>();
-  /** The jobs with a caller's ID, by index key. The first one with an ID is sent. */
-  readonly #jobs = new Map<string, Operation>();
+  /** The jobs with a caller's ID, by index key. */
+  readonly #jobs = new Map<string, NewJob>();
   #hasCheckedIncrement = false;
   #isEnded = false;
 
@@ -95,16 +95,16 @@ class Attempt {
       await checkClaim(this.#session, this.#options);
       return { result };
     }
+    const sends = this.#jobs.size === 0 ? [] : await this.#planSends();
     const conditions = [...claimConditions(this.#options.holding), ...this.#keysRead.values(), ...this.#rangesRead];
-    const { error: fault } = await commit(
-      this.#session,
-      conditions,
-      [...this.#writes.values(), ...this.#jobs.values()],
-      this.#options,
-      false,
-      retries,
-    );
+    for (const send of sends) conditions.push(...send.conditions);
+    const { error: fault } = await commit(this.#session, conditions, [...this.#writes.values(), ...sends], this.#options, false, retries);
     return fault === undefined ? { result } : { error: fault };
+  }
+
+  /** The function never sees the jobs that this reads, so they need not come from its snapshot. */
+  #planSends(): Promise<PlannedSend[]> {
+    return Promise.all(Array.from(this.#jobs.values(), (job) => planSend(this.#session, job, this.#options)));
   }
 
   /** Makes any further read or write throw. */
@@ -142,11 +142,13 @@ class Attempt {
     this.#writes.set(mapKeyOf(keyOf(write)), write);
   }
 
-  #send({ key, value, unlessDuplicate }: NewJob): void {
+  #send(job: NewJob): void {
+    const { key, value, unlessDuplicate } = job;
     if (unlessDuplicate === undefined) return this.#write({ key, value });
     this.#throwIfEnded();
     const identity = mapKeyOf(unlessDuplicate.indexKey);
-    if (!this.#jobs.has(identity)) this.#jobs.set(identity, unlessDuplicate);
+    const earlier = this.#jobs.get(identity);
+    this.#jobs.set(identity, earlier === undefined ? job : mergeSends(earlier, job));
   }
 
   async #get<V, K>(ns: Namespace<V, K>, typedKey: K): Promise<V | undefined> {

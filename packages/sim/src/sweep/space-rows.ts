@@ -126,7 +126,16 @@ export const TRANSACTION_ROWS: RowsOf<Transaction<string>, 'set' | 'delete' | 'i
     },
   ],
   increment: [transaction(async (tx) => tx.increment(KEY), counterAt('key'))],
-  send: [transaction(async (tx, i, { kv }) => tx.send(kv.queue(`${APP}queue`, text), mark(i)), marksUnder('queue/todo/'))],
+  send: [
+    transaction(async (tx, i, { kv }) => tx.send(kv.queue(`${APP}queue`, text), mark(i)), marksUnder('queue/todo/')),
+    {
+      ...transaction(
+        async (tx, i, { kv }) => tx.send(kv.queue(`${APP}queue`, text), mark(i), { id: `${i}`, onDuplicate: 'replace', followUp: true }),
+        marksUnder('queue/todo/'),
+      ),
+      variant: 'in place of a job',
+    },
+  ],
 };
 
 function onLiveMap(kind: Row['kind'], run: (live: Live<string, string>, scene: Scene) => Promise<unknown>): Row {
