@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { deferred } from '@distrokv/base';
+import { GrpcError } from '@distrokv/grpc';
 import { PermanentError, type SendOptions, text } from '@distrokv/kv';
 import { setUp } from './test-support/store-fixture.ts';
 
@@ -74,4 +75,61 @@ test('the sends of one ID in a transaction act in order, and 29 replacements fit
   for (const value of ['a', 'b'])
     await kv.transaction(async (tx) => Array.from({ length: 29 }, (_, i) => tx.send(queue, value, { id: `${i}`, onDuplicate: 'replace' })));
   assert.equal((await queue.get('28'))?.value, 'b');
+});
+
+const DEBOUNCE = { ...FOLLOW_UP, delay: '5s', maxDelay: '10s' } as const;
+
+test('maxDelay ends a steady debounce, and counts anew once the job has started', async (t) => {
+  const { kv, advance, until, count, now } = await setUp(t);
+  const queue = kv.queue('q', text);
+  const [runs, mayEnd] = [[] as string[], deferred<void>()];
+  queue.work((value, { attempt }) => runs.push(`${value} ${attempt}`) && mayEnd.promise, { ttl: '1h' });
+  for (const run of [1, 2]) {
+    const startMs = now();
+    for (let i = 0; i < 4; i++) {
+      if (i > 0) await advance(3000);
+      await (i % 2 === 0 ? queue.send(`${run}.${i}`, DEBOUNCE) : kv.transaction(async (tx) => tx.send(queue, `${run}.${i}`, DEBOUNCE)));
+    }
+    const { due, attempts } = (await queue.get('page')) ?? {};
+    assert.deepEqual([Math.round((Number(due) - startMs) / 1000), attempts], [10, 0]);
+    // The second round is a follow-up of the first.
+    if (run === 2) mayEnd.resolve();
+    await until(() => runs.length === run);
+  }
+  await until(async () => (await count('q/')) === 0);
+  assert.deepEqual(runs, ['1.3 1', '2.3 1']);
+  await assert.rejects(queue.send('', { id: 'a', maxDelay: '1s' }), { name: 'TypeError', message: /maxDelay needs/ });
+});
+
+test('a job that has reached its maxDelay starts although it is replaced before every claim', async (t) => {
+  const { kv, client, until } = await setUp(t);
+  const queue = kv.queue('q', text);
+  const txn = client.txn.bind(client);
+  const runs: string[] = [];
+  t.mock.method(client, 'txn', async (...[request, options]: Parameters<typeof txn>) => {
+    const isFromWorker = request.success?.[0]?.request?.case === 'requestTxn';
+    if (isFromWorker && runs.length === 0) await queue.send('last', DEBOUNCE);
+    return txn(request, options);
+  });
+  await queue.send('first', { ...DEBOUNCE, delay: '1h' });
+  await using _worker = queue.work((value) => runs.push(value));
+  await until(() => runs.length > 0);
+  assert.deepEqual(runs, ['last']);
+});
+
+test('a follow-up with maxDelay runs once although it replaced a claim whose response was lost', async (t) => {
+  let onClaim: (() => Promise<unknown>) | undefined;
+  const { kv, admin, until, count } = await setUp(t, async (path, send) => {
+    const [response, replace] = [await send(), onClaim];
+    if (replace === undefined || !path.endsWith('/Txn') || (await admin.get('q/busy/page')).count === 0) return response;
+    onClaim = undefined;
+    await replace();
+    throw new GrpcError('unavailable', 'connection reset');
+  });
+  const [queue, runs] = [kv.queue('q', text), [] as string[]];
+  await queue.send('first', DEBOUNCE);
+  onClaim = () => queue.send('second', DEBOUNCE);
+  queue.work((value, { attempt }) => runs.push(`${value} ${attempt}`));
+  await until(async () => (await count('q/')) === 0);
+  assert.deepEqual(runs, ['second 1']);
 });

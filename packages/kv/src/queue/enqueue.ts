@@ -1,6 +1,6 @@
 // Writes the job of `Queue.send`, and applies the `onDuplicate` option of that call and of `Transaction.send`.
 import { equalBytes } from '@distrokv/base';
-import type { JobKey, etcdserverpb } from '@distrokv/proto';
+import { type JobKey, type Tries, encodeRecord, type etcdserverpb, readTries } from '@distrokv/proto';
 import type { Call } from '../call.ts';
 import { nestedTxn, put, remove } from '../coordination/txn-builders.ts';
 import { KvError } from '../errors.ts';
@@ -11,7 +11,7 @@ import { type StoredJob, findJob } from './find-job.ts';
 import { type NewJob, firstKeyOf } from './send.ts';
 
 export async function enqueue(session: Session, job: NewJob, options: Call): Promise<void> {
-  const { key, value, onDuplicate, followUp, unlessDuplicate } = job;
+  const { key, value, onDuplicate, followUp, maxDelayMs, unlessDuplicate } = job;
   if (unlessDuplicate === undefined) return void (await session.write(options, (call) => session.client.put(key, value, call)));
   const { operation, indexKey } = unlessDuplicate;
   if (onDuplicate === 'replace') {
@@ -20,7 +20,7 @@ export async function enqueue(session: Session, job: NewJob, options: Call): Pro
       await replace(session, (calls.at(-1) as BatchedCall<NewJob, void>).input, shared);
       for (const call of calls) call.resolve();
     };
-    return session.order.add(indexKey, job, options, { kind: `replace ${followUp}`, run });
+    return session.order.add(indexKey, job, options, { kind: `replace ${followUp} ${maxDelayMs}`, run });
   }
   const send = (turn: Call): Promise<etcdserverpb.TxnResponse> =>
     session.write(turn, (call) => session.client.txn({ success: [operation] }, call));
@@ -31,7 +31,7 @@ export async function enqueue(session: Session, job: NewJob, options: Call): Pro
 
 async function replace(session: Session, job: NewJob, options: Call): Promise<void> {
   for (;;) {
-    const { conditions, changes } = replacement(job, await findJob(session, job.queue, job.id, options));
+    const { conditions, changes } = replacement(session, job, await findJob(session, job.queue, job.id, options));
     const txn = { compare: conditions.map(({ compare }) => compare), success: changes };
     if ((await session.write(options, (call) => session.client.txn(txn, call))).succeeded) return;
   }
@@ -50,7 +50,7 @@ export async function planSend(session: Session, job: NewJob, options: Call): Pr
   if (onDuplicate === 'ignore') return { conditions: [], operation };
   const stored = await findJob(session, keys, id, options);
   if (onDuplicate === 'replace') {
-    const { conditions, changes } = replacement(job, stored);
+    const { conditions, changes } = replacement(session, job, stored);
     return { conditions, operation: nestedTxn({ success: changes }) };
   }
   if (stored.todo ?? stored.job ?? stored.dead ?? stored.result) throw duplicateError(job);
@@ -71,7 +71,8 @@ function duplicateError({ queue, id }: NewJob): KvError {
 
 /** A running job keeps its claim, so the job that replaces it starts only when that run has ended. */
 function replacement(
-  { queue: keys, id, key, value, followUp }: NewJob,
+  session: Session,
+  { queue: keys, id, key, value, followUp, maxDelayMs }: NewJob,
   stored: StoredJob,
 ): { readonly conditions: Condition[]; readonly changes: etcdserverpb.RequestOp[] } {
   const { todo, busy } = stored;
@@ -82,10 +83,19 @@ function replacement(
     );
   const conditions = (['job', 'dead'] as const).map((folder) => unchanged(keys.of(folder, id), stored[folder]?.modRevision ?? 0));
   conditions.push(createdAt(keys.of('busy', id), busy?.createRevision ?? 0));
-  const changes = (['tries', 'dead', 'reason', 'result'] as const).map((folder) => remove(keys.of(folder, id)));
+  const changes = (['dead', 'reason', 'result'] as const).map((folder) => remove(keys.of(folder, id)));
   // Under steady follow-ups, the last error is all that shows that every run fails.
   if (!followUp || todo === undefined) changes.push(remove(keys.of('error', id)));
-  const wanted = keys.readTodo(key) as JobKey;
+  let wanted = keys.readTodo(key) as JobKey;
+  if (maxDelayMs === undefined) changes.push(remove(keys.of('tries', id)));
+  else {
+    // The time is kept in `tries`, because the next claim overwrites that, and workers of every release delete it with the job.
+    const storedMs = todo && stored.tries && readTries(stored.tries).sinceMs;
+    const sinceMs = typeof storedMs === 'number' ? storedMs : Math.floor(session.env.clock.wallMs());
+    const unclaimed: Tries = { attempt: 0, crashes: 0, alone: true, sinceMs };
+    if (sinceMs !== storedMs) changes.push(put(keys.of('tries', id), encodeRecord(unclaimed)));
+    wanted = keys.todo(id, wanted.lane, Math.min(wanted.dueMs, sinceMs + maxDelayMs));
+  }
   // A worker that knows nothing of follow-ups deletes the key that it has claimed.
   const job = busy && todo && equalBytes(todo.key, wanted.key) ? keys.todo(id, wanted.lane, wanted.dueMs + 1) : wanted;
   const [position, next] = [keys.formatPosition(job), keys.of('next', id)];

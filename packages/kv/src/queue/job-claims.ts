@@ -10,7 +10,7 @@
 import { EMPTY } from '@distrokv/base';
 import type { Lease } from '@distrokv/client';
 import { type QueueKeys, type Tries, encodeRecord, type etcdserverpb, type mvccpb, readTries } from '@distrokv/proto';
-import { firstKeyValue, get, isAbsent, isCreatedAt, put, remove } from '../coordination/txn-builders.ts';
+import { firstKeyValue, get, isAbsent, isCreatedAt, isPresent, put, remove } from '../coordination/txn-builders.ts';
 import type { Session } from '../session.ts';
 import type { QueuedJob } from './lane.ts';
 import { isModifiedAt, retryOnLease } from './requests.ts';
@@ -30,6 +30,8 @@ export interface ClaimedJob {
 export interface NextTry extends Pick<Tries, 'attempt' | 'crashes'> {
   /** The mod revision of the `tries` key that this was derived from. */
   readonly revision: number;
+  /** Whether the job has a `maxDelay`. Steady replacements then keep its key, and must not keep its claim from succeeding. */
+  readonly takesAnyValue?: boolean;
 }
 
 export const FIRST_TRY: NextTry = { attempt: 1, crashes: 0, revision: 0 };
@@ -67,8 +69,9 @@ export class JobClaims {
     const keys = this.#keys;
     const [busy, tries] = [keys.of('busy', todo.id), keys.of('tries', todo.id)];
     const { attempt, crashes } = next;
+    const isWaiting = next.takesAnyValue === true ? isPresent(todo.key) : isModifiedAt(todo.key, todo.modRevision);
     const { succeeded, responses, revision } = await this.#batcher.submit({
-      compare: [isAbsent(busy), isAbsent(keys.paused), isModifiedAt(todo.key, todo.modRevision), isModifiedAt(tries, next.revision)],
+      compare: [isAbsent(busy), isAbsent(keys.paused), isWaiting, isModifiedAt(tries, next.revision)],
       success: [get(todo.key), put(busy, EMPTY, lease.id), put(tries, encodeRecord({ attempt, crashes, alone } satisfies Tries))],
       failure: [get(busy), get(tries)],
     });
@@ -81,7 +84,8 @@ export class JobClaims {
 
   /** Takes over a claim that this worker made without receiving the response, or releases it if the job was replaced. */
   async #adopt(todo: QueuedJob, lease: Lease, claim: mvccpb.KeyValue, tries: mvccpb.KeyValue | undefined): Promise<ClaimResult> {
-    if (tries === undefined) return this.#batcher.submit(releaseClaim(this.#keys, todo.id, claim.createRevision)).then(() => UNAVAILABLE);
+    if (tries?.modRevision !== claim.createRevision)
+      return this.#batcher.submit(releaseClaim(this.#keys, todo.id, claim.createRevision)).then(() => UNAVAILABLE);
     const [pair] = (await this.#session.client.get(todo.key)).kvs;
     if (pair?.modRevision !== todo.modRevision) return UNAVAILABLE;
     const { attempt, crashes } = readTries(tries);
@@ -101,7 +105,8 @@ export function releaseClaim(
 }
 
 function nextTry(todo: QueuedJob, pair: mvccpb.KeyValue): NextTry {
-  const { attempt, crashes, alone } = readTries(pair);
+  const { attempt, crashes, alone, sinceMs } = readTries(pair);
+  if (sinceMs !== undefined) return { ...FIRST_TRY, revision: pair.modRevision, takesAnyValue: true };
   const isExcused = pair.modRevision > todo.modRevision && !alone;
   return { attempt: isExcused ? attempt : attempt + 1, crashes: isExcused ? crashes + 1 : crashes, revision: pair.modRevision };
 }

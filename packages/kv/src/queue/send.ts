@@ -12,7 +12,14 @@ import { type Duration, toMs } from '../duration.ts';
 import type { OptionNames } from '../options.ts';
 import type { SendOptions } from './types.ts';
 
-export const SEND_OPTIONS: OptionNames<SendOptions> = { delay: true, priority: true, id: true, onDuplicate: true, followUp: true };
+export const SEND_OPTIONS: OptionNames<SendOptions> = {
+  delay: true,
+  priority: true,
+  id: true,
+  onDuplicate: true,
+  followUp: true,
+  maxDelay: true,
+};
 const MAX_PRIORITY = 100;
 const MAX_ID_BYTES = 256;
 const RANDOM_BYTES = 8;
@@ -26,6 +33,7 @@ export interface NewJob {
   readonly value: Uint8Array;
   readonly onDuplicate: NonNullable<SendOptions['onDuplicate']>;
   readonly followUp: boolean;
+  readonly maxDelayMs: number | undefined;
   /** For a caller's ID, the nested transaction that replaces the plain put of `key`, and the index entry that it writes. */
   readonly unlessDuplicate?: { readonly operation: etcdserverpb.RequestOp; readonly indexKey: Uint8Array };
 }
@@ -59,14 +67,16 @@ export class JobFactory {
   }
 }
 
-function checkDuplicateOptions({ id, onDuplicate = 'ignore', followUp = false }: SendOptions): Pick<NewJob, 'onDuplicate' | 'followUp'> {
+function checkDuplicateOptions(options: SendOptions): Pick<NewJob, 'onDuplicate' | 'followUp' | 'maxDelayMs'> {
+  const { id, onDuplicate = 'ignore', followUp = false, maxDelay } = options;
   if (!['ignore', 'throw', 'replace'].includes(onDuplicate))
     throw new TypeError(`send: onDuplicate must be 'ignore', 'throw' or 'replace', got ${JSON.stringify(onDuplicate)}`);
   if (followUp !== false && (followUp !== true || onDuplicate !== 'replace'))
     throw new TypeError("send: followUp must be true or false, and true needs onDuplicate: 'replace'");
   if (id === undefined && onDuplicate !== 'ignore')
     throw new TypeError('send: onDuplicate needs the id option, which identifies the duplicate');
-  return { onDuplicate, followUp };
+  if (maxDelay !== undefined && onDuplicate !== 'replace') throw new TypeError("send: maxDelay needs onDuplicate: 'replace'");
+  return { onDuplicate, followUp, maxDelayMs: maxDelay === undefined ? undefined : toMs(maxDelay, 'maxDelay') };
 }
 
 /** A date in the past means now, so that the job does not overtake those that are waiting. */

@@ -56,6 +56,13 @@ export interface SendOptions {
    * @defaultValue `false`
    */
   readonly followUp?: boolean | undefined;
+  /**
+   * With `onDuplicate: 'replace'`, the longest time for which replacements put the job off. It counts from the first send since
+   * the job last started. Pass it with every send, because one without it starts over.
+   *
+   * @defaultValue no limit
+   */
+  readonly maxDelay?: Duration | undefined;
 }
 
 /** Options for {@link Queue.send}. */

@@ -14,6 +14,8 @@ export interface Tries {
   readonly crashes: number;
   /** Whether no other job runs beside this one, so that a crash counts against it. */
   readonly alone: boolean;
+  /** For a job with `maxDelay` that has not been claimed since it was sent: the time of the first send that it replaces. */
+  readonly sinceMs?: number;
 }
 
 /** The value of `error/<id>` for a job that will be retried, and of `reason/<id>` for a dead job. */

@@ -112,6 +112,7 @@ export const QUEUE_ROWS: RowsOf<Jobs> = {
     send('with a generated ID', 'absent', {}),
     send('with an ID', 'absent', { id: ID, onDuplicate: 'throw' }, { errors: ['conflict'] }),
     send('in place of a job', 'waiting', DEBOUNCE, LAST_WINS),
+    send('with a longest delay', 'waiting', { ...DEBOUNCE, maxDelay: '30m' }, LAST_WINS),
     send('as a follow-up', 'running', { ...DEBOUNCE, followUp: true }, LAST_WINS),
   ],
   work: [
