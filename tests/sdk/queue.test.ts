@@ -72,6 +72,24 @@ for (const kind of ['distrokv', 'etcd'] as const) {
       }
     });
 
+    testWithServer('workers share a rate limit, and a transaction debounces a job behind it', async () => {
+      const queue = kv.queue('limited', json<number>(), { results: json<number>() });
+      const ids = await Promise.all([0, 1, 2, 3, 4].map((value) => queue.send(value)));
+      const debounce = { id: 'last', priority: -1, delay: '1h', maxDelay: '0s', onDuplicate: 'replace', followUp: true } as const;
+      for (const value of [5, 6]) await kv.transaction(async (tx) => tx.send(queue, value, debounce));
+      const ran: number[] = [];
+      const work = (limit: number): AsyncDisposable =>
+        queue.work((value) => (ran.push(value), value), { concurrency: 2, rateLimit: { limit, window: '1d' } });
+      {
+        await using _first = work(3);
+        await using _second = work(3);
+        await Promise.all(ids.slice(0, 3).map((id) => queue.wait(id)));
+      }
+      assert.deepEqual([ran.toSorted(), (await queue.counts()).waiting], [[0, 1, 2], 3]);
+      await using _raised = work(6);
+      assert.equal((await queue.wait('last'))?.result, 6);
+    });
+
     testWithServer('the largest job that can be sent is retried, dies and is retried again, and its worker continues', async () => {
       const queue = kv.queue('large', text);
       const { id, bytes } = await sendLargest(queue);

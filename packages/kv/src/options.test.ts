@@ -63,6 +63,9 @@ test('an invalid argument is rejected with a message that names it', async () =>
     [() => untyped['lock']?.(5), /^expected a string/],
     [() => untyped['search']?.() && kv.search(undefined as never).toArray(), /^expected a string/],
     [() => queue['work']?.(), /^work: the handler must be a function$/],
+    [() => queue['work']?.(String, { rateLimit: 5 }), /^work: rateLimit: expected an options object/],
+    [() => queue['work']?.(String, { rateLimit: { limit: 0, window: '1s' } }), /^work: rateLimit.limit must be a positive/],
+    [() => queue['work']?.(String, { rateLimit: { limit: 1, window: '0s' } }), /^work: rateLimit.window: must be greater/],
     [() => json({ type: 'object' } as never), /^json: expected a Standard Schema/],
     [() => connect(undefined as never), /^connect: expected a server address such as '127.0.0.1:2379', got undefined$/],
   ];

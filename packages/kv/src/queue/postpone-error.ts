@@ -4,15 +4,15 @@ import type { Duration } from '../duration.ts';
 import { dueTimeMs } from './send.ts';
 
 /**
- * Throw this from a queue handler to run the job again later, without using an attempt or recording a failure.
+ * Throw this from a queue handler to run the job again later, without using an attempt or recording a failure. To slow
+ * down the whole queue, use {@link WorkOptions.rateLimit} instead.
  *
  * @example
  * ```ts
  * import { PostponeError, text } from 'distrokv';
  *
  * kv.queue('queues/emails', text).work(async (address) => {
- *   const { allowed, retryAfterMs } = await kv.rateLimit('limits/emails', { limit: 100, window: '1m' });
- *   if (!allowed) throw new PostponeError(`${retryAfterMs}ms`);
+ *   if (await kv.get(`muted/${address}`)) throw new PostponeError('1h');
  *   console.log('sending to', address);
  * });
  * ```

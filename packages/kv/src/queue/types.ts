@@ -99,6 +99,22 @@ export interface WorkOptions extends Call {
    */
   readonly globalConcurrency?: number | undefined;
   /**
+   * The maximum number of attempts that all workers of the queue start in one window. The other jobs keep waiting in their
+   * order. Pass the same limit to every worker. The jobs of a worker without this option are not counted.
+   *
+   * A window begins with its first job and runs on the workers' clocks. Windows are fixed, so twice the limit can start around
+   * the end of one.
+   *
+   * @defaultValue no limit
+   * @example
+   * ```ts
+   * import { text } from 'distrokv';
+   *
+   * kv.queue('queues/emails', text).work(console.log, { rateLimit: { limit: 100, window: '1m' } });
+   * ```
+   */
+  readonly rateLimit?: { readonly limit: number; readonly window: Duration } | undefined;
+  /**
    * The number of attempts before a job moves to {@link Queue.dead}. An attempt whose worker crashed counts only if the
    * job was running alone, so a job that kills its process does not use up the attempts of other jobs.
    *

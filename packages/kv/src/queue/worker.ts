@@ -28,6 +28,7 @@ import type { QueuedJob } from './lane.ts';
 import { QueueView } from './queue-view.ts';
 import { isTooLargeError } from './requests.ts';
 import { Scheduler } from './scheduler.ts';
+import { type Permits, StartLimiter, toRate } from './start-limiter.ts';
 import { TxnBatcher } from './txn-batcher.ts';
 import type { WorkOptions, Worker } from './types.ts';
 import { Wakeup } from './wakeup.ts';
@@ -35,6 +36,7 @@ import { Wakeup } from './wakeup.ts';
 const WORK_OPTIONS: OptionNames<WorkOptions> = {
   concurrency: true,
   globalConcurrency: true,
+  rateLimit: true,
   attempts: true,
   backoff: true,
   timeout: true,
@@ -60,6 +62,7 @@ export class QueueWorker<T, R> implements Worker {
   readonly #claims: JobClaims;
   readonly #runner: JobRunner<T, R>;
   readonly #globalSlots: GlobalSlots | undefined;
+  readonly #limiter: StartLimiter | undefined;
   readonly #isolation: Isolation;
   /** Aborts when the worker should stop claiming jobs. */
   readonly #accepting: CancelScope;
@@ -80,6 +83,7 @@ export class QueueWorker<T, R> implements Worker {
       concurrency = 1,
       ttl = DEFAULT_TTL,
       globalConcurrency,
+      rateLimit,
       backoff,
       timeout,
     } = checkOptions('work', options, WORK_OPTIONS);
@@ -96,6 +100,7 @@ export class QueueWorker<T, R> implements Worker {
       throw new TypeError(`work: globalConcurrency must be at most ${MAX_GLOBAL_CONCURRENCY}, got ${globalConcurrency}`);
     const timeoutMs = timeout === undefined ? undefined : toMs(timeout, 'timeout');
     if (timeoutMs === 0) throw new TypeError('work: timeout must be greater than zero');
+    const rate = rateLimit === undefined ? undefined : toRate(rateLimit);
     const { session, keys } = queue;
     this.#session = session;
     this.#concurrency = concurrency;
@@ -107,6 +112,7 @@ export class QueueWorker<T, R> implements Worker {
     this.#wakeup = new Wakeup(session.env.timers);
     const batcher = new TxnBatcher(session);
     this.#globalSlots = globalConcurrency === undefined ? undefined : new GlobalSlots(session, keys, batcher, signal, globalConcurrency);
+    this.#limiter = rate && new StartLimiter(session, keys, batcher, signal, rate);
     this.#view = new QueueView({ session, keys, scheduler, globalSlots: this.#globalSlots, signal, onChange: this.#wake });
     this.#claims = new JobClaims(session, keys, batcher, signal);
     this.#runner = new JobRunner(queue, { handler, attempts, backoff, timeoutMs }, new JobOutcomes(session, keys, batcher, signal));
@@ -151,6 +157,8 @@ export class QueueWorker<T, R> implements Worker {
     const batchJobs = Math.max(MIN_CLAIM_BATCH, Math.ceil(this.#concurrency / 2));
     let batchLeft = batchJobs;
     while (!signal.aborted) {
+      const nowMs = env.clock.wallMs();
+      const permits = this.#limiter?.permits(nowMs);
       const lease = this.#lease;
       const globalSlots = lease && this.#globalSlots?.free(lease);
       const freeSlots = Math.min(this.#concurrency - this.#usedSlots, globalSlots?.length ?? Infinity);
@@ -160,22 +168,41 @@ export class QueueWorker<T, R> implements Worker {
         batchLeft = batchJobs;
         await env.timers.yield();
       } else if (freeSlots === 0 || this.#isolation.isActive) await this.#wakeup.wait();
+      else if (this.#limiter !== undefined && permits === undefined)
+        await this.#reserve(this.#limiter, Math.min(freeSlots, batchLeft), lease, nowMs);
       else {
-        const nowMs = env.clock.wallMs();
-        const jobs = this.#view.take(Math.min(freeSlots, batchLeft), lease.id);
+        const jobs = this.#view.take(Math.min(freeSlots, batchLeft, permits?.left ?? Infinity), lease.id);
         batchLeft -= jobs.length;
-        for (const job of jobs) this.#process(job, lease, globalSlots?.pop()).catch((error: unknown) => this.#stop(error));
-        if (jobs.length === 0) await (this.#view.readMore() ?? this.#wakeup.wait(this.#view.nextDueMs(nowMs) - nowMs));
+        for (const job of jobs) this.#process(job, lease, globalSlots?.pop(), permits).catch((error: unknown) => this.#stop(error));
+        if (jobs.length === 0) await this.#waitForJobs(nowMs);
       }
     }
   }
 
+  /** Follows a `take` that returned nothing. */
+  #waitForJobs(nowMs: number): Promise<void> {
+    return this.#view.readMore() ?? this.#wakeup.wait(this.#view.nextDueMs(nowMs) - nowMs);
+  }
+
+  /** Reserves permits for up to `count` jobs that are due, or waits. It keeps no job, because a more urgent one may arrive. */
+  #reserve(limiter: StartLimiter, count: number, lease: Lease, nowMs: number): Promise<void> {
+    const waitMs = limiter.waitMs(nowMs);
+    if (waitMs > 0) return this.#wakeup.wait(waitMs);
+    const jobs = this.#view.take(count, lease.id);
+    for (const job of jobs) {
+      this.#view.release(job);
+      this.#view.offerAgain(job);
+    }
+    return jobs.length === 0 ? this.#waitForJobs(nowMs) : limiter.reserve(jobs.length, lease, nowMs);
+  }
+
   /** Takes a job from its claim to its acknowledgement. It occupies a slot until the handler has ended. */
-  async #process(todo: QueuedJob, lease: Lease, globalSlot: string | undefined): Promise<void> {
+  async #process(todo: QueuedJob, lease: Lease, globalSlot: string | undefined, permits: Permits | undefined): Promise<void> {
     const earlierAcknowledged = this.#acknowledged;
     let isolated: Disposable | undefined;
     let releaseGlobalSlot: (() => Promise<void>) | undefined;
     let hasSlot = true;
+    if (permits !== undefined) permits.left--;
     this.#usedSlots++;
     this.#unfinished++;
     this.#isolation.enter();
@@ -193,7 +220,8 @@ export class QueueWorker<T, R> implements Worker {
         result = await this.#claims.claim(todo, lease, next, isAlone || isolated !== undefined);
       }
       if (result.kind !== 'claimed') {
-        this.#view.reportContention();
+        // Under a rate limit, a job that is passed over would wait for a later window.
+        if (permits === undefined) this.#view.reportContention();
         return this.#release(todo, false);
       }
       await earlierAcknowledged;
@@ -205,6 +233,8 @@ export class QueueWorker<T, R> implements Worker {
       await acknowledged;
     } finally {
       if (releaseGlobalSlot !== undefined) await releaseGlobalSlot().catch((error: unknown) => this.#stop(error));
+      // A job that still has its slot has not run.
+      if (hasSlot && permits !== undefined) permits.left++;
       if (hasSlot) this.#usedSlots--;
       this.#unfinished--;
       this.#isolation.leave();

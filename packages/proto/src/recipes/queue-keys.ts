@@ -44,11 +44,14 @@ export class QueueKeys {
   readonly name: string;
   /** Exists while the queue is paused. */
   readonly paused: Uint8Array;
+  /** The current window of the queue's rate limit. */
+  readonly window: Uint8Array;
   readonly #todoPrefix: string;
 
   constructor(name: string) {
     this.name = name;
     this.paused = utf8(`${name}/paused`);
+    this.window = utf8(`${name}/window`);
     this.#todoPrefix = `${name}/todo/`;
   }
 
@@ -66,7 +69,7 @@ export class QueueKeys {
     return prefixRange(`${this.name}/${folder}/`);
   }
 
-  /** The keys that workers watch: everything from `busy/` to `todo/`. It leaves out `tries/`. */
+  /** The keys that workers watch: everything from `busy/` to `todo/`. It leaves out `tries/` and `window`. */
   get watched(): KeyRange {
     return { key: this.range('busy').key, rangeEnd: this.range('todo').rangeEnd };
   }

@@ -118,6 +118,7 @@ export const QUEUE_ROWS: RowsOf<Jobs> = {
   work: [
     work('on jobs that succeed', () => undefined),
     work('with results and a global limit', () => undefined, { hasResults: true, globalConcurrency: 50 }),
+    work('with a rate limit', () => undefined, { rateLimit: { limit: 40, window: '200ms' } }),
     work(
       'on jobs that fail once',
       failOnce(() => new Error('failed')),
