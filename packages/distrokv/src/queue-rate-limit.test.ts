@@ -107,3 +107,12 @@ test('a window that is shorter than a round trip still starts jobs', async (t) =
     return ran.length === 3;
   });
 });
+
+test('a window from a clock that was far ahead holds the queue back for one window', async (t) => {
+  const { kv, until, now } = await setUp(t);
+  const [queue, times, startMs] = [kv.queue('q', json<number>()), [] as number[], now()];
+  await Promise.all([queue.send(0), kv.set('q/window', JSON.stringify({ startMs: startMs + 1e10, used: 10 }))]);
+  queue.work(() => times.push(now()), { rateLimit });
+  await until(() => times.length === 1);
+  assert.ok((times[0] as number) >= startMs + 20_000);
+});

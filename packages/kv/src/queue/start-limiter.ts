@@ -35,6 +35,8 @@ interface Window {
 }
 
 const NO_WINDOW: Window = { startMs: -Infinity, used: 0 };
+/** A window that begins later than this comes from a wrong clock. It counts as beginning now, or it could stop the queue for years. */
+const MAX_SKEW_MS = 60_000;
 
 /** The permits of one reservation. Take one by lowering `left`, and return it by raising that. */
 export interface Permits {
@@ -105,6 +107,7 @@ export class StartLimiter {
   }
 
   #windowAt(nowMs: number): Window {
+    if (this.#window.startMs > nowMs + MAX_SKEW_MS) this.#window = { startMs: nowMs, used: this.#window.used };
     return nowMs < this.#window.startMs + this.#rate.windowMs ? this.#window : { startMs: nowMs, used: 0 };
   }
 }
