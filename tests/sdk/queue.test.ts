@@ -85,7 +85,7 @@ for (const kind of ['distrokv', 'etcd'] as const) {
         await using _second = work(3);
         await Promise.all(ids.slice(0, 3).map((id) => queue.wait(id)));
       }
-      assert.deepEqual([ran.toSorted(), (await queue.counts()).waiting], [[0, 1, 2], 3]);
+      assert.deepEqual([ran.toSorted((a, b) => a - b), (await queue.counts()).waiting], [[0, 1, 2], 3]);
       await using _raised = work(6);
       assert.equal((await queue.wait('last'))?.result, 6);
     });

@@ -69,13 +69,14 @@ export function isNormalizing(codec: { readonly encode: object }): boolean {
 
 /** Keys are not normalized. A schema may reorder their properties, and keys that are already stored would not be found. */
 export function keyEncoderOf<T>(codec: Codec<T>): Pick<Codec<T>, 'encode'> {
-  return isNormalizing(codec) ? { encode: Reflect.get(codec.encode, VERBATIM) as Codec<T>['encode'] } : codec;
+  const verbatim = (codec as { readonly encode: { readonly [VERBATIM]?: Codec<T>['encode'] } }).encode[VERBATIM];
+  return verbatim === undefined ? codec : { encode: verbatim };
 }
 
 const READS_COUNTERS = Symbol.for('distrokv.readsCounters');
 
 /** Marks a codec that reads every counter as its value, so that the server can increment one unchecked. */
-export function markReadsCounters<T>(codec: Codec<T>): Codec<T> {
+export function markReadsCounters<C extends { readonly decode: object }>(codec: C): C {
   Object.assign(codec.decode, { [READS_COUNTERS]: true });
   return codec;
 }

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { compareBytes, hex, utf8 } from '@distrokv/base';
 import fc from 'fast-check';
-import { z } from 'zod';
 import { bytes } from './bytes.ts';
 import { cbor } from './cbor.ts';
 import type { Codec } from './codec.ts';
@@ -127,16 +126,20 @@ test('a schema validates on write and on read, and its output is what is stored'
 });
 
 test('a field that a schema strips is not stored, and a transformation is applied once', () => {
-  const cents = z.number().transform((euros) => 100 * euros);
-  const renamed = z.object({ old: z.string().optional(), name: z.string().optional() }).transform(({ old }) => ({ name: old }));
-  const cases: readonly (readonly [schema: z.ZodType, written: unknown, stored: unknown, read: unknown])[] = [
-    [z.object({ name: z.string().trim() }), { name: ' Ada', password: 'a' }, { name: 'Ada' }, { name: 'Ada' }],
-    [z.array(z.object({ cents })), [{ cents: 2, password: 'a' }], [{ cents: 2 }], [{ cents: 200 }]],
-    [renamed, { old: 'Ada' }, { old: 'Ada' }, { name: 'Ada' }],
-    [z.coerce.bigint(), '5', undefined, 5n],
+  const cases: readonly (readonly [parse: (input: never) => unknown, written: unknown, stored: unknown, read: unknown])[] = [
+    [({ name }: { name: string }) => ({ name: name.trim() }), { name: ' Ada', password: 'a' }, { name: 'Ada' }, { name: 'Ada' }],
+    [
+      (items: { price: number }[]) => items.map(({ price }) => ({ price: 100 * price })),
+      [{ price: 2, password: 'a' }],
+      [{ price: 2 }],
+      [{ price: 200 }],
+    ],
+    [({ old }: { old?: string }) => ({ name: old }), { old: 'Ada' }, { old: 'Ada' }, { name: 'Ada' }],
+    [BigInt, '5', undefined, 5n],
   ];
   for (const make of [json, cbor] as ((schema?: unknown) => Codec<unknown>)[])
-    for (const [schema, written, stored, read] of cases) {
+    for (const [parse, written, stored, read] of cases) {
+      const schema = { '~standard': { version: 1, vendor: 'test', validate: (input: never) => ({ value: parse(input) }) } };
       const encoded = make(schema).encode(written);
       if (stored !== undefined) assert.deepEqual(make().decode(encoded), stored);
       assert.deepEqual([make(schema).decode(encoded), make(schema).decode(make().encode(written))], [read, read]);
