@@ -196,14 +196,14 @@ test('a schema checks the count of each increment, and only a new counter gets t
   const { kv, advance } = await setUp(t);
   const space = kv.space('stock/', json(stock));
   const counts = [2, -1, -2, -1].map((by, i) =>
-    space.increment('tea', by, { ttl: i === 0 ? '1h' : '1d' }).catch(({ name }: Error) => name),
+    space.increment('tea', by, { ttl: i === 0 ? '5m' : '1d' }).catch(({ name }: Error) => name),
   );
   assert.deepEqual(await Promise.all(counts), [2, 1, 'TypeError', 0]);
-  const add = (key: string, by: number, ttl: '1h' | '1d'): Promise<void> => space.transaction(async (tx) => tx.increment(key, by, { ttl }));
+  const add = (key: string, by: number, ttl: '5m' | '1d'): Promise<void> => space.transaction(async (tx) => tx.increment(key, by, { ttl }));
   await assert.rejects(add('tea', -1, '1d'), TypeError);
-  await Promise.all([add('tea', 1, '1d'), add('tea', 1, '1d'), add('milk', 1, '1h')]);
+  await Promise.all([add('tea', 1, '1d'), add('tea', 1, '1d'), add('milk', 1, '5m')]);
   assert.deepEqual(await space.getMany(['tea', 'milk']), [2, 1]);
-  await advance(2 * 3_600_000);
+  await advance(310_000);
   assert.equal(await space.count(), 0);
 });
 

@@ -8,8 +8,8 @@ import { setUp } from './test-support/store-fixture.ts';
 const range = (from: number, to: number): number[] => Array.from({ length: to - from }, (_, i) => from + i);
 const sendAll = (queue: Queue<number>, count: number): Promise<string[]> => Promise.all(range(0, count).map((i) => queue.send(i)));
 /** The clock also follows real time, so windows are far longer than any test runs. */
-const HOUR_MS = 3_600_000;
-const rateLimit = { limit: 10, window: '1h' } as const;
+const WINDOW_MS = 300_000;
+const rateLimit = { limit: 10, window: '5m' } as const;
 
 const FLEETS: readonly (readonly [workers: number, options: WorkOptions])[] = [
   [1, { concurrency: 1 }],
@@ -27,14 +27,14 @@ for (const [workers, options] of FLEETS)
     const startMs = now();
     for (let i = 0; i < workers; i++) queue.work((value) => (ran.push(value), times.push(now())), { ...options, rateLimit });
     for (let window = 0; window < 3; window++) {
-      if (window > 0) await advance(HOUR_MS);
+      if (window > 0) await advance(WINDOW_MS);
       await until(() => ran.length >= 10 * (window + 1));
       await advance(1000);
       assert.deepEqual(
         ran.slice(10 * window).sort((a, b) => a - b),
         range(10 * window, 10 * (window + 1)),
       );
-      assert.ok((times[10 * window] as number) >= startMs + HOUR_MS * window);
+      assert.ok((times[10 * window] as number) >= startMs + WINDOW_MS * window);
       const { kvs } = await admin.get('q/', { prefix: true, minModRevision: (header?.revision ?? 0) + 1 });
       assert.deepEqual(
         kvs.map(({ key }) => Buffer.from(key).toString()),
@@ -47,7 +47,7 @@ test('an urgent job starts first in the next window, a retry counts, and a new w
   const { kv, advance, until } = await setUp(t);
   const [queue, ran] = [kv.queue('q', json<number>()), [] as number[]];
   const work = (): AsyncDisposable =>
-    queue.work((value) => assert.ok(ran.push(value) > 1), { backoff: () => '0ms', rateLimit: { limit: 2, window: '1h' } });
+    queue.work((value) => assert.ok(ran.push(value) > 1), { backoff: () => '0ms', rateLimit: { limit: 2, window: '5m' } });
   await queue.send(0);
   {
     await using _worker = work();
@@ -58,7 +58,7 @@ test('an urgent job starts first in the next window, a retry counts, and a new w
   await advance(5000);
   await queue.send(2, { priority: 1 });
   assert.deepEqual(ran, [0, 0]);
-  await advance(HOUR_MS);
+  await advance(WINDOW_MS);
   await until(() => ran.length === 4);
   assert.deepEqual(ran, [0, 0, 2, 1]);
 });
@@ -117,7 +117,7 @@ test('a window from a clock that was far ahead holds the queue back for one wind
   const [queue, times, startMs] = [kv.queue('q', json<number>()), [] as number[], now()];
   await Promise.all([queue.send(0), kv.set('q/window', JSON.stringify({ startMs: startMs + 1e10, used: 10 }))]);
   queue.work(() => times.push(now()), { rateLimit });
-  await advance(1.5 * HOUR_MS);
+  await advance(1.5 * WINDOW_MS);
   await until(() => times.length === 1);
-  assert.ok((times[0] as number) >= startMs + HOUR_MS);
+  assert.ok((times[0] as number) >= startMs + WINDOW_MS);
 });

@@ -83,20 +83,20 @@ test('maxDelay ends a steady debounce, and counts anew once the job has started'
   const { kv, advance, until, count, now } = await setUp(t);
   const queue = kv.queue('q', text);
   // The clock also follows real time, so the delays are far longer than the test runs.
-  const [hourMs, slow] = [3_600_000, { ...FOLLOW_UP, delay: '5h', maxDelay: '10h' } as const];
+  const [unitMs, slow] = [120_000, { ...FOLLOW_UP, delay: '10m', maxDelay: '20m' } as const];
   const [runs, mayEnd] = [[] as string[], deferred<void>()];
   queue.work((value, { attempt }) => runs.push(`${value} ${attempt}`) && mayEnd.promise);
   for (const run of [1, 2]) {
     const startMs = now();
     for (let i = 0; i < 4; i++) {
-      if (i > 0) await advance(3 * hourMs);
+      if (i > 0) await advance(3 * unitMs);
       await (i % 2 === 0 ? queue.send(`${run}.${i}`, slow) : kv.transaction(async (tx) => tx.send(queue, `${run}.${i}`, slow)));
     }
     const { due, attempts } = (await queue.get('page')) ?? {};
-    assert.deepEqual([Math.round((Number(due) - startMs) / hourMs), attempts], [10, 0]);
+    assert.deepEqual([Math.round((Number(due) - startMs) / unitMs), attempts], [10, 0]);
     // The second round is a follow-up of the first.
     if (run === 2) mayEnd.resolve();
-    await advance(hourMs);
+    await advance(unitMs);
     await until(() => runs.length === run);
   }
   await until(async () => (await count('q/')) === 0);
