@@ -33,6 +33,7 @@ export const acceptedChanges: readonly AcceptedChange[] = [
       ...['build OwnServer', 'build TestClock'],
     ],
   },
+  { until: '53872517', reason: 'more fields', checks: ['build etcdserverpb.StatusResponse'] },
   { until: '53872517', reason: 'more cases', checks: ['read AutoCompaction'] },
   { until: '53872517', reason: 'wider option', checks: ['read ConnectOptions.tls', 'read SetOptions.ttl', 'read UpdateOptions.ttl'] },
   { until: '53872517', reason: 'error text', checks: ['read Json', 'write Json'] },
@@ -50,6 +51,5 @@ export const acceptedChanges: readonly AcceptedChange[] = [
   },
   { until: 'ac9578ca', reason: 'wider option', checks: ['read SendOptions.delay'] },
 
-  { until: 'd720c1df', reason: 'more fields', checks: ['build etcdserverpb.StatusResponse'] },
   { until: 'd720c1df', reason: 'more cases', checks: ['read KvErrorReason'] },
 ];

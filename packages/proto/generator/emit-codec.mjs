@@ -94,6 +94,7 @@ function emitMessage(context, message) {
     : '';
   const defaults = all.map((property) => `${property.name}: ${defaultOf(context, typeOf, property)},\n`).join('');
   const names = all.map((property) => property.name).join(', ');
+  const binding = ({ name: property, field, isOptional }) => (isOptional ? `${property} = ${zeroOf(context, typeOf, field)}` : property);
   const create = `${exported}function create${name}(${all.length > 0 ? 'fields' : '_fields'}: Partial<${name}>): ${name} {\nreturn {${defaults}};\n}\n`;
   const cases = message.fields.map((field) => emitRead(context, message, field, typeOf(field))).join('');
   const known = JSON.stringify(message.fields.map((field) => field.number));
@@ -103,8 +104,10 @@ function emitMessage(context, message) {
       : `while (r.at < end) r.unknown(r.tag(), []);\n`;
   const read =
     `${exported}function read${name}(r: Reader, end: number, ${all.length > 0 ? 'before' : '_before'}: ${name}): ${name} {\n` +
-    `${all.length > 0 ? `let { ${names} } = before;\n` : ''}${loop}r.leave(end);\nreturn { ${names} };\n}\n`;
+    `${all.length > 0 ? `let { ${all.map(binding).join(', ')} } = before;\n` : ''}${loop}r.leave(end);\nreturn { ${names} };\n}\n`;
   const writes = writeOrder(all).map((property) => emitWrite(context, message, property, typeOf));
+  const optional = all.filter(({ isOptional }) => isOptional);
+  if (optional.length > 0) writes.unshift(`const { ${optional.map(binding).join(', ')} } = m;\n`);
   const write = `${exported}function write${name}(${writes.length > 0 ? 'w' : '_w'}: Writer, ${writes.length > 0 ? 'm' : '_m'}: ${name}): void {\n${writes.join('')}}\n`;
   return [shape, create, empty, read, write].filter((part) => part !== '').join('\n');
 }
@@ -121,12 +124,17 @@ const tagOf = (field, wire) => (field.number << 3) | wire;
 
 /** Returns the expression that initializes a property in `create`. */
 function defaultOf(context, typeOf, { name, field }) {
-  if (field === undefined) return `fields.${name}`;
-  if (field.mapKey !== undefined) return `fields.${name} ?? ${from(context.imports.codec, 'noEntries')}`;
-  if (field.repeated) return `fields.${name} ?? ${from(context.imports.codec, 'noItems')}`;
+  const zero = field && zeroOf(context, typeOf, field);
+  return zero === undefined ? `fields.${name}` : `fields.${name} ?? ${zero}`;
+}
+
+/** Returns the expression for a field's proto3 default. A field that holds one message has none. */
+function zeroOf(context, typeOf, field) {
+  if (field.mapKey !== undefined) return from(context.imports.codec, 'noEntries');
+  if (field.repeated) return from(context.imports.codec, 'noItems');
   const type = typeOf(field);
-  if (type.kind === 'message') return `fields.${name}`;
-  return `fields.${name} ?? ${type.zero === 'EMPTY' ? from(context.imports.base, 'EMPTY') : type.zero}`;
+  if (type.kind === 'message') return undefined;
+  return type.zero === 'EMPTY' ? from(context.imports.base, 'EMPTY') : type.zero;
 }
 
 function from(names, name) {
@@ -171,8 +179,8 @@ function writeOrder(all) {
   return all.toSorted((a, b) => last(b) - last(a));
 }
 
-function emitWrite(context, message, { name, field, cases }, typeOf) {
-  const value = `m.${name}`;
+function emitWrite(context, message, { name, field, cases, isOptional }, typeOf) {
+  const value = isOptional ? name : `m.${name}`;
   const nested = (type, tag, what) =>
     `const end = w.mark();\n${context.useValue(type, `write${type.name}`)}(w, ${what});\nw.close(${tag}, end);\n`;
 

@@ -2,6 +2,13 @@
 // .proto file become doc comments.
 import { camel, resolve, stem } from './names.mjs';
 
+/**
+ * Fields that a message gained after its type was released. Their properties are optional, so that an object literal
+ * written for that release still compiles. `create` and `decode` fill them in, and `encode` takes an absent one for its
+ * default.
+ */
+const ADDED_FIELDS = new Set(['StatusResponse.featureLevel', 'StatusResponse.unreachablePeers']);
+
 export function emitTypes(files, file) {
   const imports = new Map();
   const use = (type) => {
@@ -69,7 +76,8 @@ function emitMessage(files, file, message, use) {
   const numbers = message.fields.map((field) => `${camel(field.name)}: ${field.number}`).join(', ');
   const type = `export const ${name}: GeneratedType<${name}> = messageType('${file.package}.${name}', codec.create${name}, codec.read${name}, codec.write${name}, { ${numbers} });\n`;
   const fields = properties(message).map(
-    (property) => `${doc(property.comment)}readonly ${property.name}: ${propertyType(files, file, message, property, use)};\n`,
+    (property) =>
+      `${doc(property.comment)}readonly ${property.name}${property.isOptional ? '?' : ''}: ${propertyType(files, file, message, property, use)};\n`,
   );
   if (fields.length === 0) return `${doc(summaryOf(file, message))}export type ${name} = Readonly<Record<string, never>>;\n${type}`;
   return `${doc(summaryOf(file, message))}export interface ${name} {\n${fields.join('')}}\n${type}`;
@@ -79,7 +87,8 @@ function emitMessage(files, file, message, use) {
 export function properties(message) {
   const result = [];
   for (const field of message.fields) {
-    if (field.oneof === undefined) result.push({ name: camel(field.name), comment: field.comment, field });
+    const isOptional = ADDED_FIELDS.has(`${message.name}.${field.name}`);
+    if (field.oneof === undefined) result.push({ name: camel(field.name), comment: field.comment, field, isOptional });
     else if (!result.some((other) => other.oneof === field.oneof)) {
       const { comment } = message.oneofs.find((oneof) => oneof.name === field.oneof);
       const cases = message.fields.filter((other) => other.oneof === field.oneof);

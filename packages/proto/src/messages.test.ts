@@ -163,3 +163,10 @@ test('chunked encoding does not copy large byte fields, and the chunks concatena
     assert.ok(first.length + rest.reduce((sum, chunk) => sum + (long.includes(chunk) ? 0 : chunk.length), 0) < 1000);
   }
 });
+
+test('a message that omits the fields added since a release encodes as if they had their defaults', () => {
+  const { StatusResponse } = etcdserverpb;
+  const complete = StatusResponse.create({ version: '3.7.0' });
+  const { featureLevel: _level, unreachablePeers: _peers, ...released } = complete;
+  assert.deepEqual(StatusResponse.decode(StatusResponse.encode(released)), complete);
+});

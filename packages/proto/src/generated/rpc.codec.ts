@@ -2429,8 +2429,8 @@ export function readStatusResponse(r: Reader, end: number, before: StatusRespons
     olderMembers,
     warnings,
     membershipProgress,
-    featureLevel,
-    unreachablePeers,
+    featureLevel = 0,
+    unreachablePeers = noItems,
   } = before;
   while (r.at < end) {
     const tag = r.tag();
@@ -2517,10 +2517,11 @@ export function readStatusResponse(r: Reader, end: number, before: StatusRespons
 }
 
 export function writeStatusResponse(w: Writer, m: StatusResponse): void {
-  for (let i = m.unreachablePeers.length - 1; i >= 0; i--) {
-    w.string(8170, m.unreachablePeers[i] as string);
+  const { featureLevel = 0, unreachablePeers = noItems } = m;
+  for (let i = unreachablePeers.length - 1; i >= 0; i--) {
+    w.string(8170, unreachablePeers[i] as string);
   }
-  if (m.featureLevel !== 0) w.uint32(8160, m.featureLevel);
+  if (featureLevel !== 0) w.uint32(8160, featureLevel);
   for (let i = m.membershipProgress.length - 1; i >= 0; i--) {
     w.string(8082, m.membershipProgress[i] as string);
   }

@@ -1045,9 +1045,9 @@ export interface StatusResponse {
    * A DistroKV extension: the feature level that the member's store has reached. It is 0 from servers that report
    * neither this field nor the next.
    */
-  readonly featureLevel: number;
+  readonly featureLevel?: number;
   /** A DistroKV extension: the names of the members to which the responding member has no connection. */
-  readonly unreachablePeers: readonly string[];
+  readonly unreachablePeers?: readonly string[];
 }
 export const StatusResponse: GeneratedType<StatusResponse> = messageType(
   'etcdserverpb.StatusResponse',

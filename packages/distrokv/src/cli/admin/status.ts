@@ -17,7 +17,7 @@ export async function runEndpointStatus(host: Host, globals: Globals): Promise<v
     // An explicit `-w table` prints only etcdctl's table.
     const responding = results.filter(({ status }) => !(status instanceof Error)).map(({ endpoint }) => endpoint);
     if (globals.format === undefined && host.stdout.isTerminal) await printStorageTable(host, { ...globals, endpoints: responding });
-    const level = Math.max(0, ...results.map(({ status }) => (status instanceof Error ? 0 : status.featureLevel)));
+    const level = Math.max(0, ...results.map(({ status }) => (status instanceof Error ? 0 : (status.featureLevel ?? 0))));
     // Scripts take any text on standard error for a warning, and find the level in the JSON.
     if (level > 0 && (globals.format ?? defaultFormat(host)) === 'table')
       host.stderr.write(`Feature level reached: ${level}. A rollback needs a version that supports it.\n`);

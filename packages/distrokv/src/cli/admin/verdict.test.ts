@@ -217,7 +217,7 @@ test('no place reports a problem in a healthy cluster, and the status and the me
     assert.match(await cluster.summary(machine), /The cluster is healthy/);
   }
   assert.deepEqual(await cluster.upgradeProblems(), []);
-  const levels = async (): Promise<number[]> => [
+  const levels = async (): Promise<(number | undefined)[]> => [
     (await cluster.status(cluster.leader)).featureLevel,
     Number(/^distrokv_level_reached (\d+)$/m.exec(await cluster.get(cluster.leader, '/metrics', /(?!)/))?.[1]),
   ];
