@@ -9,6 +9,7 @@ import { type OpenOptions, type Store, connect, open } from 'distrokv';
 import { checkContents as check53872517 } from '../released/53872517/check.ts';
 import { checkContents as checkAc9578ca } from '../released/ac9578ca/check.ts';
 import { checkContents as checkD720c1df } from '../released/d720c1df/check.ts';
+import { checkContents as checkF964c899, checkRunningJob } from '../released/f964c899/check.ts';
 import { Distrokv, freePorts, repository, temporaryDirectory } from '../support/cluster.ts';
 import { type PublicInterface, formatInterface, parseInterface, readInterface } from '../support/public-interface.ts';
 import { digestEngine, digestLevel, digestServer } from '../support/data-digest.ts';
@@ -27,6 +28,7 @@ for (const [release, file] of [
   ['53872517', '53872517/interface.txt'],
   ['ac9578ca', 'ac9578ca/interface.txt'],
   ['d720c1df', 'd720c1df/interface.txt'],
+  ['f964c899', 'f964c899/interface.txt'],
 ] as const)
   test(`${release}: every export, command and flag still exists`, async () => {
     const current = await readInterface(repository);
@@ -60,7 +62,7 @@ async function statusOf(url: string, request: RequestInit): Promise<number> {
 }
 
 test('every released HTTP route and metric still exists', async () => {
-  const lists = ['53872517/http.txt', 'ac9578ca/http.txt', 'd720c1df/http.txt'].map(readList);
+  const lists = ['53872517/http.txt', 'ac9578ca/http.txt', 'd720c1df/http.txt', 'f964c899/http.txt'].map(readList);
   const namesOf = (title: string): Set<string> =>
     new Set(lists.flatMap((list) => [...(list.get(title) ?? assert.fail(`http.txt has no section ${title}`))]));
   await withServer('new', path.join(temporary, 'routes'), ['--enable-pprof'], async (url) => {
@@ -130,6 +132,7 @@ const samples: readonly Sample[] = [
     backupKey: 'backup.key',
     snapshot: 'snapshot.db',
   },
+  { release: 'f964c899', checkContents: checkF964c899, checkSettings: checkRunningJob, snapshot: 'snapshot.db' },
 ];
 
 for (const { release, checkContents, checkSettings, user = 'app', openOptions, backupKey, snapshot } of samples) {
@@ -169,6 +172,25 @@ for (const { release, checkContents, checkSettings, user = 'app', openOptions, b
       await checkRestore('snapshot', 'restore', unpack(release, snapshot));
     });
 }
+
+test('f964c899: the backup keeps the timeline that a repair began, and the one before it', async () => {
+  const backups = unpack('f964c899', 'backups');
+  const { timelines } = JSON.parse(await runCommand('backup', 'list', backups, '-w', 'json')) as {
+    timelines: { origin: string; superseded: boolean }[];
+  };
+  assert.deepEqual(
+    timelines.map(({ origin, superseded }) => `${origin} ${superseded}`),
+    ['first-start true', 'repair false'],
+  );
+});
+
+test('f964c899: a repair learns from the file WITNESS what a lost log held', async () => {
+  const directory = newDirectory();
+  execFileSync('tar', ['-xzf', path.join(released, 'f964c899/data.tar.gz'), '--no-same-owner', '-C', directory, 'server']);
+  fs.rmSync(path.join(directory, 'server/raft'), { recursive: true });
+  // Without a witness, the repair could not show that the users are unchanged, and would lock the store.
+  assert.doesNotMatch(await runCommand('repair', path.join(directory, 'server'), '--yes'), /locked/);
+});
 
 const healthRoutes = `
   /health /livez /livez/serializable_read /readyz /readyz/data_corruption /readyz/serializable_read /readyz/linearizable_read /version /metrics`;
