@@ -84,7 +84,7 @@ test('the dashboard shows the leader, a failover and the loss of quorum', async 
   await saveScreenshot(page, 'leader-gone');
 
   await cluster.kill(3 - leader - other);
-  await page.waitForText(/No leader\. Writes are blocked\./);
+  await page.waitForText(/cannot reach a leader\. Its writes are blocked\./);
   await saveScreenshot(page, 'no-majority');
   await cluster.kill(other);
   await page.waitForText(new RegExp(`n${other + 1} is unreachable\\.\\s+This status is .* old`));

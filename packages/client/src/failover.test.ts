@@ -67,10 +67,10 @@ test('a call outlasts a time without a leader that is shorter than its timeout',
     if (++attempts < 5) throw new GrpcError('unavailable', 'etcdserver: no leader');
     return pb.PutResponse.create();
   };
-  const client = sim.connect([await sim.serve('first', { kv: { put } })]);
+  const client = sim.connect(['down:1', await sim.serve('first', { kv: { put } }), 'gone:1']);
   assert.equal((await sim.run(client.put('k', 'v'))).error, undefined);
   attempts = -Infinity;
-  assert.equal(((await sim.run(client.put('k', 'v'))).error as ClientError).message, 'etcdserver: no leader');
+  assert.match(((await sim.run(client.put('k', 'v'))).error as ClientError).message, /etcdserver: no leader/);
   await client.close();
 });
 

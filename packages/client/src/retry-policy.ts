@@ -75,9 +75,9 @@ export function isThrottled(error: unknown): boolean {
   return error instanceof ClientError && error.message === TOO_MANY_REQUESTS;
 }
 
-/** Whether a member turned the request away, without any effect, because it has no leader. */
+/** Whether a member turned the request away, without any effect, because it has no leader. Other endpoints may be down. */
 export function isLeaderless(error: unknown): boolean {
-  return error instanceof ClientError && !error.maybeApplied && error.message === 'etcdserver: no leader';
+  return mayResendAfterOutage(error) && /etcdserver: no leader(;|$)/.test((error as ClientError).message);
 }
 
 /** Whether the cluster was unavailable, and the call is safe to send again. */

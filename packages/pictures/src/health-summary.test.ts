@@ -50,8 +50,8 @@ test('an election is reported as a problem only after three seconds', () => {
 
 test('a loss of quorum names the members to start', () => {
   assert.deepEqual(read([member('n1', 'follower'), silent('n2'), silent('n3')], { leaderlessMs: 9_000 }), [
-    'No leader. Writes are blocked.',
-    'Quorum requires 2 of 3 members, and 1 is reachable. Start n2 or n3.',
+    'n1 cannot reach a leader. Its writes are blocked.',
+    'Quorum requires 2 of 3 members, and 1 is reachable. Start n2 or n3. If they are running, they may have a leader: check the network.',
   ]);
 });
 

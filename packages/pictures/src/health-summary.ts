@@ -66,7 +66,7 @@ function summarizeHealth(cluster: ClusterCondition): HealthSummary {
   const problems = distinct(cluster.problems ?? []);
   const remedies = problems.map(remedyStep);
   const leader = members.find(({ role }) => role === 'leader');
-  if (leader === undefined) return { ...leaderless(members, leaderlessMs ?? 0), steps: remedies };
+  if (leader === undefined) return { ...leaderless(members, leaderlessMs ?? 0, seenFrom), steps: remedies };
   const silent = members.filter(({ role }) => role === 'silent');
   const links = brokenLinks(members);
   const notes = [...unstartedNote(members), ...slowDiskNote(members)];
@@ -127,14 +127,19 @@ function summary(headline: readonly Span[], detail: string): HealthSummary {
   return { headline, detail: [plain(detail)], steps: [] };
 }
 
-function leaderless(members: readonly MemberCondition[], forMs: number): HealthSummary {
+function leaderless(members: readonly MemberCondition[], forMs: number, seenFrom: string): HealthSummary {
   if (forMs <= ELECTION_MS) return summary([plain('No leader yet.')], 'An election is in progress. Writes are delayed, not lost.');
   const voters = members.filter(({ isVoter }) => isVoter);
   const silent = voters.filter(({ role }) => role === 'silent').map(({ name }) => name);
   const [needed, reachable] = [quorumSize(members), voters.length - silent.length];
   const headline = [harm('No leader. Writes are blocked.')];
   const quorumNote = `Quorum requires ${needed} of ${voters.length} members, and ${reachable} ${reachable === 1 ? 'is' : 'are'} reachable.`;
-  if (reachable < needed) return summary(headline, `${quorumNote} Start ${formatList(silent, 'or')}.`);
+  // A member cannot tell a lost quorum from its own isolation.
+  if (reachable < needed)
+    return summary(
+      [harm(`${seenFrom} cannot reach a leader. Its writes are blocked.`)],
+      `${quorumNote} Start ${formatList(silent, 'or')}. If they are running, they may have a leader: check the network.`,
+    );
   return summary(headline, `${quorumNote} Check connectivity between ${formatList(voters.map(({ peerAddress }) => peerAddress))}.`);
 }
 

@@ -19,6 +19,14 @@ export function isOwnClient({ isOwnProcess, metadata }: Call): boolean {
 }
 
 /**
+ * Whether the client is better off if a stream ends before etcd would end it. etcd's Go client logs in again for each new
+ * stream, and gives a watch up for good if that fails.
+ */
+export function resumesStream(call: Call): boolean {
+  return requiresLeader(call) && (isOwnClient(call) || call.metadata.get('token') === undefined);
+}
+
+/**
  * Whether the call should wait out an outage for the whole request timeout, as it would on etcd. An early error helps
  * only a client that goes on to another member. For any other, it fails a call that could have succeeded.
  */

@@ -25,8 +25,8 @@ export const grayMutations: readonly Mutation[] = [
   gray('an unfit leader keeps leading', 'raft/dist/placement.js', 'const isUnfit = fitness.shouldHandOver;', 'const isUnfit = false;'),
   gray('connections are not drained', REDIRECTOR, 'connection.drain();', ''),
   gray('any client is refused', REDIRECTOR, 'state.wasHeld || !isOwnClient(call)', 'state.wasHeld'),
-  gray('watches stay on a stranded member', REDIRECTOR, 'this.#track(call, requiresLeader(call),', 'this.#track(call, false,'),
-  gray('a watch without hasleader is ended', REDIRECTOR, 'this.#track(call, requiresLeader(call),', 'this.#track(call, true,'),
+  gray('watches stay on a stranded member', REDIRECTOR, 'resumesStream(call) && !wasHeld', 'false'),
+  gray('a watch without hasleader is ended', REDIRECTOR, 'resumesStream(call) && !wasHeld', '!wasHeld'),
   gray('new connections are not held', REDIRECTOR, 'this.#holds.hold(holdMs)', 'Promise.resolve()'),
   gray('every call fails early', 'server/dist/common/clients.js', '!isOwnClient(call) && !requiresLeader(call)', 'false'),
 ];

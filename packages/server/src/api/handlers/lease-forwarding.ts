@@ -1,8 +1,8 @@
 // Keeps leases alive through a member that lags.
 //
 // A member answers a renewal once it has applied it. One whose disk hangs stops applying, and a client that has no other
-// endpoint, or does not reopen its stream, would lose its lease. On etcd it would not, because etcd's followers forward
-// renewals to the leader. A lagging member therefore asks the leader to propose the renewal and to report the result.
+// endpoint, or does not reopen its stream, would lose its lease. etcd's followers need no log entry for
+// a renewal, and forward it. A lagging member therefore asks the leader to propose the renewal and to report the result.
 // Renewing twice is harmless, so the renewals that were in flight when the lag was noticed are forwarded too.
 import { defined } from '@distrokv/base';
 import type { Caller } from '@distrokv/mvcc';

@@ -128,7 +128,7 @@ export class Chain {
     let release: (() => void) | undefined;
     try {
       if (context.redirector.isActive && !endpoint.isInternal)
-        context.redirector.intercept(call, valueOf(endpoint.dependsOn, request) === 'cluster');
+        context.redirector.intercept(call, valueOf(endpoint.dependsOn, request) === 'cluster', admission.senders.of(call).isTenant);
       if (mayCatchUp) this.#checkMember(endpoint, request, call);
       endpoint.validate?.(request, config.maxTxnOps);
       const barrier = replica.isCurrent ? 'none' : this.#barrierOf(endpoint, request, call);

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { fromUtf8, utf8 } from '@distrokv/base';
 import { type CallOptions, type Channel, GrpcError } from '@distrokv/grpc';
-import { type Method, type Service, etcdserverpb as pb, v3lockpb } from '@distrokv/proto';
+import { type Method, type Service, etcdserverpb as pb, quotapb, v3lockpb } from '@distrokv/proto';
 import { Members } from '../../test-support/members.ts';
 import { clientServices, policies } from './methods.ts';
 
@@ -238,6 +238,43 @@ for (const failure of ['cutOff', 'stopApplying', 'hangDisk', 'starve'] as const)
     assert.deepEqual([...endings.keys()], failure === 'cutOff' || failure === 'stopApplying' ? ['hasleader'] : []);
     for (const ending of endings.values()) assert.match(String(ending), /use another member/);
   });
+
+test('a watch with hasleader stays on a lagging member if it has a token, or has come back', async (t) => {
+  const fixture = await Fixture.start(t);
+  const endings: unknown[] = [];
+  const watch = (metadata: Record<string, string>): void =>
+    void fixture.watch(fixture.channel(fixture.victim, GO), { metadata }).then((error) => endings.push(error));
+  watch({ ...HAS_LEADER.metadata, token: 'ignored' });
+  await fixture.members.time.advance(500);
+  await fixture.stopApplying(5000);
+  watch(HAS_LEADER.metadata);
+  await fixture.members.time.advance(10_000);
+  assert.deepEqual(endings, []);
+});
+
+test('a member that can serve does not steer a tenant, whose connections are limited', async (t) => {
+  const fixture = await Fixture.start(t);
+  const healthy = fixture.channel(fixture.healthy);
+  const auth = pb.Auth.methods;
+  for (const name of ['root', 'tenant']) await fixture.call(healthy, auth.userAdd, { name, password: 'secret' });
+  await fixture.call(healthy, auth.userGrantRole, { user: 'root', role: 'root' });
+  await fixture.call(healthy, quotapb.Quotas.methods.setRateLimit, { user: 'tenant', requestsPerSecond: 100, burst: 100 });
+  await fixture.call(healthy, auth.authEnable, {});
+  const drained: string[] = [];
+  const callers = [];
+  for (const name of ['root', 'tenant']) {
+    const channel = fixture.channel(fixture.victim, GO);
+    const { token } = await fixture.call(channel, auth.authenticate, { name, password: 'secret' });
+    callers.push({ name, channel, token });
+  }
+  await fixture.hangDisk();
+  for (const { name, channel, token } of callers) {
+    await fixture.call(channel, pb.Lease.methods.leaseLeases, {}, { metadata: { token } });
+    await fixture.members.time.advance(50);
+    if (!channel.isReady) drained.push(name);
+  }
+  assert.deepEqual(drained, ['root']);
+});
 
 test('a short loss of peer packets ends no watch', async (t) => {
   const fixture = await Fixture.start(t);

@@ -20,7 +20,7 @@ import type { Env } from '@distrokv/env';
 import type { CallConnection, ConnectionHold, GrpcError, ServerCall } from '@distrokv/grpc';
 import { steppedAside, timedOut } from '../../consensus/replica/errors.ts';
 import type { Replica } from '../../consensus/replica/replica.ts';
-import { isOwnClient, isPatient, isSteerable, requiresLeader, sendsRemainingTimeout } from '../../common/clients.ts';
+import { isOwnClient, isPatient, isSteerable, resumesStream, sendsRemainingTimeout } from '../../common/clients.ts';
 import { ConnectionHolds, type Drain } from './connection-holds.ts';
 
 /** A client that uses one endpoint at a time dials the next after 250 ms (RFC 8305), so a shorter hold is useless. */
@@ -28,8 +28,8 @@ const MIN_HOLD_MS = 300;
 /** The hold of a client whose timeouts are unknown. */
 const BLIND_HOLD_MS = 500;
 const MAX_HOLD_MS = 1000;
-/** The hold of a client that has shown that it does without this member. */
-const MAX_REPEATED_HOLD_MS = 4000;
+/** The hold of a client that had no call waiting for a member that cannot serve. */
+const IDLE_HOLD_MS = 2000;
 /** A hold and the handshakes take at most this share of a client's shortest timeout, and twice that where few calls succeed. */
 const TIMEOUT_SHARE = 1 / 3;
 /** The time that a client needs to reconnect, or to send the calls that have waited for the connection. */
@@ -102,11 +102,13 @@ export class Redirector {
    * Steers the client of a call away, if that costs it nothing. Throws if the call is refused.
    *
    * @param needsCluster Whether the call needs more than this member's own state.
+   * @param isTenant Whether the caller has a limit on connections, which a drained one and its successor could exceed.
    */
-  intercept(call: ServerCall, needsCluster: boolean): void {
+  intercept(call: ServerCall, needsCluster: boolean, isTenant: boolean): void {
     const { connection, timeoutMs = Infinity } = call;
     if (connection === undefined || !isSteerable(call)) return;
     const { fitness, leadership } = this.#context.replica;
+    if (isTenant && fitness.canServe) return;
     const nowMs = this.#context.env.clock.monotonicMs();
     const state = this.#states.get(connection) ?? { predecessors: [], keptUntilMs: -Infinity, wasHeld: false };
     const { predecessors } = state;
@@ -114,22 +116,26 @@ export class Redirector {
     // A call that has waited for the connection has less of its timeout left than the one before the hold had.
     const isFresh = sendsRemainingTimeout(call) && predecessors.some((drain) => Math.abs(drain.timeoutMs - timeoutMs) < REACTION_MS / 2);
     if (predecessors.length > 0 && !isFresh && (fitness.canServe || !needsCluster)) state.keptUntilMs = nowMs + KEEP_MS;
-    if (!needsCluster || nowMs < state.keptUntilMs || leadership.isQuorumDown) return;
+    if (!needsCluster || this.#isKept(connection) || leadership.isQuorumDown) return;
 
     const shortestTimeoutMs = Math.min(
       connection.shortestTimeoutMs,
       ...(isFresh ? predecessors.map((each) => each.shortestTimeoutMs) : []),
     );
-    const maxHoldMs = isFresh ? MAX_REPEATED_HOLD_MS : shortestTimeoutMs === Infinity ? BLIND_HOLD_MS : MAX_HOLD_MS;
+    const maxHoldMs = shortestTimeoutMs === Infinity ? BLIND_HOLD_MS : MAX_HOLD_MS;
     const isDrained = this.#drain(connection, maxHoldMs, shortestTimeoutMs, timeoutMs);
     if (!isDrained || fitness.canServe || state.wasHeld || !isOwnClient(call)) return;
     call.refuse?.();
     throw steppedAside(fitness.problem ?? '', true);
   }
 
-  /** Registers a stream. If its client has asked for that, `end` is called when this member is stranded. */
+  /**
+   * Registers a stream. If its client has asked for that, `end` is called when this member is stranded. A stream that
+   * arrives in spite of a hold has nowhere else to go.
+   */
   trackStream(call: ServerCall, end: (error: GrpcError) => void): Disposable {
-    return this.#track(call, requiresLeader(call), () => end(steppedAside(this.#context.replica.fitness.problem ?? '', false)));
+    const wasHeld = call.connection !== undefined && this.#states.get(call.connection)?.wasHeld === true;
+    return this.#track(call, resumesStream(call) && !wasHeld, () => end(steppedAside(this.#context.replica.fitness.problem ?? '', false)));
   }
 
   /** Registers a call that has had an effect and waits for other clients. Unless it is patient, it fails likewise. */
@@ -145,6 +151,10 @@ export class Redirector {
     return this.#abandoned.has(call);
   }
 
+  #isKept(connection: CallConnection): boolean {
+    return this.#context.env.clock.monotonicMs() < (this.#states.get(connection)?.keptUntilMs ?? -Infinity);
+  }
+
   #track(call: ServerCall, mayEnd: boolean, end: () => void): Disposable {
     if (mayEnd && call.refuse !== undefined && call.isOwnProcess !== true) this.#tracked.set(call, end);
     return { [Symbol.dispose]: () => void this.#tracked.delete(call) };
@@ -154,7 +164,8 @@ export class Redirector {
     for (const [call, end] of [...this.#tracked]) {
       this.#tracked.delete(call);
       const { connection } = call;
-      if (connection !== undefined && isSteerable(call)) this.#drain(connection, MAX_HOLD_MS, connection.shortestTimeoutMs, Infinity);
+      if (connection !== undefined && isSteerable(call) && !this.#isKept(connection))
+        this.#drain(connection, MAX_HOLD_MS, connection.shortestTimeoutMs, Infinity);
       this.redirected++;
       end();
     }
@@ -169,7 +180,7 @@ export class Redirector {
     env.timers.after(REACTION_MS, () => {
       if (!this.isActive || replica.fitness.canServe || replica.leadership.isQuorumDown || state.predecessors.length === 0) return;
       const shortestTimeoutMs = Math.min(...predecessors.map((each) => each.shortestTimeoutMs));
-      this.#drain(connection, MAX_REPEATED_HOLD_MS, shortestTimeoutMs, Infinity);
+      this.#drain(connection, IDLE_HOLD_MS, shortestTimeoutMs, Infinity);
     });
   }
 
