@@ -7,6 +7,7 @@ import os, { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import type { Worker } from 'node:worker_threads';
+import { setEnvironmentData } from 'node:worker_threads';
 import { seededRandom } from '@distrokv/base';
 import { FsError, createNodeEnv } from '@distrokv/env';
 import type { Engine, EngineOptions } from '../engine.ts';
@@ -202,14 +203,14 @@ test('a thread crash fails the job in flight and all later jobs', async () => {
 });
 
 test('a thread that could not start for lack of file handles is restarted for the next job', async (t) => {
-  const entry = `import { parentPort } from 'node:worker_threads';
-    if (process.env.HAS_NO_HANDLES) throw new Error('Cannot read package config: too many open files.');
+  const entry = `import { getEnvironmentData, parentPort } from 'node:worker_threads';
+    if (getEnvironmentData('hasNoHandles')) throw new Error('Cannot read package config: too many open files.');
     parentPort.on('message', ({ id }) => parentPort.postMessage({ id, added: [] }));`;
   const thread = new BackgroundThread(new URL(`data:text/javascript,${encodeURIComponent(entry)}`));
-  t.after(() => delete process.env['HAS_NO_HANDLES']);
-  process.env['HAS_NO_HANDLES'] = '1';
+  t.after(() => setEnvironmentData('hasNoHandles', false));
+  setEnvironmentData('hasNoHandles', true);
   for (let i = 0; i < 2; i++) await assert.rejects(thread.run(job), { code: 'too-many-files' });
-  delete process.env['HAS_NO_HANDLES'];
+  setEnvironmentData('hasNoHandles', false);
   assert.deepEqual(await thread.run(job), []);
   await thread.stop();
 });

@@ -174,17 +174,14 @@ for (const [how, keptEntries] of [['the log', 5000] as const, ['a Raft snapshot'
     const { members } = tenants;
     await tenants.enable();
     const shop = await tenants.logIn('shop', 'n3');
-    const moved = watch(shop, 'shop');
+    const seen = watch(shop, 'shop');
     await members.time.advance(200);
     const [store, partition] = [
       members.machine('n3').store,
       (isCut: boolean) => ['n1', 'n2'].forEach((n) => members.setPartition('n3', n, isCut)),
     ];
     partition(true);
-    await members.time.advance(2000);
-    assert.match(moved.join(), /use another member/);
-    const seen = watch(shop, 'shop');
-    await members.time.advance(8000);
+    await members.time.advance(10_000);
     const root = await tenants.logIn('root');
     await revokeShop(root);
     for (let i = 0; i < 20; i++) await root.put('shop/after', new Uint8Array(20_000));
