@@ -1,8 +1,8 @@
 // An outgoing stream to one peer. The link dials its targets in rotation until the expected member completes the
 // handshake, and reconnects with exponential backoff when the stream breaks. `outbound.ts` decides which of a peer's
 // links carries the messages.
-import { hexId, messageOf } from '@distrokv/base';
-import { type ClientTls, type Env, type Logger, NetError } from '@distrokv/env';
+import { deferred, hexId, messageOf } from '@distrokv/base';
+import { type ClientTls, type Env, type Logger, NetError, type Timer } from '@distrokv/env';
 import { GrpcError, type Channel, type ClientStream } from '@distrokv/grpc';
 import { peer as pb } from '@distrokv/proto';
 import { dial } from './address.ts';
@@ -55,6 +55,7 @@ export class PeerLink {
   #level = 1;
   #target: string | undefined;
   #channel: Channel | undefined;
+  #replaced: { readonly channel: Channel; readonly timer: Timer } | undefined;
   #closed = false;
   /** Ends the current backoff early. */
   #endBackoff: () => void = () => {};
@@ -130,6 +131,7 @@ export class PeerLink {
       if (!this.#closed) await this.#backOff(backoffMs);
       backoffMs = Math.min(2 * backoffMs, MAX_BACKOFF_MS);
     }
+    this.#closeReplaced();
   }
 
   #backOff(ms: number): Promise<void> {
@@ -165,7 +167,7 @@ export class PeerLink {
       for (const logged of this.#loggedFailures.keys()) if (!this.targets.includes(logged)) this.#loggedFailures.delete(logged);
       this.#loggedFailures.set(target, reason);
     } finally {
-      channel.close();
+      if (channel !== this.#replaced?.channel) channel.close();
       this.#stream = undefined;
       this.#events.onClosed(this);
     }
@@ -177,12 +179,12 @@ export class PeerLink {
     const stream: PeerStream = channel.stream(pb.Peer.methods.exchange, { sendsLasting: true });
     stream.send({ messages: [], hello: { ...this.#options.hello(), ackIntervalMs: ackIntervalMsOf(this.#options.electionMs) } });
     let detector: SilenceDetector | undefined;
-    let isSilent = false;
+    const silent = deferred<never>();
     const onSilent = (): void => {
-      isSilent = true;
-      channel.close();
+      this.#keepSending(channel);
+      silent.reject(new Error(SILENT_CONNECTION_MESSAGE));
     };
-    try {
+    const read = async (): Promise<void> => {
       for await (const { hello } of stream.responses) {
         if (this.#stream) {
           // The first acknowledgement shows that the peer's version sends them.
@@ -196,12 +198,28 @@ export class PeerLink {
           this.#events.onOpen(this);
         }
       }
-    } catch (cause) {
-      throw isSilent ? new Error(SILENT_CONNECTION_MESSAGE, { cause }) : cause;
+    };
+    try {
+      await Promise.race([read(), silent.promise]);
     } finally {
       detector?.stop();
     }
     throw new Error('the peer closed the stream');
+  }
+
+  /**
+   * A silent connection may only be waiting for TCP to retransmit. It stays open beside its successor for a while, because
+   * nothing resends a forwarded proposal that it has not delivered yet.
+   */
+  #keepSending(channel: Channel): void {
+    this.#closeReplaced();
+    this.#replaced = { channel, timer: this.#options.env.timers.after(DRAIN_TIMEOUT_MS, () => this.#closeReplaced()) };
+  }
+
+  #closeReplaced(): void {
+    this.#replaced?.timer.cancel();
+    this.#replaced?.channel.close();
+    this.#replaced = undefined;
   }
 
   async #checkHello(hello: pb.PeerHello): Promise<void> {

@@ -52,8 +52,8 @@ export class Outbound implements LinkEvents {
   #fallbackSinceMs: number | undefined;
   #queue: Message[] = [];
   #queuedBytes = 0;
-  /** The link whose stream is being written to. */
-  #sending: PeerLink | undefined;
+  /** The stream that is being written to. */
+  #sending: PeerStream | undefined;
   /** Pending until the previous connection has drained, or `SWITCHOVER_TIMEOUT_MS` has passed. */
   #switchover: Promise<void> | undefined;
   #closed = false;
@@ -144,7 +144,7 @@ export class Outbound implements LinkEvents {
   /** Sends the queued messages. */
   flush(): void {
     const current = this.#current;
-    if (current && current !== this.#sending && this.#queue.length > 0) void this.#sendQueued(current, current.stream as PeerStream);
+    if (current && current.stream !== this.#sending && this.#queue.length > 0) void this.#sendQueued(current, current.stream as PeerStream);
   }
 
   /** Closes the current connection and opens a new one. */
@@ -221,16 +221,16 @@ export class Outbound implements LinkEvents {
   }
 
   async #sendQueued(link: PeerLink, stream: PeerStream): Promise<void> {
-    this.#sending = link;
+    this.#sending = stream;
     try {
       if (this.#switchover) await this.#switchover;
-      while (this.#queue.length > 0 && this.#current === link) {
+      while (this.#queue.length > 0 && this.#current === link && link.stream === stream) {
         if (!stream.send({ messages: this.#takeBatch(), hello: undefined })) await stream.writable();
       }
     } catch {
       // The stream ended. The link notices this on its read side and reports the reason.
     } finally {
-      if (this.#sending === link) this.#sending = undefined;
+      if (this.#sending === stream) this.#sending = undefined;
     }
   }
 

@@ -88,6 +88,20 @@ for (const directions of [['forward', 'back'], ['forward']] as const)
     }
   });
 
+test('a replaced connection that comes back delivers what flow control had held back', async () => {
+  await using fixture = await connect();
+  const { time, relay, sender, receiver } = fixture;
+  const { forward } = relay.connections[0] ?? assert.fail();
+  forward.isSilent = true;
+  const count = 150_000;
+  for (let i = 0; i < count; i++) sender.send(2);
+  await time.advance(2000);
+  assert.equal(fixture.disconnects(), 1);
+  forward.isSilent = false;
+  await time.advance(2000);
+  assert.equal(receiver.received.length + sender.unsent.length, count);
+});
+
 test('an idle connection is neither probed nor replaced, until it goes silent', async () => {
   await using fixture = await connect();
   await fixture.time.advance(5000);
