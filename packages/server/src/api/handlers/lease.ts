@@ -40,6 +40,7 @@ export class LeaseService {
   readonly #forwarding: LeaseForwarding;
   readonly #renewals: RenewalBudget;
   readonly #pipelines = new Set<RenewalPipeline>();
+  #isStopped = false;
 
   constructor(context: ServiceContext, clock: ExpiryTask, forwarding: LeaseForwarding) {
     this.#forwarding = forwarding;
@@ -62,8 +63,9 @@ export class LeaseService {
     };
   }
 
-  /** Fails all LeaseKeepAlive streams. */
+  /** Fails all LeaseKeepAlive streams, and those that their clients reopen. */
   stop(): void {
+    this.#isStopped = true;
     for (const pipeline of this.#pipelines) pipeline.fail(serverStopped());
   }
 
@@ -101,6 +103,7 @@ export class LeaseService {
     if (replica.isStale) await replica.linearize(isPatient(call));
     const caughtUp = auth.authenticator.catchUp(call);
     if (caughtUp !== undefined) await caughtUp;
+    if (this.#isStopped) throw serverStopped();
     // A flow-control window of the maximum size holds 300,000 requests. On a busy member, a lease could expire while
     // its renewal waits behind them.
     call.stopWindowGrowth?.();

@@ -82,6 +82,7 @@ export class WatchService {
   /** The last encoded header. All streams send the same header in one round of deliveries. */
   #cachedHeader: { readonly revision: number; readonly term: number; readonly bytes: Uint8Array } | undefined;
   #isCatchingUp = false;
+  #isStopped = false;
 
   constructor(context: ServiceContext) {
     this.#context = context;
@@ -105,10 +106,13 @@ export class WatchService {
 
   /** Fails all streams, because the server is stopping. */
   stop(): void {
+    this.#isStopped = true;
     for (const stream of this.#streams) stream.end(serverStopped());
   }
 
   async #serve(call: Call): Promise<void> {
+    // A client reopens its stream at once, which would keep the stop waiting for its whole grace period.
+    if (this.#isStopped) throw serverStopped();
     const stream = new WatchStream(this.#context, call, this);
     this.#streams.add(stream);
     using _movable = this.#context.redirector.trackStream(call, (error) => stream.move(error));

@@ -17,6 +17,7 @@ class Fixture {
   /** A follower, and another member. */
   victim = '';
   healthy = '';
+  servers: readonly { stop(options: { graceMs: number }): Promise<void> }[] = [];
   readonly #t: TestContext;
 
   constructor(t: TestContext) {
@@ -30,6 +31,7 @@ class Fixture {
     const servers = await members.waitFor(Promise.all(NAMES.map((name) => members.start(name, `http://${name}:2380`, initial, config))));
     await members.waitFor(Promise.all(servers.map(({ ready }) => ready)));
     await members.time.advance(2000);
+    fixture.servers = servers;
     fixture.healthy = members.world.leader?.name ?? assert.fail();
     fixture.victim = NAMES.find((name) => name !== fixture.healthy) ?? assert.fail();
     t.after(() => members.world.close());
@@ -274,6 +276,20 @@ test('a member that can serve does not steer a tenant, whose connections are lim
     if (!channel.isReady) drained.push(name);
   }
   assert.deepEqual(drained, ['root']);
+});
+
+test('a stream that is reopened during a stop does not keep the member waiting', async (t) => {
+  const fixture = await Fixture.start(t);
+  const { members } = fixture;
+  // The leader first hands over, which gives its clients the time to reopen.
+  const channel = fixture.channel(fixture.healthy, GO);
+  const keepAlive = (): Promise<unknown> => channel.stream(pb.Lease.methods.leaseKeepAlive).responses[Symbol.asyncIterator]().next();
+  const streams = [() => fixture.watch(channel), () => keepAlive().catch(String)].map((open) => open().then(open));
+  await members.time.advance(500);
+  const startMs = members.time.monotonicMs();
+  await members.waitFor(fixture.servers[NAMES.indexOf(fixture.healthy)]?.stop({ graceMs: 5000 }) ?? assert.fail());
+  assert.ok(members.time.monotonicMs() - startMs < 2000);
+  await members.waitFor(Promise.all(streams));
 });
 
 test('a short loss of peer packets ends no watch', async (t) => {
