@@ -17,17 +17,18 @@ import { unless } from '../support/programs.ts';
 const PUTS = 30;
 const TIMEOUT_MS = 5000;
 
-/** Puts each key until that succeeds. A client that stayed would fail at least every third put. */
-async function putAllElsewhere(keys: readonly string[], put: (key: string) => Promise<unknown>): Promise<void> {
-  let failures = 0;
-  for (const key of keys)
-    while (
-      !(await put(key).then(
-        () => true,
-        () => false,
-      ))
-    )
-      assert.ok(++failures < keys.length / 3, key);
+/**
+ * Puts new keys until `PUTS` have succeeded, and returns those. A failed put may have been applied, so none is repeated. A
+ * client that stayed would fail at least every third put.
+ */
+async function putElsewhere(put: (key: string) => Promise<unknown>): Promise<string[]> {
+  const written: string[] = [];
+  for (let attempts = 0; written.length < PUTS; attempts++) {
+    assert.ok(attempts - written.length < PUTS / 3, 'too many puts have failed');
+    const key = `k/after/${attempts}`;
+    await put(key).then(() => written.push(key), String);
+  }
+  return written;
 }
 
 async function untilStatus(endpoint: string, status: number): Promise<void> {
@@ -97,7 +98,7 @@ test('grpc-js and the SDK leave a member that is cut off, and Patroni gets a bro
   };
   const keys = Array.from({ length: PUTS }, (_, i) => `k/${i}`);
   await Promise.all([
-    ...clients.map((put) => putAllElsewhere(keys, put)),
+    ...clients.map(putElsewhere),
     ...keys.map(set),
     ...['kv/put', 'kv/range', 'lease/keepalive'].flatMap((route) => [
       post(route, 'curl/8.0').then((text) => assert.match(text, /^503 .*request timed out/)),
@@ -133,18 +134,22 @@ test(
     for (const each of watched)
       run('etcdctl', 'watch', '--prefix', 'k/', '--rev=1').stdout?.on('data', (bytes) => (each.text += String(bytes)));
     const keysOf = ({ text }: { text: string }): string[] => text.split('\n').filter((line) => line.startsWith('k/'));
-    const untilWatched = async (count: number): Promise<void> => {
-      while (watched.some((each) => keysOf(each).length < count)) await sleep(50);
+    const untilWatched = async (key = ''): Promise<void> => {
+      while (watched.some((each) => !keysOf(each).includes(key))) await sleep(50);
     };
     using api = new Api(address);
-    const keys = Array.from({ length: 2 * PUTS }, (_, i) => `k/${i}`);
+    const keys = Array.from({ length: PUTS }, (_, i) => `k/${i}`);
     while (!(await api.put('up', '').then(Boolean, () => false))) await sleep(100);
-    for (const key of keys.slice(0, PUTS)) await api.put(key, '');
-    await untilWatched(PUTS);
+    for (const key of keys) await api.put(key, '');
+    await untilWatched(keys.at(-1));
     await cutOff();
-    await putAllElsewhere(keys.slice(PUTS), (key) => api.put(key, ''));
-    await untilWatched(keys.length);
-    for (const each of watched) assert.deepEqual(keysOf(each), keys);
+    keys.push(...(await putElsewhere((key) => api.put(key, ''))));
+    await untilWatched(keys.at(-1));
+    for (const each of watched)
+      assert.deepEqual(
+        keysOf(each).filter((key) => keys.includes(key)),
+        keys,
+      );
     assert.ok((await redirectedBy(cluster.endpoint(0))) > 0);
   },
 );
