@@ -126,6 +126,10 @@ export class ApiOrderChecker {
     if (!matched) {
       const [mismatched] = candidates;
       if (isIssuedByService(call)) return;
+      // A lagging member also forwards the renewals that it has proposed. `finish` still requires a position for each answer.
+      const isRequested = ({ call: sent, startOrder }: ApiOperation): boolean =>
+        startOrder <= committed.seenOrder && sent.kind === call.kind && keyOf(sent) === key;
+      if (call.kind === 'lease-keep-alive' && this.#operations.some(isRequested)) return;
       if (mismatched) this.#reportMismatch(mismatched, reply);
       throw new Violation(
         'order',

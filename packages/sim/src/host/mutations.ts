@@ -251,7 +251,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'reports a definite failure for a proposal that may still commit',
     file: 'server/dist/consensus/replica/proposals.js',
-    find: 'if (pending.term === undefined)\n                this.#reject(sequence, error);',
+    find: 'if (pending.term === undefined)\n                this.#giveUp(sequence, pending, error);',
     replace: 'this.#reject(sequence, error);',
   },
   {

@@ -135,6 +135,8 @@ export class MemberProcess {
         return peers.listen();
       },
       close: () => {
+        // The next start of a sole member skips the entries that it has flushed, so the checkers must see them now.
+        if (!this.gate.isDead) host.onCallEnd(this);
         this.peer = this.#running = undefined;
         return peers.close();
       },
