@@ -28,6 +28,8 @@ const REACTION_MS = 4500;
 const UNNOTICED_MS = 250;
 /** No request may fail sooner, which is just below the request timeout. */
 const PATIENCE_MS = 6900;
+/** The hold of a stream without a deadline, which the other clients of its host share. */
+const SHORTEST_HOLD_MS = 500;
 const LEASE_TTL_SECONDS = 6;
 
 interface Failure {
@@ -100,7 +102,7 @@ export async function grayScenario(world: World, seed: number): Promise<void> {
   for (const machine of world.machines) {
     const count = balancer.dialed.slice(dials).filter((dialed) => dialed === machine).length;
     const mayStepAside = isMinority ? !isFit(machine) : !isCommon;
-    expect(count <= (mayStepAside ? FAILURE_MS / 1000 : 0), `${machine.name} drained ${count} connections with ${when}`);
+    expect(count <= (mayStepAside ? FAILURE_MS / SHORTEST_HOLD_MS : 0), `${machine.name} drained ${count} connections with ${when}`);
   }
   const endMs = world.time.monotonicMs();
   for (const heal of heals) heal();
