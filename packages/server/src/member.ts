@@ -428,6 +428,7 @@ export class Member {
     await this.#services.lastTicks();
     if (graceMs > 0) await this.#replica.leadership.transferBeforeStop();
     await this.#clients.close({ graceMs });
+    this.#services.stopAdmission();
     await this.#backups?.stop(graceMs > 0 ? BACKUP_TAIL_MS : 0);
     this.#options.manager?.attach(undefined);
     await this.#replica.stop();

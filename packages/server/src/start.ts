@@ -345,6 +345,9 @@ class ServerLifecycle {
 
   async #shutDown(graceMs: number): Promise<void> {
     await this.#starting;
+    // A client with no other endpoint fails its calls from the closing of the ports until the next start.
+    if (graceMs > 0 && this.#failure === undefined && this.#options.config.listenClientUrls.length > 0)
+      await this.#components?.storage.prepareClose();
     try {
       try {
         await this.#components?.member.stop(graceMs);

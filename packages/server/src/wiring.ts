@@ -174,7 +174,6 @@ export class Services {
   stop(): Promise<void> {
     this.#stopping.abort(serverStopped());
     this.#context.redirector.stop();
-    this.#context.admission.stop();
     this.#warningTimer?.cancel();
     this.#dashboard?.stop();
     this.keyExpiry.stop();
@@ -186,6 +185,11 @@ export class Services {
     this.#lease.stop();
     this.#traffic.stop();
     return this.#autoCompactor.stop();
+  }
+
+  /** Fails the writes that are still queued. Call it after the grace period, during which they can still be served. */
+  stopAdmission(): void {
+    this.#context.admission.stop();
   }
 }
 

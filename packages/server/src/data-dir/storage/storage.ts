@@ -41,6 +41,7 @@ import { ID_FILE, discardStaging, stagingDirectory } from '../staging.ts';
 import { WitnessRecorder, readWitness } from '../witness.ts';
 import type { ReceivedSnapshot } from '../snapshot/receiver.ts';
 
+const EARLY_FLUSH_TIMEOUT_MS = 3000;
 const FINAL_FLUSH_TIMEOUT_MS = 10_000;
 
 /**
@@ -62,6 +63,8 @@ export interface Storage {
   readonly discardReplaced: (() => Promise<void>) | undefined;
   /** Closes the storage and arranges for the received snapshot to replace the store the next time it is opened. */
   install(snapshot: ReceivedSnapshot): Promise<void>;
+  /** Does most of the work of `close` while the member still serves. It never rejects, and leaves a failure to `close`. */
+  prepareClose(): Promise<void>;
   /** Closes the storage. With `flush`, it first flushes the memtables if the engine is still able to. */
   close(options: { readonly flush: boolean }): Promise<void>;
 }
@@ -127,7 +130,7 @@ async function open(options: OpenOptions): Promise<Storage> {
   const close = ({ flush }: { flush: boolean }): Promise<void> =>
     runAllSteps(
       async () => {
-        if (flush && opened.engine) await finalFlush(opened.engine, env);
+        if (flush && opened.engine) await flushWithin(opened.engine, env, FINAL_FLUSH_TIMEOUT_MS);
       },
       () => opened.witness?.stop({ flush }),
       () => opened.discarding,
@@ -188,7 +191,8 @@ async function open(options: OpenOptions): Promise<Storage> {
     opened.store = parts.store;
     opened.witness = new WitnessRecorder({ env, logger, dataDirectory: path, ...parts });
     const problems = problem === undefined ? [] : [problem];
-    return { directory, ...parts, problems, discardReplaced: hasReplaced ? discardReplaced : undefined, install, close };
+    const prepareClose = (): Promise<void> => flushWithin(parts.engine, env, EARLY_FLUSH_TIMEOUT_MS).catch(() => {});
+    return { directory, ...parts, problems, discardReplaced: hasReplaced ? discardReplaced : undefined, install, prepareClose, close };
   } catch (error) {
     await close({ flush: false }).catch(() => {});
     // A store that has lost its last flushes can continue from the entries that were skipped.
@@ -222,9 +226,9 @@ async function runAllSteps(...steps: readonly (() => Promise<void> | undefined)[
  * Flushes with a timeout. The flush only speeds up the next start, so a full disk must not keep the member from
  * stopping.
  */
-function finalFlush(engine: Engine, env: Env): Promise<void> {
+function flushWithin(engine: Engine, env: Env, timeoutMs: number): Promise<void> {
   return new Promise((resolve, reject) => {
-    const timer = env.timers.after(FINAL_FLUSH_TIMEOUT_MS, resolve);
+    const timer = env.timers.after(timeoutMs, resolve);
     engine
       .flush()
       .then(resolve, (error: unknown) => (isShortage(error) ? resolve() : reject(error)))
