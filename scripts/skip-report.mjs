@@ -7,6 +7,8 @@ const EXPECTED_SKIPS = new Set([
   'intentional difference from etcd',
   // CI runs as root in order to mount file systems, and permission bits do not apply to root.
   'root can list any directory',
+  // The test of the deployment pages needs /usr/bin/node, iproute2 and overlayfs, which the hosted container lacks.
+  'this host cannot overlay its root with a system-wide Node',
   // The hosted workflow has no copy of the third-party test vectors, and says so. Missing vectors have another reason.
   'DISTROKV_TEST_VECTORS is none',
 ]);

@@ -1,5 +1,5 @@
 // Runs the commands of docs/operations/backup-and-restore.md verbatim against real processes. Only addresses, paths and
-// the example timestamp are replaced.
+// the example timestamp are replaced. deployment-docs.test.ts runs the blocks that need root.
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import fs from 'node:fs';
@@ -31,6 +31,7 @@ class Operator implements AsyncDisposable {
   constructor(ports: readonly number[]) {
     this.#ports = ports;
     fs.mkdirSync(path.join(this.root, 'etc'));
+    fs.writeFileSync(path.join(this.root, 'etc/backup.key'), 'ab'.repeat(32));
   }
 
   endpoint(machine: number): string {
@@ -87,6 +88,7 @@ class Operator implements AsyncDisposable {
         (_, host: string, port: string) => `127.0.0.1:${this.#ports[2 * (Number(host) - 1) + Number(port === '80')]}`,
       )
       .replaceAll('/var/lib/', `${this.root}/${machine}/`)
+      .replaceAll('/var/tmp/', `${this.root}/`)
       .replaceAll('/etc/distrokv/', `${this.root}/etc/`)
       .replaceAll(' /backups', ` ${this.root}/backups`)
       .replaceAll('2026-03-01T12:30:00Z', this.time);
@@ -103,7 +105,7 @@ test(
   { skip: process.platform === 'win32' },
   async () => {
     await using operator = new Operator(await freePorts(8));
-    for (let block = 0; block < 3; block++) await operator.runNextBlock('Turn backups on');
+    for (let block = 0; block < 2; block++) await operator.runNextBlock('Turn backups on');
     for (const command of ['put app/config good', 'put users/ada 1', 'user add dismissed:secret'])
       await operator.run(`distrokv ${command}`);
     await operator.waitForBackup();
@@ -113,9 +115,10 @@ test(
 
     assert.match(await operator.runNextBlock('Check a backup'), /first-start \| n\d n\d n\d .*gaps +none.*has the same hash at revision/s);
     assert.equal(await operator.runNextBlock('Recover single keys'), 'good\n1 of 1 keys were written back; 0 were unchanged\n');
-    assert.match(await operator.runNextBlock('Save a snapshot'), /^Snapshot saved at snapshot\.db$/m);
+    assert.match(await operator.runNextBlock('Save a snapshot'), /^Snapshot saved at .*snapshot\.db$/m);
     await operator.runNextBlock('Restore a snapshot');
-    assert.ok(fs.existsSync(path.join(operator.root, 'n1/distrokv-restored/db')), 'the snapshot was restored');
+    assert.ok(fs.existsSync(path.join(operator.root, 'n1/distrokv-new/db')), 'the snapshot was restored');
+    fs.rmSync(path.join(operator.root, 'n1/distrokv-new'), { recursive: true });
 
     await operator.waitForBackup();
     const endpoints = [1, 2, 3].map((machine) => operator.endpoint(machine));

@@ -1,0 +1,124 @@
+// Stand-ins for freshly installed Linux machines, on which a test can create users and write to /etc as root.
+//
+// Each machine is a private overlay of this host's root file system. They share a network that has only their own
+// addresses, and the directory /backups. Their files are in memory, and vanish with their namespaces.
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import fs from 'node:fs';
+import path from 'node:path';
+import { temporaryDirectory } from './cluster.ts';
+
+/** Each machine costs about ten CPU seconds, so there are three only if DISTROKV_TEST_SCALE is 3 or more. */
+export const MACHINES: readonly number[] = Number(process.env['DISTROKV_TEST_SCALE'] ?? 1) >= 3 ? [1, 2, 3] : [1];
+
+const NAMESPACES = ['--mount', '--net', '--pid', '--fork', '--kill-child'];
+const PATH = '/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
+
+/** Stays alive until its standard input closes, whereupon the kernel ends every process of the machines. */
+const SETUP = `
+set -e
+mount -t tmpfs machines "$0"
+cd "$0"
+mkdir -m 755 backups
+ip link set lo up
+for i in ${MACHINES.join(' ')}; do
+  ip address add 10.0.0.$i/32 dev lo
+  mkdir -m 755 $i $i/upper $i/work $i/root
+  mount -t overlay machine -o lowerdir=/,upperdir=$i/upper,workdir=$i/work $i/root
+  mkdir -p $i/root/backups $i/root/mnt/shared
+  mount --bind backups $i/root/backups
+  mount --bind "$1" $i/root/mnt/shared
+  mount --rbind /dev $i/root/dev
+  mount -t proc proc $i/root/proc
+done
+echo ready
+cat
+`;
+
+/** A shell on a machine. */
+export class Shell {
+  readonly #exited: Promise<unknown[]>;
+  readonly #child: ChildProcess;
+  #output = '';
+
+  constructor(child: ChildProcess) {
+    this.#child = child;
+    this.#exited = once(child, 'close');
+    for (const stream of [child.stdout, child.stderr]) stream?.setEncoding('utf8').on('data', (text: string) => (this.#output += text));
+  }
+
+  /** Resolves to the output when the shell exits, and rejects if it fails. */
+  async finished(): Promise<string> {
+    const [code] = await this.#exited;
+    if (code !== 0) throw new Error(`${this.#child.spawnargs.at(-1)}\nexited with ${String(code)}:\n${this.#output}`);
+    return this.#output;
+  }
+
+  /** Rejects if the shell exits before it prints `text`. */
+  async printed(text: string): Promise<void> {
+    const { stdout, stderr } = this.#child;
+    const seen = new Promise<void>((resolve) => {
+      for (const stream of [stdout, stderr]) stream?.on('data', () => this.#output.includes(text) && resolve());
+      if (this.#output.includes(text)) resolve();
+    });
+    await Promise.race([seen, this.#exited]);
+    if (!this.#output.includes(text)) throw new Error(`${this.#child.spawnargs.at(-1)}\nnever printed "${text}":\n${this.#output}`);
+  }
+
+  /** Kills the shell and everything that it has started. */
+  async kill(): Promise<void> {
+    if (this.#child.exitCode === null && this.#child.signalCode === null) process.kill(-(this.#child.pid as number), 'SIGKILL');
+    await this.#exited;
+  }
+}
+
+export class Machines implements AsyncDisposable {
+  readonly #directory = temporaryDirectory();
+  /** A directory of this host that is /mnt/shared on every machine. */
+  readonly shared: string = path.join(this.#directory, 'shared');
+  readonly #roots = path.join(this.#directory, 'roots');
+  readonly #holder: ChildProcess;
+  readonly #setup: Shell;
+
+  /** Returns why this host cannot run machines, or false if it can. */
+  static unless(): string | false {
+    const probe = `command -v nsenter npm useradd openssl chroot && ip link set lo up && mount -t tmpfs probe /mnt && cd /mnt &&
+      mkdir -m 755 u w r && mount -t overlay probe -o lowerdir=/,upperdir=u,workdir=w r && mount -t proc proc r/proc &&
+      chroot r setpriv --reuid=daemon /usr/bin/node --version`;
+    const { status } = spawnSync('unshare', [...NAMESPACES, 'sh', '-c', probe], { env: { PATH } });
+    return status !== 0 && 'this host cannot overlay its root with a system-wide Node';
+  }
+
+  constructor() {
+    for (const directory of [this.shared, this.#roots]) fs.mkdirSync(directory);
+    this.#holder = spawn('unshare', [...NAMESPACES, 'sh', '-c', SETUP, this.#roots, this.shared]);
+    this.#setup = new Shell(this.#holder);
+  }
+
+  ready(): Promise<void> {
+    return this.#setup.printed('ready');
+  }
+
+  /** Starts `script` in /mnt/shared, with the environment of a fresh login. It ends at the first command that fails. */
+  start(machine: number, user: string, script: string): Shell {
+    const namespaces = `/proc/${this.#holder.pid}/ns`;
+    const enter = [`--mount=${namespaces}/mnt`, `--net=${namespaces}/net`, `--pid=${namespaces}/pid_for_children`];
+    const login = ['setpriv', `--reuid=${user}`, `--regid=${user}`, '--clear-groups'];
+    const shell = ['sh', '-ec', `umask 022; cd /mnt/shared\n${script}`];
+    const env = { PATH, npm_config_offline: 'true', npm_config_audit: 'false' };
+    const root = `${this.#roots}/${machine}/root`;
+    return new Shell(
+      spawn('nsenter', [...enter, 'chroot', root, ...login, ...shell], { env, detached: true, stdio: ['ignore', 'pipe', 'pipe'] }),
+    );
+  }
+
+  run(machine: number, user: string, script: string): Promise<string> {
+    return this.start(machine, user, script).finished();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#holder.stdin?.end();
+    await this.#setup.finished().catch(() => undefined);
+    fs.rmSync(this.#directory, { recursive: true, force: true });
+  }
+}
