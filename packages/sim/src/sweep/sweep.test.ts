@@ -56,7 +56,7 @@ test("the guide's table has each kind of failure, with the errors that the sweep
   const expected = Object.values(TOPICS).map(({ title, errors, isFinal }) => [
     title,
     errors.map((name) => `\`${name}\``).join(', ') || 'Nothing',
-    isFinal ? 'May end' : 'Go on',
+    isFinal ? 'May stop' : 'Keep running',
   ]);
   assert.deepEqual(rows, expected);
 });
