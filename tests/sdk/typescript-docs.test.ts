@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { execFile, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -24,12 +24,12 @@ const withWorkspaceImports = (code: string): string =>
     .replaceAll("'distrokv/testing'", "'./node_modules/distrokv/dist/testing/index.js'");
 
 const guides = readdirSync(join(root, 'docs/guides')).map((name) => `docs/guides/${name}`);
-const pages = ['README.md', ...guides]
+const pages = ['README.md', 'packages/server/README.md', ...guides]
   .map((path) => {
     const text = readFileSync(join(root, path), 'utf8');
     const blocks = (pattern: RegExp): string[] => [...text.matchAll(pattern)].map(([, code = '']) => withWorkspaceImports(code));
     const program = blocks(/^```ts\n(.*?)^```/gms).join('\n');
-    return { path, name: basename(path, '.md'), program, compileOnly: blocks(/^```ts no-run\n(.*?)^```/gms) };
+    return { path, name: path.replace(/\.md$/, '').replaceAll('/', '-'), program, compileOnly: blocks(/^```ts no-run\n(.*?)^```/gms) };
   })
   .filter(({ program, compileOnly }) => program !== '' || compileOnly.length > 0);
 

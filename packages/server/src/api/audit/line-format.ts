@@ -1,4 +1,4 @@
-// The format of a line in the audit log. It is a stable interface, which docs/operations/audit-log.md specifies.
+// The format of a line in the audit log. It is a stable interface, which FORMAT.md in this directory specifies.
 //
 // Keys, names and paths come from clients, including anonymous ones. They are always quoted and escaped, so that they
 // can neither forge a line nor control a terminal, and they are truncated, so that a line has a bounded size.
