@@ -2,7 +2,7 @@
 import { type LogIndex, type MemberId, seededRandom } from '@distrokv/base';
 import { configurationOf } from '../../../packages/raft/dist/configuration.js';
 import { quorumValue } from '../../../packages/raft/dist/quorum.js';
-import { ELECTION_TICKS } from '../../../packages/raft/dist/test-support/cluster.js';
+import { ELECTION_TICKS, HEARTBEAT_TICKS } from '../../../packages/raft/dist/test-support/cluster.js';
 import { Solo, type SoloOptions, append, entry, heartbeat, only } from '../../../packages/raft/dist/test-support/solo.js';
 import { evenSplit, followersLosePower, isolatedLeader, laggingFollower, leaderLosesPower, pausedLeader } from './scenarios.ts';
 import { type Case, type Property, check, checkEqual, example, examples, range } from './property.ts';
@@ -298,8 +298,73 @@ export const readIndex: readonly Property[] = [
   pausedLeader,
 ];
 
-export const twoLeaders: readonly Property[] = [evenSplit];
+// A scenario runs a cluster of one size. The examples after it reject repairs that are right only for that size, or that
+// are safe because they make no progress.
+
+const winsWithMajority = examples('a candidate wins as soon as a majority has voted for it', [1, 2, 3, 4, 5, 6, 7], (size) => ({
+  given: `a candidate among ${size} members`,
+  run(story) {
+    const solo = new Solo({ size });
+    solo.becomeCandidate();
+    for (let votes = 1; votes <= size; votes++) {
+      if (votes > 1) solo.vote(votes);
+      solo.drain();
+      story.tell(`member ${votes} votes for member 1`);
+      checkEqual('whether member 1 leads', solo.status.role === 'leader', 2 * votes > size);
+    }
+  },
+}));
+
+const heartbeatsCommit = examples('a heartbeat commits exactly the committed entries that its receiver shares', [3, 4, 5], (size) => ({
+  given: `the leader of term 3 among ${size} members, with one entry, and member ${size} with an entry of term 2 in its place`,
+  run(story) {
+    const leader = newLeader({ size, term: 2 });
+    const followers = new Map([2, size].map((id) => [id, new Solo({ id, size, term: 3, log: [id === size ? 2 : 3] })]));
+    for (let copies = 2; copies < size; copies++) {
+      leader.accept(copies, 1);
+      leader.drain();
+      for (const _ of range(HEARTBEAT_TICKS)) leader.raft.tick();
+      for (const message of only(leader.drain(), 'heartbeat')) followers.get(Number(message.to))?.step(message);
+      story.tell(`member ${copies} acknowledges entry 1, and the followers get a heartbeat`);
+      checkEqual('the commit index of member 2', followers.get(2)?.status.commit, 2 * copies > size ? 1 : 0);
+      checkEqual(`the commit index of member ${size}`, followers.get(size)?.status.commit, 0);
+    }
+  },
+}));
+
+const readsNeedMajority = examples(
+  'a read is served once a majority has confirmed the leader, and no sooner',
+  [
+    [3, 1],
+    [4, 1],
+    [4, 2],
+    [5, 1],
+    [5, 2],
+  ] as const,
+  ([size, reader]) => ({
+    given: `member 1 as the leader of ${size} members, and a read on member ${reader}`,
+    run(story) {
+      const solo = newLeader({ size });
+      const followers = range(size - 1).map((i) => i + 2);
+      for (const member of followers) solo.accept(member, 1);
+      solo.drain();
+      const [from, to] = [BigInt(reader) as MemberId, 1n as MemberId];
+      if (reader === 1) solo.raft.readIndex(1);
+      else solo.step({ kind: 'read-index', from, to, term: solo.status.term, context: 1 });
+      const sent = solo.drain();
+      const served = (): number => solo.readStates.length + only(sent, 'read-index-response').length;
+      story.tell('no member has responded to a heartbeat since the read arrived');
+      checkEqual('the number of reads served', served(), 0);
+      for (const message of only(sent, 'heartbeat')) solo.ackHeartbeat(Number(message.to), message.readRound);
+      sent.push(...solo.drain());
+      story.tell('every member responds to the heartbeats that the leader has sent since');
+      checkEqual('the number of reads served', served(), 1);
+    },
+  }),
+);
+
+export const twoLeaders: readonly Property[] = [evenSplit, winsWithMajority];
 export const lostEntry: readonly Property[] = [followersLosePower];
-export const wrongCommit: readonly Property[] = [isolatedLeader];
-export const staleRead: readonly Property[] = [pausedLeader];
+export const wrongCommit: readonly Property[] = [isolatedLeader, heartbeatsCommit];
+export const staleRead: readonly Property[] = [pausedLeader, readsNeedMajority];
 export const mystery: readonly Property[] = [followersLosePower, leaderLosesPower];

@@ -22,11 +22,15 @@ export interface WriteLab extends Exercise {
   readonly from?: string;
 }
 
+export type Replacement = readonly [find: string, replace: string];
+
 /** Replacements within one function. Each text to find must occur there exactly once, with any whitespace. */
 export interface Patch {
   readonly file: string;
   readonly function: string;
-  readonly edits: readonly (readonly [find: string, replace: string])[];
+  readonly edits: readonly Replacement[];
+  /** Replacements in the rest of the file. They remove what would point at a bug, such as a method that it leaves unused. */
+  readonly elsewhere?: readonly Replacement[];
 }
 
 /** The reader finds and repairs a mutation. */

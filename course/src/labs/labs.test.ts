@@ -8,8 +8,8 @@ import { wrongAnswersOf } from '../test-support/wrong-answers.ts';
 import { LABS } from './catalog.ts';
 import type { Lab, Sources } from './lab.ts';
 
-async function firstFailure(lab: Lab, sources: Sources): Promise<Verdict['failure']> {
-  const result = await checkLab(lab, sources, { stopsAtFailure: true });
+async function firstFailure(lab: Lab, sources: Sources, skipsClusters = false): Promise<Verdict['failure']> {
+  const result = await checkLab(lab, sources, { stopsAtFailure: true, skipsClusters });
   if (result.kind === 'invalid') assert.fail(result.problem);
   assert.ok(result.verdicts.length > 0);
   return result.verdicts.find(({ outcome }) => outcome !== 'pass')?.failure;
@@ -33,7 +33,8 @@ for (const lab of LABS) {
   test(`${lab.name} rejects wrong answers`, async () => {
     assert.ok(answers.length > 0, 'add one to test-support/wrong-answers.ts');
     for (const { mistake, sources } of answers) {
-      const failure = await firstFailure(lab, sources);
+      // A wrong repair gets past the scenario, which runs one size of cluster, so the examples must catch it.
+      const failure = await firstFailure(lab, sources, lab.kind === 'bug');
       assert.ok(failure, `an answer that ${mistake} passed`);
       assert.doesNotMatch(failure.problem, /ReferenceError|TypeError/, mistake);
     }

@@ -49,7 +49,7 @@ verified. A record holds a group of writes. For each segment:
    false, throw corrupt(path, record.byteOffset, 'malformed WAL record').
 3. Writes are numbered, and a higher number hides a lower one. Once a record is applied,
    group.sequence is the number of its last write. New writes continue after memtables.sequence,
-   so raise that to group.sequence. Never lower it.
+   so raise that to group.sequence.
 4. Call memtables.active.publish(). Until then, readers see none of the writes.`,
     hints: [
       'You need two loops: for (const { records, path, number } of segments), and one over the records.',
@@ -68,8 +68,8 @@ verified. A record holds a group of writes. For each segment:
       function: 'GroupCommit.#commit',
       edits: [
         [
-          '// The sync may fail while a large group is still being applied. It is awaited below.',
-          '// The sync may fail while a large group is still being applied.',
+          "const synced = settings.wal === 'sync' ? wal.sync() : undefined; // The sync may fail while a large group is still being applied. It is awaited below. synced?.catch(ignore);",
+          "if (settings.wal === 'sync') wal.sync().catch(ignore);",
         ],
         [
           'try { if (this.#isFirst) await settings.env.timers.yield(); this.#isFirst = false; memtables.sequence = await this.#apply(record); } finally { if (synced !== undefined) await synced; }',

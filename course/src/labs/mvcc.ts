@@ -37,14 +37,16 @@ MISSING. It has no value, so a compare of values is false, whatever the operator
     name: 'blind-txn',
     title: 'A transaction reads outdated values',
     files: ['packages/mvcc/src/apply/write-txn.ts', 'packages/mvcc/src/apply/command-writes.ts'],
-    bug: mutation('a transaction does not see its own writes', 'CommandWrites.visibleRevision'),
+    bug: mutation('a transaction does not see its own writes', 'CommandWrites.visibleRevision', {
+      elsewhere: [[" It includes the command's own changes, once there are any.", '']],
+    }),
     task: `
 Some transactions return other results than etcd would, although they leave the right data behind.
 In the steps, "r5" is the revision of a response, and "a=v1@3" a value that was written at revision 3.`,
     hints: [
       'Look at the order of the operations in the branch that ran. What should the last one see?',
       'All writes of a transaction get the next revision. At which revision do its reads run?',
-      'Compare the comment on visibleRevision with its code.',
+      'The reads run at visibleRevision. What should that be after the first write?',
     ],
     explanation: `
 A transaction writes at the next revision, which other readers cannot see yet. Its own reads stayed

@@ -120,14 +120,18 @@ the first one on.`,
     name: 'lost-entry',
     title: 'A new leader lacks a committed entry',
     files: raftFiles('follower', 'outbox'),
-    bug: mutation('acknowledges an append before it is durable', 'requiresDurability'),
+    bug: mutation('acknowledges an append before it is durable', 'requiresDurability', {
+      elsewhere: [
+        ['This applies to granted votes, successful append responses * and vote requests. If', 'That includes vote requests:\n * if'],
+      ],
+    }),
     task: `
 Both followers lose power while their leader is cut off. They restart and elect one of themselves,
 and entries that the old leader had committed are gone. It takes a slow disk to make this likely.`,
     hints: [
       'Run one seed with --seed. Compare what the leader had committed with what the followers had on disk.',
       'What does a successful response to AppendEntries promise, and when may it be sent?',
-      'Compare the comment on requiresDurability with its code.',
+      'requiresDurability decides which messages wait for the disk. Go through them one by one.',
     ],
     explanation: `
 A follower acknowledged entries before they were on its disk. The leader counted copies that a
@@ -183,7 +187,9 @@ this.#uncommitted.release(index) and this.#maybeLeaveJoint().`,
     name: 'wrong-commit',
     title: 'A returning member is told to commit what it does not have',
     files: raftFiles('leader', 'follower'),
-    bug: mutation('heartbeats commit beyond the match index of the follower', 'Leader.#broadcastHeartbeat'),
+    bug: mutation('heartbeats commit beyond the match index of the follower', 'Leader.#broadcastHeartbeat', {
+      edits: [['const [to, { match }] of this.#followers', 'const to of this.#followers.keys()']],
+    }),
     task: `
 A member that has fallen behind hears from the leader. It then commits entries that no majority ever
 had, or it stops because it believes that it has lost data. Its disk is healthy.`,
@@ -227,18 +233,31 @@ quorumValue(configuration, valueOf) returns the greatest value that a quorum has
     name: 'stale-read',
     title: 'A read returns an overwritten value',
     files: raftFiles('leader', 'read-index-queue'),
-    bug: mutation('any read index request confirms the leader', 'Leader.flush'),
+    bug: mutation('any read index request confirms the leader', 'Leader.flush', {
+      edits: [['const hasLease = this.#lease?.isValid === true; ', '']],
+      elsewhere: [
+        ['{ isQuorum, quorumValue }', '{ quorumValue }'],
+        [
+          `/** Whether a read index request from \`requester\` confirms this leader by itself. See read-index-queue.ts. */
+          #formsQuorumWith(requester: MemberId): boolean {
+            return isQuorum(this.#member.configuration, (voter) => voter === this.leader || voter === requester);
+          } `,
+          '',
+        ],
+      ],
+    }),
     task: `
 A leader is paused and cut off, and the others replace it. Soon after it wakes up, a client reads a
 value that was overwritten long ago. The logs of all members are correct.`,
     hints: [
       'Which member served the last read, and what did it believe at that time?',
       'Did it send heartbeats and wait for a quorum first? Follow a read from readIndex to #respondToReads.',
-      'flush serves some reads without a round. The top of read-index-queue.ts says when that is safe,\nand one method of Leader is never called.',
+      'flush serves some reads without a round. The top of read-index-queue.ts says when that is safe.',
     ],
     explanation: `
 The leader served every read at once. It may skip the round of heartbeats only if it holds a lease,
-or if it forms a quorum with the member that sent the request.`,
+or if it forms a quorum with the member that sent the request, which is what #formsQuorumWith tests.
+Never skipping the round is correct too.`,
     properties: async () => (await import('../checks/raft.ts')).staleRead,
   },
 ];

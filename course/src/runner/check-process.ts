@@ -73,7 +73,9 @@ const workerData: WatchdogData = { casesStarted, caseLimitMs: request.caseLimitM
 new Worker(new URL('./watchdog.js', import.meta.url), { workerData }).unref();
 
 const all = (await LABS.find(({ name }) => name === request.lab)?.properties()) ?? [];
-const properties = all.filter((each) => (request.seed === undefined || 'seeds' in each) && (!request.isClusterOnly || each.isCluster));
+const properties = all.filter(
+  (each) => (request.seed === undefined || 'seeds' in each) && (each.isCluster ? !request.skipsClusters : !request.isClusterOnly),
+);
 emit({ kind: 'loaded', claims: properties.map(({ claim }) => claim) });
 process.on('uncaughtException', (error) => interrupt(error));
 process.on('beforeExit', () => {

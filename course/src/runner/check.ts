@@ -25,7 +25,9 @@ export type CheckResult =
   /** The files have a syntax error, or cannot be loaded. */
   { readonly kind: 'invalid'; readonly problem: string } | { readonly kind: 'checked'; readonly verdicts: readonly Verdict[] };
 
-export interface CheckOptions extends Partial<Pick<Request, 'seed' | 'isClusterOnly' | 'stopsAtFailure' | 'caseLimitMs'>> {
+export interface CheckOptions extends Partial<
+  Pick<Request, 'seed' | 'isClusterOnly' | 'skipsClusters' | 'stopsAtFailure' | 'caseLimitMs'>
+> {
   /** Returns the name of a file in messages. */
   readonly showPath?: (path: string) => string;
 }
@@ -35,14 +37,21 @@ export function hasPassed(result: CheckResult): boolean {
 }
 
 export async function checkLab(lab: Lab, sources: Sources, options: CheckOptions = {}): Promise<CheckResult> {
-  const { seed, isClusterOnly = false, stopsAtFailure = false, caseLimitMs = CASE_LIMIT_MS, showPath = (path) => path } = options;
+  const {
+    seed,
+    isClusterOnly = false,
+    skipsClusters = false,
+    stopsAtFailure = false,
+    caseLimitMs = CASE_LIMIT_MS,
+    showPath = (path) => path,
+  } = options;
   const compileAll = (all: Sources): CompiledFile[] => [...all].map(([path, source]) => compile(path, source, showPath(path)));
   // The reader's own text comes first, so that no error message quotes hidden code.
   const errors = compileAll(sources).flatMap((file) => file.errors);
   if (errors.length > 0) return { kind: 'invalid', problem: `Syntax error: ${errors[0]}` };
   const files = compileAll(withHiddenCode(lab, sources));
   const modules = Object.fromEntries(files.map(({ url, code }) => [url, code]));
-  const { events, stderr } = await runProcess({ lab: lab.name, modules, seed, isClusterOnly, stopsAtFailure, caseLimitMs });
+  const { events, stderr } = await runProcess({ lab: lab.name, modules, seed, isClusterOnly, skipsClusters, stopsAtFailure, caseLimitMs });
 
   const claims = events.find((event) => event.kind === 'loaded')?.claims;
   if (claims === undefined) return { kind: 'invalid', problem: `The code cannot be loaded: ${causeOfDeath(events, stderr)}` };

@@ -4,7 +4,7 @@
 // before the reader's file runs.
 import { NOT_WRITTEN } from '../checks/property.ts';
 import { LABS } from '../labs/catalog.ts';
-import { type Lab, type Patch, type Sources, filesOf } from '../labs/lab.ts';
+import { type Lab, type Patch, type Replacement, type Sources, filesOf } from '../labs/lab.ts';
 import { readSource } from '../repository.ts';
 import { type Edit, SourceFile, applyEdits } from '../source/declarations.ts';
 
@@ -48,18 +48,21 @@ export function withHiddenCode(lab: Lab, sources: Sources): Sources {
   });
 }
 
-export function patched(sources: Sources, { file: path, function: name, edits }: Patch): Sources {
+export function patched(sources: Sources, { file: path, function: name, edits, elsewhere = [] }: Patch): Sources {
   return mapFiles(sources, (file) => {
     if (file.path !== path) return [];
     const { start, end } = file.bodyOf(name);
-    let text = file.text.slice(start, end);
-    for (const [find, replace] of edits) {
-      const pattern = new RegExp(find.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&').replace(/\s+/g, '\\s+'));
-      if (text.split(pattern).length !== 2) throw new Error(`${name} in ${path} must contain this exactly once; update the lab: ${find}`);
-      text = text.replace(pattern, () => replace);
-    }
-    return [{ start, end, text }];
+    const body = replaced(file.text.slice(start, end), edits, `${name} in ${path}`);
+    return [{ start: 0, end: file.text.length, text: replaced(applyEdits(file.text, [{ start, end, text: body }]), elsewhere, path) }];
   });
+}
+
+function replaced(original: string, replacements: readonly Replacement[], where: string): string {
+  return replacements.reduce((text, [find, replace]) => {
+    const pattern = new RegExp(find.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&').replace(/\s+/g, '\\s+'));
+    if (text.split(pattern).length !== 2) throw new Error(`${where} must contain this exactly once; update the lab: ${find}`);
+    return text.replace(pattern, () => replace);
+  }, original);
 }
 
 /** Returns the edit that replaces the body of a function with these lines, or its rest `from` the line with this text. */

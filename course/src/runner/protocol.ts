@@ -10,6 +10,8 @@ export interface Request {
   readonly seed: number | undefined;
   /** Whether only the properties that run a cluster are checked. */
   readonly isClusterOnly: boolean;
+  /** Whether those properties, which take seconds, are left out. */
+  readonly skipsClusters: boolean;
   /** Whether the properties after a failed one are skipped. */
   readonly stopsAtFailure: boolean;
   /** The CPU time after which one case counts as an endless loop. */

@@ -50,6 +50,7 @@ const WRONG_ANSWERS: Readonly<Record<string, Readonly<Record<string, Mistake>>>>
     'refuses a repeated request': ['handleRequestVote', 'member.vote === request.from ||', ''],
     'always resets the timer': ['handleRequestVote', 'if (granted) {', 'member.resetElectionTimer(); if (granted) {'],
   },
+  'two-leaders': { 'needs one vote too many among an odd number': ['majority', 'Math.floor', 'Math.ceil'] },
   'log-check': {
     'ignores prevLogTerm': ['Follower.#stepAppend', 'localTerm !== prevLogTerm', 'localTerm === undefined'],
     'takes its whole log for matching': ['Follower.#stepAppend', '(prevLogIndex + entries.length)', 'log.lastIndex'],
@@ -64,6 +65,12 @@ const WRONG_ANSWERS: Readonly<Record<string, Readonly<Record<string, Mistake>>>>
   quorum: { 'takes the upper median': ['majorityValue', 'majority(values.length) - 1', '(values.length - 1) >> 1'] },
   'commit-rule': { 'commits an entry of an earlier term': ['Leader.#maybeCommit', '|| log.termAt(quorumIndex) !== term', ''] },
   'read-index': { 'lets an old acknowledgment win': ['ReadIndexQueue.recordAck', 'if (round > (this.#ackedRound.get(from) ?? 0))', ''] },
+  'wrong-commit': {
+    'commits whatever the follower has': ['Leader.#broadcastHeartbeat', 'match < log.commit ? match : log.commit', 'match'],
+  },
+  'stale-read': {
+    "trusts any follower's request": ['Leader.flush', 'hasLease || this.#formsQuorumWith(from)', 'from !== this.#member.id'],
+  },
   varint: { 'shifts a large number': ['writeVarint', 'n = Math.floor(n / 0x80);', 'n >>>= 7;'] },
   'message-framing': { 'reads a signed length': ['lengthAt', '>>> 0', '| 0'] },
   'flow-control': { 'returns credit for every read': ['ReceiveWindow.consume', 'this.#consumed * 2 < this.#size ||', ''] },
