@@ -76,7 +76,7 @@ export class Recording {
 
   /** Discards everything that happened after `ms`. */
   truncateAfter(ms: number): void {
-    if (ms < 0) this.#clients = 0;
+    if (ms < 0) this.#clients = this.#views.length = 0;
     for (const { number, atMs } of this.#messages) if (atMs > ms) this.#messagesByNumber.delete(number);
     this.#messages = this.#messages.filter(({ atMs }) => atMs <= ms);
     for (const message of this.#messages) if (message.lostMs !== undefined && message.lostMs > ms) message.lostMs = undefined;

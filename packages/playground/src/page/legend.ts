@@ -7,7 +7,7 @@ export function Legend(): ComponentChild {
   const kinds: readonly (readonly [StrokeKind, string])[] = [
     ['entries', 'log entries'],
     ['vote', 'votes'],
-    ['heartbeat', 'heartbeats'],
+    ['heartbeat', 'heartbeats and probes'],
     ['other', 'other requests and responses'],
   ];
   const samples = kinds.map(([kind, label]) => h('span', {}, renderShape(strokeSample(kind)), label));

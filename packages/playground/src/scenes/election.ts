@@ -4,11 +4,11 @@ import type { Lesson } from './lesson.ts';
 export const election: Lesson = {
   name: 'election',
   title: 'Leader election',
-  question: 'What does n3 do before it increments its term?',
+  question: 'Why does n3 become the leader, and not n1 or n2?',
   description:
     'Three members have just started, and there is no leader. The first member whose election timeout expires starts an election. Click a message in the timeline to inspect it.',
   answer:
-    'It runs a pre-vote: it asks the others whether they would vote for it. A pre-vote changes no persistent state. Only when a majority agrees does n3 increment its term and request real votes, so a member that cannot win an election never disrupts the cluster.',
+    'Each member draws its election timeout at random, and n3’s expires first. It has the votes before the others time out. (Its first round of messages is a pre-vote, which asks whether it would win and changes no state. Chapter 12 of the course explains why.)',
   scene: { setting: { seed: 1, members: 3 }, faults: [] },
   fromMs: 1690,
   speed: 0.02,

@@ -18,6 +18,17 @@ for (const { name, scene, goal, description } of lessons) {
       `goal not reached; search for a new scene with: node packages/playground/dist/test-support/find-scene.js ${name}`,
     );
     assert.equal(runner.simulation.check().violation, undefined);
+    if (name === 'election') {
+      const { recording } = runner;
+      const timeoutMs = recording.notes.find(({ value }) => value.text.includes('candidate'))?.atMs ?? assert.fail('nobody campaigned');
+      const kindsBetween = (fromMs: number, toMs: number): Set<string> =>
+        new Set(recording.messages(0, Infinity).flatMap(({ atMs, kind }) => (atMs >= fromMs && atMs < toMs ? kind : [])));
+      assert.ok(kindsBetween(0, timeoutMs - 1).has('heartbeat'), 'the members probe each other');
+      assert.ok(!kindsBetween(0, timeoutMs - 1).has('vote'), 'nothing is drawn as a vote before the first timeout');
+      assert.ok(kindsBetween(timeoutMs - 1, timeoutMs + 1).has('vote'), 'the pre-votes are drawn as votes');
+      recording.truncateAfter(-1);
+      assert.equal(recording.members, 0, 'the next lesson inherits no members');
+    }
     if (name !== 'figure-8') return;
     // Follow the instructions in the lesson's description.
     const [, entry, ...holders] = (/Entry (\d+) of term 1 is on n(\d), n(\d) and n(\d)/.exec(description) ?? []).map(Number);

@@ -20,6 +20,8 @@ export class Recorder {
   readonly #sentTerms: Map<number, number>[] = [];
   /** Operations that have no outcome yet, by operation number. */
   readonly #pending = new Map<number, HistoryEntry>();
+  /** Whether the last pre-vote for term 0 on each link, as `FROM>TO`, was a probe. */
+  readonly #probingLinks = new Map<string, boolean>();
   #nextOperation = 0;
 
   constructor(world: World, history: History, sink: RecordingSink) {
@@ -81,11 +83,26 @@ export class Recorder {
     }
   }
 
+  /**
+   * A member without a leader probes its peers with pre-votes for term 0 (raft's fitness.ts). Only the sender's role tells
+   * them from the first campaign of a new cluster.
+   */
+  #isProbe(message: Message, machine: number): boolean {
+    if (message.kind === 'pre-vote-response')
+      return message.askedInTerm === 0 && this.#probingLinks.get(`${message.to}>${message.from}`) === true;
+    if (message.kind !== 'pre-vote' || message.term !== 0) return false;
+    const raft = this.#world.machines[machine]?.process?.running?.member.raft;
+    const isProbe = raft?.role !== 'pre-candidate' || raft.term !== 0;
+    this.#probingLinks.set(`${message.from}>${message.to}`, isProbe);
+    return isProbe;
+  }
+
   #message({ messages, ...delivery }: Delivery): RecordingEvent {
     for (const message of messages) if (message.kind === 'append-entries') this.#rememberTerms(delivery.to, message.entries);
-    const categories = messages.map(categoryOf);
+    const probes = new Set(messages.filter((message) => this.#isProbe(message, delivery.from)));
+    const categories = messages.map((message) => (probes.has(message) ? 'heartbeat' : categoryOf(message)));
     const category = CATEGORY_PRIORITY.find((each) => categories.includes(each)) ?? 'snapshot';
-    const description = messages.map((message) => describeMessage(message)).join('; ');
+    const description = messages.map((message) => (probes.has(message) ? describeProbe(message) : describeMessage(message))).join('; ');
     return { kind: 'message', ...delivery, category, description: description === '' ? 'snapshot or handshake' : description };
   }
 }
@@ -95,6 +112,8 @@ const MAX_SENT_TERMS = 1000;
 
 /** A batch of messages takes the first of these categories that it contains. */
 const CATEGORY_PRIORITY: readonly MessageCategory[] = ['vote', 'entries', 'other', 'heartbeat'];
+
+const describeProbe = ({ kind }: Message): string => (kind === 'pre-vote' ? 'probe: can you hear me?' : 'probe response');
 
 function categoryOf(message: Message): MessageCategory {
   switch (message.kind) {
