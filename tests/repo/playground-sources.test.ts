@@ -33,3 +33,14 @@ test('a link to code that is gone is reported', (t) => {
   const empty = temporaryFolder(t);
   assert.ok(writeSources(empty, empty).includes('packages/raft/src/leader.ts: Leader.#maybeCommit'));
 });
+
+test('the tour folds exactly the code that is the answer to a lab', async () => {
+  const load = <T>(path: string): Promise<T> => import(pathToFileURL(join(root, path)).href) as Promise<T>;
+  const { LABS } = await load<{ LABS: { functions?: string[]; bug?: { function: string } }[] }>('course/dist/labs/catalog.js');
+  const { stepSources, labAnswers } = await load<{ stepSources: Record<string, [string, string][]>; labAnswers: Set<string> }>(
+    'packages/playground/dist/tour/sources.js',
+  );
+  const subjects = new Set(LABS.flatMap(({ functions = [], bug }) => (bug ? [bug.function] : functions)));
+  const shown = Object.values(stepSources).flatMap((links) => links.map(([, declaration]) => declaration));
+  assert.deepEqual(labAnswers, new Set(shown.filter((declaration) => subjects.has(declaration))));
+});

@@ -4,7 +4,7 @@ import type { WriteTrace } from '@distrokv/sim';
 import { type ComponentChild, h } from 'preact';
 import type { Recording } from '../recording.ts';
 import type { Field } from '../tour/field-reader.ts';
-import { type Excerpt, stepSources } from '../tour/sources.ts';
+import { type Excerpt, labAnswers, stepSources } from '../tour/sources.ts';
 import type { Figure, Step } from '../tour/step.ts';
 import { stepsOf, tourHeading } from '../tour/tour.ts';
 import { Cluster } from './cluster.ts';
@@ -165,11 +165,14 @@ function source(tour: TourState, { name }: Step): ComponentChild {
     ),
     excerpt === undefined
       ? h('p', { class: 'care' }, `${declaration} was not found in ${path}.`)
-      : [
-          h('a', { href: excerpt.href, target: '_blank' }, `${path}:${excerpt.firstLine}`),
-          h('pre', { key: excerpt.href, tabIndex: 0 }, ...excerpt.lines.map(codeLine)),
-        ],
+      : [h('a', { href: excerpt.href, target: '_blank' }, `${path}:${excerpt.firstLine}`), listing(excerpt)],
   );
+}
+
+function listing({ declaration, href, lines }: Excerpt): ComponentChild {
+  const code = h('pre', { key: href, tabIndex: 0 }, ...lines.map(codeLine));
+  if (!labAnswers.has(declaration)) return code;
+  return h('details', { key: href }, h('summary', {}, 'Show this code, which is the answer to a lab of the course'), code);
 }
 
 /** A line that wraps continues below its own indentation. */

@@ -63,6 +63,17 @@ export const stepSources = {
   ],
 } as const;
 
+/** The declarations above that a lab of the course asks the reader to write or to repair. The page folds them. */
+export const labAnswers: ReadonlySet<string> = new Set([
+  'Follower.#stepAppend',
+  'Leader.#maybeCommit',
+  'majorityValue',
+  'Leader.flush',
+  'BlockBuilder.add',
+  'MergingCursor.step',
+  'Retention.keeps',
+]);
+
 export type StepName = keyof typeof stepSources;
 
 /** An element of the site's `excerpts.json`. */
