@@ -64,9 +64,12 @@ test('an operator installs, backs up, restores and secures a cluster as the manu
   const [variables] = blocks('backup-and-restore', 'Turn backups on');
   const asMember = (heading: string): Promise<string> => machines.run(1, user, `${variables}${blocks('backup-and-restore', heading)[0]}`);
   await eventually(() => machines.run(1, user, 'ls /backups/*/head /backups/*/copy/*/files'), /head/);
-  await eventually(() => asMember('Check a backup'), /has the same hash/);
+  // recovery-docs.test.ts runs these commands too, although not as the member's user.
   const isFullRun = MACHINES.length > 1;
-  if (isFullRun) await eventually(() => asMember('Save a snapshot'), /Snapshot saved/);
+  if (isFullRun) {
+    await eventually(() => asMember('Check a backup'), /has the same hash/);
+    await eventually(() => asMember('Save a snapshot'), /Snapshot saved/);
+  }
   await Promise.all(members.map((member) => member.kill()));
   const [newDirectory] = blocks('backup-and-restore', 'Restore a cluster', 'sh root');
   for (const heading of ['Restore a cluster', ...(isFullRun ? ['Restore a snapshot'] : [])]) {
