@@ -21,9 +21,9 @@ export async function packPackage(directory: string): Promise<string> {
 /** Writes a tarball of the package to `directory` that has only the command, without the library and its types. */
 export async function packCommand(directory: string): Promise<void> {
   const load = <T>(name: string): Promise<T> => import(pathToFileURL(path.join(repository, 'scripts/package', name)).href) as Promise<T>;
-  const { bundle } = await load<{ bundle(root: string, folder: string, entries: object): Promise<unknown> }>('bundle.mjs');
+  const { bundle } = await load<{ bundle: (root: string, folder: string, entries: object) => Promise<unknown> }>('bundle.mjs');
   const { cliEntries, workerEntries } = await load<{ cliEntries: object; workerEntries: object }>('entry-points.mjs');
-  const { writePublishedFiles } = await load<{ writePublishedFiles(root: string, folder: string): void }>('published-files.mjs');
+  const { writePublishedFiles } = await load<{ writePublishedFiles: (root: string, folder: string) => void }>('published-files.mjs');
   const folder = path.join(directory, 'package');
   fs.cpSync(path.join(repository, 'bin'), path.join(folder, 'bin'), { recursive: true });
   await bundle(repository, path.join(folder, 'dist'), { ...cliEntries, ...workerEntries });
