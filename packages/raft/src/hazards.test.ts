@@ -236,6 +236,18 @@ test('a leader retries a lost append or response once per heartbeat interval', (
   assert.equal(resent(HEARTBEAT_TICKS), 1, 'replicating');
 });
 
+test('a leader repeats a large probe without its entries, and sends them again once it knows that they were lost', () => {
+  const solo = Solo.as('leader');
+  solo.raft.propose([new Uint8Array(100_000)]);
+  const entriesSent = (): number[] => only(solo.drain(), 'append-entries').flatMap(({ to, entries }) => (to === 2n ? entries.length : []));
+  assert.deepEqual(entriesSent(), [2]);
+  for (let i = 0; i < HEARTBEAT_TICKS; i++) solo.raft.tick();
+  solo.ackHeartbeat(2, 0);
+  assert.deepEqual(entriesSent(), [0]);
+  solo.accept(2, 0);
+  assert.deepEqual(entriesSent(), [2]);
+});
+
 test('a follower responds to a commit-only append only if it rejects it', () => {
   const responses = (prev: readonly [number, number]): boolean[] => {
     const solo = new Solo({ term: 1, log: [1, 1] });

@@ -13,11 +13,15 @@
 //
 // Appends have no retransmission timer. Instead, if a lagging follower acknowledges a heartbeat but has not responded
 // to any append since the last periodic heartbeat, the leader assumes that a message was lost and sends another append.
+// The first may only be slow, because heartbeats can overtake it, so the second does not repeat much data.
 import { assert } from '@distrokv/base';
 import type { LogIndex } from '@distrokv/base';
 import { ByteWindow } from './byte-window.ts';
 import type { Fitness } from './messages.ts';
 import type { Limits } from './options.ts';
+
+/** A probe with more data than this is repeated without its entries. */
+const MAX_REPEATED_BYTES = 4096;
 
 /**
  * Invariants:
@@ -35,6 +39,8 @@ export class Progress {
   #next: LogIndex;
   /** In `probe`, whether the leader must wait for a response before it sends another append. */
   #probeSent = false;
+  /** In `probe`, whether the entries from `next` have been sent, and are too large to send again. */
+  #largeProbeSent = false;
   /** In `replicate`, the unacknowledged appends. */
   readonly #inflight: ByteWindow;
   /** The highest commit index sent to the follower. */
@@ -96,7 +102,8 @@ export class Progress {
 
   /** Whether flow control allows the next append to carry entries. */
   get canSendEntries(): boolean {
-    return this.#mode === 'probe' || (this.#inflight.count < this.#maxInflight && this.#inflight.available > 0);
+    if (this.#mode === 'probe') return !this.#largeProbeSent;
+    return this.#inflight.count < this.#maxInflight && this.#inflight.available > 0;
   }
 
   /**
@@ -108,6 +115,7 @@ export class Progress {
     if (commit > this.#commitSent) this.#commitSent = commit;
     if (this.#mode === 'probe') {
       this.#probeSent = true;
+      this.#largeProbeSent ||= bytes > MAX_REPEATED_BYTES;
     } else if (lastIndex >= this.#next) {
       assert(this.canSendEntries, 'progress 3: in-flight appends must stay within the limit');
       this.#inflight.add(lastIndex, bytes);
@@ -146,6 +154,7 @@ export class Progress {
     this.#noAppendResponse = false;
     this.#mode = 'probe';
     this.#probeSent = false;
+    this.#largeProbeSent = false;
     this.#inflight.release(Infinity);
     this.#next = (prevLogIndex + 1) as LogIndex;
   }
@@ -171,6 +180,7 @@ export class Progress {
   snapshotSent(index: LogIndex | undefined, lastIndex: LogIndex): void {
     if (this.#mode !== 'snapshot') return;
     this.#mode = 'probe';
+    this.#largeProbeSent = false;
     const after = index ?? lastIndex;
     this.#next = ((after > this.#match ? after : this.#match) + 1) as LogIndex;
     this.#probeSent = index === undefined; // After a failure, wait for a heartbeat response to avoid a busy loop.
