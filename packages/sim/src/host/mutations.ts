@@ -228,7 +228,7 @@ export const mutations: readonly Mutation[] = [
     name: 'a read joins a read index round that started before it',
     file: 'server/dist/consensus/replica/read-barrier.js',
     find: 'this.#queued.push(readers);',
-    replace: '(this.#round?.readers ?? this.#queued).push(readers);',
+    replace: '(this.#rounds.at(-1)?.readers ?? this.#queued).push(readers);',
   },
   {
     name: 'reads skip the read barrier',

@@ -6,18 +6,19 @@
 // its lease, and returns the index. Once the member has applied that index, its store contains every write that had
 // completed when the read arrived.
 //
-// Reads are batched. At most one read index request (a round) is in flight, and all reads that arrive meanwhile share
-// the next one. A read must not join a round in flight, whose index may predate the read. Running several rounds
-// concurrently would not increase throughput.
+// Reads are batched. The reads that arrive while a read index request (a round) is in flight share the next one. A read
+// must not join a round in flight, whose index may predate the read. On a fast network, one round at a time costs the
+// least. Across a long round trip, that would make a read wait for up to two, so rounds overlap there.
 //
-// The request or its response can be lost, so a round is retried after `RETRY_MS` and whenever the leader changes. Each
-// attempt has a new context, by which late responses are recognized and ignored.
+// The request or its response can be lost, so another round starts after `retryMs` and whenever the leader changes. No
+// round is abandoned. Its response counts however late it is, and so does the response to any later round, which also
+// began after its reads.
 import { type Deferred, type LogIndex, type Random, deferred } from '@distrokv/base';
 import type { ReadIndexResult } from '@distrokv/raft';
 import { timedOut } from './errors.ts';
 
-/** A read index request without a response is retried after this time, as in etcd. */
-const RETRY_MS = 500;
+/** A new round need not wait for one that has been in flight for this long. */
+const OVERLAP_AFTER_MS = 5;
 
 /** The reads that arrived in one event-loop iteration. They share a promise and a deadline. */
 interface ReaderGroup extends Deferred<void> {
@@ -35,6 +36,8 @@ interface ReadIndexRound {
 export interface ReadBarrierOptions {
   readonly random: Random;
   readonly timeoutMs: number;
+  /** How long the newest round may go unanswered before the request is repeated. */
+  readonly retryMs: number;
   readonly now: () => number;
   readonly readIndex: (context: number) => ReadIndexResult;
   /** Called when the read index of a round has been applied, before the round's readers continue. */
@@ -50,7 +53,8 @@ export class ReadBarrier {
   #queued: ReaderGroup[] = [];
   /** The last group in `#queued`, while new reads may still join it. */
   #openGroup: ReaderGroup | undefined;
-  #round: ReadIndexRound | undefined;
+  /** The rounds in flight, oldest first. */
+  #rounds: ReadIndexRound[] = [];
   /** Rounds that have their read index and wait for it to be applied, in order of arrival. */
   #awaitingApply: { readonly index: LogIndex; readonly readers: readonly ReaderGroup[] }[] = [];
   #applied: LogIndex;
@@ -83,21 +87,31 @@ export class ReadBarrier {
     return readers;
   }
 
-  /** Starts a round for the queued reads, unless one is in flight. */
+  /** Starts a round for the queued reads, unless one has just started. */
   flush(): void {
     this.#openGroup = undefined;
-    if (this.#round || this.#queued.length === 0) return;
-    const context = ++this.#context;
-    if (this.#options.readIndex(context) === 'no-leader') return;
-    this.#round = { context, readers: this.#queued, requestedMs: this.#options.now() };
-    this.#queued = [];
+    if (this.#queued.length > 0 && this.#newestRoundAgeMs >= OVERLAP_AFTER_MS) this.#startRound();
   }
 
-  /** Handles the response to a read index request. Ignores responses to abandoned rounds. */
+  get #newestRoundAgeMs(): number {
+    const newest = this.#rounds.at(-1);
+    return newest === undefined ? Infinity : this.#options.now() - newest.requestedMs;
+  }
+
+  /** Returns false if there is no leader to ask. */
+  #startRound(): boolean {
+    const context = ++this.#context;
+    if (this.#options.readIndex(context) === 'no-leader') return false;
+    this.#rounds.push({ context, readers: this.#queued, requestedMs: this.#options.now() });
+    this.#queued = [];
+    return true;
+  }
+
+  /** Handles the response to a read index request. It also answers the earlier rounds. */
   onReadIndex(context: number, index: LogIndex): void {
-    if (this.#round?.context !== context) return;
-    const { readers } = this.#round;
-    this.#round = undefined;
+    const count = this.#rounds.findIndex((round) => round.context === context) + 1;
+    if (count === 0) return;
+    const readers = this.#rounds.splice(0, count).flatMap((round) => round.readers);
     if (index <= this.#applied) this.#serve(readers);
     else this.#awaitingApply.push({ index, readers });
     this.flush();
@@ -119,21 +133,17 @@ export class ReadBarrier {
     for (const group of readers) group.resolve();
   }
 
-  /** Abandons the round in flight and starts a new one, because the leader has changed or the response is overdue. */
+  /** Asks again for all reads that have no read index, because the leader has changed. */
   retry(): void {
-    if (this.#round) {
-      this.#queued = [...this.#round.readers, ...this.#queued];
-      this.#round = undefined;
-    }
-    this.flush();
+    this.#openGroup = undefined;
+    if (this.#rounds.length > 0 || this.#queued.length > 0) this.#startRound();
   }
 
-  /** Called on every tick. Retries an overdue round, and fails the reads that have passed their deadline. */
+  /** Called on every tick. Repeats an overdue request, and fails the reads that have passed their deadline. */
   tick(): void {
     const now = this.#options.now();
-    this.#openGroup = undefined;
-    if (this.#round && now - this.#round.requestedMs >= RETRY_MS) this.slow++;
-    if (!this.#round || now - this.#round.requestedMs >= RETRY_MS) this.retry();
+    this.flush();
+    if (this.#rounds.length > 0 && this.#newestRoundAgeMs >= this.#options.retryMs && this.#startRound()) this.slow++;
     const keepUnlessExpired = (readers: ReaderGroup): boolean => {
       if (readers.expiresMs > now) return true;
       this.failed += readers.count;
@@ -141,7 +151,8 @@ export class ReadBarrier {
       return false;
     };
     this.#queued = this.#queued.filter(keepUnlessExpired);
-    if (this.#round) this.#round = { ...this.#round, readers: this.#round.readers.filter(keepUnlessExpired) };
+    this.#rounds = this.#rounds.map((round) => ({ ...round, readers: round.readers.filter(keepUnlessExpired) }));
+    while (this.#rounds[0]?.readers.length === 0) this.#rounds.shift();
     this.#awaitingApply = this.#awaitingApply.map((round) => ({ ...round, readers: round.readers.filter(keepUnlessExpired) }));
   }
 
@@ -154,14 +165,14 @@ export class ReadBarrier {
   }
 
   #failUnconfirmed(error: Error, fails: (readers: ReaderGroup) => boolean): void {
-    const unconfirmed = [...(this.#round?.readers ?? []), ...this.#queued];
+    const unconfirmed = [...this.#rounds.flatMap((round) => round.readers), ...this.#queued];
     for (const readers of unconfirmed.filter(fails)) {
       this.failed += readers.count;
       readers.reject(error);
     }
     this.#queued = unconfirmed.filter((readers) => !fails(readers));
     this.#openGroup = undefined;
-    this.#round = undefined;
+    this.#rounds = [];
   }
 
   failAll(error: Error): void {

@@ -34,6 +34,7 @@ import {
   type SoftState,
   type TransferResult,
 } from '@distrokv/raft';
+import { peerTimeoutMs } from '../peers/timeouts.ts';
 import type { RaftLog } from '../raft-log/raft-log.ts';
 import { Applier, type ApplyMeter, type ApplyMetrics } from './applier.ts';
 import { noLeader, serverStopped, tooManyRequests } from './errors.ts';
@@ -142,6 +143,7 @@ export class Replica {
       {
         random: env.random,
         timeoutMs,
+        retryMs: peerTimeoutMs('readIndex', electionMs),
         now,
         readIndex: (context) => this.#raft.readIndex(context),
         onServed: () => this.#readiness.caughtUp(),
