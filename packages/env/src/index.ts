@@ -14,6 +14,7 @@ export type { CrashMode } from './memory/crash.ts';
 export type { DelayHook, FsOperation, FsOperationKind, OperationHook } from './memory/disk.ts';
 export { MemoryFileSystem, type MemoryFileSystemOptions } from './memory/file-system.ts';
 export { MemoryNetwork, type MemoryNetworkOptions } from './memory/net.ts';
+export type { LinkShape } from './memory/shaped-link.ts';
 export { type DiskRules, setDefaultDiskRules } from './memory/rules.ts';
 export { SimulatedTime } from './memory/time.ts';
 export { readCrlFile } from './node/certificates/crl-file.ts';

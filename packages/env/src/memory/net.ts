@@ -1,7 +1,7 @@
 // An in-memory network between simulated hosts.
 //
 // As with TCP, bytes arrive in order. A seed decides the delays and the chunk boundaries, so the same seed gives the
-// same run. Hosts can be partitioned from each other.
+// same run. Hosts can be partitioned from each other, and the link between two can be made long, thin or lossy.
 import { assert, type Random, seededRandom } from '@distrokv/base';
 import type { Timers } from '../env.ts';
 import { NetError } from '../net-error.ts';
@@ -16,6 +16,7 @@ import {
   type TlsState,
   hostAndPort,
 } from '../net.ts';
+import { type LinkShape, ShapedLink, Wire } from './shaped-link.ts';
 
 const FIRST_EPHEMERAL_PORT = 49_152;
 const LAST_PORT = 65_535;
@@ -54,6 +55,8 @@ export class MemoryNetwork {
   readonly #connections = new Set<MemorySocket>();
   /** The directed links that are partitioned, as `from>to`. */
   readonly #cut = new Set<string>();
+  /** The directed links that have a shape, by `from>to`. */
+  readonly #shaped = new Map<string, ShapedLink>();
   /** Connection attempts that are blocked by a partition and retried when one heals. */
   readonly #pendingConnects: (() => void)[] = [];
   #nextPort = FIRST_EPHEMERAL_PORT;
@@ -79,6 +82,17 @@ export class MemoryNetwork {
     this.#cut.delete(`${from}>${to}`);
     for (const socket of [...this.#connections]) if (socket.host === from && socket.other.host === to) socket.deliverSoon();
     for (const dial of this.#pendingConnects.splice(0)) this.afterDelay(dial);
+  }
+
+  /** Gives the link from `from` to `to` a delay, a bandwidth and losses, or changes them. */
+  shape(from: string, to: string, shape: LinkShape): void {
+    const link = this.shapedLink(from, to);
+    if (link) link.shape = shape;
+    else this.#shaped.set(`${from}>${to}`, new ShapedLink(this.#options.timers, this.#random, shape));
+  }
+
+  shapedLink(from: string, to: string): ShapedLink | undefined {
+    return this.#shaped.size === 0 ? undefined : this.#shaped.get(`${from}>${to}`);
   }
 
   /** Simulates a host failure: removes its listeners and resets its connections. */
@@ -161,7 +175,9 @@ export class MemoryNetwork {
         else if (!acceptsTransport(bound.options, options.tls !== undefined)) reject(new NetError('tls'));
         else resolve(this.#pair(host, to, options, bound));
       };
-      this.afterDelay(arrive);
+      const [there, back] = [this.shapedLink(host, to), this.shapedLink(to, host)];
+      if (there || back) this.#options.timers.after((there?.drawTransitMs(1) ?? 0) + (back?.drawTransitMs(1) ?? 0), arrive);
+      else this.afterDelay(arrive);
     });
   }
 
@@ -199,6 +215,8 @@ class MemorySocket implements Socket {
   #peer: MemorySocket | undefined;
   #events: SocketEvents | undefined;
   #outgoing: Uint8Array[] = [];
+  /** Set once the link has a shape. Written bytes cross it before they join `#outgoing`. */
+  #wire: Wire | undefined;
   #waitingBytes = 0;
   #full = false;
   #paused = false;
@@ -232,12 +250,19 @@ class MemorySocket implements Socket {
   write(bytes: Uint8Array): boolean {
     if (this.#closed || this.#ending) return false;
     if (bytes.length > 0) {
-      this.#outgoing.push(bytes);
+      const link = this.#network.shapedLink(this.host, this.other.host);
+      if (link) (this.#wire ??= new Wire(link, (segment) => this.#crossed(segment))).send(bytes);
+      else this.#outgoing.push(bytes);
       this.#waitingBytes += bytes.length;
     }
     this.#full ||= this.#waitingBytes >= SOCKET_QUEUE_BYTES + IN_FLIGHT_BYTES;
     this.deliverSoon();
     return !this.#full;
+  }
+
+  #crossed(segment: Uint8Array): void {
+    this.#outgoing.push(segment);
+    this.deliverSoon();
   }
 
   get waitingBytes(): number {
@@ -281,7 +306,7 @@ class MemorySocket implements Socket {
 
   #canDeliver(): boolean {
     const { other } = this;
-    const hasPending = this.#outgoing.length > 0 || (this.#ending && !this.#ended);
+    const hasPending = this.#outgoing.length > 0 || (this.#ending && !this.#ended && this.#waitingBytes === 0);
     return hasPending && other.#events !== undefined && !other.#paused && !this.#network.isCut(this.host, other.host);
   }
 
@@ -319,6 +344,7 @@ class MemorySocket implements Socket {
   #markClosed(): void {
     this.#closed = true;
     this.#outgoing = [];
+    this.#wire?.close();
     this.#waitingBytes = 0;
     this.#network.forget(this);
   }
