@@ -13,9 +13,9 @@ import { ServerError } from '../common/errors.ts';
 import type { ListenerOptions } from '../common/listeners.ts';
 import type { TlsFiles } from '../common/tls-files.ts';
 import { dial, targetOf } from '../consensus/peers/address.ts';
+import { peerTimeoutMs } from '../consensus/peers/timeouts.ts';
 import { type Seat, addressOf } from './members-file.ts';
 
-const TIMEOUT_MS = 2000;
 const NONCE_BYTES = 16;
 const MIN_SECRET_BYTES = 16;
 const MAX_SECRET_BYTES = 4096;
@@ -102,7 +102,9 @@ export class Surveyor {
     this.#channels.set(url, channel);
     const [nonce, report] = [env.random.bytes(NONCE_BYTES), pb.MemberReport.encode(own)];
     const request = { nonce, report, proof: this.#proof('request', nonce, report) };
-    const response = await channel.unary(pb.Peer.methods.survey, request, { timeoutMs: TIMEOUT_MS });
+    const response = await channel.unary(pb.Peer.methods.survey, request, {
+      timeoutMs: peerTimeoutMs('query', this.#options.config.electionMs),
+    });
     return this.#verified('response', nonce, response);
   }
 

@@ -5,7 +5,7 @@ import { MemoryNetwork, SimulatedTime, createMemoryEnv, silentLogger } from '@di
 import { type Server, createServer } from '@distrokv/grpc';
 import type { Message } from '@distrokv/raft';
 import { targetOf } from '../consensus/peers/address.ts';
-import { Peers } from '../consensus/peers/peers.ts';
+import { Peers, type PeersOptions } from '../consensus/peers/peers.ts';
 import type { PeerOptions } from '../consensus/peers/transport.ts';
 import { anonymousPeerOptions } from './anonymous-peer.ts';
 
@@ -13,8 +13,11 @@ export class PeerNetwork {
   readonly time: SimulatedTime = new SimulatedTime();
   readonly network: MemoryNetwork;
   readonly #seed: number;
+  readonly #options: Partial<PeersOptions>;
 
-  constructor(seed: number) {
+  /** `options` apply to every peer. */
+  constructor(seed: number, options: Partial<PeersOptions> = {}) {
+    this.#options = options;
     this.#seed = seed;
     this.network = new MemoryNetwork({ timers: this.time.timers, seed, minDelayMs: 1, maxDelayMs: 5 });
   }
@@ -23,7 +26,7 @@ export class PeerNetwork {
   async start(id: number, ...urls: readonly string[]): Promise<TestPeer> {
     const [first = ''] = urls;
     const env = createMemoryEnv({ seed: this.#seed + id, time: this.time, network: this.network, host: new URL(first).hostname });
-    const peer = new TestPeer(id, first, env);
+    const peer = new TestPeer(id, first, env, this.#options);
     for (const url of urls) await peer.listen(url);
     return peer;
   }
@@ -39,7 +42,7 @@ export class TestPeer {
   readonly #server: Server;
   #sequence = 0;
 
-  constructor(id: number, url: string, env: ReturnType<typeof createMemoryEnv>) {
+  constructor(id: number, url: string, env: ReturnType<typeof createMemoryEnv>, options: Partial<PeersOptions>) {
     this.#id = id;
     const unused = {} as Pick<PeerOptions, 'onSnapshot' | 'onJoin' | 'onPromote' | 'onRenew'>;
     this.peers = new Peers({
@@ -57,6 +60,7 @@ export class TestPeer {
       onRemoved: () => {},
       onMessages: (messages) => this.received.push(...messages.map(sequenceOf)),
       onUnsent: (messages) => this.unsent.push(...messages.map(sequenceOf)),
+      ...options,
     });
     this.#server = createServer({ env });
     this.peers.serve(this.#server);

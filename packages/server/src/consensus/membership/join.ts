@@ -11,12 +11,12 @@ import { peer as pb } from '@distrokv/proto';
 import type { ServerConfig } from '../../common/config.ts';
 import { ServerError } from '../../common/errors.ts';
 import { type DialOptions, dial, targetOf } from '../peers/address.ts';
+import { peerTimeoutMs } from '../peers/timeouts.ts';
 import type { LogIdentity } from '../raft-log/codec.ts';
 import { knownPeerUrls } from './peers-file.ts';
 import { TlsFiles } from '../../common/tls-files.ts';
 import { hasPeerError } from '../../common/peer-errors.ts';
 
-const CALL_TIMEOUT_MS = 10_000;
 const ROUNDS = 10;
 const RETRY_DELAY_MS = 1000;
 const ROUNDS_WHILE_RUNNING = 3;
@@ -26,7 +26,7 @@ export async function joinCluster({ config, env, logger }: { config: ServerConfi
   const others = await knownPeerUrls(env, config);
   if (others.length === 0) throw cannotJoin('--initial-cluster lists no other member: add a running member as NAME=http://HOST:PORT');
   const files = config.peerTls && (await TlsFiles.open(env, config.peerTls));
-  const dialOptions = { env, tls: () => files?.client };
+  const dialOptions = { env, electionMs: config.electionMs, tls: () => files?.client };
   // The errors of the latest round. A rejection is reported in preference to an unavailable peer.
   let [rejection, outage] = ['', ''];
   for (let round = 0; round < ROUNDS; round++) {
@@ -59,7 +59,7 @@ async function requestJoin(url: string, config: ServerConfig, dialOptions: DialO
   const channel = dial(targetOf(url), dialOptions);
   try {
     const request = { peerUrls: config.initialAdvertisePeerUrls.map(({ text }) => text), replace: config.rejoin === true };
-    const response = await channel.unary(pb.Peer.methods.join, request, { timeoutMs: CALL_TIMEOUT_MS });
+    const response = await channel.unary(pb.Peer.methods.join, request, { timeoutMs: peerTimeoutMs('join', config.electionMs) });
     return { clusterId: clusterId(response.clusterId), memberId: memberId(response.memberId) };
   } finally {
     channel.close();

@@ -3,6 +3,7 @@ import { type ClientTls, type Env, hostAndPort, socketPathOf } from '@distrokv/e
 import { type Channel, createChannel } from '@distrokv/grpc';
 import { parseEndpointUrl } from '../../common/config.ts';
 import { SNAPSHOT_WINDOW } from './snapshot-stream.ts';
+import { peerTimeoutMs } from './timeouts.ts';
 
 const SECURE = 'https://';
 
@@ -41,12 +42,15 @@ export function urlOf(target: string): string {
 export interface DialOptions {
   readonly env: Env;
   readonly maxReceiveBytes?: number;
+  /** Scales the timeouts. See `timeouts.ts`. */
+  readonly electionMs?: number;
   /** Returns this member's TLS options for https targets. */
   readonly tls: () => Omit<ClientTls, 'protocols'> | undefined;
 }
 
-export function dial(target: string, { env, maxReceiveBytes, tls }: DialOptions): Channel {
-  const options = { env, http2: SNAPSHOT_WINDOW, ...(maxReceiveBytes === undefined ? {} : { maxReceiveBytes }) };
+export function dial(target: string, { env, maxReceiveBytes, electionMs, tls }: DialOptions): Channel {
+  const connectTimeoutMs = peerTimeoutMs('connect', electionMs);
+  const options = { env, connectTimeoutMs, http2: SNAPSHOT_WINDOW, ...(maxReceiveBytes === undefined ? {} : { maxReceiveBytes }) };
   if (!target.startsWith(SECURE)) return createChannel(target, options);
   return createChannel(target.slice(SECURE.length), { ...options, tls: tls() ?? {} });
 }

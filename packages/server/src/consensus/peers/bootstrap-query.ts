@@ -6,8 +6,7 @@ import { peer as pb } from '@distrokv/proto';
 import type { Standing } from './transport.ts';
 import { type DialOptions, dial } from './address.ts';
 import { hasPeerError } from '../../common/peer-errors.ts';
-
-const TIMEOUT_MS = 2000;
+import { peerTimeoutMs } from './timeouts.ts';
 
 export const standingToProto: Readonly<Record<Standing, pb.Standing>> = {
   unknown: pb.Standing.UNKNOWN,
@@ -24,20 +23,21 @@ export interface Requester extends DialOptions {
 
 /** Queries the member at the first of `targets` that responds. Rejects with GrpcError. */
 export async function queryStanding(targets: readonly string[], requester: Requester): Promise<Standing> {
+  const timeoutMs = peerTimeoutMs('query', requester.electionMs);
   let failure: unknown;
   for (const target of targets) {
     const channel = dial(target, requester);
     try {
       const { clusterId, memberId, peerUrls } = requester;
       try {
-        const { standing } = await channel.unary(pb.Peer.methods.meet, { clusterId, memberId }, { timeoutMs: TIMEOUT_MS });
+        const { standing } = await channel.unary(pb.Peer.methods.meet, { clusterId, memberId }, { timeoutMs });
         return (Object.keys(standingToProto) as Standing[]).find((each) => standingToProto[each] === standing) ?? 'unknown';
       } catch (error) {
         if (!(error instanceof GrpcError) || error.code !== 'unimplemented') throw error;
       }
       // Older versions lack Meet. Their Join succeeds only for a member that has not published its name, and so has
       // never participated.
-      await channel.unary(pb.Peer.methods.join, { peerUrls, replace: false }, { timeoutMs: TIMEOUT_MS });
+      await channel.unary(pb.Peer.methods.join, { peerUrls, replace: false }, { timeoutMs });
       return 'new';
     } catch (error) {
       if (error instanceof GrpcError && hasPeerError(error.message, 'member-exists')) return 'known';

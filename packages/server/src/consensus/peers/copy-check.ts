@@ -11,9 +11,8 @@ import { GrpcError } from '@distrokv/grpc';
 import { peer as pb } from '@distrokv/proto';
 import { type DialOptions, dial, targetsOf, urlOf } from './address.ts';
 import { formatRejection } from './handshake.ts';
+import { peerTimeoutMs } from './timeouts.ts';
 import { type PeerDirectory, currentTargetsOf } from './transport.ts';
-
-const PROBE_TIMEOUT_MS = 2000;
 
 export interface CopyCheckOptions extends DialOptions {
   readonly directory: PeerDirectory;
@@ -69,7 +68,8 @@ export class CopyCheck {
   async #probe(target: string): Promise<pb.PeerHello | undefined> {
     const channel = dial(target, this.#options);
     try {
-      const stream = channel.stream(pb.Peer.methods.exchange, { timeoutMs: PROBE_TIMEOUT_MS, signal: this.#closing.signal });
+      const timeoutMs = peerTimeoutMs('query', this.#options.electionMs);
+      const stream = channel.stream(pb.Peer.methods.exchange, { timeoutMs, signal: this.#closing.signal });
       stream.send({ messages: [], hello: { ...this.#options.hello(), startNumber: 0, run: 0, peerUrls: [] } });
       for await (const { hello } of stream.responses) if (hello !== undefined) return hello;
     } catch (error) {

@@ -7,6 +7,7 @@ import { GrpcError, type Channel, type ClientStream } from '@distrokv/grpc';
 import { peer as pb } from '@distrokv/proto';
 import { dial } from './address.ts';
 import { EMPTY_BATCH, SilenceDetector, ackIntervalMsOf } from './silence-detector.ts';
+import { peerTimeoutMs } from './timeouts.ts';
 
 const SILENT_CONNECTION_MESSAGE =
   'the connection went silent although new connections succeed, so it is being replaced: check firewalls and NAT between the members';
@@ -14,8 +15,6 @@ const INITIAL_BACKOFF_MS = 50;
 const MAX_BACKOFF_MS = 1000;
 /** The first backoff after a lasting connection. It is short, because a refusal shows that the peer has crashed. */
 const PROBE_BACKOFF_MS = 2;
-/** How long the messages in flight may take to arrive when a link is replaced by another. */
-const DRAIN_TIMEOUT_MS = 5000;
 
 export interface LinkOptions {
   readonly env: Env;
@@ -91,6 +90,10 @@ export class PeerLink {
     return this.#stream && this.#target;
   }
 
+  get #drainTimeoutMs(): number {
+    return peerTimeoutMs('drain', this.#options.electionMs);
+  }
+
   /** Skips the rest of the current backoff. */
   retryNow(): void {
     this.#endBackoff();
@@ -102,7 +105,7 @@ export class PeerLink {
     this.#endBackoff();
     if (this.#stream === undefined) this.#channel?.close();
     this.#stream?.finish();
-    const timer = this.#options.env.timers.after(DRAIN_TIMEOUT_MS, () => this.#channel?.close());
+    const timer = this.#options.env.timers.after(this.#drainTimeoutMs, () => this.#channel?.close());
     await this.#running;
     timer.cancel();
   }
@@ -213,7 +216,7 @@ export class PeerLink {
    */
   #keepSending(channel: Channel): void {
     this.#closeReplaced();
-    this.#replaced = { channel, timer: this.#options.env.timers.after(DRAIN_TIMEOUT_MS, () => this.#closeReplaced()) };
+    this.#replaced = { channel, timer: this.#options.env.timers.after(this.#drainTimeoutMs, () => this.#closeReplaced()) };
   }
 
   #closeReplaced(): void {

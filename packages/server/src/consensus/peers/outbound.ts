@@ -4,25 +4,27 @@
 // Raft tolerates this. Dropped messages are reported through `onUnsent`, because Raft does not resend forwarded
 // proposals.
 //
+// Heartbeats, votes and read indexes bypass the queue on a connection of their own (`control-link.ts`).
+//
 // The configuration lists a member's addresses, but the list can be ahead of the member (which is about to move),
 // behind it (it has already moved), or wrong. A working connection is therefore kept until the peer completes a
 // handshake at a listed address. While no listed address responds, a fallback link tries the addresses that the peer
 // advertises, the ones it had before, and the ones from this member's settings. The handshake verifies the member ID,
 // so a wrong address costs only a failed attempt.
-import { assert } from '@distrokv/base';
+import { assert, defined } from '@distrokv/base';
 import type { peer as pb } from '@distrokv/proto';
 import type { Message } from '@distrokv/raft';
 import { type MovedPeer, type PeerAddress, type PeerOptions, currentTargetsOf } from './transport.ts';
 import { toPeerMessage } from './codec.ts';
+import { ControlLink } from './control-link.ts';
 import { TrafficCounters, estimateMessageBytes } from './peer-traffic.ts';
 import { type LinkEvents, type LinkOptions, PeerLink, type PeerStream } from './link.ts';
+import { peerTimeoutMs } from './timeouts.ts';
 
 /** The size limit of a batch. A larger message is sent in a batch of its own. */
 const BATCH_BYTES = 1 << 20;
 /** The default size limit of the send queue. */
 const MAX_QUEUED_BYTES = 32 << 20;
-/** How long a new connection waits for the old one to drain. Messages stay in order unless draining takes longer. */
-const SWITCHOVER_TIMEOUT_MS = 500;
 
 export interface OutboundOptions extends LinkOptions, Pick<PeerOptions, 'onUnsent'> {
   readonly maxQueuedBytes?: number | undefined;
@@ -39,6 +41,8 @@ export class Outbound implements LinkEvents {
   #fallback: PeerLink | undefined;
   /** The link that carries messages: `#listed` or `#fallback`. */
   #current: PeerLink | undefined;
+  /** Leads to the same target as `#current`, and exists as long as that does. */
+  #control: ControlLink | undefined;
   /** Replaced links that still have messages in flight. */
   readonly #draining = new Set<PeerLink>();
   /**
@@ -54,7 +58,7 @@ export class Outbound implements LinkEvents {
   #queuedBytes = 0;
   /** The stream that is being written to. */
   #sending: PeerStream | undefined;
-  /** Pending until the previous connection has drained, or `SWITCHOVER_TIMEOUT_MS` has passed. */
+  /** Pending until the previous connection has drained, or a timeout. Messages stay in order unless it times out. */
   #switchover: Promise<void> | undefined;
   #closed = false;
 
@@ -79,9 +83,19 @@ export class Outbound implements LinkEvents {
     return this.#current?.level;
   }
 
-  /** The channel for other calls to the peer, while it is connected. */
+  /** The channel for small calls to the peer, while it is connected. */
   get channel(): PeerLink['channel'] {
+    return this.#control?.link.channel ?? this.bulkChannel;
+  }
+
+  /** The channel for large or long calls, while the peer is connected. */
+  get bulkChannel(): PeerLink['channel'] {
     return this.#current?.channel;
+  }
+
+  /** The target in use, while the peer is connected. */
+  get target(): string | undefined {
+    return this.#current?.target;
   }
 
   /** Set while the peer is connected at an unlisted address. */
@@ -130,6 +144,10 @@ export class Outbound implements LinkEvents {
 
   send(message: Message): void {
     const bytes = estimateMessageBytes(message);
+    if (this.#control?.offer(message) === true) {
+      this.traffic.sentBytes += bytes;
+      return;
+    }
     const { maxQueuedBytes = MAX_QUEUED_BYTES } = this.#options;
     // Drop the message if the peer is disconnected or too slow. An empty queue accepts a message of any size, or a
     // large one could never be sent.
@@ -143,6 +161,7 @@ export class Outbound implements LinkEvents {
 
   /** Sends the queued messages. */
   flush(): void {
+    this.#control?.flush();
     const current = this.#current;
     if (current && current.stream !== this.#sending && this.#queue.length > 0) void this.#sendQueued(current, current.stream as PeerStream);
   }
@@ -154,14 +173,17 @@ export class Outbound implements LinkEvents {
 
   async close(): Promise<void> {
     this.#closed = true;
-    const links = [this.#listed, ...(this.#fallback ? [this.#fallback] : []), ...this.#draining];
+    const links = [this.#listed, this.#fallback, this.#control?.link, ...this.#draining].filter((link) => link !== undefined);
     await Promise.all(links.map((link) => link.close()));
   }
 
   onOpen(link: PeerLink): void {
     const previous = this.#current;
     this.#current = link;
-    if (link.target !== undefined) this.#lastReachedTargets = [link.target];
+    const target = defined(link.target, 'the target of an open link');
+    this.#lastReachedTargets = [target];
+    if (this.#control) void this.#drain(this.#control.link);
+    this.#control = this.#closed ? undefined : new ControlLink(target, this.#options);
     if (previous === undefined) this.#connectedSinceMs = this.#options.env.clock.monotonicMs();
     else this.#switchFrom(previous);
     if (link === this.#listed && this.#fallback) {
@@ -175,6 +197,8 @@ export class Outbound implements LinkEvents {
   onClosed(link: PeerLink): void {
     if (link === this.#current) {
       this.#current = undefined;
+      void this.#control?.link.close();
+      this.#control = undefined;
       this.#connectedSinceMs = undefined;
       this.traffic.disconnects++;
       const unsent = this.#queue;
@@ -195,10 +219,14 @@ export class Outbound implements LinkEvents {
     return new PeerLink(targets, this.#options, this);
   }
 
+  #drain(link: PeerLink): Promise<void> {
+    this.#draining.add(link);
+    return link.drainAndClose().finally(() => this.#draining.delete(link));
+  }
+
   #switchFrom(previous: PeerLink): void {
-    this.#draining.add(previous);
-    const drained = previous.drainAndClose().finally(() => this.#draining.delete(previous));
-    const switchover = Promise.race([drained, this.#options.env.timers.sleep(SWITCHOVER_TIMEOUT_MS)]).then(() => {
+    const { env, electionMs } = this.#options;
+    const switchover = Promise.race([this.#drain(previous), env.timers.sleep(peerTimeoutMs('switchover', electionMs))]).then(() => {
       if (this.#switchover === switchover) this.#switchover = undefined;
     });
     this.#switchover = switchover;

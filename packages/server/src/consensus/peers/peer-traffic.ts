@@ -5,8 +5,6 @@ import { type Channel, GrpcError } from '@distrokv/grpc';
 import { peer as pb } from '@distrokv/proto';
 import type { Message } from '@distrokv/raft';
 
-const PING_TIMEOUT_MS = 5000;
-
 export class TrafficCounters {
   sentBytes = 0;
   receivedBytes = 0;
@@ -22,10 +20,10 @@ export class TrafficCounters {
   /** See `PeerTraffic`. */
   clockOffsetMs = 0;
 
-  async measureRoundTrip({ clock }: Env, channel: Channel): Promise<void> {
+  async measureRoundTrip({ clock }: Env, channel: Channel, timeoutMs: number): Promise<void> {
     const startMs = clock.monotonicMs();
     try {
-      const { wallMs } = await channel.unary(pb.Peer.methods.ping, {}, { timeoutMs: PING_TIMEOUT_MS });
+      const { wallMs } = await channel.unary(pb.Peer.methods.ping, {}, { timeoutMs });
       // The peer read its clock at some moment of the round trip.
       const [endMs, tookMs] = [clock.wallMs(), clock.monotonicMs() - startMs];
       this.clockOffsetMs = wallMs === 0 ? 0 : wallMs - Math.min(endMs, Math.max(endMs - tookMs, wallMs));

@@ -121,14 +121,14 @@ test('a member that is contacted before it participates connects back only once 
   takesPart = true;
   peers.update([{ id: OLDER, targets: [`localhost:${otherPort}`] }]);
   await env.time.advance(1000);
-  assert.deepEqual(startNumbers, [1]);
+  assert.deepEqual(startNumbers, [1, 1]);
 
   channel.close();
   await peers.close();
   await Promise.all([server.close({ graceMs: 0 }), otherServer.close({ graceMs: 0 })]);
 });
 
-test('the connection back to an unknown sender stays open until both of its streams have ended', async () => {
+test('the connections back to an unknown sender stay open until both of its streams have ended', async () => {
   const env = createMemoryEnv({ seed: 1 });
   const [server, otherServer] = [createServer({ env }), createServer({ env })];
   const peers = new Peers({ ...options, env });
@@ -160,7 +160,7 @@ test('the connection back to an unknown sender stays open until both of its stre
   }
   await peers.close();
   await Promise.all([server.close({ graceMs: 0 }), otherServer.close({ graceMs: 0 })]);
-  assert.deepEqual(seen, [1, 1, 0]);
+  assert.deepEqual(seen, [2, 2, 0]);
 });
 
 test('the send queue for a peer that does not read is bounded, and dropped messages are reported', async () => {
@@ -190,4 +190,25 @@ test('the send queue for a peer that does not read is bounded, and dropped messa
   assert.equal(lostMessages, unsent);
 
   await Promise.all([peers.close(), slow.close({ graceMs: 0 })]);
+});
+
+test('heartbeats take the main connection if the peer accepts no second one', async () => {
+  const env = createMemoryEnv({ seed: 1 });
+  const server = createServer({ env });
+  let [streams, received] = [0, 0];
+  server.addService(pb.Peer, {
+    async exchange(stream) {
+      if (++streams > 1) return;
+      stream.send({ messages: [], hello: older });
+      for await (const { messages } of stream.requests) received += messages.length;
+    },
+  });
+  const { port } = await server.listen({ host: 'localhost', port: 0 });
+  const peers = new Peers({ ...options, env });
+  peers.update([{ id: OLDER, targets: [`localhost:${port}`] }]);
+  await env.time.advance(1000);
+  peers.send([{ kind: 'heartbeat', from: LOCAL, to: OLDER, term: term(1), leaderCommit: logIndex(0), readRound: 0 }]);
+  await env.time.advance(100);
+  assert.deepEqual([streams > 1, received], [true, 1]);
+  await Promise.all([peers.close(), server.close({ graceMs: 0 })]);
 });

@@ -1,6 +1,6 @@
 // The connections between members, and the server side of the Peer service.
 //
-// Each pair of members has two streams, one per direction, and the sending side opens each. A stream begins with a
+// Each pair of members has two streams per direction (`outbound.ts`), which the sending side opens. A stream begins with a
 // handshake in which both sides send a hello. The receiver rejects a sender that speaks another protocol version,
 // belongs to another cluster, was removed, or is too old to read the cluster's data. `handshake.ts` adds the check for
 // a peer that has lost its state, and `copy-check.ts` the check for one that runs on a copy of a member's data.
@@ -17,7 +17,7 @@ import type { Message } from '@distrokv/raft';
 import { serverDefaults } from '../../common/config.ts';
 import type { PeerSender } from '../replica/options.ts';
 import type { Comparison, MovedPeer, PeerAddress, PeerTraffic, PeerOptions, SnapshotSource, Standing, StateHash } from './transport.ts';
-import { targetsOf } from './address.ts';
+import { dial, targetsOf } from './address.ts';
 import { fromPeerMessage } from './codec.ts';
 import { CopyCheck } from './copy-check.ts';
 import { checkCluster, parseRejection, formatRejection } from './handshake.ts';
@@ -26,7 +26,9 @@ import { queryStanding, standingToProto } from './bootstrap-query.ts';
 import { Outbound } from './outbound.ts';
 import { estimateMessageBytes } from './peer-traffic.ts';
 import { acknowledgeData } from './silence-detector.ts';
-import { lendSnapshot, offerSnapshot, receiveSnapshot } from './snapshot-stream.ts';
+import { borrowSnapshot, lendSnapshot, offerSnapshot, receiveSnapshot } from './snapshot-stream.ts';
+import { StripedSnapshot } from './striped-snapshot.ts';
+import { peerTimeoutMs } from './timeouts.ts';
 import { hasPeerError, peerErrorMarkers } from '../../common/peer-errors.ts';
 
 export const FORMAT_VERSION = 1;
@@ -37,8 +39,6 @@ export const FORMAT_VERSION = 1;
 const MAX_UNKNOWN_PEERS = 16;
 /** The maximum number of advertised addresses that are used per sender. */
 const MAX_ADDRESSES = 8;
-const FORWARD_TIMEOUT_MS = 5000;
-const OBSERVE_TIMEOUT_MS = 1000;
 /** Long, because the peer has to read its entire store. */
 const COMPARE_TIMEOUT_MS = 3_600_000;
 const PING_PERIOD_MS = 5000;
@@ -48,7 +48,7 @@ export interface PeersOptions extends PeerOptions {
   readonly logger: Logger;
   /** The size limit for a batch from a peer. */
   readonly maxReceiveBytes: number;
-  /** Determines how quickly a silent connection is replaced. Defaults to `serverDefaults.electionMs`. */
+  /** Scales the timeouts, and how quickly a silent connection is replaced. Defaults to `serverDefaults.electionMs`. */
   readonly electionMs?: number;
   /** The size limit of each peer's send queue. Defaults to 32 MiB. */
   readonly maxQueuedBytes?: number | undefined;
@@ -69,7 +69,7 @@ export class Peers implements PeerSender {
   #outbound = new Map<MemberId, Outbound>();
   /** The send queues for senders that are not in the current configuration. */
   readonly #unknownPeers = new Map<MemberId, Outbound>();
-  /** The open incoming streams. A sender that tries two addresses of this member has two, and may keep either. */
+  /** The open incoming streams. A sender may have several, and may keep any of them. */
   readonly #inbound = new Set<Inbound>();
   readonly #copyCheck: CopyCheck;
   #closed = false;
@@ -85,7 +85,8 @@ export class Peers implements PeerSender {
       accepts: async (member, hello) => (await this.#checkGreeting(member, hello)) === undefined,
     });
     this.#pingTimer = env.timers.every(PING_PERIOD_MS, () => {
-      for (const { channel, traffic } of this.#outbound.values()) if (channel) void traffic.measureRoundTrip(env, channel);
+      const timeoutMs = peerTimeoutMs('ping', options.electionMs);
+      for (const { channel, traffic } of this.#outbound.values()) if (channel) void traffic.measureRoundTrip(env, channel, timeoutMs);
     });
   }
 
@@ -109,7 +110,12 @@ export class Peers implements PeerSender {
   serve(server: Server): void {
     server.addService(pb.Peer, {
       exchange: (stream) => this.#receive(stream),
-      snapshot: (stream) => receiveSnapshot(stream, (hello) => this.#checkHello(hello), this.#options.onSnapshot),
+      snapshot: (stream) =>
+        receiveSnapshot(
+          stream,
+          (hello) => this.#checkHello(hello),
+          (source, sender) => this.#receiveSnapshot(source, sender),
+        ),
       borrow: (stream) => lendSnapshot(stream, (hello) => this.#checkHello(hello), this.#options.onBorrow),
       compare: async (comparison) => await withGrpcStatus(this.#options.onCompare(comparison)),
       join: async ({ peerUrls, replace }) => await withGrpcStatus(this.#options.onJoin(peerUrls, replace)),
@@ -250,31 +256,46 @@ export class Peers implements PeerSender {
 
   /** Sends a Raft snapshot, and resolves with the last index that it covers. Rejects with GrpcError. */
   async sendSnapshot(to: MemberId, source: SnapshotSource): Promise<LogIndex> {
-    const sending = offerSnapshot(this.#channelTo(to), this.#hello(), source);
+    const sending = offerSnapshot(this.#channelTo(to, 'bulkChannel'), this.#hello(), source);
     const counters = this.#outbound.get(to)?.traffic;
     return logIndex(await (counters?.trackSnapshot(this.#options.env, sending) ?? sending));
   }
 
+  async #receiveSnapshot(source: SnapshotSource, sender: MemberId): Promise<LogIndex> {
+    using striped = new StripedSnapshot(source, async (signal) => {
+      const target = this.#outboundTo(sender)?.target;
+      if (target === undefined) throw notConnected(sender);
+      const channel = dial(target, this.#options);
+      signal.addEventListener('abort', () => channel.close());
+      return await borrowSnapshot(channel, this.#hello(), logIndex(0), this.#options.env.timers);
+    });
+    return await this.#options.onSnapshot(striped);
+  }
+
   compare(peer: MemberId, comparison: Comparison): Promise<StateHash> {
-    return this.#channelTo(peer).unary(pb.Peer.methods.compare, comparison, { timeoutMs: COMPARE_TIMEOUT_MS });
+    return this.#channelTo(peer, 'bulkChannel').unary(pb.Peer.methods.compare, comparison, { timeoutMs: COMPARE_TIMEOUT_MS });
   }
 
   async promote(leader: MemberId, learner: MemberId): Promise<void> {
-    await this.#channelTo(leader).unary(pb.Peer.methods.promote, { memberId: learner }, { timeoutMs: FORWARD_TIMEOUT_MS });
+    await this.#channelTo(leader).unary(pb.Peer.methods.promote, { memberId: learner }, this.#within('forward'));
   }
 
   async renew(leader: MemberId, request: pb.RenewRequest): Promise<pb.RenewResponse> {
-    return await this.#channelTo(leader).unary(pb.Peer.methods.renew, request, { timeoutMs: FORWARD_TIMEOUT_MS });
+    return await this.#channelTo(leader).unary(pb.Peer.methods.renew, request, this.#within('forward'));
   }
 
   /** Rejects with GrpcError. */
   async observe(member: MemberId, request: pb.ObserveRequest): Promise<pb.ObserveResponse> {
-    return await this.#channelTo(member).unary(pb.Peer.methods.observe, request, { timeoutMs: OBSERVE_TIMEOUT_MS });
+    return await this.#channelTo(member).unary(pb.Peer.methods.observe, request, this.#within('observe'));
   }
 
-  #channelTo(member: MemberId): Outbound['channel'] & {} {
-    const channel = this.#outboundTo(member)?.channel;
-    if (!channel) throw new GrpcError('unavailable', `not connected to member ${hexId(member)}`);
+  #within(work: 'forward' | 'observe'): { readonly timeoutMs: number } {
+    return { timeoutMs: peerTimeoutMs(work, this.#options.electionMs) };
+  }
+
+  #channelTo(member: MemberId, kind: 'channel' | 'bulkChannel' = 'channel'): Outbound['channel'] & {} {
+    const channel = this.#outboundTo(member)?.[kind];
+    if (!channel) throw notConnected(member);
     return channel;
   }
 
@@ -394,6 +415,10 @@ export class Peers implements PeerSender {
     if (featureLevelOf(hello) >= this.#options.level()) return undefined;
     return `member ${hexId(hello.memberId)} runs an older version, which cannot read this cluster's data: upgrade it`;
   }
+}
+
+function notConnected(member: MemberId): GrpcError {
+  return new GrpcError('unavailable', `not connected to member ${hexId(member)}`);
 }
 
 async function withGrpcStatus<T>(work: Promise<T>): Promise<T> {

@@ -105,7 +105,7 @@ test('a replaced connection that comes back delivers what flow control had held 
 test('an idle connection is neither probed nor replaced, until it goes silent', async () => {
   await using fixture = await connect();
   await fixture.time.advance(5000);
-  const [connection, ...probes] = fixture.relay.connections;
+  const [connection, _control, ...probes] = fixture.relay.connections;
   assert.ok(connection);
   assert.deepEqual([probes.length, fixture.disconnects()], [0, 0]);
   connection.forward.isSilent = connection.back.isSilent = true;

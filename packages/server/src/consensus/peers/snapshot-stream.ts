@@ -14,10 +14,13 @@ import { MAX_READ_AHEAD_BYTES } from './transport.ts';
 import type { LentSnapshot, PeerOptions, SnapshotSource } from './transport.ts';
 
 /**
- * HTTP/2 options for a connection that receives snapshots. The default stream window would limit the read-ahead to 4
- * MiB.
+ * HTTP/2 options for a connection between members. The windows start at the most that a snapshot keeps in flight,
+ * because growing them to that size would take a dozen round trips.
  */
-export const SNAPSHOT_WINDOW: { readonly maxStreamWindowBytes: number } = { maxStreamWindowBytes: MAX_READ_AHEAD_BYTES };
+export const SNAPSHOT_WINDOW: { readonly streamWindowBytes: number; readonly connectionWindowBytes: number } = {
+  streamWindowBytes: MAX_READ_AHEAD_BYTES,
+  connectionWindowBytes: MAX_READ_AHEAD_BYTES,
+};
 
 const MAX_CHUNK_BYTES = 1 << 20;
 /** The timeout for one response. It is long because the first response waits for a memtable flush. */
@@ -49,7 +52,7 @@ export async function offerSnapshot(channel: Channel, hello: pb.PeerHello, sourc
 export async function receiveSnapshot(
   stream: ServerStream<pb.SnapshotFrame, pb.SnapshotRequest>,
   checkHello: (hello: pb.PeerHello | undefined) => MemberId,
-  onSnapshot: PeerOptions['onSnapshot'],
+  onSnapshot: (source: SnapshotSource, sender: MemberId) => Promise<LogIndex>,
 ): Promise<void> {
   const frames = stream.requests[Symbol.asyncIterator]();
   const next = async (): Promise<pb.SnapshotFrame> => {
@@ -58,7 +61,7 @@ export async function receiveSnapshot(
     return frame.value;
   };
   const { offer } = await next();
-  checkHello(offer?.hello);
+  const sender = checkHello(offer?.hello);
   if (!offer || offer.files.length > MAX_FILES) throw new GrpcError('invalid-argument', 'a snapshot stream must begin with a valid offer');
   const read = async (file: number, offset: number, length: number): Promise<Uint8Array> => {
     const requestedBytes = Math.min(length, MAX_CHUNK_BYTES);
@@ -68,7 +71,7 @@ export async function receiveSnapshot(
     return data;
   };
   try {
-    const index = await onSnapshot({ id: offer.id, files: offer.files, read });
+    const index = await onSnapshot({ id: offer.id, files: offer.files, read }, sender);
     stream.send({ file: 0, offset: 0, length: 0, done: true, index, hello: undefined });
   } catch (error) {
     throw error instanceof GrpcError ? error : new GrpcError('internal', messageOf(error), { cause: error });

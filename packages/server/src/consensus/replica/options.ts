@@ -8,8 +8,8 @@ import type { StallDetector } from '../../common/event-loop-stalls.ts';
 import type { RaftLog } from '../raft-log/raft-log.ts';
 
 /**
- * Sends Raft messages to the other members. Delivery is at most once, and the messages that reach a member arrive in
- * order.
+ * Sends Raft messages to the other members. Delivery is at most once, and the appends and proposals that reach a member
+ * arrive in order. Other messages may overtake them.
  */
 export interface PeerSender {
   send(messages: readonly Message[]): void;

@@ -107,7 +107,8 @@ export class SnapshotSender {
    */
   async lend(index: LogIndex): Promise<LentSnapshot> {
     if (this.#stopped) throw new GrpcError('unavailable', 'this member is shutting down');
-    await this.#options.engine.flush();
+    // The recipient of a transfer in flight borrows its checkpoint too (`peers/striped-snapshot.ts`).
+    if (index > 0 || this.#inFlight.size === 0) await this.#options.engine.flush();
     const checkpoint = await this.#checkpoint(index);
     if (checkpoint.index < index) {
       this.#scheduleExpiry();

@@ -2,8 +2,8 @@
 // does not depend on the round-trip time. Senders of every version respond in order.
 //
 // The number of bytes in flight adapts to the link. Too few leave a high-latency link idle. Too many queue up on a slow
-// link in front of the leader's heartbeats, which share the connection. The window is therefore what the link is
-// measured to deliver in its shortest round trip plus QUEUE_DELAY_MS.
+// link, where they delay the leader's other traffic. The window is therefore what the link is
+// measured to deliver in twice its shortest round trip, which leaves TCP room to speed up.
 import { defined } from '@distrokv/base';
 import type { Clock } from '@distrokv/env';
 import { GrpcError } from '@distrokv/grpc';
@@ -16,8 +16,8 @@ const MAX_CHUNK_BYTES = 1 << 20;
 const CHUNKS_PER_WINDOW = 4;
 /** Bounds the requests for a run of small files. */
 const MAX_CHUNKS = 64;
-/** How long data may queue on the link. A tenth of the default election timeout. */
-const QUEUE_DELAY_MS = 100;
+/** Data may queue for this long even on a short link. A tenth of the default election timeout. */
+const MIN_QUEUE_DELAY_MS = 100;
 
 export interface ReadAheadOptions {
   readonly clock: Clock;
@@ -96,7 +96,7 @@ export class ReadAhead {
     // Responses arrive in order, so the link has delivered `queuedBytes` since the request.
     const latencyMs = Math.max(1, clock.monotonicMs() - startMs);
     this.#minLatencyMs = Math.min(this.#minLatencyMs, latencyMs);
-    const targetBytes = (queuedBytes / latencyMs) * (this.#minLatencyMs + QUEUE_DELAY_MS);
+    const targetBytes = (queuedBytes / latencyMs) * (this.#minLatencyMs + Math.max(this.#minLatencyMs, MIN_QUEUE_DELAY_MS));
     // The window at most doubles per round trip.
     this.#windowBytes = Math.max(MIN_WINDOW_BYTES, Math.min(targetBytes, this.#windowBytes + length, MAX_READ_AHEAD_BYTES));
     return chunk;

@@ -19,7 +19,7 @@ export function createSnapshotFetcher({ env, config }: { readonly env: Env; read
     const hello = { clusterId, memberId, formatVersion: FORMAT_VERSION, peerUrls, level: OWN_LEVEL, ...greeting };
     let failure: unknown = new GrpcError('unavailable', 'the peer has no known address');
     for (const target of targets) {
-      const channel = dial(target, { env, tls: () => files?.client });
+      const channel = dial(target, { env, electionMs: config.electionMs, tls: () => files?.client });
       try {
         const remote = await borrowSnapshot(channel, hello, index, env.timers);
         const close = async (): Promise<void> => {
