@@ -8,6 +8,7 @@ import type { Mutation, Patch } from './mutation-types.ts';
 import { operatorErrorMutations } from './mutations-operator-errors.ts';
 import { apiMutations } from './mutations-api.ts';
 import { grayMutations } from './mutations-gray.ts';
+import { networkMutations } from './mutations-network.ts';
 import { leadershipMutations } from './mutations-leadership.ts';
 import { keyMutations } from './mutations-keys.ts';
 import { quotaMutations } from './mutations-quotas.ts';
@@ -317,6 +318,7 @@ export const mutations: readonly Mutation[] = [
   ...keyMutations,
   ...leadershipMutations,
   ...grayMutations,
+  ...networkMutations,
   ...quotaMutations,
   ...coordinationMutations,
   ...yieldMutations,

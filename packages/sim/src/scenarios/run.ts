@@ -13,6 +13,7 @@
 // - copies.ts: processes on copies of the volumes do not affect the original cluster.
 // - leadership.ts: clients notice neither one slow disk nor, for long, a crashed leader, and the preferred member leads.
 // - gray.ts: clients leave a member that is half alive, its probes say so, and no put is applied twice.
+// - wide-area.ts: a majority keeps its leader and serves across long, thin and lossy links.
 // - low-space.ts: automatic history compaction prevents rejected writes, and keeps the last hour.
 // - membership.ts: automatic membership loses no write, never forms a second cluster, and converges.
 // - tenants.ts: a careless tenant neither fails nor delays a quiet one, and a revoked watch ends.
@@ -40,6 +41,7 @@ import { repairScenario } from './repair.ts';
 import { sweepScenario } from './sweep.ts';
 import { tenantsScenario } from './tenants.ts';
 import { burstAfterStallScenario, largeRequestsScenario, silentConnectionsScenario, slowDiskLeasesScenario } from './stress.ts';
+import { wideAreaScenario } from './wide-area.ts';
 
 export type ScenarioName =
   | 'access'
@@ -64,7 +66,8 @@ export type ScenarioName =
   | 'low-space'
   | 'membership'
   | 'sweep'
-  | 'tenants';
+  | 'tenants'
+  | 'wide-area';
 
 const SCENARIOS: Readonly<Record<ScenarioName, (cluster: World, seed: number) => Promise<void>>> = {
   access: accessScenario,
@@ -90,6 +93,7 @@ const SCENARIOS: Readonly<Record<ScenarioName, (cluster: World, seed: number) =>
   membership: membershipScenario,
   sweep: sweepScenario,
   tenants: tenantsScenario,
+  'wide-area': wideAreaScenario,
 };
 
 /** The witness stops after this long, so that it does not dominate a scenario that spans hours. */
@@ -132,6 +136,7 @@ export function scenarioOf(seed: number): ScenarioName | undefined {
   if (seed % 200 === 114) return 'crashed-leader';
   if (seed % 200 === 116) return 'leader-priority';
   if (seed % 200 === 118) return 'frozen-leader';
+  if (seed % 50 === 26) return 'wide-area';
   if (seed % 25 === 19) return 'gray';
   if (seed % 10 === 0) return STRESS[(seed / 10) % STRESS.length];
   if (seed % 10 === 5) return BACKUP[((seed - 5) / 10) % BACKUP.length];
@@ -151,7 +156,7 @@ export async function runScenario(name: ScenarioName, seed: number, keepsLines =
     usesGrpc: true,
     yields,
     keepsLines,
-    socketDelayMs: ['large-requests', 'sweep', 'tenants'].includes(name) ? 0.01 : 1,
+    socketDelayMs: ['large-requests', 'sweep', 'tenants', 'wide-area'].includes(name) ? 0.01 : 1,
   });
   await world.run(async () => {
     let isOver = false;
