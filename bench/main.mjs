@@ -20,6 +20,7 @@ const summaries = {
   'large-dataset': 'startup time, memory and read throughput with 10 million keys, compared with etcd',
   liveness: 'availability under slow disks, silent peers, stalls and login storms, compared with etcd',
   'snapshot-transfer': 'Raft snapshot transfer over a high-latency link, compared with etcd',
+  'wide-area': 'latency, elections and a Raft snapshot with delayed, limited and lost packets, compared with etcd',
   kubernetes: 'pause of writes while a Helm release is resized, repaired, upgraded and restored',
   backup: 'backup object count, restore time from S3, and standby takeover time',
   'memory-steady': 'memory of a member over a long, Kubernetes-like workload',

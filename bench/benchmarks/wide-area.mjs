@@ -1,0 +1,57 @@
+// Compares DistroKV and etcd on long, thin and lossy links, with real packets between network namespaces.
+import { fileURLToPath } from 'node:url';
+import { comparisonOptions, pairedRounds } from '../lib/cluster.mjs';
+import { buildGoClient } from '../lib/go-client.mjs';
+import { integer, list, number } from '../lib/options.mjs';
+import { outputLines, temporaryDirectory } from '../lib/processes.mjs';
+import { formatNumber, formatPair, formatTable, logProgress, serverMedians, serversOf } from '../lib/report.mjs';
+import { versionOf } from '../lib/results.mjs';
+import { sum } from '../lib/statistics.mjs';
+import { CASES } from './wide-area/cases.mjs';
+
+const JOB = fileURLToPath(new URL('wide-area/job.mjs', import.meta.url));
+/** When the job ends, the kernel ends its members and removes its devices. */
+const ISOLATED = ['unshare', '--net', '--pid', '--mount-proc', '--kill-child'];
+
+export const description = `Each member runs in a network namespace, with the default timeouts. A router between TUN devices delays, limits and
+drops the packets between members. "three" and "five" time one caller on each member, with 1% loss, after a warm-up without
+delay. "thin" and "lossy" put eight values of 1.5 MB, two at a time. "snapshot" adds a learner over 1 Gbit/s, and times it
+from its start until it serves. It needs root, /dev/net/tun, iproute2 and Go.`;
+
+export const options = {
+  only: list('cases', Object.keys(CASES)),
+  rounds: integer('rounds per server', 3),
+  seconds: number('duration of the puts, and of the reads, in "three" and "five"', 3),
+  mb: number('megabytes of incompressible values in "snapshot"', 200),
+  ...comparisonOptions,
+};
+
+export async function run(settings, results) {
+  const router = buildGoClient('router');
+  if (settings.servers.includes('etcd')) results.compareWith('etcd', () => versionOf(settings.etcd));
+  const { seconds, mb } = settings;
+  for (const name of settings.only)
+    for await (const round of pairedRounds(settings, (server) => measure({ name, command: settings[server], router, seconds, mb }))) {
+      results.add(name, round);
+      logProgress(`${name}: ${JSON.stringify(round, (_, value) => (typeof value === 'number' ? Number(value.toPrecision(4)) : value))}`);
+    }
+}
+
+async function measure(job) {
+  using directory = temporaryDirectory();
+  const [line] = await Array.fromAsync(
+    outputLines([...ISOLATED, process.execPath, JOB, JSON.stringify({ ...job, directory: directory.path })]),
+  );
+  return JSON.parse(line);
+}
+
+export function format(rows) {
+  // A median would hide a rare election.
+  const totals = (rounds, figure) => serversOf(rounds).map((server) => formatNumber(sum(rounds.map((round) => round[server][figure]))));
+  const cell = (kind, rounds, figure) =>
+    kind === 'elections' ? totals(rounds, figure).join(' / ') : formatPair(serverMedians(rounds, figure));
+  const lines = Object.entries(CASES)
+    .filter(([name]) => name in rows)
+    .flatMap(([name, { kind, lines: labels }]) => Object.entries(labels).map(([figure, label]) => [label, cell(kind, rows[name], figure)]));
+  return formatTable(['Across regions', serversOf(Object.values(rows)[0]).join(' / ')], lines);
+}
