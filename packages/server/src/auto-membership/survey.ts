@@ -13,7 +13,7 @@ import { ServerError } from '../common/errors.ts';
 import type { ListenerOptions } from '../common/listeners.ts';
 import type { TlsFiles } from '../common/tls-files.ts';
 import { dial, targetOf } from '../consensus/peers/address.ts';
-import { peerTimeoutMs } from '../consensus/peers/timeouts.ts';
+import { peerTimeoutMs } from '../common/peer-timeouts.ts';
 import { type Seat, addressOf } from './members-file.ts';
 
 const NONCE_BYTES = 16;

@@ -11,7 +11,7 @@ import { peer as pb } from '@distrokv/proto';
 import type { ServerConfig } from '../../common/config.ts';
 import { ServerError } from '../../common/errors.ts';
 import { type DialOptions, dial, targetOf } from '../peers/address.ts';
-import { peerTimeoutMs } from '../peers/timeouts.ts';
+import { peerTimeoutMs } from '../../common/peer-timeouts.ts';
 import type { LogIdentity } from '../raft-log/codec.ts';
 import { knownPeerUrls } from './peers-file.ts';
 import { TlsFiles } from '../../common/tls-files.ts';

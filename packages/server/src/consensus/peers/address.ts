@@ -3,7 +3,7 @@ import { type ClientTls, type Env, hostAndPort, socketPathOf } from '@distrokv/e
 import { type Channel, createChannel } from '@distrokv/grpc';
 import { parseEndpointUrl } from '../../common/config.ts';
 import { SNAPSHOT_WINDOW } from './snapshot-stream.ts';
-import { peerTimeoutMs } from './timeouts.ts';
+import { peerTimeoutMs } from '../../common/peer-timeouts.ts';
 
 const SECURE = 'https://';
 
@@ -42,7 +42,7 @@ export function urlOf(target: string): string {
 export interface DialOptions {
   readonly env: Env;
   readonly maxReceiveBytes?: number;
-  /** Scales the timeouts. See `timeouts.ts`. */
+  /** Scales the timeouts. See `common/peer-timeouts.ts`. */
   readonly electionMs?: number;
   /** Returns this member's TLS options for https targets. */
   readonly tls: () => Omit<ClientTls, 'protocols'> | undefined;

@@ -6,7 +6,7 @@ import { peer as pb } from '@distrokv/proto';
 import type { Standing } from './transport.ts';
 import { type DialOptions, dial } from './address.ts';
 import { hasPeerError } from '../../common/peer-errors.ts';
-import { peerTimeoutMs } from './timeouts.ts';
+import { peerTimeoutMs } from '../../common/peer-timeouts.ts';
 
 export const standingToProto: Readonly<Record<Standing, pb.Standing>> = {
   unknown: pb.Standing.UNKNOWN,

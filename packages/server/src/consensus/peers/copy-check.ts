@@ -11,7 +11,7 @@ import { GrpcError } from '@distrokv/grpc';
 import { peer as pb } from '@distrokv/proto';
 import { type DialOptions, dial, targetsOf, urlOf } from './address.ts';
 import { formatRejection } from './handshake.ts';
-import { peerTimeoutMs } from './timeouts.ts';
+import { peerTimeoutMs } from '../../common/peer-timeouts.ts';
 import { type PeerDirectory, currentTargetsOf } from './transport.ts';
 
 export interface CopyCheckOptions extends DialOptions {

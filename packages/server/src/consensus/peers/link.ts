@@ -7,7 +7,7 @@ import { GrpcError, type Channel, type ClientStream } from '@distrokv/grpc';
 import { peer as pb } from '@distrokv/proto';
 import { dial } from './address.ts';
 import { EMPTY_BATCH, SilenceDetector, ackIntervalMsOf } from './silence-detector.ts';
-import { peerTimeoutMs } from './timeouts.ts';
+import { peerTimeoutMs } from '../../common/peer-timeouts.ts';
 
 const SILENT_CONNECTION_MESSAGE =
   'the connection went silent although new connections succeed, so it is being replaced: check firewalls and NAT between the members';

@@ -28,7 +28,7 @@ import { estimateMessageBytes } from './peer-traffic.ts';
 import { acknowledgeData } from './silence-detector.ts';
 import { borrowSnapshot, lendSnapshot, offerSnapshot, receiveSnapshot } from './snapshot-stream.ts';
 import { StripedSnapshot } from './striped-snapshot.ts';
-import { peerTimeoutMs } from './timeouts.ts';
+import { peerTimeoutMs } from '../../common/peer-timeouts.ts';
 import { hasPeerError, peerErrorMarkers } from '../../common/peer-errors.ts';
 
 export const FORMAT_VERSION = 1;

@@ -2,7 +2,7 @@
 //
 // The election timeout is the operator's statement of how far apart the members are, so these grow in proportion to it.
 // A shorter one does not shrink them, because they also cover disks and scheduling.
-import { serverDefaults } from '../../common/config.ts';
+import { serverDefaults } from './config.ts';
 
 /** The values at the default election timeout. */
 const TIMEOUTS_MS = {
