@@ -51,7 +51,9 @@ async function measure(leaderCommand, learnerCommand, settings) {
   await using cleanup = new AsyncDisposableStack();
   const directory = cleanup.use(temporaryDirectory()).path;
   const peers = await allocateAddresses(2);
-  const links = await Promise.all(peers.map(async ({ peerPort }) => cleanup.use(await startSlowLink(peerPort, settings))));
+  // Both links count, because the learner opens connections of its own for a large snapshot.
+  const traffic = { bytes: 0, firstBulkMs: undefined, lastBulkMs: undefined };
+  const links = await Promise.all(peers.map(async ({ peerPort }) => cleanup.use(await startSlowLink(peerPort, settings, traffic))));
   for (const [i, { url }] of links.entries()) peers[i].peerUrl = url;
 
   const leader = cleanup.use(startMember(leaderCommand, { directory, address: peers[0] }));
@@ -68,7 +70,7 @@ async function measure(leaderCommand, learnerCommand, settings) {
   const state = { isDone: false };
   const catchUp = waitForKey(learner, keyFor(keys - 1)).finally(() => (state.isDone = true));
   const [latenciesMs] = await Promise.all([putUntilDone(channel, state), catchUp]);
-  const { bytes, firstBulkMs, lastBulkMs } = links[1].traffic;
+  const { bytes, firstBulkMs, lastBulkMs } = traffic;
   return {
     megabytes: bytes / 1e6,
     transferSeconds: (lastBulkMs - firstBulkMs) / 1000,
@@ -80,10 +82,9 @@ async function measure(leaderCommand, learnerCommand, settings) {
 }
 
 /** Proxies `port`. Data arrives after half a round trip, and frees its share of the window after a full one. */
-async function startSlowLink(port, { rttMs, windowMib }) {
+async function startSlowLink(port, { rttMs, windowMib }, traffic) {
   const windowBytes = windowMib * 2 ** 20;
-  const traffic = { bytes: 0, firstBulkMs: undefined, lastBulkMs: undefined };
-  const proxy = await startTcpProxy(port, (from, to) => {
+  return await startTcpProxy(port, (from, to) => {
     let unacknowledged = 0;
     from.on('close', () => setTimeout(() => to.end(), rttMs / 2));
     from.on('data', (data) => {
@@ -97,7 +98,6 @@ async function startSlowLink(port, { rttMs, windowMib }) {
       setTimeout(() => to.write(data, () => setTimeout(acknowledge, rttMs / 2)), rttMs / 2);
     });
   });
-  return { ...proxy, traffic };
 }
 
 /** Puts one key at a time and returns the latencies. Without these writes, etcd's learner never becomes ready. */
