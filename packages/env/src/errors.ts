@@ -55,3 +55,22 @@ const reasons: Readonly<Record<FsErrorCode, string>> = {
 export function fsError(code: FsErrorCode, verb: string, path: string, reason: string = reasons[code], cause?: unknown): FsError {
   return new FsError(code, path, `cannot ${verb} ${path}: ${reason}`, { cause });
 }
+
+const remedies: Partial<Record<FsErrorCode, string>> = {
+  'no-space': 'free space on that disk, and try again',
+  io: "check the disk and the kernel's log, and try again",
+  'too-many-files': 'raise the limit of open files ("ulimit -n"), and try again',
+};
+
+/** Returns the failure of the disk or the host that has caused `error`, if one has. It says nothing about the files. */
+export function diskFailureOf(error: unknown): FsError | undefined {
+  if (error instanceof FsError && error.code in remedies) return error;
+  return error instanceof Error ? diskFailureOf(error.cause) : undefined;
+}
+
+/** Appends the operator's next step to the `message` of an error that a disk failure has caused, unless it has one. */
+export function withDiskRemedy(message: string, error: unknown): string {
+  const failure = diskFailureOf(error);
+  const remedy = failure && remedies[failure.code];
+  return remedy === undefined || message.includes(remedy) || message.includes('run "') ? message : `${message}; ${remedy}`;
+}

@@ -2,7 +2,8 @@
 // for Node.js and for deterministic simulation. Start reading at env.ts.
 export * from './checksum.ts';
 export * from './env.ts';
-export { FsError, type FsErrorCode, fsError } from './errors.ts';
+export { FsError, type FsErrorCode, diskFailureOf, fsError, withDiskRemedy } from './errors.ts';
+export { type FileActivity, FileWatch, HUNG_MS, type Hang, type Patience, describeHang } from './file-watch.ts';
 export * from './logger.ts';
 export * from './net.ts';
 export { Pacer } from './pacer.ts';

@@ -134,7 +134,7 @@ function createBackgroundRunner(
   writeOptions: TableWriteOptions,
   onStart: () => void,
 ): BackgroundRunner {
-  const thread = background === 'thread' ? BackgroundThread.create(onStart) : undefined;
+  const thread = background === 'thread' ? BackgroundThread.create(onStart, env.fs) : undefined;
   if (thread === undefined) {
     const pacer = new Pacer(env, mergeBytesPerSecond);
     health.onStop(() => pacer.stop());

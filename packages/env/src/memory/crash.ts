@@ -170,6 +170,7 @@ function copyTree(
       const childDraft = defined(drafts.get(node), 'the draft of an entry');
       copy = childDraft.kind === 'file' ? new FileNode(childDraft.contents.view()) : new DirectoryNode();
       copies.set(node, copy);
+      if (copy.kind === 'file' && node.kind === 'file') copy.unreadable = node.unreadable;
       if (childDraft.kind === 'file') image.bytes += childDraft.contents.length;
       if (copy.kind === 'directory') copyTree(image, node, copy, drafts, copies);
     }

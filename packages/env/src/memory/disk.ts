@@ -184,6 +184,7 @@ export class Disk {
   read(node: FileNode, into: Uint8Array, position: number, path: string): number {
     this.#isShort = false;
     this.begin('read', path);
+    if (!node.isReadable(position, into.length)) throw fsError('io', 'read', path);
     return node.now.read(this.#isShort ? into.subarray(0, this.random.below(Math.max(1, into.length))) : into, position);
   }
 
@@ -203,6 +204,10 @@ export class Disk {
   change(node: FileNode, change: FileChange): void {
     const before = node.now.length;
     applyToFile(node.now, change);
+    if (node.unreadable.length > 0) {
+      const [from, to] = change.kind === 'write' ? [change.position, change.position + change.bytes.length] : [change.size, Infinity];
+      node.unreadable = node.unreadable.filter(({ start, end }) => start < from || end > to);
+    }
     this.usedBytes += node.now.length - before;
     node.unsynced.push({ order: this.#order++, change });
   }

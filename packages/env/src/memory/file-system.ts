@@ -93,6 +93,12 @@ export class MemoryFileSystem implements FileSystem {
     for (const contents of [node.now, node.durable]) change(contents.view());
   }
 
+  /** Simulates a bad sector. Reads of these bytes fail with `io` through every link, until all of them are overwritten. */
+  makeUnreadable(path: string, start: number, end: number): void {
+    const { node } = fileAt(this.#root, 'damage', path);
+    node.unreadable = [...node.unreadable, { start, end }];
+  }
+
   /** The number of mutating operations so far. */
   get mutations(): number {
     return this.#disk.mutations;
@@ -177,7 +183,9 @@ export class MemoryFileSystem implements FileSystem {
 
   async readFile(path: string, maxBytes: number): Promise<Uint8Array> {
     await this.#begin('readFile', path);
-    const contents = fileAt(this.#root, 'read', path).node.now;
+    const { node } = fileAt(this.#root, 'read', path);
+    const contents = node.now;
+    if (!node.isReadable(0, contents.length)) throw fsError('io', 'read', path);
     if (contents.length > maxBytes)
       throw fsError('io', 'read', path, `file size of ${contents.length} bytes exceeds the limit of ${maxBytes}`);
     return contents.view().slice();

@@ -58,11 +58,18 @@ export interface Handle {
   name: string;
 }
 
+export interface ByteRange {
+  readonly start: number;
+  readonly end: number;
+}
+
 export class FileNode {
   readonly kind = 'file';
   readonly now: Contents;
   readonly durable: Contents;
   readonly unsynced: Unsynced<FileChange>[] = [];
+  /** The ranges of bytes whose reads fail, until they are overwritten. */
+  unreadable: readonly ByteRange[] = [];
   /** The number of hard links. The file's space is freed when it has neither links nor open handles. */
   links = 0;
   readonly handles: Set<Handle> = new Set();
@@ -70,6 +77,10 @@ export class FileNode {
   constructor(bytes?: Uint8Array) {
     this.now = new Contents(bytes);
     this.durable = new Contents(bytes);
+  }
+
+  isReadable(position: number, length: number): boolean {
+    return this.unreadable.every(({ start, end }) => end <= position || start >= Math.min(position + length, this.now.length));
   }
 }
 

@@ -1,12 +1,24 @@
 // A thin wrapper around `node:worker_threads`. The code that a thread runs is in a separate entry file (thread-entry.ts).
 // Node's modules are loaded lazily, because most processes never start a thread.
 import { getBuiltinModule } from 'node:process';
-import { assert, messageOf } from '@distrokv/base';
+import { type Deferred, assert, deferred, messageOf } from '@distrokv/base';
+import type { FileSystem } from '../env.ts';
+import { FileWatch, type Hang } from '../file-watch.ts';
+
+/** Tells the parent that a file operation of the thread is hung, or with `undefined` that it has returned. */
+interface HangMessage {
+  readonly threadHang: Hang | undefined;
+}
+
+const isHangMessage = (message: unknown): message is HangMessage =>
+  typeof message === 'object' && message !== null && 'threadHang' in message;
 
 export interface ThreadListener<Response> {
   onResponse(response: Response): void;
   /** Called once if the thread ends without being stopped. */
   onCrash(reason: string): void;
+  /** If this file system is watched, its watch also reports the thread's hung file operations. */
+  readonly fs?: FileSystem | undefined;
 }
 
 export interface Thread<Request> {
@@ -44,7 +56,13 @@ export function startThread<Request, Response>(entry: URL, listener: ThreadListe
     hasEnded = true;
     listener.onCrash(reason);
   };
-  worker.on('message', (response: Response) => listener.onResponse(response));
+  let hung: Deferred<void> | undefined;
+  worker.on('message', (message: Response | HangMessage) => {
+    if (!isHangMessage(message)) return listener.onResponse(message);
+    hung?.resolve();
+    if (message.threadHang && listener.fs) FileWatch.adopt(listener.fs, message.threadHang, (hung = deferred()).promise);
+  });
+  worker.on('exit', () => hung?.resolve());
   worker.on('messageerror', (error) => crash(error.message));
   worker.on('error', (error) => crash(messageOf(error)));
   worker.on('exit', (code) => crash(`exit code ${code}`));
@@ -76,9 +94,17 @@ export function lowerThreadPriority(niceIncrement: number): void {
   }
 }
 
-/** The worker's side of `startThread`. An entry file calls it once. */
-export function serveThread<Request, Response>(onRequest: (request: Request, respond: (response: Response) => void) => void): void {
+/** The worker's side of `startThread`. An entry file calls it once, with the watch over its files if it has any. */
+export function serveThread<Request, Response>(
+  onRequest: (request: Request, respond: (response: Response) => void) => void,
+  watch?: FileWatch,
+): void {
   const port = getBuiltinModule('node:worker_threads').parentPort;
   assert(port !== null, 'serveThread is called on a worker thread');
+  const report = (threadHang: Hang | undefined): void => port.postMessage({ threadHang } satisfies HangMessage);
+  watch?.onHang((hang, result) => {
+    report(hang);
+    void Promise.allSettled([result]).then(() => report(undefined));
+  });
   port.on('message', (request: Request) => onRequest(request, (response) => port.postMessage(response)));
 }

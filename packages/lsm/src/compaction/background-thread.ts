@@ -6,7 +6,7 @@
 // engine, like a failed assertion. The exception is a thread that could not start for lack of file handles, which is
 // started again for the next job.
 import { unreachable } from '@distrokv/base';
-import { type Thread, resolveWorkerEntry, startThread } from '@distrokv/env';
+import { type FileSystem, type Thread, resolveWorkerEntry, startThread } from '@distrokv/env';
 import { LsmError } from '../errors.ts';
 import type { FlushJob } from './flush-work.ts';
 import type { CompactionJob } from './compaction-work.ts';
@@ -30,20 +30,22 @@ export class BackgroundThread {
    * Returns undefined if the worker's entry file is unavailable, as in a bundled application. The work then runs
    * inline.
    */
-  static create(onStart: () => void): BackgroundThread | undefined {
+  static create(onStart: () => void, fs?: FileSystem): BackgroundThread | undefined {
     const entry = resolveWorkerEntry('background-worker.js', import.meta.url);
-    return entry && new BackgroundThread(entry, onStart);
+    return entry && new BackgroundThread(entry, onStart, fs);
   }
 
   readonly #entry: URL;
   readonly #onStart: () => void;
+  readonly #fs: FileSystem | undefined;
   readonly #pending = new Map<number, PendingJob>();
   #thread: Thread<JobRequest> | undefined;
   #nextJobId = 0;
   #crashError: Error | undefined;
 
   /** `entry` is the module that the thread runs. It must speak the same protocol as background-worker.ts. */
-  constructor(entry: URL, onStart: () => void = () => {}) {
+  constructor(entry: URL, onStart: () => void = () => {}, fs?: FileSystem) {
+    this.#fs = fs;
     this.#onStart = onStart;
     this.#entry = entry;
   }
@@ -56,6 +58,7 @@ export class BackgroundThread {
   start(): Thread<JobRequest> {
     if (this.#thread !== undefined) return this.#thread;
     this.#thread = startThread<JobRequest, JobResponse>(this.#entry, {
+      fs: this.#fs,
       onResponse: (response) => this.#settle(response.id, (pending) => settleWith(pending, response)),
       onCrash: (reason) => {
         const message = `storage engine background thread exited unexpectedly: ${reason}`;

@@ -5,7 +5,7 @@
 // Flushes have priority, so a compaction pauses while one is running. A slow flush stalls writers at once, whereas a
 // slow compaction stalls them only later.
 import { unreachable } from '@distrokv/base';
-import { Pacer, withBufferGc, createNodeEnv, lowerThreadPriority, serveThread } from '@distrokv/env';
+import { FileWatch, Pacer, withBufferGc, createNodeEnv, lowerThreadPriority, serveThread } from '@distrokv/env';
 import type { Job, JobResponse, JobRequest } from './background-thread.ts';
 import { LsmError } from '../errors.ts';
 import { runFlushJob } from './flush-work.ts';
@@ -21,7 +21,8 @@ import type { WrittenTable } from '../table/table-writer.ts';
 const NICE_INCREMENT = 5;
 
 lowerThreadPriority(NICE_INCREMENT);
-const env = createNodeEnv();
+const watch = FileWatch.of(createNodeEnv());
+const { env } = watch;
 /** Counts cancel requests. A job is canceled once this exceeds the value that it had when the job started. */
 let cancellations = 0;
 let activeFlush: Promise<unknown> | undefined;
@@ -63,4 +64,4 @@ serveThread<JobRequest, JobResponse>((request, respond) => {
   void done.then(() => {
     if (activeFlush === done) activeFlush = undefined;
   });
-});
+}, watch);

@@ -1,0 +1,74 @@
+// Tests that a hung file operation is named, and that a slow disk is never given up.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { deferred } from '@distrokv/base';
+import { FileWatch, type Hang } from './file-watch.ts';
+import { type MemoryEnv, createMemoryEnv } from './memory/env.ts';
+import { startThread } from './node/threads.ts';
+
+function watched(): { env: MemoryEnv; watch: FileWatch; hangs: Hang[] } {
+  const env = createMemoryEnv({ seed: 1 });
+  const watch = FileWatch.of(env);
+  const hangs: Hang[] = [];
+  watch.onHang((hang) => hangs.push(hang));
+  return { env, watch, hangs };
+}
+
+test('the oldest hung call is named after 5 s, and then twice a minute until it returns', async () => {
+  const { env, watch, hangs } = watched();
+  const file = await watch.env.fs.open('/a', 'create');
+  const healed = deferred<void>();
+  env.fs.delayBy(() => healed.promise);
+  const calls = [file.sync(), env.timers.sleep(2000).then(() => watch.env.fs.sizeOf('/b'))];
+  await env.time.advance(4999);
+  assert.equal(hangs.length, 0);
+  await env.time.advance(40_000);
+  healed.resolve();
+  await Promise.all(calls);
+  await env.time.advance(60_000);
+  assert.deepEqual(
+    hangs,
+    [5000, 35_000].map((ms) => ({ operation: 'sync', path: '/a', ms })),
+  );
+  assert.equal(FileWatch.of(watch.env), watch);
+});
+
+test('a wait outlasts any number of slow calls, but not a hung one', async () => {
+  const { env, watch } = watched();
+  const patience = { waitMs: 1000, hungMs: 20_000 };
+  env.fs.delayBy((_, path) => (path === '/hung' ? new Promise(() => {}) : env.timers.sleep(19_000)));
+  const slow = async (): Promise<void> => {
+    for (let i = 0; i < 10; i++) await watch.env.fs.sizeOf('/slow');
+  };
+  const waits = watch
+    .waitUnlessHung(slow(), patience)
+    .then(async (first) => [first, await watch.waitUnlessHung(watch.env.fs.sizeOf('/hung'), patience)]);
+  await env.time.advance(300_000);
+  assert.deepEqual(await waits, [undefined, { operation: 'sizeOf', path: '/hung', ms: 20_000 }]);
+});
+
+test("a thread's hung call is named by the watch of its parent", async () => {
+  const { env, watch, hangs } = watched();
+  const code = `
+    import { FileWatch, createMemoryEnv, serveThread } from ${JSON.stringify(new URL('./index.js', import.meta.url).href)};
+    const env = createMemoryEnv({ seed: 1 });
+    const watch = FileWatch.of(env);
+    env.fs.delayBy(() => new Promise(() => {}));
+    serveThread((path, respond) => {
+      watch.env.fs.syncDirectory(path);
+      env.time.advance(10_000).then(() => respond('done'));
+    }, watch);`;
+  const response = deferred<string>();
+  const thread = startThread<string, string>(new URL(`data:text/javascript,${encodeURIComponent(code)}`), {
+    fs: watch.env.fs,
+    onResponse: (text) => response.resolve(text),
+    onCrash: (reason) => response.resolve(reason),
+  });
+  thread.setKeepAlive(true);
+  thread.post('/db');
+  assert.equal(await response.promise, 'done');
+  await env.time.advance(1000);
+  await thread.stop();
+  await env.time.advance(60_000);
+  assert.deepEqual(hangs, [{ operation: 'syncDirectory', path: '/db', ms: 5000 }]);
+});
