@@ -11,6 +11,7 @@ import type { AuditLog } from './api/audit/log.ts';
 import { type AuditLogConfig, checkConfig, checkFirstStart } from './common/config.ts';
 import { asServerError, hasStartedBefore } from './data-dir/data-directory.ts';
 import { ServerError, removedText } from './common/errors.ts';
+import { withFileReports } from './common/file-reports.ts';
 import { grpcTransport } from './grpc-transport.ts';
 import type { Harness } from './harness.ts';
 import { StallDetector } from './common/event-loop-stalls.ts';
@@ -81,7 +82,8 @@ const DEFAULT_GRACE_MS = 2000;
  * ```
  */
 export function startServer(options: StartOptions): Promise<OwnServer> {
-  return startHarnessedServer(options, { transport: (grpc) => grpc(), onStarted: () => {} });
+  const harness: Harness = { transport: (grpc) => grpc(), onStarted: () => {} };
+  return withFileReports(options.env, options.logger, (env) => startHarnessedServer({ ...options, env }, harness));
 }
 
 /**

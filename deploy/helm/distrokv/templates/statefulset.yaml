@@ -104,7 +104,7 @@ spec:
           startupProbe:
             httpGet: { path: /livez, port: metrics }
             periodSeconds: 2
-            failureThreshold: 150
+            failureThreshold: 1800
           livenessProbe:
             httpGet: { path: /livez, port: metrics }
             periodSeconds: 10

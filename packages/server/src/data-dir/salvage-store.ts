@@ -7,7 +7,7 @@ import {
   STATE_KEY,
   StoreError,
   type StoreState,
-  checkState,
+  checkStateSteps,
   decodeState,
   hasLostAuthRecord,
   lostKeysInHistory,
@@ -15,6 +15,7 @@ import {
 } from '@distrokv/mvcc';
 import { ServerError } from '../common/errors.ts';
 import { listDirectory, removeIfExists, removeTree } from '../common/files.ts';
+import { runInSlices } from '../common/time-slices.ts';
 import { isManifestCut } from './cut-manifest.ts';
 import { withEngine } from './offline-engine.ts';
 import { MANIFEST, cloneStore } from './staging.ts';
@@ -77,10 +78,10 @@ export async function salvageStore(options: SalvageOptions): Promise<SalvagedSto
     // The deletes of whole ranges are in the manifest, and the store uses them outside `kv`.
     ...(report?.lostManifest === true ? EVERYTHING.filter(({ keyspace }) => keyspace !== 'kv') : []),
   ];
-  return withEngine(env, to, (engine) => {
+  return withEngine(env, to, async (engine) => {
     const record = engine.keyspace('meta').getSync(STATE_KEY);
     const state = record && decodeState(record);
-    const inconsistent = checkState(engine);
+    const inconsistent = await runInSlices(env, checkStateSteps(engine), undefined);
     // If only values were lost, the engine's list is exact. Otherwise the history has the only record of the names.
     const isExact = report !== undefined && report.lostRanges === undefined && report.lostManifest !== true;
     const named = !isExact && inconsistent.includes('keys') ? lostKeysInHistory(engine) : [];

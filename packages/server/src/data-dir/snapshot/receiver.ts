@@ -7,6 +7,7 @@ import type { Env, File, Logger } from '@distrokv/env';
 import { GrpcError } from '@distrokv/grpc';
 import { verifyFile } from '@distrokv/lsm';
 import type { SnapshotFile, SnapshotSource } from '../../consensus/peers/transport.ts';
+import { logProgress } from '../../common/file-reports.ts';
 import { listDirectory, removeTree, writeFileAtomically } from '../../common/files.ts';
 import { type CheckedStore, RejectedStoreError, checkStore } from '../check-store.ts';
 import { ID_FILE, stagedStore, stagingDirectory } from '../staging.ts';
@@ -140,9 +141,9 @@ export class SnapshotReceiver {
 
   /** A snapshot that fails its check is deleted, so that the next attempt does not resume from it. */
   async #verify(): Promise<ReceivedSnapshot> {
-    const { env, dataDirectory } = this.#options;
+    const { env, logger, dataDirectory } = this.#options;
     try {
-      return await checkStore(env, dataDirectory, { remedy: SENDER_REMEDY });
+      return await logProgress(env, logger, 'still checking the snapshot', checkStore(env, dataDirectory, { remedy: SENDER_REMEDY }));
     } catch (error) {
       await removeTree(env.fs, stagingDirectory(dataDirectory));
       throw error instanceof RejectedStoreError ? corruptSnapshot(error.reason) : error;
