@@ -67,6 +67,7 @@ export { OwnChannel } from './in-process-channel.ts';
 export { OWN_LEVEL } from '@distrokv/mvcc';
 
 // Internal: the offline operations behind the command line's repair, backup and snapshot commands.
+export { verifyRaftLog } from './data-dir/verify-log.ts';
 export { type Loss, describeLoss } from './data-dir/losses.ts';
 export type { RepairPosition } from './data-dir/rebuild.ts';
 export { type Repair, type RepairPlan, prepareRepair, rebuildIndexes } from './operations/recovery/offline-repair.ts';

@@ -52,7 +52,7 @@ export interface Host {
   tuneGc(memoryLimitBytes?: number): void;
   /**
    * Calls `listener` once: on the first SIGINT or SIGTERM, when the controlling terminal closes, or when the parent
-   * process closes the IPC channel. A second signal ends the process immediately.
+   * process closes the IPC channel. A second signal ends the process without waiting for the command.
    */
   onStopRequest(listener: StopListener): void;
   /**
@@ -65,6 +65,8 @@ export interface Host {
   notifyParent(message: 'ready'): void;
   /** Looks up DNS SRV records. */
   resolveSrv(name: string): Promise<readonly { readonly name: string; readonly port: number; readonly priority: number }[]>;
+  /** Ends the process without waiting for the command. Absent if the command does not own the process. */
+  exit?(code: number): Promise<never>;
   /** Returns the time of a monotonic clock, in milliseconds. */
   nowMs(): number;
 }

@@ -7,6 +7,7 @@ import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { isatty } from 'node:tty';
 import { setFlagsFromString } from 'node:v8';
 import { gcFlags } from './runtime/gc-flags.ts';
+import { endProcess } from './end-process.ts';
 import { CommandError, exitCodes, usage } from './errors.ts';
 import { collectAbove, collectWhenIdle } from './runtime/gc-scheduler.ts';
 import type { Host, Input, Output, StopListener } from './host.ts';
@@ -85,9 +86,9 @@ export function createProcessHost(): ProcessHost {
     },
     nowMs: () => performance.now(),
     async exit(code) {
-      if (isServer) setTimeout(() => process.exit(code), logFlushMs);
+      if (isServer) setTimeout(() => void endProcess(code), logFlushMs);
       await Promise.all([process.stdout, process.stderr].map(async (stream) => new Promise((resolve) => stream.write('', resolve))));
-      process.exit(code);
+      return endProcess(code);
     },
   };
 }
@@ -182,7 +183,7 @@ function onStopRequest(listener: StopListener): void {
       firstAtMs = performance.now();
       listener(reason);
     } else if (performance.now() - firstAtMs > duplicateSignalMs) {
-      process.exit(1);
+      void endProcess(1);
     }
   };
   // Windows never delivers SIGTERM. There, a parent asks a process group to stop with Ctrl-Break, which is SIGBREAK.

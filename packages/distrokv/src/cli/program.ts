@@ -121,7 +121,10 @@ function formatUsageError(text: string, command: string): string {
 /** `command` is the command that failed, if the error came after parsing. */
 async function describeError(error: CodedError<string>, command: Command | undefined, host: Host): Promise<string> {
   const { ClientError } = await import('@distrokv/client');
-  const message = error instanceof ClientError ? (await import('./client/error-advice.ts')).formatErrorWithRemedy(error) : error.message;
+  const message =
+    error instanceof ClientError
+      ? (await import('./client/error-advice.ts')).formatErrorWithRemedy(error)
+      : (await import('@distrokv/env')).withDiskRemedy(error.message, error);
   if (command === undefined || !message.includes('permission denied')) return messageLine(message);
   const { explainDenial } = await import('./client/denial.ts');
   return messageLine(message + explainDenial(error, command, host));

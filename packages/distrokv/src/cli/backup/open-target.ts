@@ -1,9 +1,9 @@
 // Opens a backup target from its URL. Credentials come from the environment, never from the URL.
 import { messageOf } from '@distrokv/base';
-import { createNodeEnv } from '@distrokv/env';
 import { type BackupPlace, DirectoryBackupTarget } from '@distrokv/server';
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { processWatch } from '../command-env.ts';
 import { usage } from '../errors.ts';
 import type { Host } from '../host.ts';
 import { openS3 } from './s3.ts';
@@ -15,7 +15,7 @@ import { openS3 } from './s3.ts';
 export function openTarget(url: string, variables: Host['env'], label = 'backup-to'): BackupPlace {
   if (/^\w+:\/\/[^/]*@/.test(url))
     throw usage(`${label}: the URL must not contain credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY instead`);
-  const env = createNodeEnv();
+  const env = processWatch().env;
   // A scheme needs at least two characters: "s3:/BUCKET" is a mistyped URL rather than a directory, but "C:" is a
   // Windows drive.
   if (!/^\w{2,}:/.test(url)) return new DirectoryBackupTarget(env, resolve(url));

@@ -1,6 +1,6 @@
 // Implements `backup promote`, which turns a warm standby into a member without reading the backup target.
-import { createNodeEnv } from '@distrokv/env';
 import { type PromoteOptions, formatTime, promoteStandby } from '@distrokv/server';
+import { commandEnv, withActivityReports } from '../command-env.ts';
 import { usage } from '../errors.ts';
 import type { Host } from '../host.ts';
 import { checkOwner } from '../repair/owner.ts';
@@ -11,12 +11,13 @@ import { warningLogger } from './source.ts';
 export async function runBackupPromote(host: Host, flags: BackupRestoreFlags): Promise<void> {
   let target = newMember(flags);
   await checkOwner(target.member.dataDirectory);
-  const restored = await promoteStandby({
-    env: createNodeEnv(),
+  const promoting = promoteStandby({
+    env: commandEnv(host),
     dataDirectory: target.member.dataDirectory,
     settingsOf: (recorded) => (target = newMember({ ...withRecorded(flags, recorded), dataDir: target.member.dataDirectory })),
     allowsIncomplete: flags.allowIncomplete,
   });
+  const restored = await withActivityReports(host, promoting);
   const { shortfall, timeMs, revision } = restored.point;
   const logger = warningLogger(host);
   if (shortfall !== undefined) logger.warn(`the backup ${shortfall}`);

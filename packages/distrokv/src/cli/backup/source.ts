@@ -1,7 +1,7 @@
 // Code shared by the backup commands: opening the target with its encryption keys, parsing the restore point from the
 // flags, and rebuilding the store in a temporary directory.
 import { messageOf } from '@distrokv/base';
-import { type Env, FsError, type LogFields, type Logger, createNodeEnv, silentLogger } from '@distrokv/env';
+import { type Env, FsError, type LogFields, type Logger, silentLogger } from '@distrokv/env';
 import {
   Archive,
   type LogPosition,
@@ -16,6 +16,7 @@ import {
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { commandEnv } from '../command-env.ts';
 import { decimalArgument } from '../kv/kv.ts';
 import { CommandError, usage } from '../errors.ts';
 import type { Host } from '../host.ts';
@@ -57,7 +58,7 @@ export function openSource(host: Host, url: string, flags: SourceFlags): Source 
     );
   if (cluster !== undefined && timeline !== cluster) throw usage(`--timeline does not match the timeline in the path, ${cluster}`);
   const keyFile = flags.backupKeyFile || host.env['DISTROKV_BACKUP_KEY_FILE'] || host.env['ETCD_BACKUP_KEY_FILE'];
-  const env = createNodeEnv();
+  const env = commandEnv(host);
   const readKeys = keyFile ? (): Uint8Array[] => readBackupKeys(keyFile) : undefined;
   return { env, timeline, readKeys, archive: new Archive(target, { env, keys: readKeys?.(), allowsUnencrypted: flags.allowUnencrypted }) };
 }

@@ -43,7 +43,7 @@ export function addLsmCommands(program: Command, host: Host): void {
     .argument('<dir>', 'directory of the store, or the data directory of a member')
     .action(async (directory: string, _: object, command: Command) => {
       const [{ runVerify }, store, format] = await Promise.all([import('./verify.ts'), resolveStore(directory), formatOf(command, host)]);
-      await runVerify(host, store, format);
+      await runVerify(host, store, format, store !== directory);
     });
   lsm
     .command('repair')

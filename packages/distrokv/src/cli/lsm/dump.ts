@@ -1,6 +1,6 @@
 // The `lsm dump` command. It prints one line for each item in a file, with entries listed under their block or record.
-import { createNodeEnv } from '@distrokv/env';
 import { type DumpedPiece, dumpFile } from '@distrokv/lsm';
+import { commandEnv } from '../command-env.ts';
 import type { Host } from '../host.ts';
 import { goQuote } from '../output/escape.ts';
 import { type LsmFormat, toJson } from './json.ts';
@@ -12,7 +12,7 @@ export async function runDump(host: Host, file: string, format: LsmFormat): Prom
   const { stdout } = host;
   let lines = '';
   try {
-    for await (const item of dumpFile(createNodeEnv(), file)) {
+    for await (const item of dumpFile(commandEnv(host), file)) {
       lines += format === 'json' ? `${toJson(item)}\n` : formatLine(item);
       if (lines.length < CHUNK_CHARS) continue;
       stdout.write(lines);

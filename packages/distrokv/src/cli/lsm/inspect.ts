@@ -1,6 +1,6 @@
 // The `lsm inspect` command, which summarizes the keyspaces, levels and SSTables of a store.
-import { createNodeEnv } from '@distrokv/env';
 import { type LevelSummary, type StoreSummary, type TableSummary, inspectStore } from '@distrokv/lsm';
+import { commandEnv } from '../command-env.ts';
 import { CommandError } from '../errors.ts';
 import type { Host } from '../host.ts';
 import { formatSize } from '../output/format.ts';
@@ -9,7 +9,7 @@ import { formatKey } from './format-key.ts';
 import { type LsmFormat, toJson } from './json.ts';
 
 export async function runInspect(host: Host, directory: string, format: LsmFormat | 'html'): Promise<void> {
-  const store = await inspectStore(createNodeEnv(), directory);
+  const store = await inspectStore(commandEnv(host), directory);
   if (format === 'html') host.stdout.write((await import('./html-report.ts')).renderHtmlReport(directory, store));
   else host.stdout.write(format === 'json' ? `${toJson(store)}\n` : formatSummary(store));
   const { length } = store.unreadable;

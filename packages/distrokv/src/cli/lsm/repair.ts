@@ -1,9 +1,10 @@
 // The `lsm repair` command, which rebuilds a store from its intact data. The store of a member is repaired together with
 // the rest of its data directory, because a loss concerns its revisions, its users and its backup too.
 import { basename, dirname, resolve } from 'node:path';
-import { type Env, type FileLock, createNodeEnv } from '@distrokv/env';
+import { type Env, type FileLock } from '@distrokv/env';
 import { type KeyspaceOptions, type RepairReport, repairStore } from '@distrokv/lsm';
 import { prepareRepair } from '@distrokv/server';
+import { commandEnv, withActivityReports } from '../command-env.ts';
 import { usage } from '../errors.ts';
 import type { Host } from '../host.ts';
 import { goQuote } from '../output/escape.ts';
@@ -23,7 +24,7 @@ const NOTHING_REBUILT: RepairReport = {
 
 export async function runRepair(host: Host, directory: string, keyspaces: readonly string[] | undefined, format: LsmFormat): Promise<void> {
   const options = keyspaces === undefined ? {} : { keyspaces: keyspaces.map(parseKeyspace) };
-  const env = createNodeEnv();
+  const env = commandEnv(host);
   if (await isOfMember(env, resolve(directory))) return repairMember(host, env, directory, format);
   const names = await env.fs.readDirectory(directory);
   // Do not leave a lock file in a directory that has no store. `repairStore` reports that error.
@@ -31,7 +32,7 @@ export async function runRepair(host: Host, directory: string, keyspaces: readon
   const locks: FileLock[] = [];
   try {
     for (const path of isStore ? await lockPaths(env.fs, directory) : []) locks.push(await env.fs.lock(path));
-    const report = await repairStore(env, directory, options);
+    const report = await withActivityReports(host, repairStore(env, directory, options));
     if (format === 'json') host.stdout.write(`${toJson(report)}\n`);
     else host.stdout.write(report.faults.length === 0 ? `${directory} is intact; nothing was changed\n` : describeReport(report));
   } finally {
@@ -64,7 +65,7 @@ async function repairMember(host: Host, env: Env, store: string, format: LsmForm
   const text = await import('../repair/report.ts');
   const path = dirname(resolve(store));
   await checkOwner(path);
-  const repair = await prepareRepair(env, path, { allowsPeers: true });
+  const repair = await withActivityReports(host, prepareRepair(env, path, { allowsPeers: true }));
   try {
     const { plan } = repair;
     // If only its log is corrupt, a single member is left to `distrokv repair`, which asks first.

@@ -1,7 +1,7 @@
 // The `lsm verify` command, which finds corruption in a store.
-import { join } from 'node:path';
-import { createNodeEnv } from '@distrokv/env';
+import { dirname, join } from 'node:path';
 import { type Fault, type VerifyProgress, type VerifyReport, verifyStore } from '@distrokv/lsm';
+import { commandEnv, processWatch } from '../command-env.ts';
 import { stopSignal } from '../client/stop-signal.ts';
 import { CommandError } from '../errors.ts';
 import type { Host } from '../host.ts';
@@ -10,7 +10,9 @@ import { type LsmFormat, toJson } from './json.ts';
 import { isInUse } from './locks.ts';
 import { ProgressBar } from './progress-bar.ts';
 
-export async function runVerify(host: Host, directory: string, format: LsmFormat): Promise<void> {
+/** With `isMember`, the Raft log next to the store is checked too. */
+export async function runVerify(host: Host, directory: string, format: LsmFormat, isMember: boolean): Promise<void> {
+  const env = commandEnv(host);
   const bar = new ProgressBar(host);
   const signal = stopSignal(host);
   let percent = 0;
@@ -21,7 +23,11 @@ export async function runVerify(host: Host, directory: string, format: LsmFormat
   let report: VerifyReport;
   let inUse = false;
   try {
-    const verify = (): Promise<VerifyReport> => verifyStore(createNodeEnv(), directory, { onProgress, signal });
+    const verify = async (): Promise<VerifyReport> => {
+      const ofStore = await verifyStore(env, directory, { onProgress, signal });
+      const ofLog = isMember ? await (await import('@distrokv/server')).verifyRaftLog(env.fs, dirname(directory)) : [];
+      return { ...ofStore, faults: [...ofStore.faults, ...ofLog] };
+    };
     const before = await directoryFingerprint(directory);
     report = await verify();
     inUse = report.faults.length > 0 && (await isInUse(directory));
@@ -43,12 +49,13 @@ export async function runVerify(host: Host, directory: string, format: LsmFormat
     host.stdout.write(faults.length === 0 ? 'no corruption found\n' : `faults: ${faults.length}\n`);
   }
   if (faults.length === 0) return;
+  const subject = faults.every(({ file }) => isMember && file.startsWith(`${dirname(directory)}/raft`)) ? dirname(directory) : directory;
   if (inUse)
     throw new CommandError(
       'failed',
-      `${directory} is corrupt (faults: ${faults.length}), or was modified during verification: another process is using it; stop that process and verify again`,
+      `${subject} is corrupt (faults: ${faults.length}), or was modified during verification: another process is using it; stop that process and verify again`,
     );
-  throw new CommandError('failed', `${directory} is corrupt (faults: ${faults.length})`);
+  throw new CommandError('failed', `${subject} is corrupt (faults: ${faults.length})`);
 }
 
 /**
@@ -56,7 +63,7 @@ export async function runVerify(host: Host, directory: string, format: LsmFormat
  * them.
  */
 async function directoryFingerprint(directory: string): Promise<string> {
-  const { fs } = createNodeEnv();
+  const { fs } = processWatch().env;
   const names = await fs.readDirectory(directory);
   return [...names.sort(), await fs.sizeOf(join(directory, 'manifest'))].join();
 }

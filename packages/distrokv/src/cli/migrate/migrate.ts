@@ -1,7 +1,7 @@
 // Implements `migrate`, which turns a running etcd into the data directory of a DistroKV member.
 import { hasUrlCredentials } from '@distrokv/base';
-import { createNodeEnv } from '@distrokv/env';
 import { type MigrateOptions, type Migrated, MigrationError, type MigrationStatus, migrateFromEtcd } from '@distrokv/server';
+import { commandEnv } from '../command-env.ts';
 import { warningLogger } from '../backup/source.ts';
 import { type Globals, readConnection } from '../client/globals.ts';
 import { stopSignal } from '../client/stop-signal.ts';
@@ -53,7 +53,7 @@ async function follow(
   options: Pick<MigrateOptions, 'source' | 'member' | 'signal' | 'cutsOverNow'>,
   print: Print,
 ): Promise<Migrated> {
-  const env = createNodeEnv();
+  const env = commandEnv(host);
   let last = { phase: '', isFailing: false, atMs: 0 };
   const report = (phase: string, fields: object, text: string, isFailing = false): void => {
     if (phase === last.phase && isFailing === last.isFailing && host.nowMs() - last.atMs < REPORT_INTERVAL_MS) return;

@@ -93,3 +93,14 @@ if (process.geteuid !== undefined)
     }
     assert.deepEqual(await readdir(data, { recursive: true }), before);
   });
+
+test("lsm verify also checks a member's Raft log", async (t) => {
+  const { data } = await crashedMember(t);
+  assert.equal((await runCommand(['lsm', 'verify', data])).code, 0);
+  const log = join(data, 'raft', '0000000000000001.raftlog');
+  const bytes = await readFile(log);
+  await writeFile(log, bytes.fill(0, bytes.lastIndexOf('value 12.'), bytes.lastIndexOf('value 12.') + 1));
+  const { code, out } = await runCommand(['lsm', 'verify', data]);
+  assert.equal(code, 1);
+  assert.match(out, /^\S+1\.raftlog at byte [1-9]\d*: corrupt record\n {2}if this is the only member, run "distrokv repair /);
+});

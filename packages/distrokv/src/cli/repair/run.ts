@@ -1,7 +1,7 @@
 // Implements `distrokv repair`: reports what can be recovered, asks for confirmation, and performs the repair.
 import { resolve } from 'node:path';
-import { createNodeEnv } from '@distrokv/env';
 import { prepareRepair } from '@distrokv/server';
+import { commandEnv, withActivityReports } from '../command-env.ts';
 import { CommandError, usage } from '../errors.ts';
 import type { Host } from '../host.ts';
 import { checkOwner } from './owner.ts';
@@ -11,7 +11,7 @@ import { describeCompletion, describePlan, shellQuote } from './report.ts';
 export async function runRepair(host: Host, directory: string, yes: boolean): Promise<void> {
   const path = resolve(directory);
   await checkOwner(path);
-  const repair = await prepareRepair(createNodeEnv(), path);
+  const repair = await withActivityReports(host, prepareRepair(commandEnv(host), path));
   try {
     const { plan } = repair;
     if (plan.faults.length === 0) {

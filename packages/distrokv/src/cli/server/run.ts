@@ -1,7 +1,8 @@
 // Implements `distrokv server`: resolves the configuration, starts a member, and shuts it down gracefully on request.
-import { messageOf } from '@distrokv/base';
-import { createNodeEnv, type Logger } from '@distrokv/env';
+import { deferred, messageOf } from '@distrokv/base';
+import { type Logger, type Timers, describeHang } from '@distrokv/env';
 import { type RunningServer, type StartOptions, startServer } from '@distrokv/server';
+import { STOP_PATIENCE, processWatch } from '../command-env.ts';
 import { CommandError } from '../errors.ts';
 import { type Host, type Output, usesColor } from '../host.ts';
 import { expandLegacyArguments } from './legacy-arguments.ts';
@@ -42,7 +43,7 @@ export async function runServer(host: Host, command: ServerCommand, start: Start
     createLogger({ level: setup.logLevel, format, color: usesColor(output, host.env), output, member: setup.config.name });
   const logger = loggerTo(log.output);
   for (const warning of [...settings.warnings, ...setup.warnings, ...(legacy.warning ? [legacy.warning] : [])]) logger.warn(warning);
-  const env = createNodeEnv();
+  const env = processWatch().env;
   await ensureSelfSignedCertificates(env, setup.config, setup.certificateYears);
   const { discovery } = setup;
   const discover = discovery && (await import('./discovery.ts')).discover;
@@ -98,7 +99,8 @@ async function serve(host: Host, options: StartOptions, { announcer, manager }: 
   const { config, logger } = options;
   host.enterServerMode((error) => logger.fatal('server crashed', { error }), config.memoryLimitBytes);
   const stopRequested = new Promise<string>((resolve) => host.onStopRequest(resolve));
-  const running = await start(options);
+  const running = await unlessAbandoned(start(options), stopRequested, options.env.timers);
+  if (running === undefined) return logger.info('stopped before the start had finished', { why: await stopRequested });
   host.tuneGc(config.memoryLimitBytes);
   announcer.started(config, running);
   const announced = running.ready.then(() => {
@@ -112,9 +114,19 @@ async function serve(host: Host, options: StartOptions, { announcer, manager }: 
   if (typeof stopReason === 'string') {
     logger.info('stopping', { why: stopReason });
     manager?.notify('STOPPING=1');
-    await running.stop();
+    const hang = await processWatch().waitUnlessHung(running.stop(), STOP_PATIENCE);
+    if (hang) throw new CommandError('failed', `the server stopped as in a crash, because ${describeHang(hang)}`);
   }
   const failure = typeof stopReason === 'string' ? await running.stopped : stopReason;
   if (failure) throw new CommandError('failed', `the server stopped: ${messageOf(failure)}`, { cause: failure });
   logger.info('stopped');
+}
+
+/** A start may be hung, or in a long recovery. It is crash-safe, so a stop request waits for it only for a while. */
+async function unlessAbandoned<T>(starting: Promise<T>, stopRequested: Promise<unknown>, timers: Timers): Promise<T | undefined> {
+  const first = await Promise.race([starting, stopRequested.then(() => undefined)]);
+  if (first !== undefined) return first;
+  const abandoned = deferred<undefined>();
+  const timer = timers.after(STOP_PATIENCE.waitMs, () => abandoned.resolve(undefined));
+  return Promise.race([starting, abandoned.promise]).finally(() => timer.cancel());
 }

@@ -1,6 +1,6 @@
 // Implements `hashkv` for a snapshot file or an etcd member's db file. The output matches etcdutl's.
-import { createNodeEnv } from '@distrokv/env';
 import { etcdSnapshotHash } from '@distrokv/server';
+import { commandEnv } from '../command-env.ts';
 import { integerFlag } from '../kv/kv.ts';
 import type { Globals } from '../client/globals.ts';
 import type { Host } from '../host.ts';
@@ -8,7 +8,7 @@ import { loadFormat } from '../output/format.ts';
 import { withProgress } from './progress.ts';
 
 export async function runHash(host: Host, globals: Globals, path: string, rev: string): Promise<void> {
-  const env = createNodeEnv();
+  const env = commandEnv(host);
   const revision = integerFlag(rev, '--rev');
   const format = globals.format ?? 'simple';
   const found = await withProgress(host, env.timers, 'the snapshot was not hashed', (onProgress) =>

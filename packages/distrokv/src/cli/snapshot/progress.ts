@@ -2,6 +2,7 @@
 // first stop signal.
 import type { Timers } from '@distrokv/env';
 import { stopSignal } from '../client/stop-signal.ts';
+import { withActivityReports } from '../command-env.ts';
 import { CommandError } from '../errors.ts';
 import type { Host } from '../host.ts';
 import { ProgressBar } from '../lsm/progress-bar.ts';
@@ -19,11 +20,13 @@ export async function withProgress<T>(
   const bar = new ProgressBar(host);
   const signal = stopSignal(host);
   try {
-    return await work(async (fraction) => {
+    const working = work(async (fraction) => {
       bar.show(Math.min(1, fraction));
       await timers.yield();
       if (signal.aborted) throw new CommandError('failed', `interrupted: ${interruptedMessage}`);
     });
+    // The bar needs a terminal, and stands still while the result is checked.
+    return await withActivityReports(host, working, () => bar.end());
   } finally {
     bar.end();
   }

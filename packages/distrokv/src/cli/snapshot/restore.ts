@@ -1,8 +1,8 @@
 // Implements `snapshot restore`: parses etcdutl's flags for the new member, restores the file, and prints the next
 // steps.
 import { resolve } from 'node:path';
-import { createNodeEnv } from '@distrokv/env';
 import { type RestoreOptions, parseEndpointUrls, parseInitialCluster, restoreEtcdSnapshot, serverDefaults } from '@distrokv/server';
+import { commandEnv } from '../command-env.ts';
 import { integerFlag } from '../kv/kv.ts';
 import { usage } from '../errors.ts';
 import type { Host } from '../host.ts';
@@ -44,7 +44,7 @@ export function newMember(flags: RestoreFlags): NewMember {
 export async function runRestore(host: Host, path: string, flags: RestoreFlags): Promise<void> {
   const { member, bumpRevision } = newMember(flags);
   const { name, dataDirectory, initialCluster } = member;
-  const env = createNodeEnv();
+  const env = commandEnv(host);
   const { revision } = await withProgress(host, env.timers, `no data was left in ${dataDirectory}`, (onProgress) =>
     restoreEtcdSnapshot({ env, path, member, skipHashCheck: flags.skipHashCheck === true, bumpRevision, onProgress }),
   );

@@ -1,8 +1,9 @@
 // Implements `snapshot save`, which streams a snapshot from a running member into a temporary file. The file gets its
 // final name only after its checksum has been verified.
 import { createHash } from 'node:crypto';
-import { type File, type FileSystem, createNodeEnv } from '@distrokv/env';
+import { type File, type FileSystem } from '@distrokv/env';
 import { snapshot } from '@distrokv/client';
+import { commandEnv } from '../command-env.ts';
 import { type Globals, readConnection } from '../client/globals.ts';
 import { CommandError, usage } from '../errors.ts';
 import type { Host } from '../host.ts';
@@ -11,7 +12,7 @@ import { withProgress } from './progress.ts';
 const HASH_BYTES = 32;
 
 export async function runSave(host: Host, globals: Globals, path: string): Promise<void> {
-  const env = createNodeEnv();
+  const env = commandEnv(host);
   const { fs, timers } = env;
   if (await isDirectory(fs, path)) throw usage(`${path} is a directory; specify a file name`);
   const temporary = `${path}.part`;

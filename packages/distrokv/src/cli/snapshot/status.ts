@@ -1,13 +1,13 @@
 // Implements `snapshot status`, which verifies every record in a snapshot file. The output matches etcdutl's.
-import { createNodeEnv } from '@distrokv/env';
 import { etcdSnapshotStatus } from '@distrokv/server';
+import { commandEnv } from '../command-env.ts';
 import type { Globals } from '../client/globals.ts';
 import type { Host } from '../host.ts';
 import { formatSize, loadFormat } from '../output/format.ts';
 import { withProgress } from './progress.ts';
 
 export async function runStatus(host: Host, globals: Globals, path: string): Promise<void> {
-  const env = createNodeEnv();
+  const env = commandEnv(host);
   const format = globals.format ?? 'simple';
   const found = await withProgress(host, env.timers, 'the snapshot was not verified', (onProgress) =>
     etcdSnapshotStatus(env, path, onProgress),

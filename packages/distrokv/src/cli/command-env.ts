@@ -1,0 +1,48 @@
+// The environment of the commands that work on files. It names a hung file operation, and keeps one from blocking a stop.
+import { type Env, FileWatch, type Patience, createNodeEnv, describeHang } from '@distrokv/env';
+import type { Host } from './host.ts';
+import { formatSize } from './output/format.ts';
+
+/** After a stop request, one file operation may take this long. Supervisors usually wait for 30 s before they kill. */
+export const STOP_PATIENCE: Patience = { waitMs: 20_000, hungMs: 20_000 };
+const PROGRESS_MS = 10_000;
+
+let watch: FileWatch | undefined;
+let unsubscribe: (() => void) | undefined;
+
+/** The watch over all files of this process, including those of a backup target. */
+export function processWatch(): FileWatch {
+  return (watch ??= FileWatch.of(createNodeEnv()));
+}
+
+/** Returns the watched environment, and from then on reports hangs on standard error. */
+export function commandEnv(host: Host): Env {
+  unsubscribe?.();
+  unsubscribe = processWatch().onHang((hang) => host.stderr.write(`Warning: ${describeHang(hang)}\n`));
+  return processWatch().env;
+}
+
+/** Ends the process, as a crash would, if a hung file operation keeps an interrupted command from cleaning up. */
+export async function exitIfHung(host: Host): Promise<void> {
+  if (host.exit === undefined) return;
+  const hang = await watch?.waitUnlessHung(new Promise(() => {}), STOP_PATIENCE);
+  if (hang === undefined) return;
+  host.stderr.write(`Error: interrupted without cleaning up, because ${describeHang(hang)}\n`);
+  await host.exit(1);
+}
+
+/** Prints periodically what long `work` has read and written, if anything. `beforeLine` can end a progress bar's line. */
+export async function withActivityReports<T>(host: Host, work: Promise<T>, beforeLine?: () => void): Promise<T> {
+  const of = processWatch();
+  const timer = of.env.timers.every(PROGRESS_MS, () => {
+    const { readBytes, writtenBytes, path } = of.activity;
+    if (path === undefined) return;
+    beforeLine?.();
+    host.stderr.write(`still working: read ${formatSize(readBytes)}, wrote ${formatSize(writtenBytes)}, now at ${path}\n`);
+  });
+  try {
+    return await work;
+  } finally {
+    timer.cancel();
+  }
+}
