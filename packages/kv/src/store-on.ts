@@ -24,8 +24,8 @@ export interface StoreParts {
    * while the store is idle, provided that the client's is quiet too.
    */
   readonly env: Env;
-  /** Called once when the store is closed, to release resources such as the client. */
-  readonly close: () => Promise<void>;
+  /** Called once when the store is closed, to release resources such as the client. It gets the rest of any timeout. */
+  readonly close: (remainingMs?: number) => Promise<void>;
   /** The in-memory fast path that single-key reads try first. */
   readonly peek?: Peek;
   /**
@@ -51,7 +51,9 @@ export function storeOn(client: Client, { env, close, peek, probe, rehearses, tt
   // Test runners take a declared parameter for a `done` callback.
   const end = async (...[options]: readonly unknown[]): Promise<void> => {
     const timeoutMs = closeTimeoutMs(options);
-    await (closing ??= session.close(timeoutMs).then(close));
+    const deadlineMs = timeoutMs === undefined ? undefined : env.clock.monotonicMs() + timeoutMs;
+    const release = (): Promise<void> => close(deadlineMs === undefined ? undefined : Math.max(0, deadlineMs - env.clock.monotonicMs()));
+    await (closing ??= session.close(timeoutMs).then(release));
   };
   const root = rootNamespace(session);
   const store: Store = {

@@ -143,7 +143,8 @@ export interface CloseOptions {
   /**
    * How long to wait for running work, which then includes the holders of locks and slots. At the deadline, the `signal`
    * of every job and lock aborts, and unfinished jobs return to their queues without using an attempt. `close` waits at
-   * most 2 s more. If work is still running then, the locks stay held until their TTLs end.
+   * most 2 s more. If work is still running then, the locks stay held until their TTLs end. An embedded store then waits
+   * for its disk, unless one file operation has taken 5 s, or 30 s without a timeout.
    *
    * @defaultValue no limit for queue jobs, and 30 s more for everything else
    */

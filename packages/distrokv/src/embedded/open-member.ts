@@ -1,7 +1,8 @@
 // Starts an embedded member on a data directory and connects a store to it in-process, without a socket.
-import { createNodeEnv } from '@distrokv/env';
+import { FileWatch, createNodeEnv } from '@distrokv/env';
 import { type Store, storeOn } from '@distrokv/kv';
 import type { OpenOptions } from './options.ts';
+import { reportHangs } from './hung-files.ts';
 import { memberConfig } from './member-config.ts';
 import { revokeOrphanedLeases, createInProcessClient } from './in-process-client.ts';
 import { GRACE_MS, startMember } from './start-member.ts';
@@ -9,14 +10,16 @@ import { GRACE_MS, startMember } from './start-member.ts';
 /** Rejects with a KvError, or with a TypeError if the options are invalid. */
 export async function openMember(directory: string, options: OpenOptions): Promise<Store> {
   // An idle store does not keep the process alive. Exiting is safe, because acknowledged writes are on disk.
-  const env = createNodeEnv({ isQuiet: true });
+  const watch = FileWatch.of(createNodeEnv({ isQuiet: true }));
+  const { env } = watch;
   const config = await memberConfig(directory, options);
   const { ttlClock } = options;
+  const hangs = reportHangs(watch);
   env.stay?.begin();
   try {
     if (options.shared === true) {
       const { client, ...parts } = await (await import('./shared/open-shared.ts')).joinShared(env, config, options.signal);
-      return storeOn(client, { env, ttlClock, ...parts });
+      return storeOn(client, { env, ttlClock, ...parts, close: hangs.guard(parts.close) });
     }
     const server = await startMember({ env, config }, options.signal);
     const client = createInProcessClient(server, { name: directory, env, isClustered: options.cluster !== undefined });
@@ -28,7 +31,10 @@ export async function openMember(directory: string, options: OpenOptions): Promi
       await server.stop({ graceMs: options.cluster ? GRACE_MS : 0 });
       env.stay?.end();
     };
-    return storeOn(client, { env, close, ttlClock, peek: (key, end) => server.peek(key, end) });
+    return storeOn(client, { env, close: hangs.guard(close), ttlClock, peek: (key, end) => server.peek(key, end) });
+  } catch (error) {
+    hangs.stop();
+    throw error;
   } finally {
     env.stay?.end();
   }
