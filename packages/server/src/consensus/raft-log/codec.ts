@@ -134,10 +134,10 @@ function writeHardState(out: Buffer, at: number, state: HardState): number {
 export type LogRecord = ({ readonly kind: 'header' } & SegmentHeader) | ({ readonly kind: 'batch' } & Batch);
 
 /**
- * Decodes a record and copies its entry data. Throws ServerError `corrupt` or `newer-format`. `location` names the file
+ * Decodes a record, and by default copies its entry data. Throws ServerError `corrupt` or `newer-format`. `location` names the file
  * and offset in error messages.
  */
-export function decodeRecord(payload: Uint8Array, location: string): LogRecord {
+export function decodeRecord(payload: Uint8Array, location: string, data: 'copied' | 'borrowed' = 'copied'): LogRecord {
   const reader = new VarintReader(payload);
   const kind = reader.varint();
   if (kind === HEADER) {
@@ -150,20 +150,21 @@ export function decodeRecord(payload: Uint8Array, location: string): LogRecord {
   }
   if (kind === BATCH) {
     const hardState = reader.varint() === 1 ? readHardState(reader) : undefined;
-    const entries = readEntries(reader);
+    const entries = readEntries(reader, data === 'borrowed');
     if (reader.ok && reader.done) return { kind: 'batch', hardState, entries };
   }
   throw new ServerError('corrupt', `${location}: cannot decode a Raft log record although its checksum is valid: nothing was changed`);
 }
 
-function readEntries(reader: VarintReader): Entry[] {
+function readEntries(reader: VarintReader, borrows: boolean): Entry[] {
   const entries: Entry[] = [];
   const count = reader.varint();
   const first = count > 0 ? reader.varint() : 0;
   for (let i = 0; i < count && reader.ok; i++) {
     const entryTerm = term(reader.varint());
     const kind = kinds[reader.take(1)[0] ?? kinds.length];
-    const data = Buffer.from(reader.take(reader.varint()));
+    const view = reader.take(reader.varint());
+    const data = borrows ? view : Buffer.from(view);
     if (kind === undefined) reader.ok = false;
     else entries.push({ index: logIndex(first + i), term: entryTerm, kind, data });
   }

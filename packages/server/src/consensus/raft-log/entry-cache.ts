@@ -27,6 +27,10 @@ export class EntryCache {
     this.#maxBytes = maxBytes;
   }
 
+  get maxBytes(): number {
+    return this.#maxBytes;
+  }
+
   get byteLength(): number {
     return this.#bytes;
   }

@@ -75,8 +75,8 @@ export class LogState {
     this.#hardState = hardState;
   }
 
-  /** Records a batch that is stored at `location` in the current segment. */
-  addBatch(batch: Batch, location: RecordLocation): void {
+  /** Records a batch that is stored at `location` in the current segment. Unless it is cached, its data may be borrowed. */
+  addBatch(batch: Batch, location: RecordLocation, isCached = true): void {
     if (batch.hardState) this.#hardState = batch.hardState;
     const first = batch.entries[0];
     if (!first) return;
@@ -86,7 +86,8 @@ export class LogState {
     );
     this.current.addBatch(first.index, batch.entries.length, location);
     for (const entry of batch.entries) this.#terms.set(entry.index, entry.term);
-    this.recent.append(batch.entries);
+    if (isCached) this.recent.append(batch.entries);
+    else assert(this.recent.first === Infinity, 'only a prefix of the log bypasses the cache');
     this.#last = logIndex(first.index + batch.entries.length - 1);
   }
 

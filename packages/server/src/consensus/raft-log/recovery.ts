@@ -30,6 +30,8 @@ export const TEMPORARY_SUFFIX = '.tmp';
 const EXTRA = new Uint8Array(8);
 /** Enough for the file header and the header record. */
 const HEAD_BYTES = 512;
+/** Segments also hold headers and preallocated space, so this many times the cache's size of them is read into it. */
+const CACHE_MARGIN = 1.25;
 
 /** Resolves to the index up to which the member with this identity will read no entries, if there is one. */
 export type UnneededUpTo = (identity: LogIdentity) => Promise<number | undefined>;
@@ -131,7 +133,10 @@ async function recoverInto(
   for (let i = unread.length; i < sequences.length; i++) {
     const [sequence, file] = [sequences[i] as number, opened[i] as File];
     const { path } = file;
-    const { contents, leftovers } = await loadSegment(state, sequence, file);
+    // Later entries would evict all but the end of the older segments from the cache, so the rest is not copied into it. The
+    // size of the newest file says little about its entries.
+    const olderBytes = opened.slice(i, -1).reduce((sum, each) => sum + each.size(), 0);
+    const { contents, leftovers } = await loadSegment(state, sequence, file, olderBytes - CACHE_MARGIN * state.recent.maxBytes);
     if (sequence !== newest && !contents.hasZeroTail)
       throw new ServerError(
         'corrupt',
@@ -203,11 +208,13 @@ async function loadSegment(
   state: LogState,
   sequence: number,
   file: File,
+  cachedFromOffset: number,
 ): Promise<{ contents: ScannedLog; leftovers: readonly Segment[] }> {
   let segment: Segment | undefined;
   let leftovers: readonly Segment[] = [];
   const contents = await scan(file, (payload, offset, salt) => {
-    const record = decodeRecord(payload, `${file.path} at offset ${offset}`);
+    const isCached = offset + payload.length >= cachedFromOffset || state.recent.first !== Infinity;
+    const record = decodeRecord(payload, `${file.path} at offset ${offset}`, isCached ? 'copied' : 'borrowed');
     const corruption = (reason: string): ServerError =>
       new ServerError('corrupt', `${file.path}: ${reason}, at offset ${offset}: nothing was changed`);
     if ((segment === undefined) !== (record.kind === 'header'))
@@ -219,7 +226,7 @@ async function loadSegment(
       segment = new Segment({ sequence, path: file.path, file, salt, header: record });
       state.addSegment(segment);
     } else {
-      state.addBatch(record, { offset, length: RECORD_HEADER_BYTES + payload.length });
+      state.addBatch(record, { offset, length: RECORD_HEADER_BYTES + payload.length }, isCached);
     }
   });
   return { contents, leftovers };
