@@ -360,6 +360,17 @@ for (const hasRoom of [true, false])
     await cluster.end();
   });
 
+test('with one member dead and one corrupt, the advice is to force the intact one', async () => {
+  const cluster = await startCluster(7);
+  for (const name of ['n3', 'n2']) await cluster.stop(name);
+  corruptFile(cluster.members.diskOf('n2'), /\.raftlog$/);
+  await assert.rejects(
+    cluster.members.waitFor(cluster.startWith('n2')),
+    /start a member with intact files with --force-new-cluster; only if there is none/,
+  );
+  await cluster.stop('n1');
+});
+
 test('a member without hard links says so', async () => {
   const members = new Members(1);
   members.diskOf('n1').onOperation = ({ kind }) => (kind === 'link' ? 'permission' : undefined);

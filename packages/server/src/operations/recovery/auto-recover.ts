@@ -188,7 +188,9 @@ async function rejoinAsNewMember(options: RecoveryOptions, cause: DamageError): 
   try {
     identity = await join(withRejoin(config));
   } catch (error) {
-    const remedy = `if the other members cannot form a quorum, run "distrokv lsm repair ${path}" on one member and start it with --force-new-cluster`;
+    const remedy =
+      'start this member again when the others have a quorum; if they cannot form one, start a member with intact files with --force-new-cluster; ' +
+      `only if there is none, run "distrokv lsm repair ${path}" and force this one`;
     throw new ServerError('corrupt', `${cause.message}; automatic rejoin as a new member failed: ${messageOf(error)}; ${remedy}`, {
       cause,
     });
