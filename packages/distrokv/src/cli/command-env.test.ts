@@ -1,4 +1,4 @@
-// Tests real processes whose file operation hangs: opening a FIFO that has no writer never returns.
+// Tests the reports of long and of hung work. Opening a FIFO that has no writer never returns.
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -6,6 +6,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, describe, it } from 'node:test';
+import { FileWatch, createMemoryEnv } from '@distrokv/env';
+import { FakeHost } from '../test-support/fake-host.ts';
+import { withActivityReports } from './command-env.ts';
 
 /** Sends SIGTERM once the command has named the hang. Returns its output, and the signal that it died of. */
 async function terminateHung(t: TestContext, words: readonly string[]): Promise<{ output: string; signal: unknown }> {
@@ -25,6 +28,16 @@ async function terminateHung(t: TestContext, words: readonly string[]): Promise<
   const [, signal] = (await once(child, 'close')) as unknown[];
   return { output, signal };
 }
+
+it('long work reports what it has transferred', async () => {
+  const [host, env] = [new FakeHost(), createMemoryEnv({ seed: 1 })];
+  const watch = FileWatch.of(env);
+  const working = withActivityReports(host, env.timers.sleep(125_000), { of: watch });
+  (await watch.env.fs.open('/table', 'create')).writeSync(new Uint8Array(500), 0);
+  await env.time.advance(200_000);
+  await working;
+  assert.equal(host.err, 'still working: read 0 B, wrote 500 B, now at /table\n');
+});
 
 describe('SIGTERM ends a process whose file operation hangs', { concurrency: true, skip: process.platform === 'win32' }, () => {
   it('a command', async (t) => {

@@ -6,6 +6,9 @@ import { formatSize } from './output/format.ts';
 /** After a stop request, one file operation may take this long. Supervisors usually wait for 30 s before they kill. */
 export const STOP_PATIENCE: Patience = { waitMs: 20_000, hungMs: 20_000 };
 const PROGRESS_MS = 10_000;
+/** A small job on a busy machine stays silent, because scripts take any output for a problem. */
+const QUIET_BYTES = 256 << 20;
+const QUIET_MS = 120_000;
 
 let watch: FileWatch | undefined;
 let unsubscribe: (() => void) | undefined;
@@ -31,14 +34,27 @@ export async function exitIfHung(host: Host): Promise<void> {
   await host.exit(1);
 }
 
-/** Prints periodically what long `work` has read and written, if anything. `beforeLine` can end a progress bar's line. */
-export async function withActivityReports<T>(host: Host, work: Promise<T>, beforeLine?: () => void): Promise<T> {
-  const of = processWatch();
+interface ReportOptions {
+  /** Can end the line of a progress bar. */
+  readonly beforeLine?: () => void;
+  readonly of?: FileWatch;
+}
+
+/** Prints periodically what large or very slow `work` has read and written. */
+export async function withActivityReports<T>(
+  host: Host,
+  work: Promise<T>,
+  { beforeLine, of = processWatch() }: ReportOptions = {},
+): Promise<T> {
+  const before = of.activity;
+  let elapsedMs = 0;
   const timer = of.env.timers.every(PROGRESS_MS, () => {
     const { readBytes, writtenBytes, path } = of.activity;
-    if (path === undefined) return;
+    const [read, written] = [readBytes - before.readBytes, writtenBytes - before.writtenBytes];
+    elapsedMs += PROGRESS_MS;
+    if (read + written <= (elapsedMs < QUIET_MS ? QUIET_BYTES : 0)) return;
     beforeLine?.();
-    host.stderr.write(`still working: read ${formatSize(readBytes)}, wrote ${formatSize(writtenBytes)}, now at ${path}\n`);
+    host.stderr.write(`still working: read ${formatSize(read)}, wrote ${formatSize(written)}, now at ${path}\n`);
   });
   try {
     return await work;

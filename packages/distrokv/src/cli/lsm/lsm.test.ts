@@ -253,11 +253,12 @@ test('the data directory of a member resolves to the store inside it', async (t)
   t.after(() => rmSync(member, { recursive: true }));
   cpSync(await makeStore(t), join(member, 'db'), { recursive: true });
   writeFileSync(join(member, 'VERSION'), 'distrokv 1\n');
-  for (const command of ['inspect', 'verify']) {
-    const storeResult = await run(command, join(member, 'db'));
-    assert.equal(storeResult.code, 0, command);
-    assert.deepEqual(await run(command, `${member}/`), storeResult, command);
-  }
+  const inspected = await run('inspect', join(member, 'db'));
+  assert.equal(inspected.code, 0);
+  assert.deepEqual(await run('inspect', `${member}/`), inspected);
+  assert.equal((await run('verify', join(member, 'db'))).code, 0);
+  // This member has no Raft log.
+  assert.match((await run('verify', `${member}/`)).out, /raft at byte 0: no segments found\n.*\ntables: [1-9].*faults: 1\n$/);
   assert.match((await run('repair', member)).out, /\/db is intact; nothing was changed\n$/);
 });
 

@@ -26,7 +26,7 @@ export async function withProgress<T>(
       if (signal.aborted) throw new CommandError('failed', `interrupted: ${interruptedMessage}`);
     });
     // The bar needs a terminal, and stands still while the result is checked.
-    return await withActivityReports(host, working, () => bar.end());
+    return await withActivityReports(host, working, { beforeLine: () => bar.end() });
   } finally {
     bar.end();
   }
