@@ -173,12 +173,12 @@ export class PooledFile {
     return true;
   }
 
-  /** Closes the file permanently. */
+  /** Closes the file permanently. It is read-only, so a failure loses nothing, and must not keep other files open. */
   close(): Promise<void> {
     this.#pool.forget(this);
     const file = this.#file;
     this.#file = undefined;
-    this.#closing ??= file === undefined ? Promise.resolve() : file.close();
+    this.#closing ??= file === undefined ? Promise.resolve() : file.close().catch(() => {});
     return this.#closing;
   }
 

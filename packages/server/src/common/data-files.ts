@@ -4,7 +4,7 @@
 // whole directory, and the damage sweep, iterate over the table and therefore cannot forget it.
 import { fromUtf8 } from '@distrokv/base';
 import type { FileSystem } from '@distrokv/env';
-import { removeIfExists, writeFileAtomically } from './files.ts';
+import { readUnlessBadSector, removeIfExists, writeFileAtomically } from './files.ts';
 
 /** What an installation replaces: only the store, also the member's ID, or also the history of the cluster. */
 export type Replacement = 'store' | 'member' | 'cluster';
@@ -83,6 +83,7 @@ export const DATA_FILES: Readonly<Record<DataFile, Row>> = {
 export const REPAIRED_PREFIX = 'repaired: ';
 
 const MAX_MARKER_BYTES = 1 << 20;
+const UNREADABLE_TEXT = '(unreadable)';
 
 export function dataFilesWhere(matches: (row: Row) => boolean): DataFile[] {
   return (Object.keys(DATA_FILES) as DataFile[]).filter((name) => matches(DATA_FILES[name]));
@@ -96,9 +97,11 @@ export async function hasMarker(fs: FileSystem, directory: string, name: DataFil
   return (await fs.sizeOf(dataPath(directory, name))) !== undefined;
 }
 
-/** Returns undefined if the marker does not exist. */
+/** Returns undefined if the marker does not exist. One with a bad sector reads as garbage, like any corrupt one. */
 export async function readMarker(fs: FileSystem, directory: string, name: DataFile): Promise<string | undefined> {
-  return (await hasMarker(fs, directory, name)) ? fromUtf8(await fs.readFile(dataPath(directory, name), MAX_MARKER_BYTES)) : undefined;
+  if (!(await hasMarker(fs, directory, name))) return undefined;
+  const bytes = await readUnlessBadSector(fs, dataPath(directory, name), MAX_MARKER_BYTES);
+  return bytes === undefined ? UNREADABLE_TEXT : fromUtf8(bytes);
 }
 
 /** The marker is replaced atomically, and is durable when the promise resolves. */

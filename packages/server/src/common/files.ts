@@ -1,9 +1,10 @@
 // File helpers on top of `FileSystem`: atomic writes, recursive links and removals, and large I/O that does not delay
 // the syncs of the Raft log.
 import { messageOf, utf8 } from '@distrokv/base';
-import { type File, type FileSystem, FsError, type Logger, type Timers } from '@distrokv/env';
+import { type File, type FileSystem, FsError, type Logger, type Timers, diskFailureOf } from '@distrokv/env';
 
 const DISK_FULL_RETRY_MS = 500;
+const READ_ATTEMPTS = 3;
 const COPY_BUFFER_BYTES = 1 << 20;
 /**
  * A growing file is synced each time it gains this many bytes, because a backlog of dirty pages slows down the next
@@ -105,14 +106,27 @@ export async function linkTree(fs: FileSystem, from: string, to: string, except:
   await fs.syncDirectory(to);
 }
 
-/** Also returns false for a directory that cannot be read. */
+/** Also returns false for a directory that may not be read. A failure of the disk says nothing, and is thrown. */
 export async function isDirectory(fs: FileSystem, path: string): Promise<boolean> {
   try {
     await fs.readDirectory(path);
     return true;
-  } catch {
+  } catch (error) {
+    if (diskFailureOf(error)) throw error;
     return false;
   }
+}
+
+/** Reads a whole file, or returns undefined if it has a bad sector: its reads keep failing, while the disk responds. */
+export async function readUnlessBadSector(fs: FileSystem, path: string, maxBytes: number): Promise<Uint8Array | undefined> {
+  for (let attempt = 0; attempt < READ_ATTEMPTS; attempt++)
+    try {
+      return await fs.readFile(path, maxBytes);
+    } catch (error) {
+      if (!(error instanceof FsError) || error.code !== 'io') throw error;
+    }
+  await fs.sizeOf(path);
+  return undefined;
 }
 
 export async function removeIfExists(fs: FileSystem, path: string): Promise<void> {

@@ -3,7 +3,7 @@
 // they are.
 import { type LogIndex, type Term, logIndex, messageOf, utf8 } from '@distrokv/base';
 import { type Env, FsError } from '@distrokv/env';
-import { type Engine, LsmError, isShortage, verifyStore } from '@distrokv/lsm';
+import { type Engine, type Fault, LsmError, isShortage, verifyStore } from '@distrokv/lsm';
 import { OWN_LEVEL, Store, checkStateSteps, openStoreEngine } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { ServerError } from '../common/errors.ts';
@@ -59,7 +59,7 @@ export async function checkStore(env: Env, dataDirectory: string, options: Check
   const { remedy, directory = stagedStore(dataDirectory), wasScanned = false } = options;
   const scratch = `${stagingDirectory(dataDirectory)}/trial`;
   try {
-    const [fault] = wasScanned ? [] : (await verifyStore(env, directory, { checksumsOnly: true })).faults;
+    const fault = wasScanned ? undefined : await findFault(env, directory);
     if (fault?.kind === 'newer-format') throw new ServerError('newer-format', fault.what);
     if (fault) throw new Error(`${fault.file.slice(directory.length + 1)} is corrupt at byte ${fault.offset}: ${fault.what}`);
     await cloneStore(env.fs, directory, scratch);
@@ -75,6 +75,13 @@ export async function checkStore(env: Env, dataDirectory: string, options: Check
   } finally {
     await removeTree(env.fs, scratch);
   }
+}
+
+/** A read error counts against the store only if it recurs. */
+async function findFault(env: Env, directory: string): Promise<Fault | undefined> {
+  const verify = async (): Promise<Fault | undefined> => (await verifyStore(env, directory, { checksumsOnly: true })).faults[0];
+  const fault = await verify();
+  return fault?.kind === 'unreadable' ? verify() : fault;
 }
 
 function isEnvironmental(error: unknown): boolean {

@@ -1,11 +1,11 @@
 // Detects a manifest that has lost its last edits, which by itself looks like an intact one.
-import { type Env, FsError } from '@distrokv/env';
+import { type Env, FsError, diskFailureOf } from '@distrokv/env';
 import { summarizeManifest } from '@distrokv/lsm';
 import { STATE_KEY, type StoreState, decodeState } from '@distrokv/mvcc';
 import { damagedPart } from '../common/corruption.ts';
 import { removeTree } from '../common/files.ts';
 import { withEngine } from './offline-engine.ts';
-import { cloneStore } from './staging.ts';
+import { cloneStore, readManifestFile } from './staging.ts';
 
 /**
  * Whether the manifest has lost edits that the store cannot do without. It then describes an earlier state, and opening
@@ -19,7 +19,10 @@ export async function isManifestCut(
   canContinueFrom: (state: StoreState | undefined) => boolean | Promise<boolean>,
 ): Promise<boolean> {
   // If the store does not open at all, the caller finds that out for itself.
-  const summary = await summarizeManifest(env, directory).catch(unlessCorrupt);
+  const summary = await summarizeManifest(env, directory).catch(async (error: unknown) => {
+    const isUnreadable = diskFailureOf(error)?.code === 'io' && (await readManifestFile(env.fs, directory)) === undefined;
+    return isUnreadable ? undefined : unlessCorrupt(error);
+  });
   if (summary?.hasUnlistedTables !== true) return false;
   try {
     await cloneStore(env.fs, directory, scratch);

@@ -7,7 +7,7 @@
 //
 // `common/data-files.ts` lists the other files. Feature levels are defined in packages/mvcc/src/feature-levels.ts.
 import { logIndex, messageOf, utf8 } from '@distrokv/base';
-import { type FileLock, type FileSystem, FsError, type LockOptions } from '@distrokv/env';
+import { type FileLock, type FileSystem, FsError, type LockOptions, diskFailureOf, withDiskRemedy } from '@distrokv/env';
 import { LsmError } from '@distrokv/lsm';
 import { OWN_LEVEL } from '@distrokv/mvcc';
 import { DamageError, REJOIN_FLAGS, ServerError } from '../common/errors.ts';
@@ -170,7 +170,9 @@ export function asServerError(error: unknown, path: string): ServerError {
     return new ServerError('newer-format', messageOf(error), { cause: error });
   const isDenied = error instanceof FsError && error.code === 'permission';
   const remedy = isDenied ? '; if another user has written to it, give its files to this one with "chown -R"' : '';
-  return new ServerError('disk', `cannot use the data directory ${path}: ${messageOf(error)}${remedy}`, { cause: error });
+  const message = withDiskRemedy(`cannot use the data directory ${path}: ${messageOf(error)}${remedy}`, error);
+  const ofBadSector = `; if only this file keeps failing, run "distrokv repair ${path}" on a single member, or move ${path} aside and start with ${REJOIN_FLAGS}`;
+  return new ServerError('disk', diskFailureOf(error)?.code === 'io' ? message + ofBadSector : message, { cause: error });
 }
 
 /** Returns the feature level that the directory requires, or 0 if no first start has completed. */

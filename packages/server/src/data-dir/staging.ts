@@ -1,8 +1,8 @@
 // The staging directory, `snapshot.in`, in which every new store is built or received, and checked, before it is
 // installed. It is inside the data directory, so its files can be hard-linked to and from `db/`.
-import { type FileSystem, FsError } from '@distrokv/env';
+import type { FileSystem } from '@distrokv/env';
 import { dataPath } from '../common/data-files.ts';
-import { linkOrCopy, listDirectory, removeTree } from '../common/files.ts';
+import { linkOrCopy, listDirectory, readUnlessBadSector, removeTree } from '../common/files.ts';
 
 /** The file in the staging directory that identifies a Raft snapshot, so that its transfer can resume. */
 export const ID_FILE = 'ID';
@@ -22,6 +22,11 @@ export async function discardStaging(fs: FileSystem, dataDirectory: string): Pro
   if ((await fs.sizeOf(dataPath(dataDirectory, 'INSTALL'))) === undefined) await removeTree(fs, stagingDirectory(dataDirectory));
 }
 
+/** Returns undefined if the store's manifest has a bad sector. */
+export function readManifestFile(fs: FileSystem, store: string): Promise<Uint8Array | undefined> {
+  return readUnlessBadSector(fs, `${store}/${MANIFEST}`, MAX_MANIFEST_BYTES);
+}
+
 /**
  * Clones a store. SSTables and value files are immutable, so they are hard-linked. The manifest is copied, unless it
  * cannot be read: the clone then lacks it, as the original effectively does.
@@ -32,10 +37,7 @@ export async function cloneStore(fs: FileSystem, from: string, to: string): Prom
   for (const name of await listDirectory(fs, from)) {
     if (/\.(sst|val)$/.test(name)) await linkOrCopy(fs, `${from}/${name}`, `${to}/${name}`);
     if (name !== MANIFEST) continue;
-    const bytes = await fs.readFile(`${from}/${name}`, MAX_MANIFEST_BYTES).catch((error: unknown) => {
-      if (error instanceof FsError && error.code === 'io') return undefined;
-      throw error;
-    });
+    const bytes = await readManifestFile(fs, from);
     if (bytes === undefined) continue;
     const file = await fs.open(`${to}/${name}`, 'create');
     try {

@@ -7,7 +7,7 @@
 // It states only what is already durable, so an outdated witness is still true. A missing or corrupt one proves nothing,
 // and a repair then assumes the worst.
 import { type LogIndex, clusterId, crc32Pure, hexId, memberId, messageOf, utf8 } from '@distrokv/base';
-import { type Env, type FileSystem, FsError, type Logger, type Timer } from '@distrokv/env';
+import type { Env, FileSystem, Logger, Timer } from '@distrokv/env';
 import type { Engine } from '@distrokv/lsm';
 import { STATE_KEY, type Store, type StoreState, accessDigest, decodeState } from '@distrokv/mvcc';
 import { readMarker, writeMarker } from '../common/data-files.ts';
@@ -40,10 +40,7 @@ const checksumOf = (json: string): string => crc32Pure(utf8(json)).toString(16).
 
 /** Returns undefined if there is no intact witness, or if it is that of a member other than `of`. */
 export async function readWitness(fs: FileSystem, dataDirectory: string, of: LogIdentity | undefined): Promise<Witness | undefined> {
-  const text = await readMarker(fs, dataDirectory, 'WITNESS').catch((error: unknown) => {
-    if (error instanceof FsError && error.code === 'io') return undefined;
-    throw error;
-  });
+  const text = await readMarker(fs, dataDirectory, 'WITNESS');
   const [json = '', checksum] = text?.split('\n') ?? [];
   if (checksum !== checksumOf(json)) return undefined;
   const { cluster, member, ...fields } = JSON.parse(json) as StoredWitness;

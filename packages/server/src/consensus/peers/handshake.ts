@@ -15,14 +15,13 @@
 //
 // The check is best effort. It cannot detect a rollback that does not go back before the last start that this member
 // saw, and it accepts peers that send no incarnation: older versions, and members that started on a full disk.
-import { EMPTY, type MemberId, type Random, fromUtf8, hex, hexId, memberId } from '@distrokv/base';
+import { EMPTY, type MemberId, type Random, hex, hexId, memberId } from '@distrokv/base';
 import { type FileSystem, FsError, type Logger } from '@distrokv/env';
-import type { DataFile } from '../../common/data-files.ts';
+import { type DataFile, readMarker } from '../../common/data-files.ts';
 import { writeFileAtomically } from '../../common/files.ts';
 import { peerErrorMarkers } from '../../common/peer-errors.ts';
 
 const STARTS_FILE: DataFile = 'STARTS';
-const MAX_FILE_BYTES = 1 << 20;
 
 /** Identifies one run of a member's process. */
 export interface Incarnation {
@@ -99,9 +98,7 @@ export class IncarnationRegistry {
    */
   static async open(options: IncarnationRegistryOptions): Promise<IncarnationRegistry> {
     const { fs, dataDirectory, random } = options;
-    const file = `${dataDirectory}/${STARTS_FILE}`;
-    const text = (await fs.sizeOf(file)) === undefined ? '' : fromUtf8(await fs.readFile(file, MAX_FILE_BYTES));
-    const { local, known } = parse(text);
+    const { local, known } = parse((await readMarker(fs, dataDirectory, STARTS_FILE)) ?? '');
     const registry = new IncarnationRegistry(options, { number: local + 1, run: random.uint32() }, known);
     if (await registry.#write()) return registry;
     registry.#isRecorded = false;

@@ -1,7 +1,7 @@
 // Verifies the storage engine's own checksums in a base backup. An object's envelope proves only that the target
 // returned what the leader uploaded, and the leader's file may already have been corrupt.
 import type { Env } from '@distrokv/env';
-import { type VerifyOptions, verifyStore } from '@distrokv/lsm';
+import { type Fault, type VerifyOptions, verifyStore } from '@distrokv/lsm';
 import { ServerError } from '../../common/errors.ts';
 import type { Archive } from './archive.ts';
 import { type BaseBackupJob, type Manifest, readBaseBackup } from './base-backup.ts';
@@ -28,10 +28,16 @@ export class CorruptStoreError extends ServerError {
  * event loop after each.
  */
 export async function findCorruption(env: Env, directory: string, options: VerifyOptions): Promise<string | undefined> {
-  const { faults } = await verifyStore(env, directory, { ...options, checksumsOnly: true });
-  const fault = faults.find(({ kind }) => kind !== 'newer-format');
-  return fault && `${fault.file.slice(fault.file.lastIndexOf('/') + 1)} at byte ${fault.offset}: ${fault.what}`;
+  const fault = await findFault(env, directory, options);
+  return fault && describeFault(fault);
 }
+
+async function findFault(env: Env, directory: string, options: VerifyOptions): Promise<Fault | undefined> {
+  const { faults } = await verifyStore(env, directory, { ...options, checksumsOnly: true });
+  return faults.find(({ kind }) => kind !== 'newer-format');
+}
+
+const describeFault = ({ file, offset, what }: Fault): string => `${file.slice(file.lastIndexOf('/') + 1)} at byte ${offset}: ${what}`;
 
 /** Downloads a base backup and verifies its store. Throws `CorruptStoreError`, and the errors of `readBaseBackup`. */
 export async function fetchBaseBackup(
@@ -43,7 +49,7 @@ export async function fetchBaseBackup(
   const manifest = await readBaseBackup(env, archive, job, (fraction) => onProgress(fraction * DOWNLOAD_FRACTION));
   const abort = new AbortController();
   let reportedBytes = 0;
-  const corruption = await findCorruption(env, job.directory, {
+  const fault = await findFault(env, job.directory, {
     signal: abort.signal,
     onProgress: ({ doneBytes, totalBytes }) => {
       if (archive.options.signal?.aborted === true) abort.abort(archive.options.signal.reason);
@@ -52,7 +58,10 @@ export async function fetchBaseBackup(
       onProgress(DOWNLOAD_FRACTION + ((1 - DOWNLOAD_FRACTION) * doneBytes) / totalBytes).catch((error: unknown) => abort.abort(error));
     },
   });
-  if (corruption !== undefined) throw new CorruptStoreError(archive.titleOf(job.base), corruption);
+  // A file that has just been written and cannot be read says nothing about the backup.
+  if (fault?.kind === 'unreadable' && (await env.fs.sizeOf(fault.file)) !== undefined)
+    throw new ServerError('disk', `${fault.what}: check the disk that holds ${job.directory}, and try again`);
+  if (fault !== undefined) throw new CorruptStoreError(archive.titleOf(job.base), describeFault(fault));
   await onProgress(1);
   return manifest;
 }

@@ -17,6 +17,8 @@ export class SSTableBuilder {
   readonly #directory: string;
   readonly #sorter: ExternalSorter;
   #rows = 0;
+  /** The unfinished table, which is open. */
+  #table: TableFileWriter | undefined;
 
   /** Creates `directory` for temporary files. It must not exist yet, and `close` removes it. */
   static async create(env: Env, directory: string): Promise<SSTableBuilder> {
@@ -51,11 +53,11 @@ export class SSTableBuilder {
       // All versions of a key must be in the same table.
       if (isNewest && table !== undefined && table.byteLength > TABLE_BYTES) {
         await table.finish();
-        table = undefined;
+        table = this.#table = undefined;
       }
       if (table === undefined) {
         const path = `${this.#directory}/${String(paths.length + 1).padStart(6, '0')}.sst`;
-        table = await TableFileWriter.create({ env: this.#env, path });
+        table = this.#table = await TableFileWriter.create({ env: this.#env, path });
         paths.push(path);
       }
       const isDeletion = value.length === 0;
@@ -66,11 +68,13 @@ export class SSTableBuilder {
       if (wait !== undefined) await wait;
     }
     await table?.finish();
+    this.#table = undefined;
     await this.#sorter.close();
     return paths;
   }
 
   async close(): Promise<void> {
+    await this.#table?.abandon();
     await this.#sorter.close();
     await removeTree(this.#env.fs, this.#directory);
   }
