@@ -56,9 +56,9 @@ export async function runSoak({ root, node }, args) {
     const env = { DISTROKV_TEST_SEED: `${from}`, DISTROKV_TEST_SCALE: `${scale}` };
     await step(`DISTROKV_TEST_SEED=${from} DISTROKV_TEST_SCALE=${scale} npm test -- NAME…`, ['test', ...files], env);
   }
-  // The whole sweep takes longer than the runner allows a file by default.
-  if (scale > 0)
-    await step('DISTROKV_TEST_SWEEP=all npm test -- damage-sweep', ['test', 'damage-sweep', `--test-timeout=${SWEEP_TIMEOUT_MS}`], {
+  // A whole sweep takes longer than the runner allows a file by default.
+  for (const sweep of scale > 0 ? ['damage-sweep', 'io-fault-sweep'] : [])
+    await step(`DISTROKV_TEST_SWEEP=all npm test -- ${sweep}`, ['test', sweep, `--test-timeout=${SWEEP_TIMEOUT_MS}`], {
       DISTROKV_TEST_SEED: `${from}`,
       DISTROKV_TEST_SWEEP: 'all',
     });

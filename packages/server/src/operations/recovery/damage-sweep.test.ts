@@ -83,6 +83,10 @@ const singles: readonly (readonly [Variant, Sample])[] = [
     { ...SINGLE, crashes: false, compacts: true },
     { random: 3, always: [/^repair.*raftlog record at 28 cut off/] },
   ],
+  [
+    { ...SINGLE, truncatesLog: false, crashes: false, hasAuth: false, startsQuickly: true },
+    { random: 3, always: [/^start.*sst block at 0 flipped/, /^start.*manifest sector/, /^repair: VERSION sector/] },
+  ],
 ];
 for (const [variant, sample] of singles) sweep(`damage is never silent: ${nameOf(variant)}`, sample, () => singleRuns(variant));
 

@@ -1,5 +1,6 @@
 // The small stores that the damage sweep damages. Each has a record of every state part, in several SSTables, and older
 // versions that would be harmful if they came back: a deleted user, a revoked permission, authentication still off.
+import assert from 'node:assert/strict';
 import { defined, fromUtf8, hex, seededRandom, utf8 } from '@distrokv/base';
 import type { MemoryFileSystem } from '@distrokv/env';
 import type { AuthRecords } from '@distrokv/mvcc';
@@ -23,6 +24,8 @@ export interface Variant {
   readonly compacts: boolean;
   /** An earlier release leaves no witness. */
   readonly hasWitness: boolean;
+  /** The member has no backup, and a log that is large for its segments. A start after a stop then skips most of it. */
+  readonly startsQuickly?: boolean;
 }
 
 /** The state that the members have acknowledged. */
@@ -47,8 +50,9 @@ export interface Fixture {
   readonly unflushed: ReadonlySet<string>;
 }
 
-export function nameOf({ size, truncatesLog, crashes, hasAuth, compacts, hasWitness }: Variant): string {
+export function nameOf({ size, truncatesLog, crashes, hasAuth, compacts, hasWitness, startsQuickly }: Variant): string {
   const words = [truncatesLog ? 'short log' : 'whole log', crashes ? 'crashed' : 'stopped', hasAuth ? 'auth' : 'open'];
+  if (startsQuickly === true) words.push('quick start');
   return [size === 1 ? 'single' : 'three', ...words, ...(compacts ? ['compacted'] : []), ...(hasWitness ? [] : ['no witness'])].join(', ');
 }
 
@@ -74,13 +78,14 @@ export async function buildFixture(variant: Variant): Promise<Fixture> {
     await site.stop();
   }
   await site.start(site.machines);
+  if (variant.startsQuickly === true) assert.ok(writer.machine.process?.running?.storage.log.hasUnread, 'the start has skipped segments');
   const flushedRevision = writer.machine.store.state.revision;
   await writer.finish();
   if (variant.compacts) await writer.compact();
   const acknowledged = await stateOf(site, writer.machine);
   // The log is truncated, the backup catches up, and the witness is rewritten. Only ticks of the clocks follow it.
   await site.within(11_000, () => false);
-  if (variant.size > 1) await writer.updateWitnesses();
+  if (variant.size > 1 && variant.hasAuth) await writer.updateWitnesses();
   if (!variant.crashes) await site.stop();
   const disks = site.machines.map(({ disk }) => disk.fs.crash('lost', seededRandom(1)).kill());
   const backups = site.backups.copy(seededRandom(1));

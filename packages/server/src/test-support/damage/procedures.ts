@@ -70,6 +70,8 @@ export async function runServer({ site, machine }: Scene, settings: Parameters<S
 
 async function judge({ site, machine, fixture, damages, losses }: Scene): Promise<Outcome> {
   const damage = damages[site.machines.indexOf(machine)];
+  if (fixture.variant.startsQuickly === true && damage?.kind !== 'log')
+    assert.deepEqual(losses, [], 'a stop keeps the log, from which a repair rebuilds the store');
   if (losses.length > 0) await expectNamed(site, machine, fixture, damage ? [damage] : [], losses);
   else {
     await expectServed(site, machine, fixture);

@@ -18,6 +18,8 @@ export interface SiteOptions {
   readonly size: number;
   /** Whether the Raft log is truncated as soon as possible, or never. */
   readonly truncatesLog: boolean;
+  /** See `Variant.startsQuickly`. */
+  readonly startsQuickly?: boolean;
   /** The contents of the backup target. */
   readonly backups?: MemoryFileSystem;
 }
@@ -27,6 +29,7 @@ export class Site {
   readonly machines: readonly Machine[];
   readonly backups: MemoryFileSystem;
   readonly place: BackupPlace;
+  readonly hasBackup: boolean;
   /** What members have logged as a warning or an error, and the errors with which they stopped. */
   readonly said: string[] = [];
   readonly #starting = new Map<Machine, Promise<unknown>>();
@@ -34,14 +37,15 @@ export class Site {
   readonly #failures = new Map<Machine, Error>();
   readonly #ready = new Set<Machine>();
 
-  constructor({ size, truncatesLog, backups = new MemoryFileSystem() }: SiteOptions) {
+  constructor({ size, truncatesLog, startsQuickly = false, backups = new MemoryFileSystem() }: SiteOptions) {
     const sizes = {
       memtableBytes: 4 << 20,
       recentBytes: 1 << 20,
-      ...(truncatesLog ? { segmentBytes: 2048, keptEntries: 4 } : { segmentBytes: 2 << 20 }),
+      ...(truncatesLog ? { segmentBytes: 2048, keptEntries: 4 } : { segmentBytes: startsQuickly ? 16 << 10 : 2 << 20 }),
     };
     this.machines = Array.from({ length: size }, () => this.world.addMachine(size, sizes, {}, { isIdeal: true }));
     this.backups = backups;
+    this.hasBackup = !startsQuickly;
     this.place = new DirectoryBackupTarget(this.envOn(backups), '/backup');
   }
 
@@ -68,7 +72,7 @@ export class Site {
   /** Starts a member without waiting for it. */
   launch(machine: Machine, settings: Partial<ServerConfig> = {}): void {
     const cluster = this.machines.map(({ name }) => `${name}=http://${name}:2380`).join();
-    const backup = { place: this.place, everyMs: HOUR_MS, keepMs: HOUR_MS };
+    const backup = this.hasBackup ? { place: this.place, everyMs: HOUR_MS, keepMs: HOUR_MS } : undefined;
     // Heartbeats dominate the cost of a run, so they are infrequent.
     const config = { ...hostConfig(machine.name, undefined, cluster), heartbeatMs: 400, electionMs: 2000, backup, ...settings };
     const record = (message: string, fields?: object): void =>

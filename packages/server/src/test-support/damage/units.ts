@@ -8,6 +8,7 @@ import { dumpFile } from '@distrokv/lsm';
 import { type PartName, partsIn, storeKeyspaces } from '@distrokv/mvcc';
 import { DATA_FILES, type DataFile, dataFilesWhere, dataPath, writeMarker } from '../../common/data-files.ts';
 import { removeTree } from '../../common/files.ts';
+import { SECTOR_BYTES } from '../../consensus/raft-log/bad-sectors.ts';
 import { RAFT_LOG } from '../../consensus/raft-log/recovery.ts';
 import { withEngine } from '../../data-dir/offline-engine.ts';
 import { DATA } from './site.ts';
@@ -106,7 +107,16 @@ function damagesTo(path: string, kind: FileKind, units: readonly Unit[]): Damage
     await disk.removeFile(path);
     await disk.syncDirectory(path.slice(0, path.lastIndexOf('/')));
   };
-  return [...units.filter(({ start, end }) => end > start).flatMap(ofUnit), { name: `${file} missing`, kind, records: all, apply: remove }];
+  const sectors = Array.from({ length: Math.ceil(Math.max(0, ...units.map(({ end }) => end)) / SECTOR_BYTES) }, (_, i): Damage => {
+    const [from, to] = [i * SECTOR_BYTES, (i + 1) * SECTOR_BYTES];
+    const records = units.flatMap((unit) => (unit.start < to && unit.end > from ? unit.records : []));
+    return { name: `${file} sector at ${from} unreadable`, kind, records, apply: async (disk) => disk.makeUnreadable(path, from, to) };
+  });
+  return [
+    ...units.filter(({ start, end }) => end > start).flatMap(ofUnit),
+    ...sectors,
+    { name: `${file} missing`, kind, records: all, apply: remove },
+  ];
 }
 
 function damagesToDirectory(name: DataFile, records: readonly StoredRecord[]): Damage[] {
