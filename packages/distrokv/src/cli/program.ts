@@ -1,6 +1,7 @@
 // The root of the CLI. It builds the command tree, parses the arguments, and turns every outcome into an exit code and
 // at most one line on standard error.
 import { CodedError } from '@distrokv/base';
+import { withDiskRemedy } from '@distrokv/env';
 import { Command, CommanderError } from 'commander';
 import { normalizeArguments } from './arguments.ts';
 import { isWellFormed } from './byte-text.ts';
@@ -124,7 +125,7 @@ async function describeError(error: CodedError<string>, command: Command | undef
   const message =
     error instanceof ClientError
       ? (await import('./client/error-advice.ts')).formatErrorWithRemedy(error)
-      : (await import('@distrokv/env')).withDiskRemedy(error.message, error);
+      : withDiskRemedy(error.message, error);
   if (command === undefined || !message.includes('permission denied')) return messageLine(message);
   const { explainDenial } = await import('./client/denial.ts');
   return messageLine(message + explainDenial(error, command, host));

@@ -1,6 +1,7 @@
 // The `lsm verify` command, which finds corruption in a store.
 import { dirname, join } from 'node:path';
 import { type Fault, type VerifyProgress, type VerifyReport, verifyStore } from '@distrokv/lsm';
+import { verifyRaftLog } from '@distrokv/server';
 import { commandEnv, processWatch } from '../command-env.ts';
 import { stopSignal } from '../client/stop-signal.ts';
 import { CommandError } from '../errors.ts';
@@ -25,7 +26,7 @@ export async function runVerify(host: Host, directory: string, format: LsmFormat
   try {
     const verify = async (): Promise<VerifyReport> => {
       const ofStore = await verifyStore(env, directory, { onProgress, signal });
-      const ofLog = isMember ? await (await import('@distrokv/server')).verifyRaftLog(env.fs, dirname(directory)) : [];
+      const ofLog = isMember ? await verifyRaftLog(env.fs, dirname(directory)) : [];
       return { ...ofStore, faults: [...ofStore.faults, ...ofLog] };
     };
     const before = await directoryFingerprint(directory);
