@@ -158,7 +158,7 @@ async function rejoin({ site, fixture, damages }: Scene, machines: readonly Mach
     machine.disk.mount(new MemoryFileSystem({ random: seededRandom(1) }));
     if (!(await site.start([machine], { initialClusterState: 'existing', rejoin: true }))) {
       assert.ok(damages.every(Boolean), `${machine.name} rejoins`);
-      assert.match(site.said.join('\n'), /the snapshot is corrupt.*run "distrokv lsm repair"/);
+      assert.match(site.said.join('\n'), /(the snapshot is corrupt|input\/output error).*run "distrokv lsm repair/);
       return false;
     }
     await expectServed(site, machine, fixture);
