@@ -21,6 +21,7 @@ import { type Env, type File, type Logger, Pacer, type Timer } from '@distrokv/e
 import { GrpcError } from '@distrokv/grpc';
 import type { Engine } from '@distrokv/lsm';
 import type { Store } from '@distrokv/mvcc';
+import { isUnreadableTable } from '../../common/corruption.ts';
 import type { LentSnapshot, SnapshotFile, SnapshotSource } from '../peers/transport.ts';
 import { discardCheckpoint } from '../../common/files.ts';
 import type { RaftLog } from '../raft-log/raft-log.ts';
@@ -156,7 +157,10 @@ export class SnapshotSender {
       }
     } catch (error) {
       if (this.#stopped) return undefined;
-      logger.warn('failed to send a snapshot', { peer: hexId(to), reason: messageOf(error) });
+      const remedy = isUnreadableTable(error) && {
+        remedy: 'if this member does not recover by itself, stop it and run "distrokv lsm repair" on its data directory',
+      };
+      logger.warn('failed to send a snapshot', { peer: hexId(to), reason: messageOf(error), ...remedy });
       await env.timers.sleep(RETRY_DELAY_MS);
       return undefined;
     }
