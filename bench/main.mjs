@@ -23,6 +23,7 @@ const summaries = {
   'wide-area': 'latency, elections and a Raft snapshot with delayed, limited and lost packets, compared with etcd',
   kubernetes: 'pause of writes while a Helm release is resized, repaired, upgraded and restored',
   backup: 'backup object count, restore time from S3, and standby takeover time',
+  uptime: 'what grows in an application and its cluster during an hour of visitors, backups and elections',
   'memory-steady': 'memory of a member over a long, Kubernetes-like workload',
   'idle-watches': 'memory of 200,000 idle watches, compared with etcd',
   'memory-peak': 'peak memory under large values, ranges, deletes and catch-up',

@@ -51,11 +51,10 @@ export async function alternateServers(settings, measure) {
   return Object.fromEntries(settings.servers.map((server) => [server, rounds.map((round) => round[server])]));
 }
 
-/** Creates one self-signed certificate in `directory`, which serves as CA, server, peer and client. */
-export function createMutualTls(directory) {
+/** Creates one self-signed certificate in `directory`, which serves as CA, server, peer and client, whose user is `commonName`. */
+export function createMutualTls(directory, commonName = 'bench') {
   const [certFile, keyFile] = [join(directory, 'cert.pem'), join(directory, 'key.pem')];
-  const request =
-    'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=bench -days 1 -addext subjectAltName=IP:127.0.0.1';
+  const request = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=${commonName} -days 1 -addext subjectAltName=IP:127.0.0.1`;
   execFileSync('openssl', [...request.split(' '), '-keyout', keyFile, '-out', certFile], { stdio: 'pipe' });
   const flags = Object.entries({ 'cert-file': certFile, 'key-file': keyFile, 'trusted-ca-file': certFile, 'client-cert-auth': true });
   const [cert, key] = [certFile, keyFile].map((file) => fs.readFileSync(file));
