@@ -36,10 +36,15 @@ export interface NewHistory {
   readonly level?: number;
 }
 
+/** The least revision at which a new history would begin now. */
+export function clockRevision({ clock }: Env): number {
+  return Math.min(Math.floor(clock.wallMs() - CLOCK_EPOCH_MS) * REVISIONS_PER_MS, MAX_CLOCK_REVISION);
+}
+
 /** Makes the change durable, and returns the new revision. */
 export async function beginNewHistory(env: Env, engine: Engine, { lineage, knownRevision, ...state }: NewHistory): Promise<number> {
   const known = Math.max(readState(engine).revision, knownRevision);
-  const byClock = Math.min(Math.floor(env.clock.wallMs() - CLOCK_EPOCH_MS) * REVISIONS_PER_MS, MAX_CLOCK_REVISION);
+  const byClock = clockRevision(env);
   const revision = Math.max(known + REVISION_BUMP, byClock);
   const clusterUuid = env.random.bytes(UUID_BYTES);
   // A repaired store may be repaired or forced again before it is backed up. Without an ID, it passes its parent on.

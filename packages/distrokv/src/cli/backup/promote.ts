@@ -11,15 +11,16 @@ import { warningLogger } from './source.ts';
 export async function runBackupPromote(host: Host, flags: BackupRestoreFlags): Promise<void> {
   let target = newMember(flags);
   await checkOwner(target.member.dataDirectory);
+  const logger = warningLogger(host);
   const promoting = promoteStandby({
     env: commandEnv(host),
     dataDirectory: target.member.dataDirectory,
     settingsOf: (recorded) => (target = newMember({ ...withRecorded(flags, recorded), dataDir: target.member.dataDirectory })),
     allowsIncomplete: flags.allowIncomplete,
+    logger,
   });
   const restored = await withActivityReports(host, promoting);
   const { shortfall, timeMs, revision } = restored.point;
-  const logger = warningLogger(host);
   if (shortfall !== undefined) logger.warn(`the backup ${shortfall}`);
   logger.warn(
     `the backup target was not read, so writes after ${timeMs === 0 ? `revision ${revision}` : formatTime(timeMs)} may be missing`,

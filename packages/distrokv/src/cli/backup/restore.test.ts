@@ -56,6 +56,12 @@ test('get and put recover a key and a prefix from a backup', async () => {
   );
 });
 
+test('a dry run says which bump keeps revisions from going backward', async () => {
+  const dryRun = (...flags: string[]) => run('restore', join(root, 'backup'), '--dry-run', ...flags);
+  const advice = /^Warning: .* (--bump-revision \d+ --mark-compacted)$/m.exec((await dryRun()).err)?.[1] ?? assert.fail('no warning');
+  assert.equal((await dryRun(...advice.split(' '))).err, '');
+});
+
 test('put keeps a lease that still exists, and reports keys whose leases have expired', async () => {
   const target = join(root, 'backup');
   const [live = '', ended = ''] = [await run('lease', 'grant', '600'), await run('lease', 'grant', '600')].map(

@@ -8,6 +8,7 @@ import {
   findLastChange,
   formatPosition,
   formatTime,
+  previewRevision,
   restoreBackup,
   baseBackupSize,
 } from '@distrokv/server';
@@ -61,8 +62,11 @@ export async function runBackupRestore(host: Host, url: string, flags: BackupRes
     source,
     beforeKeyChange === undefined ? moment : await beforeChange(host, source, moment, { key: beforeKeyChange, dataDirectory }),
   );
-  if (dryRun) return describePlan(host, source, plan);
   const { env, archive: place } = source;
+  if (dryRun) {
+    await previewRevision({ env, place, plan, bumpRevision: target.bumpRevision, logger: warningLogger(host) });
+    return describePlan(host, source, plan);
+  }
   const restored = await withProgress(host, env.timers, `no data was left in ${dataDirectory}`, (onProgress) =>
     withTargetErrors(source, restoreBackup({ env, place, plan, ...target, onProgress, logger: warningLogger(host) })),
   );

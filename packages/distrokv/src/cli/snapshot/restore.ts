@@ -6,6 +6,7 @@ import { commandEnv } from '../command-env.ts';
 import { integerFlag } from '../kv/kv.ts';
 import { usage } from '../errors.ts';
 import type { Host } from '../host.ts';
+import { warningLogger } from '../backup/source.ts';
 import { withProgress } from './progress.ts';
 
 export interface RestoreFlags {
@@ -46,7 +47,15 @@ export async function runRestore(host: Host, path: string, flags: RestoreFlags):
   const { name, dataDirectory, initialCluster } = member;
   const env = commandEnv(host);
   const { revision } = await withProgress(host, env.timers, `no data was left in ${dataDirectory}`, (onProgress) =>
-    restoreEtcdSnapshot({ env, path, member, skipHashCheck: flags.skipHashCheck === true, bumpRevision, onProgress }),
+    restoreEtcdSnapshot({
+      env,
+      path,
+      member,
+      skipHashCheck: flags.skipHashCheck === true,
+      bumpRevision,
+      onProgress,
+      logger: warningLogger(host),
+    }),
   );
   const others = initialCluster.filter((other) => other.name !== name).map((other) => other.name);
   const next = others.length === 0 ? '' : `restore the same file for ${others.join(' and ')} before starting them; `;

@@ -9,12 +9,13 @@ import { defined } from '@distrokv/base';
 import { ReplicatedState, StoreLoader } from '@distrokv/mvcc';
 import { type InitialClusterState, type NewMemberOptions, type Restored, createMemberDirectory } from '../../data-dir/new-member.ts';
 import { type RebuildOptions, type RebuiltPoint, rebuildStore } from './rebuild.ts';
-import { listTimelines } from './timelines.ts';
+import { highestRevision, listTimelines } from './timelines.ts';
 import { ETCD_SOURCE } from '../../data-dir/foreign-files.ts';
 import type { Loss } from '../../data-dir/losses.ts';
 import { REVISION_BUMP } from '../../data-dir/new-history.ts';
 import { salvageStaged } from '../../data-dir/rebuild.ts';
 import { withEngine } from '../../data-dir/offline-engine.ts';
+import { type HighestRevision, warnOfRevision } from '../../data-dir/revision-warning.ts';
 import { stagedStore } from '../../data-dir/staging.ts';
 import { encodeTimeline } from '../../data-dir/timeline-record.ts';
 
@@ -73,25 +74,31 @@ export async function restoreBackup(options: RestoreBackupOptions): Promise<Rest
     const point = await rebuildStore({ ...options, directory });
     const losses = moment.allowsIncomplete === true ? await salvageStaged(options.env, options.member.dataDirectory) : [];
     result = { point, losses };
-    await warnOfSmallBump(options, point.revision);
-    return initializeCluster(afterLosses(options, losses), timeline, initialState);
+    const bumped = afterLosses(options, losses);
+    warnOfRevision(bumped, { revision: point.revision, highest: await highestIn(options) });
+    return initializeCluster(bumped, timeline, initialState);
   });
   return { ...restored, timeline, ...defined(result, 'the restored point') };
 }
 
 /**
- * A new history jumps further than the usual bump (`new-history.ts`). The bump is not raised to match, because every member
- * must derive the same revision, and the other timeline may belong to an unrelated cluster.
+ * Logs the warning about revisions that {@link restoreBackup} would log, without restoring anything.
+ *
+ * @internal
  */
-async function warnOfSmallBump({ place, bumpRevision = 0, logger }: RestoreBackupOptions, revision: number): Promise<void> {
-  if (bumpRevision === 0 || logger === undefined) return;
-  // Another cluster's objects may be unreadable, which must not fail this restore.
-  const [highest] = (await listTimelines(place).catch(() => [])).sort((a, b) => b.end.revision - a.end.revision);
-  if (highest === undefined || highest.end.revision < revision + bumpRevision) return;
-  logger.warn(
-    `timeline ${highest.id} reached revision ${highest.end.revision}, but this restore continues at ${revision + bumpRevision}: ` +
-      `if its clients will use this cluster, restore again with --bump-revision ${highest.end.revision + REVISION_BUMP} before you start it`,
-  );
+export async function previewRevision(
+  options: Pick<RestoreBackupOptions, 'env' | 'place' | 'plan' | 'bumpRevision' | 'logger'>,
+): Promise<void> {
+  const { moment, copy, end } = options.plan;
+  // Only the replay finds the revision at a time or a position.
+  const isLowerBound = (moment.timeMs ?? moment.position) !== undefined;
+  const revision = isLowerBound ? copy.revision : (moment.revision ?? end.revision);
+  warnOfRevision(options, { revision, isLowerBound, highest: await highestIn(options) });
+}
+
+/** Another cluster's objects may be unreadable, which must not fail this restore. */
+async function highestIn({ place, logger }: Pick<RestoreBackupOptions, 'place' | 'logger'>): Promise<HighestRevision | undefined> {
+  return logger && highestRevision(await listTimelines(place).catch(() => []));
 }
 
 /** A store that has lost records must not pass for the state at its revision, so the revision rises. */

@@ -6,6 +6,7 @@ import type { Engine } from '@distrokv/lsm';
 import { type NewMemberOptions, planMember } from '../../data-dir/new-member.ts';
 import { ServerError } from '../../common/errors.ts';
 import { checkNotMigration } from '../../data-dir/foreign-files.ts';
+import { warnOfRevision } from '../../data-dir/revision-warning.ts';
 import { Archive, KeyMismatchError, MissingObjectError } from './archive.ts';
 import { fetchBaseBackup } from './verify-base-backup.ts';
 import { type Segment, listBaseBackups, contiguousSegments, segmentsAfter } from './catalog.ts';
@@ -17,7 +18,7 @@ import { LogReplayer } from './log-replayer.ts';
 import type { RestoredBackup } from './point-in-time-restore.ts';
 import { readSegment } from './segment.ts';
 import { type StandbyDirectory, inspectStandby, knownShortfall, withStandbyDirectory } from './standby-directory.ts';
-import { isSuperseded, listTimelines, timelineIds } from './timelines.ts';
+import { highestRevision, isSuperseded, listTimelines, timelineIds } from './timelines.ts';
 
 const POLL_MS = 1000;
 const CALL_TIMEOUT_MS = 60_000;
@@ -117,6 +118,7 @@ class Standby implements FollowedSource<LogReplayer> {
   #caughtUpToMs: number;
   /** The index at which the listing of layout 1 segments resumes. */
   #legacyFirst = 0;
+  #hasReported = false;
 
   constructor(options: FollowOptions, directory: StandbyDirectory) {
     const { env, place } = options;
@@ -181,6 +183,9 @@ class Standby implements FollowedSource<LogReplayer> {
     const { index } = replayer.position;
     const timeMs = Math.max(replayer.timeMs, this.#caughtUpToMs);
     await this.#follower.save(index, timeMs);
+    // A promotion cannot be repeated with another bump, so the operator must learn of the choice before the failover.
+    if (!this.#hasReported) warnOfRevision(this.#options, { revision: replayer.revision, isLowerBound: true });
+    this.#hasReported = true;
     this.#options.onStatus({ timeline: this.#timeline, position: index, revision: replayer.revision, timeMs, error });
   }
 
@@ -239,7 +244,7 @@ class Standby implements FollowedSource<LogReplayer> {
     const all = (await timelineIds(this.#archive)).length > 1 ? await listTimelines(this.#archive) : [];
     const own = all.find(({ id }) => id === this.#timeline);
     const successor = own && all.find((other) => other !== own && isSuperseded(own, [other]))?.id;
-    await this.#directory.update({ successor });
+    await this.#directory.update({ successor, highest: highestRevision(all) });
     if (successor !== undefined) throw new Error(`it continues on timeline ${successor}, which this standby does not follow`);
   }
 

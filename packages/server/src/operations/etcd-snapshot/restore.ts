@@ -1,6 +1,8 @@
 // Restores an etcd snapshot into the data directory of a new member, like `etcdutl snapshot restore`.
+import type { Logger } from '@distrokv/env';
 import { StoreLoader, netChanges } from '@distrokv/mvcc';
 import { dataPath } from '../../common/data-files.ts';
+import { warnOfRevision } from '../../data-dir/revision-warning.ts';
 import { encodeTimeline } from '../../data-dir/timeline-record.ts';
 import { SSTableBuilder } from './sstable-builder.ts';
 import { type InitialClusterState, type NewMemberOptions, type Restored, createMemberDirectory } from '../../data-dir/new-member.ts';
@@ -26,6 +28,8 @@ export interface RestoreOptions extends NewMemberOptions {
    */
   readonly skipHashCheck?: boolean;
   readonly onProgress: OnProgress;
+  /** Gets a warning if revisions may go backward. */
+  readonly logger?: Logger | undefined;
 }
 
 /**
@@ -60,9 +64,11 @@ export async function restoreEtcdSnapshot(options: RestoreOptions): Promise<Rest
   const snapshot = await EtcdSnapshotReader.open(options.env, options.path);
   try {
     const scratch = dataPath(dataDirectory, 'tables');
-    return await createMemberDirectory(options, 'restore another snapshot', (directory, initialState) =>
-      loadEtcdSnapshot({ ...options, directory, scratch }, snapshot, initialState),
-    );
+    return await createMemberDirectory(options, 'restore another snapshot', async (directory, initialState) => {
+      const revision = await loadEtcdSnapshot({ ...options, directory, scratch }, snapshot, initialState);
+      warnOfRevision(options, { revision: revision - (options.bumpRevision ?? 0) });
+      return revision;
+    });
   } finally {
     await snapshot.close();
   }
