@@ -415,7 +415,7 @@ export function createClient(options: ClientOptions): Client {
     memberList: ({ serializable = false, ...call } = {}) =>
       pool.call(cluster.memberList, pb.MemberListRequest.create({ linearizable: !serializable }), 'read', call),
     compact: (revision, { physical = false, ...call } = {}) => pool.call(kv.compact, { revision, physical }, 'write', call),
-    watch: (key, options = {}) => interruptible((ended) => watch(pool, key, options, ended)),
+    watch: (key, options = {}) => interruptible(pool, (ended) => watch(pool, key, options, ended)),
     lease: (options = {}) => grantLease(pool, options),
     leaseGrant: (ttl, { id = 0n, ...call } = {}) => pool.call(lease.leaseGrant, { ttl, id }, 'write', call),
     leaseRevoke: (id, call = {}) => pool.call(lease.leaseRevoke, { id }, 'write', call),
@@ -424,7 +424,7 @@ export function createClient(options: ClientOptions): Client {
     leases: (call = {}) => pool.call(lease.leaseLeases, {}, 'read', call),
     lock: (name, options = {}) => acquire(pool, monitor, name, '', options),
     elect: (name, value, options = {}) => acquire(pool, monitor, name, value, options),
-    observe: (name, { signal } = {}) => interruptible((ended) => observe(pool, name, signal, ended)),
+    observe: (name, { signal } = {}) => interruptible(pool, (ended) => observe(pool, name, signal, ended)),
     monitorKey: (key, createRevision, onDeleted) => monitor.add(toBytes(key), createRevision, onDeleted),
     ...createBrowsing(pool),
     ...createUsageReports(pool),

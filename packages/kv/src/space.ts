@@ -437,7 +437,7 @@ export type Change<K, V> =
 
 /**
  * A stream of changes that can be iterated once. It starts when {@link Space.watch} is called, not when the loop
- * begins. Leaving the loop or disposing of the watch ends it.
+ * begins. Leaving the loop or disposing of the watch ends it, and so does its garbage collection.
  */
 export interface Watch<C> extends AsyncIterable<C>, AsyncDisposable {
   /** Resolves to the store's revision when the watch is established. The watch sees every write after that. */

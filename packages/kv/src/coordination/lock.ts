@@ -42,7 +42,7 @@ export async function elect(session: Session, name: string, value: string, optio
 
 /** Intermediate values may be skipped, but the latest never is. */
 export function observe(session: Session, name: string, options: Call = {}): AsyncGenerator<string, void, undefined> {
-  return interruptible((ended) => leaders(session, name, options, ended));
+  return interruptible(session, (ended) => leaders(session, name, options, ended));
 }
 
 async function* leaders(session: Session, name: string, { signal }: Call, ended: AbortSignal): AsyncGenerator<string, void, undefined> {

@@ -198,7 +198,7 @@ class LiveMap<V, K> implements Live<K, V> {
   }
 
   changes(options: Call = {}): AsyncGenerator<K, void, undefined> {
-    return interruptible((ended) => this.#changes(options, ended));
+    return interruptible(this, (ended) => this.#changes(options, ended));
   }
 
   async *#changes({ signal }: Call, ended: AbortSignal): AsyncGenerator<K, void, undefined> {

@@ -44,11 +44,19 @@ export function watch<V, K>(ns: Namespace<V, K>, options: WatchOptions<K>): Watc
     scope[Symbol.dispose]();
     source.return().catch(() => undefined);
   };
-  const changes = interruptible((ended) => {
+  const changes = interruptible(session, (ended) => {
     ended.addEventListener('abort', end);
     return read(ns, { source, first, signal, end });
   });
-  return { ready: ready.promise, [Symbol.asyncIterator]: () => changes, [Symbol.asyncDispose]: async () => end() };
+  return handleOf(ready.promise, changes);
+}
+
+/** Only the handle may refer to `changes`, so that a watch that nobody can read is garbage collected, and ends. */
+function handleOf<C>(ready: Promise<number>, changes: AsyncGenerator<C, void, undefined>): Watch<C> {
+  const iterator = (): typeof changes => changes;
+  // A caller may keep nothing but `ready`.
+  void ready.then(iterator, iterator);
+  return { ready, [Symbol.asyncIterator]: iterator, [Symbol.asyncDispose]: async () => void changes.return().catch(() => undefined) };
 }
 
 function watchedRange<V, K>(ns: Namespace<V, K>, { key, prefix, gt, gte, lt, lte }: WatchOptions<K>): Range {
