@@ -83,6 +83,9 @@ export class ConnectionRace {
 
   /** Returns one error per endpoint that has not connected within the caller's `timeoutMs`. */
   failures(timeoutMs: number): readonly ClientError[] {
-    return [...this.#failures, ...Array.from(this.#pending, ({ endpoint }) => connectTimeoutError(endpoint, timeoutMs))];
+    return [
+      ...this.#failures,
+      ...Array.from(this.#pending, ({ endpoint, channel }) => connectTimeoutError(endpoint, timeoutMs, undefined, channel.isLookingUp)),
+    ];
   }
 }

@@ -7,6 +7,7 @@
 // 2. A server answered with an error that it gives only in place of executing the request.
 // 3. The cluster has barred its number, and the connection that carried it had shown that numbers get through
 //    (`writer.ts` asks, and `route.ts` has the proof).
+import { NO_DNS_ANSWER } from '@distrokv/env';
 import type { GrpcError, StatusName } from '@distrokv/grpc';
 import { ClientError } from './errors.ts';
 import { summarizeRequest } from './request-summary.ts';
@@ -115,9 +116,10 @@ export function afterBarring(loss: ClientError, code: 'refused' | 'unreachable')
 }
 
 /** The error for a call that timed out before it had a connection. */
-export function connectTimeoutError(endpoint: string, timeoutMs: number, cause?: GrpcError): ClientError {
+export function connectTimeoutError(endpoint: string, timeoutMs: number, cause?: GrpcError, isLookingUp = false): ClientError {
+  const detail = isLookingUp || cause?.message.endsWith(NO_DNS_ANSWER) === true ? `: ${NO_DNS_ANSWER}` : '';
   const options = { endpoint, status: 'deadline-exceeded', ...(cause && { cause }) } as const;
-  return new ClientError('unreachable', `${endpoint}: no connection within ${timeoutMs} ms`, options);
+  return new ClientError('unreachable', `${endpoint}: no connection within ${timeoutMs} ms${detail}`, options);
 }
 
 /** The error for a call that is cancelled while it has no request in flight. */

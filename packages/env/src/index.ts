@@ -9,7 +9,7 @@ export * from './net.ts';
 export { Pacer } from './pacer.ts';
 export { TimeSlice } from './time-slice.ts';
 export * from './tls-limits.ts';
-export { NetError, type TlsFailure } from './net-error.ts';
+export { NO_DNS_ANSWER, NetError, type TlsFailure } from './net-error.ts';
 export { createMemoryEnv, type MemoryEnv, type MemoryEnvOptions } from './memory/env.ts';
 export type { CrashMode } from './memory/crash.ts';
 export type { DelayHook, FsOperation, FsOperationKind, OperationHook } from './memory/disk.ts';

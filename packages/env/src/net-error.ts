@@ -27,6 +27,9 @@ export class NetError extends CodedError<NetErrorCode> {
   }
 }
 
+/** The reason for a lookup that has timed out, or is still pending when its caller gives up. */
+export const NO_DNS_ANSWER = 'cannot resolve host name: the DNS lookup got no answer';
+
 const reasons: Readonly<Record<NetErrorCode, string>> = {
   'address-in-use': 'address already in use',
   'address-not-available': 'address not available on this host',

@@ -65,6 +65,8 @@ export interface ConnectOptions {
    * Defaults to 0.
    */
   readonly attempt?: number;
+  /** Called when the lookup of a host name starts and when it ends, so that a caller that gives up can name the cause. */
+  readonly onLookup?: (isPending: boolean) => void;
   /** Aborts the attempt, which then rejects with NetError `aborted`. */
   readonly signal?: AbortSignal;
 }

@@ -524,6 +524,8 @@ export interface Channel {
    * is absent if the channel has no connections.
    */
   readonly generation?: number | undefined;
+  /** Whether the attempt to connect is waiting for the lookup of a host name. */
+  readonly isLookingUp?: boolean;
   /**
    * Connects if necessary, and resolves once `isReady` is true.
    *

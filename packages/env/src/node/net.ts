@@ -2,7 +2,7 @@
 import type { Socket as NodeSocket, Server as NodeServer } from 'node:net';
 import type * as Tls from 'node:tls';
 import { messageOf } from '@distrokv/base';
-import { NetError, type TlsFailure } from '../net-error.ts';
+import { NO_DNS_ANSWER, NetError, type TlsFailure } from '../net-error.ts';
 import {
   type ConnectOptions,
   type ListenOptions,
@@ -222,7 +222,7 @@ function closeListener(server: NodeServer, closed: () => void): void {
 }
 
 function connect(options: ConnectOptions, isQuiet: boolean): Promise<Socket> {
-  const { host, port, tls, signal, attempt = 0 } = options;
+  const { host, port, tls, signal, onLookup, attempt = 0 } = options;
   return new Promise((resolve, reject) => {
     if (signal?.aborted === true) {
       reject(new NetError('aborted'));
@@ -233,6 +233,10 @@ function connect(options: ConnectOptions, isQuiet: boolean): Promise<Socket> {
     const common = { ...target, allowHalfOpen: true, noDelay: true, highWaterMark: SOCKET_QUEUE_BYTES };
     const socket: NodeSocket | Tls.TLSSocket =
       tls === undefined ? nodeNet().connect(common) : withTlsError(() => nodeTls().connect({ ...common, ...clientTlsOptions(tls, host) }));
+    if (onLookup && path === undefined && nodeNet().isIP(host) === 0) {
+      onLookup(true);
+      for (const event of ['lookup', 'connect']) socket.once(event, () => socket.destroyed || onLookup(false));
+    }
     const fail = (error: Error): void => {
       settle();
       socket.on('error', () => undefined).destroy();
@@ -370,7 +374,7 @@ function fromNode(thrown: Error): NetError {
   const error = thrown instanceof AggregateError ? ((thrown.errors as Error[])[0] ?? thrown) : thrown;
   const errno = 'code' in error ? String(error.code) : '';
   const code = codes[errno];
-  if (code !== undefined) return new NetError(code, undefined, { cause: thrown });
+  if (code !== undefined) return new NetError(code, errno === 'EAI_AGAIN' ? NO_DNS_ANSWER : undefined, { cause: thrown });
   const certificateError = errno === 'ERR_TLS_CERT_ALTNAME_INVALID' ? describeNameMismatch(error) : certificateErrors[errno];
   if (certificateError !== undefined) return verificationFailed(errno, certificateError, thrown);
   const isTls = errno.startsWith('ERR_TLS') || errno.startsWith('ERR_SSL') || errno.includes('CERT') || errno.includes('SIGNATURE');

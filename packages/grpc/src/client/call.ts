@@ -1,5 +1,6 @@
 // The client-side base class of unary and streaming calls. It handles the deadline, cancellation, response headers and
 // trailers, and transparent retries, and maps every way in which a stream can end to a gRPC status.
+import { NO_DNS_ANSWER } from '@distrokv/env';
 import { type HeaderList, ErrorCode, type Stream, type StreamReset, errorName } from '@distrokv/http2';
 import type { Method } from '@distrokv/proto';
 import { type ConnectionFailure, GrpcError, type StatusName } from '../status.ts';
@@ -23,6 +24,7 @@ export interface CallOwner {
   readonly deadlines: Deadlines;
   readonly maxReceiveBytes: number;
   readonly buffers: BufferPool;
+  readonly isLookingUp?: boolean;
   /** Opens the call's stream now, or queues the call until a connection is available. */
   dispatch(call: Call): void;
   /** Called once when the call ends, whatever its status. */
@@ -138,7 +140,8 @@ export abstract class Call implements Expirable {
 
   onDeadline(): void {
     const neverSent = this.stream === undefined;
-    this.abort(new GrpcError('deadline-exceeded', `deadline exceeded after ${this.timeoutMs} ms`, { neverSent }));
+    const cause = neverSent && this.owner.isLookingUp === true ? `: ${NO_DNS_ANSWER}` : '';
+    this.abort(new GrpcError('deadline-exceeded', `deadline exceeded after ${this.timeoutMs} ms${cause}`, { neverSent }));
   }
 
   cancel(): void {

@@ -13,7 +13,7 @@
 // The channel itself retries only calls that the server provably did not process (see call.ts). Failover between
 // members and hedging belong to the `client` package.
 import { messageOf } from '@distrokv/base';
-import { type Env, type Socket, type Timer, createNodeEnv, socketPathOf } from '@distrokv/env';
+import { type Env, NO_DNS_ANSWER, type Socket, type Timer, createNodeEnv, socketPathOf } from '@distrokv/env';
 import type { ConnectionOptions } from '@distrokv/http2';
 import { GrpcError } from '../status.ts';
 import type { Channel, ChannelOptions } from '../types.ts';
@@ -75,6 +75,7 @@ class ClientChannel extends BaseChannel implements ConnectionEvents, TransportHo
   readonly maxReceiveBytes: number;
   readonly env: Env;
   generation = 0;
+  isLookingUp = false;
   readonly #options: ChannelOptions;
   readonly #endpoints: readonly Endpoint[];
   readonly buffers: BufferPool = new BufferPool();
@@ -201,10 +202,11 @@ class ClientChannel extends BaseChannel implements ConnectionEvents, TransportHo
     const endpoint = this.#endpoints[this.#nextEndpoint % this.#endpoints.length] as Endpoint;
     const attempt = new AbortController();
     this.#attempt = attempt;
+    const onLookup = (isPending: boolean): void => void (this.isLookingUp = isPending);
     const timeout = this.env.timers.after(connectTimeoutMs, () => {
       attempt.abort();
       const candidate = this.#candidate;
-      const message = `no connection within ${connectTimeoutMs} ms`;
+      const message = this.isLookingUp ? NO_DNS_ANSWER : `no connection within ${connectTimeoutMs} ms`;
       const detail = 'the server accepted the connection but did not complete the HTTP/2 handshake';
       this.#onAttemptFailed(
         attempt,
@@ -216,7 +218,7 @@ class ClientChannel extends BaseChannel implements ConnectionEvents, TransportHo
     const { host, port, headers } = endpoint;
     const secure = tls === undefined ? {} : { tls: { ...tls, protocols: ['h2'] } };
     const round = Math.floor(this.#nextEndpoint / this.#endpoints.length);
-    this.env.net.connect({ host, port, ...secure, attempt: round, signal: attempt.signal }).then(
+    this.env.net.connect({ host, port, ...secure, attempt: round, onLookup, signal: attempt.signal }).then(
       (socket) => this.#onConnected(socket, headers, attempt),
       (error: unknown) => this.#onAttemptFailed(attempt, { message: messageOf(error), failure: tlsFailureOf(error), cause: error }),
     );
@@ -298,6 +300,7 @@ class ClientChannel extends BaseChannel implements ConnectionEvents, TransportHo
 
   #clearAttempt(): void {
     this.#attempt = undefined;
+    this.isLookingUp = false;
     this.#candidate = undefined;
     this.#cancelConnectTimeout();
   }

@@ -77,6 +77,7 @@ function statusRemedy(status: number, action: Action): string {
 }
 
 function networkRemedy(code: string): string {
+  if (code === 'EAI_AGAIN') return 'the DNS lookup got no answer: check the resolver, and the name in AWS_ENDPOINT_URL';
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') return 'use a host name in AWS_ENDPOINT_URL that the certificate covers';
   if (/CERT|UNABLE_TO_VERIFY/.test(code)) return "check the store's certificate; if a private CA issued it, set AWS_CA_BUNDLE";
   if (/^(EPROTO|ERR_SSL_)/.test(code)) return 'check whether AWS_ENDPOINT_URL should begin with http:// or https://';
