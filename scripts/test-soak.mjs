@@ -7,14 +7,15 @@ import { parseArgs } from 'node:util';
 import { Failure, log, run } from './processes.mjs';
 import { testSources } from './test-files.mjs';
 
-const defaults = { seeds: 1_000, mutations: 500, scale: 3, calls: 1, clients: 5 };
+const defaults = { seeds: 1_000, mutations: 500, scale: 3, calls: 1, leaks: 1000, clients: 5 };
 const SWEEP_TIMEOUT_MS = 3 * 3_600_000;
 
-const HELP = `npm run soak -- [OPTION…]   run the simulator and the randomized tests from a fresh seed, the whole sweeps of damage and of calls, every mutation, and the matrix of clients
+const HELP = `npm run soak -- [OPTION…]   run the simulator and the randomized tests from a fresh seed, the whole sweeps of damage, calls and leaks, every mutation, and the matrix of clients
 
   --from N        first seed (default: random)
   --seeds N       number of simulator seeds (default ${defaults.seeds})
   --calls N       number of whole sweeps of calls against failures (default ${defaults.calls})
+  --leaks N       repetitions of each call and ending in the leak sweep (default ${defaults.leaks})
   --scale N       multiplier for the iterations of randomized tests (default ${defaults.scale})
   --mutations N   number of seeds within which each mutation must be detected (default ${defaults.mutations})
   --clients N     most rounds of each failure in \`npm run bench -- clients\`, which needs root and etcd (default ${defaults.clients})
@@ -30,13 +31,13 @@ export async function runSoak({ root, node }, args) {
     process.stdout.write(HELP);
     return;
   }
-  const { from, seeds, calls, scale, mutations, clients } = {
+  const { from, seeds, calls, leaks, scale, mutations, clients } = {
     from: randomInt(1_000_000, 1_000_000_000),
     ...defaults,
     ...parseNumbers(args),
   };
   log(
-    `to repeat this run: npm run soak -- --from ${from} --seeds ${seeds} --calls ${calls} --scale ${scale} --mutations ${mutations} --clients ${clients}`,
+    `to repeat this run: npm run soak -- --from ${from} --seeds ${seeds} --calls ${calls} --leaks ${leaks} --scale ${scale} --mutations ${mutations} --clients ${clients}`,
   );
   const failed = [];
   const step = async (label, command, env) => {
@@ -51,13 +52,17 @@ export async function runSoak({ root, node }, args) {
   process.once('SIGINT', () => setImmediate(() => process.exit(130)));
   if (seeds > 0) await simulate('--from', `${from}`, '--seeds', `${seeds}`);
   for (let i = 0; i < calls; i++) await simulate('--from', `${from + i}`, '--sweep', 'all');
+  if (leaks > 0) {
+    await simulate('--from', `${from}`, '--leaks', 'all', '--repeat', `${leaks}`);
+    await simulate('--from', `${from}`, '--leaks', 'all', '--members', '3');
+  }
   if (scale > 0) {
     const files = testSources(root).filter((file) => readsSeed.test(readFileSync(join(root, file), 'utf8')));
     const env = { DISTROKV_TEST_SEED: `${from}`, DISTROKV_TEST_SCALE: `${scale}` };
     await step(`DISTROKV_TEST_SEED=${from} DISTROKV_TEST_SCALE=${scale} npm test -- NAME…`, ['test', ...files], env);
   }
   // A whole sweep takes longer than the runner allows a file by default.
-  for (const sweep of scale > 0 ? ['damage-sweep', 'io-fault-sweep'] : [])
+  for (const sweep of scale > 0 ? ['damage-sweep', 'io-fault-sweep', 'revision-pairs'] : [])
     await step(`DISTROKV_TEST_SWEEP=all npm test -- ${sweep}`, ['test', sweep, `--test-timeout=${SWEEP_TIMEOUT_MS}`], {
       DISTROKV_TEST_SEED: `${from}`,
       DISTROKV_TEST_SWEEP: 'all',

@@ -52,7 +52,8 @@ const onProgress = async (): Promise<void> => {};
 
 async function writeFile(fs: FileSystem, path: string, bytes: Uint8Array): Promise<void> {
   const file = await fs.open(path, 'create');
-  await file.write(bytes, 0).finally(() => file.close());
+  await file.write(bytes, 0);
+  await file.close();
 }
 
 async function copyOf(from: MemoryFileSystem, path = '/data', to = new MemoryFileSystem()): Promise<MemoryFileSystem> {
@@ -72,7 +73,7 @@ const restore: Run = async ({ remains, envOn, ...options }) => {
 async function follow(options: Pick<Attempt, 'place' | 'bumpRevision' | 'logger'>, env: Env, timeline: string): Promise<number> {
   const stop = new AbortController();
   const onStatus = (): void => stop.abort();
-  return (await followBackup({ ...options, env, member, timeline, signal: stop.signal, onProgress, onStatus })).revision;
+  return (await followBackup({ ...options, env, member, timeline, signal: stop.signal, onProgress() {}, onStatus })).revision;
 }
 
 type Name = 'repair' | 'force' | 'restore' | 'restore from a copy of the target' | 'dry run' | 'snapshot restore' | 'follow' | 'promote';
@@ -83,7 +84,8 @@ export const RECOVERIES: Readonly<Record<Name, Recovery>> = {
       const env = await envOn(remains.loneDisk);
       await removeTree(env.fs, '/data/raft');
       const repair = await prepareRepair(env, '/data');
-      await repair.carryOut().finally(() => repair.close());
+      await repair.carryOut();
+      await repair.close();
       return repair.plan.raisedRevision ?? 0;
     },
   },

@@ -1,8 +1,9 @@
-// The entry point of `npm run sim`. It replays one seed, or runs a campaign of many seeds, the mutation tests or the sweep.
+// The entry point of `npm run sim`. It replays one seed, or runs a campaign of many seeds, the mutation tests or a sweep.
 import { writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { runCampaign } from './campaign.ts';
+import { runLeakSweep } from './leak-runner.ts';
 import { mutations } from './mutations.ts';
 import { type MutationResult, isApplicable, runMutations } from './mutation-runner.ts';
 import { preloadServer } from './preload.ts';
@@ -35,10 +36,13 @@ Usage:
   npm run sim -- --seeds N       run a campaign of N seeds on all cores
   npm run sim -- --mutations N   apply each known bug to a copy of the code, and run up to N seeds until it is detected
   npm run sim -- --sweep TEXT    run the sweep of calls against failures: "all", or the cells whose names start with TEXT
+  npm run sim -- --leaks TEXT    run the leak sweep: "all", "sample", or the calls whose names start with TEXT
 
 Options:
   --from N               first seed of a campaign or mutation test, or the seed of a sweep (default 1)
   --seconds N            simulated duration of the fault phase (default 30)
+  --repeat N             repetitions of each call and ending in the leak sweep (default 10)
+  --members N            size of the leak sweep's cluster (default 1)
   --bug TEXT             test only the mutations whose name contains TEXT
   --operator-errors A,B  inject only these kinds of operator error
   --features A,B         run only plans, with exactly these features, or with "all" or "none"
@@ -60,6 +64,9 @@ interface Arguments {
   readonly seeds: number | undefined;
   readonly seedsPerMutation: number | undefined;
   readonly sweep: string | undefined;
+  readonly leaks: string | undefined;
+  readonly repetitions: number;
+  readonly members: number;
   readonly bug: string;
   readonly from: number;
   readonly seconds: number;
@@ -74,6 +81,9 @@ interface Arguments {
   readonly quiet: boolean;
   readonly record: boolean;
 }
+
+/** One leaked object usually retains many others. */
+const MAX_PRINTED_FINDINGS = 40;
 
 const print = (text: string): void => void process.stdout.write(`${text}\n`);
 
@@ -174,6 +184,14 @@ async function runSweepCells(text: string, seed: number): Promise<boolean> {
   return failures === 0 && cells > 0;
 }
 
+async function findLeaks(text: string, { from: seed, members, repetitions }: Arguments): Promise<boolean> {
+  const only = text === 'all' || text === 'sample' ? '' : text;
+  const { subjects, cells, calls, findings } = await runLeakSweep({ seed, members, repetitions, only, isSample: text === 'sample' });
+  for (const finding of findings.slice(0, MAX_PRINTED_FINDINGS)) print(`FAILED  ${finding}`);
+  print(`${calls} calls in ${cells} cells of ${subjects} subjects with seed ${seed}, ${findings.length} findings`);
+  return findings.length === 0 && cells > 0;
+}
+
 function parse(): Arguments | 'help' {
   const { values } = parseArgs({
     options: {
@@ -181,6 +199,9 @@ function parse(): Arguments | 'help' {
       seeds: { type: 'string' },
       mutations: { type: 'string' },
       sweep: { type: 'string' },
+      leaks: { type: 'string' },
+      repeat: { type: 'string', default: '10' },
+      members: { type: 'string', default: '1' },
       bug: { type: 'string', default: '' },
       from: { type: 'string', default: '1' },
       seconds: { type: 'string', default: '30' },
@@ -202,15 +223,18 @@ function parse(): Arguments | 'help' {
       film: { type: 'boolean', default: false },
     },
   });
-  const { seed, seeds, sweep, bug, from, seconds, workers, stop, messages, quiet } = values;
+  const { seed, seeds, sweep, leaks, bug, from, seconds, workers, stop, messages, quiet } = values;
   const seedsPerMutation = values.mutations ?? values.planted;
-  if (values.help || [seed, seeds, seedsPerMutation, sweep].every((each) => each === undefined)) return 'help';
+  if (values.help || [seed, seeds, seedsPerMutation, sweep, leaks].every((each) => each === undefined)) return 'help';
   const parseNatural = (name: string, text: string): number => {
     if (/^\d{1,15}$/.test(text)) return Number(text);
     throw new TypeError(`--${name} must be a non-negative integer, got ${JSON.stringify(text)}`);
   };
   return {
     sweep,
+    leaks,
+    repetitions: Math.max(1, parseNatural('repeat', values.repeat)),
+    members: Math.max(1, parseNatural('members', values.members)),
     bug,
     stop,
     messages,
@@ -268,6 +292,7 @@ async function main(): Promise<number> {
     print(HELP);
     return 0;
   }
+  if (options.leaks !== undefined) return (await findLeaks(options.leaks, options)) ? 0 : 1;
   if (options.sweep !== undefined) return (await runSweepCells(options.sweep, options.from)) ? 0 : 1;
   if (options.seedsPerMutation !== undefined) return (await runMutationTests(options.seedsPerMutation, options)) ? 0 : 1;
   const passed = options.seed === undefined ? await campaign(options.seeds ?? 0, options) : await replay(options.seed, options);

@@ -106,6 +106,7 @@ function sceneOf(site: Site, { failure, count }: Cell): Scene {
     mayRollBack: failure?.topic === TOPICS.restored,
     // A signal takes a call off its fastest path, so only the failure that needs one has it.
     call: failure?.topic === TOPICS.cancelled ? { signal: site.cancellation.signal } : {},
+    own: (resource) => resource,
     sleep: (ms) => world.sleep(ms),
     async persist(work) {
       for (; ; await world.sleep(RETRY_MS)) {

@@ -72,7 +72,7 @@ function work(
     variant,
     kind: 'background',
     isInvisible: true,
-    async prepare({ kv, other, count, call, sleep, persist }) {
+    async prepare({ kv, other, count, call, own, sleep, persist }) {
       await Promise.all(range(count).map((i) => queueOf(other).send(mark(i))));
       const runs = new Map<string, number>();
       const run = async (value: string, job: Job): Promise<string> => {
@@ -83,7 +83,7 @@ function work(
       };
       const drain = async (): Promise<void> => {
         const queue = hasResults ? kv.queue(`${APP}queue`, text, { results: text }) : queueOf(kv);
-        const worker = queue.work(run, { concurrency: count, ttl: '30s', ...workOptions, ...call });
+        const worker = own(queue.work(run, { concurrency: count, ttl: '30s', ...workOptions, ...call }));
         let hasEnded = false;
         const ended = worker.ended.finally(() => (hasEnded = true));
         ended.catch(() => undefined);

@@ -17,6 +17,8 @@ export interface Scene {
   readonly mayRollBack: boolean;
   /** The options that every call passes on, if it takes any. */
   readonly call: { readonly signal?: AbortSignal };
+  /** Declares what a row opens and leaves open. The leak sweep disposes of it after the calls. */
+  readonly own: <T extends AsyncDisposable>(resource: T) => T;
   readonly sleep: (ms: number) => Promise<void>;
   /** Resolves when `work`, which uses `other`, has succeeded. */
   readonly persist: <A>(work: () => Promise<A>) => Promise<A>;

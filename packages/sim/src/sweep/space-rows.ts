@@ -72,8 +72,8 @@ export const SPACE_ROWS: RowsOf<Space<string>, 'space'> = {
       variant: 'holding a lock',
       kind: 'write',
       errors: ['lost'],
-      async prepare({ kv, call }) {
-        const holding = await kv.lock(`${APP}lock`);
+      async prepare({ kv, call, own }) {
+        const holding = own(await kv.lock(`${APP}lock`));
         return (i) => kv.set(KEY, mark(i), { holding, ...call });
       },
     },
@@ -142,7 +142,7 @@ function onLiveMap(kind: Row['kind'], run: (live: Live<string, string>, scene: S
   return {
     kind,
     async prepare(scene) {
-      const live = await scene.kv.space(APP, text).live();
+      const live = scene.own(await scene.kv.space(APP, text).live());
       await live.sync();
       await scene.other.set(KEY, 'value');
       return () => run(live, scene);

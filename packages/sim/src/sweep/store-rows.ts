@@ -110,8 +110,8 @@ export const STORE_ROWS: RowsOf<Store, keyof Space<string> | 'queue'> = {
 };
 
 function asLeader(run: (leadership: Lead, i: number) => Promise<unknown>, more: Partial<Row>): Row {
-  const prepare = async ({ kv }: Scene): ReturnType<Row['prepare']> => {
-    const leadership = await kv.elect(NAME, '', { ttl: TTL });
+  const prepare = async ({ kv, own }: Scene): ReturnType<Row['prepare']> => {
+    const leadership = own(await kv.elect(NAME, '', { ttl: TTL }));
     return (i) => run(leadership, i);
   };
   return { kind: 'write', isUncancellable: true, prepare, ...more };

@@ -1,0 +1,117 @@
+// Counts the live objects of this thread exactly, by what retains them.
+//
+// The size of the heap is too noisy to show a small leak, because it includes compiled code and V8's own tables. A heap
+// snapshot tells these from the program's objects, and gives each object an ID that stays the same in later snapshots.
+import { getHeapSnapshot } from 'node:v8';
+
+interface Snapshot {
+  readonly snapshot: {
+    readonly meta: { readonly node_fields: string[]; readonly node_types: [string[]]; readonly edge_types: [string[]] };
+  };
+  readonly nodes: number[];
+  readonly edges: number[];
+  readonly strings: string[];
+}
+
+/** The live objects. Object number `i` has the ID `ids[i]`, and is retained as `places[placeOf[i]]` describes. */
+export interface Census {
+  readonly ids: Uint32Array;
+  readonly placeOf: Uint32Array;
+  /** The places are joined by newlines, so that a census adds only a few objects to the next one. */
+  readonly places: string;
+}
+
+/** The types of nodes that a program creates. Strings and numbers count because they may be all that a table holds. */
+const COUNTED = new Set(['object', 'closure', 'regexp', 'string', 'concatenated string', 'sliced string', 'bigint', 'number']);
+/** The nodes that belong to V8: compiled code, its feedback, and hidden classes. */
+const SKIPPED = new Set(['code', 'object shape']);
+/** The number of steps by which a place is told from others. */
+const PLACE_STEPS = 3;
+const EDGE_FIELDS = 3;
+
+/**
+ * Collects garbage and takes a census. `isBounded` gets each field, as in `Class.#field`. What is reachable only through
+ * a field that it accepts is not counted.
+ */
+export async function takeCensus(isBounded: (field: string) => boolean): Promise<Census> {
+  const chunks: Buffer[] = [];
+  for await (const chunk of getHeapSnapshot()) chunks.push(chunk as Buffer);
+  return censusOf(JSON.parse(Buffer.concat(chunks).toString()) as Snapshot, isBounded);
+}
+
+function censusOf({ snapshot: { meta }, nodes, edges, strings }: Snapshot, isBounded: (field: string) => boolean): Census {
+  const width = meta.node_fields.length;
+  const column = (name: string): ((node: number) => number) => {
+    const offset = meta.node_fields.indexOf(name);
+    return (node) => nodes[node * width + offset] as number;
+  };
+  const [typeAt, nameAt, idAt, edgeCountAt] = [column('type'), column('name'), column('id'), column('edge_count')];
+  const typeOf = (node: number): string => meta.node_types[0][typeAt(node)] as string;
+  const nameOf = (node: number): string => (typeOf(node) === 'object' ? (strings[nameAt(node)] as string) : typeOf(node));
+  const firstEdge = [0];
+  for (let node = 0; node < nodes.length / width; node++) firstEdge.push((firstEdge[node] as number) + edgeCountAt(node));
+
+  // A breadth-first search gives each object its shortest path from the roots, of which the last named steps are kept.
+  const paths = new Paths();
+  const pathOf = new Int32Array(firstEdge.length).fill(-1, 1);
+  const queue = [0];
+  const [ids, placeOf]: [number[], number[]] = [[], []];
+  for (const node of queue) {
+    const path = pathOf[node] as number;
+    if (COUNTED.has(typeOf(node)) && path > 0) {
+      ids.push(idAt(node));
+      placeOf.push(paths.place(path, nameOf(node)));
+    }
+    for (let edge = firstEdge[node] as number; edge < (firstEdge[node + 1] as number); edge++) {
+      const type = meta.edge_types[0][edges[edge * EDGE_FIELDS] as number];
+      const child = (edges[edge * EDGE_FIELDS + 2] as number) / width;
+      if (type === 'weak' || pathOf[child] !== -1 || SKIPPED.has(typeOf(child))) continue;
+      const name = type === 'property' || type === 'context' ? (strings[edges[edge * EDGE_FIELDS + 1] as number] as string) : undefined;
+      const step = name === undefined || type === 'context' ? name : `${nameOf(node)}.${name}`;
+      if (step !== undefined && isBounded(step)) continue;
+      pathOf[child] = step === undefined ? path : paths.extend(path, step);
+      queue.push(child);
+    }
+  }
+  return { ids: Uint32Array.from(ids), placeOf: Uint32Array.from(placeOf), places: [...paths.places.keys()].join('\n') };
+}
+
+/** Numbers the paths and the places. Path 0 is empty. */
+class Paths {
+  readonly places = new Map<string, number>();
+  readonly #steps: (readonly string[])[] = [[]];
+  readonly #texts = [''];
+
+  extend(path: number, step: string): number {
+    const steps = this.#steps[path] as readonly string[];
+    // The links of a list all have the same place.
+    if (steps.includes(step)) return path;
+    const longer = [...steps.slice(1 - PLACE_STEPS), step];
+    this.#texts.push(longer.join(' > ').replaceAll('\n', ' '));
+    return this.#steps.push(longer) - 1;
+  }
+
+  place(path: number, name: string): number {
+    const text = `${this.#texts[path]} > ${name}`;
+    if (!this.places.has(text)) this.places.set(text, this.places.size);
+    return this.places.get(text) as number;
+  }
+}
+
+/**
+ * Returns by how many objects each place has grown, in descending order. Objects that are in both censuses are left out,
+ * because their shortest path may have changed.
+ */
+export function growthBetween(before: Census, after: Census): [place: string, objects: number][] {
+  const growth = new Map<string, number>();
+  const tally = ({ ids, placeOf, places }: Census, other: Census, sign: number): void => {
+    const [names, shared] = [places.split('\n'), new Set(other.ids)];
+    for (const [i, id] of ids.entries()) {
+      const place = names[placeOf[i] as number] as string;
+      if (!shared.has(id)) growth.set(place, (growth.get(place) ?? 0) + sign);
+    }
+  };
+  tally(after, before, 1);
+  tally(before, after, -1);
+  return [...growth].filter(([, objects]) => objects > 0).sort(([, a], [, b]) => b - a);
+}

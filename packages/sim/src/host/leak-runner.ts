@@ -1,0 +1,85 @@
+// Runs the leak sweep in this process, and compares the heap after its two passes.
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { crc32Pure, utf8 } from '@distrokv/base';
+import { LeakSweep } from '../leaks/leak-sweep.ts';
+import { SUBJECTS } from '../leaks/subjects.ts';
+import { growthBetween, takeCensus } from './heap-census.ts';
+import { preloadServer } from './preload.ts';
+
+export interface LeakRun {
+  readonly seed: number;
+  readonly members: number;
+  /** How often each call meets each ending in the second pass. */
+  readonly repetitions: number;
+  /** Selects the subjects whose names start with one of these texts, which are separated by commas. */
+  readonly only: string;
+  /** Whether to run only some of the subjects, each with one ending besides success. */
+  readonly isSample: boolean;
+}
+
+export interface LeakReport {
+  readonly subjects: number;
+  readonly cells: number;
+  readonly calls: number;
+  readonly findings: readonly string[];
+}
+
+const MAX_BATCH_CALLS = 50;
+/** A sample has one subject in this many, and those that have shown a leak. */
+const SAMPLE_STEP = 16;
+const REGRESSIONS = ['kv.lock with a new name', 'kv.watch never read', 'kv.observe abandoned', 'client.watch abandoned'];
+
+/** The fields that may hold more after the second pass, each with what limits it. */
+const BOUNDED: Readonly<Record<string, string>> = {
+  'RequestHeaders.#blocks': 'MAX_BLOCKS',
+  'HpackEncoder.#cache': 'MAX_CACHED_BLOCKS',
+  'HpackEncoder.#entries': 'the size of the HPACK table',
+  'HpackEncoder.#fields': 'the size of the HPACK table',
+  'HpackDecoder.#names': 'the size of the HPACK table',
+  'HpackDecoder.#values': 'the size of the HPACK table',
+  'FieldBlockReader.#cache': 'its fixed number of slots',
+  'WriteSessions.#byId': 'MAX_TOTAL_BYTES, beyond which the sessions of vanished clients are evicted',
+  'Senders.#connections': 'idle senders are swept whenever their number has doubled',
+  'Senders.#users': 'the same sweep',
+};
+
+export async function runLeakSweep({ seed, members, repetitions, only, isSample }: LeakRun): Promise<LeakReport> {
+  await preloadServer();
+  const subjects = new Map(
+    [...SUBJECTS].filter(([name]) => only.split(',').some((start) => name.startsWith(start)) && (!isSample || isSampled(name, seed))),
+  );
+  const count = Math.min(repetitions, MAX_BATCH_CALLS);
+  const sweep = new LeakSweep({ seed, members, subjects, count, isSample, collect });
+  const isBounded = (field: string): boolean => Object.hasOwn(BOUNDED, field);
+  await sweep.start();
+  const heldBefore = await sweep.pass(1);
+  const before = await takeCensus(isBounded);
+  const heldAfter = await sweep.pass(Math.ceil(repetitions / count));
+  const after = await takeCensus(isBounded);
+  const findings = [
+    ...sweep.failures,
+    ...(Object.keys(heldAfter) as (keyof typeof heldAfter)[])
+      .filter((what) => heldAfter[what] > heldBefore[what])
+      .map((what) => `the members had ${heldBefore[what]} ${what}, and now have ${heldAfter[what]}`),
+    // One object for each call of one batch is the smallest leak that counts.
+    ...growthBetween(before, after).flatMap(([place, objects]) => (objects >= count ? `${objects} more of ${place}` : [])),
+  ];
+  return { subjects: subjects.size, cells: sweep.cells, calls: sweep.calls, findings };
+}
+
+let gc: (() => void) | undefined;
+
+const isSampled = (name: string, seed: number): boolean =>
+  REGRESSIONS.includes(name) || (crc32Pure(utf8(name), seed) >>> 16) % SAMPLE_STEP === 0;
+
+/** What a finalizer releases may hold something that has a finalizer too. */
+async function collect(): Promise<void> {
+  setFlagsFromString('--expose-gc');
+  gc ??= runInNewContext('gc') as () => void;
+  for (let i = 0; i < 2; i++) {
+    gc();
+    for (let turn = 0; turn < 5; turn++) await nextTurn();
+  }
+}

@@ -1,0 +1,112 @@
+// The cluster of the leak sweep and its resident processes. None of them is ever restarted, so they keep what they leak.
+import { defined, fromUtf8 } from '@distrokv/base';
+import { SimulatedTime } from '@distrokv/env';
+import { type Method, authpb, etcdserverpb as pb } from '@distrokv/proto';
+import { APP } from '../sweep/row.ts';
+import { Cluster } from '../world/cluster.ts';
+import { Application, PASSWORD } from './application.ts';
+
+const SIZES = { memtableBytes: 1 << 20, segmentBytes: 256 << 10 };
+const NEW_NAME = `${APP}new-`;
+const EVERYTHING = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
+const TOKEN_TTL_MS = 30_000;
+/** Outlasts every timeout, token and lease that the calls leave behind. */
+const SETTLE_MS = 150_000;
+
+/** What the members hold for their clients. */
+export type Holdings = Readonly<Record<'leases' | 'watches' | 'calls in progress', number>>;
+
+export class Deployment {
+  readonly cluster: Cluster<SimulatedTime>;
+  /** See `Stage.dropLater`. */
+  readonly dropped: unknown[] = [];
+  #residents: Readonly<Record<'resident' | 'resident on etcd' | 'operator', Application>> | undefined;
+  #endpoints: [string, ...string[]] = ['n1:2379'];
+  #names = 0;
+  #token = '';
+
+  constructor(seed: number, members: number) {
+    this.cluster = new Cluster({ seed, time: new SimulatedTime() });
+    while (this.cluster.machines.length < members) this.cluster.addMachine(members, SIZES, { tokenTtlMs: TOKEN_TTL_MS }, { isIdeal: true });
+  }
+
+  async start(): Promise<void> {
+    const { cluster } = this;
+    for (const machine of cluster.machines) machine.start();
+    while (cluster.leader === undefined || cluster.machines.some(({ process }) => !process?.isServing)) await this.sleep(1000);
+    // A follower comes first, because it also has to forward the calls.
+    const ordered = [...cluster.machines].sort((a, b) => Number(a === cluster.leader) - Number(b === cluster.leader));
+    this.#endpoints = ordered.map(({ name }) => `${name}:2379`) as [string, ...string[]];
+    this.#residents = { resident: this.visitor(), 'resident on etcd': this.visitor(true), operator: this.visitor() };
+    const { userAdd, roleAdd, userGrantRole, roleGrantPermission, authEnable } = pb.Auth.methods;
+    for (const name of ['root', 'app', 'idle']) {
+      await this.#call(userAdd, { name, password: PASSWORD });
+      await this.#call(roleAdd, { name });
+      await this.#call(userGrantRole, { user: name, role: name });
+    }
+    await this.#call(roleGrantPermission, { name: 'app', perm: { ...EVERYTHING, permType: authpb.PermissionType.READWRITE } });
+    await this.#call(authEnable, {});
+  }
+
+  get residents(): Readonly<Record<'resident' | 'resident on etcd' | 'operator', Application>> {
+    return defined(this.#residents, 'a started deployment');
+  }
+
+  visitor(isEtcd = false): Application {
+    return new Application(this.cluster, this.#endpoints, isEtcd);
+  }
+
+  sleep(ms: number): Promise<void> {
+    return this.cluster.time.timers.sleep(ms);
+  }
+
+  newName(): string {
+    return `${NEW_NAME}${this.#names++}`;
+  }
+
+  /** Returns a new token of root. */
+  async logIn(): Promise<string> {
+    this.#token = '';
+    return (this.#token = (await this.#call(pb.Auth.methods.authenticate, { name: 'root', password: PASSWORD })).token);
+  }
+
+  async deleteKeys(): Promise<number> {
+    return (await this.residents.operator.client.delete(APP, { prefix: true })).header?.revision ?? 0;
+  }
+
+  /** Removes the users, roles and quotas that have got new names. */
+  async deleteRecords(): Promise<void> {
+    const { userList, userDelete, roleList, roleDelete } = pb.Auth.methods;
+    const { client } = this.residents.operator;
+    const isNew = (name: string): boolean => name.startsWith(NEW_NAME);
+    await this.logIn();
+    for (const name of (await this.#call(userList, {})).users.filter(isNew)) await this.#call(userDelete, { name });
+    for (const role of (await this.#call(roleList, {})).roles.filter(isNew)) await this.#call(roleDelete, { role });
+    for (const { prefix } of (await client.listQuotas()).quotas) if (isNew(fromUtf8(prefix))) await client.removeQuota(prefix);
+  }
+
+  /** Lets everything end that ends by itself, and discards the history. */
+  async settle(): Promise<Holdings> {
+    const { client } = this.residents.operator;
+    await this.sleep(SETTLE_MS);
+    await client.put(APP, '');
+    await client.compact(await this.deleteKeys(), { physical: true });
+    // On etcd, a key with a long TTL has a lease, which outlives the key by design.
+    let leases = 0;
+    for (const { id } of (await client.leases()).leases)
+      if ((await client.leaseTimeToLive(id)).grantedTTL > SETTLE_MS / 1000) await client.leaseRevoke(id);
+      else leases++;
+    await this.sleep(1000);
+    const { machines } = this.cluster;
+    return {
+      leases,
+      watches: machines.reduce((sum, { store }) => sum + store.watches.size, 0),
+      'calls in progress': machines.reduce((sum, { process }) => sum + (process?.openCalls.size ?? 0), 0),
+    };
+  }
+
+  #call<Q, A>(method: Method<Q, A, 'unary'>, fields: Partial<Q>): Promise<A> {
+    const options = this.#token === '' ? {} : { metadata: { token: this.#token } };
+    return this.residents.operator.channel.unary(method, method.request.create(fields), options);
+  }
+}

@@ -1,0 +1,18 @@
+// All subjects of the leak sweep, by name.
+import { ROWS } from '../sweep/sweep.ts';
+import { CLIENT_SUBJECTS } from './client-subjects.ts';
+import { ITERATOR_SUBJECTS } from './iterator-subjects.ts';
+import { METHOD_SUBJECTS } from './method-subjects.ts';
+import type { Subject } from './subject.ts';
+
+const ROW_SUBJECTS = Array.from(
+  ROWS,
+  ([name, { prepare, errors }]) => [name, { prepare, mayFail: errors !== undefined, closes: name === 'kv.close' }] as const,
+);
+
+export const SUBJECTS: ReadonlyMap<string, Subject> = new Map<string, Subject>([
+  ...ROW_SUBJECTS,
+  ...ITERATOR_SUBJECTS,
+  ...CLIENT_SUBJECTS,
+  ...METHOD_SUBJECTS,
+]);
