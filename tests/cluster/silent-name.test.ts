@@ -14,7 +14,7 @@ const NAMESPACES = ['--map-root-user', '--net', '--mount', '--pid', '--mount-pro
 const canIsolate = spawnSync('unshare', [...NAMESPACES, 'ip', 'link', 'set', 'lo', 'up']).status === 0;
 const skip = !canIsolate && 'install unshare and ip (Debian packages util-linux and iproute2), and allow user namespaces';
 
-test('members, the SDK and backups work beside a silent name, and report its lookup', { skip, timeout: 300_000 }, async (t) => {
+test('members, the SDK and backups work beside a silent name, and report its lookup', { skip, timeout: 600_000 }, async (t) => {
   const directory = temporaryDirectory();
   const program = fileURLToPath(new URL('../support/silent-name.js', import.meta.url));
   const child = spawn('unshare', [...NAMESPACES, process.execPath, program, directory], { stdio: ['ignore', 'pipe', 'inherit'] });

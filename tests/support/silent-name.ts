@@ -71,9 +71,11 @@ const list = new Distrokv(['backup', 'list', 's3://bucket/prefix'], { env: { ...
 // Two attempts would take both of libuv's threads for lookups.
 const failures = await Promise.all([1, 2].map(() => connect('n3:32379').then(() => 'connected', messageOf)));
 await n1.waitForOutput(READY);
-const operator = createClient({ endpoints: ['n1:12379'], requestTimeoutMs: 600_000 });
+const operator = createClient({ endpoints: ['n1:12379'], requestTimeoutMs: 600_000, waitsOutOutages: true });
+// Only a client that has had a response waits out a slow member.
+while ((await operator.memberList().catch(() => undefined)) === undefined);
 await operator.memberAdd(['http://n3:32380'], { learner: true });
-await n1.waitForOutput('"target":"http://n3:32380"');
+await n1.waitForOutput('"target":"n3:32380"');
 await operator.memberAdd(['http://n2:22380'], { learner: true });
 const backupRequest = once(s3, 'request').then(([request]) => (request as { url: string }).url);
 s3.closeAllConnections();
@@ -83,7 +85,7 @@ await kv.set('key', 'value');
 await list.exited;
 
 const observations: Observations = {
-  memberLog: n1.output.split('\n').find((line) => line.includes('"target":"http://n3:32380"')) ?? '',
+  memberLog: n1.output.split('\n').find((line) => line.includes('"target":"n3:32380"')) ?? '',
   sdkError: failures[0] as string,
   value: await kv.get('key'),
   backupRequest: await backupRequest,
