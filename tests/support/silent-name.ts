@@ -62,7 +62,7 @@ execFileSync('ip', ['link', 'set', 'lo', 'up']);
 // Each attempt waits for 30 s, so that a lookup that waits behind those of n3 outlasts the test.
 replace('/etc/resolv.conf', `${'nameserver 127.0.0.1\n'.repeat(3)}search cluster.test\noptions timeout:30 attempts:5\n`);
 replace('/etc/hosts', '127.0.0.1 localhost n2\n');
-await startDnsServer(['n1.cluster.test', 's3.cluster.test'], 'n3.cluster.test');
+await startDnsServer(['n1.cluster.test', 's3.cluster.test'], 'n3');
 // It never responds, so the backup keeps trying.
 const s3 = createServer().listen(S3_PORT, '127.0.0.1');
 

@@ -15,6 +15,8 @@ interface Snapshot {
 
 /** The live objects. Object number `i` has the ID `ids[i]`, and is retained as `places[placeOf[i]]` describes. */
 export interface Census {
+  /** The IDs of all nodes, including those that are not counted. */
+  readonly allIds: Uint32Array;
   readonly ids: Uint32Array;
   readonly placeOf: Uint32Array;
   /** The places are joined by newlines, so that a census adds only a few objects to the next one. */
@@ -73,7 +75,8 @@ function censusOf({ snapshot: { meta }, nodes, edges, strings }: Snapshot, isBou
       queue.push(child);
     }
   }
-  return { ids: Uint32Array.from(ids), placeOf: Uint32Array.from(placeOf), places: [...paths.places.keys()].join('\n') };
+  const allIds = Uint32Array.from({ length: nodes.length / width }, (_, node) => idAt(node));
+  return { allIds, ids: Uint32Array.from(ids), placeOf: Uint32Array.from(placeOf), places: [...paths.places.keys()].join('\n') };
 }
 
 /** Numbers the paths and the places. Path 0 is empty. */
@@ -105,7 +108,7 @@ class Paths {
 export function growthBetween(before: Census, after: Census): [place: string, objects: number][] {
   const growth = new Map<string, number>();
   const tally = ({ ids, placeOf, places }: Census, other: Census, sign: number): void => {
-    const [names, shared] = [places.split('\n'), new Set(other.ids)];
+    const [names, shared] = [places.split('\n'), new Set(other.allIds)];
     for (const [i, id] of ids.entries()) {
       const place = names[placeOf[i] as number] as string;
       if (!shared.has(id)) growth.set(place, (growth.get(place) ?? 0) + sign);

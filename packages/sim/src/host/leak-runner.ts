@@ -41,6 +41,8 @@ const BOUNDED: Readonly<Record<string, string>> = {
   'HpackDecoder.#values': 'the size of the HPACK table',
   'FieldBlockReader.#cache': 'its fixed number of slots',
   'WriteSessions.#byId': 'MAX_TOTAL_BYTES, beyond which the sessions of vanished clients are evicted',
+  'ServerConnection.#lastHeaders': 'the headers of one request',
+  'BlockCache.memory': 'the size of the cache',
   'Senders.#connections': 'idle senders are swept whenever their number has doubled',
   'Senders.#users': 'the same sweep',
 };
