@@ -43,6 +43,8 @@ const BOUNDED: Readonly<Record<string, string>> = {
   'WriteSessions.#byId': 'MAX_TOTAL_BYTES, beyond which the sessions of vanished clients are evicted',
   'ServerConnection.#lastHeaders': 'the headers of one request',
   'BlockCache.memory': 'the size of the cache',
+  'Turnover.#chunks': 'MAX_CHUNKS',
+  'Turnover.#omissions': 'MAX_OMISSIONS',
   'Senders.#connections': 'idle senders are swept whenever their number has doubled',
   'Senders.#users': 'the same sweep',
 };
