@@ -3,7 +3,7 @@ import { type Env, type FileSystem, type Logger, MemoryFileSystem, createMemoryE
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { hostConfig } from '@distrokv/sim/world';
 import type { BackupPlace } from '../common/backup-target.ts';
-import { isDirectory, listDirectory, removeTree } from '../common/files.ts';
+import { isDirectory, listDirectory, removeIfExists, removeTree } from '../common/files.ts';
 import { DirectoryBackupTarget } from '../operations/backup/directory-target.ts';
 import { previewRevision, restoreBackup } from '../operations/backup/point-in-time-restore.ts';
 import { planRestore } from '../operations/backup/restore-plan.ts';
@@ -93,7 +93,10 @@ export const RECOVERIES: Readonly<Record<Name, Recovery>> = {
     async run({ remains, envOn }) {
       let revision = 0;
       const logger: Logger = { ...silentLogger, warn: (_, fields) => void (revision = Number(fields?.['new_revision'] ?? revision)) };
-      await forceNewCluster({ env: await envOn(remains.survivorDisk), logger, config: member });
+      const env = await envOn(remains.survivorDisk);
+      // A second loss of quorum requires this.
+      await removeIfExists(env.fs, '/data/FORCED');
+      await forceNewCluster({ env, logger, config: member });
       return revision;
     },
   },
