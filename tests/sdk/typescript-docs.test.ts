@@ -37,6 +37,10 @@ const pages = ['README.md', 'packages/server/README.md', ...guides]
 const SERVER_ADDRESS = '127.0.0.1:2379';
 const LOOPBACK_ADDRESS = /127\.0\.0\.1:\d+/g;
 
+const INDEXED =
+  "void (await import('distrokv')).indexed(kv.space('a/', json<{ email: string; age: number }>()), " +
+  '{ version: 1, indexes: { email: { key: (user) => user.email }, both: { key: (user) => [user.email, user.age] } } })';
+
 const mistakes = {
   'a duration without a unit': "await kv.set('a', 'b', { ttl: 30 });",
   'a type that does not survive a JSON round trip': 'json<{ at: Date }>();',
@@ -47,6 +51,11 @@ const mistakes = {
   'an async update function': "await kv.update('a', async () => 'b');",
   'a schema whose output type differs from its input type': "json((await import('zod')).z.string().transform(Number));",
   'a prefix of the wrong type': "kv.space('a/', json(), (await import('distrokv')).tuple<[string, number]>()).list({ prefix: [1] });",
+  'an unknown index': `${INDEXED}.by.mail.find('a');`,
+  'an index key of the wrong type': `${INDEXED}.by.email.find(1);`,
+  'a prefix of the wrong type in a composite index': `${INDEXED}.by.both.list({ prefix: [1] });`,
+  'an index of a field that does not exist': `${INDEXED.replace('user.age', 'user.born')};`,
+  'an index key that a tuple cannot hold': `${INDEXED.replace('user.age', 'new Date()')};`,
   'a job of the wrong type': "await kv.transaction(async (tx) => tx.send(kv.queue('q', json<number>()), 'text'));",
 };
 
@@ -64,6 +73,8 @@ export const keys: Codec<[string, bigint]> = tuple();
 export type Same = Json<Tree>;
 type Id = string & { readonly __brand: 'id' };
 export const branded: Codec<{ id: Id; others?: readonly (Id | null)[] }> = json<{ id: Id; others?: readonly (Id | null)[] }>();
+declare const kv: Store;
+${INDEXED}.by.both.list({ prefix: ['a'], gte: ['a', 1] }).page();
 export const lock = (kv: Store, options: LockOptions = { wait: '5s' }): Promise<Lock> => kv.lock('locks/a', options);
 `;
 

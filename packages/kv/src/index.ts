@@ -1,11 +1,14 @@
 // The typed API: one `Store` interface for an embedded store and for a remote cluster.
 export type * from './call.ts';
+export type * from './indexes/types.ts';
 export type * from './queue/types.ts';
 export type * from './space.ts';
 export type * from './store.ts';
 export type { Codec } from './codecs/codec.ts';
 export { type Duration, toMs } from './duration.ts';
 export { KvError, type KvErrorCode, type KvErrorOptions, type KvErrorReason } from './errors.ts';
+export { IndexError } from './indexes/index-error.ts';
+export { indexed } from './indexes/indexed.ts';
 export { PermanentError } from './queue/permanent-error.ts';
 export { PostponeError } from './queue/postpone-error.ts';
 export type { Ttl, TtlClock } from './ttl.ts';

@@ -1,5 +1,5 @@
 // Keys and key ranges as bytes.
-import { EMPTY, compareBytes, concatBytes, equalBytes } from '@distrokv/base';
+import { EMPTY, compareBytes, concatBytes, equalBytes, prefixEnd } from '@distrokv/base';
 
 /** A half-open key range, in the form of the etcd API. */
 export interface Range {
@@ -21,6 +21,20 @@ export function singleKeyRange(key: Uint8Array): Range {
 
 export function isWithin({ key: start, rangeEnd }: Range, key: Uint8Array): boolean {
   return compareBytes(start, key) <= 0 && (equalBytes(rangeEnd, ZERO) || compareBytes(key, rangeEnd) < 0);
+}
+
+/** Returns all keys that start with `prefix`, which must not be empty. */
+export function prefixRange(prefix: Uint8Array): Range {
+  return { key: prefix, rangeEnd: prefixEnd(prefix) ?? ZERO };
+}
+
+/** Returns the keys of `range` that are at least `from` and less than `to`, or undefined if there are none. */
+export function narrow(range: Range | undefined, from: Uint8Array | undefined, to?: Uint8Array): Range | undefined {
+  if (range === undefined) return undefined;
+  const key = from !== undefined && compareBytes(from, range.key) > 0 ? from : range.key;
+  const end = equalBytes(range.rangeEnd, ZERO) ? undefined : range.rangeEnd;
+  const rangeEnd = to !== undefined && (end === undefined || compareBytes(to, end) < 0) ? to : end;
+  return rangeEnd === undefined || compareBytes(key, rangeEnd) < 0 ? { key, rangeEnd: rangeEnd ?? ZERO } : undefined;
 }
 
 /** Converts a key to a string with one character per byte, for use as a Map key. */

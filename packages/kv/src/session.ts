@@ -43,6 +43,8 @@ export interface Peeked {
   readonly modRevision: number;
   /** The current revision of the store. Without it, transactions make regular requests. */
   readonly revision?: number;
+  /** The lease of the key, or 0. Without it, the writes of an indexed space make regular requests. */
+  readonly lease?: bigint;
 }
 
 interface SessionOptions {

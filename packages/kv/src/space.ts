@@ -143,9 +143,13 @@ export interface Space<V, K = string> {
    * const lastTen = await cities.list({ reverse: true, limit: 10 }).toArray();
    * ```
    */
-  list(options?: ListOptions<K>): Listing<[K, V]>;
+  list<Stub = false>(options?: ListOptions<K>): ListingOf<[K, V], Stub>;
+  /** Lets a stub of this method leave out `page`, as for {@link Store.rateLimit}. */
+  list<Stub = false>(options?: ListOptions<K>): ListingOf<[K, V], Stub>;
   /** Like {@link Space.list}, but fetches only the keys. */
-  keys(options?: ListOptions<K>): Listing<K>;
+  keys<Stub = false>(options?: ListOptions<K>): ListingOf<K, Stub>;
+  /** Lets a stub of this method leave out `page`. */
+  keys<Stub = false>(options?: ListOptions<K>): ListingOf<K, Stub>;
   /** Returns the number of keys in the space, or within the bounds, without fetching them. */
   count(options?: Bounds<K> & { readonly at?: number | undefined } & Call): Promise<number>;
   /**
@@ -331,6 +335,35 @@ export interface Listing<T> extends AsyncIterable<T> {
   toArray(): Promise<T[]>;
 }
 
+/** A listing by key or by index, which can also be read one page at a time. */
+export interface PagedListing<T> extends Listing<T> {
+  /**
+   * Reads up to `limit` results at one revision: the first ones, or those after the page that returned `cursor`. A cursor
+   * may come from an untrusted source, because it cannot widen the bounds of the listing.
+   *
+   * @throws `TypeError` if the cursor is malformed, or belongs to a listing in the other direction.
+   * @example
+   * ```ts
+   * const { items, cursor, revision } = await kv.list({ limit: 20 }).page();
+   * if (cursor !== undefined) console.log(items, await kv.list({ limit: 20 }).page(cursor));
+   * await using changes = kv.watch({ from: revision + 1 });
+   * ```
+   */
+  page(cursor?: string | null): Promise<Page<T>>;
+}
+
+type ListingOf<T, Stub> = Stub extends false ? PagedListing<T> : Listing<T>;
+
+/** The result of {@link PagedListing.page}. */
+export interface Page<T> {
+  /** The results, in the order of the listing. */
+  readonly items: T[];
+  /** The revision at which they were read. A watch from the next revision sees exactly the later changes. */
+  readonly revision: number;
+  /** The position after the last result, which is safe in a URL and never expires. Undefined if nothing follows. */
+  readonly cursor: string | undefined;
+}
+
 /** Options for {@link Space.update}. */
 export interface UpdateOptions extends Guard {
   /**
@@ -389,8 +422,8 @@ export interface SetOptions extends Guard {
 export interface Transaction<V, K = string> {
   /** Returns the value of a key, or undefined if the key does not exist. */
   get(key: K): Promise<V | undefined>;
-  /** Returns the pairs within the bounds, in key order. A key that is later added to the listed range is a conflict. */
-  list(options?: Bounds<K> & { readonly limit?: number | undefined }): Promise<[K, V][]>;
+  /** Returns the pairs within the bounds, like {@link Space.list}. A key that is later added to the listed range is a conflict. */
+  list(options?: Bounds<K> & { readonly limit?: number | undefined; readonly reverse?: boolean | undefined }): Promise<[K, V][]>;
   /** Buffers a write. For `ttl`, see {@link SetOptions.ttl}. */
   set(key: K, value: V, options?: { readonly ttl?: Ttl | 'keep' | undefined }): void;
   /**

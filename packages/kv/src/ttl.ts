@@ -40,6 +40,12 @@ export function toExpiry(ttl: Ttl, clock: TtlClock, optionName = 'ttl'): Expiry 
   return { ttlMs, wallClock: clock === 'wall', expiresAtMs: 0 };
 }
 
+/** Returns an expiry that is `ms` later, as far as the limits allow. */
+export function extended({ ttlMs, wallClock, expiresAtMs }: Expiry, ms: number): Expiry {
+  if (expiresAtMs > 0) return { ttlMs, wallClock, expiresAtMs: Math.min(MAX_DATE_MS, expiresAtMs + ms) };
+  return { ttlMs: Math.min(MAX_TTL_MS, ttlMs + ms), wallClock, expiresAtMs };
+}
+
 /** Validates the `ttl` of a lock or a worker, and rounds it up to the whole seconds of a lease. */
 export function leaseSeconds(ttl: Duration): number {
   const ms = toMs(ttl, 'ttl');

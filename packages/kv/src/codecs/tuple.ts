@@ -23,6 +23,8 @@ const MAX_INT_BYTES = 255;
 const DOUBLE = 0x21;
 const FALSE = 0x26;
 const TRUE = 0x27;
+/** Scratch space for the bits of a number. */
+const double = new DataView(new ArrayBuffer(8));
 
 /**
  * Returns a codec for composite keys that sort part by part, in FoundationDB's tuple encoding.
@@ -61,16 +63,35 @@ export function afterTuples(key: Uint8Array): Uint8Array {
 
 function encode(parts: readonly TuplePart[]): Uint8Array {
   if (!Array.isArray(parts)) throw new TypeError('a tuple key must be an array');
+  return Uint8Array.from(writeTuple(parts));
+}
+
+/** Returns the bytes of a tuple in a plain array, for a caller that only compares or copies them. */
+export function writeTuple(parts: readonly TuplePart[]): number[] {
   const out: number[] = [];
   for (const part of parts) {
-    if (typeof part === 'string') writeEscaped(out, TEXT, text.encode(part));
+    if (typeof part === 'string') writeText(out, part);
     else if (typeof part === 'number') writeDouble(out, part);
     else if (typeof part === 'bigint') writeInteger(out, part);
     else if (typeof part === 'boolean') out.push(part ? TRUE : FALSE);
     else if ((part as unknown) instanceof Uint8Array) writeEscaped(out, BYTES, part);
     else throw new TypeError(`a tuple part must be a string, number, bigint, boolean or Uint8Array, got ${typeof part}`);
   }
-  return Uint8Array.from(out);
+  return out;
+}
+
+function writeText(out: number[], part: string): void {
+  const start = out.length;
+  out.push(TEXT);
+  for (let i = 0; i < part.length; i++) {
+    const code = part.charCodeAt(i);
+    if (code === 0 || code >= 0x80) {
+      out.length = start;
+      return writeEscaped(out, TEXT, text.encode(part));
+    }
+    out.push(code);
+  }
+  out.push(0);
 }
 
 /** Writes a zero-terminated byte string. A zero inside it is escaped as 0x00 0xff. */
@@ -86,10 +107,9 @@ function writeEscaped(out: number[], code: number, bytes: Uint8Array): void {
 /** Flips the sign bit of a positive number and all bits of a negative one, so that the bytes sort in numeric order. */
 function writeDouble(out: number[], value: number): void {
   if (Number.isNaN(value)) throw new TypeError('a tuple part must not be NaN');
-  const bytes = new Uint8Array(8);
-  new DataView(bytes.buffer).setFloat64(0, value === 0 ? 0 : value); // -0 and 0 are the same key.
-  const isNegative = (bytes[0] as number) >= 0x80;
-  out.push(DOUBLE, ...bytes.map((byte, i) => byte ^ (isNegative ? 0xff : i === 0 ? 0x80 : 0)));
+  double.setFloat64(0, value === 0 ? 0 : value); // -0 and 0 are the same key.
+  out.push(DOUBLE);
+  for (let i = 0; i < 8; i++) out.push(double.getUint8(i) ^ (value < 0 ? 0xff : i === 0 ? 0x80 : 0));
 }
 
 function writeInteger(out: number[], value: bigint): void {

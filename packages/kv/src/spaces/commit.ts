@@ -38,6 +38,8 @@ export interface Put {
   readonly value: Uint8Array;
   /** Undefined means that the key does not expire. */
   readonly expiry?: Expiry | 'keep' | undefined;
+  /** Another put of the same commit. If expiries become leases, this key takes that one's instead of its own. */
+  readonly leaseOf?: Put;
 }
 
 export interface Increment {
@@ -222,7 +224,10 @@ async function commitWithLeases(
   writes: readonly PlainWrite[],
   call: Call,
 ): Promise<Outcome> {
-  const expiring = writes.filter((write): write is Put & { readonly expiry: Expiry } => 'key' in write && typeof write.expiry === 'object');
+  const expiring = writes.filter(
+    (write): write is Put & { readonly expiry: Expiry } =>
+      'key' in write && typeof write.expiry === 'object' && write.leaseOf === undefined,
+  );
   const expiries = expiring.map(({ expiry }) => expiry);
   const response = await session.leases.withLeases(expiries, call, (leases) => {
     const request = toTxn(conditions, writes, new Map(expiring.map((write, i) => [write, leases[i]])));
@@ -242,12 +247,12 @@ function toTxn(
 ): pb.TxnRequest {
   return {
     compare: conditions.map(({ compare }) => compare),
-    success: writes.map((write) => toRequestOp(write, leases?.get(write))),
+    success: writes.map((write) => toRequestOp(write, leases?.get(('leaseOf' in write && write.leaseOf) || write))),
     failure: conditions.map(({ probe }) => ({ request: { case: 'requestRange' as const, value: probe } })),
   };
 }
 
-function toRequestOp(write: PlainWrite, lease = 0n): pb.RequestOp {
+export function toRequestOp(write: PlainWrite, lease = 0n): pb.RequestOp {
   if ('operation' in write) return write.operation;
   if ('deleteRange' in write) return { request: { case: 'requestDeleteRange', value: pb.DeleteRangeRequest.create(write.deleteRange) } };
   const { key, value, expiry } = write;

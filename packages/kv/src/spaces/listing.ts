@@ -1,16 +1,17 @@
 // Paginated range reads. All pages are read at the revision of the first, so a listing is a consistent snapshot.
 import type { etcdserverpb, mvccpb } from '@distrokv/proto';
 import { KvError, orRolledBack } from '../errors.ts';
-import { successor } from '../key-range.ts';
+import { type Range, successor } from '../key-range.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
 import type { Session } from '../session.ts';
 import type { Call } from '../call.ts';
-import type { Bounds, ListOptions, Listing, SkipUnreadable } from '../space.ts';
+import type { Bounds, ListOptions, Listing, Page, PagedListing, SkipUnreadable } from '../space.ts';
+import { cursorAt, rangeAfter } from './cursor.ts';
 import { BOUND_OPTIONS, type Namespace, checkRevision } from './namespace.ts';
 
 type CountOptions<K> = Bounds<K> & { readonly at?: number | undefined } & Call;
 
-const LIST_OPTIONS: OptionNames<ListOptions<unknown>> = {
+export const LIST_OPTIONS: OptionNames<ListOptions<unknown>> = {
   ...BOUND_OPTIONS,
   limit: true,
   reverse: true,
@@ -26,17 +27,10 @@ const MAX_PAGE_KEYS = 10_000;
 /** Later pages are sized to about this many bytes. */
 const TARGET_PAGE_BYTES = 512 << 10;
 
-/**
- * Wraps `read` as a Listing. Every loop and every `toArray` starts a new read. `readAll` returns the same items, for a
- * source that has a faster way than a promise for each.
- */
-export function listing<T>(
-  session: Session,
-  read: () => AsyncGenerator<T, void, undefined>,
-  readAll: () => Promise<T[]> = () => collect(read()),
-): Listing<T> {
+/** Wraps `read` as a Listing. Every loop and every `toArray` starts a new read. */
+export function listing<T>(session: Session, read: () => AsyncGenerator<T, void, undefined>): Listing<T> {
   // A loop advances at the application's pace, or never, so `close` does not wait for it.
-  return { [Symbol.asyncIterator]: read, toArray: () => session.accept(readAll) };
+  return { [Symbol.asyncIterator]: read, toArray: () => session.accept(() => collect(read())) };
 }
 
 async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
@@ -45,11 +39,11 @@ async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
   return all;
 }
 
-export function list<V, K>(ns: Namespace<V, K>, options: ListOptions<K>): Listing<[K, V]> {
+export function list<V, K>(ns: Namespace<V, K>, options: ListOptions<K>): PagedListing<[K, V]> {
   return listRange(ns, 'list', options, (pair) => [ns.decodeKey(pair), ns.decodeValue(pair)]);
 }
 
-export function keys<V, K>(ns: Namespace<V, K>, options: ListOptions<K>): Listing<K> {
+export function keys<V, K>(ns: Namespace<V, K>, options: ListOptions<K>): PagedListing<K> {
   return listRange(ns, 'keys', options, (pair) => ns.decodeKey(pair));
 }
 
@@ -58,14 +52,43 @@ function listRange<V, K, T>(
   method: 'list' | 'keys',
   options: ListOptions<K>,
   decode: (pair: mvccpb.KeyValue) => T,
-): Listing<T> {
-  /** Skipped rows do not count toward the limit, so with `onUnreadable` it is not known how many to fetch. */
-  const fetch = (): ReturnType<typeof pages> =>
-    pages(ns, options.onUnreadable === undefined ? options : { ...options, limit: undefined }, method === 'keys');
+): PagedListing<T> {
+  return pagedListing(ns.session, options, {
+    prefix: ns.prefix,
+    range() {
+      checkOptions(method, options, LIST_OPTIONS);
+      return ns.range(options);
+    },
+    // Skipped rows do not count toward the limit, so with `onUnreadable` it is not known how many to fetch.
+    scan: (range) =>
+      scanRange(ns.session, range, options.onUnreadable === undefined ? options : { ...options, limit: undefined }, {
+        keysOnly: method === 'keys',
+      }),
+    decode,
+  });
+}
+
+/** The rows of a listing, in the order of their `key`. */
+export interface Source<R extends { readonly key: Uint8Array }, T> {
+  /** The start of every key, which a cursor leaves out. */
+  readonly prefix: Uint8Array;
+  /** Validates the options, and returns their range, or undefined if it is empty. */
+  range(): Range | undefined;
+  scan(range: Range): AsyncIterable<Chunk<R>>;
+  readonly decode: (row: R) => T | typeof SKIPPED;
+}
+
+export function pagedListing<R extends { readonly key: Uint8Array }, T>(
+  session: Session,
+  options: ScanOptions & SkipUnreadable,
+  source: Source<R, T>,
+): PagedListing<T> {
+  const { prefix, decode } = source;
   async function* read(): AsyncGenerator<T, void, undefined> {
-    let remaining = limitOf(checkOptions(method, options, LIST_OPTIONS));
-    if (remaining === 0) return;
-    for await (const { pairs } of fetch()) {
+    const range = source.range();
+    let remaining = limitOf(options);
+    if (range === undefined || remaining === 0) return;
+    for await (const { pairs } of source.scan(range)) {
       for (const pair of pairs) {
         const row = decodeOrSkip(decode, pair, options);
         if (row === SKIPPED) continue;
@@ -74,19 +97,39 @@ function listRange<V, K, T>(
       }
     }
   }
-  async function readAll(): Promise<T[]> {
-    const limit = limitOf(checkOptions(method, options, LIST_OPTIONS));
-    const all: T[] = [];
-    if (limit === 0) return all;
-    for await (const { pairs } of fetch()) {
+  /** Returns the key of the last item as `last`, unless nothing follows it. */
+  async function take(range: Range | undefined): Promise<{ readonly items: T[]; readonly revision: number; readonly last?: Uint8Array }> {
+    const limit = limitOf(options);
+    const taken = { items: [] as T[], revision: 0 };
+    if (range === undefined || limit === 0) return taken;
+    for await (const { pairs, revision, more } of source.scan(range)) {
+      taken.revision = revision;
       for (const pair of pairs) {
         const row = decodeOrSkip(decode, pair, options);
-        if (row !== SKIPPED && all.push(row) === limit) return all;
+        if (row !== SKIPPED && taken.items.push(row) === limit) return more || pair !== pairs.at(-1) ? { ...taken, last: pair.key } : taken;
       }
     }
-    return all;
+    return taken;
   }
-  return listing(ns.session, read, readAll);
+  async function page(cursor: string | null | undefined): Promise<Page<T>> {
+    const whole = source.range();
+    const { reverse = false, at } = options;
+    if (limitOf(options) === 0) throw new TypeError('page: the limit of the listing must be at least 1');
+    const { items, revision, last } = await take(rangeAfter(cursor, whole, prefix, reverse));
+    // An empty range needs no request, but its page has a revision too.
+    const readAt = revision || (at === undefined ? await currentRevision(session, prefix, options) : checkRevision(at));
+    return { items, revision: readAt, cursor: last && cursorAt(last, prefix, reverse) };
+  }
+  return {
+    [Symbol.asyncIterator]: read,
+    toArray: () => session.accept(async () => (await take(source.range())).items),
+    page: (cursor) => session.accept(() => page(cursor)),
+  };
+}
+
+async function currentRevision(session: Session, prefix: Uint8Array, call: Call): Promise<number> {
+  const { header } = await session.read(call, (signal) => session.client.get(successor(prefix), { countOnly: true, ...signal }));
+  return header?.revision ?? 0;
 }
 
 export const SKIPPED: unique symbol = Symbol('skipped');
@@ -111,19 +154,45 @@ export async function count<V, K>(ns: Namespace<V, K>, options: CountOptions<K>)
   return (await session.read(options, (signal) => session.client.get(range.key, { ...request, ...signal }))).count;
 }
 
-export interface Page {
-  readonly pairs: readonly mvccpb.KeyValue[];
-  /** The revision at which all pages are read. */
+/** The result of one request of a scan. */
+export interface Chunk<R = mvccpb.KeyValue> {
+  readonly pairs: readonly R[];
+  /** The revision at which it was read. */
   readonly revision: number;
+  /** Whether the range has further keys. */
+  readonly more: boolean;
 }
 
-export async function* pages<V, K>(ns: Namespace<V, K>, options: ListOptions<K>, keysOnly: boolean): AsyncGenerator<Page, void, undefined> {
-  const { session } = ns;
+type ScanOptions = Pick<ListOptions<unknown>, 'limit' | 'reverse' | 'at' | 'signal'>;
+
+interface ScanStyle {
+  readonly keysOnly?: boolean;
+  /** The number of keys in the first chunk, and the most in a later one. */
+  readonly firstKeys?: number;
+  readonly mostKeys?: number;
+  /** Reads each chunk at the current revision, so that a long scan survives history compaction. */
+  readonly isLatest?: boolean;
+}
+
+export async function* pages<V, K>(
+  ns: Namespace<V, K>,
+  options: ListOptions<K>,
+  keysOnly: boolean,
+): AsyncGenerator<Chunk, void, undefined> {
+  yield* scanRange(ns.session, ns.range(options), options, { keysOnly });
+}
+
+export async function* scanRange(
+  session: Session,
+  whole: Range | undefined,
+  options: ScanOptions,
+  { keysOnly = false, firstKeys = FIRST_PAGE_KEYS, mostKeys = MAX_PAGE_KEYS, isLatest = false }: ScanStyle,
+): AsyncGenerator<Chunk, void, undefined> {
   const { reverse = false, at } = options;
   let revision = at === undefined ? 0 : checkRevision(at);
-  let range = ns.range(options);
+  let range = whole;
   let remaining = limitOf(options);
-  let pageSize = FIRST_PAGE_KEYS;
+  let pageSize = firstKeys;
   while (range !== undefined && remaining > 0) {
     const { key, rangeEnd } = range;
     const sort = reverse ? { sort: { by: 'key', descending: true } as const } : {};
@@ -139,12 +208,13 @@ export async function* pages<V, K>(ns: Namespace<V, K>, options: ListOptions<K>,
     }
     const { kvs, more, header } = page;
     if (revision === 0) revision = header?.revision ?? 0;
-    yield { pairs: kvs, revision };
+    yield { pairs: kvs, revision, more };
+    if (isLatest) revision = 0;
     remaining -= kvs.length;
     const last = kvs.at(-1);
     if (!more || last === undefined) return;
     range = reverse ? { key, rangeEnd: last.key } : { key: successor(last.key), rangeEnd };
-    pageSize = nextPageSize(kvs);
+    pageSize = Math.min(mostKeys, nextPageSize(kvs));
   }
 }
 
@@ -157,5 +227,5 @@ export function limitOf({ limit = Infinity }: { readonly limit?: number | undefi
 function nextPageSize(pairs: readonly mvccpb.KeyValue[]): number {
   let bytes = 0;
   for (const { key, value } of pairs) bytes += key.length + value.length;
-  return Math.max(1, Math.min(MAX_PAGE_KEYS, Math.floor((TARGET_PAGE_BYTES * pairs.length) / bytes)));
+  return Math.max(1, Math.floor((TARGET_PAGE_BYTES * pairs.length) / bytes));
 }

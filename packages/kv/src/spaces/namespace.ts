@@ -79,7 +79,7 @@ export class Namespace<V, K> {
     }
   }
 
-  decodeValue({ key, value, modRevision }: mvccpb.KeyValue): V {
+  decodeValue({ key, value, modRevision }: Pick<mvccpb.KeyValue, 'key' | 'value' | 'modRevision'>): V {
     try {
       return this.#decodeRange(value, 0, value.length);
     } catch (cause) {

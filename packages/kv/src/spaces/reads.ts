@@ -1,5 +1,6 @@
 // Reads by key: `Space.get`, `getMany` and `entry`.
-import { KEY_EXPIRY_LEASE, type mvccpb, etcdserverpb as pb } from '@distrokv/proto';
+import { copyOut } from '@distrokv/base';
+import { KEY_EXPIRY_LEASE, type keyspb, type mvccpb, etcdserverpb as pb } from '@distrokv/proto';
 import { dateAt } from '../date.ts';
 import { KvError, orRolledBack } from '../errors.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
@@ -72,6 +73,37 @@ export async function readKeys(
   return pairs;
 }
 
+export type Stored = Pick<mvccpb.KeyValue, 'key' | 'value' | 'modRevision' | 'lease'>;
+
+/** Reads the current state of keys, from memory if possible. They need not come from one revision, so a write must compare them. */
+export async function readLatest(session: Session, keys: readonly Uint8Array[], call: Call): Promise<(Stored | undefined)[]> {
+  const pairs: (Stored | undefined)[] = [];
+  const unread: number[] = [];
+  for (const key of keys) {
+    const found = session.peekAccepted(key, call.signal);
+    if (typeof found === 'object' && found.lease !== undefined)
+      pairs.push({ key, value: copyOut(found.bytes, found.start, found.end), modRevision: found.modRevision, lease: found.lease });
+    else {
+      if (found !== 'absent') unread.push(pairs.length);
+      pairs.push(undefined);
+    }
+  }
+  if (unread.length === 0) return pairs;
+  const fetched = await readKeys(
+    session,
+    unread.map((at) => keys[at] as Uint8Array),
+    0,
+    call,
+  );
+  for (const [i, at] of unread.entries()) pairs[at] = fetched[i];
+  return pairs;
+}
+
+/** Returns the deadlines of up to 4096 keys that have an expiry of their own. */
+export async function readExpiries(session: Session, keys: readonly Uint8Array[], call: Call): Promise<readonly keyspb.KeyExpiry[]> {
+  return (await session.read(call, (signal) => session.client.expiries(keys, signal))).expiries;
+}
+
 export async function entry<V, K>(ns: Namespace<V, K>, key: K, options: ReadOptions): Promise<Entry<V>> {
   checkOptions('entry', options, READ_OPTIONS);
   const { session } = ns;
@@ -91,7 +123,7 @@ export async function readExpiry(
   const { client, env } = session;
   const { remainingMs = 0, expiresAtMs = 0 } =
     lease === KEY_EXPIRY_LEASE
-      ? ((await session.read(call, (signal) => client.expiries([key], signal))).expiries[0] ?? {})
+      ? ((await readExpiries(session, [key], call))[0] ?? {})
       : { remainingMs: 1000 * Math.max(0, (await session.read(call, (signal) => client.leaseTimeToLive(lease, signal))).ttl) };
   return { atMs: expiresAtMs > 0 ? expiresAtMs : env.clock.wallMs() + remainingMs, remainingMs };
 }

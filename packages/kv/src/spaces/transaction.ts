@@ -10,6 +10,9 @@ import { compareBytes } from '@distrokv/base';
 import { mvccpb } from '@distrokv/proto';
 import { type CounterCheck, addAmounts, addToCounter, checkAmount, counterCheckOf, encodeCounter } from '../counter.ts';
 import { KvError, orRolledBack } from '../errors.ts';
+import { planBuffered } from '../indexes/buffered.ts';
+import { throwCountingEntries } from '../indexes/plan.ts';
+import { type Table, isTable, rejectIncrement } from '../indexes/table.ts';
 import { successor, mapKeyOf, isWithin, singleKeyRange } from '../key-range.ts';
 import { type PlannedSend, mergeSends, planSend } from '../queue/enqueue.ts';
 import { newJobFor } from '../queue/queue.ts';
@@ -18,7 +21,7 @@ import { checkOptions } from '../options.ts';
 import { ConflictRetries } from '../conflict-retries.ts';
 import type { Peeked, Session } from '../session.ts';
 import type { Guard } from '../call.ts';
-import type { Bounds, Transaction } from '../space.ts';
+import type { Bounds, ListOptions, Transaction } from '../space.ts';
 import {
   type Condition,
   type Deletion,
@@ -30,7 +33,7 @@ import {
   nothingNewer,
   unchanged,
 } from './commit.ts';
-import { type Page, pages } from './listing.ts';
+import { type Chunk, pages } from './listing.ts';
 import { BOUND_OPTIONS, type Namespace, namespaceOf } from './namespace.ts';
 
 export async function transaction<T, V, K>(ns: Namespace<V, K>, run: (tx: Transaction<V, K>) => Promise<T>, options: Guard): Promise<T> {
@@ -70,6 +73,8 @@ class Attempt {
   readonly #writes = new Map<string, Write>();
   /** The jobs with a caller's ID, by index key. */
   readonly #jobs = new Map<string, NewJob>();
+  /** For the keys of `#writes` that are records of an indexed space, that space. */
+  #tables: Map<string, Table<unknown, unknown>> | undefined;
   #hasCheckedIncrement = false;
   #isEnded = false;
 
@@ -98,8 +103,37 @@ class Attempt {
     const sends = this.#jobs.size === 0 ? [] : await this.#planSends();
     const conditions = [...claimConditions(this.#options.holding), ...this.#keysRead.values(), ...this.#rangesRead];
     for (const send of sends) conditions.push(...send.conditions);
+    if (this.#tables !== undefined) {
+      const conflict = await this.#commitWithEntries(this.#tables, conditions, sends, retries);
+      return conflict === undefined ? { result } : { error: conflict };
+    }
     const { error: fault } = await commit(this.#session, conditions, [...this.#writes.values(), ...sends], this.#options, false, retries);
     return fault === undefined ? { result } : { error: fault };
+  }
+
+  /** Returns the reason why nothing was written, or throws it if that is a duplicate in a unique index. */
+  async #commitWithEntries(
+    tables: ReadonlyMap<string, Table<unknown, unknown>>,
+    conditions: readonly Condition[],
+    sends: readonly PlannedSend[],
+    retries: ConflictRetries,
+  ): Promise<KvError | undefined> {
+    // An increment of such a key follows a put or a deletion, and has been merged into it.
+    const records = Array.from(tables, ([id, table]) => ({
+      table,
+      key: keyOf(this.#writes.get(id) as Write),
+      write: this.#writes.get(id) as Put | Deletion,
+    }));
+    const plan = await planBuffered(records, this.#options);
+    // A record that the function has read at the same revision must not count twice toward the limit.
+    const isNew = ({ compare }: Condition): boolean =>
+      this.#keysRead.get(mapKeyOf(compare.key))?.compare.targetUnion?.value !== compare.targetUnion?.value;
+    const all = [...conditions, ...plan.conditions.filter(isNew)];
+    const others = [...this.#writes].flatMap(([id, write]) => (tables.has(id) ? [] : [write]));
+    const writes = plan.duplicate === undefined ? [...others, ...plan.writes, ...sends] : [];
+    const { error } = await commit(this.#session, all, writes, this.#options, false, retries).catch(throwCountingEntries);
+    if (error === undefined && plan.duplicate !== undefined) throw plan.duplicate;
+    return error;
   }
 
   /** The function never sees the jobs that this reads, so they need not come from its snapshot. */
@@ -113,20 +147,25 @@ class Attempt {
   }
 
   in<V, K>(ns: Namespace<V, K>): Transaction<V, K> {
+    const table = isTable(ns) ? (ns as Table<unknown, unknown>) : undefined;
     return {
       get: (key) => this.#get(ns, key),
-      list: async (options = {}) => this.#list(ns, checkOptions('list', options, { ...BOUND_OPTIONS, limit: true })),
+      list: async (options = {}) => this.#list(ns, checkOptions('list', options, { ...BOUND_OPTIONS, limit: true, reverse: true })),
       set: (key, value, options = {}) => {
         const { ttl } = checkOptions('set', options, { ttl: true });
-        this.#write({ key: ns.encodeKey(key), value: ns.values.encode(value), expiry: ttl === 'keep' ? ttl : this.#session.expiryOf(ttl) });
+        this.#write(
+          { key: ns.encodeKey(key), value: ns.values.encode(value), expiry: ttl === 'keep' ? ttl : this.#session.expiryOf(ttl) },
+          table,
+        );
       },
       increment: (key, by = 1, options = {}) => {
+        if (table !== undefined) rejectIncrement();
         const expiry = this.#session.expiryOf(checkOptions('increment', options, { ttl: true }).ttl);
         const increment = { key: ns.encodeKey(key), by: checkAmount(by), expiry, check: counterCheckOf(ns.values) };
         this.#hasCheckedIncrement ||= increment.check !== undefined;
         this.#write(followedBy(this.#writes.get(mapKeyOf(increment.key)), increment));
       },
-      delete: (key) => this.#write({ deleteRange: singleKeyRange(ns.encodeKey(key)) }),
+      delete: (key) => this.#write({ deleteRange: singleKeyRange(ns.encodeKey(key)) }, table),
       send: (queue, value, options) => this.#send(newJobFor(this.#session, queue, value, options)),
       in: (space) => this.in(this.#checked(namespaceOf(space))),
     };
@@ -137,9 +176,11 @@ class Attempt {
     return ns;
   }
 
-  #write(write: Write): void {
+  #write(write: Write, table?: Table<unknown, unknown>): void {
     this.#throwIfEnded();
-    this.#writes.set(mapKeyOf(keyOf(write)), write);
+    const id = mapKeyOf(keyOf(write));
+    this.#writes.set(id, write);
+    if (table !== undefined) (this.#tables ??= new Map()).set(id, table);
   }
 
   #send(job: NewJob): void {
@@ -201,7 +242,7 @@ class Attempt {
 
   async #list<V, K>(
     ns: Namespace<V, K>,
-    { limit = Infinity, ...bounds }: Bounds<K> & { readonly limit?: number | undefined },
+    { limit = Infinity, reverse = false, ...bounds }: Bounds<K> & Pick<ListOptions<K>, 'limit' | 'reverse'>,
   ): Promise<[K, V][]> {
     const range = ns.range(bounds);
     if (range === undefined || limit === 0) return [];
@@ -209,16 +250,18 @@ class Attempt {
     // Fetch one extra key for each buffered delete, which may hide a result.
     const fetchLimit = limit + buffered.filter((write) => 'deleteRange' in write).length;
     const { pairs, revision } = await this.#read((at) =>
-      readAll(pages(ns, { ...bounds, limit: fetchLimit, at, signal: this.#options.signal }, false)),
+      readAll(pages(ns, { ...bounds, limit: fetchLimit, reverse, at, signal: this.#options.signal }, false)),
     );
     for (const { key, modRevision } of pairs) this.#keysRead.set(mapKeyOf(key), unchanged(key, modRevision));
     const last = pairs.at(-1);
-    const seen = last === undefined || pairs.length < fetchLimit ? range : { key: range.key, rangeEnd: successor(last.key) };
+    const upToLast = last && (reverse ? { ...range, key: last.key } : { ...range, rangeEnd: successor(last.key) });
+    const seen = upToLast === undefined || pairs.length < fetchLimit ? range : upToLast;
     this.#rangesRead.push(nothingNewer(seen, revision));
     // A key beyond the fetched ones cannot be in the result, and its stored value is not known.
     return applyWrites(
       pairs,
       buffered.filter((write) => isWithin(seen, keyOf(write))),
+      reverse,
     )
       .slice(0, limit)
       .map((pair) => [ns.decodeKey(pair), ns.decodeValue(pair)]);
@@ -272,17 +315,17 @@ function asPair(write: Put | Increment, stored?: mvccpb.KeyValue): mvccpb.KeyVal
 }
 
 /** Overlays the transaction's buffered writes on the pairs that it read. */
-function applyWrites(pairs: readonly mvccpb.KeyValue[], buffered: readonly Write[]): readonly mvccpb.KeyValue[] {
+function applyWrites(pairs: readonly mvccpb.KeyValue[], buffered: readonly Write[], reverse: boolean): readonly mvccpb.KeyValue[] {
   if (buffered.length === 0) return pairs;
   const all = new Map(pairs.map((pair) => [mapKeyOf(pair.key), pair]));
   for (const write of buffered) {
     if ('deleteRange' in write) all.delete(mapKeyOf(write.deleteRange.key));
     else all.set(mapKeyOf(write.key), asPair(write, all.get(mapKeyOf(write.key))));
   }
-  return [...all.values()].sort((a, b) => compareBytes(a.key, b.key));
+  return [...all.values()].sort((a, b) => (reverse ? -1 : 1) * compareBytes(a.key, b.key));
 }
 
-async function readAll(read: ReturnType<typeof pages>): Promise<Page> {
+async function readAll(read: ReturnType<typeof pages>): Promise<Omit<Chunk, 'more'>> {
   const pairs: mvccpb.KeyValue[] = [];
   let revision = 0;
   for await (const page of read) {

@@ -11,6 +11,7 @@ import type { UpdateOptions } from '../space.ts';
 import type { Expiry } from '../ttl.ts';
 import { type Put, claimConditions, commit, unchanged } from './commit.ts';
 import type { Namespace } from './namespace.ts';
+import type { Stored } from './reads.ts';
 
 const UPDATE_OPTIONS: OptionNames<UpdateOptions> = { ttl: true, holding: true, signal: true };
 
@@ -21,26 +22,30 @@ export interface Update {
   /** Whether `expiry` applies only if the update creates the key. */
   readonly expiresIfNew?: boolean;
   /** Runs the caller's function. It works on bytes, because the calls of a batch may use different codecs. */
-  readonly change: (old: mvccpb.KeyValue | undefined) => { readonly value: unknown; readonly encoded: Uint8Array };
+  readonly change: (old: Stored | undefined) => { readonly value: unknown; readonly encoded: Uint8Array };
 }
 
 type UpdateCall = BatchedCall<Update, unknown>;
 
 export async function update<V, K>(ns: Namespace<V, K>, key: K, change: (old: V | undefined) => V, options: UpdateOptions): Promise<V> {
+  return (await applyUpdate(ns.session, updateOf(ns, key, change, options), options)) as V;
+}
+
+/** Validates the arguments of `update`. */
+export function updateOf<V, K>(ns: Namespace<V, K>, key: K, change: (old: V | undefined) => V, options: UpdateOptions): Update {
   const { ttl } = checkOptions('update', options, UPDATE_OPTIONS);
   const run: Update['change'] = (old) => {
     const value = change(old && ns.decodeValue(old));
-    checkUpdateResult(value);
+    checkUpdateResult(value, 'update');
     const encoded = ns.values.encode(value);
     return { value: isNormalizing(ns.values) ? ns.values.decode(encoded) : value, encoded };
   };
-  const input: Update = {
+  return {
     key: ns.encodeKey(key),
     expiry: ttl === 'keep' ? undefined : ns.session.expiryOf(ttl),
     // A batch runs in the asynchronous context of the call that started it, which may be another request.
     change: ns.session.env.bindContext?.(run) ?? run,
   };
-  return (await applyUpdate(ns.session, input, options)) as V;
 }
 
 /** Resolves to the `value` of the change that was committed. */
@@ -48,10 +53,10 @@ export function applyUpdate(session: Session, input: Update, options: Guard): Pr
   return session.order.add(input.key, input, options, { kind: 'update', run: (calls, shared) => commitUpdates(session, calls, shared) });
 }
 
-function checkUpdateResult(value: unknown): void {
-  if (value === undefined) throw new TypeError('update: the function returned undefined; to delete the key, call delete');
+export function checkUpdateResult(value: unknown, method: string): void {
+  if (value === undefined) throw new TypeError(`${method}: the function returned undefined; to delete the key, call delete`);
   if (typeof value === 'object' && value !== null && 'then' in value && typeof value.then === 'function')
-    throw new TypeError('update: the function returned a promise; use a transaction for asynchronous work');
+    throw new TypeError(`${method}: the function returned a promise; use a transaction for asynchronous work`);
 }
 
 async function commitUpdates(session: Session, calls: readonly UpdateCall[], options: Guard): Promise<void> {

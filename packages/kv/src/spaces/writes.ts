@@ -15,13 +15,10 @@ const SET_MANY_OPTIONS: OptionNames<SetManyOptions> = { ttl: true, ...GUARD_OPTI
 
 export async function set<V, K>(ns: Namespace<V, K>, key: K, value: V, options: SetOptions): Promise<number> {
   const { session } = ns;
-  const { ttl, ifAbsent, holding } = checkOptions('set', options, SET_OPTIONS);
-  const write: Put = { key: ns.encodeKey(key), value: ns.values.encode(value), expiry: ttl === 'keep' ? ttl : session.expiryOf(ttl) };
-  const conditions = [...claimConditions(holding), ...revisionCondition(write.key, options)];
-  if (ifAbsent === true) conditions.push(unchanged(write.key, 0));
+  const { write, conditions } = putOfSet(ns, key, value, options);
   const line = session.order.tryEnter(write.key);
   if (line === undefined) {
-    const kind = kindOf(session, 'set', write.expiry, ifAbsent === true ? 0 : options.ifRevision);
+    const kind = kindOf(session, 'set', write.expiry, options.ifAbsent === true ? 0 : options.ifRevision);
     return (await session.order.write(write.key, options, (call) => sendPut(session, conditions, write, call), kind)).header?.revision ?? 0;
   }
   let failure: unknown;
@@ -33,6 +30,20 @@ export async function set<V, K>(ns: Namespace<V, K>, key: K, value: V, options: 
   } finally {
     session.order.leave(line, failure);
   }
+}
+
+/** Validates the arguments of `set`. */
+export function putOfSet<V, K>(
+  ns: Namespace<V, K>,
+  key: K,
+  value: V,
+  options: SetOptions,
+): { readonly write: Put; readonly conditions: Condition[] } {
+  const { ttl, ifAbsent, holding } = checkOptions('set', options, SET_OPTIONS);
+  const write: Put = { key: ns.encodeKey(key), value: ns.values.encode(value), expiry: ttl === 'keep' ? ttl : ns.session.expiryOf(ttl) };
+  const conditions = [...claimConditions(holding), ...revisionCondition(write.key, options)];
+  if (ifAbsent === true) conditions.push(unchanged(write.key, 0));
+  return { write, conditions };
 }
 
 function sendPut(session: Session, conditions: readonly Condition[], write: Put, call: Call): Promise<Pick<pb.PutResponse, 'header'>> {
@@ -51,6 +62,14 @@ export function kindOf(session: Session, method: 'set' | 'delete' | 'touch', exp
 
 export async function setMany<V, K>(ns: Namespace<V, K>, pairs: Iterable<Pair<K, V>>, options: SetManyOptions): Promise<number> {
   const { session } = ns;
+  const [writes, conditions] = [putsOfSetMany(ns, pairs, options), claimConditions(options.holding)];
+  const keys = writes.map(({ key }) => key);
+  return (await session.order.writeAll(keys, options, () => commitAll(session, conditions, writes, options))).header?.revision ?? 0;
+}
+
+/** Validates the arguments of `setMany`. */
+export function putsOfSetMany<V, K>(ns: Namespace<V, K>, pairs: Iterable<Pair<K, V>>, options: SetManyOptions): Put[] {
+  const { session } = ns;
   const defaultExpiry = session.expiryOf(checkOptions('setMany', options, SET_MANY_OPTIONS).ttl);
   // As in a Map, the last pair with a key wins.
   const puts = new Map<string, Put>();
@@ -61,9 +80,7 @@ export async function setMany<V, K>(ns: Namespace<V, K>, pairs: Iterable<Pair<K,
     const put = { key: ns.encodeKey(key), value: ns.values.encode(value), expiry };
     puts.set(mapKeyOf(put.key), put);
   }
-  const [conditions, writes] = [claimConditions(options.holding), [...puts.values()]];
-  const keys = writes.map(({ key }) => key);
-  return (await session.order.writeAll(keys, options, () => commitAll(session, conditions, writes, options))).header?.revision ?? 0;
+  return [...puts.values()];
 }
 
 /** Throws if a condition does not hold. The caller is responsible for the order of its writes. */
@@ -104,9 +121,8 @@ export async function remove<V, K>(
   companions?: Companions<K>,
 ): Promise<boolean> {
   const { session } = ns;
-  checkOptions('delete', options, { ifRevision: true, ...GUARD_OPTIONS });
   const fullKey = ns.encodeKey(key);
-  const conditions = [...claimConditions(options.holding), ...revisionCondition(fullKey, options)];
+  const conditions = conditionsOfDelete(fullKey, options);
   const send = (call: Call): Promise<number> =>
     deleteRange(session, conditions, singleKeyRange(fullKey), companions && singleKeyRange(companions.deleted.encodeKey(key)), call);
   const deleting = companions
@@ -115,14 +131,24 @@ export async function remove<V, K>(
   return (await deleting) > 0;
 }
 
+/** Validates the options of `delete`. */
+export function conditionsOfDelete(key: Uint8Array, options: { readonly ifRevision?: number } & Guard): Condition[] {
+  checkOptions('delete', options, { ifRevision: true, ...GUARD_OPTIONS });
+  return [...claimConditions(options.holding), ...revisionCondition(key, options)];
+}
+
 /** Validates the bounds strictly, because a missing, misspelled or undefined bound would delete the whole space. */
-export async function clear<V, K>(ns: Namespace<V, K>, bounds: Bounds<K>, options: Guard, companions?: Companions<K>): Promise<number> {
+export function checkClear<K>(bounds: Bounds<K>, options: Guard): void {
   if (typeof bounds !== 'object' || bounds === null || Array.isArray(bounds))
     throw new TypeError('clear: expected bounds, or {} for all keys');
   for (const [name, bound] of Object.entries(checkOptions('clear', bounds, BOUND_OPTIONS))) {
     if (bound === undefined) throw new TypeError(`clear: ${name} is undefined; omit it to clear without that bound`);
   }
   checkOptions('clear', options, GUARD_OPTIONS);
+}
+
+export async function clear<V, K>(ns: Namespace<V, K>, bounds: Bounds<K>, options: Guard, companions?: Companions<K>): Promise<number> {
+  checkClear(bounds, options);
   const { session } = ns;
   const range = ns.range(bounds);
   if (range === undefined) return checkClaim(session, options).then(() => 0);
@@ -134,7 +160,7 @@ export async function clear<V, K>(ns: Namespace<V, K>, bounds: Bounds<K>, option
 }
 
 /** Returns the number of keys that it has deleted in `range`. */
-async function deleteRange(
+export async function deleteRange(
   session: Session,
   conditions: readonly Condition[],
   range: Range,
@@ -149,11 +175,17 @@ async function deleteRange(
 }
 
 export async function touch<V, K>(ns: Namespace<V, K>, key: K, ttl: Ttl, options: Call): Promise<boolean> {
-  checkOptions('touch', options, { signal: true });
-  const expiry = ns.session.expiryOf(ttl);
-  if (expiry === undefined) throw new TypeError("touch: expected a TTL such as '30m', or a Date");
+  const expiry = expiryOfTouch(ns.session, ttl, options);
   const [{ session }, fullKey] = [ns, ns.encodeKey(key)];
   return session.order.write(fullKey, options, (call) => touchKey(session, fullKey, expiry, call), kindOf(session, 'touch', expiry));
+}
+
+/** Validates the arguments of `touch`. */
+export function expiryOfTouch(session: Session, ttl: Ttl, options: Call): Expiry {
+  checkOptions('touch', options, { signal: true });
+  const expiry = session.expiryOf(ttl);
+  if (expiry === undefined) throw new TypeError("touch: expected a TTL such as '30m', or a Date");
+  return expiry;
 }
 
 /** Returns whether the key exists. Without the Keys service, the key is rewritten with the same value and a new lease. */

@@ -55,6 +55,8 @@ class PeekedValue {
   modRevision = 0;
   /** The current revision of the store. It is optional only because the released type lacks it. */
   revision?: number = 0;
+  /** The lease of the key, or 0. It is optional for the same reason. */
+  lease?: bigint = 0n;
 }
 
 export interface ReadsOptions {
@@ -131,6 +133,7 @@ export class Reads {
     peeked.bytes = found.bytes;
     peeked.start = head.read(found.bytes, found.start, found.end);
     peeked.end = found.end;
+    peeked.lease = head.lease;
     peeked.modRevision = found.version;
     peeked.revision = this.#state.revision;
     return peeked;

@@ -1,0 +1,155 @@
+// Changes to the definition of an indexed space, and what its calls leave behind.
+import assert from 'node:assert/strict';
+import { getEventListeners } from 'node:events';
+import { test } from 'node:test';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { type MigrateProgress, type Space, indexed, json } from '@distrokv/kv';
+import { CLEAN, INDEXES, type User, ids, setUpUsers, user } from './test-support/indexed-users.ts';
+import { setUp } from './test-support/store-fixture.ts';
+
+const RANKED = { ...INDEXES, rank: { key: ({ rank }: User): number => rank, unique: true } };
+
+async function fill(space: Space<User>, count: number): Promise<void> {
+  for (let first = 0; first < count; first += 50)
+    await space.setMany(Array.from({ length: 50 }, (_, i) => [`${1000 + first + i}`, user(`${first + i}@`, { rank: first + i })]));
+}
+
+test('nothing is written before the first migration, which indexes the existing records', async (t) => {
+  const { kv } = await setUp(t);
+  const plain = kv.space('users/', json<User>());
+  const users = indexed(plain, { version: 1, indexes: INDEXES });
+  // These have more entries than one transaction takes.
+  await plain.setMany(Array.from({ length: 30 }, (_, i) => [`${i}`, user(`${i}@`, { tags: 'abcdefghij'.split('') })]));
+  await assert.rejects(users.set('a', user('a')), { name: 'IndexError', kind: 'incomplete', message: /call migrate/ });
+  await assert.rejects(users.by.email.find('1@'), { kind: 'incomplete', index: 'email' });
+  await Promise.all([users.migrate(), users.migrate()]);
+  assert.deepEqual(await users.verify(), { ...CLEAN, records: 30 });
+});
+
+test('an interrupted backfill resumes, and its index is kept but not read meanwhile', async (t) => {
+  const { users, plain, count } = await setUpUsers(t);
+  await fill(users, 250);
+  const next = indexed(plain, { version: 2, indexes: RANKED });
+  await next.set('0', user('early', { rank: -1 }));
+  const stop = new AbortController();
+  await assert.rejects(next.migrate({ signal: stop.signal, onProgress: () => stop.abort() }), { code: 'cancelled', maybeApplied: true });
+  await assert.rejects(next.by.rank.find(0), { kind: 'incomplete', index: 'rank' });
+  await assert.rejects(users.set('1', user('old')), { code: 'refused', kind: 'outdated', index: 'rank' });
+  await assert.rejects(
+    users.transaction(async (tx) => tx.delete('0')),
+    { kind: 'outdated' },
+  );
+  await assert.rejects(users.migrate(), { kind: 'outdated' });
+  await assert.rejects(users.verify({ repair: true }), { kind: 'outdated' });
+  assert.equal((await users.by.email.find('early'))?.[0], '0');
+  await next.set('1', user('behind', { rank: -2 }));
+  const progress: MigrateProgress[] = [];
+  await next.migrate({ onProgress: (each) => progress.push(each) });
+  // A new start would report the first 100 again.
+  assert.deepEqual(
+    progress,
+    [200, 251].map((done) => ({ step: 'backfill', done, total: 251 })),
+  );
+  assert.deepEqual([await next.verify(), await count('users.index/progress')], [{ ...CLEAN, records: 252 }, 0]);
+});
+
+test('a duplicate or an unreadable record stops a migration until it is corrected or skipped', async (t) => {
+  const { kv, users, plain } = await setUpUsers(t);
+  await users.setMany([['1', user('a')], ['2', user('b')]]); // prettier-ignore
+  const next = indexed(plain, { version: 2, indexes: RANKED });
+  await assert.rejects(next.migrate(), { kind: 'duplicate', index: 'rank', message: /"users\/2" .* "users\/1"/ });
+  // The entry for the rank that this gives up belongs to the other record.
+  await next.set('2', user('b', { rank: 2 }));
+  await assert.rejects(next.set('3', user('c')), { kind: 'duplicate' });
+  await kv.set('users/3', 'not JSON');
+  await kv.set('users/4', 'null');
+  await assert.rejects(next.migrate(), { code: 'unreadable', message: /"users\/3"/ });
+  const skipped: string[] = [];
+  await next.migrate({ onUnreadable: ({ message }) => skipped.push(/users\/\d/.exec(message)?.[0] ?? message) });
+  assert.deepEqual([skipped, await ids(next.by.rank.list())], [['users/3', 'users/4'], '12']);
+});
+
+test('an index is dropped beside older writers, who cannot damage a later one of the same name', async (t) => {
+  const { users, plain, count } = await setUpUsers(t);
+  await fill(users, 150);
+  const without = indexed(plain, { version: 2, indexes: { tag: INDEXES.tag } });
+  await assert.rejects(without.set('1', user('a')), { kind: 'outdated', index: 'email', message: /call migrate/ });
+  const progress: MigrateProgress[] = [];
+  await without.migrate({ onProgress: (each) => progress.push(each) });
+  assert.deepEqual(
+    progress,
+    [100, 150].map((done) => ({ step: 'drop', done, total: 150 })),
+  );
+  await users.migrate();
+  await users.set('1', user('a', { tags: ['x'] }));
+  assert.equal(await count('users.index/by/'), 1);
+  await assert.rejects(users.by.email.find('a'), { kind: 'outdated' });
+  await indexed(plain, { version: 3, indexes: { email: { key: ({ email }) => email.toUpperCase(), unique: true } } }).migrate();
+  await assert.rejects(users.set('2', user('b')), { kind: 'outdated', index: 'email' });
+  await assert.rejects(indexed(plain, { version: 3, indexes: INDEXES }).migrate(), { name: 'TypeError', message: /raise the version/ });
+  await assert.rejects(indexed(plain, { version: 4, indexes: { email: { key: ({ email }) => email } } }).migrate(), /new name/);
+});
+
+test('a rewrite keeps indexes and TTLs, writes only what changes, and fences the old shape', async (t) => {
+  const { users, plain, advance, count } = await setUpUsers(t);
+  await users.set('1', user('a'), { ttl: '10s' });
+  const revision = await users.setMany([['2', user('b')], ['3', user('C')]]); // prettier-ignore
+  await advance(5000);
+  const broken = indexed(plain, { version: 2, indexes: INDEXES, rewrite: () => undefined as never });
+  await assert.rejects(broken.migrate(), { code: 'unreadable', message: /"users\/1": rewrite: / });
+  await assert.rejects(indexed(plain, { version: 3, indexes: INDEXES }).migrate(), /rewrite of version 2 is unfinished/);
+  const next = indexed(plain, { version: 3, indexes: INDEXES, rewrite: (old) => ({ ...old, email: old.email.toUpperCase() }) });
+  await next.migrate();
+  await assert.rejects(users.set('4', user('d')), { kind: 'outdated', index: undefined });
+  assert.deepEqual([await ids(next.by.email.list({ lt: 'a' })), (await next.entry('3')).revision], ['123', revision]);
+  await advance(8000);
+  assert.deepEqual([await ids(next.list()), await count('users.index/by/')], ['23', 2]);
+});
+
+test('a backfill finishes beside a writer that never leaves a record alone, and close interrupts one', async (t) => {
+  const { kv, users, plain } = await setUpUsers(t);
+  await fill(users, 150);
+  const next = indexed(plain, { version: 2, indexes: RANKED });
+  const migration = { isDone: false };
+  const migrating = next.migrate().finally(() => (migration.isDone = true));
+  for (let i = 0; !migration.isDone; i++) await next.update('1007', (old) => ({ ...(old as User), tags: [`${i}`] }));
+  await migrating;
+  assert.deepEqual(await next.verify(), { ...CLEAN, records: 150 });
+  let closing: Promise<void> | undefined;
+  const last = indexed(plain, { version: 3, indexes: {} });
+  await assert.rejects(last.migrate({ onProgress: () => void (closing ??= kv.close()) }), { code: 'closed' });
+  await closing;
+});
+
+test('no call leaves a listener on its signal, a key behind, or a reference to its handle', async (t) => {
+  const { kv, plain, count, advance } = await setUpUsers(t);
+  const { signal } = new AbortController();
+  const call = { signal };
+  const useAll = async (version: number): Promise<WeakRef<object>> => {
+    const rank = { ...RANKED.rank };
+    const users = indexed(plain, { version, indexes: { ...INDEXES, [`rank${version}`]: rank } });
+    await users.migrate(call);
+    await Promise.allSettled([
+      ...['1', '1', '2'].map((id) => users.set(id, user('a'), call)),
+      users.setMany([['3', user('b', { rank: 3 })]], { ttl: '1h', ...call }),
+      users.update('3', () => user('c', { rank: 4 }), call),
+      users.touch('1', '1h', call),
+      users.transaction(async (tx) => tx.set('4', user('a')), call),
+      users.by.email.find('a', call),
+      users.by.email.list({ limit: 1, ...call }).page(),
+      users.by.email.list(call)[Symbol.asyncIterator]().next(),
+      users.list(call).page('malformed'),
+    ]);
+    await users.verify({ repair: true, ...call });
+    await users.delete('1', call);
+    await users.clear({ gt: '1' }, call);
+    return new WeakRef(rank);
+  };
+  const definitions = [await useAll(2), await useAll(3)];
+  await advance(10_000);
+  setFlagsFromString('--expose-gc');
+  (runInNewContext('gc') as () => void)();
+  assert.deepEqual([getEventListeners(signal, 'abort'), await count('users'), definitions[0]?.deref()], [[], 1, undefined]);
+  await kv.close();
+});

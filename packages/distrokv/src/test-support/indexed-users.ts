@@ -1,0 +1,38 @@
+// An indexed space of users, for the tests of indexes.
+import type { TestContext } from 'node:test';
+import { type IndexedSpace, type Listing, type Space, indexed, json } from '@distrokv/kv';
+import { type Fixture, type Interceptor, setUp } from './store-fixture.ts';
+
+export interface User {
+  readonly email: string;
+  readonly team?: string;
+  readonly rank: number;
+  readonly tags: readonly string[];
+}
+
+export const INDEXES = {
+  email: { key: ({ email }: User): string => email, unique: true },
+  team: { key: ({ team, rank }: User): [string, number] | undefined => (team === undefined ? undefined : [team, rank]) },
+  tag: { keys: ({ tags }: User): readonly string[] => tags },
+} as const;
+export const CLEAN = { missing: 0, stale: 0, errors: [] } as const;
+
+export const user = (email: string, more: Partial<User> = {}): User => ({ email, rank: 0, tags: [], ...more });
+
+/** Returns the keys of a listing as one string. */
+export async function ids(listing: Listing<[string, User]>): Promise<string> {
+  return (await listing.toArray()).map(([id]) => id).join('');
+}
+
+interface UsersFixture extends Fixture {
+  readonly plain: Space<User>;
+  readonly users: IndexedSpace<User, string, typeof INDEXES>;
+}
+
+export async function setUpUsers(t: TestContext, interceptor?: Interceptor): Promise<UsersFixture> {
+  const fixture = await setUp(t, interceptor);
+  const plain = fixture.kv.space('users/', json<User>());
+  const users = indexed(plain, { version: 1, indexes: INDEXES });
+  await users.migrate();
+  return { ...fixture, plain, users };
+}

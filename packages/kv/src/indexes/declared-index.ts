@@ -1,0 +1,106 @@
+// One index as this process declares it. It translates values and bounds into the keys of entries (../../FORMAT.md).
+import { concatBytes, messageOf, prefixEnd, utf8 } from '@distrokv/base';
+import { type TuplePart, afterTuples, writeTuple } from '../codecs/tuple.ts';
+import { type Range, narrow, prefixRange } from '../key-range.ts';
+import { checkOptions } from '../options.ts';
+import type { Bounds } from '../space.ts';
+import type { IndexDefinition, IndexKey } from './types.ts';
+
+const NAME = /^[\w-]+$/;
+/** It sorts before every type code of a tuple, so a key's entries come before those of a longer key. */
+const SEPARATOR = 0;
+const AFTER_SEPARATOR = Uint8Array.of(SEPARATOR + 1);
+
+export function entriesPrefix(allEntries: Uint8Array, name: string): Uint8Array {
+  return concatBytes([allEntries, utf8(`${name}/`)]);
+}
+
+export class DeclaredIndex<V> {
+  readonly name: string;
+  readonly isUnique: boolean;
+  readonly prefix: Uint8Array;
+  readonly #definition: IndexDefinition<V>;
+
+  constructor(name: string, definition: IndexDefinition<V>, allEntries: Uint8Array) {
+    if (!NAME.test(name))
+      throw new TypeError(`indexed: the name of an index must be letters, digits, _ and -, got ${JSON.stringify(name)}`);
+    const { key, keys, unique = false } = checkOptions(`index ${name}`, definition, { key: true, keys: true, unique: true });
+    if (typeof (key ?? keys) !== 'function' || (key !== undefined && keys !== undefined))
+      throw new TypeError(`index ${name}: expected either a function key or a function keys`);
+    if (typeof unique !== 'boolean') throw new TypeError(`index ${name}: expected unique to be true or false, got ${typeof unique}`);
+    this.name = name;
+    this.isUnique = unique;
+    this.prefix = entriesPrefix(allEntries, name);
+    this.#definition = definition;
+  }
+
+  /** Returns the entries of a record, whose key without the prefix is `id`. Throws a TypeError if they cannot be computed. */
+  entriesOf(value: V, id: Uint8Array): Uint8Array[] {
+    return this.#tuplesOf(value).map((tuple) => this.#join(tuple, this.isUnique ? undefined : id));
+  }
+
+  /** Returns whether `entriesOf` would include `entry`, which must start with the prefix. Every read asks this for each row. */
+  has(value: V, id: Uint8Array, entry: Uint8Array): boolean {
+    const start = this.prefix.length;
+    const end = this.isUnique ? entry.length : entry.length - id.length - 1;
+    if (!this.isUnique && !(entry[end] === SEPARATOR && occursAt(id, entry, end + 1))) return false;
+    for (const tuple of this.#tuplesOf(value)) if (start + tuple.length === end && occursAt(tuple, entry, start)) return true;
+    return false;
+  }
+
+  /** Returns the start of the entries with this key, which in a unique index is the whole entry. */
+  encodeKey(key: unknown): Uint8Array {
+    try {
+      return this.#join(tupleOf(key), undefined);
+    } catch (cause) {
+      throw new TypeError(`index ${this.name}: invalid key: ${messageOf(cause)}`, { cause });
+    }
+  }
+
+  /** Converts bounds on the index keys to a range of entries. Returns undefined if it is empty. */
+  range({ prefix, gt, gte, lt, lte }: Bounds<unknown>): Range | undefined {
+    const before = (key: unknown): Uint8Array | undefined => (key === undefined ? undefined : this.encodeKey(key));
+    const after = (key: unknown): Uint8Array | undefined =>
+      key === undefined ? undefined : concatBytes([this.encodeKey(key), AFTER_SEPARATOR]);
+    const range = narrow(narrow(prefixRange(this.prefix), before(gte), before(lt)), after(gt), after(lte));
+    if (prefix === undefined) return range;
+    const first = this.encodeKey(prefix);
+    if (typeof prefix !== 'string' && !(prefix instanceof Uint8Array)) return narrow(range, first, afterTuples(first));
+    const unterminated = first.subarray(0, -1);
+    return narrow(range, unterminated, prefixEnd(unterminated));
+  }
+
+  #tuplesOf(value: V): number[][] {
+    const { key, keys } = this.#definition;
+    try {
+      const result = key === undefined ? keys(value) : key(value);
+      if (result === undefined || result === null) return [];
+      if (key !== undefined) return [tupleOf(result)];
+      if (!Array.isArray(result) && !(result instanceof Set))
+        throw new TypeError(`keys must return an array or a Set, got ${typeof result}`);
+      return Array.from(result as Iterable<IndexKey>, tupleOf);
+    } catch (cause) {
+      throw new TypeError(`index ${this.name}: cannot compute the key of a value: ${messageOf(cause)}`, { cause });
+    }
+  }
+
+  #join(tuple: readonly number[], id: Uint8Array | undefined): Uint8Array {
+    const start = this.prefix.length;
+    const end = start + tuple.length;
+    const entry = new Uint8Array(id === undefined ? end : end + 1 + id.length);
+    entry.set(this.prefix);
+    for (let i = start; i < end; i++) entry[i] = tuple[i - start] as number;
+    // The separator is already there, because it is a zero.
+    if (id !== undefined) entry.set(id, end + 1);
+    return entry;
+  }
+}
+
+function tupleOf(key: unknown): number[] {
+  return writeTuple((Array.isArray(key) ? key : [key]) as TuplePart[]);
+}
+
+function occursAt(part: ArrayLike<number>, bytes: Uint8Array, offset: number): boolean {
+  for (let i = 0; i < part.length; i++) if (bytes[offset + i] !== part[i]) return false;
+  return true;
+}

@@ -1,0 +1,61 @@
+// Assembles an `IndexedSpace`.
+//
+// Indexes live in the client, as in FoundationDB's Record Layer. An entry is an ordinary key that names a record, and is written
+// in the record's transaction (plan.ts). A stored definition says which indexes exist and which are complete (state.ts). Every
+// write compares its revision, so a process learns of a new index before it could damage it. ../../FORMAT.md has the keys.
+import type { Space } from '../space.ts';
+import { createSpace } from '../spaces/create-space.ts';
+import { namespaceOf, registerSpace } from '../spaces/namespace.ts';
+import type { DeclaredIndex } from './declared-index.ts';
+import { migrate } from './migrate.ts';
+import { find, list } from './reads.ts';
+import { Table, rejectIncrement } from './table.ts';
+import type { Index, IndexDefinition, IndexedOptions, IndexedSpace } from './types.ts';
+import { verify } from './verify.ts';
+import { clear, remove, set, setMany, touch, update } from './writes.ts';
+
+/**
+ * Returns a handle to `space` whose writes keep the declared indexes. This makes no request. Call
+ * {@link IndexedSpace.migrate} before the first use, and write only through the result.
+ *
+ * @example
+ * ```ts
+ * import { indexed, json } from 'distrokv';
+ *
+ * const users = indexed(kv.space('users/', json<{ email: string }>()), {
+ *   version: 1,
+ *   indexes: { email: { key: (user) => user.email, unique: true } },
+ * });
+ * await users.migrate();
+ * await users.set('ada', { email: 'ada@example.com' });
+ * await users.by.email.find('ada@example.com'); // ['ada', { email: 'ada@example.com' }]
+ * ```
+ */
+export function indexed<V, K, I extends Readonly<Record<string, IndexDefinition<V>>>>(
+  space: Space<V, K>,
+  options: IndexedOptions<NoInfer<V>, I>,
+): IndexedSpace<V, K, I> {
+  const table = new Table(namespaceOf(space), options);
+  const { session } = table;
+  const handleOf = (index: DeclaredIndex<V>): Index<V, K, unknown> => ({
+    find: (key, options) => find(table, index, key, options),
+    list: (options = {}) => list(table, index, options),
+  });
+  const result: IndexedSpace<V, K, I> = {
+    ...createSpace(table),
+    by: Object.fromEntries(table.indexes.map((index) => [index.name, handleOf(index)])) as IndexedSpace<V, K, I>['by'],
+    set: (key, value, options = {}) => session.accept(() => set(table, key, value, options)),
+    setMany: (pairs, options = {}) => session.accept(() => setMany(table, pairs, options)),
+    update: (key, change, options = {}) => session.accept(() => update(table, key, change, options)),
+    delete: (key, options = {}) => session.accept(() => remove(table, key, options)),
+    clear: (bounds, options = {}) => session.accept(() => clear(table, bounds, options)),
+    touch: (key, ttl, options = {}) => session.accept(() => touch(table, key, ttl, options)),
+    increment: async () => rejectIncrement(),
+    space() {
+      throw new TypeError('space: an indexed space cannot contain another, whose keys would count as its records; use a separate prefix');
+    },
+    migrate: (options = {}) => session.accept(() => migrate(table, options)),
+    verify: (options = {}) => session.accept(() => verify(table, options)),
+  };
+  return registerSpace(result, table);
+}

@@ -1,0 +1,171 @@
+// Reads by an index. Entries, records and the definition are read at one revision, and each entry is checked against its record.
+import { messageOf, quote } from '@distrokv/base';
+import type { Call } from '../call.ts';
+import { KvError, orRolledBack } from '../errors.ts';
+import { type Range, isWithin, narrow, singleKeyRange } from '../key-range.ts';
+import { checkOptions } from '../options.ts';
+import type { Peeked } from '../session.ts';
+import type { ListOptions, PagedListing } from '../space.ts';
+import { type Chunk, LIST_OPTIONS, SKIPPED, limitOf, pagedListing, scanRange } from '../spaces/listing.ts';
+import { MAX_TXN_OPS, type Stored, readKeys } from '../spaces/reads.ts';
+import type { DeclaredIndex } from './declared-index.ts';
+import { IndexError } from './index-error.ts';
+import type { Table } from './table.ts';
+
+type FindOptions = { readonly at?: number | undefined } & Call;
+type IndexListOptions = { readonly key?: unknown } & ListOptions<unknown>;
+
+const INDEX_LIST_OPTIONS = { key: true, ...LIST_OPTIONS } as const;
+const NO_OPTIONS: FindOptions = {};
+/** The records of a chunk and the definition take one request. */
+const MAX_CHUNK_ENTRIES = MAX_TXN_OPS - 1;
+
+/** An entry with its record, which is either already decoded and checked, or as it is stored. */
+interface Row<V, K> {
+  readonly key: Uint8Array;
+  readonly id: Uint8Array;
+  readonly item: [K, V] | undefined;
+  record: Stored | undefined;
+}
+
+/** Like `get`, this is not an async function. */
+export function find<V, K>(
+  table: Table<V, K>,
+  index: DeclaredIndex<V>,
+  key: unknown,
+  options: FindOptions = NO_OPTIONS,
+): Promise<[K, V] | undefined> {
+  try {
+    if (options !== NO_OPTIONS) checkOptions('find', options, { at: true, signal: true });
+    const found = index.isUnique && options.at === undefined ? peekUnique(table, index, index.encodeKey(key), options.signal) : undefined;
+    if (found !== undefined) return Promise.resolve(found === 'absent' ? undefined : found);
+    return list(table, index, { ...options, key, limit: 1 })
+      .toArray()
+      .then(([first]) => first);
+  } catch (error) {
+    return Promise.reject(error as Error);
+  }
+}
+
+/** The fast path of an embedded store, whose lookups see one revision because they are synchronous. Undefined means that it cannot tell. */
+function peekUnique<V, K>(
+  table: Table<V, K>,
+  index: DeclaredIndex<V>,
+  entry: Uint8Array,
+  signal: AbortSignal | undefined,
+): [K, V] | 'absent' | undefined {
+  const { session, view } = table;
+  if (view === undefined || !view.complete.includes(index)) return undefined;
+  const found = session.peek(entry, entry.length, signal);
+  // A record that has the key is a right result even if the index was dropped since. Finding none would not be.
+  if (found === 'absent') return isUnchanged(table, Infinity, signal) ? 'absent' : undefined;
+  return found && peekRecord(table, index, entry, copyOf(found), Infinity, signal);
+}
+
+function copyOf({ bytes, start, end }: Peeked): Uint8Array {
+  const copy = new Uint8Array(end - start);
+  for (let i = start; i < end; i++) copy[i - start] = bytes[i] as number;
+  return copy;
+}
+
+/** Returns whether memory shows that the definition at `revision` is the one that was last seen. */
+function isUnchanged<V, K>({ session, stateKey, view }: Table<V, K>, revision: number, signal: AbortSignal | undefined): boolean {
+  const found = session.peekAccepted(stateKey, signal);
+  return typeof found === 'object' && found.modRevision === view?.modRevision && found.modRevision <= revision;
+}
+
+/** Returns the record at `revision` if it is in memory, readable and has the entry. All else is left to the regular path. */
+function peekRecord<V, K>(
+  table: Table<V, K>,
+  index: DeclaredIndex<V>,
+  entry: Uint8Array,
+  id: Uint8Array,
+  revision: number,
+  signal: AbortSignal | undefined,
+): [K, V] | undefined {
+  const key = table.keyOf(id);
+  const found = table.session.peekAccepted(key, signal);
+  if (typeof found !== 'object' || found.modRevision > revision) return undefined;
+  try {
+    const typedKey = table.decodeKey({ key, modRevision: found.modRevision });
+    const value = table.decodePeeked(typedKey, found);
+    return index.has(value, id, entry) ? [typedKey, value] : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+export function list<V, K>(table: Table<V, K>, index: DeclaredIndex<V>, options: IndexListOptions): PagedListing<[K, V]> {
+  return pagedListing<Row<V, K>, [K, V]>(table.session, options, {
+    prefix: index.prefix,
+    range() {
+      const { key } = checkOptions('list', options, INDEX_LIST_OPTIONS);
+      if (!Object.hasOwn(options, 'key')) return index.range(options);
+      // Taking it for no bound would return other records than the one that was asked for.
+      if (key === undefined) throw new TypeError(`index ${index.name}: the key is undefined`);
+      const exact = index.range({ gte: key, lte: key }) as Range;
+      return narrow(index.range(options), exact.key, exact.rangeEnd);
+    },
+    scan: (range) => scan(table, index, range, options),
+    decode({ key, id, item, record }) {
+      if (item !== undefined || record === undefined) return item ?? SKIPPED;
+      const value = table.decodeValue(record);
+      return hasEntry(index, record, value, id, key) ? [table.decodeKey(record), value] : SKIPPED;
+    },
+  });
+}
+
+/** Throws KvError `unreadable` if the function of the index fails on the value. */
+function hasEntry<V>(index: DeclaredIndex<V>, { key, modRevision }: Stored, value: V, id: Uint8Array, entry: Uint8Array): boolean {
+  try {
+    return index.has(value, id, entry);
+  } catch (cause) {
+    throw new KvError('unreadable', `cannot check ${quote(key)}: ${messageOf(cause)}`, { key, revision: modRevision, cause });
+  }
+}
+
+async function* scan<V, K>(
+  table: Table<V, K>,
+  index: DeclaredIndex<V>,
+  range: Range,
+  options: IndexListOptions,
+): AsyncGenerator<Chunk<Row<V, K>>> {
+  const { signal, at } = options;
+  // Stale entries do not count toward the limit, so the scan has none.
+  const sizes = { firstKeys: Math.min(limitOf(options), MAX_CHUNK_ENTRIES), mostKeys: MAX_CHUNK_ENTRIES };
+  // A point read costs a fraction of a scan.
+  const sole = index.isUnique && options.key !== undefined ? index.encodeKey(options.key) : undefined;
+  const scanned = sole !== undefined && isWithin(range, sole) ? singleKeyRange(sole) : range;
+  let isChecked = false;
+  for await (const { pairs, revision, more } of scanRange(table.session, scanned, { reverse: options.reverse, at, signal }, sizes)) {
+    isChecked ||= isUnchanged(table, revision, signal) && table.view?.complete.includes(index) === true;
+    const rows = pairs.map(({ key, value: id }): Row<V, K> => ({
+      key,
+      id,
+      item: peekRecord(table, index, key, id, revision, signal),
+      record: undefined,
+    }));
+    const unread = rows.filter(({ item }) => item === undefined);
+    const keys = [...unread.map(({ id }) => table.keyOf(id)), ...(isChecked ? [] : [table.stateKey])];
+    const stored = await readKeys(table.session, keys, revision, { signal }).catch((error: unknown) => {
+      throw at === undefined ? orRolledBack(error) : error;
+    });
+    for (const [i, row] of unread.entries()) row.record = stored[i];
+    if (!isChecked && !table.see(stored.at(-1)).complete.includes(index)) throw incomplete(table, index);
+    isChecked = true;
+    yield { pairs: rows, revision, more };
+  }
+}
+
+function incomplete<V, K>({ prefix, view, version }: Table<V, K>, { name }: DeclaredIndex<V>): IndexError {
+  const stored = view?.state;
+  const isGone =
+    stored !== undefined && stored.version > version && !stored.indexes.some((index) => index.name === name && index.since <= version);
+  if (isGone)
+    return new IndexError('outdated', `the index ${name} of ${quote(prefix)} was dropped; deploy version ${stored.version}`, {
+      index: name,
+    });
+  return new IndexError('incomplete', `the index ${name} of ${quote(prefix)} is not built yet; read it after migrate has finished`, {
+    index: name,
+  });
+}

@@ -1,0 +1,47 @@
+// Indexes against a real etcd, whose transactions have rules of their own, and whose TTLs are leases.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { createClient } from '@distrokv/client';
+import { connect, indexed, json } from '@distrokv/kv';
+import { RealEtcd } from '../support/etcd.ts';
+import { installHint } from '../support/programs.ts';
+
+interface User {
+  readonly email: string;
+  readonly tags: readonly string[];
+}
+
+test('against etcd, indexes are built, kept and repaired, and entries share the lease of their record', async (t) => {
+  await using etcd = await RealEtcd.start();
+  if (etcd === undefined) return t.skip(installHint('etcd'));
+  const client = createClient({ endpoints: etcd.endpoints, requestTimeoutMs: 60_000 });
+  t.after(() => client.close());
+  await using kv = await connect(client);
+  const plain = kv.space('users/', json<User>());
+  const user = (email: string, tags = ['a', 'b']): User => ({ email, tags });
+  await plain.setMany(Array.from({ length: 120 }, (_, i) => [`${i}`, user(`${i}@`)]));
+  await plain.touch('0', '1h');
+  const users = indexed(plain, {
+    version: 1,
+    indexes: { email: { key: ({ email }) => email, unique: true }, tag: { keys: ({ tags }) => tags } },
+    rewrite: (old) => ({ ...old, tags: old.tags.map((tag) => tag.toUpperCase()) }),
+  });
+  await users.migrate();
+  await assert.rejects(users.set('new', user('1@')), { kind: 'duplicate', index: 'email' });
+  await users.transaction(async (tx) => (tx.set('0', user('1@'), { ttl: 'keep' }), tx.set('1', user('0@'), { ttl: '2h' })));
+  for (const prefix of ['x', 'y'])
+    await users.update('2', () =>
+      user(
+        prefix,
+        Array.from({ length: 59 }, (_, i) => prefix + i),
+      ),
+    );
+  await users.touch('2', '3h');
+  await plain.set('3', user('moved', ['A', 'B']));
+  assert.deepEqual(await users.verify({ repair: true }), { records: 120, missing: 1, stale: 1, errors: [] });
+  assert.deepEqual((await users.by.email.list({ lte: '1@', reverse: true, limit: 1 }).page()).items, [['0', user('1@')]]);
+  for (const id of ['0', '1', '2']) await client.leaseRevoke((await client.get(`users/${id}`)).kvs[0]?.lease ?? 0n);
+  assert.deepEqual(await users.verify(), { records: 117, missing: 0, stale: 0, errors: [] });
+  assert.equal(await users.clear({ prefix: '11' }), 11);
+  assert.equal((await users.by.tag.list({ key: 'A' }).toArray()).length, 106);
+});
