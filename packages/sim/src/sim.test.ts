@@ -31,6 +31,11 @@ test('the same seed produces the same full-stack run', async () => {
   }
 });
 
+test('indexes agree with their model through writes, expiry, migrations and crashes', async () => {
+  for (let seed = 1; seed <= (isFullRun ? 10 : 1); seed++)
+    assert.equal((await runScenario('records', seed)).violation, undefined, `seed ${seed}`);
+});
+
 test('a cluster with every feature on passes all checkers, with and without a held feature level', async () => {
   for (const features of [FEATURE_NAMES, FEATURE_NAMES.filter((name) => name !== 'held-level')]) {
     const { violation, apiCalls } = await runPlan(drawPlan(1, isFullRun ? 30_000 : 10_000, undefined, features));

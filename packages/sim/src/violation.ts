@@ -16,6 +16,7 @@ export type CheckerName =
   | 'held'
   | 'line'
   | 'raft'
+  | 'records'
   | 'repair'
   | 'space'
   | 'sweep'

@@ -180,6 +180,27 @@ const mutations: readonly Mutation[] = [
     scenario: 'exactly-once',
   },
   {
+    name: 'indexes: a write does not compare the definition',
+    file: 'kv/dist/indexes/plan.js',
+    find: 'const conditions = [view.condition];',
+    replace: 'const conditions = [];',
+    scenario: 'records',
+  },
+  {
+    name: 'indexes: a write does not compare the record whose entries it replaces',
+    file: 'kv/dist/indexes/plan.js',
+    find: 'conditions.push(unchanged(key, old?.modRevision ?? 0));',
+    replace: '',
+    scenario: 'records',
+  },
+  {
+    name: 'indexes: an unchanged entry keeps its old TTL',
+    file: 'kv/dist/indexes/plan.js',
+    find: 'const movesAll = changesExpiry(change);',
+    replace: 'const movesAll = false;',
+    scenario: 'records',
+  },
+  {
     name: 'audit: a crash is not reported',
     file: 'server/dist/api/audit/log.js',
     find: 'last !== undefined && ',

@@ -58,7 +58,7 @@ function connect({ machines, random, time }: World, first: number): Store {
   return storeOn(client, { env, close: () => client.close() });
 }
 
-async function injectFault(world: World, leader: Machine): Promise<void> {
+export async function injectFault(world: World, leader: Machine): Promise<void> {
   const fault = pick(world.random, ['killed', 'lost', 'stop', 'pause', 'partition'] as const);
   if (fault === 'pause') return leader.pause(5000);
   if (fault === 'partition') {

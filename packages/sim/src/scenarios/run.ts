@@ -7,6 +7,7 @@
 // - audit.ts: the audit log has one true line for each acknowledged write, or reports the gap.
 // - repair.ts: a repaired store is consistent, and etcd's procedure for NOSPACE frees the space.
 // - exactly-once.ts: no write of the typed API fails or is applied twice while members fail.
+// - records.ts: an index agrees with its records through writes, expiry, migrations and crashes.
 // - stress.ts: the cluster stays available through silent connections, slow disks, stalls and large requests.
 // - backup.ts: a restore reproduces a state that the cluster really had, or is rejected.
 // - standby.ts: a standby keeps what it has reported, and can be promoted without the backup target.
@@ -37,6 +38,7 @@ import { frozenLeaderScenario, grayScenario } from './gray.ts';
 import { lowSpaceScenario } from './low-space.ts';
 import { standbyScenario } from './standby.ts';
 import { autoRecoveryScenario, membershipScenario } from './membership.ts';
+import { recordsScenario } from './records.ts';
 import { repairScenario } from './repair.ts';
 import { sweepScenario } from './sweep.ts';
 import { tenantsScenario } from './tenants.ts';
@@ -50,6 +52,7 @@ export type ScenarioName =
   | 'copies'
   | 'repair'
   | 'exactly-once'
+  | 'records'
   | 'silent-connections'
   | 'slow-disk-leases'
   | 'slow-disk'
@@ -76,6 +79,7 @@ const SCENARIOS: Readonly<Record<ScenarioName, (cluster: World, seed: number) =>
   copies: copiesScenario,
   repair: repairScenario,
   'exactly-once': exactlyOnceScenario,
+  records: recordsScenario,
   'silent-connections': silentConnectionsScenario,
   'slow-disk-leases': slowDiskLeasesScenario,
   'slow-disk': slowDiskScenario,
@@ -126,6 +130,7 @@ export function scenarioOf(seed: number): ScenarioName | undefined {
   if (seed % 200 === 64) return 'copies';
   if (seed % 200 === 38) return 'repair';
   if (seed % 100 === 36) return 'exactly-once';
+  if (seed % 100 === 42) return 'records';
   if (seed % 100 === 29) return 'audit';
   if (seed % 100 === 46) return 'standby';
   if (seed % 100 === 51) return 'membership';

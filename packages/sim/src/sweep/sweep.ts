@@ -6,6 +6,7 @@ import { crc32Pure, messageOf, utf8 } from '@distrokv/base';
 import { range } from '../random-choice.ts';
 import { type Cell, type CellReport, runCell } from './cell.ts';
 import { FAILURES, TOPICS, type Topic } from './failures.ts';
+import { INDEXED_SPACE_ROWS, INDEX_ROWS, PAGE_ROWS } from './index-rows.ts';
 import { DEAD_LETTER_ROWS, JOB_ROWS, QUEUE_ROWS } from './queue-rows.ts';
 import type { Row } from './row.ts';
 import { LIVE_ROWS, SESSION_STORE_ROWS, SPACE_ROWS, TRANSACTION_ROWS } from './space-rows.ts';
@@ -20,6 +21,9 @@ const TABLES: Readonly<Record<string, Readonly<Record<string, readonly Row[]>>>>
   queue: QUEUE_ROWS,
   dead: DEAD_LETTER_ROWS,
   job: JOB_ROWS,
+  listing: PAGE_ROWS,
+  indexed: INDEXED_SPACE_ROWS,
+  index: INDEX_ROWS,
 };
 
 export const ROWS: ReadonlyMap<string, Row> = new Map(

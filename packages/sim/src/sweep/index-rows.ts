@@ -1,0 +1,87 @@
+// The rows for pages, and for the calls that an indexed space implements itself.
+import { type Index, type IndexedSpace, type PagedListing, type Space, type Store, indexed, text } from '@distrokv/kv';
+import { range } from '../random-choice.ts';
+import { APP, type Row, type RowsOf, type Scene, expect, mark, marksUnder } from './row.ts';
+
+const INDEXES = {
+  value: { key: (value: string): string => value, unique: true },
+  length: { key: (value: string): number => value.length },
+} as const;
+const PAIRS = range(3).map((i): [string, string] => [`id${i}`, `value${i}`]);
+
+type Records = IndexedSpace<string, string, typeof INDEXES>;
+
+const spaceOf = (kv: Store): Space<string> => kv.space(`${APP}records/`, text);
+const recordsOf = (kv: Store): Records => indexed(spaceOf(kv), { version: 1, indexes: INDEXES });
+
+/** A call on a space that has `PAIRS` with a TTL, and complete indexes. */
+function row(kind: Row['kind'], run: (records: Records, call: Scene['call'], i: number) => Promise<unknown>, more: Partial<Row> = {}): Row {
+  return {
+    kind,
+    // The writes to one record take their turns one by one.
+    timeouts: 2,
+    async prepare({ kv, other, call }) {
+      await recordsOf(other).migrate();
+      await recordsOf(other).setMany(PAIRS, { ttl: '1d' });
+      const records = recordsOf(kv);
+      return (i) => run(records, call, i);
+    },
+    ...more,
+  };
+}
+
+const IN_ORDER = { effects: marksUnder('records/'), isOrdered: true } as const;
+/** After a timeout, a listing tries once more with a small page. */
+const LISTING = { isBulk: true, timeouts: 2 } as const;
+
+export const PAGE_ROWS: RowsOf<PagedListing<unknown>, 'toArray'> = {
+  page: [
+    row('read', async (records, call) => expect((await records.list({ limit: 2, ...call }).page()).items, PAIRS.slice(0, 2)), LISTING),
+  ],
+};
+
+export const INDEX_ROWS: RowsOf<Index<string, string, string>> = {
+  find: [row('read', async ({ by }, call) => expect(await by.value.find('value1', call), PAIRS[1]), LISTING)],
+  list: [row('read', async ({ by }, call) => expect((await by.length.list(call).page()).items, PAIRS), LISTING)],
+};
+
+/** The others are those of a plain space, or are rejected. */
+type Inherited = Exclude<keyof Space<string>, 'set' | 'setMany' | 'update' | 'delete' | 'clear' | 'touch' | 'transaction'>;
+
+export const INDEXED_SPACE_ROWS: RowsOf<Records, Inherited> = {
+  set: [row('write', (records, call, i) => records.set('id0', mark(i), { ttl: '1h', ...call }), IN_ORDER)],
+  setMany: [row('write', (records, call, i) => records.setMany([['id0', mark(i)]], call), IN_ORDER)],
+  update: [row('write', (records, call, i) => records.update('id0', () => mark(i), call), IN_ORDER)],
+  delete: [row('write', (records, call) => records.delete('id0', call))],
+  clear: [row('write', (records, call) => records.clear({ lt: 'id2' }, call), { ...LISTING, errors: ['conflict'] })],
+  touch: [row('write', async (records, call) => expect(await records.touch('id0', '1h', call), true))],
+  transaction: [
+    row('write', (records, call, i) => records.transaction(async (tx) => tx.set(`new${i}`, mark(i)), call), {
+      effects: marksUnder('records/'),
+    }),
+  ],
+  migrate: [
+    {
+      kind: 'write',
+      ...LISTING,
+      async prepare({ kv, other, call }) {
+        await spaceOf(other).setMany(PAIRS);
+        return () => recordsOf(kv).migrate(call);
+      },
+    },
+  ],
+  verify: [
+    row('read', async (records, call) => expect(await records.verify(call), { records: 3, missing: 0, stale: 0, errors: [] }), LISTING),
+    {
+      variant: 'and repair',
+      kind: 'write',
+      ...LISTING,
+      async prepare({ kv, other, call }) {
+        await recordsOf(other).migrate();
+        await recordsOf(other).set('id0', 'stale');
+        await spaceOf(other).setMany(PAIRS);
+        return () => recordsOf(kv).verify({ repair: true, ...call });
+      },
+    },
+  ],
+};
