@@ -24,6 +24,7 @@ const [fleetPort, settingsPort] = await freePorts(2);
 const queue = start('mail-queue.mjs');
 const fleet = start('fleet-job.mjs', fleetPort);
 const settings = start('live-settings.mjs', settingsPort);
+const tracker = start('issue-tracker.mjs');
 const web = start('sessions.mjs');
 
 test('the README lists every example', () => {
@@ -46,6 +47,18 @@ test('work queue: every mail is sent, including one whose first attempt fails', 
     'order-3: mail sent to eve',
   ]);
   assert.match(queue.stderr, /attempt 1 of 5: the mail server is busy/);
+});
+
+test('issue tracker: it rejects a duplicate, lists by each index, and follows the changes after a page', async () => {
+  assert.deepEqual([await tracker.exited, tracker.stderr], [{ code: 0, signal: null }, '']);
+  assert.deepEqual(tracker.output.trim().split('\n'), [
+    'eve cannot register: the email is taken',
+    'Most urgent: #2 Crash, #3 Slow start',
+    'Next page: #1 Typo',
+    'Bugs: #2 Crash, #3 Slow start',
+    'For ada: #2 Crash',
+    'Since the first page: Crash is closed',
+  ]);
 });
 
 test('fleet job: exactly one process sends the report, and the others skip it', async () => {
