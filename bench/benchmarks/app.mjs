@@ -12,6 +12,7 @@ import { medianOf } from '../lib/statistics.mjs';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const APPLICATION = fileURLToPath(new URL('app/application.mjs', import.meta.url));
+const RECORDS = fileURLToPath(new URL('app/records.mjs', import.meta.url));
 const COMPARISONS = {
   open: { sides: ['open', 'sqlite'], title: '`open` / `node:sqlite`' },
   connect: { sides: ['connect', 'redis'], title: '`connect` / Redis' },
@@ -30,13 +31,22 @@ const METRICS = {
   startMiB: 'RSS at start (MiB)',
   endMiB: 'RSS after the run (MiB)',
 };
+const INDEX_METRICS = {
+  find: 'Lookups by a unique field/s',
+  page: 'Pages of 100 by an index/s',
+  write64: 'Writes that change both indexes/s, 64 callers',
+  backfillS: 'Building both indexes (s)',
+};
+const BACKFILL_METRICS = { backfillS: 'Time (s)', backfillCpuS: 'CPU time (s)', backfillMiB: 'Peak RSS (MiB)' };
+const BACKFILL_SCALE = 10;
 
 export const description = `An application loads JSON records of about 300 bytes, restarts, and makes one kind of call at a time. It uses the
 bundled package. "open" compares with node:sqlite in WAL mode with "synchronous=FULL". "connect" compares with Redis with
-"appendfsync always" through ioredis; install that first with "npm --prefix bench ci".`;
+"appendfsync always" through ioredis; install that first with "npm --prefix bench ci". "indexes" compares records with
+a unique and a composite index with node:sqlite. "backfill" builds those indexes for ten times as many records.`;
 
 export const options = {
-  only: list('comparisons', Object.keys(COMPARISONS)),
+  only: list('comparisons', [...Object.keys(COMPARISONS), 'indexes', 'backfill']),
   keys: integer('records, a multiple of 1,000', 200_000, { min: 1000 }),
   seconds: number('duration of each measurement, and of its warm-up', 1.5),
   rounds: integer('rounds', 3),
@@ -54,33 +64,59 @@ export async function run(settings, results) {
   const { writeWholePackage } = await import('../../scripts/package/package.mjs');
   await writeWholePackage(ROOT, directory.path);
   for (const comparison of settings.only) {
-    const rounds = pairedRounds({ ...settings, servers: COMPARISONS[comparison].sides }, (store) =>
-      measure(store, directory.path, settings),
-    );
+    const job = { packageDirectory: directory.path, keys: settings.keys, seconds: settings.seconds };
+    const [servers, measureSide] = {
+      indexes: [['open', 'sqlite'], (store) => measureRecords({ ...job, store }, ['load', 'backfill', 'run'])],
+      backfill: [
+        ['large', 'small'],
+        (size) => measureRecords({ ...job, store: 'open', keys: (size === 'large' ? BACKFILL_SCALE : 1) * job.keys }, ['load', 'backfill']),
+      ],
+    }[comparison] ?? [COMPARISONS[comparison].sides, (store) => measure({ ...job, store }, settings)];
+    const rounds = pairedRounds({ ...settings, servers }, measureSide);
     for await (const round of rounds) results.add(comparison, round);
   }
 }
 
-async function measure(store, packageDirectory, { distrokv, redis, keys, seconds }) {
-  const start = { connect: () => startCluster(distrokv), redis: () => startRedis(redis) }[store];
+async function measure(job, { distrokv, redis }) {
+  const start = { connect: () => startCluster(distrokv), redis: () => startRedis(redis) }[job.store];
   await using server = await start?.();
   using directory = temporaryDirectory();
-  const job = { store, packageDirectory, keys, seconds, place: server?.endpoints[0] ?? directory.path };
+  return await runSteps(APPLICATION, { ...job, place: server?.endpoints[0] ?? directory.path }, ['load', 'start', 'run']);
+}
+
+async function measureRecords(job, steps) {
+  using directory = temporaryDirectory();
+  return await runSteps(RECORDS, { ...job, place: directory.path }, steps);
+}
+
+async function runSteps(program, job, steps) {
   const figures = {};
-  for (const step of ['load', 'start', 'run'])
-    for await (const line of outputLines([process.execPath, '--no-warnings', APPLICATION, JSON.stringify({ ...job, step })]))
+  for (const step of steps)
+    for await (const line of outputLines([process.execPath, '--no-warnings', program, JSON.stringify({ ...job, step })]))
       Object.assign(figures, JSON.parse(line));
-  logProgress(`${store}: done`);
+  logProgress(`${job.store}: done`);
   return figures;
 }
 
 export function format(rows) {
-  const comparisons = Object.entries(COMPARISONS).filter(([name]) => name in rows);
+  const tables = [
+    formatComparisons(rows, 'Measurement', METRICS, COMPARISONS),
+    formatComparisons(rows, 'With two indexes', INDEX_METRICS, { indexes: COMPARISONS.open }),
+    formatComparisons(rows, 'Backfill', BACKFILL_METRICS, {
+      backfill: { sides: ['large', 'small'], title: 'Ten times the records / once' },
+    }),
+  ];
+  return tables.filter((table) => table !== undefined).join('\n\n');
+}
+
+function formatComparisons(rows, heading, metrics, all) {
+  const comparisons = Object.entries(all).filter(([name]) => name in rows);
+  if (comparisons.length === 0) return undefined;
   const cell = (rounds, sides, metric) =>
     formatPair(sides.filter((side) => metric in rounds[0][side]).map((side) => medianOf(rounds, (round) => round[side][metric])));
-  const lines = Object.entries(METRICS).map(([metric, label]) => [
+  const lines = Object.entries(metrics).map(([metric, label]) => [
     label,
     ...comparisons.map(([name, { sides }]) => cell(rows[name], sides, metric)),
   ]);
-  return formatTable(['Measurement', ...comparisons.map(([, { title }]) => title)], lines);
+  return formatTable([heading, ...comparisons.map(([, { title }]) => title)], lines);
 }

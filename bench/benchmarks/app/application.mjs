@@ -3,6 +3,7 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { pathToFileURL } from 'node:url';
+import { rate } from './rate.mjs';
 
 const BATCH = 1000;
 const PAGE = 100;
@@ -68,21 +69,6 @@ const stores = {
   },
 };
 
-/** Returns the calls per second, after a warm-up of the same length. Each caller has one call in flight. */
-async function rate(callers, call) {
-  const pass = async () => {
-    const startMs = performance.now();
-    let calls = 0;
-    const caller = async () => {
-      for (; performance.now() < startMs + 1000 * job.seconds; calls++) await call();
-    };
-    await Promise.all(Array.from({ length: callers }, caller));
-    return (1000 * calls) / (performance.now() - startMs);
-  };
-  await pass();
-  return pass();
-}
-
 const steps = {
   async load(store) {
     const delay = monitorEventLoopDelay({ resolution: 1 });
@@ -104,11 +90,12 @@ const steps = {
       if ((await store.list(anyKey())).length !== PAGE) throw new Error('a listing is too short');
     };
     const results = {};
-    for (const callers of [1, 64]) results[`get${callers}`] = await rate(callers, () => store.get(anyKey()));
-    if (store.list) results.list = await rate(1, list);
-    for (const callers of [1, 64]) results[`set${callers}`] = await rate(callers, () => store.set(anyKey(), record(0)));
+    for (const callers of [1, 64]) results[`get${callers}`] = await rate(job.seconds, callers, () => store.get(anyKey()));
+    if (store.list) results.list = await rate(job.seconds, 1, list);
+    for (const callers of [1, 64]) results[`set${callers}`] = await rate(job.seconds, callers, () => store.set(anyKey(), record(0)));
     if (store.transfer)
-      for (const callers of [1, 64]) results[`transfer${callers}`] = await rate(callers, () => store.transfer(anyKey(), anyKey()));
+      for (const callers of [1, 64])
+        results[`transfer${callers}`] = await rate(job.seconds, callers, () => store.transfer(anyKey(), anyKey()));
     return { ...results, endMiB: rssMiB() };
   },
 };
