@@ -110,7 +110,6 @@ export type ConnectionHold = Promise<((connection: CallConnection) => void) | vo
 
 /** Whoever a handler holds responsible for a connection. */
 export interface ConnectionOwner {
-  readonly meter: ConnectionMeter | undefined;
   onClose(): void;
 }
 
@@ -119,12 +118,6 @@ export interface ReadThrottle {
   readonly mustWait: boolean;
   /** Calls `run` in a later event-loop iteration, in FIFO order. It is called only while `mustWait` is true. */
   defer(run: () => void): void;
-}
-
-/** Measures and paces the work of a connection. */
-export interface ConnectionMeter extends ReadThrottle {
-  /** Receives the time spent on the connection's input and output, which includes handlers up to their first wait. */
-  charge(ms: number): void;
 }
 
 /** Limits the memory of a unary request that arrives in pieces. */

@@ -1,4 +1,4 @@
-// Tests the hooks with which a server's owner limits its clients: connection meters, and budgets for arriving requests.
+// Tests the hooks with which a server's owner limits its clients: budgets for arriving requests.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect, constants } from 'node:http2';
@@ -7,37 +7,10 @@ import { mvccpb } from '@distrokv/proto';
 import { GrpcError } from '../status.ts';
 import { Echo, echoRequest, echoResponse } from '../test-support/echo-service.ts';
 import { createPair } from '../test-support/pair.ts';
-import type { ConnectionMeter, ServerCall } from '../types.ts';
+import type { ServerCall } from '../types.ts';
 
 const KEY = new Uint8Array(1 << 20).fill(7);
 const LARGE = { ...echoRequest(0), key: KEY };
-
-test('a metered connection is read in small pieces, only while the meter allows it, and loses nothing', async (t) => {
-  let [pieces, turns] = [0, 0];
-  const meter: ConnectionMeter = {
-    get mustWait() {
-      return pieces >= 4;
-    },
-    charge: () => void pieces++,
-    defer(run) {
-      turns++;
-      setImmediate(() => {
-        pieces = 0;
-        run();
-      });
-    },
-  };
-  const { channel } = await createPair(t, {
-    unary({ key }, { connection }) {
-      assert.ok(connection);
-      connection.owner = { meter, onClose: () => {} };
-      return echoResponse(Buffer.compare(key, KEY));
-    },
-  });
-  await channel.unary(Echo.methods.unary, echoRequest(0));
-  assert.equal((await channel.unary(Echo.methods.unary, LARGE)).count, 0);
-  assert.ok(turns >= 40, `${turns} turns`);
-});
 
 test('an arriving request is judged by its declared size, at its first piece', async (t) => {
   const { channel, server } = await createPair(t, { unary: () => echoResponse(0) });

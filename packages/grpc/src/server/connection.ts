@@ -298,7 +298,6 @@ export class ServerConnection implements ConnectionHandler<StreamContext>, CallH
 
   set owner(owner: ConnectionOwner | undefined) {
     this.#owner = owner;
-    this.#transport.meter = owner?.meter;
     if (this.#connection.closed) owner?.onClose();
   }
 

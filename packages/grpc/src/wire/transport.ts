@@ -6,7 +6,7 @@
 import { type Env, type Socket, type SocketEvents, beforeNextEvent } from '@distrokv/env';
 import { concatBytes } from '@distrokv/base';
 import { ErrorCode, type Connection } from '@distrokv/http2';
-import type { ConnectionMeter, ReadThrottle } from '../types.ts';
+import type { ReadThrottle } from '../types.ts';
 import type { BufferPool } from './buffer-pool.ts';
 
 /** The resources that the transports of one server or channel share. */
@@ -20,8 +20,6 @@ export interface TransportHost {
  * address.
  */
 const MAX_UNTHROTTLED_BYTES = 2048;
-/** A metered connection is read in pieces of this size, because one read of the socket can hold a thousand requests. */
-const METERED_BYTES = 4096;
 
 /**
  * After the connection ends, how long to wait for the remaining output to be written and for the peer to close its
@@ -47,7 +45,6 @@ export class Transport implements SocketEvents {
   readonly connection: Connection;
   /** The error that closed the socket, if any. It is set before the connection is notified. */
   socketError: Error | undefined = undefined;
-  meter: ConnectionMeter | undefined = undefined;
   readonly #host: TransportHost;
   readonly #onSocketClosed: () => void;
   /** Defers input when a peer has sent too many unproductive frames in the current event-loop iteration. */
@@ -96,23 +93,12 @@ export class Transport implements SocketEvents {
     if (this.#deferredInput !== undefined) return void (this.#deferredInput = concatBytes([this.#deferredInput, bytes]));
     if (bytes.length > MAX_UNTHROTTLED_BYTES && this.#throttle?.mustWait === true) return this.#deferInput(this.#throttle, bytes);
     this.#receiving = true;
-    if (this.meter === undefined) this.connection.receive(bytes);
-    else this.#receiveMetered(this.meter, bytes);
+    this.connection.receive(bytes);
     this.#receiving = false;
     this.flush(true);
     if (this.connection.congested && !this.#paused) {
       this.#paused = true;
       this.socket.pause();
-    }
-  }
-
-  #receiveMetered(meter: ConnectionMeter, bytes: Uint8Array): void {
-    const { clock } = this.#host.env;
-    for (let at = 0; at < bytes.length && !this.#ending; at += METERED_BYTES) {
-      if (bytes.length - at > MAX_UNTHROTTLED_BYTES && meter.mustWait) return this.#deferInput(meter, bytes.subarray(at));
-      const startMs = clock.monotonicMs();
-      this.connection.receive(bytes.subarray(at, at + METERED_BYTES));
-      meter.charge(clock.monotonicMs() - startMs);
     }
   }
 
@@ -167,8 +153,6 @@ export class Transport implements SocketEvents {
 
   /** Writes pending output until the socket is full. `isLast` means that no more output is expected from this event. */
   flush(isLast: boolean = false): void {
-    const { meter } = this;
-    const startMs = meter === undefined ? 0 : this.#host.env.clock.monotonicMs();
     this.#flushScheduled = false;
     this.#unflushedRequests = 0;
     if (this.#buffersInSocket.length > 0 && this.socket.waitingBytes === 0) this.#recycle();
@@ -188,7 +172,6 @@ export class Transport implements SocketEvents {
       if (this.#deferredInput === undefined) this.socket.resume();
     }
     if (this.#ending && !this.#socketFull) this.socket.end();
-    meter?.charge(this.#host.env.clock.monotonicMs() - startMs);
   }
 
   /** Returns buffers to the pool once the socket has written everything. */

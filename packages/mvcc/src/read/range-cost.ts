@@ -1,7 +1,8 @@
-// Estimates the cost of deleting or reading ranges before that starts, without waiting for the disk.
+// Estimates the cost of deleting or reading ranges before that starts.
 import type { Revision } from '@distrokv/base';
 import type { Keyspace } from '@distrokv/lsm';
-import { isEmptyRange, keyRange } from '../key-range.ts';
+import { type KeyRange, isEmptyRange, keyRange } from '../key-range.ts';
+import type { Steps } from '../steps.ts';
 import type { Gaps } from './gaps.ts';
 import { KeyScan } from './key-scan.ts';
 
@@ -40,4 +41,19 @@ export function countKeys(kv: Keyspace, ranges: readonly CountedRange[], at: Rev
     }
   }
   return count;
+}
+
+/** Returns whether `countKeys` would count a range with its values as small if all of it were in memory. It waits for the disk. */
+export function* hasFewKeys(kv: Keyspace, range: KeyRange, at: Revision, gaps: Gaps): Steps<boolean> {
+  if (range.single || isEmptyRange(range)) return true;
+  const keys = new KeyScan(kv, range, { at, nonBlocking: true, gaps });
+  try {
+    for (let has = keys.advance(), count = 0; has !== false; has = keys.advance()) {
+      if (has !== true) yield* has;
+      else if ((count += 1 + (keys.valueBytes >>> 12)) >= LARGE_DELETE_KEYS) return false;
+    }
+    return true;
+  } finally {
+    keys.close();
+  }
 }

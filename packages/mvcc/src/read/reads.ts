@@ -17,7 +17,7 @@ import { rangesOfTxn } from '../txn-parts.ts';
 import { type StoreHash, hashStore } from '../hash/store-hash.ts';
 import type { Change, History } from '../storage/history.ts';
 import type { StoreCounts } from '../store-counts.ts';
-import { LARGE_DELETE_KEYS, countKeys } from './range-cost.ts';
+import { countKeys, hasFewKeys } from './range-cost.ts';
 import { RangeSummaries } from './range-summaries.ts';
 import { SegmentCounts } from './segment-counts.ts';
 import {
@@ -145,16 +145,21 @@ export class Reads {
     return found === undefined || found === 'unread' ? 0 : found.valueLength;
   }
 
-  /** Estimates how many keys these deletes would remove now. See `countKeys`. */
-  countDeletedKeys(requests: readonly pb.DeleteRangeRequest[]): number {
-    const ranges = requests.map(({ key, rangeEnd, prevKv }) => ({ key, rangeEnd, withValues: prevKv }));
+  /** Estimates how many keys these deletes or compares would visit now. See `countKeys`. */
+  countKeys(parts: readonly (pb.Compare | pb.DeleteRangeRequest)[]): number {
+    const ranges = parts.map((part) => ({ ...part, withValues: 'prevKv' in part ? part.prevKv : part.target === pb.CompareTarget.VALUE }));
     return countKeys(this.#kv, ranges, this.#state.revision, this.#caches.gaps);
   }
 
-  /** Returns true if a range is known to cost no more than a get of a large value. */
-  isShort({ key, rangeEnd, revision: requested }: pb.RangeRequest): boolean {
-    const ranges = [{ key, rangeEnd, withValues: true }];
-    return requested <= 0 && countKeys(this.#kv, ranges, this.#state.revision, this.#caches.gaps) < LARGE_DELETE_KEYS;
+  /** Returns true if a range costs no more than a get of a large value. */
+  *isShort({ key, rangeEnd, revision: requested }: pb.RangeRequest): Steps<boolean> {
+    this.checkRevision(requested);
+    return yield* hasFewKeys(
+      this.#kv,
+      keyRange(key, rangeEnd),
+      requested > 0 ? revision(requested) : this.#state.revision,
+      this.#caches.gaps,
+    );
   }
 
   /** Returns a size limit for one response. */

@@ -1,6 +1,6 @@
 // The way of a client's command into the Raft log. Its row in the command table fills in the stages:
 //
-//   feature level → space → the user's write rate → the tenant's share of space → size → fair queue → gate → replica
+//   feature level → space → the user's write rate → the tenant's share of space → size → gate → fair queue → replica
 import type { ServerCall } from '@distrokv/grpc';
 import {
   ApiError,
@@ -23,29 +23,25 @@ import type { HistoryShares } from './history-shares.ts';
 import { asTxn, namesReservedLease, proposePutBack } from './put-back.ts';
 import type { Sender } from './sender.ts';
 import type { Quota } from './storage-quota.ts';
-import { mayBeUnfinished } from './write-gate.ts';
-import type { WriteQueues } from './write-queues.ts';
+import { type WriteGate, mayBeUnfinished } from './write-gate.ts';
 
 /** The call that a command comes from. The chain sets `writeId` if the client has numbered it. */
-export interface WriteCall extends Pick<ServerCall, 'isOwnProcess' | 'metadata'> {
-  readonly deadlineMs?: number | undefined;
-  readonly writeId?: keyspb.WriteId;
-}
+type Call = ServerCall & { readonly writeId?: keyspb.WriteId };
 
-export interface ClientWritesOptions<Call> {
+export interface ClientWritesOptions {
   readonly store: Pick<Store, 'alarms' | 'reads'>;
   readonly replica: Pick<Replica, 'linearize' | 'proposer'>;
   readonly quota: Pick<Quota, 'admits'>;
   readonly shares: HistoryShares;
-  readonly queues: WriteQueues<Sender>;
+  readonly gate: WriteGate;
   /** Completes a response that the command has left unfinished. */
   readonly finish: (unfinished: Unfinished<CommandResult>, call: Call) => Promise<CommandResult>;
 }
 
-export class ClientWrites<Call extends WriteCall> {
-  readonly #options: ClientWritesOptions<Call>;
+export class ClientWrites {
+  readonly #options: ClientWritesOptions;
 
-  constructor(options: ClientWritesOptions<Call>) {
+  constructor(options: ClientWritesOptions) {
     this.#options = options;
   }
 
@@ -93,12 +89,12 @@ export class ClientWrites<Call extends WriteCall> {
   }
 
   #enqueue(command: Unguarded, author: Caller | undefined, call: Call, sender: Sender): Promise<CommandResult> {
-    const { finish, queues, replica } = this.#options;
+    const { finish, gate, replica } = this.#options;
     if (call.writeId !== undefined) command = { kind: command.kind, request: command.request, writeId: call.writeId } as Unguarded;
     const logged: LogCommand | ApiError = replica.proposer.encode(command, author);
     if (logged instanceof ApiError) return Promise.reject(logged);
     logged.patience = patienceOfWrite(call);
-    const applied = queues.submit(sender, logged, call.deadlineMs);
+    const applied = gate.submit(sender, logged, call.deadlineMs);
     if (!mayBeUnfinished(logged)) return applied;
     return applied.then((result: unknown) =>
       result instanceof Unfinished ? finish(result as Unfinished<CommandResult>, call) : (result as CommandResult),

@@ -4,12 +4,11 @@
 // at once. Without limits, one client would exhaust memory, delay all others, or stall the event loop and with it Raft's
 // heartbeats. So whatever a request takes is charged to its sender (`sender.ts`), and each resource is shared out:
 //
-// - The event loop. Long work runs in time slices (`time-slices.ts`), and input is read in turns (`input-turns.ts`). Both
-//   go round-robin, and neither is throttled, so a sender's short calls never wait for its long ones.
+// - The event loop. Long work runs in time slices (`time-slices.ts`). They go round-robin and are not throttled, so a
+//   sender's short calls never wait for its long ones.
 // - The Raft log and the disk (`client-writes.ts`). The log is the one thing that cannot be shared once work has started.
 //   So a user with a rate limit is charged for the time of its commands, and throttled before it proposes more.
-// - Memory, of reads (`read-queue.ts`), of queued writes (`write-queues.ts`) and of the rest (`client-memory.ts`).
-// - File descriptors (`connections.ts`).
+// - Memory, storage and connections, all by one rule (`budget.ts`).
 //
 // Raft messages, lease renewals, health checks, administrative changes and the member's own commands wait in none of
 // these queues.
@@ -24,26 +23,28 @@ import {
   type Store,
   type Unfinished,
   type Unguarded,
+  addsData,
 } from '@distrokv/mvcc';
 import type { Credentials } from '../common/credentials.ts';
 import { budgetOf } from '../common/memory-budget.ts';
 import { type Cancellable, type SliceScheduler, schedulerOf } from '../common/time-slices.ts';
 import { noLeader, serverStopped, tooManyRequests } from '../consensus/replica/errors.ts';
 import type { Replica } from '../consensus/replica/replica.ts';
-import { ClientMemory } from './client-memory.ts';
-import { ClientWrites, type WriteCall } from './client-writes.ts';
-import { Connections } from './connections.ts';
+import { Budget } from './budget.ts';
+import { ClientWrites } from './client-writes.ts';
+import { assignConnection } from './connections.ts';
 import { HistoryShares } from './history-shares.ts';
 import { type Read, type ReadMemory, ReadQueue, growIn } from './read-queue.ts';
-import type { Sender } from './sender.ts';
+import type { Sender, SenderBudgets } from './sender.ts';
 import { Senders, type SendersHost } from './senders.ts';
 import { Quota, type QuotaSources } from './storage-quota.ts';
+import { UnsentEvents } from './unsent-events.ts';
 import { WriteGate } from './write-gate.ts';
 import { WriteQueues } from './write-queues.ts';
 
 /** The memory of a call in progress, without its request. */
 const CALL_BYTES = 4 << 10;
-const bytesOf = ({ requestBytes = 0 }: ServerCall): number => CALL_BYTES + requestBytes;
+export const memoryOfCall = ({ requestBytes = 0 }: ServerCall): number => CALL_BYTES + requestBytes;
 
 /** The memory that client calls use, in bytes. */
 export interface ClientTraffic {
@@ -65,117 +66,90 @@ export type WaitingCall = Cancellable & Credentials;
 
 export class AdmissionController {
   readonly senders: Senders;
-  readonly memory: ClientMemory;
+  readonly budgets: SenderBudgets;
+  readonly unsentEvents: UnsentEvents;
   readonly reads: ReadQueue;
-  readonly queues: WriteQueues<Sender>;
+  readonly queues: WriteQueues;
   readonly shares: HistoryShares;
   readonly quota: Quota;
   /** The number of requests that rate limits have refused. */
   rateLimited = 0;
   readonly #context: AdmissionContext;
   readonly #scheduler: SliceScheduler;
-  readonly #connections: Connections;
-  readonly #writes: ClientWrites<ServerCall & WriteCall>;
+  readonly #writes: ClientWrites;
 
   constructor(context: AdmissionContext) {
     const { config, env, replica, store } = context;
     const budget = budgetOf(config.memoryLimitBytes);
-    const senders = new Senders(context);
+    this.budgets = { calls: new Budget(budget.callBytes), events: new Budget(budget.eventBytes) };
+    const senders = new Senders(context, this.budgets);
     this.#context = context;
     this.#scheduler = schedulerOf(env);
     this.senders = senders;
-    this.memory = new ClientMemory(env, budget);
-    this.#connections = new Connections(env, this.memory);
+    this.unsentEvents = new UnsentEvents(env.timers);
     this.reads = new ReadQueue(env.timers, budget.readBytes, (call) => senders.of(call));
     this.quota = new Quota(context);
     this.shares = new HistoryShares(store, senders, () => this.quota.freeBytes);
+    const queues = (this.queues = new WriteQueues(env, budget.proposalQueueBytes, replica.proposer.submit));
     const gate = new WriteGate({
-      env,
       store,
-      run: (steps, sender, signal) => this.#scheduler.runAsync(steps, { signal }, () => sender.flow),
-      submit: replica.proposer.submit,
+      queues,
+      run: (steps, { flow }, signal) => this.#scheduler.runAsync(steps, { signal }, () => flow),
     });
-    const queues = new WriteQueues({ clock: env.clock, timers: env.timers, capacityBytes: budget.proposalQueueBytes, gate });
-    this.queues = queues;
     const finish = (unfinished: Unfinished<CommandResult>, call: ServerCall): Promise<CommandResult> => this.#finish(unfinished, call);
-    this.#writes = new ClientWrites({ store, replica, quota: this.quota, shares: this.shares, queues, finish });
-    replica.outages.onLeaderless(() => queues.failImpatient(noLeader()));
-    replica.onDiskFull(() => queues.rejectGrowingCommands(new ApiError('no-space')));
+    this.#writes = new ClientWrites({ store, replica, quota: this.quota, shares: this.shares, gate, finish });
+    replica.outages.onLeaderless(() => queues.rejectWaiting(noLeader(), ({ patience }) => patience !== 'always'));
+    replica.onDiskFull(() => queues.rejectWaiting(new ApiError('no-space'), ({ command }) => command === undefined || addsData(command)));
     replica.meterWith({
       isOn: (nowMs) => store.rateLimits.size > 0 && senders.isContended(nowMs),
-      charge(sender, user, ms, isBackground) {
-        if (!isBackground) ((sender as Sender | undefined) ?? (user === undefined ? undefined : senders.ofUser(user)))?.charge(ms);
-      },
-      onRemoteProposal(origin, bytes) {
-        senders.noteWork(origin);
-        queues.remoteApplied(origin, bytes);
-      },
+      charge: (user, ms) => senders.ofUser(user).charge(ms),
+      onRemoteProposal: (origin) => senders.noteWork(origin),
     });
   }
 
   stop(): void {
-    this.memory.stop();
-    this.queues.failQueued(serverStopped());
+    this.unsentEvents.stop();
+    this.queues.rejectWaiting(serverStopped());
   }
 
   readonly flowOf = (call: Credentials): string => this.senders.of(call).flow;
 
   // --- Every call. ---
 
-  /**
-   * Takes `cost` tokens and a connection, or throws. A tenant's call must then be passed to `hold`. `principal` is
-   * undefined for a call that has yet to be authorized.
-   */
+  /** Takes `cost` tokens and a connection, or throws. `principal` is undefined for a call that has yet to be authorized. */
   enter(call: ServerCall, principal: Caller | undefined, cost: number): Sender {
     const sender = this.senders.of(call, principal);
     this.senders.noteWork(sender);
     if (sender.user === '') return sender;
-    if (call.connection !== undefined && call.isOwnProcess !== true) this.#connections.assign(call.connection, sender);
+    if (call.connection !== undefined && call.isOwnProcess !== true) assignConnection(this.#context.env, call.connection, sender);
     if (cost === 0 || sender.takeRequest()) return sender;
     this.rateLimited++;
     throw tooManyRequests();
   }
 
-  /** Counts a tenant's call until the result is called, or throws if the tenant has no room for it. */
-  hold(call: ServerCall, sender: Sender): () => void {
-    return this.holdBytes(sender, bytesOf(call));
-  }
-
-  /** The same for memory that a stream keeps. */
-  holdBytes(sender: Sender, bytes: number): () => void {
-    this.#reserve(sender, bytes);
-    return () => this.memory.countCall(sender, -bytes);
-  }
-
   /** Returns the budget for a tenant's request that arrives in pieces. */
   arrivingBudgetOf(call: ServerCall): ArrivingBudget | undefined {
-    const sender = this.senders.limitedOf(call);
+    const sender = this.#context.store.rateLimits.size === 0 ? undefined : this.senders.of(call);
     if (sender?.isTenant !== true) return undefined;
-    let heldBytes = 0;
+    let reservedBytes = 0;
     return {
-      expect: (bytes) => {
-        if (bytes > heldBytes) this.#reserve(sender, bytes - heldBytes);
-        heldBytes = Math.max(heldBytes, bytes);
+      expect(bytes) {
+        if (bytes > reservedBytes) sender.reserve(bytes - reservedBytes);
+        reservedBytes = Math.max(reservedBytes, bytes);
       },
-      release: () => this.memory.countCall(sender, -heldBytes),
+      release: () => sender.calls.add(-reservedBytes),
     };
   }
 
-  #reserve(sender: Sender, bytes: number): void {
-    if (this.memory.admitsCall(sender, bytes)) return this.memory.countCall(sender, bytes);
-    sender.countRejection('memory');
-    throw tooManyRequests();
-  }
-
   /** Returns a promise to await before a call fails, if that is for a limit or a denial and its sender has had many. */
-  holdRefusal(call: ServerCall, status: unknown, isDenied: boolean): Promise<void> | undefined {
+  delayRefusal(call: ServerCall, status: unknown, isDenied: boolean): Promise<void> | undefined {
     const { auth } = this.#context.store;
     if (!auth.isOn || !(status instanceof GrpcError) || !(isDenied || status.code === 'resource-exhausted')) return undefined;
     const sender = this.senders.of(call);
     // The limits of a user are removed with it, but its clients may run on.
-    const isHeld = sender.limit !== undefined || (sender.user !== '' && auth.user(sender.user) === undefined);
-    const hold = isHeld && this.memory.admitsCall(sender, bytesOf(call)) ? sender.holdRefusal(call) : undefined;
-    return hold?.then(this.hold(call, sender));
+    const isLimited = sender.limit !== undefined || (sender.user !== '' && auth.user(sender.user) === undefined);
+    const bytes = memoryOfCall(call);
+    return isLimited && sender.hasRoomForCall(bytes) ? sender.delayRefusal(call)?.then(sender.reserve(bytes)) : undefined;
   }
 
   // --- Writes. ---

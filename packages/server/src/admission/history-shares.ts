@@ -1,12 +1,11 @@
 // Shares the free space among tenants, so that the history of one cannot fill the store for all.
 //
-// The rule is the dynamic threshold that switches use for a shared packet buffer: a tenant may write only while its
-// uncompacted history is smaller than the space that is still free. One greedy tenant thus stops at half of the space,
-// and n of them leave 1/(n + 1) to those that write less. It needs no setting, and never discards history early.
+// A tenant may write only while its uncompacted history is smaller than the space that is still free (`budget.ts`).
 //
 // Invariant: the writes of a tenant, through any members, leave about as much space free as its history takes.
 import type { ApiError, Store } from '@distrokv/mvcc';
 import { tooManyRequests } from '../consensus/replica/errors.ts';
+import { roomOf } from './budget.ts';
 import type { Sender } from './sender.ts';
 import type { Senders } from './senders.ts';
 
@@ -59,9 +58,8 @@ export class HistoryShares {
     return written.finally(() => (sender.pendingWriteBytes -= bytes));
   }
 
-  /** A write both adds to the user's history and takes from the free space, so it counts twice. */
   #roomOf(user: string): number {
-    return (this.#freeBytes() - this.#store.historyUsage.bytesOf(user)) / 2;
+    return roomOf(this.#store.historyUsage.bytesOf(user), this.#freeBytes());
   }
 }
 

@@ -64,7 +64,7 @@ class Fixture {
           this.peakBytes,
           [...this.#holders].reduce((sum, { bytes }) => sum + bytes, 0),
         );
-        if (kind === 'point' || kind === 'stream') memory.hold(reader.bytes);
+        if (kind === 'point' || kind === 'stream') memory.reserve(reader.bytes);
         else await memory.grow(reader.bytes);
       }
       reader.isDone = true;
@@ -96,7 +96,7 @@ test('thirty large lists all finish within half of the budget and one response, 
   assert.equal(doneOf(lists), 30);
   // Each read exceeds the share by at most one step.
   assert.ok(f.peakBytes <= BUDGET_BYTES / 2 + (30 + 40 + 7) * MIB, `${f.peakBytes / MIB} MiB`);
-  assert.equal(f.queue.usedBytes, 0);
+  assert.equal(f.queue.budget.usedBytes, 0);
 });
 
 test('a user who reads its responses slowly holds one oversized response, and delays those of others only briefly', async () => {
@@ -108,7 +108,7 @@ test('a user who reads its responses slowly holds one oversized response, and de
   assert.deepEqual([doneOf(unread), other.isDone], [1, true]);
   for (const reader of [...unread, other]) reader.release();
   await f.time.advance(10);
-  assert.deepEqual([doneOf(unread), f.queue.usedBytes], [5, 0]);
+  assert.deepEqual([doneOf(unread), f.queue.budget.usedBytes], [5, 0]);
 });
 
 test('a connection that reads no responses blocks itself, but not the other connections of its user', async () => {
@@ -125,17 +125,13 @@ test('a connection that reads no responses blocks itself, but not the other conn
   assert.deepEqual([doneOf(stuck), canceled.some(({ isStarted }) => isStarted)], [500, false]);
 });
 
-test('a get of another user overtakes a flood of gets that are served from memory', async () => {
-  const { queue, time } = new Fixture();
-  const served: string[] = [];
-  const read: Read<undefined, void> = (_request, { peer }) => void served.push(peer);
-  const get = (peer: string): unknown => queue.admit('point', undefined, { ...anonymousCall, peer }, read, read);
-  const replies = times(5000, (i) => get(`shop:${i % 50}`));
-  assert.equal(replies.filter((reply) => !(reply instanceof Promise)).length, 512);
-  get('billing:0');
-  await time.advance(100);
-  assert.deepEqual([served.length, served.indexOf('billing:0')], [5001, 513]);
-  assert.equal(get('shop:0'), undefined);
+test('the lanes of two users take turns at overdrawing the budget', async () => {
+  const f = new Fixture();
+  const first = times(12, (i) => f.read('scan', `shop:${i}`, 200));
+  await f.serve(first, 50);
+  const other = f.read('scan', 'billing:0', 200);
+  while (!other.isDone) await f.serve([...first, other], 5);
+  assert.ok(doneOf(first) <= 3, `${doneOf(first)} reads went first`);
 });
 
 test("a tenant's unread responses are bounded, however many connections it has", async () => {
@@ -185,9 +181,9 @@ test('a client can read several streams in step, whatever they hold', async () =
 
 test('a large response that is read from memory counts until it has been sent', () => {
   const { queue } = new Fixture();
-  const read: Read<number, void> = (bytes, _call, memory) => memory.hold(bytes);
+  const read: Read<number, void> = (bytes, _call, memory) => memory.reserve(bytes);
   for (const bytes of [100, MIB]) void queue.admit('point', bytes, { ...anonymousCall, onRelease: () => {} }, read, read);
-  assert.equal(queue.usedBytes, MIB);
+  assert.equal(queue.budget.usedBytes, MIB);
 });
 
 for (const kind of ['point', 'scan', 'txn', 'stream'] as const) {
@@ -219,16 +215,16 @@ test('unread responses of users without a rate limit are reset while they fill t
     await f.time.advance(2);
   }
   await f.time.advance(7000);
-  assert.ok(f.queue.usedBytes < BUDGET_BYTES, `${f.queue.usedBytes / MIB} MiB`);
+  assert.ok(f.queue.budget.usedBytes < BUDGET_BYTES, `${f.queue.budget.usedBytes / MIB} MiB`);
 });
 
 test('a read that fails holds nothing, even if its call continues', async () => {
   const { queue } = new Fixture();
   const fail: Read<undefined, never> = (_request, _call, memory) => {
-    memory.tryHold(MIB);
+    memory.tryReserve(MIB);
     throw new Error('not ready');
   };
   for (const read of [fail, async (...args: Parameters<typeof fail>) => fail(...args)])
     await assert.rejects(async () => queue.admit('scan', undefined, { ...anonymousCall, onRelease: () => {} }, read, read));
-  assert.equal(queue.usedBytes, 0);
+  assert.equal(queue.budget.usedBytes, 0);
 });

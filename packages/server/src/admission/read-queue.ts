@@ -1,19 +1,17 @@
 // Admits reads, and accounts for their memory from the start of a read until its response has left the member.
 //
-// Each flow has a lane for each kind of read, so that its gets do not wait behind its own lists. A lane may hold as many
-// bytes as are still free (Choudhury and Hahne's dynamic threshold), so a busy lane always leaves room for quiet ones. A
-// tenant's lane may hold a fifth of that, because a response takes several times its size until its garbage is collected.
+// Each flow has a lane for each kind of read, so that its gets do not wait behind its own lists. Each lane has a share
+// of the memory (`budget.ts`). A tenant's is smaller, because a response takes several times its size until its garbage
+// is collected.
 //
-// - A read starts unless its lane has too many running, or is over its share. Then it waits, round-robin by lane and
-//   within a lane by connection. A connection that holds nothing may start a read even in a full lane, so that one
-//   client that has stopped reading does not block the other clients of its user. For streams, and beyond a tenant's first
-//   few connections, that ends at twice the share. No connection starts its first stream while the whole budget is used.
+// - A read starts unless its lane has too many running, or is over its share. Then it waits, round-robin by connection.
+//   A connection that holds nothing may start a read even in a full lane, so that one client that has stopped reading
+//   does not block the other clients of its user. For streams, and beyond a tenant's first few connections, that ends at
+//   twice the share. No connection starts its first stream while the whole budget is used.
 // - A call whose client has stopped reading is reset if another connection waits for its memory. So is a unary one
 //   while the whole budget is used.
 // - The size of a response is unknown in advance, so a read reports it as it grows. Beyond the lane's share, the read
 //   is streamed if it can be, and otherwise pauses. One paused read at a time may overdraw the budget and finish.
-// - Reads that are served from memory need no time slice, so they are limited by their number in each event-loop
-//   iteration.
 //
 // While none of these limits is near, a read that finishes synchronously is only counted, and joins no lane unless
 // its response is large.
@@ -26,24 +24,20 @@ import { assert, isYieldForced } from '@distrokv/base';
 import type { Timer, Timers } from '@distrokv/env';
 import { GrpcError, type ServerCall } from '@distrokv/grpc';
 import type { RoomCheck } from '@distrokv/mvcc';
+import { Account, Budget } from './budget.ts';
+import type { Sender } from './sender.ts';
 
 /** A get of one key or of a few, any other range, a transaction that may turn out to only read, or a RangeStream. */
 export type ReadKind = 'point' | 'scan' | 'txn' | 'stream';
 
 /** A running read's part of the budget. */
 export interface ReadMemory {
-  /** Sets the bytes that the read holds. The last value is reserved until the response has been sent. */
-  hold(bytes: number): void;
-  /** Like `hold`, but returns false if the lane is then over its share. */
-  tryHold(bytes: number): boolean;
-  /** Like `hold`, but returns a promise to wait for if the lane is then over its share. */
+  /** Sets the bytes that the read holds. The last value counts until the response has been sent. */
+  reserve(bytes: number): void;
+  /** Like `reserve`, but returns false if the lane is then over its share. */
+  tryReserve(bytes: number): boolean;
+  /** Like `reserve`, but returns a promise to wait for if the lane is then over its share. */
   grow(bytes: number): Promise<void> | true;
-}
-
-/** Whose read it is. */
-export interface Reader {
-  readonly flow: string;
-  readonly isTenant: boolean;
 }
 
 export type Read<Request, Reply> = (request: Request, call: ServerCall, memory: ReadMemory) => Reply | Promise<Reply>;
@@ -74,12 +68,8 @@ const MIN_CONNECTIONS = 8;
 const LARGE_RESPONSE_BYTES = 64 << 10;
 /** While less than this part of the budget is used, every lane has room. */
 const CALM_FRACTION = 1 / 8;
-/** The work that one event-loop iteration starts before further reads wait. A read costs 1, plus 1 per 4 KiB. */
-const WORK_PER_ITERATION = 512;
-/** The work that one iteration takes from the queues, which leaves the rest for new arrivals. */
-const QUEUED_WORK_PER_ITERATION = 256;
-/** The count of work is reset only once it has reached this, which spares most iterations a callback. */
-const RESET_WORK = 128;
+/** A lane may always hold this part of the budget. */
+const MIN_SHARE = 1 / 128;
 /** How long an unread response keeps other reads waiting, and an unread overdrawn response others from overdrawing. */
 const MAX_UNREAD_MS = 5000;
 const UNREAD_CHECK_MS = 1000;
@@ -88,27 +78,21 @@ const TENANT_FRACTION = 1 / 5;
 const CANCELLED = new GrpcError('cancelled', 'context canceled', { isAnswer: true });
 
 /** The memory of a caller in this process, which holds the whole response itself. */
-const UNLIMITED: ReadMemory = { hold: () => {}, tryHold: () => true, grow: () => true };
+const UNLIMITED: ReadMemory = { reserve: () => {}, tryReserve: () => true, grow: () => true };
 
-class Lane {
+type Reader = Pick<Sender, 'flow' | 'isTenant'>;
+
+interface Lane {
   readonly name: string;
   readonly kind: ReadKind;
   readonly isTenant: boolean;
-  readonly connections: Map<string, Connection> = new Map();
-  /** The connections that have queued reads, in the order of their turns. */
-  readonly waiting: Set<Connection> = new Set();
-  readonly paused: Set<Ticket> = new Set();
-  bytes = 0;
-  running = 0;
+  /** Its reads and unsent responses, except for the overdrawn one. */
+  readonly memory: Account;
+  readonly connections: Map<string, Connection>;
+  overdrawn: Ticket | undefined;
+  running: number;
   /** The connections that have started reads. */
-  holders = 0;
-  isOverdrawn = false;
-
-  constructor(name: string, kind: ReadKind, isTenant: boolean) {
-    this.name = name;
-    this.isTenant = isTenant;
-    this.kind = kind;
-  }
+  holders: number;
 }
 
 /** The reads of one lane on one connection. */
@@ -125,14 +109,16 @@ class Ticket implements ReadMemory {
   readonly call: ServerCall;
   /** A `new` read may be running, but has not joined a lane. */
   state: 'new' | 'queued' | 'running' | 'sending' | 'gone' = 'new';
-  connection: Connection | undefined = undefined;
+  /** Set once it has joined a lane. */
+  connection!: Connection;
   bytes = 0;
-  isOverdrawn = false;
   /** Whether the transport has released the call. */
   isReleased = false;
   /** The call's progress at the last check, and for how long that had not changed. */
   progress = -1;
   unreadMs = 0;
+  /** How long its overdrawn response has kept others from overdrawing. */
+  sendingMs = 0;
   /** Continues a read that is queued or paused. */
   resume: (() => void) | undefined = undefined;
   readonly #queue: ReadQueue;
@@ -143,56 +129,49 @@ class Ticket implements ReadMemory {
     this.call = call;
   }
 
-  hold(bytes: number): void {
+  reserve(bytes: number): void {
     this.#queue.resize(this, bytes);
   }
 
-  tryHold(bytes: number): boolean {
+  tryReserve(bytes: number): boolean {
     return this.#queue.tryResize(this, bytes);
   }
 
   grow(bytes: number): Promise<void> | true {
-    return this.tryHold(bytes) || this.isOverdrawn || this.isReleased || this.#queue.pause(this);
+    return this.tryReserve(bytes) || this.connection.lane.overdrawn === this || this.isReleased || this.#queue.pause(this);
   }
 }
 
 export class ReadQueue {
+  /** All reads and unsent responses, except for those that have overdrawn it. */
+  readonly budget: Budget;
   readonly #timers: Timers;
-  readonly #budgetBytes: number;
   readonly #readerOf: (call: ServerCall) => Reader;
   /** A lane may run this many gets, and all lanes together twice as many. */
   readonly #maxPointsPerLane: number;
   readonly #lanes = new Map<string, Lane>();
-  /** The lanes that have queued reads and those that have paused ones, in the order of their turns. */
-  readonly #waiting = new Set<Lane>();
-  readonly #paused = new Set<Lane>();
+  /** The connections that have queued reads, and the paused reads, in the order of their turns. */
+  readonly #waiting = new Set<Connection>();
+  readonly #paused = new Set<Ticket>();
   readonly #sending = new Set<Ticket>();
-  /** The bytes of all reads and unsent responses that are not overdrawn. */
-  #usedBytes = 0;
   #running = 0;
   #runningPoints = 0;
+  /** The overdrawn read that keeps others from overdrawing. */
   #overdraft: Ticket | undefined;
-  #overdraftTimer: Timer | undefined;
   #unreadTimer: Timer | undefined;
-  #work = 0;
   #isScheduled = false;
 
   constructor(timers: Timers, budgetBytes: number, readerOf: (call: ServerCall) => Reader) {
     this.#timers = timers;
-    this.#budgetBytes = budgetBytes;
+    this.budget = new Budget(budgetBytes);
     this.#readerOf = readerOf;
     this.#maxPointsPerLane = Math.max(2, Math.floor(budgetBytes / VALUE_BYTES / 2));
-  }
-
-  /** The bytes of all reads and unsent responses, except for those that have overdrawn the budget. */
-  get usedBytes(): number {
-    return this.#usedBytes;
   }
 
   /** Returns whether a scan would wait for large ones of its own flow. */
   isBehindLargeScans(call: ServerCall): boolean {
     const lane = this.#lanes.size === 0 ? undefined : this.#lanes.get(`scan ${this.#readerOf(call).flow}`);
-    return lane !== undefined && lane.bytes > lane.running * FIRST_SCAN_BYTES && !(this.#hasSlot(lane) && this.#hasRoom(lane));
+    return lane !== undefined && bytesOf(lane) > lane.running * FIRST_SCAN_BYTES && !(this.#hasSlot(lane) && this.#hasRoom(lane));
   }
 
   /**
@@ -211,99 +190,64 @@ export class ReadQueue {
     if (call.isOwnProcess === true && call.isOnConnection !== true) return read(request, call, UNLIMITED);
     const ticket = new Ticket(this, kind, call);
     const isForced = isYieldForced('admission');
-    const isCalm =
-      this.#usedBytes < CALM_FRACTION * this.#budgetBytes &&
-      this.#waiting.size === 0 &&
-      this.#running < this.#maxPointsPerLane &&
-      this.#work < WORK_PER_ITERATION;
-    if (!isCalm || isForced || kind === 'stream' || call.isBacklogged === true) {
-      const connection = this.#join(ticket);
-      const isNext = connection.queue.size === 0 && this.#work < WORK_PER_ITERATION && !isForced;
-      // The first connection in a lane's queue may be blocked by its own responses, but otherwise has precedence.
-      if (!isNext || !this.#mayStart(connection) || this.#nextOf(connection.lane) !== undefined)
-        return this.#enqueue(ticket, connection).then(() => this.#run(ticket, request, readLater));
-      this.#start(ticket, connection);
+    const { capacityBytes, usedBytes } = this.budget;
+    const isCalm = usedBytes < CALM_FRACTION * capacityBytes && this.#waiting.size === 0 && this.#running < this.#maxPointsPerLane;
+    if (isCalm && !isForced && kind !== 'stream' && call.isBacklogged !== true) return this.#run(ticket, request, read);
+    const connection = this.#join(ticket);
+    // While a turn is due, the other connections of the lane have precedence.
+    const isNext = connection.queue.size === 0 && !(this.#isScheduled && connection.lane.connections.size > 1);
+    if (isNext && !isForced && this.#mayStart(connection)) {
+      this.#start(ticket);
+      return this.#run(ticket, request, read);
     }
-    this.#spend(1);
-    return this.#run(ticket, request, read);
+    ticket.state = 'queued';
+    connection.queue.add(ticket);
+    this.#waiting.add(connection);
+    return this.#suspend(ticket).then(() => this.#run(ticket, request, readLater));
   }
 
-  /** See `ReadMemory.hold`. */
+  /** See `ReadMemory.reserve`. */
   resize(ticket: Ticket, bytes: number): void {
-    if (ticket.state === 'running' || ticket.state === 'sending') {
-      const added = bytes - ticket.bytes;
-      laneOf(ticket).bytes += added;
-      if (!ticket.isOverdrawn) this.#usedBytes += added;
-    }
+    const isCounted = (ticket.state === 'running' || ticket.state === 'sending') && ticket.connection.lane.overdrawn !== ticket;
+    if (isCounted) ticket.connection.lane.memory.add(bytes - ticket.bytes);
     ticket.bytes = bytes;
   }
 
-  /** See `ReadMemory.tryHold`. */
+  /** See `ReadMemory.tryReserve`. */
   tryResize(ticket: Ticket, bytes: number): boolean {
-    if (ticket.state === 'new') this.#start(ticket, this.#join(ticket));
+    if (ticket.state === 'new') this.#start(ticket);
     this.resize(ticket, bytes);
-    return this.#hasRoom(laneOf(ticket)) && !isYieldForced('admission');
+    return this.#hasRoom(ticket.connection.lane) && !isYieldForced('admission');
   }
 
   /** Resolves when the read's lane has room, the read may overdraw, or its call has ended. */
   pause(ticket: Ticket): Promise<void> {
-    const lane = laneOf(ticket);
-    lane.paused.add(ticket);
-    this.#paused.add(lane);
-    this.#schedule();
+    this.#paused.add(ticket);
+    return this.#suspend(ticket);
+  }
+
+  #suspend(ticket: Ticket): Promise<void> {
+    this.#wake();
     return new Promise((resolve) => (ticket.resume = resolve));
   }
 
-  /** Runs periodically for as long as memory is short. */
-  #resetUnread(): void {
-    this.#unreadTimer = undefined;
-    if (!this.#isShort || this.#sending.size === 0) return;
-    this.#unreadTimer = this.#timers.after(UNREAD_CHECK_MS, () => this.#resetUnread());
-    for (const ticket of this.#sending) {
-      const { progress = 0, unsentBytes = 0 } = ticket.call;
-      ticket.unreadMs = progress === ticket.progress && unsentBytes > 0 ? ticket.unreadMs + UNREAD_CHECK_MS : 0;
-      ticket.progress = progress;
-    }
-    const unread = [...this.#sending].filter((ticket) => ticket.unreadMs >= MAX_UNREAD_MS && this.#isInTheWay(ticket));
-    for (const { call } of unread) call.reset?.();
-  }
-
-  #isInTheWay(ticket: Ticket): boolean {
-    const own = connectionOf(ticket);
-    const isFull = this.#usedBytes >= this.#budgetBytes;
-    if (isFull && ticket.kind !== 'stream') return true;
-    for (const { connection } of own.lane.paused) if (connection !== own) return true;
-    for (const lane of this.#waiting)
-      if (lane === own.lane ? !this.#hasRoom(lane) || isFull : lane.kind === 'stream' && isFull)
-        for (const other of lane.waiting) if (other !== own && other.started < MIN_STREAMS) return true;
-    return false;
-  }
-
   #run<Request, Reply>(ticket: Ticket, request: Request, read: Read<Request, Reply>): Reply | Promise<Reply> {
-    let reply: Reply | Promise<Reply>;
     try {
       if (ticket.isReleased) throw CANCELLED;
-      reply = read(request, ticket.call, ticket);
+      const reply = read(request, ticket.call, ticket);
+      if (!(reply instanceof Promise)) this.#finish(ticket, ticket.bytes);
+      else {
+        if (ticket.state === 'new') this.#start(ticket);
+        reply.then(
+          () => this.#finish(ticket, ticket.bytes),
+          () => this.#finish(ticket, 0),
+        );
+      }
+      return reply;
     } catch (error) {
-      this.#fail(ticket);
+      this.#finish(ticket, 0);
       throw error;
     }
-    if (!(reply instanceof Promise)) {
-      this.#finish(ticket);
-      return reply;
-    }
-    if (ticket.state === 'new') this.#start(ticket, this.#join(ticket));
-    reply.then(
-      () => this.#finish(ticket),
-      () => this.#fail(ticket),
-    );
-    return reply;
-  }
-
-  /** The call may be attempted again, and the release that ends it would then be reported only to the new ticket. */
-  #fail(ticket: Ticket): void {
-    this.resize(ticket, 0);
-    this.#finish(ticket);
   }
 
   #join(ticket: Ticket): Connection {
@@ -311,7 +255,13 @@ export class ReadQueue {
     const { flow, isTenant } = this.#readerOf(call);
     const name = `${kind} ${flow}`;
     let lane = this.#lanes.get(name);
-    if (lane === undefined) this.#lanes.set(name, (lane = new Lane(name, kind, isTenant)));
+    if (lane === undefined) {
+      const memory = new Account(this.budget, isTenant ? TENANT_FRACTION : 1);
+      this.#lanes.set(
+        name,
+        (lane = { name, kind, isTenant, memory, connections: new Map(), overdrawn: undefined, running: 0, holders: 0 }),
+      );
+    }
     let connection = lane.connections.get(call.peer);
     if (connection === undefined) lane.connections.set(call.peer, (connection = { lane, queue: new Set(), started: 0 }));
     ticket.connection = connection;
@@ -319,12 +269,9 @@ export class ReadQueue {
     return connection;
   }
 
-  #shareOf({ isTenant }: Lane): number {
-    return Math.max((this.#budgetBytes - this.#usedBytes) * (isTenant ? TENANT_FRACTION : 1), this.#budgetBytes / 128);
-  }
-
-  #hasRoom(lane: Lane): boolean {
-    return lane.bytes < this.#shareOf(lane);
+  /** Returns whether a lane holds less than a multiple of its share. */
+  #hasRoom(lane: Lane, shares = 1): boolean {
+    return bytesOf(lane) < shares * Math.max(lane.memory.shareBytes, MIN_SHARE * this.budget.capacityBytes);
   }
 
   #hasSlot({ isTenant, kind, running }: Lane): boolean {
@@ -336,171 +283,131 @@ export class ReadQueue {
   #mayStart(connection: Connection): boolean {
     const { lane, started } = connection;
     if (!this.#hasSlot(lane)) return false;
-    const limitBytes = 2 * this.#shareOf(lane);
     if (lane.kind !== 'stream')
-      return started > 0 ? this.#hasRoom(lane) : !lane.isTenant || lane.holders < MIN_CONNECTIONS || lane.bytes < limitBytes;
+      return started > 0 ? this.#hasRoom(lane) : !lane.isTenant || lane.holders < MIN_CONNECTIONS || this.#hasRoom(lane, 2);
     if (started > 0 && started < MIN_STREAMS && lane.connections.values().next().value === connection) return true;
-    return this.#usedBytes < this.#budgetBytes && (started < MIN_STREAMS ? lane.bytes < limitBytes : this.#hasRoom(lane));
+    return this.budget.freeBytes > 0 && this.#hasRoom(lane, started < MIN_STREAMS ? 2 : 1);
   }
 
-  /** Returns the first of the lane's waiting connections that may start a read. */
-  #nextOf(lane: Lane): Connection | undefined {
-    if (this.#hasSlot(lane)) for (const connection of lane.waiting) if (this.#mayStart(connection)) return connection;
-    return undefined;
-  }
-
-  #enqueue(ticket: Ticket, connection: Connection): Promise<void> {
-    ticket.state = 'queued';
-    connection.queue.add(ticket);
-    connection.lane.waiting.add(connection);
-    this.#waiting.add(connection.lane);
-    this.#schedule();
-    return new Promise((resolve) => (ticket.resume = resolve));
-  }
-
-  #dequeue(ticket: Ticket, connection: Connection): void {
-    const { lane, queue } = connection;
-    queue.delete(ticket);
-    if (queue.size === 0) lane.waiting.delete(connection);
-    if (lane.waiting.size === 0) this.#waiting.delete(lane);
-    ticket.resume?.();
-  }
-
-  #start(ticket: Ticket, connection: Connection): void {
-    const bytes = Math.max(ticket.bytes, ticket.kind === 'point' ? 0 : FIRST_SCAN_BYTES);
+  #start(ticket: Ticket): void {
+    const connection = ticket.connection ?? this.#join(ticket);
     ticket.state = 'running';
-    ticket.bytes = 0;
+    ticket.bytes = Math.max(ticket.bytes, ticket.kind === 'point' ? 0 : FIRST_SCAN_BYTES);
+    connection.lane.memory.add(ticket.bytes);
     if (connection.started++ === 0) connection.lane.holders++;
     this.#countRunning(ticket, 1);
-    this.resize(ticket, bytes);
   }
 
-  #countRunning(ticket: Ticket, sign: 1 | -1): void {
-    laneOf(ticket).running += sign;
+  #countRunning({ connection, kind }: Ticket, sign: 1 | -1): void {
+    connection.lane.running += sign;
     this.#running += sign;
-    if (ticket.kind === 'point') this.#runningPoints += sign;
+    if (kind === 'point') this.#runningPoints += sign;
   }
 
-  #finish(ticket: Ticket): void {
-    if (ticket.kind === 'point') this.#spend(ticket.bytes >>> 12);
-    if (ticket.state === 'new' && ticket.bytes >= LARGE_RESPONSE_BYTES) this.#start(ticket, this.#join(ticket));
+  /** A read that has failed keeps no bytes, because its call may be attempted again, and then releases only the new ticket. */
+  #finish(ticket: Ticket, keptBytes: number): void {
+    if (ticket.state === 'new' && keptBytes >= LARGE_RESPONSE_BYTES) this.#start(ticket);
     if (ticket.state !== 'running') return;
     this.#unpause(ticket);
     this.#countRunning(ticket, -1);
     ticket.state = 'sending';
-    if (ticket.isReleased || ticket.call.onRelease === undefined || ticket.bytes === 0) return this.#free(ticket);
     this.#sending.add(ticket);
-    if (ticket === this.#overdraft) this.#overdraftTimer = this.#timers.after(MAX_UNREAD_MS, () => this.#endOverdraft());
-    this.#wake();
+    if (ticket.isReleased || ticket.call.onRelease === undefined || keptBytes === 0) this.#leave(ticket);
+    else this.#wake();
   }
 
   #onRelease(ticket: Ticket): void {
     ticket.isReleased = true;
-    if (ticket.state === 'running') this.#unpause(ticket);
-    else if (ticket.state === 'sending') this.#free(ticket);
-    else if (ticket.state === 'queued') {
-      this.#dequeue(ticket, connectionOf(ticket));
-      this.#leave(ticket);
-    }
+    this.#unpause(ticket);
+    if (ticket.state === 'queued') this.#dequeue(ticket);
+    if (ticket.state === 'queued' || ticket.state === 'sending') this.#leave(ticket);
   }
 
-  #free(ticket: Ticket): void {
-    this.resize(ticket, 0);
-    this.#sending.delete(ticket);
-    if (--connectionOf(ticket).started === 0) laneOf(ticket).holders--;
-    if (ticket.isOverdrawn) laneOf(ticket).isOverdrawn = false;
-    if (ticket === this.#overdraft) this.#endOverdraft();
-    this.#leave(ticket);
-    this.#wake();
-  }
-
-  #leave(ticket: Ticket): void {
-    const { lane, started, queue } = connectionOf(ticket);
-    ticket.state = 'gone';
-    if (started === 0 && queue.size === 0) lane.connections.delete(ticket.call.peer);
-    if (lane.connections.size > 0) return;
-    assert(lane.bytes === 0 && lane.running === 0, 'an idle lane holds nothing');
-    this.#lanes.delete(lane.name);
-  }
-
-  #unpause(ticket: Ticket): void {
-    const lane = laneOf(ticket);
-    if (!lane.paused.delete(ticket)) return;
-    if (lane.paused.size === 0) this.#paused.delete(lane);
+  #dequeue(ticket: Ticket): void {
+    const { connection } = ticket;
+    connection.queue.delete(ticket);
+    this.#waiting.delete(connection);
+    if (connection.queue.size > 0) this.#waiting.add(connection);
     ticket.resume?.();
   }
 
-  #endOverdraft(): void {
-    this.#overdraftTimer?.cancel();
-    this.#overdraft = this.#overdraftTimer = undefined;
+  #unpause(ticket: Ticket): void {
+    if (this.#paused.delete(ticket)) ticket.resume?.();
+  }
+
+  #leave(ticket: Ticket): void {
+    const { connection } = ticket;
+    const { lane } = connection;
+    this.resize(ticket, 0);
+    ticket.state = 'gone';
+    if (this.#sending.delete(ticket) && --connection.started === 0) lane.holders--;
+    if (lane.overdrawn === ticket) lane.overdrawn = undefined;
+    if (this.#overdraft === ticket) this.#overdraft = undefined;
+    if (connection.started === 0 && connection.queue.size === 0) lane.connections.delete(ticket.call.peer);
     this.#wake();
-  }
-
-  #spend(work: number): void {
-    this.#work += work;
-    if (this.#work >= RESET_WORK) this.#schedule();
-  }
-
-  #wake(): void {
-    if (this.#isShort) this.#schedule();
+    if (lane.connections.size > 0) return;
+    assert(lane.memory.bytes === 0 && lane.running === 0, 'an idle lane holds nothing');
+    this.#lanes.delete(lane.name);
   }
 
   get #isShort(): boolean {
-    return this.#waiting.size + this.#paused.size > 0 || this.#usedBytes >= this.#budgetBytes;
+    return this.#waiting.size + this.#paused.size > 0 || this.budget.freeBytes <= 0;
   }
 
-  #schedule(): void {
-    if (this.#isScheduled) return;
+  /** Gives the reads that wait a turn in the next event-loop iteration. */
+  #wake(): void {
+    if (this.#isScheduled || !this.#isShort) return;
     this.#isScheduled = true;
     this.#timers.defer(() => {
       this.#isScheduled = false;
-      this.#work = 0;
-      this.#resumePaused();
-      this.#startQueued();
+      for (const ticket of this.#paused) if (this.#hasRoom(ticket.connection.lane) || this.#overdraw(ticket)) this.#unpause(ticket);
+      // A connection that starts a read moves to the end of the set, where this loop visits it again.
+      for (const connection of this.#waiting) {
+        const [ticket] = connection.queue;
+        if (ticket === undefined || !this.#mayStart(connection)) continue;
+        this.#dequeue(ticket);
+        this.#start(ticket);
+      }
       if (this.#unreadTimer === undefined) this.#resetUnread();
     });
   }
 
-  #resumePaused(): void {
-    for (const lane of [...this.#paused]) {
-      const [oldest] = lane.paused;
-      if (this.#hasRoom(lane)) for (const ticket of lane.paused) this.#unpause(ticket);
-      else if (oldest !== undefined && this.#overdraft === undefined && !lane.isOverdrawn) {
-        this.#overdraft = oldest;
-        this.#usedBytes -= oldest.bytes;
-        oldest.isOverdrawn = lane.isOverdrawn = true;
-        this.#unpause(oldest);
-        moveToEnd(this.#paused, lane);
-      }
-    }
+  #overdraw(ticket: Ticket): boolean {
+    const { lane } = ticket.connection;
+    if (this.#overdraft !== undefined || lane.overdrawn !== undefined) return false;
+    lane.memory.add(-ticket.bytes);
+    this.#overdraft = lane.overdrawn = ticket;
+    return true;
   }
 
-  /** A lane that has started a read moves to the end of the set, where this loop visits it again. */
-  #startQueued(): void {
-    for (const lane of this.#waiting) {
-      if (this.#work >= QUEUED_WORK_PER_ITERATION) return;
-      const connection = this.#nextOf(lane);
-      const [ticket] = connection?.queue ?? [];
-      if (connection === undefined || ticket === undefined) continue;
-      this.#dequeue(ticket, connection);
-      this.#start(ticket, connection);
-      this.#spend(1);
-      moveToEnd(lane.waiting, connection);
-      moveToEnd(this.#waiting, lane);
+  /** Runs periodically for as long as memory is short. */
+  #resetUnread(): void {
+    this.#unreadTimer = undefined;
+    if (!this.#isShort || this.#sending.size === 0) return;
+    this.#unreadTimer = this.#timers.after(UNREAD_CHECK_MS, () => this.#resetUnread());
+    for (const ticket of this.#sending) {
+      const { progress = 0, unsentBytes = 0 } = ticket.call;
+      ticket.unreadMs = progress === ticket.progress && unsentBytes > 0 ? ticket.unreadMs + UNREAD_CHECK_MS : 0;
+      ticket.progress = progress;
+      if (ticket !== this.#overdraft || (ticket.sendingMs += UNREAD_CHECK_MS) <= MAX_UNREAD_MS) continue;
+      this.#overdraft = undefined;
+      this.#wake();
     }
+    const unread = [...this.#sending].filter((ticket) => ticket.unreadMs >= MAX_UNREAD_MS && this.#isInTheWay(ticket.connection));
+    for (const { call } of unread) call.reset?.();
+  }
+
+  #isInTheWay(own: Connection): boolean {
+    const isFull = this.budget.freeBytes <= 0;
+    if (isFull && own.lane.kind !== 'stream') return true;
+    for (const { connection } of this.#paused) if (connection !== own && connection.lane === own.lane) return true;
+    const waitsForOwn = ({ lane }: Connection): boolean =>
+      lane === own.lane ? isFull || !this.#hasRoom(lane) : isFull && lane.kind === 'stream';
+    for (const other of this.#waiting) if (other !== own && other.started < MIN_STREAMS && waitsForOwn(other)) return true;
+    return false;
   }
 }
 
-function connectionOf({ connection }: Ticket): Connection {
-  assert(connection !== undefined, 'the read has joined a lane');
-  return connection;
-}
-
-function laneOf(ticket: Ticket): Lane {
-  return connectionOf(ticket).lane;
-}
-
-/** Does nothing if the set does not have the item. */
-function moveToEnd<T>(set: Set<T>, item: T): void {
-  if (set.delete(item)) set.add(item);
+function bytesOf({ memory, overdrawn }: Lane): number {
+  return memory.bytes + (overdrawn?.bytes ?? 0);
 }

@@ -9,18 +9,16 @@ import { ApiError, type Store } from '@distrokv/mvcc';
 import type { quotapb } from '@distrokv/proto';
 import { TokenBucket } from '../common/token-bucket.ts';
 import { tooManyRequests } from '../consensus/replica/errors.ts';
-import type { InputTurns } from './input-turns.ts';
+import { Account, type Budget } from './budget.ts';
 
 /** The share of the log's time that a user with a rate limit gets, and what it may take at once. */
 const APPLY_MS = { perSecond: 250, burst: 30 } as const;
 /** Further debt is forgiven, so a write is throttled for at most 2 s, well within the usual timeouts. */
 const MAX_DEBT_MS = 500;
-/** A shorter delay is not worth a timer. */
-const MIN_THROTTLE_MS = 4;
 /** The rate is more than a client causes that backs off, and the burst is more than it usually has in flight. */
 const PROMPT_REFUSALS = { perSecond: 200, burst: 1000 } as const;
 /** A random duration keeps the client's retries from arriving in waves. */
-const HOLD_MS = [600, 1400] as const;
+const REFUSAL_DELAY_MS = [600, 1400] as const;
 /** A refusal that arrived after the call's deadline would leave its client with an unknown outcome. */
 const DEADLINE_MARGIN_MS = 500;
 /** etcd's Go client repeats a renewal no sooner than this. */
@@ -31,6 +29,7 @@ export interface SenderHost {
   readonly store: Pick<Store, 'auth' | 'counts' | 'leases' | 'rateLimits'>;
 }
 
+export type SenderBudgets = Readonly<Record<'calls' | 'events', Budget>>;
 type Timed = Pick<ServerCall, 'deadlineMs'> | undefined;
 
 interface Buckets {
@@ -50,18 +49,20 @@ export class Sender {
   watches = 0;
   /** The bytes of writes that have been admitted and not answered (history-shares.ts). */
   pendingWriteBytes = 0;
-  /** See client-memory.ts. */
-  callBytes = 0;
-  unsentBytes = 0;
+  /** The memory of a tenant's connections, calls and requests. */
+  readonly calls: Account;
+  /** The memory of events that its clients have not read (unsent-events.ts). */
+  readonly events: Account;
   /** The oldest first (connections.ts). */
   readonly connections: Set<CallConnection> = new Set();
-  input: InputTurns | undefined;
   readonly #host: SenderHost;
   #cachedBuckets: Buckets | undefined;
   readonly #renewed = new Set<bigint>();
   #renewedSinceMs = -Infinity;
 
-  constructor(host: SenderHost, flow: string, user: string) {
+  constructor(host: SenderHost, budgets: SenderBudgets, flow: string, user: string) {
+    this.calls = new Account(budgets.calls);
+    this.events = new Account(budgets.events);
     this.#host = host;
     this.flow = flow;
     this.user = user;
@@ -79,7 +80,7 @@ export class Sender {
 
   /** Whether forgetting it would lose nothing that matters. */
   get isIdle(): boolean {
-    const held = this.watches + this.pendingWriteBytes + this.callBytes + this.unsentBytes + this.connections.size;
+    const held = this.watches + this.pendingWriteBytes + this.calls.bytes + this.events.bytes + this.connections.size;
     return held === 0 && this.limit === undefined;
   }
 
@@ -109,9 +110,7 @@ export class Sender {
 
   /** How long its next write must wait before it is proposed. */
   get throttleMs(): number {
-    if (this.#cachedBuckets?.applyMs?.isInDebt !== true) return 0;
-    const ms = this.#buckets.applyMs?.charge(0, this.#nowMs, MAX_DEBT_MS) ?? 0;
-    return ms < MIN_THROTTLE_MS ? 0 : ms;
+    return this.#cachedBuckets?.applyMs?.isInDebt === true ? (this.#buckets.applyMs?.charge(0, this.#nowMs, MAX_DEBT_MS) ?? 0) : 0;
   }
 
   // --- Rates. ---
@@ -142,30 +141,47 @@ export class Sender {
 
   /**
    * Counts a write and returns undefined, or returns its refusal. Fair queuing shares the Raft log, but every byte also
-   * costs each member a flush and compactions. The refusal is held back until a retry could succeed, because receiving a
+   * costs each member a flush and compactions. The refusal is delayed until a retry could succeed, because receiving a
    * large request is costly even if it is refused.
    */
   takeWrite(bytes: number, call: Timed): Promise<never> | undefined {
     const waitMs = this.limit === undefined ? 0 : (this.#buckets.writtenBytes?.take(bytes, this.#nowMs) ?? 0);
     if (waitMs === 0) return undefined;
     this.countRejection('write_rate');
-    return this.#hold(Math.min(waitMs, HOLD_MS[0]), call).then(() => Promise.reject(tooManyRequests()));
+    return this.#delay(Math.min(waitMs, REFUSAL_DELAY_MS[0]), call).then(() => Promise.reject(tooManyRequests()));
   }
 
   /**
    * Returns a promise to await before a refusal is sent. Refusing a request costs nearly as much as serving it, so a
    * client that retries at once would keep the member busy in spite of its limit.
    */
-  holdRefusal(call: Timed): Promise<void> | undefined {
-    return this.#buckets.refusals.take(1, this.#nowMs) === 0 ? undefined : this.#hold(this.#host.env.random.between(...HOLD_MS), call);
+  delayRefusal(call: Timed): Promise<void> | undefined {
+    return this.#buckets.refusals.take(1, this.#nowMs) === 0
+      ? undefined
+      : this.#delay(this.#host.env.random.between(...REFUSAL_DELAY_MS), call);
   }
 
-  #hold(ms: number, call: Timed): Promise<void> {
-    const holdMs = Math.min(ms, (call?.deadlineMs ?? Infinity) - DEADLINE_MARGIN_MS - this.#nowMs);
-    return holdMs > 0 ? this.#host.env.timers.sleep(holdMs) : Promise.resolve();
+  #delay(ms: number, call: Timed): Promise<void> {
+    const delayMs = Math.min(ms, (call?.deadlineMs ?? Infinity) - DEADLINE_MARGIN_MS - this.#nowMs);
+    return delayMs > 0 ? this.#host.env.timers.sleep(delayMs) : Promise.resolve();
   }
 
   // --- Counts. ---
+
+  /** Returns whether a tenant may use `bytes` more for its calls. One that uses little always may. */
+  hasRoomForCall(bytes: number): boolean {
+    return this.calls.bytes <= bytes || bytes < this.calls.roomBytes;
+  }
+
+  /** Counts memory toward a tenant's calls until the result is called. Throws if the tenant has no room for it. */
+  reserve(bytes: number): () => void {
+    if (!this.hasRoomForCall(bytes)) {
+      this.countRejection('memory');
+      throw tooManyRequests();
+    }
+    this.calls.add(bytes);
+    return () => this.calls.add(-bytes);
+  }
 
   /** Counts a new watch, or returns the error `quota-exceeded`. Lowering the limit ends no watch. */
   addWatch(): ApiError | undefined {

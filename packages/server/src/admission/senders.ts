@@ -1,7 +1,7 @@
 // Finds the `Sender` of a call, and knows whether senders currently compete for the member.
 import { ApiError, type Caller } from '@distrokv/mvcc';
 import type { Credentials } from '../common/credentials.ts';
-import { Sender, type SenderHost } from './sender.ts';
+import { Sender, type SenderBudgets, type SenderHost } from './sender.ts';
 
 /** A client that makes a call this often stays protected between its calls. */
 const CONTENDED_MS = 5000;
@@ -13,6 +13,7 @@ export interface SendersHost extends SenderHost {
 
 export class Senders {
   readonly #host: SendersHost;
+  readonly #budgets: SenderBudgets;
   readonly #users = new Map<string, Sender>();
   readonly #connections = new Map<string, Sender>();
   #sweepSize = MIN_SWEEP_SIZE;
@@ -20,7 +21,8 @@ export class Senders {
   #lastSource: unknown;
   #switchedMs = -Infinity;
 
-  constructor(host: SendersHost) {
+  constructor(host: SendersHost, budgets: SenderBudgets) {
+    this.#budgets = budgets;
     this.#host = host;
   }
 
@@ -28,22 +30,11 @@ export class Senders {
   of(call: Credentials, principal: Pick<Caller, 'name'> | undefined = this.#identify(call)): Sender {
     if (principal !== undefined && principal.name !== '') return this.ofUser(principal.name);
     const peer = call.peer ?? '';
-    return this.#connections.get(peer) ?? this.#add(this.#connections, peer, new Sender(this.#host, peer, ''));
+    return this.#connections.get(peer) ?? this.#add(this.#connections, peer, new Sender(this.#host, this.#budgets, peer, ''));
   }
 
   ofUser(name: string): Sender {
-    return this.#users.get(name) ?? this.#add(this.#users, name, new Sender(this.#host, `user ${name}`, name));
-  }
-
-  /** Returns the sender of a call if it has a rate limit. That costs nothing while no user has one. */
-  limitedOf(call: Credentials): Sender | undefined {
-    const principal = this.#host.store.rateLimits.size === 0 ? undefined : this.#identify(call);
-    const sender = principal === undefined || principal.name === '' ? undefined : this.ofUser(principal.name);
-    return sender?.limit === undefined ? undefined : sender;
-  }
-
-  all(): readonly Sender[] {
-    return [...this.#users.values(), ...this.#connections.values()];
+    return this.#users.get(name) ?? this.#add(this.#users, name, new Sender(this.#host, this.#budgets, `user ${name}`, name));
   }
 
   /** Records that a sender, or another member, has brought work. */

@@ -235,7 +235,7 @@ test("a tenant's list of a few keys does not wait for its large lists", async (t
   const fixture = await Fixture.start(t, 1000);
   const { members } = fixture;
   const { reads } = members.machine('n1').store;
-  await fixture.call('a', put, { key: utf8('a/few/1') });
+  const revision = (await fixture.call('a', put, { key: utf8('a/few/1') })).header?.revision ?? 0;
   for (let i = 0; i < 3; i++) await fixture.call('a', put, { key: utf8(`a/data/${i}`), value: new Uint8Array(1 << 20) });
   // Each large list stops before it returns its result.
   const end = deferred<void>();
@@ -253,7 +253,8 @@ test("a tenant's list of a few keys does not wait for its large lists", async (t
   });
   const lists = Array.from({ length: 4 }, () => fixture.send('a', range, DATA));
   await members.time.advance(200);
-  assert.equal((await fixture.call('a', range, { key: utf8('a/few/'), rangeEnd: utf8('a/few0') })).count, 1);
+  for (const at of [0, revision])
+    assert.equal((await fixture.call('a', range, { key: utf8('a/few/'), rangeEnd: utf8('a/few0'), revision: at })).count, 1);
   end.resolve();
   await members.waitFor(Promise.all(lists));
 });

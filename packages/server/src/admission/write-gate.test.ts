@@ -1,9 +1,9 @@
 // Tests the gate behind real queues, in front of a log that takes 10 ms for each command.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { utf8 } from '@distrokv/base';
+import { deferred, utf8 } from '@distrokv/base';
 import { SimulatedTime } from '@distrokv/env';
-import { type Command, LARGE_DELETE_KEYS, LogCommand } from '@distrokv/mvcc';
+import { type Command, LARGE_DELETE_KEYS, LogCommand, type Steps } from '@distrokv/mvcc';
 import { keyspb, etcdserverpb as pb } from '@distrokv/proto';
 import type { Sender } from './sender.ts';
 import { WriteGate, type WriteGateOptions } from './write-gate.ts';
@@ -16,28 +16,50 @@ const WAITING: readonly Command[] = [
   DELETE,
 ];
 
-function setUp(deletedKeys: number) {
+const putOf = (key: string): Command => ({ kind: 'put', request: pb.PutRequest.create({ key: utf8(key) }) });
+
+function compareOf(prefix: string): Command {
+  const compare = [pb.Compare.create({ key: utf8(`${prefix}/`), rangeEnd: utf8(`${prefix}0`) })];
+  return { kind: 'txn', request: pb.TxnRequest.create({ compare }) };
+}
+
+/** The prefix "a/" has `keyCount` keys, and a scan of it lasts until its entry in `scans` is resolved. Other prefixes have one key. */
+function setUp(keyCount: number) {
   const time = new SimulatedTime();
-  const proposed: string[] = [];
-  const store = { deletions: { pending: [], affecting: () => [] }, reads: { countDeletedKeys: () => deletedKeys } };
+  const proposed: Command[] = [];
+  const scans: (() => void)[] = [];
+  const isInA = (range: { readonly key: Uint8Array } | undefined): boolean => range?.key[0] === utf8('a')[0];
+  const reads = {
+    countKeys: ([first]: pb.Compare[]) => (isInA(first) ? keyCount : 1),
+    *scanCompares(txn: pb.TxnRequest): Steps<pb.TxnRequest> {
+      const end = deferred<void>();
+      if (isInA(txn.compare[0]) && scans.push(() => end.resolve()) > 0) yield end.promise;
+      return txn;
+    },
+  };
+  const queues = new WriteQueues({ clock: time, timers: time.timers }, 1 << 20, (logged) => {
+    proposed.push(logged.decode());
+    return time.timers.sleep(10).then(() => undefined);
+  });
   const gate = new WriteGate({
-    env: time,
-    store: store as unknown as WriteGateOptions['store'],
-    run: () => assert.fail('no command has a compare'),
-    submit(_logged, { flow }) {
-      proposed.push(flow);
-      return time.timers.sleep(10).then(() => undefined);
+    store: { deletions: { pending: [], affecting: () => [] }, reads } as unknown as WriteGateOptions['store'],
+    queues,
+    async run(steps) {
+      for (let step = steps.next(); ; step = steps.next()) {
+        if (step.done === true) return step.value;
+        await step.value;
+      }
     },
   });
-  const queues = new WriteQueues({ clock: time, timers: time.timers, capacityBytes: 1 << 20, gate });
-  const submit = (flow: string, each: Command): Promise<unknown> => queues.submit({ flow, throttleMs: 0 } as Sender, new LogCommand(each));
-  return { time, proposed, submit };
+  const senders = { busy: { flow: 'busy', throttleMs: 0 } as Sender, quiet: { flow: 'quiet', throttleMs: 0 } as Sender };
+  const submit = (flow: keyof typeof senders, each: Command): Promise<unknown> => gate.submit(senders[flow], new LogCommand(each));
+  return { time, proposed, queues, scans, submit };
 }
 
 test('small deletes of one range share a commit, and each takes the window of its keys', async () => {
   for (const [deletedKeys, atOnce] of [
     [1, 100],
-    [400, 11],
+    [400, 10],
   ] as const) {
     const { time, proposed, submit } = setUp(deletedKeys);
     const writes = Array.from({ length: 100 }, () => submit('busy', DELETE));
@@ -50,11 +72,39 @@ test('small deletes of one range share a commit, and each takes the window of it
 for (const command of WAITING)
   test(`${command.kind} waits for the large delete ahead of it, but not for another sender's later ones`, async () => {
     const { time, proposed, submit } = setUp(LARGE_DELETE_KEYS);
-    const writes = [...Array.from({ length: 10 }, () => submit('busy', DELETE)), submit('quiet', command)];
+    const writes = Array.from({ length: 10 }, () => submit('busy', DELETE));
+    let isApplied = false;
+    writes.push(submit('quiet', command).then(() => (isApplied = true)));
     await time.advance(5);
-    assert.deepEqual(proposed, ['busy']);
-    await time.advance(10);
-    assert.ok(proposed.includes('quiet'));
+    assert.equal(proposed.length, 1);
+    await time.advance(20);
+    assert.ok(isApplied && proposed.length < 6, `${proposed.length} commands were proposed`);
     await time.advance(200);
     await Promise.all(writes);
   });
+
+test("a write that waits for a large delete does not hold up its sender's writes of other keys", async () => {
+  const { time, proposed, submit } = setUp(LARGE_DELETE_KEYS);
+  const [waiting, other] = [putOf('a/1'), putOf('b/1')];
+  const writes = [DELETE, waiting, other].map((command) => submit('busy', command));
+  await time.advance(100);
+  await Promise.all(writes);
+  assert.deepEqual(proposed, [DELETE, other, waiting]);
+});
+
+test("a large scan is finished once it has started, and holds up only its sender's later writes of the same keys", async () => {
+  const { time, proposed, queues, scans, submit } = setUp(LARGE_DELETE_KEYS);
+  const started = submit('busy', compareOf('a'));
+  const refused = assert.rejects(submit('busy', putOf('a/1')), { message: 'etcdserver: too many requests' });
+  const short = [submit('busy', compareOf('b')), submit('quiet', putOf('a/1'))];
+  await time.advance(20);
+  await Promise.all(short);
+  assert.deepEqual([scans.length, proposed.length], [1, 2]);
+  await time.advance(10_000);
+  await refused;
+  const later = submit('busy', putOf('a/2'));
+  scans[0]?.();
+  await time.advance(100);
+  await Promise.all([started, later]);
+  assert.deepEqual([proposed.slice(2).map(({ kind }) => kind), queues.queuedBytes], [['txn', 'put'], 0]);
+});

@@ -1,11 +1,11 @@
-// What a client's command waits for at the head of its queue, so that it does not hold up the log once it is there:
+// What a client's command waits for before it is queued, so that it does not hold up the log once it is there. Its
+// sender's writes of other keys pass it meanwhile.
 //
-// 1. The throttle of a user with a rate limit whose commands have taken more than their share of the log's time.
-// 2. Large deletes of its keys. Behind one in the log, it would have to wait for it (mvcc/src/apply/deletions.ts). It does
-//    not wait for those that are proposed meanwhile, or a stream of them would starve it. A small delete is an ordinary write.
-// 3. The scan of its compares, which then need only be validated (mvcc/src/compare.ts).
-import { type Deferred, deferred } from '@distrokv/base';
-import type { Env } from '@distrokv/env';
+// 1. Large deletes of its keys. Behind one in the log, it would have to wait for it (mvcc/src/apply/deletions.ts). It does
+//    not wait for those that others send meanwhile, or a stream of them would starve it. A small delete is an ordinary write.
+// 2. The scan of its compares of many keys, which then need only be validated (mvcc/src/compare.ts).
+// 3. Its sender's earlier writes of its keys that wait here, so that the writes of a key keep their order.
+import { deferred, isYieldForced } from '@distrokv/base';
 import {
   type Command,
   type CommandResult,
@@ -14,7 +14,6 @@ import {
   LogCommand,
   type Steps,
   type Store,
-  type TxnPart,
   type Unguarded,
   definitionOf,
   hasRange,
@@ -29,95 +28,127 @@ import {
 } from '@distrokv/mvcc';
 import type { etcdserverpb as pb } from '@distrokv/proto';
 import type { Sender } from './sender.ts';
-import type { Gate } from './write-queues.ts';
+import type { WaitingWrite, WriteQueues } from './write-queues.ts';
+import { costOf } from './write-window.ts';
 
 const NONE: readonly never[] = [];
 
 export interface WriteGateOptions {
-  readonly env: Pick<Env, 'timers'>;
   readonly store: Pick<Store, 'deletions' | 'leases' | 'reads'>;
+  readonly queues: WriteQueues;
   readonly run: <T>(steps: Steps<T>, sender: Sender, signal: AbortSignal) => Promise<T>;
-  readonly submit: (logged: LogCommand, sender: Sender) => Promise<CommandResult>;
 }
 
-/** A command that may delete many keys, from its proposal until it has been applied. */
-interface DeleteInFlight {
+/** A command that later ones must not overtake: a large delete until it is applied, or one that waits here. */
+interface Blocker {
   readonly number: number;
+  readonly sender: Sender;
+  readonly isDelete: boolean;
   readonly ranges: readonly KeyRange[];
-  readonly applied: Deferred<void>;
+  readonly ended: Promise<void>;
 }
 
-export class WriteGate implements Gate<Sender> {
+export class WriteGate {
   readonly #options: WriteGateOptions;
-  readonly #deletes = new Set<DeleteInFlight>();
-  readonly #scanned = new WeakSet<LogCommand>();
-  #lastDelete = 0;
-  /** For each command that has waited for a delete, `#lastDelete` when it began to. */
-  readonly #waitingSince = new WeakMap<LogCommand, number>();
+  readonly #blockers = new Set<Blocker>();
+  #lastNumber = 0;
 
   constructor(options: WriteGateOptions) {
     this.#options = options;
   }
 
-  isOpen(logged: LogCommand, sender: Sender): boolean {
-    return sender.throttleMs === 0 && this.#deleteAhead(logged) === undefined && !this.#needsScan(logged);
+  submit(sender: Sender, logged: LogCommand, deadlineMs: number = Infinity): Promise<CommandResult> {
+    const compares = rangesOf(logged, 'compare');
+    const needsScan = compares.length > 0 && (isYieldForced('step') || this.#countKeys(compares) >= LARGE_DELETE_KEYS);
+    if (!needsScan && this.#blockerOf(sender, logged, Infinity) === undefined) return this.#queue(sender, logged, deadlineMs);
+    return new Promise((resolve, reject) => {
+      const [left, refusal] = [deferred<void>(), new AbortController()];
+      const leave = (): void => (write.leave(), left.resolve());
+      const refuse = (error: Error): void => (leave(), refusal.abort(error), reject(error));
+      const write = this.#options.queues.wait(sender, logged, deadlineMs, refuse);
+      const queue = (passed: LogCommand): void => (leave(), resolve(this.#queue(sender, passed, deadlineMs)));
+      this.#pass(sender, write, needsScan, refusal.signal, queue).catch(refuse);
+      const scope = scopeOf(unguarded(logged.decode()));
+      // Whatever a write of one key waits for also stops the later writes of that key.
+      if (scope !== 'everything' && (scope.length > 1 || scope[0]?.single === false)) this.#block(sender, false, scope, left.promise);
+    });
   }
 
-  async pass(logged: LogCommand, sender: Sender, signal: AbortSignal): Promise<LogCommand> {
-    const { env, run, store } = this.#options;
-    const { throttleMs } = sender;
-    const wait = throttleMs > 0 ? env.timers.sleep(throttleMs) : this.#deleteAhead(logged);
-    if (throttleMs === 0 && wait !== undefined && !this.#waitingSince.has(logged)) this.#waitingSince.set(logged, this.#lastDelete);
-    if (wait !== undefined || !this.#needsScan(logged)) return Promise.resolve(wait).then(() => logged);
-    const command = logged.decode();
+  /** Calls `queue` in the same step in which it finds the way free. */
+  async #pass(
+    sender: Sender,
+    write: WaitingWrite,
+    needsScan: boolean,
+    signal: AbortSignal,
+    queue: (logged: LogCommand) => void,
+  ): Promise<void> {
+    const lastEarlier = this.#lastNumber;
+    let passed = needsScan ? undefined : write.logged;
+    while (!signal.aborted) {
+      const blocker = this.#blockerOf(sender, write.logged, lastEarlier);
+      if (blocker !== undefined) await blocker;
+      else if (passed === undefined) passed = await this.#scan(sender, write, signal);
+      else return queue(passed);
+    }
+  }
+
+  /** Returns a command with the same effect, whose compares need no scan. */
+  async #scan(sender: Sender, write: WaitingWrite, signal: AbortSignal): Promise<LogCommand> {
+    const { run, store } = this.#options;
+    const command = write.logged.decode();
     const txn = txnOf(unguarded(command)) as pb.TxnRequest;
-    const scannedTxn = await run(store.reads.scanCompares(txn), sender, signal);
-    const scanned = scannedTxn === txn ? logged : new LogCommand(replaceTxn(command, scannedTxn));
-    this.#scanned.add(scanned);
-    return scanned;
+    write.expiresMs = Infinity; // Work that has started is finished.
+    const scanned = await run(store.reads.scanCompares(txn), sender, signal);
+    return scanned === txn
+      ? write.logged
+      : Object.assign(new LogCommand(replaceTxn(command, scanned)), { patience: write.logged.patience });
   }
 
-  countDeletedKeys(logged: LogCommand): number {
-    const deletes = rangeDeletes(logged);
+  #queue(sender: Sender, logged: LogCommand, deadlineMs: number): Promise<CommandResult> {
+    const deletes = rangesOf(logged, 'requestDeleteRange');
+    const deletedKeys = this.#countKeys(deletes);
+    const result = this.#options.queues.submit(sender, logged, costOf(logged, deletedKeys), deadlineMs);
+    if (deletedKeys >= LARGE_DELETE_KEYS)
+      this.#block(
+        sender,
+        true,
+        deletes.map(({ key, rangeEnd }) => keyRange(key, rangeEnd)),
+        result,
+      );
+    return result;
+  }
+
+  #block(sender: Sender, isDelete: boolean, ranges: readonly KeyRange[], until: Promise<unknown>): void {
+    const end = (): void => void this.#blockers.delete(blocker);
+    const blocker: Blocker = { number: ++this.#lastNumber, sender, isDelete, ranges, ended: until.then(end, end) };
+    this.#blockers.add(blocker);
+  }
+
+  #countKeys(ranges: readonly (pb.Compare | pb.DeleteRangeRequest)[]): number {
     try {
-      return deletes.length === 0 ? 0 : this.#options.store.reads.countDeletedKeys(deletes);
+      return ranges.length === 0 ? 0 : this.#options.store.reads.countKeys(ranges);
     } catch {
       return LARGE_DELETE_KEYS; // The applier reads the same keys, and reports the failure.
     }
   }
 
-  propose(logged: LogCommand, sender: Sender, deletedKeys: number): Promise<CommandResult> {
-    const result = this.#options.submit(logged, sender);
-    if (deletedKeys < LARGE_DELETE_KEYS) return result;
-    const ranges = rangeDeletes(logged).map(({ key, rangeEnd }) => keyRange(key, rangeEnd));
-    const inFlight = { number: ++this.#lastDelete, ranges, applied: deferred<void>() };
-    const end = (): void => {
-      this.#deletes.delete(inFlight);
-      inFlight.applied.resolve();
-    };
-    this.#deletes.add(inFlight);
-    result.then(end, end);
-    return result;
-  }
-
-  #needsScan(logged: LogCommand): boolean {
-    return rangeParts(logged).some((part) => part.case === 'compare') && !this.#scanned.has(logged);
-  }
-
-  #deleteAhead(logged: LogCommand): Promise<unknown> | undefined {
+  /** Returns a promise if the command must wait. Of the blockers after `lastEarlier`, only its sender's deletes count. */
+  #blockerOf(sender: Sender, logged: LogCommand, lastEarlier: number): Promise<unknown> | undefined {
     const { deletions } = this.#options.store;
-    if (this.#deletes.size + deletions.pending.length === 0) return undefined;
+    if (this.#blockers.size + deletions.pending.length === 0) return undefined;
     const command = unguarded(logged.decode());
-    const row = definitionOf(command.kind);
-    const scope = row.scope(command.request);
-    const since = this.#waitingSince.get(logged) ?? Infinity;
+    const scope = scopeOf(command);
     const concerns = (deleted: readonly KeyRange[]): boolean =>
       command.kind === 'lease-revoke'
         ? this.#hasKeyIn(command.request.id, deleted)
         : scope === 'everything' || scope.some((range) => deleted.some((each) => overlaps(range, each)));
-    for (const { number, ranges, applied } of this.#deletes) if (number <= since && concerns(ranges)) return applied.promise;
-    return (deletions.affecting(scope, row.addedBytes(command.request))[0] ?? deletions.pending.find(({ range }) => concerns([range])))
-      ?.ended;
+    const counts = ({ number, isDelete, sender: other }: Blocker): boolean =>
+      number <= lastEarlier ? isDelete || other.flow === sender.flow : isDelete && other.flow === sender.flow;
+    const blocker =
+      [...this.#blockers].findLast((each) => counts(each) && concerns(each.ranges)) ??
+      deletions.affecting(scope, definitionOf(command.kind).addedBytes(command.request))[0] ??
+      deletions.pending.find(({ range }) => concerns([range]));
+    return blocker?.ended;
   }
 
   #hasKeyIn(lease: bigint, ranges: readonly KeyRange[]): boolean {
@@ -129,6 +160,8 @@ export class WriteGate implements Gate<Sender> {
   }
 }
 
+const scopeOf = ({ kind, request }: Unguarded): readonly KeyRange[] | 'everything' => definitionOf(kind).scope(request);
+
 function txnOf({ kind, request }: Unguarded): pb.TxnRequest | undefined {
   return kind === 'txn' ? request : kind === 'write' ? request.request?.txn : undefined;
 }
@@ -139,12 +172,13 @@ function replaceTxn(command: Command, txn: pb.TxnRequest): Command {
   return command.kind === 'guarded' ? { ...command, request: replaced } : replaced;
 }
 
-/** Returns the parts of a command that name more than one key. A borrowed request has none. */
-function rangeParts({ command }: LogCommand): readonly TxnPart[] {
+/** Returns the compares or the deletes of a command that name more than one key. A borrowed request has none. */
+function rangesOf({ command }: LogCommand, kind: 'compare' | 'requestDeleteRange'): readonly (pb.Compare | pb.DeleteRangeRequest)[] {
   const inner = command && unguarded(command);
-  if (inner?.kind === 'delete-range' && inner.request.rangeEnd.length > 0) return [{ case: 'requestDeleteRange', value: inner.request }];
+  if (inner?.kind === 'delete-range') return kind !== 'compare' && inner.request.rangeEnd.length > 0 ? [inner.request] : NONE;
   const txn = inner && txnOf(inner);
-  return txn !== undefined && hasRange(txn) ? partsOf(txn).filter((part) => !rangeOf(part).single) : NONE;
+  if (txn === undefined || !hasRange(txn)) return NONE;
+  return partsOf(txn).flatMap((part) => (part.case === kind && !rangeOf(part).single ? part.value : []));
 }
 
 /** Returns whether the result of a command may be `Unfinished`. */
@@ -153,9 +187,4 @@ export function mayBeUnfinished({ command }: LogCommand): boolean {
   if (inner?.kind === 'delete-range') return inner.request.rangeEnd.length > 0;
   const txn = inner && txnOf(inner);
   return txn !== undefined && mayHaveRemainder(txn);
-}
-
-function rangeDeletes(logged: LogCommand): readonly pb.DeleteRangeRequest[] {
-  const parts = rangeParts(logged);
-  return parts.length === 0 ? NONE : parts.flatMap((part) => (part.case === 'requestDeleteRange' ? part.value : []));
 }

@@ -5,7 +5,9 @@ import { EMPTY, fromUtf8, utf8 } from '@distrokv/base';
 import { SimulatedTime } from '@distrokv/env';
 import { type Command, LogCommand, readPut } from '@distrokv/mvcc';
 import { keyspb, etcdserverpb as pb } from '@distrokv/proto';
+import type { Sender } from './sender.ts';
 import { WriteQueues } from './write-queues.ts';
+import { costOf } from './write-window.ts';
 
 const PUT: Command = { kind: 'put', request: pb.PutRequest.create({ key: utf8('k'), value: new Uint8Array(4000) }) };
 const TOO_MANY = { message: 'etcdserver: too many requests' };
@@ -13,11 +15,10 @@ const TOO_MANY = { message: 'etcdserver: too many requests' };
 /** A FIFO pipeline that commits one batch at a time. A batch takes `latencyMs`, plus `msPerWrite` for each write. */
 class Pipeline {
   readonly time = new SimulatedTime();
-  readonly queues: WriteQueues<{ flow: string }>;
+  readonly queues: WriteQueues;
   readonly completed = new Map<string, number>();
   latencyMs: number;
   isLosingWrites = false;
-  closedUntil: Promise<void> | undefined;
   onPropose: (logged: LogCommand) => void = () => {};
   readonly #msPerWrite: number;
   #batch: (() => void)[] = [];
@@ -32,13 +33,11 @@ class Pipeline {
       if (!this.#isBusy) void this.#run();
       return new Promise((resolve) => this.#batch.push(() => resolve(undefined)));
     };
-    const gate = {
-      isOpen: () => this.closedUntil === undefined,
-      pass: (logged: LogCommand) => Promise.resolve(this.closedUntil).then(() => logged),
-      countDeletedKeys: () => 0,
-      propose,
-    };
-    this.queues = new WriteQueues({ clock: this.time, timers: this.time.timers, capacityBytes, gate });
+    this.queues = new WriteQueues({ clock: this.time, timers: this.time.timers }, capacityBytes, propose);
+  }
+
+  submit(sender: Partial<Sender>, logged: LogCommand, deadlineMs?: number): Promise<unknown> {
+    return this.queues.submit(Object.assign(sender, { throttleMs: sender.throttleMs ?? 0 }) as Sender, logged, costOf(logged), deadlineMs);
   }
 
   async #run(): Promise<void> {
@@ -54,7 +53,7 @@ class Pipeline {
   /** Keeps `count` writes of a flow in flight. */
   flood(flow: string, count: number): void {
     const write = (): void =>
-      void this.queues.submit({ flow }, new LogCommand(PUT)).then(() => {
+      void this.submit({ flow }, new LogCommand(PUT)).then(() => {
         this.completed.set(flow, (this.completed.get(flow) ?? 0) + 1);
         write();
       });
@@ -75,16 +74,16 @@ test('a quiet flow is not delayed by the backlog of a flood, which keeps most of
   pipeline.flood('quiet', 1);
   await pipeline.time.advance(1500);
   const { flood = 0, quiet = 0 } = await pipeline.rates(2000);
-  assert.ok(1000 / quiet < 30, `a quiet write took ${1000 / quiet} ms`);
+  assert.ok(1000 / quiet < 100, `a quiet write took ${1000 / quiet} ms`);
   assert.ok(flood > 4000, `the flood had ${flood} of at most 5,000 writes per second`);
 });
 
-test('a flood without a quieter neighbor keeps its large batches', async () => {
+test('a flood loses less than a tenth of its throughput to the window', async () => {
   const pipeline = new Pipeline(4, 0.2);
   pipeline.flood('flood', 1000);
   await pipeline.time.advance(1000);
   const { flood = 0 } = await pipeline.rates(2040);
-  assert.ok(flood > 4800, `the flood had ${flood} of at most 4,900 writes per second`);
+  assert.ok(flood > 4410, `the flood had ${flood} of at most 4,900 writes per second`);
 });
 
 test('busy flows get equal shares, however many writes each has sent', async () => {
@@ -108,7 +107,7 @@ test('the window grows when the disk becomes slow, and shrinks again when it rec
   pipeline.latencyMs = 2;
   await pipeline.time.advance(8000);
   const { quiet = 0 } = await pipeline.rates(1000);
-  assert.ok(1000 / quiet < 30, `a quiet write took ${1000 / quiet} ms`);
+  assert.ok(1000 / quiet < 100, `a quiet write took ${1000 / quiet} ms`);
 });
 
 test('writes that were lost do not block their flow until they time out', async () => {
@@ -136,8 +135,7 @@ test('a probe of the baseline latency does not wait for writes that were lost', 
 
 test('when memory runs out, only the flow that holds it is refused', async () => {
   const pipeline = new Pipeline(2, 0.2, 4 << 20);
-  const submit = (flow: string, count: number) =>
-    Array.from({ length: count }, () => pipeline.queues.submit({ flow }, new LogCommand(PUT)));
+  const submit = (flow: string, count: number) => Array.from({ length: count }, () => pipeline.submit({ flow }, new LogCommand(PUT)));
   const flood = Promise.allSettled(submit('flood', 2000));
   const others = Promise.all([...submit('quiet', 1), ...submit('moderate', 40)]);
   assert.ok(pipeline.queues.queuedBytes < 4 << 20);
@@ -153,7 +151,7 @@ test('a write that has been queued for longer than the request timeout is refuse
   const pipeline = new Pipeline(6000, 0);
   let proposed = 0;
   pipeline.onPropose = () => proposed++;
-  const writes = Array.from({ length: 3000 }, () => pipeline.queues.submit({ flow: 'flood' }, new LogCommand(PUT)));
+  const writes = Array.from({ length: 3000 }, () => pipeline.submit({ flow: 'flood' }, new LogCommand(PUT)));
   const last = assert.rejects(writes[2999] as Promise<unknown>, TOO_MANY);
   const outcomes = Promise.allSettled(writes);
   await pipeline.time.advance(13_000);
@@ -172,7 +170,7 @@ test('queued writes keep their order and their bytes, although the requests were
   const sent = Array.from({ length: 2000 }, (_, i) => `key-${i}`);
   const writes = sent.map((key, i) => {
     const wire = pb.PutRequest.encode(pb.PutRequest.create({ key: utf8(key), value: i % 3 === 0 ? EMPTY : new Uint8Array(i) }));
-    const written = pipeline.queues.submit({ flow: 'flow' }, new LogCommand({ kind: 'put', request: readPut(wire) }));
+    const written = pipeline.submit({ flow: 'flow' }, new LogCommand({ kind: 'put', request: readPut(wire) }));
     wire.fill(0);
     return written;
   });
@@ -182,20 +180,21 @@ test('queued writes keep their order and their bytes, although the requests were
   assert.deepEqual(keys, sent);
 });
 
-test('writes that wait at the gate are refused before their deadline, and otherwise proposed in order', async () => {
+test('throttled writes are refused before their deadline, and otherwise proposed in order', async () => {
   const pipeline = new Pipeline(1, 0);
   const proposed: LogCommand[] = [];
   pipeline.onPropose = (logged) => proposed.push(logged);
-  pipeline.closedUntil = pipeline.time.timers.sleep(2000).then(() => (pipeline.closedUntil = undefined));
+  const sender = { flow: 'shop', throttleMs: 2000 };
+  pipeline.time.timers.after(2000, () => (sender.throttleMs = 0));
   const commands = [1000, 1500, 4000, Infinity].map((deadlineMs) => ({ deadlineMs, logged: new LogCommand(PUT) }));
   const outcomes = commands.map(({ logged, deadlineMs }) =>
-    pipeline.queues.submit({ flow: 'shop' }, logged, deadlineMs).then(
+    pipeline.submit(sender, logged, deadlineMs).then(
       () => 'applied',
       ({ message }: Error) => `${message} at ${pipeline.time.monotonicMs()} ms`,
     ),
   );
   await pipeline.time.advance(3000);
-  assert.deepEqual(await Promise.all(outcomes), [`${TOO_MANY.message} at 800 ms`, `${TOO_MANY.message} at 1200 ms`, 'applied', 'applied']);
+  assert.deepEqual(await Promise.all(outcomes), [`${TOO_MANY.message} at 750 ms`, `${TOO_MANY.message} at 1150 ms`, 'applied', 'applied']);
   assert.ok(proposed.length === 2 && proposed.every((logged, i) => logged === commands[i + 2]?.logged));
   assert.equal(pipeline.queues.queuedBytes, 0);
 });
@@ -204,6 +203,6 @@ test('a batch of many small keys takes the window of as many keys, not of its by
   const pipeline = new Pipeline(1, 1);
   const changes = Array.from({ length: 4096 }, (_, i) => keyspb.KeyChange.create({ key: utf8(String(i)) }));
   const request = keyspb.WriteCommand.create({ request: keyspb.WriteRequest.create({ changes }) });
-  for (let i = 0; i < 10; i++) void pipeline.queues.submit({ flow: 'batches' }, new LogCommand({ kind: 'write', request }));
+  for (let i = 0; i < 10; i++) void pipeline.submit({ flow: 'batches' }, new LogCommand({ kind: 'write', request }));
   assert.equal(pipeline.queues.queued, 9);
 });

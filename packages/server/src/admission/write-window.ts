@@ -11,34 +11,32 @@
 // - After each round, the window is scaled by how far the queuing delay was from the target.
 // - Under sustained load the pipeline never empties, so an occasional probe closes the window to measure the baseline.
 //
-// Small batches cost more CPU time per write. The fixed delay is therefore short only while a flood has a quieter
-// neighbor that benefits from it.
-//
 // The window is measured in cost units (`costOf`).
 import { type LogCommand, definitionOf, unguarded } from '@distrokv/mvcc';
 
 /** A command takes about as much CPU time as this many bytes of its payload. */
 const COMMAND_COST = 1024;
 /** The same for each further key or range that it names, and for each key that it deletes from a range. */
-export const KEY_COST = 256;
+const KEY_COST = 256;
 /** Every flow may have this much in flight, which is more than most clients ever use. */
 const MIN_WINDOW = 128 << 10;
 const INITIAL_WINDOW = 1 << 20;
-const MIN_TARGET_MS = { contended: 15, uncontended: 250 } as const;
+/** A shorter delay would make batches small, which costs more CPU time per write. */
+const MIN_TARGET_MS = 60;
 /** A write may wait for the fsync before its own, so even an idle pipeline can take twice the baseline. */
 const TARGET_FACTOR = 3;
 const [MIN_SCALE, MAX_SCALE] = [0.25, 2];
 /** The baseline is the lowest of this many samples, so that a garbage collection does not raise it. */
 const BASELINE_SAMPLES = 4;
 const ROUNDS_BETWEEN_PROBES = 48;
-/** If even the minimum window misses the target for this long, the disk may have become slow, so probe sooner. */
+/** If the target is missed for this long, the disk may have become slow, so probe sooner. */
 const STUCK_MS = 2000;
 
-/** Estimates how long a command holds up the log. */
-export function costOf({ byteLength, command }: LogCommand): number {
+/** Estimates how long a command holds up the log, if its range deletes remove `deletedKeys`. */
+export function costOf({ byteLength, command }: LogCommand, deletedKeys = 0): number {
   const inner = command && unguarded(command);
   const scope = inner && definitionOf(inner.kind).scope(inner.request);
-  return COMMAND_COST + byteLength + (typeof scope === 'object' ? KEY_COST * Math.max(0, scope.length - 1) : 0);
+  return COMMAND_COST + byteLength + KEY_COST * (deletedKeys + (typeof scope === 'object' ? Math.max(0, scope.length - 1) : 0));
 }
 
 export class WriteWindow {
@@ -48,33 +46,23 @@ export class WriteWindow {
   /** Whether the window has delayed a write during this round. */
   #isLimiting = false;
   #isProbing = false;
-  #wasShallow = false;
   readonly #samplesMs: number[] = [];
   #baselineMs = Infinity;
   #roundsSinceBaseline = Infinity;
   #stuckMs = 0;
 
-  /** The cost that a flow with several writes may have in flight. */
-  get size(): number {
-    return this.#isProbing ? 0 : this.#size;
-  }
-
   /** Returns whether a flow that has writes in flight may raise their cost to `cost`, and records the demand. */
   admits(cost: number): boolean {
-    if (cost > this.size) this.#isLimiting = true;
+    const fits = cost <= this.#size && !this.#isProbing;
+    if (!fits) this.#isLimiting = true;
     else if (cost > this.#peak) this.#peak = cost;
-    return cost <= this.size;
+    return fits;
   }
 
-  /** Call when the timed write enters the pipeline. `isShallow` says that no flow has several writes in flight. */
-  beginRound(isShallow: boolean): void {
-    this.#wasShallow = isShallow;
-  }
-
-  /** Call when the timed write has been applied. */
-  endRound(latencyMs: number, isContended: boolean): void {
-    if (this.#wasShallow && this.#peak === 0) this.#addBaseline(latencyMs);
-    else if (!this.#isProbing) this.#resize(latencyMs, MIN_TARGET_MS[isContended ? 'contended' : 'uncontended']);
+  /** Call when the timed write has been applied. `wasShallow` says that no flow had several writes in flight when it began. */
+  endRound(latencyMs: number, wasShallow: boolean): void {
+    if (wasShallow && this.#peak === 0) this.#addBaseline(latencyMs);
+    else if (!this.#isProbing) this.#resize(latencyMs);
     this.#peak = 0;
     this.#isLimiting = false;
   }
@@ -93,13 +81,13 @@ export class WriteWindow {
     this.#roundsSinceBaseline = this.#stuckMs = 0;
   }
 
-  #resize(latencyMs: number, minTargetMs: number): void {
+  #resize(latencyMs: number): void {
     const baselineMs = Math.min(latencyMs, this.#baselineMs);
-    const targetMs = Math.max(minTargetMs, TARGET_FACTOR * baselineMs);
+    const targetMs = Math.max(MIN_TARGET_MS, TARGET_FACTOR * baselineMs);
     const scale = Math.min(MAX_SCALE, Math.max(MIN_SCALE, (targetMs - baselineMs) / (latencyMs - baselineMs)));
     this.#roundsSinceBaseline++;
-    this.#stuckMs = scale < 1 && this.#size === MIN_WINDOW ? this.#stuckMs + latencyMs : 0;
-    const isBaselineUsed = latencyMs > minTargetMs && (this.#isLimiting || this.#peak > MIN_WINDOW);
+    this.#stuckMs = scale < 1 ? this.#stuckMs + latencyMs : 0;
+    const isBaselineUsed = latencyMs > MIN_TARGET_MS && (this.#isLimiting || this.#peak > MIN_WINDOW);
     this.#isProbing = isBaselineUsed && (this.#roundsSinceBaseline >= ROUNDS_BETWEEN_PROBES || this.#stuckMs >= STUCK_MS);
     // The latency says nothing about a window that no flow has filled, so such a window does not grow, and it shrinks
     // from what was used.

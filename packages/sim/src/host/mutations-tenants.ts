@@ -46,10 +46,17 @@ export const tenantMutations: readonly Mutation[] = [
   },
   {
     name: 'admission: unsent events are not limited',
-    file: 'server/dist/admission/client-memory.js',
-    find: 'return sender.unsentBytes < this.#budget.eventBytes - this.unsentBytes;',
+    file: 'server/dist/api/handlers/watch-output.js',
+    find: 'return this.sender.events.roomBytes > 0;',
     replace: 'return true;',
     scenario: 'sweep',
+  },
+  {
+    name: 'admission: a queued read is not woken when another ends',
+    file: 'server/dist/admission/read-queue.js',
+    find: 'if (this.#isScheduled || !this.#isShort)',
+    replace: 'if (this.#isScheduled || !this.#isShort || this.#waiting.size > 1)',
+    scenario: 'honest',
   },
   {
     name: 'admission: the memory of a closed connection is not released',
@@ -60,8 +67,8 @@ export const tenantMutations: readonly Mutation[] = [
   },
   {
     name: 'admission: the requests of a tenant are not limited',
-    file: 'server/dist/admission/client-memory.js',
-    find: 'return sender.callBytes <= bytes ||',
+    file: 'server/dist/admission/sender.js',
+    find: 'return this.calls.bytes <= bytes ||',
     replace: 'return true ||',
     scenario: 'sweep',
   },
@@ -97,9 +104,15 @@ export const tenantMutations: readonly Mutation[] = [
       { file: 'mvcc/dist/compare.js', find: 'cost <= MAX_APPLIED_COST', replace: 'false' },
       {
         file: 'server/dist/admission/write-gate.js',
-        find: 'this.#scanned.add(scanned);',
-        replace: 'this.#scanned.add(scanned); await env.timers.sleep(300);',
+        find: 'return scanned === txn',
+        replace: 'await sender.sleep(300); return scanned === txn',
       },
+      {
+        file: 'server/dist/admission/sender.js',
+        find: 'removeWatch() {',
+        replace: 'sleep(ms) { return this.#host.env.timers.sleep(ms); } removeWatch() {',
+      },
+      { file: 'server/dist/admission/write-gate.js', find: "isYieldForced('step')", replace: 'true' },
       // A random compare of a range rarely holds. This one holds until the next write to the range.
       {
         file: 'sim/dist/api/draw-calls.js',

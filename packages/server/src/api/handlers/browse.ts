@@ -63,7 +63,7 @@ function serveBrowse<R extends BrowseRequest, T>(
     const isPastDeadline = (): boolean => env.clock.monotonicMs() >= deadlineMs;
     const walk = store.reads.walk(request.revision, (kv, at, gaps) => stepsOf({ kv, at, gaps, spans, isPastDeadline }, request), spans);
     ({ revision } = walk);
-    memory.hold(RESPONSE_BYTES);
+    memory.reserve(RESPONSE_BYTES);
     return walk.steps;
   };
   const deleted = store.deletions.waitFor(readableSpans(undefined, request), request.revision || store.state.revision);

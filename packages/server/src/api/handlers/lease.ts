@@ -152,7 +152,7 @@ export class LeaseService {
       return room === true ? undefined : room;
     };
     const keys = yield* store.leases.keysOf(id, true, size, check);
-    memory.hold(heapBytesOf(size.bytes, size.count));
+    memory.reserve(heapBytesOf(size.bytes, size.count));
     return { ...response, keys };
   }
 
@@ -165,7 +165,7 @@ export class LeaseService {
     const principal = authorize(this.#context, leaseRows.leaseLeases, request, call);
     const listHeader = header(this.#context, store.state.revision);
     const ids = yield* store.leases.list();
-    memory.hold(LISTED_LEASE_BYTES * ids.length);
+    memory.reserve(LISTED_LEASE_BYTES * ids.length);
     const visible = principal === undefined || principal.isRoot ? ids : yield* this.#visible(ids, principal, call);
     return yield* encodeLeaseList(listHeader, visible);
   }

@@ -113,7 +113,7 @@ export class Transactions {
 function held<T extends pb.TxnResponse | undefined>(read: T | Promise<T>, memory: ReadMemory): T | Promise<T> {
   if (read instanceof Promise) return read.then((response) => held(response, memory));
   const cost = read === undefined ? 0 : txnEncodingCost(read);
-  if (cost !== Infinity) memory.hold(cost);
+  if (cost !== Infinity) memory.reserve(cost);
   return read;
 }
 

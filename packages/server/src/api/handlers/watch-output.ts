@@ -1,15 +1,15 @@
 // The output of one watch stream. All responses pass through it in order, and it tells the stream when to stop producing.
 //
 // While its connection is blocked, it queues up to `watchQueueBytes`, as far as its sender has memory for that
-// (`admission/client-memory.ts`). Without such memory, it takes a small batch whenever all before it has left.
+// (`admission/unsent-events.ts`). Without such memory, it takes a small batch whenever all before it has left.
 //
 // A large revision is read from the history as the client takes it, and the responses behind it wait.
 import type { Timer, Timers } from '@distrokv/env';
 import { Encoded, FanOut, type ServerStream, type SharedCopies } from '@distrokv/grpc';
 import type { EventBatch, Steps } from '@distrokv/mvcc';
 import type { etcdserverpb as pb } from '@distrokv/proto';
-import type { ClientMemory, Output, Waiter } from '../../admission/client-memory.ts';
 import type { Sender } from '../../admission/sender.ts';
+import type { Output, UnsentEvents, Waiter } from '../../admission/unsent-events.ts';
 import { StreamedRevision } from './streamed-revision.ts';
 
 const SMALL_BATCH_BYTES = 64 << 10;
@@ -19,7 +19,7 @@ const MAX_STALL_MS = 60_000;
 export interface WatchOutputOptions {
   readonly call: ServerStream<pb.WatchRequest, pb.WatchResponse | Encoded>;
   readonly timers: Pick<Timers, 'every' | 'yield'>;
-  readonly memory: ClientMemory;
+  readonly unsent: UnsentEvents;
   readonly copies: SharedCopies<pb.WatchResponse>;
   readonly maxQueuedBytes: number;
   /** Called when it has room again, after `waitForRoom`. */
@@ -51,7 +51,7 @@ export class WatchOutput implements Output, Waiter {
   }
 
   get hasMemory(): boolean {
-    return this.#options.memory.hasRoomForEvents(this.sender);
+    return this.sender.events.roomBytes > 0;
   }
 
   get hasRoom(): boolean {
@@ -76,7 +76,7 @@ export class WatchOutput implements Output, Waiter {
   }
 
   waitForRoom(): void {
-    this.#options.memory.wait(this);
+    this.#options.unsent.wait(this);
   }
 
   resume(): boolean {
@@ -115,9 +115,9 @@ export class WatchOutput implements Output, Waiter {
   }
 
   #count({ length }: Uint8Array): void {
-    const { call, memory } = this.#options;
-    memory.countSent(this.sender, this, length);
-    if (call.connection !== undefined) memory.countSent(this.sender, call.connection, 0);
+    const { call, unsent } = this.#options;
+    unsent.countSent(this.sender.events, this, length);
+    if (call.connection !== undefined) unsent.countSent(this.sender.events, call.connection, 0);
   }
 
   #emit(messages: Encoded): void {
@@ -166,14 +166,14 @@ export class WatchOutput implements Output, Waiter {
   }
 
   *#streamSteps(revision: StreamedRevision): Steps<void> {
-    const { call, memory, timers } = this.#options;
+    const { call, unsent, timers } = this.#options;
     const maySend = (): boolean => this.#isClosed || this.hasMemory || this.#hasLeft;
     // The caller may be in the middle of the queue.
     yield Promise.resolve();
     while (!revision.isDone) {
       // A socket that has room takes the last chunk at the end of this event.
       if (!maySend()) yield timers.yield();
-      if (!maySend()) yield new Promise<void>((resolve) => memory.wait({ resume: () => maySend() && (resolve(), true) }));
+      if (!maySend()) yield new Promise<void>((resolve) => unsent.wait({ resume: () => maySend() && (resolve(), true) }));
       if (this.#isClosed) return;
       yield this.#sendChunk(revision) ? undefined : call.writable();
     }

@@ -10,7 +10,7 @@ import { type ServerConfig, serverDefaults } from '../../common/config.ts';
 import { stubAuth } from '../../test-support/auth-stub.ts';
 import { Replicas } from '../../test-support/replicas.ts';
 import { chainOf, serviceContext } from '../../test-support/service-context.ts';
-import { ClientMemory } from '../../admission/client-memory.ts';
+import { Account } from '../../admission/budget.ts';
 import { WatchService } from './watch.ts';
 
 const PROGRESS_MS = 10_000;
@@ -395,7 +395,7 @@ test('a large revision is read as its client takes it, and later responses follo
 
 test('a watch that is being read advances while others hold all memory for events, and they are not ended', async (t) => {
   const fixture = await stalledAtLargeDelete();
-  t.mock.method(ClientMemory.prototype, 'hasRoomForEvents', () => false);
+  t.mock.getter(Account.prototype, 'roomBytes', () => 0);
   const other = new FakeCall();
   void fixture.serve(other);
   other.create('config');

@@ -218,7 +218,7 @@ class WatchStream implements WatchSink {
     const options = {
       call,
       timers: env.timers,
-      memory: admission.memory,
+      unsent: admission.unsentEvents,
       copies: service.copies,
       maxQueuedBytes,
       onRoom: () => this.#onRoom(),
@@ -336,7 +336,7 @@ class WatchStream implements WatchSink {
     if (request.watchId !== 0 && this.#watches.has(request.watchId)) return reject('mvcc: duplicate watch ID provided on the WatchStream');
     // A token may have been unknown when the stream began. All watches of a stream count toward one sender.
     if (this.#watches.size === 0) this.#output.sender = admission.senders.of(this.#call);
-    const release = this.#hold(key.length + request.rangeEnd.length);
+    const release = this.#reserveKeys(key.length + request.rangeEnd.length);
     if (release instanceof GrpcError) return reject(reasonOf({ status: release.code, message: release.message }));
     const refusal = this.#output.sender.addWatch();
     if (refusal !== undefined) {
@@ -364,12 +364,12 @@ class WatchStream implements WatchSink {
   }
 
   /** Counts a tenant's long keys toward its calls. Returns the function that releases them, or the refusal. */
-  #hold(keyBytes: number): (() => void) | GrpcError | undefined {
+  #reserveKeys(keyBytes: number): (() => void) | GrpcError | undefined {
     const { sender } = this.#output;
     if (keyBytes < LONG_KEY_BYTES || !sender.isTenant) return undefined;
     try {
       // The store keeps them once as bytes, and once in a string that identifies the range.
-      return this.#context.admission.holdBytes(sender, 2 * keyBytes);
+      return sender.reserve(2 * keyBytes);
     } catch (error) {
       return error as GrpcError;
     }

@@ -12,6 +12,7 @@ import { defined } from '@distrokv/base';
 import { EncodedMessage, GrpcError, type Handlers, type ServerCall } from '@distrokv/grpc';
 import { ApiError, StaleCallerError, isBorrowed, isReadOnlyTxn, owned } from '@distrokv/mvcc';
 import { type Method, NUMBER_PROBE, NumberedWrite, type Service, acceptingNumbers, etcdserverpb as pb, type keyspb } from '@distrokv/proto';
+import { memoryOfCall } from '../../admission/controller.ts';
 import { failureOf } from '../audit/outcome.ts';
 import type { Credentials } from '../../common/credentials.ts';
 import type { Principal } from '../auth/principal.ts';
@@ -136,7 +137,7 @@ export class Chain {
       if (!isAdmitted) {
         const sender = admission.enter(call, principal, endpoint.cost);
         isAdmitted = true;
-        if (sender.isTenant && !endpoint.isUrgent) release = admission.hold(call, sender);
+        if (sender.isTenant && !endpoint.isUrgent) release = sender.reserve(memoryOfCall(call));
       }
       // The expiry barrier includes the read barrier.
       const wait = this.#expiryBarrier(endpoint, request, call) ?? (barrier === 'none' ? undefined : replica.linearize(isPatient(call)));
@@ -211,8 +212,8 @@ export class Chain {
   #fail(endpoint: Endpoint, call: ServerCall, error: unknown): Promise<never> {
     const status = this.#statusOf(endpoint, error);
     if (endpoint.isInternal) throw status;
-    const hold = this.#context.admission.holdRefusal(call, status, failureOf(status).outcome === 'denied');
-    return (hold ?? Promise.resolve()).then(() => Promise.reject(status as Error));
+    const delay = this.#context.admission.delayRefusal(call, status, failureOf(status).outcome === 'denied');
+    return (delay ?? Promise.resolve()).then(() => Promise.reject(status as Error));
   }
 
   #statusOf({ access, isInternal }: Endpoint, error: unknown): unknown {

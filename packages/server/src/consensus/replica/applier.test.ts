@@ -54,7 +54,7 @@ for (const [name, commandOf] of Object.entries(commands))
     assert.deepEqual([settled.length, store.state.appliedIndex, store.state.revision], [KEYS.length, 2, 1 + 2 * KEYS.length]);
   });
 
-test('the part of a delete that finishes in the background is charged to its sender', async () => {
+test('a command is charged to its user for its time in the log, but not for the part that finishes in the background', async () => {
   const memory = createMemoryEnv({ seed: 1 });
   const store = new Store(await openEngine({ env: memory, directory: '/db', keyspaces: storeKeyspaces, wal: 'none' }));
   for (let i = 0; i < 5000; i++) store.apply({ kind: 'put', request: pb.PutRequest.create({ key: utf8(`k${i}`) }) });
@@ -65,26 +65,26 @@ test('the part of a delete that finishes in the background is charged to its sen
   const applier = new Applier({
     env: { clock: { monotonicMs: () => ms++ }, timers } as unknown as Env,
     store,
-    proposals: { commandsOf: () => [], payerOf: () => 'sender', settle: () => {}, termApplied: () => {} },
+    proposals: { commandsOf: () => [], settle: () => {}, termApplied: () => {} },
     defersDeletes: true,
     onApplied: () => applied.resolve(),
     onConfiguration: () => {},
     onLevel: () => Promise.resolve(),
     onFatal: (error) => applied.reject(error),
   });
-  const laterPayers = new Set<unknown>();
+  const charged: string[] = [];
   applier.meter = {
     isOn: () => true,
-    charge: (payer, _user, _ms, isBackground) => isBackground && laterPayers.add(payer),
+    charge: (user) => void charged.push(user),
     onRemoteProposal: () => {},
   };
   const writer = new ProposalWriter();
   writer.begin({ origin: memberId(1n), session: 1, sequence: 1 });
-  writer.add(new LogCommand({ kind: 'delete-range', request: pb.DeleteRangeRequest.create({ key: utf8('k'), rangeEnd: utf8('l') }) }));
+  const request = pb.DeleteRangeRequest.create({ key: utf8('k'), rangeEnd: utf8('l') });
+  writer.add(new LogCommand({ kind: 'guarded', by: { name: 'shop', revision: 1 }, request: { kind: 'delete-range', request } }));
   applier.add([{ kind: 'command', index: logIndex(2), term: term(1), data: writer.finish() }]);
   await applied.promise;
   assert.equal(store.deletions.pending.length, 1);
-  laterPayers.clear();
   await applier.stop();
-  assert.deepEqual([...laterPayers], ['sender']);
+  assert.deepEqual(charged, ['shop']);
 });

@@ -17,7 +17,7 @@ const PUTS_PER_CLOCK_CHECK = 8;
 export interface ApplierOptions {
   readonly env: Env;
   readonly store: Store;
-  readonly proposals: Pick<Proposals, 'commandsOf' | 'settle' | 'termApplied'> & Partial<Pick<Proposals, 'payerOf'>>;
+  readonly proposals: Pick<Proposals, 'commandsOf' | 'settle' | 'termApplied'>;
   /** Whether large deletes finish in the background, so that `onApplied` may come before their end. */
   readonly defersDeletes?: boolean;
   readonly onApplied: (index: LogIndex) => void;
@@ -40,10 +40,10 @@ const SLOW_MS = 100;
 export interface ApplyMeter {
   /** Whether commands are worth timing one by one. */
   isOn(nowMs: number): boolean;
-  /** `payer` was given with a command of this member. `user` is known for that of any member while authentication is enabled. */
-  charge(payer: unknown, user: string | undefined, ms: number, isBackground: boolean): void;
-  /** Receives the size of each proposal that no client of this member waits for. */
-  onRemoteProposal(origin: MemberId, bytes: number): void;
+  /** Receives the time of each command that has a user, whichever member proposed it. */
+  charge(user: string, ms: number): void;
+  /** Called for each proposal that no client of this member waits for. */
+  onRemoteProposal(origin: MemberId): void;
 }
 
 /** Metrics on the time that it takes to apply entries. */
@@ -66,8 +66,8 @@ export class Applier {
   readonly metrics: ApplyMetrics = new ApplyMetrics();
   meter: ApplyMeter | undefined;
   readonly #options: ApplierOptions;
-  /** The current entry, if its commands are being timed, and when the current one started. */
-  #timed: EntryProgress | undefined;
+  /** Whether the commands of the current entry are being timed, and when the current one started. */
+  #isTimed = false;
   #commandStartMs = 0;
   /** The large deletes that are finishing in the background. */
   readonly #deletions = new Set<Promise<void>>();
@@ -90,10 +90,9 @@ export class Applier {
 
   #runDeletion(steps: Steps<void>): void {
     const { env } = this.#options;
-    const charge = this.#timed && this.#chargerOf(this.#timed, true);
     const running: Promise<void> = env.timers
       .yield()
-      .then(() => runInSlices(env, charge === undefined ? steps : timed(env, steps, charge), undefined))
+      .then(() => runInSlices(env, steps, undefined))
       .catch((error: unknown) => this.#fail(error))
       .finally(() => this.#deletions.delete(running));
     this.#deletions.add(running);
@@ -186,10 +185,10 @@ export class Applier {
   #applyCommands(entry: Entry, startMs: number): EntryProgress | Promise<EntryProgress> {
     const proposal = new ProposalReader(entry.data);
     const localCommands = this.#options.proposals.commandsOf(proposal);
-    if (localCommands === undefined) this.meter?.onRemoteProposal(proposal.origin, entry.data.length);
+    if (localCommands === undefined) this.meter?.onRemoteProposal(proposal.origin);
     // Results are collected only for local proposals. Other members compute the results for their own clients.
     const applied = { proposal, localCommands, results: localCommands && [] };
-    this.#timed = this.meter?.isOn(startMs) === true ? applied : undefined;
+    this.#isTimed = this.meter?.isOn(startMs) === true;
     this.#commandStartMs = startMs;
     return this.#applyRemaining(applied);
   }
@@ -202,7 +201,7 @@ export class Applier {
       const work = startCommand(store, applied);
       if (!isSteps(work)) {
         results?.push(work);
-        this.#charge(applied);
+        this.#charge();
         // Reading the clock has a cost, but it cannot be skipped entirely: a put may have to read a large previous
         // value.
         if (proposal.count % PUTS_PER_CLOCK_CHECK > 0) continue;
@@ -239,22 +238,16 @@ export class Applier {
     const remainder = this.#options.store.takeRemainder();
     if (result instanceof Error) remainder?.[Symbol.dispose]();
     applied.results?.push(remainder === undefined || result instanceof Error ? result : new Unfinished(result, remainder));
-    this.#charge(applied);
+    this.#charge();
   }
 
   /** A command is charged for as long as it has held up the log, including its waits for the disk. */
-  #charge(applied: EntryProgress): void {
-    if (this.#timed === undefined) return;
-    const nowMs = this.#options.env.clock.monotonicMs();
-    this.#chargerOf(applied, false)(nowMs - this.#commandStartMs);
+  #charge(): void {
+    if (!this.#isTimed) return;
+    const { env, store } = this.#options;
+    const nowMs = env.clock.monotonicMs();
+    if (store.authors.user !== undefined) this.meter?.charge(store.authors.user, nowMs - this.#commandStartMs);
     this.#commandStartMs = nowMs;
-  }
-
-  /** Returns a function that charges the sender of the current command, also after that command has ended. */
-  #chargerOf({ proposal, results }: EntryProgress, isBackground: boolean): (ms: number) => void {
-    const { proposals, store } = this.#options;
-    const [payer, user] = [results && proposals.payerOf?.(proposal.sequence, proposal.count - 1), store.authors.user];
-    return (ms) => this.meter?.charge(payer, user, ms, isBackground);
   }
 
   #resume(applied: EntryProgress): EntryProgress | Promise<EntryProgress> {
@@ -268,7 +261,6 @@ export class Applier {
    */
   #commit(entry: Entry, applied: EntryProgress | undefined): Promise<void> | undefined {
     const { store, proposals } = this.#options;
-    this.#timed = undefined;
     const stall = store.commit(entry.index, entry.term);
     if (applied?.results) proposals.settle(applied.proposal.sequence, applied.results);
     if (entry.term > this.#term) {
@@ -288,15 +280,6 @@ interface EntryProgress {
 
 /** The outcome of a command. These errors are deterministic: every member produces the same one. */
 type Result = CommandResult | ApiError | StoreLimitError;
-
-function* timed({ clock }: Env, steps: Steps<void>, charge: (ms: number) => void): Steps<void> {
-  let startMs = clock.monotonicMs();
-  for (const wait of steps) {
-    charge(clock.monotonicMs() - startMs);
-    yield wait;
-    startMs = clock.monotonicMs();
-  }
-}
 
 /** Starts the proposal's current command. */
 function startCommand(store: Store, { proposal, localCommands, results }: EntryProgress): Result | Steps<CommandResult> {

@@ -23,8 +23,6 @@ export const MAX_WAITING_BYTES: number = 64 << 20;
 interface Waiter {
   readonly resolve: (result: CommandResult) => void;
   readonly reject: (error: unknown) => void;
-  /** See `ApplyMeter`. */
-  readonly payer: unknown;
   readonly patience: LogCommand['patience'];
 }
 
@@ -121,13 +119,13 @@ export class Proposals {
    * Adds a command to the current batch. Resolves with the store's result. Rejects with the store's error, or with
    * GrpcError if the cluster cannot process the command.
    */
-  add(command: LogCommand, payer?: unknown): Promise<CommandResult> {
+  add(command: LogCommand): Promise<CommandResult> {
     const { maxWaitingBytes = MAX_WAITING_BYTES } = this.#options;
     // The command could never fit, so the error must not invite a retry.
     if (command.byteLength > maxWaitingBytes)
       return Promise.reject(requestTooLarge(`this member proposes at most ${maxWaitingBytes} bytes in one request`));
     if (this.#waitingBytes + command.byteLength > maxWaitingBytes) return Promise.reject(tooManyRequests());
-    return new Promise((resolve, reject) => this.#addToBatch(command, { resolve, reject, payer, patience: command.patience }));
+    return new Promise((resolve, reject) => this.#addToBatch(command, { resolve, reject, patience: command.patience }));
   }
 
   #currentBatch(): Batch {
@@ -237,10 +235,6 @@ export class Proposals {
   commandsOf(id: ProposalId): readonly (Command | undefined)[] | undefined {
     const isLocal = id.session === this.#options.session && id.origin === this.#options.origin;
     return isLocal ? this.#pending.get(id.sequence)?.commands : undefined;
-  }
-
-  payerOf(sequence: number, position: number): unknown {
-    return this.#pending.get(sequence)?.waiters[position]?.payer;
   }
 
   /** Responds to the clients of an applied proposal. `results` holds each command's result or error. */

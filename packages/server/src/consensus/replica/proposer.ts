@@ -17,11 +17,8 @@ export interface ProposerOptions extends Pick<ReplicaOptions, 'env' | 'maxComman
 
 export class Proposer {
   readonly levels: FeatureLevels;
-  /**
-   * Adds a command to the log. The time that it takes is reported for `payer` (see `ApplyMeter`). If the command has a
-   * range or many reads, its result may be `Unfinished`.
-   */
-  readonly submit: (command: LogCommand, payer?: unknown) => Promise<CommandResult>;
+  /** Adds a command to the log. If the command has a range or many reads, its result may be `Unfinished`. */
+  readonly submit: (command: LogCommand) => Promise<CommandResult>;
   readonly #options: ProposerOptions;
 
   constructor(options: ProposerOptions) {

@@ -166,7 +166,7 @@ export class Replica {
       configuration: () => this.#raft.status().configuration,
       levelOf: (peer) => options.peers.levelOf?.(peer),
     });
-    this.proposer = new Proposer({ ...options, levels: this.#levels, submit: (command, payer) => this.#submit(command, payer) });
+    this.proposer = new Proposer({ ...options, levels: this.#levels, submit: (command) => this.#submit(command) });
     this.#applier = new Applier({
       env,
       store,
@@ -240,12 +240,12 @@ export class Replica {
     return this.#levels.check(commands[kind].level) === undefined;
   }
 
-  #submit(command: LogCommand, payer: unknown): Promise<CommandResult> {
+  #submit(command: LogCommand): Promise<CommandResult> {
     if (this.#stopped) return Promise.reject(serverStopped());
     if (this.#readiness.isStale) return Promise.reject(noLeader());
     if (this.#raft.backlog > MAX_BACKLOG) return Promise.reject(tooManyRequests());
     this.#scheduleFlush();
-    return this.#proposals.add(command, payer);
+    return this.#proposals.add(command);
   }
 
   /**

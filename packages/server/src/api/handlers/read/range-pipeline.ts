@@ -14,7 +14,7 @@ import { type RoomCheck, StoreLimitError, isInKeyOrder } from '@distrokv/mvcc';
 import type { etcdserverpb as pb } from '@distrokv/proto';
 import { type ServiceContext, header } from '../context.ts';
 import type { AdmissionController } from '../../../admission/controller.ts';
-import { type Read, type ReadMemory, growIn, heapBytesOf } from '../../../admission/read-queue.ts';
+import { type Read, type ReadKind, type ReadMemory, growIn, heapBytesOf } from '../../../admission/read-queue.ts';
 import { chunkedRange, chunkedResult } from './chunked-range.ts';
 import { encodeRange, encodedRangeLength } from './encode-range.ts';
 import { encodingCost, isSmall } from './encode.ts';
@@ -49,16 +49,21 @@ export class RangePipeline {
   }
 
   serve(request: pb.RangeRequest, call: ServerCall): RangeReply | Promise<RangeReply> {
-    const { reads } = this.#admission;
-    const isShort = request.rangeEnd.length === 0 || (reads.isBehindLargeScans(call) && this.#context.store.reads.isShort(request));
-    return reads.admit(
-      isShort ? 'point' : 'scan',
-      request,
-      call,
-      this.#readAndEncode,
-      this.#readLater,
-      this.#context.store.reads.waitForRange(request),
-    );
+    if (request.rangeEnd.length === 0) return this.#admit('point', request, call, this.#readAndEncode);
+    if (!this.#admission.reads.isBehindLargeScans(call)) return this.#admit('scan', request, call, this.#readAndEncode);
+    // A short list joins the gets.
+    return this.#admission
+      .runAsync(this.#context.store.reads.isShort(request), call)
+      .then((isShort) => this.#admit(isShort ? 'point' : 'scan', request, call, this.#readLater));
+  }
+
+  #admit(
+    kind: ReadKind,
+    request: pb.RangeRequest,
+    call: ServerCall,
+    read: Read<pb.RangeRequest, RangeReply>,
+  ): RangeReply | Promise<RangeReply> {
+    return this.#admission.reads.admit(kind, request, call, read, this.#readLater, this.#context.store.reads.waitForRange(request));
   }
 
   readonly #readAndEncode: Read<pb.RangeRequest, RangeReply> = (request, call, memory) => {
@@ -79,13 +84,13 @@ export class RangePipeline {
   };
 
   async #bufferOrStream(request: pb.RangeRequest, call: ServerCall, memory: ReadMemory, arena: ValueArena): Promise<RangeReply> {
-    const hasRoom: RoomCheck = (bytes, count) => memory.tryHold(heapBytesOf(bytes, count)) && !isFasterStreamed(request, bytes, count);
+    const hasRoom: RoomCheck = (bytes, count) => memory.tryReserve(heapBytesOf(bytes, count)) && !isFasterStreamed(request, bytes, count);
     try {
       return await this.#encode(await this.#read(request, call, hasRoom, arena, true), call, memory, arena);
     } catch (error) {
       if (!(error instanceof StoreLimitError)) throw error;
       arena.release();
-      memory.hold(STREAMED_BYTES);
+      memory.reserve(STREAMED_BYTES);
       return chunkedRange(this.#context, request, call);
     }
   }
@@ -147,7 +152,7 @@ export class RangePipeline {
     const { kvs } = response;
     const cost = encodingCost(kvs);
     // A response with too many pairs to have a cost has reported its size while it was read.
-    if (cost !== Infinity) memory.hold(cost);
+    if (cost !== Infinity) memory.reserve(cost);
     const isOneStep = kvs.length < 2 || isSmall(kvs);
     if (!isOneStep) return this.#encodeInSteps(response, call, arena);
     const admitted = this.#admission.admitResponse(response, cost, call);

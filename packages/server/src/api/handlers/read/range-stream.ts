@@ -62,7 +62,7 @@ function* readChunks(context: ServiceContext, request: pb.RangeRequest, call: Ra
   const chunkBytes = config.rangeChunkBytes ?? config.maxRequestBytes;
   authorize(context, kvRows.rangeStream, request, call); // The read may have been queued.
   if (request.sortTarget === pb.SortTarget.KEY) {
-    memory.hold(STREAM_BYTES);
+    memory.reserve(STREAM_BYTES);
     const { chunks, toResponse } = store.reads.rangeChunks(request, chunkBytes, arena);
     return toResponse(yield* chunks);
   }
