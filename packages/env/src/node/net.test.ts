@@ -33,6 +33,21 @@ test('listen replaces a stale Unix socket, but not a socket in use or a regular 
   await assert.rejects(listen('text'), { code: 'address-in-use' });
 });
 
+test('each client of a Unix socket has an address of its own', async (t) => {
+  const directory = await mkdtemp(join(tmpdir(), 'distrokv-net-'));
+  t.after(() => rm(directory, { recursive: true }));
+  const address = { host: `unix:${join(directory, 'clients.sock')}`, port: 0 };
+  const remotes: string[] = [];
+  const listener = await nodeNetwork.listen(address, (socket) => {
+    remotes.push(socket.remote);
+    socket.destroy();
+  });
+  for (let i = 0; i < 2; i++) (await nodeNetwork.connect(address)).destroy();
+  while (remotes.length < 2) await sleep(10);
+  await listener.close();
+  assert.notEqual(remotes[0], remotes[1]);
+});
+
 /**
  * Returns, for both ends of each established connection to `port`, whether the kernel's keepalive timer is running. See
  * proc(5).

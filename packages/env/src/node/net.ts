@@ -162,8 +162,11 @@ async function listen(options: ListenOptions, onConnection: (socket: Socket) => 
   });
 }
 
+let connectionsWithoutPort = 0;
+
+/** A client of a Unix socket has no address. It gets a number in place of a port, so that it can be told from the others. */
 function remoteOf(socket: NodeSocket): string {
-  return hostAndPort(remoteAddressOf(socket) ?? 'unknown', socket.remotePort ?? 0);
+  return hostAndPort(remoteAddressOf(socket) ?? 'unknown', socket.remotePort ?? ++connectionsWithoutPort);
 }
 
 /**
