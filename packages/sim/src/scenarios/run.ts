@@ -17,6 +17,7 @@
 // - wide-area.ts: a majority keeps its leader and serves across long, thin and lossy links.
 // - low-space.ts: automatic history compaction prevents rejected writes, and keeps the last hour.
 // - membership.ts: automatic membership loses no write, never forms a second cluster, and converges.
+// - honest.ts: no burst of an honest client fails or stalls.
 // - tenants.ts: a careless tenant neither fails nor delays a quiet one, and a revoked watch ends.
 //
 // The world checks Raft's invariants and every fail-stop, a witness checks linearizability, and at the end each member's derived state is checked.
@@ -35,6 +36,7 @@ import { World } from '../world/world.ts';
 import { crashedLeaderScenario, leaderPriorityScenario, slowDiskScenario } from './leadership.ts';
 import { exactlyOnceScenario } from './exactly-once.ts';
 import { frozenLeaderScenario, grayScenario } from './gray.ts';
+import { honestScenario } from './honest.ts';
 import { lowSpaceScenario } from './low-space.ts';
 import { standbyScenario } from './standby.ts';
 import { autoRecoveryScenario, membershipScenario } from './membership.ts';
@@ -69,6 +71,7 @@ export type ScenarioName =
   | 'low-space'
   | 'membership'
   | 'sweep'
+  | 'honest'
   | 'tenants'
   | 'wide-area';
 
@@ -96,6 +99,7 @@ const SCENARIOS: Readonly<Record<ScenarioName, (cluster: World, seed: number) =>
   'low-space': lowSpaceScenario,
   membership: membershipScenario,
   sweep: sweepScenario,
+  honest: honestScenario,
   tenants: tenantsScenario,
   'wide-area': wideAreaScenario,
 };
@@ -136,6 +140,7 @@ export function scenarioOf(seed: number): ScenarioName | undefined {
   if (seed % 100 === 51) return 'membership';
   if (seed % 200 === 72) return 'tenants';
   if (seed % 50 === 13) return 'sweep';
+  if (seed % 80 === 26) return 'honest';
   if (seed % 200 === 82) return 'low-space';
   if (seed % 200 === 112) return 'slow-disk';
   if (seed % 200 === 114) return 'crashed-leader';
@@ -161,7 +166,7 @@ export async function runScenario(name: ScenarioName, seed: number, keepsLines =
     usesGrpc: true,
     yields,
     keepsLines,
-    socketDelayMs: ['large-requests', 'sweep', 'tenants', 'wide-area'].includes(name) ? 0.01 : 1,
+    socketDelayMs: ['large-requests', 'sweep', 'honest', 'tenants', 'wide-area'].includes(name) ? 0.01 : 1,
   });
   await world.run(async () => {
     let isOver = false;
