@@ -9,6 +9,7 @@ const summaries = {
   fleet: "a Kubernetes control plane's load through compaction, slow disks, a crash and gray failures, compared with etcd",
   clients: 'what real clients, proxies and Patroni lose through each failure of a member, compared with etcd',
   tenants: 'what each kind of careless tenant does to a quiet one',
+  honest: 'the burst of an honest client for every method, compared with etcd and an earlier version',
   workloads: "typical workloads through etcd's Go client, compared with etcd",
   apiserver: 'create, update and paginated list through kube-apiserver, compared with etcd',
   migration: 'the pause of writes while a running etcd is moved to three members',

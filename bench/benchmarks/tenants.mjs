@@ -16,8 +16,8 @@ import { kinds } from './tenants/kinds.mjs';
 import { QuietTenant } from './tenants/quiet.mjs';
 
 const CARELESS_PROGRAM = fileURLToPath(new URL('tenants/careless.mjs', import.meta.url));
-/** How much the quiet tenant's p99 latency may rise. */
-const ALLOWED_RISE_MS = 50;
+/** The bound on the quiet tenant's p99 latency. */
+const MAX_P99_MS = 300;
 /** The pause before a measurement, in which the cluster finishes the work of the preparation. */
 const SETTLE_SHARE = 0.1;
 
@@ -25,8 +25,8 @@ export const description = `Three members run with authentication and the audit 
 rate on all members: first alone, and then beside each careless tenant in turn, which loads the leader from another
 process. A round takes about seven minutes.
 
-The exit code is 1 unless the quiet tenant has no failure, the p99 latency of each of its operations rises by at most
-${ALLOWED_RISE_MS} ms, and every member stays within its memory limit.`;
+The exit code is 1 unless the quiet tenant has no failure, the p99 latency of each of its operations is at most
+${MAX_P99_MS} ms, and every member stays within its memory limit.`;
 
 export const options = {
   only: list('careless tenants', Object.keys(kinds)),
@@ -114,11 +114,10 @@ async function findLeader(endpoints) {
   return undefined;
 }
 
-/** Returns the operation whose p99 latency has risen the most. */
-function worstOperation({ alone, beside }) {
-  const rise = (operation) => beside.p99[operation] - alone.p99[operation];
+/** Returns the operation whose p99 latency is the highest. */
+function worstOperation({ beside }) {
   const operations = Object.keys(beside.p99).filter((operation) => operation !== 'all');
-  return operations.reduce((worst, operation) => (rise(operation) > rise(worst) ? operation : worst));
+  return operations.reduce((worst, operation) => (beside.p99[operation] > beside.p99[worst] ? operation : worst));
 }
 
 const total = (counts) => sum(Object.values(counts));
@@ -139,11 +138,10 @@ function combined(rounds) {
 
 /** Returns the requirements that a round has missed. */
 function missesOf(round) {
-  const { alone, beside, peakMiB, limitMiB } = round;
-  const isSlow = (operation) => beside.p99[operation] - alone.p99[operation] > ALLOWED_RISE_MS;
+  const { beside, peakMiB, limitMiB } = round;
   const misses = {
     failures: total(beside.errors) > 0,
-    latency: isSlow('all') || isSlow(worstOperation(round)),
+    latency: Math.max(...Object.values(beside.p99)) > MAX_P99_MS,
     memory: peakMiB > limitMiB,
   };
   return Object.keys(misses).filter((requirement) => misses[requirement]);

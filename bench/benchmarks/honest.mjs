@@ -1,0 +1,136 @@
+// Times the bursts of honest clients on DistroKV, on etcd and on an earlier version.
+import { randomBytes } from 'node:crypto';
+import { BURSTS, BURST_PREFIX, HonestClient, IDENTITIES, addAccounts, burstsOf, logIn } from '@distrokv/sim/bursts';
+import { sleep } from '../lib/async.mjs';
+import { comparisonOptions, membersOption, startCluster } from '../lib/cluster.mjs';
+import { freePort, loopbackUrl, startTcpProxy } from '../lib/network.mjs';
+import { command, integer, list, number } from '../lib/options.mjs';
+import { memoryMiB } from '../lib/procfs.mjs';
+import { formatNumber, formatTable, logProgress } from '../lib/report.mjs';
+import { roundsByRow, versionOf } from '../lib/results.mjs';
+import { openChannel } from '../lib/rpc.mjs';
+import { median, sum } from '../lib/statistics.mjs';
+
+const ALLOWED_RATIO = 1.25;
+const SLOW_BYTES_PER_MS = 8000;
+const MEMORY_ROW = 'peak-rss';
+const SERVERS = ['distrokv', 'etcd', 'baseline'];
+
+export const description = `Each method's burst runs without authentication, as root, and as a tenant within its limits. Nothing is retried. Every
+round has a new cluster for each server, and a server skips the bursts whose methods it lacks.
+
+The exit code is 1 if a burst fails on DistroKV but not on etcd, or if, without a tenant's limits, it takes more than
+${ALLOWED_RATIO} times as long as on the faster of the other servers.`;
+
+export const options = {
+  only: list(
+    'bursts',
+    BURSTS.map(({ name }) => name),
+  ),
+  identities: list('who makes them', IDENTITIES),
+  rounds: integer('rounds', 3),
+  warmup: integer('runs of all bursts before the first measurement', 1, { min: 0 }),
+  scale: number('factor on the numbers of calls and keys, in hundredths', 1, { min: 0.01 }),
+  members: membersOption,
+  ...comparisonOptions,
+  baseline: command('command that starts a member of an earlier version, to measure that too', undefined),
+};
+
+export async function run(settings, results) {
+  const servers = [...settings.servers, ...(settings.baseline === undefined ? [] : ['baseline'])];
+  if (servers.includes('etcd')) results.compareWith('etcd', () => versionOf(settings.etcd));
+  for (let i = 0; i < settings.rounds; i++) {
+    const round = {};
+    for (const server of i % 2 === 0 ? servers : servers.toReversed()) {
+      logProgress(`round ${i + 1}: ${server}`);
+      for (const [row, figures] of Object.entries(await measure(server, settings))) (round[row] ??= {})[server] = figures;
+    }
+    for (const [row, figures] of Object.entries(round)) results.add(row, figures);
+  }
+  const rows = Object.entries(roundsByRow(results.rows)).filter(([row]) => row !== MEMORY_ROW);
+  if (rows.some(([row, rounds]) => missesOf(row, rounds).length > 0)) process.exitCode = 1;
+}
+
+/** Returns the figures of one server by row, which is the name of a burst and an identity. */
+async function measure(server, { only, identities, warmup, scale, members, ...commands }) {
+  await using cluster = await startCluster(commands[server], { size: members });
+  const { endpoint } = await cluster.findMember('leader');
+  using slowLink = await startTcpProxy(Number(endpoint.split(':')[1]), forwardSlowly);
+  using channel = openChannel(endpoint);
+  const connect = (target) => openChannel(target, { maxReceiveBytes: 256 << 20 });
+  const hundredths = Math.round(100 * scale);
+  const host = {
+    size: { calls: 10 * hundredths, keys: 100 * hundredths },
+    unusedPeerUrls: [loopbackUrl(await freePort()), loopbackUrl(await freePort())],
+    connect: () => connect(endpoint),
+    connectSlowly: () => connect(new URL(slowLink.url).host),
+    sleep,
+    monotonicMs: () => performance.now(),
+    randomBytes,
+  };
+  const [rows, lacking] = [{}, new Set()];
+  let runs = 0;
+  const runBursts = async (identity) => {
+    for (const burst of burstsOf(identity).filter(({ name }) => only.includes(name) && !lacking.has(name))) {
+      const client = new HonestClient(host, await logIn(channel, identity), BURST_PREFIX + runs++);
+      const { ms, failures } = await client.run(burst);
+      const reasons = Object.keys(failures);
+      if (server !== 'distrokv' && reasons.some((reason) => reason.startsWith('unimplemented'))) lacking.add(burst.name);
+      else rows[`${burst.name} ${identity}`] = { ms, failures: sum(Object.values(failures)) };
+      if (reasons.length > 0 && !lacking.has(burst.name)) logProgress(`${burst.name} as ${identity}: ${reasons.slice(0, 3).join('; ')}`);
+    }
+  };
+  for (let i = 0; i < warmup; i++) await runBursts('anonymous');
+  for (const row of Object.keys(rows)) delete rows[row];
+  if (identities.includes('anonymous')) await runBursts('anonymous');
+  await addAccounts(channel);
+  for (const identity of identities) if (identity !== 'anonymous') await runBursts(identity);
+  return { ...rows, [MEMORY_ROW]: { peakMiB: Math.max(...cluster.members.map(({ pid }) => memoryMiB(pid).peak)) } };
+}
+
+function forwardSlowly(from, to) {
+  from.on('close', () => to.destroy());
+  from.on('data', (bytes) => {
+    from.pause();
+    to.write(bytes);
+    setTimeout(() => from.resume(), bytes.length / SLOW_BYTES_PER_MS);
+  });
+}
+
+const figuresOf = (rounds, server) => rounds.flatMap((round) => round[server] ?? []);
+const failuresOf = (rounds, server) => sum(figuresOf(rounds, server).map(({ failures }) => failures));
+
+/** A burst that has failed has no time. */
+function timeOf(rounds, server) {
+  const times = figuresOf(rounds, server).map(({ ms }) => ms);
+  return times.length === 0 || failuresOf(rounds, server) > 0 ? NaN : median(times);
+}
+
+function ratioOf(rounds) {
+  const others = [timeOf(rounds, 'etcd'), timeOf(rounds, 'baseline')].filter(Number.isFinite);
+  return others.length === 0 ? NaN : timeOf(rounds, 'distrokv') / Math.min(...others);
+}
+
+function missesOf(row, rounds) {
+  const misses = {
+    failures: failuresOf(rounds, 'distrokv') > 0 && failuresOf(rounds, 'etcd') === 0,
+    time: !row.endsWith(' tenant') && ratioOf(rounds) > ALLOWED_RATIO,
+  };
+  return Object.keys(misses).filter((requirement) => misses[requirement]);
+}
+
+export function format({ [MEMORY_ROW]: memory, ...rows }) {
+  const servers = SERVERS.filter((server) => figuresOf(memory, server).length > 0);
+  const lines = BURSTS.flatMap(({ name }) => {
+    const names = IDENTITIES.map((identity) => `${name} ${identity}`);
+    const measured = names.filter((row) => row in rows);
+    const cell = (rounds) =>
+      servers.map((server) => (failuresOf(rounds, server) > 0 ? 'failed' : formatNumber(timeOf(rounds, server)))).join(' / ');
+    const misses = [...new Set(measured.flatMap((row) => missesOf(row, rows[row])))];
+    const verdict = misses.length === 0 ? 'met' : `missed: ${misses.join(', ')}`;
+    return measured.length === 0 ? [] : [[name, ...names.map((row) => (row in rows ? cell(rows[row]) : '')), verdict]];
+  });
+  const peaks = servers.map((server) => formatNumber(Math.max(...figuresOf(memory, server).map(({ peakMiB }) => peakMiB))));
+  const table = formatTable(['Burst', 'Anonymous', 'Root', 'Tenant', 'Target'], lines);
+  return `Milliseconds for ${servers.join(' / ')}. Peak RSS: ${peaks.join(' / ')} MiB.\n\n${table}`;
+}
