@@ -13,6 +13,8 @@ import { median, sum } from '../lib/statistics.mjs';
 
 const ALLOWED_RATIO = 1.25;
 const SLOW_BYTES_PER_MS = 8000;
+/** The membership can change only after the members have been connected for 5 s. */
+const CONNECTED_MS = 6000;
 const MEMORY_ROW = 'peak-rss';
 const SERVERS = ['distrokv', 'etcd', 'baseline'];
 
@@ -54,6 +56,7 @@ export async function run(settings, results) {
 /** Returns the figures of one server by row, which is the name of a burst and an identity. */
 async function measure(server, { only, identities, warmup, scale, members, ...commands }) {
   await using cluster = await startCluster(commands[server], { size: members });
+  if (members > 1) await sleep(CONNECTED_MS);
   const { endpoint } = await cluster.findMember('leader');
   using slowLink = await startTcpProxy(Number(endpoint.split(':')[1]), forwardSlowly);
   using channel = openChannel(endpoint);

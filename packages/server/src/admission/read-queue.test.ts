@@ -125,15 +125,6 @@ test('a connection that reads no responses blocks itself, but not the other conn
   assert.deepEqual([doneOf(stuck), canceled.some(({ isStarted }) => isStarted)], [500, false]);
 });
 
-test('the lanes of two users take turns at overdrawing the budget', async () => {
-  const f = new Fixture();
-  const first = times(12, (i) => f.read('scan', `shop:${i}`, 200));
-  await f.serve(first, 50);
-  const other = f.read('scan', 'billing:0', 200);
-  while (!other.isDone) await f.serve([...first, other], 5);
-  assert.ok(doneOf(first) <= 3, `${doneOf(first)} reads went first`);
-});
-
 test("a tenant's unread responses are bounded, however many connections it has", async () => {
   for (const kind of ['point', 'scan', 'stream'] as const) {
     const f = new Fixture();

@@ -14,6 +14,8 @@ import type { World } from '../world/world.ts';
 const SIZE = { calls: 100, keys: 1000 } as const;
 /** Less than any timeout that would end a wait, so a call that only a timeout lets advance is caught. */
 const MAX_WAIT_MS = 3000;
+/** As in etcd, the membership can change only after the members have been connected for 5 s. */
+const CONNECTED_MS = 6000;
 
 export async function honestScenario(world: World, seed: number): Promise<void> {
   const { random, machines, time } = world;
@@ -23,6 +25,7 @@ export async function honestScenario(world: World, seed: number): Promise<void> 
   while (machines.length < size)
     world.addMachine(size, { memtableBytes: 2 << 20 }, { memoryLimitBytes: LEAST_MEMORY_BYTES }, { syncMs: [2, 10] }).start();
   await untilHealthy(world);
+  await world.sleep(CONNECTED_MS);
   const leader = await untilLeader(world);
   if (identity !== 'anonymous') await addAccounts(leader.channel);
   const host: BurstHost = {
