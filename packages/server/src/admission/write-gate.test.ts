@@ -53,13 +53,13 @@ function setUp(keyCount: number) {
   });
   const senders = { busy: { flow: 'busy', throttleMs: 0 } as Sender, quiet: { flow: 'quiet', throttleMs: 0 } as Sender };
   const submit = (flow: keyof typeof senders, each: Command): Promise<unknown> => gate.submit(senders[flow], new LogCommand(each));
-  return { time, proposed, queues, scans, submit };
+  return { time, proposed, queues, reads, scans, submit };
 }
 
 test('small deletes of one range share a commit, and each takes the window of its keys', async () => {
   for (const [deletedKeys, atOnce] of [
     [1, 100],
-    [400, 10],
+    [400, 11],
   ] as const) {
     const { time, proposed, submit } = setUp(deletedKeys);
     const writes = Array.from({ length: 100 }, () => submit('busy', DELETE));
@@ -67,6 +67,16 @@ test('small deletes of one range share a commit, and each takes the window of it
     await time.advance(200);
     await Promise.all(writes);
   }
+});
+
+test('a queued delete takes the window of the keys that the deletes ahead of it have left', async () => {
+  const { time, proposed, reads, submit } = setUp(400);
+  const writes = Array.from({ length: 100 }, () => submit('busy', DELETE));
+  reads.countKeys = () => 1;
+  await time.advance(15);
+  assert.equal(proposed.length, 100);
+  await time.advance(100);
+  await Promise.all(writes);
 });
 
 for (const command of WAITING)

@@ -29,7 +29,6 @@ import {
 import type { etcdserverpb as pb } from '@distrokv/proto';
 import type { Sender } from './sender.ts';
 import type { WaitingWrite, WriteQueues } from './write-queues.ts';
-import { costOf } from './write-window.ts';
 
 const NONE: readonly never[] = [];
 
@@ -107,7 +106,7 @@ export class WriteGate {
   #queue(sender: Sender, logged: LogCommand, deadlineMs: number): Promise<CommandResult> {
     const deletes = rangesOf(logged, 'requestDeleteRange');
     const deletedKeys = this.#countKeys(deletes);
-    const result = this.#options.queues.submit(sender, logged, costOf(logged, deletedKeys), deadlineMs);
+    const result = this.#options.queues.submit(sender, logged, deadlineMs, deletedKeys, () => this.#countKeys(deletes));
     if (deletedKeys >= LARGE_DELETE_KEYS)
       this.#block(
         sender,

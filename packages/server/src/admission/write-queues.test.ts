@@ -7,7 +7,6 @@ import { type Command, LogCommand, readPut } from '@distrokv/mvcc';
 import { keyspb, etcdserverpb as pb } from '@distrokv/proto';
 import type { Sender } from './sender.ts';
 import { WriteQueues } from './write-queues.ts';
-import { costOf } from './write-window.ts';
 
 const PUT: Command = { kind: 'put', request: pb.PutRequest.create({ key: utf8('k'), value: new Uint8Array(4000) }) };
 const TOO_MANY = { message: 'etcdserver: too many requests' };
@@ -37,7 +36,7 @@ class Pipeline {
   }
 
   submit(sender: Partial<Sender>, logged: LogCommand, deadlineMs?: number): Promise<unknown> {
-    return this.queues.submit(Object.assign(sender, { throttleMs: sender.throttleMs ?? 0 }) as Sender, logged, costOf(logged), deadlineMs);
+    return this.queues.submit(Object.assign(sender, { throttleMs: sender.throttleMs ?? 0 }) as Sender, logged, deadlineMs);
   }
 
   async #run(): Promise<void> {

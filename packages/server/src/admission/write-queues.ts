@@ -16,7 +16,7 @@ import type { CommandResult, LogCommand } from '@distrokv/mvcc';
 import { tooManyRequests } from '../consensus/replica/errors.ts';
 import { Account, Budget } from './budget.ts';
 import type { Sender } from './sender.ts';
-import { WriteWindow } from './write-window.ts';
+import { KEY_COST, WriteWindow, costOf } from './write-window.ts';
 
 /** One flow can use most of the memory, but it is refused before the smaller ones are. */
 const SHARE_FACTOR = 15;
@@ -41,7 +41,7 @@ interface Flow {
   /** The writes that wait or are in flight. */
   readonly memory: Account;
   /** It may still have writes that have been refused. */
-  readonly queue: { readonly write: WaitingWrite; readonly cost: number; readonly resolve: (result: Promise<CommandResult>) => void }[];
+  readonly queue: { readonly write: WaitingWrite; readonly cost: number; readonly propose: () => void }[];
   /** The writes in flight that were proposed since the last stall. */
   inFlight: { count: number; cost: number };
   /** How long its queue has waited for a write to complete. */
@@ -73,11 +73,24 @@ export class WriteQueues {
     return this.#waiting.size;
   }
 
-  /** Proposes a command, which may wrap a borrowed request, once its flow's window and throttle allow it. */
-  submit(sender: Sender, logged: LogCommand, cost: number, deadlineMs: number = Infinity): Promise<CommandResult> {
+  /**
+   * Proposes a command, which may wrap a borrowed request, once its flow's window and throttle allow it. Its range deletes
+   * would remove `deletedKeys` now. If it has waited, `recount` gives their number after the writes ahead of it.
+   */
+  submit(
+    sender: Sender,
+    logged: LogCommand,
+    deadlineMs: number = Infinity,
+    deletedKeys = 0,
+    recount?: () => number,
+  ): Promise<CommandResult> {
     const flow = this.#flowOf(sender);
-    if (flow.queue.length === 0 && this.#mayPropose(flow, logged, cost)) return this.#propose(flow, logged, cost);
-    return new Promise((resolve, reject) => flow.queue.push({ write: this.wait(sender, logged, deadlineMs, reject), cost, resolve }));
+    const cost = costOf(logged);
+    if (flow.queue.length === 0 && this.#mayPropose(flow, logged, cost)) return this.#propose(flow, logged, cost, deletedKeys);
+    return new Promise((resolve, reject) => {
+      const write = this.wait(sender, logged, deadlineMs, reject);
+      flow.queue.push({ write, cost, propose: () => resolve(this.#propose(flow, write.logged, cost, recount?.() ?? 0)) });
+    });
   }
 
   /** Counts a write that waits, in a queue or at the gate, and rejects it if that takes too long. Throws if it has no room. */
@@ -124,7 +137,8 @@ export class WriteQueues {
     return this.#window.admits(inFlight.cost + cost) && !isYieldForced('admission');
   }
 
-  #propose(flow: Flow, logged: LogCommand, cost: number): Promise<CommandResult> {
+  #propose(flow: Flow, logged: LogCommand, namedCost: number, deletedKeys: number): Promise<CommandResult> {
+    const cost = namedCost + KEY_COST * deletedKeys;
     const [{ inFlight, memory }, { byteLength }] = [flow, logged];
     const result = this.#submit(logged);
     inFlight.count++;
@@ -173,10 +187,10 @@ export class WriteQueues {
   /** Proposes the queued writes that now fit, and forgets a flow that is idle. */
   #drain(flow: Flow): void {
     for (let first = flow.queue[0]; first !== undefined; first = flow.queue[0]) {
-      const { write, cost, resolve } = first;
+      const { write, cost, propose } = first;
       if (this.#waiting.has(write) && !this.#mayPropose(flow, write.logged, cost)) return;
       flow.queue.shift();
-      if (write.leave()) resolve(this.#propose(flow, write.logged, cost));
+      if (write.leave()) propose();
     }
     if (flow.memory.bytes === 0) this.#flows.delete(flow.sender.flow);
   }

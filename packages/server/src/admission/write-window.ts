@@ -17,7 +17,7 @@ import { type LogCommand, definitionOf, unguarded } from '@distrokv/mvcc';
 /** A command takes about as much CPU time as this many bytes of its payload. */
 const COMMAND_COST = 1024;
 /** The same for each further key or range that it names, and for each key that it deletes from a range. */
-const KEY_COST = 256;
+export const KEY_COST = 256;
 /** Every flow may have this much in flight, which is more than most clients ever use. */
 const MIN_WINDOW = 128 << 10;
 const INITIAL_WINDOW = 1 << 20;
@@ -32,11 +32,11 @@ const ROUNDS_BETWEEN_PROBES = 48;
 /** If the target is missed for this long, the disk may have become slow, so probe sooner. */
 const STUCK_MS = 2000;
 
-/** Estimates how long a command holds up the log, if its range deletes remove `deletedKeys`. */
-export function costOf({ byteLength, command }: LogCommand, deletedKeys = 0): number {
+/** Estimates how long a command holds up the log. */
+export function costOf({ byteLength, command }: LogCommand): number {
   const inner = command && unguarded(command);
   const scope = inner && definitionOf(inner.kind).scope(inner.request);
-  return COMMAND_COST + byteLength + KEY_COST * (deletedKeys + (typeof scope === 'object' ? Math.max(0, scope.length - 1) : 0));
+  return COMMAND_COST + byteLength + (typeof scope === 'object' ? KEY_COST * Math.max(0, scope.length - 1) : 0);
 }
 
 export class WriteWindow {
