@@ -252,7 +252,9 @@ export class Store extends ReplicatedState {
    * the revision.
    */
   get isMidEntry(): boolean {
-    return !this.#writes.isDrained;
+    // A raised revision comes without a write.
+    const { revision: current, compactRevision } = this.state;
+    return !this.#writes.isDrained || (this.#isEntryOpen && compactRevision === current && compactRevision > this.#historyTrimmedTo);
   }
 
   /**
