@@ -126,7 +126,7 @@ for (const name of packages) {
       assert.equal(manifest.engines.node, '>=20.19');
       assert.deepEqual(Object.keys(manifest.exports), [
         '.',
-        ...(name === 'sim' ? ['./cluster', './world', './loads'] : []),
+        ...(name === 'sim' ? ['./cluster', './world', './loads', './bursts'] : []),
         './package.json',
       ]);
       assert.ok(manifest.files.includes('dist') && manifest.files.includes('src'));
