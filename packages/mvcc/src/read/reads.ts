@@ -154,12 +154,9 @@ export class Reads {
   /** Returns true if a range costs no more than a get of a large value. */
   *isShort({ key, rangeEnd, revision: requested }: pb.RangeRequest): Steps<boolean> {
     this.checkRevision(requested);
-    return yield* hasFewKeys(
-      this.#kv,
-      keyRange(key, rangeEnd),
-      requested > 0 ? revision(requested) : this.#state.revision,
-      this.#caches.gaps,
-    );
+    using _ = this.#retention.hold();
+    const at = requested > 0 ? revision(requested) : this.#state.revision;
+    return yield* hasFewKeys(this.#kv, keyRange(key, rangeEnd), at, this.#caches.gaps);
   }
 
   /** Returns a size limit for one response. */
