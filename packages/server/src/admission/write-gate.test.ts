@@ -42,7 +42,7 @@ function setUp(keyCount: number) {
     return time.timers.sleep(10).then(() => undefined);
   });
   const gate = new WriteGate({
-    store: { deletions: { pending: [], affecting: () => [] }, reads } as unknown as WriteGateOptions['store'],
+    store: { deletions: { pending: [], affecting: () => [] }, leases: { get: () => ({}) }, reads } as unknown as WriteGateOptions['store'],
     queues,
     async run(steps) {
       for (let step = steps.next(); ; step = steps.next()) {
@@ -117,4 +117,14 @@ test("a large scan is finished once it has started, and holds up only its sender
   await time.advance(100);
   await Promise.all([started, later]);
   assert.deepEqual([proposed.slice(2).map(({ kind }) => kind), queues.queuedBytes], [['txn', 'put'], 0]);
+});
+
+test('a repeated revocation does not enter the log behind the first, and that of another lease does', async () => {
+  const { time, proposed, submit } = setUp(1);
+  const revocations = [1n, 1n, 2n].map((id): Command => ({ kind: 'lease-revoke', request: { id } }));
+  const writes = revocations.map((each) => submit('busy', each));
+  assert.deepEqual(proposed, [revocations[0], revocations[2]]);
+  await time.advance(50);
+  await Promise.all(writes);
+  assert.equal(proposed.length, 3);
 });

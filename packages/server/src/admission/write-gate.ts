@@ -5,6 +5,7 @@
 //    not wait for those that others send meanwhile, or a stream of them would starve it. A small delete is an ordinary write.
 // 2. The scan of its compares of many keys, which then need only be validated (mvcc/src/compare.ts).
 // 3. Its sender's earlier writes of its keys that wait here, so that the writes of a key keep their order.
+// 4. An earlier revocation of the lease that it revokes, which may turn out to be a large delete.
 import { deferred, isYieldForced } from '@distrokv/base';
 import {
   type Command,
@@ -50,6 +51,8 @@ interface Blocker {
 export class WriteGate {
   readonly #options: WriteGateOptions;
   readonly #blockers = new Set<Blocker>();
+  /** The revocations that are queued or in flight, by lease. */
+  readonly #revocations = new Map<bigint, Promise<unknown>>();
   #lastNumber = 0;
 
   constructor(options: WriteGateOptions) {
@@ -114,6 +117,11 @@ export class WriteGate {
         deletes.map(({ key, rangeEnd }) => keyRange(key, rangeEnd)),
         result,
       );
+    const lease = revokedLeaseOf(logged);
+    if (lease !== undefined && this.#options.store.leases.get(lease) !== undefined) {
+      const end = (): boolean => this.#revocations.delete(lease);
+      this.#revocations.set(lease, result.then(end, end));
+    }
     return result;
   }
 
@@ -134,6 +142,8 @@ export class WriteGate {
   /** Returns a promise if the command must wait. Of the blockers after `lastEarlier`, only its sender's deletes count. */
   #blockerOf(sender: Sender, logged: LogCommand, lastEarlier: number): Promise<unknown> | undefined {
     const { deletions } = this.#options.store;
+    const lease = this.#revocations.size === 0 ? undefined : revokedLeaseOf(logged);
+    if (lease !== undefined && this.#revocations.has(lease)) return this.#revocations.get(lease);
     if (this.#blockers.size + deletions.pending.length === 0) return undefined;
     const command = unguarded(logged.decode());
     const scope = scopeOf(command);
@@ -160,6 +170,11 @@ export class WriteGate {
 }
 
 const scopeOf = ({ kind, request }: Unguarded): readonly KeyRange[] | 'everything' => definitionOf(kind).scope(request);
+
+function revokedLeaseOf({ command }: LogCommand): bigint | undefined {
+  const inner = command && unguarded(command);
+  return inner?.kind === 'lease-revoke' ? inner.request.id : undefined;
+}
 
 function txnOf({ kind, request }: Unguarded): pb.TxnRequest | undefined {
   return kind === 'txn' ? request : kind === 'write' ? request.request?.txn : undefined;
