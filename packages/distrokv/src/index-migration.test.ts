@@ -4,7 +4,7 @@ import { getEventListeners } from 'node:events';
 import { test } from 'node:test';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { type MigrateProgress, type Space, indexed, json } from '@distrokv/kv';
+import { type IndexDefinition, type MigrateProgress, type Space, indexed, json } from '@distrokv/kv';
 import { CLEAN, INDEXES, type User, ids, setUpUsers, user } from './test-support/indexed-users.ts';
 import { setUp } from './test-support/store-fixture.ts';
 
@@ -152,4 +152,36 @@ test('no call leaves a listener on its signal, a key behind, or a reference to i
   (runInNewContext('gc') as () => void)();
   assert.deepEqual([getEventListeners(signal, 'abort'), await count('users'), definitions[0]?.deref()], [[], 1, undefined]);
   await kv.close();
+});
+
+test('a record that a migration skips is in every index once it is corrected', async (t) => {
+  const { kv } = await setUp(t);
+  const inUpperCase = ({ team }: User): string => (team as string).toUpperCase();
+  const definitions: { indexes: Record<string, IndexDefinition<User>>; rewrite?: (old: User) => User }[] = [
+    { indexes: { email: INDEXES.email, team: { key: inUpperCase } } },
+    { indexes: { email: INDEXES.email }, rewrite: (old: User): User => ({ ...old, team: inUpperCase(old) }) },
+  ];
+  for (const [i, definition] of definitions.entries()) {
+    const plain = kv.space(`users${i}/`, json<User>());
+    await plain.set('1', user('a'));
+    const users = indexed(plain, { version: 1, ...definition });
+    await users.migrate({ onUnreadable() {} });
+    await users.set('1', user('a', { team: 'X' }));
+    await assert.rejects(users.set('2', user('a', { team: 'X' })), { kind: 'duplicate' });
+    assert.deepEqual(await users.verify(), { ...CLEAN, records: 1 });
+  }
+});
+
+test('a record that is moved behind a running rewrite gets the new shape too', async (t) => {
+  const { users, plain } = await setUpUsers(t);
+  await fill(users, 150);
+  const next = indexed(plain, { version: 2, indexes: INDEXES, rewrite: (old) => ({ ...old, team: 'new' }) });
+  const stop = new AbortController();
+  await assert.rejects(next.migrate({ signal: stop.signal, onProgress: () => stop.abort() }), { code: 'cancelled' });
+  await next.transaction(async (tx) => {
+    tx.set('0', (await tx.get('1149')) as User);
+    tx.delete('1149');
+  });
+  await next.migrate();
+  assert.equal((await next.by.team.list({ prefix: ['new'] }).toArray()).length, 150);
 });

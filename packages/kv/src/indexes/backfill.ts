@@ -6,7 +6,6 @@ import { equalBytes, messageOf, quote } from '@distrokv/base';
 import type { Call } from '../call.ts';
 import { KvError, throwAfterEffect } from '../errors.ts';
 import { MAX_TXN_OPS, type Stored } from '../spaces/reads.ts';
-import { checkUpdateResult } from '../spaces/update.ts';
 import type { DeclaredIndex } from './declared-index.ts';
 import { IndexError } from './index-error.ts';
 import type { RecordChange } from './plan.ts';
@@ -18,7 +17,7 @@ const CONCURRENT_GROUPS = 8;
 
 export interface BackfillOptions<V> {
   readonly fill: readonly DeclaredIndex<V>[];
-  readonly rewrite: ((value: V) => V) | undefined;
+  readonly rewrites: boolean;
   readonly call: Call;
   /** Gets the error of a record that cannot be indexed, and throws unless the record is to be skipped. */
   readonly onRejected: (error: KvError) => void;
@@ -62,7 +61,7 @@ export class Backfill<V, K> {
     try {
       const changes = group.map((old) => ({ key: old.key, old, write: this.#rewritten(old) }));
       if (fill.length === 0 && changes.every(({ write }) => write === undefined)) return;
-      if ((await attempt(this.#table, { changes }, call, { fill })).conflict === undefined) return onCommit();
+      if ((await attempt(this.#table, { changes }, call, { fill: { indexes: fill } })).conflict === undefined) return onCommit();
     } catch (error) {
       if (error instanceof KvError && !concernsRecord(error)) throw error;
       if (error instanceof KvError && error.code === 'too-large' && error.key === undefined)
@@ -72,24 +71,23 @@ export class Backfill<V, K> {
     await this.#commit(group.slice(half));
   }
 
-  async #commitAlone(key: Uint8Array): Promise<void> {
+  async #commitAlone(key: Uint8Array, isPartial = false): Promise<void> {
     const { fill, call, onCommit, onRejected } = this.#options;
     try {
-      await writeRecord(this.#table, key, (old) => old && this.#rewritten(old), call, { fill });
+      const decide = (old: Stored | undefined): RecordChange['write'] => (isPartial ? undefined : old && this.#rewritten(old));
+      await writeRecord(this.#table, key, decide, call, { fill: { indexes: fill, isPartial } });
       onCommit();
-    } catch (error) {
-      if (!(error instanceof KvError)) onRejected(unindexable(key, error));
-      else if (concernsRecord(error)) onRejected(error);
-      else throw error;
+    } catch (thrown) {
+      const error = thrown instanceof KvError ? thrown : unindexable(key, thrown);
+      if (!concernsRecord(error)) throw error;
+      onRejected(error);
+      if (!isPartial && error.code === 'unreadable') await this.#commitAlone(key, true);
     }
   }
 
   #rewritten(old: Stored): RecordChange['write'] {
-    const { rewrite } = this.#options;
-    if (rewrite === undefined) return undefined;
-    const result = rewrite(this.#table.decodeValue(old));
-    checkUpdateResult(result, 'rewrite');
-    const value = this.#table.values.encode(result);
+    if (!this.#options.rewrites) return undefined;
+    const value = this.#table.rewritten(old);
     return equalBytes(value, old.value) ? undefined : { key: old.key, value, expiry: keptExpiry(old) };
   }
 }

@@ -91,7 +91,7 @@ class Step<V, K> {
     const [table, { kept, complete }, { onUnreadable, onProgress }] = [this.#table, this.#view, this.#options];
     const backfill = new Backfill(table, {
       fill: kept.filter((index) => !complete.includes(index)),
-      rewrite: state.rewriting ? table.rewrite : undefined,
+      rewrites: state.rewriting,
       call: this.#call,
       onCommit: this.#onCommit,
       onRejected(error) {

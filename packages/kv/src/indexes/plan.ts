@@ -46,17 +46,24 @@ interface Entry<V> {
 /** By `mapKeyOf` of the entry. */
 type Entries<V> = Map<string, Entry<V>>;
 
-/**
- * `fill` has the indexes in which a record may lack entries for its old value. Throws if a new value cannot be indexed. The
- * changes must have distinct keys.
- */
+/** Marks the changes of a backfill, which has applied the rewrite itself. */
+export interface Fill<V> {
+  /** The indexes in which a record may lack entries for its old value. */
+  readonly indexes: readonly DeclaredIndex<V>[];
+  /** Leaves out the entries that cannot be computed. A record that is skipped needs the others, because writes assume them. */
+  readonly isPartial?: boolean;
+}
+
+/** Throws if a new value cannot be indexed. The changes must have distinct keys. */
 export async function planChanges<V, K>(
   table: Table<V, K>,
   view: View<V>,
-  changes: readonly RecordChange[],
+  wanted: readonly RecordChange[],
   call: Call,
-  fill: readonly DeclaredIndex<V>[] = [],
+  fill?: Fill<V>,
 ): Promise<Plan> {
+  const isRewriting = fill === undefined && view.state?.rewriting === true && view.state.version === table.version;
+  const changes = isRewriting ? wanted.map((change) => inNewShape(table, change)) : wanted;
   const conditions = [view.condition];
   const writes: Write[] = [];
   const added: Entry<V>[] = [];
@@ -67,9 +74,13 @@ export async function planChanges<V, K>(
     if (write !== undefined) writes.push(write);
     const before = write === undefined ? undefined : oldEntries(table, view.kept, change);
     const value = write === undefined ? old : 'value' in write ? { ...write, modRevision: 0 } : undefined;
-    const after = value && entriesOf(table, view.kept, change, table.decodeValue(value));
+    const after =
+      fill?.isPartial === true
+        ? oldEntries(table, view.kept, change)
+        : value && entriesOf(table, view.kept, change, table.decodeValue(value));
     const movesAll = changesExpiry(change);
-    for (const [name, entry] of after ?? []) if (movesAll || fill.includes(entry.index) || before?.has(name) === false) added.push(entry);
+    for (const [name, entry] of after ?? [])
+      if (movesAll || fill?.indexes.includes(entry.index) === true || before?.has(name) === false) added.push(entry);
     for (const [name, entry] of before ?? []) if (after?.has(name) !== true) removed.push(entry);
   }
   const claimed = added.filter(({ index }) => index.isUnique);
@@ -81,6 +92,13 @@ export async function planChanges<V, K>(
   const inherited = added.some(({ change }) => inheritsOwnExpiry(change)) ? await remainingTtls(table, changes, call) : undefined;
   for (const entry of added) writes.push(putOf(entry, inherited?.get(entry.change)));
   return { conditions, writes };
+}
+
+/** A writer could otherwise copy a value of the old shape to a key that the backfill has passed. */
+function inNewShape<V, K>(table: Table<V, K>, change: RecordChange): RecordChange {
+  const { write } = change;
+  if (write === undefined || !('value' in write)) return change;
+  return { ...change, write: { ...write, value: table.rewritten({ ...write, modRevision: 0 }) } };
 }
 
 /** Throws a TypeError if a function of an index fails, and KvError `too-large` if there are too many entries. */

@@ -5,6 +5,7 @@ import { checkOptions } from '../options.ts';
 import { type Condition, unchanged } from '../spaces/commit.ts';
 import { Namespace } from '../spaces/namespace.ts';
 import { type Stored, readLatest } from '../spaces/reads.ts';
+import { checkUpdateResult } from '../spaces/update.ts';
 import { DeclaredIndex } from './declared-index.ts';
 import { IndexError } from './index-error.ts';
 import { type State, declares, decodeState } from './state.ts';
@@ -70,6 +71,14 @@ export class Table<V, K> extends Namespace<V, K> {
 
   keyOf(id: Uint8Array): Uint8Array {
     return concatBytes([this.prefix, id]);
+  }
+
+  /** Returns a stored value in the shape of this version. */
+  rewritten(pair: Omit<Stored, 'lease'>): Uint8Array {
+    if (this.rewrite === undefined) return pair.value;
+    const result = this.rewrite(this.decodeValue(pair));
+    checkUpdateResult(result, 'rewrite');
+    return this.values.encode(result);
   }
 
   /** Reads the current definition. */

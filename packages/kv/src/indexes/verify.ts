@@ -60,7 +60,7 @@ class Verification<V, K> {
     for (const index of this.#indexes)
       for await (const chunk of scanRange(table.session, prefixRange(index.prefix), call, CHUNK)) await this.#checkEntries(index, chunk);
     const onRejected = (error: KvError): void => this.#report(error);
-    const backfill = onCommit && new Backfill(table, { fill: this.#indexes, rewrite: undefined, call, onRejected, onCommit });
+    const backfill = onCommit && new Backfill(table, { fill: this.#indexes, rewrites: false, call, onRejected, onCommit });
     for await (const chunk of scanRange(table.session, table.range({}), call, CHUNK)) {
       const lacking = await this.#checkRecords(chunk);
       await backfill?.run(lacking);

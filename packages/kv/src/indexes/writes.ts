@@ -10,8 +10,7 @@ import { type Stored, readLatest } from '../spaces/reads.ts';
 import { updateOf } from '../spaces/update.ts';
 import { checkClear, conditionsOfDelete, deleteRange, expiryOfTouch, putOfSet, putsOfSetMany } from '../spaces/writes.ts';
 import type { Ttl } from '../ttl.ts';
-import type { DeclaredIndex } from './declared-index.ts';
-import { type RecordChange, planChanges, throwCountingEntries } from './plan.ts';
+import { type Fill, type RecordChange, planChanges, throwCountingEntries } from './plan.ts';
 import type { Table } from './table.ts';
 
 /** Far more than a server accepts in one transaction. It bounds what a `clear` that must fail reads. */
@@ -27,8 +26,7 @@ export interface Draft {
 interface Intent<V> {
   /** The caller's own conditions. If one fails, there is no further attempt. */
   readonly required?: readonly Condition[];
-  /** See `planChanges`. */
-  readonly fill?: readonly DeclaredIndex<V>[];
+  readonly fill?: Fill<V>;
 }
 
 type Attempted = { readonly revision: number; readonly conflict?: undefined } | { readonly conflict: KvError };
