@@ -15,6 +15,7 @@ import {
   text,
   tuple,
 } from '@distrokv/kv';
+import { z } from 'zod';
 import { setUp } from './test-support/store-fixture.ts';
 
 // The workspace does not export it, because only the published package has an entry point for it.
@@ -221,4 +222,38 @@ test('no write stores a field that the schema strips, and keys keep their bytes'
   }
   await kv.set('keys/{"id":1,"name":"Ada"}', 'found');
   assert.equal(await kv.space('keys/', text, json(user)).get({ id: 1, name: 'Ada' } as never), 'found');
+});
+
+test('a schema whose output cannot be stored still strips fields, and its defaults are generated once', async (t) => {
+  const { kv } = await setUp(t);
+  let lastId = 0;
+  const escaped = z.string().transform((name) => name.replaceAll('&', '&amp;'));
+  const rows: readonly [Codec<unknown>, unknown][] = [
+    [json(z.object({ id: z.number().default(() => ++lastId), name: escaped })), { name: 'A&B', password: 'secret' }],
+    [
+      json(z.object({ tags: z.array(z.number()).transform((tags) => new Set(tags)) }) as StandardSchemaV1),
+      { tags: [1], password: 'secret' },
+    ],
+    [json(z.object({ count: z.coerce.bigint() })), { count: '1', password: 'secret' }],
+    [cbor(z.map(z.string(), z.object({ name: escaped }))), new Map([['a', { name: 'A&B', password: 'secret' }]])],
+  ];
+  for (const [codec, value] of rows) {
+    const space = kv.space('s/', codec);
+    await space.set('a', value);
+    assert.equal(Buffer.from((await kv.space('s/', bytes).get('a')) ?? 'secret').includes('secret'), false);
+    assert.deepEqual(await space.get('a'), await space.get('a'));
+  }
+});
+
+test('a transaction increments more counters with a schema than it can compare, and checks them', async (t) => {
+  const { kv } = await setUp(t);
+  const counters = kv.space('c/', json(z.number().max(2)));
+  const incrementAll = (): Promise<void> =>
+    counters.transaction(async (tx) => {
+      for (let i = 0; i < 200; i++) tx.increment(`${i}`);
+    });
+  await incrementAll();
+  await incrementAll();
+  await assert.rejects(incrementAll(), /does not read 3 back/);
+  assert.equal(await counters.get('199'), 2);
 });

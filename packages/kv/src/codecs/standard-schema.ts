@@ -1,6 +1,6 @@
 // The subset of Standard Schema v1 (https://standardschema.dev) that codecs need to call any validation
 // library, and the encoder that applies a schema to what is written.
-import { equalBytes } from '@distrokv/base';
+import { equalBytes, utf8 } from '@distrokv/base';
 import { markNormalizing } from './codec.ts';
 
 /**
@@ -36,7 +36,7 @@ export function validatorOf<T>(name: string, schema: StandardSchemaV1<unknown, T
  * Returns an encoder that stores the schema's output, so that a field which the schema strips never reaches the store.
  *
  * A read applies the schema again, which must not change the value further. If it would, as with a transformation that
- * multiplies, the input is stored without the stripped fields or, if the schema needs those, whole.
+ * multiplies, the input is stored with the output's defaults and without the stripped fields or, if the schema needs those, whole.
  */
 export function schemaEncoder<T>(
   checked: (value: unknown) => T,
@@ -53,11 +53,16 @@ export function schemaEncoder<T>(
     const input = write(value);
     const output = checked(parse(input));
     const wanted = unlessThrown(() => write(output));
-    if (wanted === undefined || equalBytes(wanted, input)) return input;
-    const readsAsWanted = (stored: Uint8Array): boolean => unlessThrown(() => equalBytes(write(checked(parse(stored))), wanted)) === true;
-    if (readsAsWanted(wanted)) return wanted;
-    const stripped = write(withoutStripped(parse(input), output));
-    return readsAsWanted(stripped) ? stripped : input;
+    if (wanted !== undefined && equalBytes(wanted, input)) return input;
+    // The codec may be unable to write the output, such as a Set under `json`.
+    const printOf = wanted === undefined ? fingerprint : write;
+    const readsAsOutput = (stored: Uint8Array): boolean => equalBytes(printOf(checked(parse(stored))), printOf(output));
+    const candidates = [() => wanted, ...[true, false].map((addsDefaults) => () => write(withKeysOf(output, parse(input), addsDefaults)))];
+    for (const candidate of candidates) {
+      const stored = unlessThrown(candidate);
+      if (stored !== undefined && unlessThrown(() => readsAsOutput(stored)) === true) return stored;
+    }
+    return input;
   };
   return markNormalizing(normalizing, verbatim);
 }
@@ -70,13 +75,31 @@ function unlessThrown<A>(run: () => A): A | undefined {
   }
 }
 
-/** Returns `input`, which was just parsed, without the properties that `output` lacks. */
-function withoutStripped(input: unknown, output: unknown): unknown {
+const isPlain = (value: object): boolean => Object.getPrototypeOf(value) === Object.prototype;
+
+/** Returns `input`, which was just parsed, without the properties that `output` lacks, and perhaps with those that it adds. */
+function withKeysOf(output: unknown, input: unknown, addsDefaults: boolean): unknown {
   if (typeof input !== 'object' || input === null || typeof output !== 'object' || output === null) return input;
-  if (Array.isArray(input)) return input.map((item, i) => withoutStripped(item, Reflect.get(output, i)));
-  if (Object.getPrototypeOf(input) !== Object.prototype) return input;
+  if (Array.isArray(input)) return input.map((item, i) => withKeysOf(Reflect.get(output, i), item, addsDefaults));
+  if (input instanceof Map && output instanceof Map)
+    return new Map(Array.from(input, ([key, item]) => [key, withKeysOf(output.get(key), item, addsDefaults)]));
+  if (!isPlain(input)) return input;
   const kept = Object.entries(input).filter(([name]) => Object.hasOwn(output, name));
-  return Object.fromEntries(kept.map(([name, item]) => [name, withoutStripped(item, Reflect.get(output, name))]));
+  const added = addsDefaults ? Object.entries(output).filter(([name]) => !Object.hasOwn(input, name)) : [];
+  return Object.fromEntries([...kept.map(([name, item]) => [name, withKeysOf(Reflect.get(output, name), item, addsDefaults)]), ...added]);
+}
+
+/** Equal values have equal fingerprints. Throws for a value that may have hidden state. */
+function fingerprint(value: unknown): Uint8Array {
+  const describe = (item: unknown): unknown => {
+    if (typeof item === 'function') throw new TypeError('a function has hidden state');
+    if (typeof item !== 'object' || item === null) return [typeof item, String(item)];
+    if (Object.prototype.toString.call(item) === '[object Date]') return ['date', Number(item)];
+    if (Array.isArray(item) || item instanceof Set || item instanceof Map) return Array.from(item as Iterable<unknown>, describe);
+    if (!isPlain(item)) throw new TypeError('an instance may have hidden state');
+    return Object.entries(item).map(describe);
+  };
+  return utf8(JSON.stringify(describe(value)));
 }
 
 function validated<T>(name: string, schema: StandardSchemaV1<unknown, T>, value: unknown): T {

@@ -35,6 +35,7 @@ import {
 } from './commit.ts';
 import { type Chunk, pages } from './listing.ts';
 import { BOUND_OPTIONS, type Namespace, namespaceOf } from './namespace.ts';
+import { MAX_TXN_OPS, readLatest } from './reads.ts';
 
 export async function transaction<T, V, K>(ns: Namespace<V, K>, run: (tx: Transaction<V, K>) => Promise<T>, options: Guard): Promise<T> {
   const { session } = ns;
@@ -220,14 +221,22 @@ class Attempt {
 
   /** Turns each increment whose result must be checked into a read and a put. */
   async #computeCounters(): Promise<void> {
-    const compute = async (write: Write): Promise<void> => {
-      if (!('by' in write) || write.check === undefined) return;
+    const counters = [...this.#writes.values()].filter((write) => 'by' in write && write.check !== undefined) as CheckedIncrement[];
+    if (this.#keysRead.size + this.#rangesRead.length + this.#writes.size >= MAX_TXN_OPS) return this.#checkCounters(counters);
+    const compute = async (write: CheckedIncrement): Promise<void> => {
       const pair = await this.#fetch(write.key);
       this.#write(
         followedBy(pair ? { key: write.key, value: pair.value, expiry: 'keep' } : { deleteRange: singleKeyRange(write.key) }, write),
       );
     };
-    await Promise.all([...this.#writes.values()].map(compute));
+    await Promise.all(counters.map(compute));
+  }
+
+  /** A transaction can increment more keys than it can compare. The server then adds, so a concurrent increment goes unchecked. */
+  async #checkCounters(counters: readonly CheckedIncrement[]): Promise<void> {
+    const keys = counters.map(({ key }) => key);
+    const stored = await readLatest(this.#session, keys, this.#options);
+    for (const [i, { key, by, check }] of counters.entries()) check?.(addToCounter(key, stored[i]?.value, by));
   }
 
   /** The latest value of a key is also its value at this attempt's revision, unless it was written after that. */
