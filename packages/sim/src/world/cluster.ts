@@ -136,7 +136,7 @@ export class Cluster<Time extends TimeSource = TimeSource> implements ProcessHos
     return messages;
   }
 
-  onCallEnd(_process: MemberProcess): void {}
+  onVisible(_process: MemberProcess): void {}
 
   onStarted(process: MemberProcess, { member, storage }: Running): void {
     const machine = this.hostOf(process);

@@ -26,7 +26,8 @@ export interface ProcessHost {
   onSend(process: MemberProcess, messages: readonly Message[]): readonly Message[];
   /** Returns the process that currently runs a member. */
   processOf(member: MemberId): MemberProcess | undefined;
-  onCallEnd(process: MemberProcess): void;
+  /** Called when a response reveals the state of the process, and before a stop hides it. */
+  onVisible(process: MemberProcess): void;
   onStarted(process: MemberProcess, running: Running): void;
   /** Called when the process fail-stops or cannot start. */
   onFailure(process: MemberProcess, error: unknown): void;
@@ -136,7 +137,7 @@ export class MemberProcess {
       },
       close: () => {
         // The next start of a sole member skips the entries that it has flushed, so the checkers must see them now.
-        if (!this.gate.isDead) host.onCallEnd(this);
+        if (!this.gate.isDead) host.onVisible(this);
         this.peer = this.#running = undefined;
         return peers.close();
       },
@@ -165,7 +166,7 @@ export class MemberProcess {
       if (!(result instanceof Promise)) return result;
       const onEnd = (): void => {
         this.openCalls.delete(result);
-        this.options.host.onCallEnd(this);
+        this.options.host.onVisible(this);
       };
       this.openCalls.set(result, path);
       result.then(onEnd, onEnd);

@@ -236,7 +236,7 @@ export class World extends Cluster<SimulatedTime> {
   }
 
   /** The checkers must see the state that a response reflects. */
-  override onCallEnd(process: MemberProcess): void {
+  override onVisible(process: MemberProcess): void {
     if (this.committed) this.observe(this.hostOf(process));
   }
 
