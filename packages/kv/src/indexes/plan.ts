@@ -96,8 +96,8 @@ export async function planChanges<V, K>(
 
 /** A writer could otherwise copy a value of the old shape to a key that the backfill has passed. */
 function inNewShape<V, K>(table: Table<V, K>, change: RecordChange): RecordChange {
-  const { write } = change;
-  if (write === undefined || !('value' in write)) return change;
+  const { old, write } = change;
+  if (write === undefined || !('value' in write) || (old !== undefined && equalBytes(write.value, old.value))) return change;
   return { ...change, write: { ...write, value: table.rewritten({ ...write, modRevision: 0 }) } };
 }
 
