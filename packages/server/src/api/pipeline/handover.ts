@@ -138,7 +138,12 @@ export class Handover {
     const route = this.#routes.get(path) ?? { serve };
     route.serve = serve;
     this.#routes.set(path, route);
-    return (request, call) => (this.#isBetween ? this.#hold(route, owned(request), call) : route.serve(request, call));
+    return (request, call) => {
+      if (this.#isBetween) return this.#hold(route, owned(request), call);
+      // A new term has ended the wait for a snapshot. The held calls go first, so that a client's writes keep their order.
+      if (this.#current?.snapshotTerm !== undefined && this.#current.state === 'serving') this.expect(false);
+      return route.serve(request, call);
+    };
   }
 
   #hold(route: Route, request: unknown, call: ServerCall): Promise<unknown> {
