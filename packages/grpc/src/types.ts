@@ -60,6 +60,8 @@ export interface ServerCall {
    * it. The call is then canceled for the handler. Only a call on a connection that has not responded can be refused.
    */
   refuse?(): void;
+  /** Resets the stream with CANCEL, as grpc-go does at a deadline, unless the call has ended or has no connection. */
+  expire?(): void;
   /**
    * Aborts when the client cancels, the deadline passes or the connection closes, but not because the handler
    * completed. It is created on first access.

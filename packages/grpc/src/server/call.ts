@@ -167,6 +167,12 @@ export abstract class Call implements ServerCall, Expirable {
     this.cancel();
   }
 
+  expire(): void {
+    if (this.done || this.connection === undefined) return;
+    this.stream.reset(ErrorCode.cancel);
+    this.cancel();
+  }
+
   /**
    * Cancels the call because the client reset it or disconnected, its deadline passed, or the server is shutting down.
    */

@@ -49,6 +49,14 @@ export function isSteerable({ connection, isOwnProcess, metadata }: Call): boole
   return connection?.hasAwaitedHandshake === true && isOwnProcess !== true && GRPC_LIBRARY.test(metadata.get('user-agent') ?? '');
 }
 
+/**
+ * Whether the call has come through a proxy that avoids a member after a stream is reset, but not after an error status
+ * or a timeout of the client. nginx does, and grpc-go, which serves etcd, resets a stream at its deadline.
+ */
+export function isProxied({ connection, isOwnProcess, metadata }: Call): boolean {
+  return connection?.hasAwaitedHandshake === false && isOwnProcess !== true && GRPC_LIBRARY.test(metadata.get('user-agent') ?? '');
+}
+
 /** Whether a call's timeout is what remained of it, to the millisecond, once its connection was ready. gRPC's C core rounds it. */
 export function sendsRemainingTimeout({ metadata }: Call): boolean {
   return /(?:^| )grpc-(?:go|java|node-js)[/-]/.test(metadata.get('user-agent') ?? '');

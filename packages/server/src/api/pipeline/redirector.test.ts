@@ -2,8 +2,10 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { fromUtf8, utf8 } from '@distrokv/base';
-import { type CallOptions, type Channel, GrpcError } from '@distrokv/grpc';
+import { createMemoryEnv } from '@distrokv/env';
+import { type CallOptions, type Channel, GrpcError, createChannel } from '@distrokv/grpc';
 import { type Method, type Service, etcdserverpb as pb, quotapb, v3lockpb } from '@distrokv/proto';
+import type { RunningServer } from '../../running-server.ts';
 import { Members } from '../../test-support/members.ts';
 import { clientServices, policies } from './methods.ts';
 
@@ -17,7 +19,7 @@ class Fixture {
   /** A follower, and another member. */
   victim = '';
   healthy = '';
-  servers: readonly { stop(options: { graceMs: number }): Promise<void> }[] = [];
+  servers: readonly RunningServer[] = [];
   readonly #t: TestContext;
 
   constructor(t: TestContext) {
@@ -448,3 +450,45 @@ test('a peer whose clock is off is named in the status and the log', async (t) =
   assert.match((await warnings()).join(), new RegExp(`^the clock of member ${victim} is 86400 s ahead`));
   assert.equal(members.warnings.filter((line) => line.startsWith(`${fixture.healthy}: the clock`)).length, 1);
 });
+
+/** A channel that, like nginx, sends its first request together with its preface. */
+function proxyChannel(t: TestContext, { members }: Fixture, name: string): Channel {
+  const { time } = members;
+  const env = createMemoryEnv({ seed: 1, network: members.world.network.sockets, host: 'proxy' });
+  const settings = Uint8Array.of(0, 0, 0, 4, 0, 0, 0, 0, 0);
+  const connect = env.net.connect.bind(env.net);
+  env.net.connect = async (options) => {
+    const socket = await connect(options);
+    const [open, write] = [socket.open.bind(socket), socket.write.bind(socket)];
+    const early: Uint8Array[] = [];
+    socket.write = (bytes) => early.push(bytes.slice()) > 0;
+    socket.open = (events) => {
+      open(events);
+      time.timers.after(1, () => events.onData(settings));
+      time.timers.after(2, () => (socket.write = write)(Buffer.concat(early)));
+    };
+    return socket;
+  };
+  const channel = createChannel(`${name}:2379`, { userAgent: GO, env: { ...env, clock: time, timers: time.timers } });
+  t.after(() => channel.close());
+  return channel;
+}
+
+for (const failure of ['cutOff', 'stopApplying', 'hangDisk', 'starve', 'noQuorum'] as const)
+  test(`${failure}: a proxy's call is reset just before its deadline, and only if another member could serve it`, async (t) => {
+    const fixture = await Fixture.start(t);
+    const { members } = fixture;
+    const channel = proxyChannel(t, fixture, fixture.victim);
+    const put = () =>
+      members.waitFor(
+        errorOf(channel, pb.KV.methods.put as Method<unknown, unknown>, pb.PutRequest.create({ key: KEY }), { timeoutMs: 5000 }),
+      );
+    assert.equal(await put(), undefined);
+    if (failure !== 'noQuorum') await fixture[failure](3000);
+    else await members.stop(...fixture.servers.filter((_, i) => NAMES[i] !== fixture.victim)).then(() => members.time.advance(3000));
+    const startMs = members.time.monotonicMs();
+    const error = (await put()) as GrpcError | undefined;
+    const codes = { cutOff: 'cancelled', stopApplying: 'cancelled', noQuorum: 'deadline-exceeded', hangDisk: undefined, starve: undefined };
+    assert.equal(error?.code, codes[failure]);
+    if (error !== undefined) assert.ok(members.time.monotonicMs() - startMs >= 4900);
+  });

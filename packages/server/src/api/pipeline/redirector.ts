@@ -15,12 +15,13 @@
 // Invariants:
 // 1. A member that can serve fails no call and ends no stream.
 // 2. A member that cannot serve refuses only calls of DistroKV's own client, and ends only streams with `hasleader`.
+//    Once it is stranded, it also resets a proxy's call that is about to expire.
 // 3. A connection is drained before a call on it is refused, and no call on its successor is refused.
 import type { Env } from '@distrokv/env';
 import type { CallConnection, ConnectionHold, GrpcError, ServerCall } from '@distrokv/grpc';
 import { steppedAside, timedOut } from '../../consensus/replica/errors.ts';
 import type { Replica } from '../../consensus/replica/replica.ts';
-import { isOwnClient, isPatient, isSteerable, resumesStream, sendsRemainingTimeout } from '../../common/clients.ts';
+import { isOwnClient, isPatient, isProxied, isSteerable, resumesStream, sendsRemainingTimeout } from '../../common/clients.ts';
 import { ConnectionHolds, type Drain } from './connection-holds.ts';
 
 /** A client that uses one endpoint at a time dials the next after 250 ms (RFC 8305), so a shorter hold is useless. */
@@ -43,7 +44,7 @@ export interface RedirectorOptions {
   readonly env: Pick<Env, 'clock' | 'timers'>;
   readonly config: { readonly steersClients?: boolean | undefined };
   readonly stalls: { readonly starvedMs: number } | undefined;
-  readonly replica: Pick<Replica, 'fitness' | 'leadership' | 'outages' | 'welcomesClients'>;
+  readonly replica: Pick<Replica, 'fitness' | 'leadership' | 'outages' | 'timeoutMs' | 'welcomesClients'>;
 }
 
 interface ConnectionState {
@@ -106,6 +107,7 @@ export class Redirector {
    */
   intercept(call: ServerCall, needsCluster: boolean, isTenant: boolean): void {
     const { connection, timeoutMs = Infinity } = call;
+    if (needsCluster && isProxied(call)) this.#resetBeforeDeadline(call, timeoutMs);
     if (connection === undefined || !isSteerable(call)) return;
     const { fitness, leadership } = this.#context.replica;
     if (isTenant && fitness.canServe) return;
@@ -149,6 +151,15 @@ export class Redirector {
   /** Whether this member has ended a wait. Its client may be repeating the call elsewhere, so its effect must stay. */
   hasAbandoned(call: ServerCall): boolean {
     return this.#abandoned.has(call);
+  }
+
+  /** At the deadline itself, the client would have canceled the call, and its proxy would learn nothing. */
+  #resetBeforeDeadline(call: ServerCall, timeoutMs: number): void {
+    const { env, replica } = this.#context;
+    if (replica.fitness.canServe || timeoutMs > replica.timeoutMs) return;
+    env.timers.after(timeoutMs - Math.min(REACTION_MS, timeoutMs / 10), () => {
+      if (replica.outages.isStranded) call.expire?.();
+    });
   }
 
   #isKept(connection: CallConnection): boolean {

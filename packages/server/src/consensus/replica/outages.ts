@@ -3,6 +3,8 @@ import type { LogIndex } from '@distrokv/base';
 import { LEADERLESS_ELECTIONS, STRANDED_ELECTIONS } from './limits.ts';
 
 export class Outages {
+  /** Whether this member has been stuck for `STRANDED_ELECTIONS`. */
+  isStranded = false;
   readonly #electionMs: number;
   #leaderSeenMs = 0;
   #stuckSinceMs = Infinity;
@@ -19,7 +21,7 @@ export class Outages {
     this.#leaderlessListeners.push(listener);
   }
 
-  /** Adds a listener that is called on every tick once this member has been stuck for `STRANDED_ELECTIONS`. */
+  /** Adds a listener that is called on every tick while this member is stranded. */
   onStranded(listener: () => void): void {
     this.#strandedListeners.push(listener);
   }
@@ -32,7 +34,7 @@ export class Outages {
     this.#applied = applied;
     if (sinceStartMs - this.#leaderSeenMs >= LEADERLESS_ELECTIONS * this.#electionMs)
       for (const listener of this.#leaderlessListeners) listener();
-    if (sinceStartMs - this.#stuckSinceMs >= STRANDED_ELECTIONS * this.#electionMs)
-      for (const listener of this.#strandedListeners) listener();
+    this.isStranded = sinceStartMs - this.#stuckSinceMs >= STRANDED_ELECTIONS * this.#electionMs;
+    if (this.isStranded) for (const listener of this.#strandedListeners) listener();
   }
 }
