@@ -15,6 +15,8 @@ const ALLOWED_RATIO = 1.25;
 const SLOW_BYTES_PER_MS = 8000;
 /** The membership can change only after the members have been connected for 5 s. */
 const CONNECTED_MS = 6000;
+/** Time for the previous server to finish its background work. */
+const SETTLE_MS = 100;
 const MEMORY_ROW = 'peak-rss';
 const SERVERS = ['distrokv', 'etcd', 'baseline'];
 
@@ -42,24 +44,47 @@ export async function run(settings, results) {
   const servers = [...settings.servers, ...(settings.baseline === undefined ? [] : ['baseline'])];
   if (servers.includes('etcd')) results.compareWith('etcd', () => versionOf(settings.etcd));
   for (let i = 0; i < settings.rounds; i++) {
-    const round = {};
-    for (const server of i % 2 === 0 ? servers : servers.toReversed()) {
-      logProgress(`round ${i + 1}: ${server}`);
-      for (const [row, figures] of Object.entries(await measure(server, settings))) (round[row] ??= {})[server] = figures;
-    }
-    for (const [row, figures] of Object.entries(round)) results.add(row, figures);
+    logProgress(`round ${i + 1}`);
+    for (const [row, figures] of Object.entries(await measure(servers, settings, i))) results.add(row, figures);
   }
   const rows = Object.entries(roundsByRow(results.rows)).filter(([row]) => row !== MEMORY_ROW);
   if (rows.some(([row, rounds]) => missesOf(row, rounds).length > 0)) process.exitCode = 1;
 }
 
-/** Returns the figures of one server by row, which is the name of a burst and an identity. */
-async function measure(server, { only, identities, warmup, scale, members, ...commands }) {
-  await using cluster = await startCluster(commands[server], { size: members });
+/**
+ * Returns each server's figures by row, which is the name of a burst and an identity. The servers take turns at each
+ * burst, so that they meet the same host and an equally warm client.
+ */
+async function measure(servers, settings, round) {
+  const { only, identities, warmup } = settings;
+  await using cleanup = new AsyncDisposableStack();
+  const subjects = [];
+  for (const server of servers) subjects.push(await startSubject(server, settings, cleanup));
+  const rows = {};
+  let turn = round;
+  const runBursts = async (identity, isRecorded) => {
+    for (const burst of burstsOf(identity).filter(({ name }) => only.includes(name))) {
+      const first = turn++ % subjects.length;
+      for (const subject of [...subjects.slice(first), ...subjects.slice(0, first)]) {
+        if (isRecorded) await sleep(SETTLE_MS);
+        const figures = await subject.run(burst, identity);
+        if (isRecorded && figures !== undefined) (rows[`${burst.name} ${identity}`] ??= {})[subject.server] = figures;
+      }
+    }
+  };
+  for (let i = 0; i < warmup; i++) await runBursts('anonymous', false);
+  if (identities.includes('anonymous')) await runBursts('anonymous', true);
+  for (const { channel } of subjects) await addAccounts(channel);
+  for (const identity of identities) if (identity !== 'anonymous') await runBursts(identity, true);
+  return { ...rows, [MEMORY_ROW]: Object.fromEntries(subjects.map(({ server, peakMiB }) => [server, { peakMiB: peakMiB() }])) };
+}
+
+async function startSubject(server, { scale, members, ...commands }, cleanup) {
+  const cluster = cleanup.use(await startCluster(commands[server], { size: members }));
   if (members > 1) await sleep(CONNECTED_MS);
   const { endpoint } = await cluster.findMember('leader');
-  using slowLink = await startTcpProxy(Number(endpoint.split(':')[1]), forwardSlowly);
-  using channel = openChannel(endpoint);
+  const slowLink = cleanup.use(await startTcpProxy(Number(endpoint.split(':')[1]), forwardSlowly));
+  const channel = cleanup.use(openChannel(endpoint));
   const connect = (target) => openChannel(target, { maxReceiveBytes: 256 << 20 });
   const hundredths = Math.round(100 * scale);
   const host = {
@@ -71,24 +96,23 @@ async function measure(server, { only, identities, warmup, scale, members, ...co
     monotonicMs: () => performance.now(),
     randomBytes,
   };
-  const [rows, lacking] = [{}, new Set()];
+  const lacking = new Set();
   let runs = 0;
-  const runBursts = async (identity) => {
-    for (const burst of burstsOf(identity).filter(({ name }) => only.includes(name) && !lacking.has(name))) {
+  return {
+    server,
+    channel,
+    peakMiB: () => Math.max(...cluster.members.map(({ pid }) => memoryMiB(pid).peak)),
+    /** Returns undefined if the server lacks a method of the burst. */
+    async run(burst, identity) {
+      if (lacking.has(burst.name)) return undefined;
       const client = new HonestClient(host, await logIn(channel, identity), BURST_PREFIX + runs++);
       const { ms, failures } = await client.run(burst);
       const reasons = Object.keys(failures);
-      if (server !== 'distrokv' && reasons.some((reason) => reason.startsWith('unimplemented'))) lacking.add(burst.name);
-      else rows[`${burst.name} ${identity}`] = { ms, failures: sum(Object.values(failures)) };
-      if (reasons.length > 0 && !lacking.has(burst.name)) logProgress(`${burst.name} as ${identity}: ${reasons.slice(0, 3).join('; ')}`);
-    }
+      if (server !== 'distrokv' && reasons.some((reason) => reason.startsWith('unimplemented'))) return void lacking.add(burst.name);
+      if (reasons.length > 0) logProgress(`${burst.name} as ${identity} on ${server}: ${reasons.slice(0, 3).join('; ')}`);
+      return { ms, failures: sum(Object.values(failures)) };
+    },
   };
-  for (let i = 0; i < warmup; i++) await runBursts('anonymous');
-  for (const row of Object.keys(rows)) delete rows[row];
-  if (identities.includes('anonymous')) await runBursts('anonymous');
-  await addAccounts(channel);
-  for (const identity of identities) if (identity !== 'anonymous') await runBursts(identity);
-  return { ...rows, [MEMORY_ROW]: { peakMiB: Math.max(...cluster.members.map(({ pid }) => memoryMiB(pid).peak)) } };
 }
 
 function forwardSlowly(from, to) {
