@@ -45,7 +45,7 @@ export class ControlLink {
     const ignore = (): void => {};
     // The main connection reports on the peer.
     const quiet = { ...options, logger: silentLogger, onFailure: ignore, onRefused: ignore };
-    this.link = new PeerLink([target], quiet, { onOpen: ignore, onClosed: ignore });
+    this.link = new PeerLink([target], quiet, { onOpen: ignore, onResumed: ignore, onClosed: ignore });
   }
 
   /** Returns false if the message must take the main connection. Otherwise call `flush` before yielding. */

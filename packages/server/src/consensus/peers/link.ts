@@ -39,6 +39,8 @@ export interface LinkOptions {
 export interface LinkEvents {
   /** The handshake has completed. */
   onOpen(link: PeerLink): void;
+  /** An overdue connection has been acknowledged after all. */
+  onResumed(): void;
   /** A connection attempt failed, or the stream ended. */
   onClosed(link: PeerLink): void;
 }
@@ -51,6 +53,7 @@ export class PeerLink {
   readonly #options: LinkOptions;
   readonly #events: LinkEvents;
   #stream: PeerStream | undefined;
+  #detector: SilenceDetector | undefined;
   #level = 1;
   #target: string | undefined;
   #channel: Channel | undefined;
@@ -74,6 +77,11 @@ export class PeerLink {
   /** The stream, while the peer is connected. */
   get stream(): PeerStream | undefined {
     return this.#stream;
+  }
+
+  /** Whether the connection has been silent for so long that it will probably be replaced. */
+  get isOverdue(): boolean {
+    return this.#detector?.isOverdue === true;
   }
 
   /** The feature level that the peer reported, while it is connected. See packages/mvcc/src/feature-levels.ts. */
@@ -188,7 +196,6 @@ export class PeerLink {
   async #runStream(channel: Channel, target: string, onConnected: () => void): Promise<void> {
     const stream: PeerStream = channel.stream(pb.Peer.methods.exchange, { sendsLasting: true });
     stream.send({ messages: [], hello: { ...this.#options.hello(), ackIntervalMs: ackIntervalMsOf(this.#options.electionMs) } });
-    let detector: SilenceDetector | undefined;
     const silent = deferred<never>();
     const onSilent = (): void => {
       this.#keepSending(channel);
@@ -196,10 +203,12 @@ export class PeerLink {
     };
     const read = async (): Promise<void> => {
       for await (const { hello } of stream.responses) {
-        if (this.#stream) {
+        if (this.#stream === stream) {
           // The first acknowledgement shows that the peer's version sends them.
-          detector ??= new SilenceDetector({ ...this.#options, target, ping: () => void stream.send(EMPTY_BATCH), onSilent });
-          detector.acknowledged();
+          const wasOverdue = this.isOverdue;
+          this.#detector ??= new SilenceDetector({ ...this.#options, target, ping: () => void stream.send(EMPTY_BATCH), onSilent });
+          this.#detector.acknowledged();
+          if (wasOverdue) this.#events.onResumed();
         } else if (hello && !this.#closed) {
           await this.#checkHello(hello);
           this.#stream = stream;
@@ -212,7 +221,8 @@ export class PeerLink {
     try {
       await Promise.race([read(), silent.promise]);
     } finally {
-      detector?.stop();
+      this.#detector?.stop();
+      this.#detector = undefined;
     }
     throw new Error('the peer closed the stream');
   }

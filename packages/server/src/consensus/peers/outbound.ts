@@ -2,7 +2,7 @@
 //
 // Messages are dropped when the connection breaks, or when the peer reads too slowly for the queue to stay bounded.
 // Raft tolerates this. Dropped messages are reported through `onUnsent`, because Raft does not resend forwarded
-// proposals.
+// proposals. For the same reason, messages stay in the queue while the connection is overdue, as it is after a partition.
 //
 // Heartbeats, votes and read indexes bypass the queue on a connection of their own (`control-link.ts`).
 //
@@ -199,6 +199,10 @@ export class Outbound implements LinkEvents {
     this.flush();
   }
 
+  onResumed(): void {
+    this.flush();
+  }
+
   onClosed(link: PeerLink): void {
     if (link === this.#current) {
       this.#current = undefined;
@@ -257,7 +261,7 @@ export class Outbound implements LinkEvents {
     this.#sending = stream;
     try {
       if (this.#switchover) await this.#switchover;
-      while (this.#queue.length > 0 && this.#current === link && link.stream === stream) {
+      while (this.#queue.length > 0 && this.#current === link && link.stream === stream && !link.isOverdue) {
         if (!stream.send({ messages: this.#takeBatch(), hello: undefined })) await stream.writable();
       }
     } catch {

@@ -88,6 +88,18 @@ for (const directions of [['forward', 'back'], ['forward']] as const)
     }
   });
 
+test('what is sent when a partition has just ended is delivered or reported, although its connection stays dead', async () => {
+  await using fixture = await connect();
+  const { time, relay, sender, receiver } = fixture;
+  relay.bytesPerSecond = 0;
+  await time.advance(3000);
+  for (const { forward, back } of relay.connections) forward.isSilent = back.isSilent = true;
+  relay.bytesPerSecond = Infinity;
+  sender.send(2);
+  await time.advance(4000);
+  assert.equal(receiver.received.length + sender.unsent.length, 1);
+});
+
 test('a replaced connection that comes back delivers what flow control had held back', async () => {
   await using fixture = await connect();
   const { time, relay, sender, receiver } = fixture;

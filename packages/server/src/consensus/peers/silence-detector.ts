@@ -82,6 +82,11 @@ export class SilenceDetector {
     this.#checks = options.env.timers.every(options.electionMs / CHECKS_PER_ELECTION, () => this.#check());
   }
 
+  /** Whether nothing has been acknowledged for an election timeout. */
+  get isOverdue(): boolean {
+    return this.#silentChecks >= CHECKS_PER_ELECTION;
+  }
+
   acknowledged(): void {
     this.#wasAcknowledged = true;
     this.#silentChecks = 0;
