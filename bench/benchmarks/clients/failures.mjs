@@ -4,7 +4,7 @@ import { sleep } from '../../lib/async.mjs';
 import { startProcess } from '../../lib/processes.mjs';
 import { readFields } from '../../lib/procfs.mjs';
 import { cutOff, starve } from '../fleet/incidents.mjs';
-import { DOWN_MS, FAILURE_MS, WINDOW_MS } from './schedule.mjs';
+import { DOWN_MS, FAILURE_MS, TICK_MS, WINDOW_MS } from './schedule.mjs';
 
 /** The member is slow, but can serve. With the 5% of `fleet`, these clients would overload either server. */
 const STARVATION = { stoppedMs: 130, runningMs: 50 };
@@ -21,7 +21,8 @@ const KINDS = {
   loss: { needs: ['nftables', 'iproute2'], inject: (cluster) => dropPackets(cluster, 700) },
   cut: { needs: ['nftables', 'iproute2'], inject: (cluster) => dropPackets(cluster, FAILURE_MS) },
   restart: { needs: [], inject: (cluster) => cluster.restartTarget('SIGTERM', 0) },
-  kill: { needs: [], inject: (cluster) => cluster.restartTarget('SIGKILL', DOWN_MS) },
+  // Between two calls. Otherwise a race with the first call decides whether the kernel closes a connection or resets it.
+  kill: { needs: [], inject: (cluster) => sleep(TICK_MS / 2).then(() => cluster.restartTarget('SIGKILL', DOWN_MS)) },
 };
 
 /** @type {Record<string, Kind & { role: string }>} */

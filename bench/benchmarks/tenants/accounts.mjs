@@ -10,7 +10,8 @@ export const ROOT = accountOf('root');
 
 /** Sets a tenant up as an operator would. Without `flags`, it gets the default quota and limits. */
 export async function addTenant(endpoints, name, flags = []) {
-  const connection = [`--endpoints=${endpoints.join()}`, `--user=${ROOT.username}:${ROOT.password}`];
+  // A new quota waits for the large deletes that the previous tenant has left running.
+  const connection = [`--endpoints=${endpoints.join()}`, `--user=${ROOT.username}:${ROOT.password}`, '--command-timeout=60s'];
   await promisify(execFile)(process.execPath, [
     DISTROKV_BIN,
     'tenant',
