@@ -154,6 +154,8 @@ test('an unreachable endpoint is reported with a remedy and exit code 1, and the
       `Error: cannot reach ${dead}: connection refused: start a server with "distrokv server", or specify one with --endpoints HOST:PORT\n`,
     ],
   );
+  const migrate = await run(['migrate', '--dry-run', '--from', dead]);
+  assert.equal(migrate.err, `Error: cannot reach ${dead}: connection refused: check that etcd runs at the endpoints of --from\n`);
   const status = await run(['--endpoints', `${dead},${cluster.endpoint}`, 'status']);
   assert.equal(status.code, 1);
   assert.match(status.out, new RegExp(`^${cluster.endpoint}, `));

@@ -124,7 +124,7 @@ async function describeError(error: CodedError<string>, command: Command | undef
   const { ClientError } = await import('@distrokv/client');
   const message =
     error instanceof ClientError
-      ? (await import('./client/error-advice.ts')).formatErrorWithRemedy(error)
+      ? (await import('./client/error-advice.ts')).formatErrorWithRemedy(error, command?.name())
       : withDiskRemedy(error.message, error);
   if (command === undefined || !message.includes('permission denied')) return messageLine(message);
   const { explainDenial } = await import('./client/denial.ts');

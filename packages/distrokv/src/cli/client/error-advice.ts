@@ -31,7 +31,7 @@ export function withRemedy(text: string): string {
 }
 
 /** Formats the error that ends a command. Unlike `withRemedy`, this also covers timeouts and connection failures. */
-export function formatErrorWithRemedy(error: ClientError): string {
+export function formatErrorWithRemedy(error: ClientError, commandName?: string): string {
   const message = formatError(error);
   const messageWithRemedy = withRemedy(message);
   if (messageWithRemedy !== message) return messageWithRemedy;
@@ -44,6 +44,7 @@ export function formatErrorWithRemedy(error: ClientError): string {
   if (reasons.includes('not-tls'))
     return `cannot reach ${formatError(error)}: the endpoint does not use TLS: specify it as http://HOST:PORT`;
   if (reasons.includes('tls')) return `cannot reach ${formatError(error)}: check --cacert, --cert and --key`;
+  if (commandName === 'migrate') return `cannot reach ${formatError(error)}: check that etcd runs at the endpoints of --from`;
   if (reasons.includes('handshake-timeout'))
     return `cannot reach ${formatError(error)}: it is hung or is a different kind of server: restart it, or choose another with --endpoints HOST:PORT`;
   return `cannot reach ${formatError(error)}: start a server with "distrokv server", or specify one with --endpoints HOST:PORT`;
