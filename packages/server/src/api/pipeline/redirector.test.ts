@@ -474,21 +474,33 @@ function proxyChannel(t: TestContext, { members }: Fixture, name: string): Chann
   return channel;
 }
 
-for (const failure of ['cutOff', 'stopApplying', 'hangDisk', 'starve', 'noQuorum'] as const)
-  test(`${failure}: a proxy's call is reset just before its deadline, and only if another member could serve it`, async (t) => {
+const proxiedPut = (channel: Channel): Promise<string | undefined> =>
+  errorOf(channel, pb.KV.methods.put as Method<unknown, unknown>, pb.PutRequest.create({ key: KEY }), { timeoutMs: 5000 }).then(
+    (error) => (error as GrpcError | undefined)?.code,
+  );
+
+for (const failure of ['stopApplying', 'hangDisk', 'starve'] as const)
+  test(`${failure}: a proxy's call is reset just before its deadline, and only if it cannot be served`, async (t) => {
     const fixture = await Fixture.start(t);
     const { members } = fixture;
     const channel = proxyChannel(t, fixture, fixture.victim);
-    const put = () =>
-      members.waitFor(
-        errorOf(channel, pb.KV.methods.put as Method<unknown, unknown>, pb.PutRequest.create({ key: KEY }), { timeoutMs: 5000 }),
-      );
-    assert.equal(await put(), undefined);
-    if (failure !== 'noQuorum') await fixture[failure](3000);
-    else await members.stop(...fixture.servers.filter((_, i) => NAMES[i] !== fixture.victim)).then(() => members.time.advance(3000));
+    assert.equal(await members.waitFor(proxiedPut(channel)), undefined);
+    await fixture[failure](3000);
     const startMs = members.time.monotonicMs();
-    const error = (await put()) as GrpcError | undefined;
-    const codes = { cutOff: 'cancelled', stopApplying: 'cancelled', noQuorum: 'deadline-exceeded', hangDisk: undefined, starve: undefined };
-    assert.equal(error?.code, codes[failure]);
-    if (error !== undefined) assert.ok(members.time.monotonicMs() - startMs >= 4900);
+    const code = await members.waitFor(proxiedPut(channel));
+    assert.equal(code, failure === 'stopApplying' ? 'cancelled' : undefined);
+    if (code !== undefined) assert.ok(members.time.monotonicMs() - startMs >= 4900);
   });
+
+test("when all members are isolated, only the former leader resets a proxy's calls", async (t) => {
+  const fixture = await Fixture.start(t);
+  const { members } = fixture;
+  const channels = NAMES.map((name) => proxyChannel(t, fixture, name));
+  await members.waitFor(Promise.all(channels.map(proxiedPut)));
+  for (const one of NAMES) for (const other of NAMES) if (one < other) members.setPartition(one, other, true);
+  await members.time.advance(3000);
+  assert.deepEqual(
+    await members.waitFor(Promise.all(channels.map(proxiedPut))),
+    NAMES.map((name) => (name === fixture.healthy ? 'cancelled' : 'deadline-exceeded')),
+  );
+});

@@ -15,7 +15,7 @@
 // Invariants:
 // 1. A member that can serve fails no call and ends no stream.
 // 2. A member that cannot serve refuses only calls of DistroKV's own client, and ends only streams with `hasleader`.
-//    Once it is stranded, it also resets a proxy's call that is about to expire.
+//    Once it is stranded, it may also reset a proxy's call that is about to expire.
 // 3. A connection is drained before a call on it is refused, and no call on its successor is refused.
 import type { Env } from '@distrokv/env';
 import type { CallConnection, ConnectionHold, GrpcError, ServerCall } from '@distrokv/grpc';
@@ -153,12 +153,16 @@ export class Redirector {
     return this.#abandoned.has(call);
   }
 
-  /** At the deadline itself, the client would have canceled the call, and its proxy would learn nothing. */
+  /**
+   * At the deadline itself, the client would have canceled the call, and its proxy would learn nothing. An isolated member
+   * cannot tell whether the others are isolated too, and a proxy that avoided them all would prolong the outage. So of the
+   * isolated members, only the former leader does this.
+   */
   #resetBeforeDeadline(call: ServerCall, timeoutMs: number): void {
     const { env, replica } = this.#context;
     if (replica.fitness.canServe || timeoutMs > replica.timeoutMs) return;
     env.timers.after(timeoutMs - Math.min(REACTION_MS, timeoutMs / 10), () => {
-      if (replica.outages.isStranded) call.expire?.();
+      if (replica.outages.isStranded && replica.leadership.hasOrWasLeader) call.expire?.();
     });
   }
 

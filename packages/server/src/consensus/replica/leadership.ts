@@ -30,6 +30,7 @@ export class Leadership {
   #isStopping = false;
   #hasMetAllVoters = false;
   #lastTickMs = Infinity;
+  #wasLastLeader = false;
   /** The number of heartbeats that this member, as the leader, sent more than one heartbeat interval late. */
   lateHeartbeats = 0;
   /** The peers whose ports have refused a connection since they were last connected. */
@@ -60,6 +61,12 @@ export class Leadership {
     const { id, leader, heartbeatMs } = this.#options;
     if (leader() === id && sinceStartMs - this.#lastTickMs > 2 * heartbeatMs) this.lateHeartbeats++;
     this.#lastTickMs = sinceStartMs;
+    if (leader() !== undefined) this.#wasLastLeader = leader() === id;
+  }
+
+  /** Whether this member has a leader, or was the last one that it knew. Not all members of a partitioned cluster do. */
+  get hasOrWasLeader(): boolean {
+    return this.#options.leader() !== undefined || this.#wasLastLeader;
   }
 
   /** Called after every tick. */
