@@ -90,6 +90,8 @@ export function cutOff({ members, addresses }, member, limitMs = 3_600_000) {
   const output = `chain out { type filter hook output priority 0; ${marks}; }`;
   const dropped = `set dropped { type mark; flags timeout; elements = { ${mark} timeout ${limitMs}ms }; }`;
   const input = 'chain in { type filter hook input priority 0; ct mark @dropped drop; }';
-  execFileSync('nft', ['-f', '-'], { input: `table inet ${table} { ${dropped}; ${output}; ${input}; }\n` });
+  // This table stays. Without it, the kernel would miss a handshake that ends between two cuts, and not mark that connection.
+  const tracking = 'table inet tracking { chain in { type filter hook input priority 1; ct state invalid counter; }; }';
+  execFileSync('nft', ['-f', '-'], { input: `${tracking}\ntable inet ${table} { ${dropped}; ${output}; ${input}; }\n` });
   return () => void execFileSync('nft', ['delete', 'table', 'inet', table]);
 }
