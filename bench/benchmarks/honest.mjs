@@ -52,8 +52,8 @@ export async function run(settings, results) {
 }
 
 /**
- * Returns each server's figures by row, which is the name of a burst and an identity. The servers take turns at each
- * burst, so that they meet the same host and an equally warm client.
+ * Returns each server's figures by row, which is the name of a burst and an identity. Each burst runs on all servers
+ * in rotating order, so that they see the same host load and an equally warm client.
  */
 async function measure(servers, settings, round) {
   const { only, identities, warmup } = settings;
