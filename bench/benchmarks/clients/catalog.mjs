@@ -62,7 +62,7 @@ export const CLIENTS = {
   sdk: node('sdk.mjs'),
   rust: { needs: ['rust'], start: (job) => startDriver([join(job.parts.rust, 'driver')], job) },
   go: { needs: ['go'], start: go() },
-  'go-1mb': { needs: ['go'], start: go({ valueBytes: 1_000_000, ticksPerCall: 4 }) },
+  'go-1mb': { needs: ['go'], start: go({ valueBytes: 1_000_000, ticksPerCall: 5 }) },
   nginx: { needs: ['go', 'nginx'], start: behind(startNginx, go()) },
   haproxy: { needs: ['go', 'haproxy'], start: behind(startHaproxy, go()) },
 };

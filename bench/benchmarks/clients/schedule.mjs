@@ -1,8 +1,11 @@
 // The times of a trial. They are the same for every client and both servers.
 import { sleep } from '../../lib/async.mjs';
 
-/** A client starts one call per tick. */
-export const TICK_MS = 250;
+/**
+ * A client starts one call per tick. With exactly two calls in the 500 ms after which the Go client reopens a keep-alive
+ * stream, nginx's round robin would send every attempt to the same one of three members.
+ */
+export const TICK_MS = 200;
 export const EVENT_INTERVAL_MS = 500;
 /** This is etcdctl's default. It outlasts an election and a slow sync. */
 export const CALL_TIMEOUT_SECONDS = 5;

@@ -100,6 +100,23 @@ test('what is sent when a partition has just ended is delivered or reported, alt
   assert.equal(receiver.received.length + sender.unsent.length, 1);
 });
 
+test('messages flow again within an election timeout of the end of a partition, whenever it ends', async () => {
+  await using fixture = await connect();
+  const { time, relay, sender, receiver } = fixture;
+  for (let partitionMs = 2000; partitionMs < 4500; partitionMs += 300) {
+    relay.bytesPerSecond = 0;
+    await time.advance(partitionMs);
+    // TCP does not retransmit in time, on the old connection or on a probe.
+    for (const { forward, back } of relay.connections) forward.isSilent = back.isSilent = true;
+    relay.bytesPerSecond = Infinity;
+    const before = receiver.received.length;
+    await time.advance(950);
+    sender.send(2);
+    await time.advance(50);
+    assert.equal(receiver.received.length, before + 1, `after a partition of ${partitionMs} ms`);
+  }
+});
+
 test('a replaced connection that comes back delivers what flow control had held back', async () => {
   await using fixture = await connect();
   const { time, relay, sender, receiver } = fixture;

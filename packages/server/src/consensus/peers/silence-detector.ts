@@ -22,6 +22,8 @@ const CHECKS_PER_ELECTION = 5;
 const SILENT_CHECKS_BEFORE_PROBE = 3;
 /** A peer that resumes after a stall may respond to the probe slightly before it acknowledges on the old connection. */
 const SILENT_CHECKS_AFTER_PROBE = 2;
+/** Probes overlap, because TCP repeats a lost SYN only after a second, which would prolong every partition. */
+const CHECKS_PER_PROBE = 2;
 const PROBE_TIMEOUT_ELECTIONS = 2;
 
 export const EMPTY_BATCH: pb.PeerBatch = { messages: [], hello: undefined };
@@ -72,8 +74,8 @@ export class SilenceDetector {
   readonly #checks: Timer;
   #wasAcknowledged = true;
   #silentChecks = 0;
-  /** The probe in flight. */
-  #probe: Channel | undefined;
+  /** The probes in flight. */
+  readonly #probes = new Set<Channel>();
   /** The value of `#silentChecks` at which the connection is given up. Finite once a probe has succeeded. */
   #lastCheck = Infinity;
 
@@ -91,12 +93,12 @@ export class SilenceDetector {
     this.#wasAcknowledged = true;
     this.#silentChecks = 0;
     this.#lastCheck = Infinity;
-    this.#endProbe();
+    this.#endProbes();
   }
 
   stop(): void {
     this.#checks.cancel();
-    this.#endProbe();
+    this.#endProbes();
   }
 
   #check(): void {
@@ -112,26 +114,26 @@ export class SilenceDetector {
     }
     // At every check: the peer skips the acknowledgement of a ping that arrives too soon after other data.
     this.#options.ping();
-    const needsProbe = this.#silentChecks >= SILENT_CHECKS_BEFORE_PROBE && this.#lastCheck === Infinity;
-    if (needsProbe && this.#probe === undefined) void this.#runProbe();
+    const probingChecks = this.#silentChecks - SILENT_CHECKS_BEFORE_PROBE;
+    if (probingChecks >= 0 && probingChecks % CHECKS_PER_PROBE === 0 && this.#lastCheck === Infinity) void this.#runProbe();
   }
 
   async #runProbe(): Promise<void> {
     const { target, electionMs } = this.#options;
-    const probe = (this.#probe = dial(target, this.#options));
-    let hasResponded = true;
-    try {
-      await probe.unary(pb.Peer.methods.ping, {}, { timeoutMs: PROBE_TIMEOUT_ELECTIONS * electionMs });
-    } catch {
-      hasResponded = false; // The next check probes again.
-    }
-    if (this.#probe !== probe) return;
-    this.#endProbe();
-    if (hasResponded) this.#lastCheck = this.#silentChecks + SILENT_CHECKS_AFTER_PROBE;
+    const probe = dial(target, this.#options);
+    this.#probes.add(probe);
+    const hasResponded = await probe.unary(pb.Peer.methods.ping, {}, { timeoutMs: PROBE_TIMEOUT_ELECTIONS * electionMs }).then(
+      () => true,
+      () => false,
+    );
+    probe.close();
+    if (!this.#probes.delete(probe) || !hasResponded) return;
+    this.#endProbes();
+    this.#lastCheck = this.#silentChecks + SILENT_CHECKS_AFTER_PROBE;
   }
 
-  #endProbe(): void {
-    this.#probe?.close();
-    this.#probe = undefined;
+  #endProbes(): void {
+    for (const probe of this.#probes) probe.close();
+    this.#probes.clear();
   }
 }
