@@ -4,11 +4,13 @@ import { once } from 'node:events';
 import { connect as connectHttp2 } from 'node:http2';
 import { createServer as createTcpServer, type AddressInfo } from 'node:net';
 import { test } from 'node:test';
+import { type Env, MemoryNetwork, SimulatedTime, createMemoryEnv } from '@distrokv/env';
 import { createChannel, createServer, GrpcError } from './index.ts';
 import type { UnaryHandler } from './types.ts';
 import type { etcdserverpb as pb } from '@distrokv/proto';
 import { toArray, createPair, createLatch } from './test-support/pair.ts';
 import { echoResponse, echoRequest, Echo } from './test-support/echo-service.ts';
+import { preface } from './test-support/raw-frames.ts';
 
 const { unary, chat } = Echo.methods;
 
@@ -93,6 +95,26 @@ test('a graceful shutdown rejects new calls and waits for those in flight', asyn
   finish.resolve();
   assert.deepEqual(await slow, echoResponse(1));
   await closed;
+});
+
+test('a shutdown waits briefly for a stalled client, and for the whole grace period only for a call', async () => {
+  const time = new SimulatedTime();
+  const network = new MemoryNetwork({ timers: time.timers, seed: 1, minDelayMs: 1, maxDelayMs: 2 });
+  const env = (host: string): Env => createMemoryEnv({ seed: 1, time, network, host });
+  const server = createServer({ env: env('server') });
+  server.addService(Echo, { unary: ({ limit }) => time.timers.sleep(limit).then(() => echoResponse(limit)) });
+  await server.listen({ host: 'server', port: 1 });
+  const [stalled] = await Promise.all([env('stalled').net.connect({ host: 'server', port: 1 }), time.advance(10)]);
+  stalled.open({ onData: () => {}, onDrain: () => {}, onEnd: () => {}, onClose: () => {} });
+  stalled.write(preface);
+  const channel = createChannel('server:1', { env: env('client') });
+  const call = channel.unary(unary, echoRequest(1000));
+  await time.advance(100);
+  const closedAtMs = server.close({ graceMs: 5000 }).then(() => time.monotonicMs());
+  await time.advance(6000);
+  assert.deepEqual(await call, echoResponse(1000));
+  assert.ok((await closedAtMs) < 1500, `closed after ${await closedAtMs} ms`);
+  channel.close();
 });
 
 test('shutdown cancels calls that outlast the grace period and aborts their signals', async (t) => {

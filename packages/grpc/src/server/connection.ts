@@ -327,6 +327,11 @@ export class ServerConnection implements ConnectionHandler<StreamContext>, CallH
     this.#connection.shutdown();
   }
 
+  /** The GOAWAY tells the client that the calls that are still on their way have had no effect. */
+  closeIfIdle(): void {
+    if (this.isIdle && this.unsentBytes === 0) this.#connection.close(ErrorCode.noError, 'shutting down');
+  }
+
   destroy(): void {
     this.#transport.destroy('the server is shutting down');
   }

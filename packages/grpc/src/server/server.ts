@@ -51,6 +51,11 @@ const DEFAULT_MAX_RECEIVE_BYTES = 4 << 20;
 const DEFAULT_GRACE_MS = 1000;
 /** A connection that has had no call for this long gives way to a new one when file descriptors run out. */
 const MIN_IDLE_MS = 2000;
+/**
+ * During shutdown, how long a connection without calls has to acknowledge GOAWAY. The ports are closed by then, so waiting
+ * longer for one stalled client would prolong a restart for all others.
+ */
+const CLOSE_ROUND_TRIP_MS = 300;
 /** During shutdown, how long to wait after the last call for clients to read GOAWAY and close their sockets. */
 const CLOSE_LINGER_MS = 250;
 
@@ -224,7 +229,9 @@ class GrpcServer implements Server, LocalServer {
     for (const connection of [...newConnections]) connection.destroy();
     if (graceMs > 0) {
       for (const connection of [...connections]) connection.drain();
-      await this.#untilEmpty(connections, graceMs);
+      await this.#untilEmpty(connections, Math.min(graceMs, CLOSE_ROUND_TRIP_MS));
+      for (const connection of [...connections]) connection.closeIfIdle();
+      await this.#untilEmpty(connections, Math.max(0, graceMs - CLOSE_ROUND_TRIP_MS));
       await this.#untilEmpty(lingering, CLOSE_LINGER_MS);
     }
     for (const connection of [...connections, ...lingering]) connection.destroy();
