@@ -108,12 +108,12 @@ test('a shutdown waits briefly for a stalled client, and for the whole grace per
   stalled.open({ onData: () => {}, onDrain: () => {}, onEnd: () => {}, onClose: () => {} });
   stalled.write(preface);
   const channel = createChannel('server:1', { env: env('client') });
-  const call = channel.unary(unary, echoRequest(1000));
+  const call = channel.unary(unary, echoRequest(1500));
   await time.advance(100);
   const closedAtMs = server.close({ graceMs: 5000 }).then(() => time.monotonicMs());
   await time.advance(6000);
-  assert.deepEqual(await call, echoResponse(1000));
-  assert.ok((await closedAtMs) < 1500, `closed after ${await closedAtMs} ms`);
+  assert.deepEqual(await call, echoResponse(1500));
+  assert.ok((await closedAtMs) < 2000, `closed after ${await closedAtMs} ms`);
   channel.close();
 });
 

@@ -53,9 +53,9 @@ const DEFAULT_GRACE_MS = 1000;
 const MIN_IDLE_MS = 2000;
 /**
  * During shutdown, how long a connection without calls has to acknowledge GOAWAY. The ports are closed by then, so waiting
- * longer for one stalled client would prolong a restart for all others.
+ * longer for one stalled client would prolong a restart for all others. It covers a satellite link.
  */
-const CLOSE_ROUND_TRIP_MS = 300;
+const CLOSE_ROUND_TRIP_MS = 1000;
 /** During shutdown, how long to wait after the last call for clients to read GOAWAY and close their sockets. */
 const CLOSE_LINGER_MS = 250;
 
