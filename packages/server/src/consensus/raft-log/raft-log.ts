@@ -42,6 +42,7 @@ import { type SpareFile, type UnneededUpTo, createSegment, hasSegment, recoverSe
 import { Preallocator, isDiskFull } from './preallocation.ts';
 import type { RecordLocation } from './segment.ts';
 import { SpareSegments } from './spare-segments.ts';
+import { splitWrite } from './split-write.ts';
 import { SyncLatency } from './sync-latency.ts';
 
 export interface LogWrite {
@@ -285,7 +286,9 @@ export class RaftLog implements LogStorage {
    */
   write(write: LogWrite): void {
     if (this.#stopped) return;
-    this.#queue.push(write);
+    const { leading, rest } = splitWrite(write);
+    for (const batch of leading) this.#queue.push({ ...batch, onDurable: () => {} });
+    this.#queue.push(leading.length === 0 ? write : { ...write, entries: rest });
     this.#writing ??= this.#processQueue();
   }
 
