@@ -93,6 +93,7 @@ export class AdmissionController {
     const queues = (this.queues = new WriteQueues({
       env,
       capacityBytes: budget.proposalQueueBytes,
+      fleetBytes: budget.fleetWriteBytes,
       timeoutMs: replica.timeoutMs,
       submit: replica.proposer.submit,
     }));

@@ -24,7 +24,7 @@ class Pipeline {
   #batch: (() => void)[] = [];
   #isBusy = false;
 
-  constructor(latencyMs: number, msPerWrite: number, capacityBytes = 64 << 20) {
+  constructor(latencyMs: number, msPerWrite: number, capacityBytes = 64 << 20, fleetBytes = 0) {
     this.latencyMs = latencyMs;
     this.#msPerWrite = msPerWrite;
     const propose = (logged: LogCommand): Promise<undefined> => {
@@ -33,7 +33,13 @@ class Pipeline {
       if (!this.#isBusy) void this.#run();
       return new Promise((resolve) => this.#batch.push(() => resolve(undefined)));
     };
-    this.queues = new WriteQueues({ env: { clock: this.time, timers: this.time.timers }, capacityBytes, timeoutMs: 7000, submit: propose });
+    this.queues = new WriteQueues({
+      env: { clock: this.time, timers: this.time.timers },
+      capacityBytes,
+      fleetBytes,
+      timeoutMs: 7000,
+      submit: propose,
+    });
   }
 
   submit(sender: Partial<Sender>, logged: LogCommand, deadlineMs?: number): Promise<unknown> {
@@ -204,6 +210,21 @@ test('the writes of many flows overdraw the memory by at most a quarter', async 
   await pipeline.time.advance(10_000);
   await Promise.all(bursts);
 });
+
+for (const isOneUser of [false, true])
+  test(`a fleet of ${isOneUser ? "one user's" : 'anonymous'} connections with one write each has a larger bound`, async () => {
+    for (const [count, refused] of [
+      [4000, 0],
+      [5000, 5000 - Math.floor((16 << 20) / new LogCommand(PUT).byteLength)],
+    ] as const) {
+      const { queues, time } = new Pipeline(10, 0, 4 << 20, 16 << 20);
+      const write = async (peer: string): Promise<unknown> =>
+        await queues.submit({ flow: isOneUser ? 'user' : peer, throttleMs: 0 } as Sender, new LogCommand(PUT), { peer });
+      const outcomes = Promise.allSettled(Array.from({ length: count }, (_, i) => write(`client ${i}`)));
+      await time.advance(5000);
+      assert.equal((await outcomes).filter(({ status }) => status === 'rejected').length, refused);
+    }
+  });
 
 test('a write that has been queued for longer than the request timeout is refused without being proposed', async () => {
   const pipeline = new Pipeline(8000, 0);

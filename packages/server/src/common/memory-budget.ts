@@ -28,8 +28,10 @@ export interface MemoryBudget {
   readonly metadataCacheBytes: number;
   /** The cache of the newest Raft log entries, which serves followers that are nearly up to date. */
   readonly entryCacheBytes: number;
-  /** Commands that wait to be proposed. Further commands are rejected. */
+  /** Commands that wait to be proposed. The connections that send more are paused. */
   readonly proposalQueueBytes: number;
+  /** The same, with the commands that have arrived before their connections could be paused. Further commands are rejected. */
+  readonly fleetWriteBytes: number;
   /**
    * The entries in flight to one follower, and separately this member's proposals in flight to the log. Further ones
    * wait.
@@ -63,6 +65,7 @@ export function budgetOf(limitBytes: number = DEFAULT_MEMORY_BYTES): MemoryBudge
     metadataCacheBytes: Math.min(MAX_METADATA_CACHE_BYTES, 2 ** Math.floor(Math.log2(available / 16))),
     entryCacheBytes: Math.min(MAX_ENTRY_CACHE_BYTES, Math.floor(available / 16)),
     proposalQueueBytes,
+    fleetWriteBytes: isLowered ? proposalQueueBytes : Math.floor(available / 2),
     inFlightBytes: Math.floor(available / 8),
     partialRequestBytes: isLowered ? Math.floor(available / 4) : Infinity,
     peerQueueBytes: Math.min(MAX_PEER_QUEUE_BYTES, proposalQueueBytes),
