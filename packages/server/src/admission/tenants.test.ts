@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { deferred, fromUtf8, utf8 } from '@distrokv/base';
 import type { Channel } from '@distrokv/grpc';
-import type { Steps } from '@distrokv/mvcc';
+import { type Steps, hasRange } from '@distrokv/mvcc';
 import { type Method, authpb, browse, keyspb, etcdserverpb as pb, quotapb, usage } from '@distrokv/proto';
 // Loaded now, because simulated time does not wait for an import.
 import '../api/auth/bcrypt.ts';
@@ -255,6 +255,30 @@ test("a tenant's list of a few keys does not wait for its large lists", async (t
   await members.time.advance(200);
   for (const at of [0, revision])
     assert.equal((await fixture.call('a', range, { key: utf8('a/few/'), rangeEnd: utf8('a/few0'), revision: at })).count, 1);
+  end.resolve();
+  await members.waitFor(Promise.all(lists));
+});
+
+test("a transaction on single keys does not wait for its sender's transactions that list", async (t) => {
+  const fixture = await Fixture.start(t, 1000);
+  const { members } = fixture;
+  const { reads } = members.machine('n1').store;
+  const end = deferred<void>();
+  const readOnlyTxn = reads.readOnlyTxn.bind(reads);
+  const get = (request: Partial<pb.RangeRequest>): pb.RequestOp => ({
+    request: { case: 'requestRange', value: pb.RangeRequest.create(request) },
+  });
+  t.mock.method(reads, 'readOnlyTxn', function* (...args: Parameters<typeof readOnlyTxn>): Steps<pb.TxnResponse> {
+    if (hasRange(args[0])) yield end.promise;
+    return yield* readOnlyTxn(...args);
+  });
+  const lists = Array.from({ length: 200 }, () => fixture.send('a', txn, { success: [get(DATA)] }));
+  await members.time.advance(200);
+  const key = utf8('a/absent');
+  const compare = [pb.Compare.create({ key, result: pb.CompareResult.GREATER, targetUnion: { case: 'version', value: 0 } })];
+  const write: pb.RequestOp = { request: { case: 'requestPut', value: pb.PutRequest.create({ key: utf8('a/other') }) } };
+  assert.equal((await fixture.call('a', txn, { success: [get({ key })] })).succeeded, true);
+  assert.equal((await fixture.call('a', txn, { compare, success: [write], failure: [get({ key })] })).succeeded, false);
   end.resolve();
   await members.waitFor(Promise.all(lists));
 });

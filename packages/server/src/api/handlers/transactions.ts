@@ -5,10 +5,10 @@
 // compare-and-swap. The member predicts the branch from its local state. If the prediction is a read, it evaluates the
 // compares again after a read barrier. A wrong prediction therefore costs time but never changes the result.
 import type { ServerCall } from '@distrokv/grpc';
-import { BorrowedTxn, isReadOnlyTxn, isSteps, leasesOf, owned } from '@distrokv/mvcc';
+import { BorrowedTxn, hasRange, isReadOnlyTxn, isSteps, leasesOf, owned } from '@distrokv/mvcc';
 import type { etcdserverpb as pb } from '@distrokv/proto';
 import type { Principal } from '../auth/principal.ts';
-import { type Read, type ReadMemory, growIn } from '../../admission/read-queue.ts';
+import { type Read, type ReadKind, type ReadMemory, growIn } from '../../admission/read-queue.ts';
 import type { ServiceContext } from './context.ts';
 import { kvRows } from '../pipeline/methods.ts';
 import { isPatient } from '../../common/clients.ts';
@@ -17,6 +17,8 @@ import { txnEncodingCost } from './read/encode.ts';
 
 /** The store's response, whose header has only the revision. */
 type TxnResult = pb.TxnResponse | Promise<pb.TxnResponse>;
+
+const MAX_SHORT_OPS = 4;
 
 interface PendingTxn {
   readonly request: pb.TxnRequest;
@@ -35,7 +37,7 @@ export class Transactions {
   run(request: pb.TxnRequest, call: ServerCall, principal: Principal | undefined): TxnResult {
     const { admission, store } = this.#context;
     if (isReadOnlyTxn(request))
-      return admission.reads.admit('txn', request, call, this.#read, this.#readLater, store.reads.waitForTxn(request));
+      return admission.reads.admit(kindOf(request), request, call, this.#read, this.#readLater, store.reads.waitForTxn(request));
     const txn = { request, call, principal };
     if (!this.#mayUseLeases(request, principal)) return this.#propose(txn);
     return request instanceof BorrowedTxn ? this.#compareAndSwap(txn, request) : this.#predictBranch(txn);
@@ -93,7 +95,14 @@ export class Transactions {
   /** The caller must have established that the local state is current. */
   #readOrPropose(txn: PendingTxn): TxnResult {
     const { admission, store } = this.#context;
-    const read = admission.reads.admit('txn', txn.request, txn.call, this.#tryRead, this.#tryRead, store.reads.waitForTxn(txn.request));
+    const read = admission.reads.admit(
+      kindOf(txn.request),
+      txn.request,
+      txn.call,
+      this.#tryRead,
+      this.#tryRead,
+      store.reads.waitForTxn(txn.request),
+    );
     return read instanceof Promise ? read.then((response) => response ?? this.#propose(txn)) : (read ?? this.#propose(txn));
   }
 
@@ -107,6 +116,13 @@ export class Transactions {
   #propose({ request, call, principal }: PendingTxn): TxnResult {
     return this.#context.admission.propose({ kind: 'txn', request }, principal, call);
   }
+}
+
+/** A transaction on a few single keys joins the gets, so that it does not wait for its sender's long transactions. */
+function kindOf(request: pb.TxnRequest): ReadKind {
+  const isShort = (ops: readonly pb.RequestOp[]): boolean =>
+    ops.length <= MAX_SHORT_OPS && ops.every((op) => op.request?.case !== 'requestTxn');
+  return isShort(request.success) && isShort(request.failure) && !hasRange(request) ? 'point' : 'txn';
 }
 
 /** Reports the final size of a response. One with too many pairs to have a cost has reported it while it was read. */
