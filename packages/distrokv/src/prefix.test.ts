@@ -32,6 +32,21 @@ test('a prefix of a tuple key matches whole parts, in every call that takes boun
   assert.deepEqual([await scores.count({ prefix: ['ada', 1] }), await scores.clear(bounds), await scores.count({ prefix: [] })], [1, 1, 3]);
 });
 
+test('the event loop runs while a watch delivers the changes of a large clear', async (t) => {
+  const { kv } = await setUp(t);
+  const count = 6000;
+  for (let from = 0; from < count; from += 1000) await kv.setMany(Array.from({ length: 1000 }, (_, i) => [`k/${from + i}`, '']));
+  await using watch = kv.watch({ prefix: 'k/' });
+  await watch.ready;
+  await kv.clear({ prefix: 'k/' });
+  let [seen, seenAtTurn] = [0, Infinity];
+  for await (const _ of watch) {
+    if (seen++ === 0) setImmediate(() => (seenAtTurn = seen));
+    if (seen === count) break;
+  }
+  assert.ok(seenAtTurn < count);
+});
+
 test('a prefix is rejected for keys whose encoding has none, instead of matching nothing', async (t) => {
   const { kv } = await setUp(t);
   await assert.rejects(kv.space('names/', text, json<string>()).count({ prefix: 'a' }), { name: 'TypeError', message: /^prefix: / });

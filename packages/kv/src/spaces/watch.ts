@@ -17,6 +17,8 @@ type Source = AsyncGenerator<etcdserverpb.WatchResponse, void, undefined>;
 
 const WATCH_OPTIONS: OptionNames<WatchOptions<unknown>> = { key: true, from: true, ...BOUND_OPTIONS, signal: true };
 const DELETE = 1;
+/** The event loop runs between the changes of one revision only if it has more than this many, as a large `clear` can. */
+const CHANGES_PER_TURN = 5000;
 
 export function watch<V, K>(ns: Namespace<V, K>, options: WatchOptions<K>): Watch<Change<K, V>> {
   const { session } = ns;
@@ -91,7 +93,12 @@ async function* read<V, K>(
     for (let next = first; ; next = source.next()) {
       const { value } = await session.keepProcessAlive(() => next);
       if (value === undefined) break;
-      for (const event of value.events) yield changeOf(ns, event);
+      for (const [i, event] of value.events.entries()) {
+        const isLargeRevision =
+          i > 0 && i % CHANGES_PER_TURN === 0 && value.events[i - CHANGES_PER_TURN]?.kv?.modRevision === event.kv?.modRevision;
+        if (isLargeRevision) await session.keepProcessAlive(() => session.env.timers.yield());
+        yield changeOf(ns, event);
+      }
     }
   } catch (error) {
     throw asKvError(error);
