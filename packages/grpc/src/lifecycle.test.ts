@@ -7,10 +7,10 @@ import { test } from 'node:test';
 import { type Env, MemoryNetwork, SimulatedTime, createMemoryEnv } from '@distrokv/env';
 import { createChannel, createServer, GrpcError } from './index.ts';
 import type { UnaryHandler } from './types.ts';
-import type { etcdserverpb as pb } from '@distrokv/proto';
+import { mvccpb, type etcdserverpb as pb } from '@distrokv/proto';
 import { toArray, createPair, createLatch } from './test-support/pair.ts';
 import { echoResponse, echoRequest, Echo } from './test-support/echo-service.ts';
-import { preface } from './test-support/raw-frames.ts';
+import { frame, preface, requestTo } from './test-support/raw-frames.ts';
 
 const { unary, chat } = Echo.methods;
 
@@ -115,6 +115,23 @@ test('a shutdown waits briefly for a stalled client, and for the whole grace per
   assert.deepEqual(await call, echoResponse(1500));
   assert.ok((await closedAtMs) < 2000, `closed after ${await closedAtMs} ms`);
   channel.close();
+});
+
+test('a shutdown gives a response on a slow link the whole grace period', async () => {
+  const time = new SimulatedTime();
+  const network = new MemoryNetwork({ timers: time.timers, seed: 1, minDelayMs: 1, maxDelayMs: 2 });
+  const env = (host: string): Env => createMemoryEnv({ seed: 1, time, network, host });
+  const server = createServer({ env: env('server') });
+  server.addService(Echo, { unary: () => ({ ...echoResponse(1), kvs: [mvccpb.KeyValue.create({ value: new Uint8Array(65_000) })] }) });
+  await server.listen({ host: 'server', port: 1 });
+  // It stands for a client whose response, and the GOAWAY behind it, are still in the server's kernel.
+  const [client] = await Promise.all([env('client').net.connect({ host: 'server', port: 1 }), time.advance(10)]);
+  client.open({ onData: () => {}, onDrain: () => {}, onEnd: () => {}, onClose: () => {} });
+  client.write(Buffer.concat([preface, frame(1, 4, 1, requestTo(unary.path)), frame(0, 1, 1, Buffer.alloc(5))]));
+  await time.advance(10);
+  const closedAtMs = server.close({ graceMs: 1800 }).then(() => time.monotonicMs());
+  await time.advance(3000);
+  assert.ok((await closedAtMs) >= 1800, `closed after ${await closedAtMs} ms`);
 });
 
 test('shutdown cancels calls that outlast the grace period and aborts their signals', async (t) => {

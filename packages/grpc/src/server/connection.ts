@@ -280,6 +280,10 @@ export class ServerConnection implements ConnectionHandler<StreamContext>, CallH
     return this.#connection.closed ? 0 : this.#transport.unsentBytes - this.queuedBytes;
   }
 
+  get mayBeDelivering(): boolean {
+    return this.#transport.mayBeDelivering;
+  }
+
   get isIdle(): boolean {
     return this.#connection.openStreams === 0;
   }
@@ -329,7 +333,7 @@ export class ServerConnection implements ConnectionHandler<StreamContext>, CallH
 
   /** The GOAWAY tells the client that the calls that are still on their way have had no effect. */
   closeIfIdle(): void {
-    if (this.isIdle && this.unsentBytes === 0) this.#connection.close(ErrorCode.noError, 'shutting down');
+    if (this.isIdle && !this.mayBeDelivering) this.#connection.close(ErrorCode.noError, 'shutting down');
   }
 
   destroy(): void {

@@ -223,16 +223,20 @@ class GrpcServer implements Server, LocalServer {
   }
 
   async #close(graceMs: number): Promise<void> {
-    const { newConnections, connections, lingering, deadlines } = this.#host;
+    const { env, newConnections, connections, lingering, deadlines } = this.#host;
     await Promise.all([...this.#listeners].map((listener) => listener.close()));
     this.#addresses.close();
     for (const connection of [...newConnections]) connection.destroy();
     if (graceMs > 0) {
+      const endMs = env.clock.monotonicMs() + graceMs;
+      const leftMs = (): number => Math.max(0, endMs - env.clock.monotonicMs());
       for (const connection of [...connections]) connection.drain();
       await this.#untilEmpty(connections, Math.min(graceMs, CLOSE_ROUND_TRIP_MS));
       for (const connection of [...connections]) connection.closeIfIdle();
-      await this.#untilEmpty(connections, Math.max(0, graceMs - CLOSE_ROUND_TRIP_MS));
+      await this.#untilEmpty(connections, leftMs());
       await this.#untilEmpty(lingering, CLOSE_LINGER_MS);
+      for (const connection of [...lingering]) if (!connection.mayBeDelivering) connection.destroy();
+      await this.#untilEmpty(lingering, leftMs());
     }
     for (const connection of [...connections, ...lingering]) connection.destroy();
     for (const channel of [...this.#localChannels]) channel.close();

@@ -31,6 +31,8 @@ const LINGER_MS = 5000;
  * discard output that the peer has not read yet.
  */
 const LINGER_BYTES = 256 << 10;
+/** This much output crosses a link of 500 kbit/s in a quarter of a second. */
+const PROMPT_BYTES = 16 << 10;
 
 /**
  * Requests that leave together are answered together, and their callers then call again together. Client and server
@@ -60,6 +62,8 @@ export class Transport implements SocketEvents {
   /** The calls of `pause` that have not been undone. */
   #pauses = 0;
   #ending = false;
+  /** The bytes written to the socket. Each tick halves this. */
+  #recentBytes = 0;
   /** The bytes received since the connection ended. */
   #discardedBytes = 0;
   /** The time of the first tick after the connection ended. */
@@ -83,6 +87,11 @@ export class Transport implements SocketEvents {
   /** The bytes queued at any level that have not been passed to the operating system. */
   get unsentBytes(): number {
     return this.connection.queuedBytes + this.connection.outputBytes + this.socket.waitingBytes;
+  }
+
+  /** Whether output may still be on its way over a slow link. The operating system does not say what it has delivered. */
+  get mayBeDelivering(): boolean {
+    return this.#recentBytes > PROMPT_BYTES || this.socket.waitingBytes > 0;
   }
 
   onData(bytes: Uint8Array): void {
@@ -179,8 +188,11 @@ export class Transport implements SocketEvents {
       }
       const output = this.connection.takeOutput();
       if (output.length === 0) break;
-      for (let i = 0; i < output.length; i++)
-        if (!this.socket.write(output[i] as Uint8Array, isLast && i === output.length - 1)) this.#socketFull = true;
+      for (let i = 0; i < output.length; i++) {
+        const bytes = output[i] as Uint8Array;
+        this.#recentBytes += bytes.length;
+        if (!this.socket.write(bytes, isLast && i === output.length - 1)) this.#socketFull = true;
+      }
     }
     if (this.#paused && !this.connection.congested) {
       this.#paused = false;
@@ -203,6 +215,7 @@ export class Transport implements SocketEvents {
 
   /** Enforces the connection's timeouts. Call this about once a second. */
   tick(nowMs: number, afterStall: boolean): void {
+    this.#recentBytes = Math.floor(this.#recentBytes / 2);
     this.connection.tick(nowMs, afterStall);
     this.flush();
     if (!this.#ending) return;
