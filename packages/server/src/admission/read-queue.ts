@@ -159,8 +159,18 @@ export class ReadQueue {
 
   /** Returns whether a scan would wait for large ones of its own flow. */
   isBehindLargeScans(call: ServerCall): boolean {
-    const lane = this.#lanes.size === 0 ? undefined : this.#lanes.get(`scan ${this.#readerOf(call).flow}`);
-    return lane !== undefined && bytesOf(lane) > lane.running * FIRST_SCAN_BYTES && !(this.#hasSlot(lane) && this.#hasRoom(lane));
+    const lane = this.#fullLane('scan', call);
+    return lane !== undefined && bytesOf(lane) > lane.running * FIRST_SCAN_BYTES;
+  }
+
+  /** Returns whether a transaction would wait for others of its own flow. */
+  isBehindTransactions(call: ServerCall): boolean {
+    return this.#fullLane('txn', call) !== undefined;
+  }
+
+  #fullLane(kind: ReadKind, call: ServerCall): Lane | undefined {
+    const lane = this.#lanes.size === 0 ? undefined : this.#lanes.get(`${kind} ${this.#readerOf(call).flow}`);
+    return lane === undefined || (this.#hasSlot(lane) && this.#hasRoom(lane)) ? undefined : lane;
   }
 
   /**

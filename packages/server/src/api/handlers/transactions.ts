@@ -37,7 +37,14 @@ export class Transactions {
   run(request: pb.TxnRequest, call: ServerCall, principal: Principal | undefined): TxnResult {
     const { admission, store } = this.#context;
     if (isReadOnlyTxn(request))
-      return admission.reads.admit(kindOf(request), request, call, this.#read, this.#readLater, store.reads.waitForTxn(request));
+      return admission.reads.admit(
+        this.#kindOf(request, call),
+        request,
+        call,
+        this.#read,
+        this.#readLater,
+        store.reads.waitForTxn(request),
+      );
     const txn = { request, call, principal };
     if (!this.#mayUseLeases(request, principal)) return this.#propose(txn);
     return request instanceof BorrowedTxn ? this.#compareAndSwap(txn, request) : this.#predictBranch(txn);
@@ -52,6 +59,11 @@ export class Transactions {
     authorize(this.#context, kvRows.txn, request, call);
     return this.#read(request, call, memory);
   };
+
+  /** A transaction on a few single keys joins the gets, if it would otherwise wait for its sender's long transactions. */
+  #kindOf(request: pb.TxnRequest, call: ServerCall): ReadKind {
+    return this.#context.admission.reads.isBehindTransactions(call) && isShort(request) ? 'point' : 'txn';
+  }
 
   /** Permission to use a lease is required even if the selected branch does not use it. If in doubt, the log decides. */
   #mayUseLeases(request: pb.TxnRequest, principal: Principal | undefined): boolean {
@@ -96,7 +108,7 @@ export class Transactions {
   #readOrPropose(txn: PendingTxn): TxnResult {
     const { admission, store } = this.#context;
     const read = admission.reads.admit(
-      kindOf(txn.request),
+      this.#kindOf(txn.request, txn.call),
       txn.request,
       txn.call,
       this.#tryRead,
@@ -118,11 +130,10 @@ export class Transactions {
   }
 }
 
-/** A transaction on a few single keys joins the gets, so that it does not wait for its sender's long transactions. */
-function kindOf(request: pb.TxnRequest): ReadKind {
-  const isShort = (ops: readonly pb.RequestOp[]): boolean =>
+function isShort(request: pb.TxnRequest): boolean {
+  const areFew = (ops: readonly pb.RequestOp[]): boolean =>
     ops.length <= MAX_SHORT_OPS && ops.every((op) => op.request?.case !== 'requestTxn');
-  return isShort(request.success) && isShort(request.failure) && !hasRange(request) ? 'point' : 'txn';
+  return areFew(request.success) && areFew(request.failure) && !hasRange(request);
 }
 
 /** Reports the final size of a response. One with too many pairs to have a cost has reported it while it was read. */
