@@ -23,6 +23,7 @@ test('the default budget gives the storage engine 256 MiB', () => {
     metadataCacheBytes: 8 * MIB,
     entryCacheBytes: 8 * MIB,
     proposalQueueBytes: 64 * MIB,
+    fleetWriteBytes: 256 * MIB,
     peerQueueBytes: 32 * MIB,
     responseQueueBytes: 64 * MIB,
     inFlightBytes: 64 * MIB,
