@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 import type { File, FileLock, FileSystem, LockOptions, OpenMode } from '../env.ts';
 import { fsError } from '../errors.ts';
 import { fromNode, isErrno, withFsError } from './errors.ts';
-import { NodeFile } from './file.ts';
+import { NodeFile, confirmLocks } from './file.ts';
 import { bytesOfBlocks, freeBytesOf } from './free-space.ts';
 import type { HeldLock } from './lock/held-lock.ts';
 import { nodeTimers } from './time.ts';
@@ -29,7 +29,7 @@ export class NodeFileSystem implements FileSystem {
   readonly #locks = new Set<HeldLock>();
 
   async open(path: string, mode: OpenMode): Promise<File> {
-    const locks = mode === 'read' ? [] : this.#checkLocks('open', path);
+    const locks = mode === 'read' ? [] : await this.#confirmLocks('open', path);
     const fd = await withFsError(openFd(path, flags[mode], 0o600), 'open', path);
     const stats = await withFsError(fstat(fd), 'open', path);
     if (!stats.isDirectory()) return new NodeFile(path, fd, stats.size, locks);
@@ -75,7 +75,7 @@ export class NodeFileSystem implements FileSystem {
     // /proc.
     const absolute = resolve(path);
     if (await isDirectory(absolute)) return;
-    this.#checkLocks('create directory', absolute);
+    await this.#confirmLocks('create directory', absolute);
     const parent = dirname(absolute);
     if (parent !== absolute) await this.makeDirectory(parent);
     try {
@@ -97,22 +97,22 @@ export class NodeFileSystem implements FileSystem {
     } finally {
       await withFsError(closeFd(fd), 'close', path);
     }
-    this.#checkLocks('sync', path);
+    await this.#confirmLocks('sync', path);
   }
 
   async rename(from: string, to: string): Promise<void> {
-    this.#checkLocks(`rename to ${to} from`, from);
+    await this.#confirmLocks(`rename to ${to} from`, from);
     if (process.platform === 'win32') await renameOnWindows(from, to, nodeTimers);
     else await withFsError(rename(from, to), `rename to ${to} from`, from);
   }
 
   async link(existing: string, path: string): Promise<void> {
-    this.#checkLocks(`link ${existing} as`, path);
+    await this.#confirmLocks(`link ${existing} as`, path);
     await withFsError(link(existing, path), `link ${existing} as`, path);
   }
 
   async linkDirectory(existing: string, path: string): Promise<void> {
-    this.#checkLocks(`link ${existing} as`, path);
+    await this.#confirmLocks(`link ${existing} as`, path);
     await withFsError(symlink(resolve(existing), path, 'junction'), `link ${existing} as`, path);
   }
 
@@ -126,12 +126,12 @@ export class NodeFileSystem implements FileSystem {
   }
 
   async removeFile(path: string): Promise<void> {
-    this.#checkLocks('remove', path);
+    await this.#confirmLocks('remove', path);
     await withFsError(unlink(path), 'remove', path);
   }
 
   async removeDirectory(path: string): Promise<void> {
-    this.#checkLocks('remove directory', path);
+    await this.#confirmLocks('remove directory', path);
     await withFsError(rmdir(path), 'remove directory', path);
   }
 
@@ -157,7 +157,7 @@ export class NodeFileSystem implements FileSystem {
   async lock(path: string, options?: LockOptions): Promise<FileLock> {
     // Imported lazily, so that programs that only act as clients never load the lock code.
     const { acquireLock } = await import('./lock/lock.ts');
-    const lock = await acquireLock(path, options, this.#checkLocks('lock', path));
+    const lock = await acquireLock(path, options, await this.#confirmLocks('lock', path));
     this.#locks.add(lock);
     return {
       release: async () => {
@@ -168,11 +168,11 @@ export class NodeFileSystem implements FileSystem {
   }
 
   /** Returns the locks of this process that cover `path`. Throws FsError `lock-lost` if one of them has been lost. */
-  #checkLocks(verb: string, path: string): HeldLock[] {
+  async #confirmLocks(verb: string, path: string): Promise<HeldLock[]> {
     if (this.#locks.size === 0) return [];
     const absolute = resolve(path);
     const locks = [...this.#locks].filter((lock) => lock.covers(absolute));
-    for (const lock of locks) lock.check(verb, path);
+    await confirmLocks(locks, verb, path);
     return locks;
   }
 }

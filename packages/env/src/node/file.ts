@@ -74,7 +74,7 @@ export class NodeFile implements File {
 
   writeSync(bytes: Uint8Array, position: number): void {
     this.#checkOpen('write');
-    this.#checkLocks('write');
+    for (const lock of this.#locks) lock.confirmSync('write', this.path);
     assert(position >= 0 && position <= this.#size, 'a write must not leave a hole in a file');
     let done = 0;
     while (done < bytes.length) {
@@ -91,7 +91,7 @@ export class NodeFile implements File {
   write(bytes: Uint8Array, position: number): Promise<void> {
     assert(position >= 0 && position <= this.#size, 'a write must not leave a hole in a file');
     return this.#call('write', async () => {
-      this.#checkLocks('write');
+      await confirmLocks(this.#locks, 'write', this.path);
       let done = 0;
       while (done < bytes.length) {
         const { bytesWritten } = await write(this.#fd, bytes, done, lengthOfCall(bytes, done), position + done);
@@ -103,7 +103,7 @@ export class NodeFile implements File {
   truncate(size: number): Promise<void> {
     assert(size >= 0 && size <= this.#size, 'truncate must not extend a file');
     return this.#call('truncate', async () => {
-      this.#checkLocks('truncate');
+      await confirmLocks(this.#locks, 'truncate', this.path);
       await ftruncate(this.#fd, size);
       this.#size = size;
     });
@@ -117,8 +117,7 @@ export class NodeFile implements File {
         try {
           if (error !== null) throw fromNode(error, 'sync', this.path);
           // If the lock was taken over during the sync, the new holder may have read the file before this data reached it.
-          this.#checkLocks('sync');
-          resolve();
+          resolve(confirmLocks(this.#locks, 'sync', this.path));
         } catch (failure) {
           reject(failure as Error);
         }
@@ -172,13 +171,16 @@ export class NodeFile implements File {
     if (--this.#inFlight === 0) this.#onIdle?.();
   }
 
-  #checkLocks(verb: string): void {
-    for (const lock of this.#locks) lock.check(verb, this.path);
-  }
-
   #checkOpen(verb: string): void {
     if (this.#closed) throw fsError('closed', verb, this.path);
   }
+}
+
+/** Fails with FsError `lock-lost` if one of the locks has been lost. Returns a promise only if it has to ask the disk. */
+export function confirmLocks(locks: readonly HeldLock[], verb: string, path: string): Promise<void> | undefined {
+  let pending: Promise<void> | undefined;
+  for (const lock of locks) pending = pending === undefined ? lock.confirm(verb, path) : pending.then(() => lock.confirm(verb, path));
+  return pending;
 }
 
 function lengthOfCall({ length }: Uint8Array, done: number): number {

@@ -51,10 +51,6 @@ export class Heartbeat {
     this.#handle = handle;
   }
 
-  get isRenewing(): boolean {
-    return this.#isRenewing;
-  }
-
   /**
    * Increments the counter in the file name. Throws errors from node:fs; `isMissing` is true for them if the heartbeat
    * was removed.

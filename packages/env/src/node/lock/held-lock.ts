@@ -26,6 +26,7 @@ export class HeldLock implements FileLock {
   readonly #timer: NodeJS.Timeout;
   /** Measures the time since the last successful renewal started. */
   #sinceRenewal: Stopwatch;
+  #renewal: Promise<boolean> | undefined;
   #loss: FsError | undefined;
   #isReleased = false;
 
@@ -45,11 +46,34 @@ export class HeldLock implements FileLock {
     return path === directory || path.startsWith(join(directory, sep));
   }
 
-  /** Throws FsError `lock-lost` if the lock has been lost. `verb` and `path` describe the operation for the message. */
-  check(verb: string, path: string): void {
-    if (this.#isReleased) return;
-    if (this.#loss === undefined && this.#sinceRenewal.elapsedMs() > VALIDITY_MS) this.#renewSync();
-    if (this.#loss !== undefined) throw fsError('lock-lost', verb, path, undefined, this.#loss);
+  /**
+   * Fails with FsError `lock-lost` if the lock has been lost. `verb` and `path` describe the operation for the message.
+   * Returns a promise only if the lock is in doubt, because the process was paused or its disk has stalled.
+   */
+  confirm(verb: string, path: string): Promise<void> | undefined {
+    if (this.#isInDoubt) return this.#resolveDoubt().then(() => this.#check(verb, path));
+    this.#check(verb, path);
+    return undefined;
+  }
+
+  /** Like `confirm`, for a caller that is about to block anyway. */
+  confirmSync(verb: string, path: string): void {
+    if (this.#isInDoubt) this.#renewSync();
+    this.#check(verb, path);
+  }
+
+  #check(verb: string, path: string): void {
+    if (this.#loss !== undefined && !this.#isReleased) throw fsError('lock-lost', verb, path, undefined, this.#loss);
+  }
+
+  get #isInDoubt(): boolean {
+    return !this.#isReleased && this.#loss === undefined && this.#sinceRenewal.elapsedMs() > VALIDITY_MS;
+  }
+
+  /** A renewal counts from its start, so one that has stalled is followed by another. */
+  async #resolveDoubt(): Promise<void> {
+    await this.#renewal;
+    while (this.#isInDoubt) if (!(await this.#renew())) return;
   }
 
   async release(): Promise<void> {
@@ -59,20 +83,25 @@ export class HeldLock implements FileLock {
     await this.#claim.withdraw();
   }
 
-  async #renew(): Promise<void> {
-    if (this.#claim.heartbeat.isRenewing) return; // The previous renewal is still waiting for the disk.
+  /** Joins the renewal in flight, if there is one. Resolves to whether it has succeeded. */
+  #renew(): Promise<boolean> {
+    return (this.#renewal ??= this.#renewOnce().finally(() => (this.#renewal = undefined)));
+  }
+
+  async #renewOnce(): Promise<boolean> {
     const sinceAttempt = new Stopwatch();
     const now = wallMs() / 1000;
     try {
       await this.#claim.heartbeat.renew();
       await utimes(this.#claim.file, now, now);
       this.#sinceRenewal = sinceAttempt;
+      return true;
     } catch (thrown) {
       this.#onRenewalError(thrown);
+      return false;
     }
   }
 
-  /** Renews the lock synchronously. This is needed after the process was paused or its disk stalled. */
   #renewSync(): void {
     const sinceAttempt = new Stopwatch();
     const now = wallMs() / 1000;

@@ -12,6 +12,7 @@ import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { rejectsWith } from '../../test-support/contract.ts';
 import { pretendPlatform, replaceBuiltin } from '../../test-support/other-platform.ts';
+import type { File } from '../../env.ts';
 import { createNodeEnv } from '../env.ts';
 import { isMissing } from '../errors.ts';
 import { Heartbeat, probe } from './heartbeat.ts';
@@ -259,6 +260,31 @@ test('exactly one of a concurrent heartbeat renewal and a takeover succeeds', as
   assert.notEqual(await renewed, await taken);
   await heartbeat.stop();
   assert.throws(() => heartbeat.renewSync(), isMissing);
+});
+
+test('after a pause, a change fails if the lock has been taken meanwhile, and succeeds otherwise', async (t) => {
+  const { now } = Date;
+  let [pausedMs, links] = [0, 0];
+  t.mock.method(Date, 'now', () => now() + pausedMs);
+  const changes: Record<string, (file: File) => unknown> = {
+    write: (file) => file.write(Uint8Array.of(1), 0),
+    writeSync: (file) => file.writeSync(Uint8Array.of(1), 0),
+    truncate: (file) => file.truncate(0),
+    sync: (file) => file.sync(),
+    link: (file) => fs.link(file.path, `${file.path}.${links++}`),
+  };
+  for (const [name, change] of Object.entries(changes)) {
+    const path = await lockPath(t);
+    const lock = await fs.lock(path);
+    const file = await fs.open(`${path}.data`, 'create');
+    pausedMs += 9000;
+    await Promise.all([change(file), change(file)]);
+    await rename(path, `${path}.taken`);
+    pausedMs += 9000;
+    await assert.rejects(async () => change(file), { code: 'lock-lost' }, name);
+    await file.close();
+    await lock.release();
+  }
 });
 
 test('unrelated files in the lock directory are left alone', async (t) => {
