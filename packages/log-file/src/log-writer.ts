@@ -1,5 +1,5 @@
 // Appends to log files (log-file.ts), either new ones or existing ones after recovery.
-import { EMPTY, assert, crc32Pure, writeUint32 } from '@distrokv/base';
+import { EMPTY, assert, concatBytes, crc32Pure, writeUint32 } from '@distrokv/base';
 import { type Env, type File, crc32 } from '@distrokv/env';
 import { EXTRA_BYTES, HEADER_BYTES, type LogContents, type LogKind, MAX_LOG_BYTES, RECORD_HEADER_BYTES } from './log-file.ts';
 import { isTransient, syncFailed, syncOrFail } from './fsync.ts';
@@ -13,7 +13,8 @@ function zeros(bytes: number): Uint8Array {
 }
 
 /**
- * Writes a log file. `append` adds a record, and `sync` makes the appended records durable.
+ * Writes a log file. `write` adds a record, and `sync` makes the added records durable. `begin`, `append` and `makeRoom`
+ * do the same as `start`, `write` and `extend` on the event loop, which then stops for as long as the disk takes no writes.
  *
  * @internal
  */
@@ -27,7 +28,7 @@ export class LogWriter {
   #end: number;
   #synced: number;
   /** The end of the records from the file's earlier uses, if it is recycled. */
-  #staleEnd = 0;
+  #staleEnd: number;
   /** Set when an append threw, which leaves unknown bytes after the last record. */
   #isTorn = false;
   /** Set when a sync failed, which leaves the file's contents unknown. */
@@ -43,7 +44,7 @@ export class LogWriter {
    * `previousSalt`.
    */
   static async create(env: Env, file: File, kind: LogKind, extra: Uint8Array, previousSalt?: number): Promise<LogWriter> {
-    const log = LogWriter.begin(env, file, kind, extra, previousSalt);
+    const log = await LogWriter.start(env, file, kind, extra, previousSalt);
     await syncOrFail(file);
     return log;
   }
@@ -52,20 +53,16 @@ export class LogWriter {
    * Like `create`, but does not sync the header. It is for a file that is renamed into place only after its first
    * records are synced.
    */
+  static async start(env: Env, file: File, kind: LogKind, extra: Uint8Array, previousSalt?: number): Promise<LogWriter> {
+    const { header, salt } = encodeHeader(env, file, kind, extra, previousSalt);
+    await file.write(header, 0);
+    return new LogWriter(file, salt, HEADER_BYTES, file.size());
+  }
+
   static begin(env: Env, file: File, kind: LogKind, extra: Uint8Array, previousSalt?: number): LogWriter {
-    assert(extra.length === EXTRA_BYTES, 'the extra field of a log header must be 8 bytes long');
-    assert(previousSalt !== undefined || file.size() === 0, 'a log file must be empty unless its previous salt is given');
-    const salt = previousSalt === undefined ? env.random.uint32() : (previousSalt + 1) >>> 0;
-    const header = new Uint8Array(HEADER_BYTES);
-    for (let i = 0; i < 8; i++) header[i] = kind.magic.charCodeAt(i);
-    writeUint32(header, 8, kind.format);
-    writeUint32(header, 12, salt);
-    header.set(extra, 16);
-    writeUint32(header, 24, crc32Pure(header, 0, 0, 24));
+    const { header, salt } = encodeHeader(env, file, kind, extra, previousSalt);
     file.writeSync(header, 0);
-    const writer = new LogWriter(file, salt, HEADER_BYTES);
-    writer.#staleEnd = file.size();
-    return writer;
+    return new LogWriter(file, salt, HEADER_BYTES, file.size());
   }
 
   /**
@@ -81,8 +78,9 @@ export class LogWriter {
     return new LogWriter(file, contents.salt, contents.end);
   }
 
-  private constructor(file: File, salt: number, end: number) {
+  private constructor(file: File, salt: number, end: number, staleEnd = 0) {
     this.#file = file;
+    this.#staleEnd = staleEnd;
     this.#seed = salt | 0;
     this.#end = end;
     this.#synced = end;
@@ -110,9 +108,27 @@ export class LogWriter {
    * Appends one record, which may be given in several chunks. This method fills in `first[0, RECORD_HEADER_BYTES)`, and
    * everything after that is the payload. The record is not durable until `sync`.
    *
-   * Throws FsError if the disk is full. The caller must then call `rewind` before it writes anything else.
+   * Throws FsError if the disk is full. The caller must then call `rewind` before it writes anything else. Calls must not overlap.
    */
+  async write(first: Uint8Array, ...rest: readonly Uint8Array[]): Promise<void> {
+    const end = this.#beginRecord(first, rest);
+    await this.#file.write(rest.length === 0 ? first : concatBytes([first, ...rest]), this.#end);
+    this.#endRecord(end);
+  }
+
   append(first: Uint8Array, ...rest: readonly Uint8Array[]): void {
+    const end = this.#beginRecord(first, rest);
+    this.#file.writeSync(first, this.#end);
+    let at = this.#end + first.length;
+    for (const chunk of rest) {
+      this.#file.writeSync(chunk, at);
+      at += chunk.length;
+    }
+    this.#endRecord(end);
+  }
+
+  /** Fills in the record's header, and returns the offset of its end. */
+  #beginRecord(first: Uint8Array, rest: readonly Uint8Array[]): number {
     let end = this.#end + first.length;
     let checksum = crc32(first, this.#seed, RECORD_HEADER_BYTES);
     for (const chunk of rest) {
@@ -126,12 +142,10 @@ export class LogWriter {
     writeUint32(first, 16, checksum);
     writeUint32(first, 0, crc32Pure(first, this.#seed, 4, RECORD_HEADER_BYTES));
     this.#isTorn = true;
-    this.#file.writeSync(first, this.#end);
-    let at = this.#end + first.length;
-    for (const chunk of rest) {
-      this.#file.writeSync(chunk, at);
-      at += chunk.length;
-    }
+    return end;
+  }
+
+  #endRecord(end: number): void {
     this.#isTorn = false;
     this.#end = end;
   }
@@ -140,9 +154,18 @@ export class LogWriter {
    * Preallocates zeros so that the next `bytes` overwrite existing data. Syncing an overwrite takes about half as long
    * as syncing a write that extends the file. Throws FsError if the disk is full, which leaves the log intact.
    */
+  async extend(bytes: number): Promise<void> {
+    const missing = this.#missingBytes(bytes);
+    if (missing > 0) await this.#file.write(zeros(missing), this.#file.size());
+  }
+
   makeRoom(bytes: number): void {
-    const missing = Math.min(this.#end + bytes, MAX_LOG_BYTES) - this.#file.size();
+    const missing = this.#missingBytes(bytes);
     if (missing > 0) this.#file.writeSync(zeros(missing), this.#file.size());
+  }
+
+  #missingBytes(bytes: number): number {
+    return Math.min(this.#end + bytes, MAX_LOG_BYTES) - this.#file.size();
   }
 
   /** The number of preallocated bytes after the last record. */
@@ -214,7 +237,7 @@ export class LogWriter {
 
   async #appendCloseMarker(): Promise<void> {
     try {
-      this.append(new Uint8Array(RECORD_HEADER_BYTES));
+      await this.write(new Uint8Array(RECORD_HEADER_BYTES));
     } catch (error) {
       if (!isTransient(error)) throw error;
       return this.rewind();
@@ -226,6 +249,25 @@ export class LogWriter {
   async drop(): Promise<void> {
     await this.#file.close();
   }
+}
+
+function encodeHeader(
+  env: Env,
+  file: File,
+  kind: LogKind,
+  extra: Uint8Array,
+  previousSalt: number | undefined,
+): { header: Uint8Array; salt: number } {
+  assert(extra.length === EXTRA_BYTES, 'the extra field of a log header must be 8 bytes long');
+  assert(previousSalt !== undefined || file.size() === 0, 'a log file must be empty unless its previous salt is given');
+  const salt = previousSalt === undefined ? env.random.uint32() : (previousSalt + 1) >>> 0;
+  const header = new Uint8Array(HEADER_BYTES);
+  for (let i = 0; i < 8; i++) header[i] = kind.magic.charCodeAt(i);
+  writeUint32(header, 8, kind.format);
+  writeUint32(header, 12, salt);
+  header.set(extra, 16);
+  writeUint32(header, 24, crc32Pure(header, 0, 0, 24));
+  return { header, salt };
 }
 
 /**
@@ -246,13 +288,13 @@ export async function makeDurable(
   if (file.size() > end + preallocatedBytes) await file.truncate(end + preallocatedBytes);
   if (file.size() > end) {
     try {
-      file.writeSync(new Uint8Array(file.size() - end), end);
+      await file.write(new Uint8Array(file.size() - end), end);
     } catch (error) {
       // A copy-on-write file system needs new blocks even for an overwrite.
       if (!isTransient(error)) throw error;
       await file.truncate(end);
     }
   }
-  if (unproven.length > 0) file.writeSync(unproven, end - unproven.length);
+  if (unproven.length > 0) await file.write(unproven, end - unproven.length);
   await syncOrFail(file);
 }

@@ -221,7 +221,7 @@ export class Manifest {
     this.#needsDirectorySync = false;
     if (this.#needsReopen) await this.#reopen();
     try {
-      this.#log.append(encodeEdit(edit, RECORD_HEADER_BYTES));
+      await this.#log.write(encodeEdit(edit, RECORD_HEADER_BYTES));
     } catch (error) {
       // The caller will delete the edit's tables, so the edit must not reappear after a crash.
       await this.#log.rewind();
@@ -287,8 +287,8 @@ export async function replaceManifest(
     // Overwrite any temporary file that a crash left behind.
     file = await env.fs.open(temporary, 'write');
     if (file.size() > 0) await file.truncate(0);
-    const log = LogWriter.begin(env, file, MANIFEST_KIND, NO_EXTRA);
-    log.append(encodeEdit(snapshot, RECORD_HEADER_BYTES));
+    const log = await LogWriter.start(env, file, MANIFEST_KIND, NO_EXTRA);
+    await log.write(encodeEdit(snapshot, RECORD_HEADER_BYTES));
     await log.sync();
     await beforeRename?.();
     await env.fs.rename(temporary, path);

@@ -333,6 +333,13 @@ export interface ServerConfig {
    */
   readonly autoQuota?: boolean;
   /**
+   * Whether the member shares its event loop with an application. It then writes its Raft log on the thread pool, so that
+   * a disk that takes no writes does not stop the application.
+   *
+   * @defaultValue `false`
+   */
+  readonly isEmbedded?: boolean;
+  /**
    * The memory limit of the process, which is divided among the caches, queues and buffers. Values below
    * `LEAST_MEMORY_BYTES` are raised to it.
    *

@@ -18,11 +18,14 @@ export class Preallocator {
   /** The target size of the reserve. A new segment reaches it gradually. */
   readonly reserveBytes: number;
   readonly #aheadBytes: number;
+  readonly #mayBlock: boolean;
   /** Called when preallocation starts to fail because the disk is full. */
   onFull: () => void = () => {};
   #isFull = false;
 
-  constructor(segmentBytes: number) {
+  /** See `RaftLogOptions.mayBlock`. */
+  constructor(segmentBytes: number, mayBlock: boolean) {
+    this.#mayBlock = mayBlock;
     this.reserveBytes = Math.floor(segmentBytes * RESERVE_FRACTION);
     this.#aheadBytes = Math.min(AHEAD_BYTES, segmentBytes >>> 2);
   }
@@ -33,29 +36,34 @@ export class Preallocator {
   }
 
   /**
-   * Appends a record, preallocating first if necessary. Throws FsError `no-space` if the disk is full and the record
-   * does not fit in what remains of the reserve.
+   * Appends a record, preallocating first if necessary. Returns a promise unless it is done. Fails with FsError
+   * `no-space` if the disk is full and the record does not fit in what remains of the reserve.
    */
-  append(writer: LogWriter, { first, rest, byteLength }: BatchRecord): void {
-    if (writer.roomBytes < this.reserveBytes + byteLength) this.#extend(writer, byteLength + this.#aheadBytes);
+  append(writer: LogWriter, record: BatchRecord): Promise<void> | void {
+    if (writer.roomBytes >= this.reserveBytes + record.byteLength) return this.#write(writer, record);
+    return this.#extend(writer, record.byteLength + this.#aheadBytes).then(() => this.#write(writer, record));
+  }
+
+  #write(writer: LogWriter, { first, rest, byteLength }: BatchRecord): Promise<void> | void {
     if (writer.roomBytes < byteLength)
       throw new FsError(
         'no-space',
         writer.path,
         `cannot write ${writer.path}: the disk is full and the reserved space of the Raft log is exhausted`,
       );
-    writer.append(first, ...rest);
+    return this.#mayBlock ? writer.append(first, ...rest) : writer.write(first, ...rest);
   }
 
-  /** Grows the reserve by up to `bytes`. Must not be called while a write is in flight. */
-  topUp(writer: LogWriter, bytes: number = 4 * this.#aheadBytes): void {
-    if (writer.roomBytes < this.reserveBytes) this.#extend(writer, Math.min(bytes, this.reserveBytes - writer.roomBytes));
+  /** Grows the reserve by up to `bytes`. It must not overlap with a write. */
+  async topUp(writer: LogWriter, bytes: number = 4 * this.#aheadBytes): Promise<void> {
+    if (writer.roomBytes < this.reserveBytes) await this.#extend(writer, Math.min(bytes, this.reserveBytes - writer.roomBytes));
     else this.#isFull = false;
   }
 
-  #extend(writer: LogWriter, bytes: number): void {
+  async #extend(writer: LogWriter, bytes: number): Promise<void> {
     try {
-      writer.makeRoom(writer.roomBytes + bytes);
+      if (this.#mayBlock) writer.makeRoom(writer.roomBytes + bytes);
+      else await writer.extend(writer.roomBytes + bytes);
       if (writer.roomBytes >= this.reserveBytes) this.#isFull = false;
     } catch (error) {
       if (!isDiskFull(error)) throw error;

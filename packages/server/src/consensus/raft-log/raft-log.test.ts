@@ -13,8 +13,10 @@ import { RaftLog } from './raft-log.ts';
 const identity = { clusterId: clusterId(7n), memberId: memberId(1n << 63n) };
 const modes: readonly CrashMode[] = ['lost', 'kept', 'torn', 'reordered'];
 
+/** The seed decides whether the log writes on the event loop. */
 function openLog(env: MemoryEnv, onFatal: (error: unknown) => void = (error) => assert.fail(String(error))): Promise<RaftLog> {
-  return RaftLog.open({ env, logger: silentLogger, directory: '/raft', identity, segmentBytes: 600, recentBytes: 400, onFatal });
+  const mayBlock = env.random.chance(0.5);
+  return RaftLog.open({ env, logger: silentLogger, directory: '/raft', identity, segmentBytes: 600, recentBytes: 400, mayBlock, onFatal });
 }
 
 interface Write {
@@ -375,7 +377,7 @@ test('a wait for an applied entry ends with its sync, or with the error of a ful
 async function openFull(seed: number): Promise<{ env: MemoryEnv; log: RaftLog; add: (bytes: number) => Promise<boolean> }> {
   const env = createMemoryEnv({ seed });
   const log = await openLarger(env);
-  while (log.reserve.bytes < log.reserve.wholeBytes) assert.ok(log.topUp());
+  while (log.reserve.bytes < log.reserve.wholeBytes) assert.ok(await log.topUp());
   env.fs.capacityBytes = env.fs.usedBytes;
   return { env, log, add: (bytes) => add(env, log, bytes) };
 }
@@ -400,7 +402,7 @@ test('on a full disk the log writes into its reserve, even after a restart, and 
     let isFull = false;
     log.onFull(() => (isFull = true));
     for (let i = 0; i < 20; i++) assert.ok(await write(200), shutdown);
-    assert.deepEqual([isFull, log.topUp()], [true, false]);
+    assert.deepEqual([isFull, await log.topUp()], [true, false]);
     const left = log.reserve.bytes;
     if (shutdown === 'close') await log.close();
     const fs = shutdown === 'crash' ? env.fs.crash('lost', seededRandom(1)) : env.fs.kill();
@@ -429,7 +431,7 @@ test('on a full disk, ending and deleting a segment frees its space and restores
   await ending;
   await log.compact(last);
   assert.equal(log.firstIndex(), last + 1);
-  log.topUp();
+  await log.topUp();
   assert.equal(log.reserve.bytes, log.reserve.wholeBytes);
   assert.ok(await write(200));
   const reopened = await openLarger(createMemoryEnv({ seed: 2, fs: env.fs.crash('lost', seededRandom(1)) }));

@@ -10,7 +10,7 @@
 // entries are read from memory (`entry-cache.ts`), and older ones from the files.
 //
 // Writes use group commit: all writes that queue up during one sync share the next. Syncs run off the event loop,
-// so that a slow disk does not stall the whole member, or the application that embeds it.
+// so that a slow disk does not stall the whole member. In an application's process, so do the writes.
 //
 // Invariants:
 //
@@ -84,6 +84,11 @@ export interface RaftLogOptions {
    * The size of the entry cache. Defaults to 8 MiB. Entries that wait to be applied may take up to four times as much.
    */
   readonly recentBytes?: number;
+  /**
+   * Whether batches are written on the event loop. That saves each a round trip to the thread pool, but stops the process
+   * while the file system takes no writes, as when it is frozen for a snapshot.
+   */
+  readonly mayBlock?: boolean;
   /** Called when a write or sync fails. The member must stop. */
   readonly onFatal: (error: unknown) => void;
 }
@@ -126,6 +131,8 @@ export class RaftLog implements LogStorage {
   /** Set while the queue is being processed. Only one group of writes is in flight at a time. */
   #writing: Promise<void> | undefined;
   #removing: Promise<void> | undefined;
+  /** Set while `topUp` writes. It never rejects. */
+  #toppingUp: Promise<void> | undefined;
   #stopped = false;
   readonly #syncLatency = new SyncLatency();
   /** Settles when the next group of writes is durable, or cannot be written. It exists only while it is awaited. */
@@ -137,7 +144,7 @@ export class RaftLog implements LogStorage {
     const { env, directory } = options;
     await env.fs.makeDirectory(directory);
     const state = new LogState(options.recentBytes ?? DEFAULT_RECENT_BYTES);
-    const preallocator = new Preallocator(options.segmentBytes ?? DEFAULT_SEGMENT_BYTES);
+    const preallocator = new Preallocator(options.segmentBytes ?? DEFAULT_SEGMENT_BYTES, options.mayBlock === true);
     let writer = await recoverSegments(env, directory, state, preallocator.reserveBytes, options.unneededUpTo);
     if (!writer) {
       const identity = typeof options.identity === 'function' ? await options.identity() : options.identity;
@@ -222,8 +229,13 @@ export class RaftLog implements LogStorage {
   }
 
   /** Replenishes the reserve if possible, and returns whether the disk has free space. Call this periodically. */
-  topUp(): boolean {
-    if (this.#writing === undefined && !this.#stopped) this.#preallocator.topUp(this.#writer);
+  async topUp(): Promise<boolean> {
+    if (this.#writing === undefined && this.#toppingUp === undefined && !this.#stopped) {
+      const toppedUp = this.#preallocator.topUp(this.#writer);
+      const end = (): void => (this.#toppingUp = undefined);
+      this.#toppingUp = toppedUp.then(end, end);
+      await toppedUp;
+    }
     return !this.#preallocator.isFull;
   }
 
@@ -249,7 +261,7 @@ export class RaftLog implements LogStorage {
    * not for disk space.
    */
   endLargeSegment(): void {
-    if (this.newestBytes > QUICKLY_READ_FRACTION * this.#segmentBytes && !this.isBusy && this.topUp()) void this.endSegment();
+    if (this.newestBytes > QUICKLY_READ_FRACTION * this.#segmentBytes && !this.isBusy && !this.#preallocator.isFull) void this.endSegment();
   }
 
   firstIndex(): LogIndex {
@@ -313,6 +325,7 @@ export class RaftLog implements LogStorage {
    */
   async close(): Promise<void> {
     this.#stopped = true;
+    await this.#toppingUp;
     await this.#writing;
     // Deletions must finish first, because another log with the same file names may replace this one.
     await this.#removing;
@@ -325,6 +338,7 @@ export class RaftLog implements LogStorage {
 
   async #processQueue(): Promise<void> {
     try {
+      if (this.#toppingUp !== undefined) await this.#toppingUp;
       while (this.#queue.length > 0) {
         const group = this.#queue;
         this.#queue = [];
@@ -345,7 +359,7 @@ export class RaftLog implements LogStorage {
     }
   }
 
-  /** Adds the write to `appended`. Returns a promise only if it has to wait for a new segment or for disk space. */
+  /** Adds the write to `appended`. Returns a promise unless it is done. */
   #append(write: LogWrite, appended: AppendedWrite[]): Promise<void> | undefined {
     if (!write.hardState && write.entries.length === 0) return void appended.push({ write, location: undefined });
     const record = encodeBatch(write);
@@ -360,13 +374,14 @@ export class RaftLog implements LogStorage {
       appended.push({ write, location: { offset: this.#writer.byteLength - record.byteLength, length: record.byteLength } });
     };
     if (overwritesEarlierSegment || isSegmentFull) return this.#writeToNewSegment(write, record, appended).then(finish);
+    const append = (): Promise<void> | void => this.#preallocator.append(this.#writer, record);
+    const retry = (error: unknown): Promise<void> => this.#retryAfter(error, append, () => this.#writer.rewind()).then(finish);
     try {
-      this.#preallocator.append(this.#writer, record);
+      const written = append();
+      return written === undefined ? finish() : written.then(finish, retry);
     } catch (error) {
-      const append = (): void => this.#preallocator.append(this.#writer, record);
-      return this.#retryAfter(error, append, () => this.#writer.rewind()).then(finish);
+      return retry(error);
     }
-    return finish();
   }
 
   async #syncAndReport(appended: AppendedWrite[]): Promise<void> {
@@ -395,7 +410,7 @@ export class RaftLog implements LogStorage {
     const first = write.entries[0]?.index;
     const previous = first === undefined ? this.#state.lastIndex : logIndex(first - 1);
     await this.#retryWhileDiskFull(() => this.#startSegment(previous, record, this.#spares.take()));
-    if (this.#preallocator.isFull) this.#preallocator.topUp(this.#writer, this.#preallocator.reserveBytes);
+    if (this.#preallocator.isFull) await this.#preallocator.topUp(this.#writer, this.#preallocator.reserveBytes);
   }
 
   async #endSegment({ onEnded }: SegmentEnd, appended: AppendedWrite[]): Promise<void> {
@@ -409,7 +424,7 @@ export class RaftLog implements LogStorage {
       if (await hasSegment(this.#env.fs, this.#directory, this.#state.current.sequence + 1)) await this.#retryWhileDiskFull(start);
     }
     // Allocate the whole reserve now, because other writers may fill the disk at any moment.
-    this.#preallocator.topUp(this.#writer, this.#preallocator.reserveBytes);
+    await this.#preallocator.topUp(this.#writer, this.#preallocator.reserveBytes);
     onEnded();
   }
 

@@ -67,9 +67,9 @@ export async function createSegment(
   const file = await fs.open(path + TEMPORARY_SUFFIX, spare ? 'write' : 'create');
   try {
     if (spare) await file.truncate(spare.keepBytes);
-    const writer = LogWriter.begin(env, file, RAFT_LOG, EXTRA, spare?.salt);
-    writer.append(encodeHeader(header));
-    if (batch) writer.append(batch.first, ...batch.rest);
+    const writer = await LogWriter.start(env, file, RAFT_LOG, EXTRA, spare?.salt);
+    await writer.write(encodeHeader(header));
+    if (batch) await writer.write(batch.first, ...batch.rest);
     await writer.sync();
     await fs.rename(path + TEMPORARY_SUFFIX, path);
     await fs.syncDirectory(directory);

@@ -10,7 +10,7 @@ import { salvageRaftLog } from './salvage.ts';
 const identity = { clusterId: clusterId(7n), memberId: memberId(1n) };
 
 function openLog(env: MemoryEnv, segmentBytes: number, onFatal = (error: unknown): void => assert.fail(String(error))): Promise<RaftLog> {
-  return RaftLog.open({ env, logger: silentLogger, directory: '/raft', identity, segmentBytes, recentBytes: 0, onFatal });
+  return RaftLog.open({ env, logger: silentLogger, directory: '/raft', identity, segmentBytes, recentBytes: 0, mayBlock: true, onFatal });
 }
 
 /** Entries have the same size, so the old records of a recycled file lie exactly where new ones would. */

@@ -148,7 +148,8 @@ export class DiskSpace {
     const { memtableBytes, tableBytes } = engine.stats();
     if (free !== Infinity) this.#recordAvailable(free + tableBytes);
     // Do not refill the reserve at the first poll, because the first write would have to wait for it.
-    const canWrite = (this.#timer === undefined || log.topUp()) && !engine.isDiskFull;
+    const canWrite = (this.#timer === undefined || (await log.topUp())) && !engine.isDiskFull;
+    if (this.#isStopped) return;
     const isLow = free < (this.isFull ? wholeBytes : wholeBytes / 2);
     const isNewlyLow = isLow && !this.#wasLow && !this.isFull;
     this.#wasLow = isLow;

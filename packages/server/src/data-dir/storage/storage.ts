@@ -318,6 +318,7 @@ async function openLog(
     directory: raft,
     identity,
     unneededUpTo: skipsFlushedLog ? unneededUpTo : undefined,
+    mayBlock: config.isEmbedded !== true,
     recentBytes: budgetOf(config.memoryLimitBytes).entryCacheBytes,
     ...sizes,
     onFatal,
