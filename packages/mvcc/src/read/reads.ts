@@ -13,11 +13,11 @@ import type { Deletions } from '../apply/deletions.ts';
 import type { Span } from '../auth/allowed-keys.ts';
 import { type CompareContext, scanCompares } from '../compare.ts';
 import { keyRange } from '../key-range.ts';
-import { rangesOfTxn } from '../txn-parts.ts';
+import { partsOf, rangesOfTxn } from '../txn-parts.ts';
 import { type StoreHash, hashStore } from '../hash/store-hash.ts';
 import type { Change, History } from '../storage/history.ts';
 import type { StoreCounts } from '../store-counts.ts';
-import { countKeys, hasFewKeys } from './range-cost.ts';
+import { countKeys, measureRanges } from './range-cost.ts';
 import { RangeSummaries } from './range-summaries.ts';
 import { SegmentCounts } from './segment-counts.ts';
 import {
@@ -151,17 +151,28 @@ export class Reads {
     return countKeys(this.#kv, ranges, this.#state.revision, this.#caches.gaps);
   }
 
-  /** Returns true if a range costs no more than a get of a large value. */
-  *isShort({ key, rangeEnd, revision: requested }: pb.RangeRequest): Steps<boolean> {
-    this.checkRevision(requested);
+  /** Estimates the heap that reading the ranges takes. See `measureRanges`. */
+  *measure(requests: readonly (pb.RangeRequest | pb.Compare)[], maxBytes: number): Steps<number> {
     using _ = this.#retention.hold();
-    const at = requested > 0 ? revision(requested) : this.#state.revision;
-    return yield* hasFewKeys(this.#kv, keyRange(key, rangeEnd), at, this.#caches.gaps);
+    const ranges = requests.map((request) => {
+      const isCompare = 'target' in request;
+      const requested = isCompare ? 0 : request.revision;
+      this.checkRevision(requested);
+      const withValues = isCompare ? request.target === pb.CompareTarget.VALUE : !request.keysOnly && !request.countOnly;
+      return { key: request.key, rangeEnd: request.rangeEnd, withValues, at: requested > 0 ? revision(requested) : this.#state.revision };
+    });
+    return yield* measureRanges(this.#kv, ranges, maxBytes, this.#caches.gaps);
+  }
+
+  /** Like `measure`, for the compares of a transaction and the ranges of all its branches. */
+  *measureTxn(request: pb.TxnRequest, maxBytes: number): Steps<number> {
+    const reads = partsOf(request).flatMap((part) => (part.case === 'compare' || part.case === 'requestRange' ? part.value : []));
+    return yield* this.measure(reads, maxBytes);
   }
 
   /** Returns a size limit for one response. */
-  newRoom(): ResponseSizeLimit {
-    return new ResponseSizeLimit(this.#options.answerBytes);
+  newRoom(maxBytes: number = this.#options.answerBytes): ResponseSizeLimit {
+    return new ResponseSizeLimit(maxBytes);
   }
 
   /**

@@ -34,7 +34,7 @@ import { Budget } from './budget.ts';
 import { ClientWrites } from './client-writes.ts';
 import { assignConnection } from './connections.ts';
 import { HistoryShares } from './history-shares.ts';
-import { type Read, type ReadMemory, ReadQueue, growIn } from './read-queue.ts';
+import { type Measure, type Read, type ReadMemory, ReadQueue, growIn } from './read-queue.ts';
 import type { Sender, SenderBudgets } from './sender.ts';
 import { Senders, type SendersHost } from './senders.ts';
 import { Quota, type QuotaSources } from './storage-quota.ts';
@@ -87,7 +87,12 @@ export class AdmissionController {
     this.#scheduler = schedulerOf(env);
     this.senders = senders;
     this.unsentEvents = new UnsentEvents(env.timers);
-    this.reads = new ReadQueue(env.timers, budget.readBytes, (call) => senders.of(call));
+    this.reads = new ReadQueue({
+      timers: env.timers,
+      budgetBytes: budget.readBytes,
+      senderOf: (call) => senders.of(call),
+      run: (steps, call) => this.runAsync(steps, call),
+    });
     this.quota = new Quota(context);
     this.shares = new HistoryShares(store, senders, () => this.quota.freeBytes);
     const queues = (this.queues = new WriteQueues({
@@ -172,7 +177,7 @@ export class AdmissionController {
   async #finish({ result, remainder }: Unfinished<CommandResult>, call: ServerCall): Promise<CommandResult> {
     using _ = remainder;
     const read: Read<undefined, void> = (_request, _call, memory) => this.run(remainder.steps(growIn(memory)), call);
-    await this.reads.admit('txn', undefined, call, read, read);
+    await this.reads.admit('txn', undefined, call, { now: read, later: read });
     return result;
   }
 
@@ -187,9 +192,14 @@ export class AdmissionController {
    * Runs a read with a large response in its turn. `stepsOf` must authorize it again, because it may have waited. See
    * `ReadQueue.admit` for `deleted`.
    */
-  async scan<T>(call: ServerCall, stepsOf: (memory: ReadMemory) => Steps<T>, deleted?: Promise<unknown>): Promise<T> {
+  async scan<T>(
+    call: ServerCall,
+    stepsOf: (memory: ReadMemory) => Steps<T>,
+    deleted?: Promise<unknown>,
+    measure?: Measure<undefined>,
+  ): Promise<T> {
     const read: Read<undefined, T> = (_request, _call, memory) => this.run(stepsOf(memory), call);
-    return this.reads.admit('scan', undefined, call, read, read, deleted);
+    return this.reads.admit('scan', undefined, call, { now: read, later: read, measure }, deleted);
   }
 
   /** Like `run`, but always returns a promise. */

@@ -21,10 +21,12 @@ interface Reader {
 
 class Fixture {
   readonly time = new SimulatedTime();
-  readonly queue = new ReadQueue(this.time.timers, BUDGET_BYTES, ({ peer }) => ({
-    flow: peer.split(':')[0] as string,
-    isTenant: peer.startsWith('tenant'),
-  }));
+  readonly queue = new ReadQueue({
+    timers: this.time.timers,
+    budgetBytes: BUDGET_BYTES,
+    senderOf: ({ peer }) => ({ flow: peer.split(':')[0] as string, isTenant: peer.startsWith('tenant') }),
+    run: () => assert.fail('these reads have no measure'),
+  });
   /** The most that all reads and unread responses have held at once. */
   peakBytes = 0;
   readonly #holders = new Set<Reader>();
@@ -66,7 +68,7 @@ class Fixture {
       }
       reader.isDone = true;
     };
-    Promise.resolve(this.queue.admit(kind, undefined, call, read, read)).catch(() => {});
+    Promise.resolve(this.queue.admit(kind, undefined, call, { now: read, later: read })).catch(() => {});
     return reader;
   }
 
@@ -170,7 +172,7 @@ test('a client can read several streams in step, whatever they hold', async () =
 test('a response that is read from memory counts until it has been sent', () => {
   const { queue } = new Fixture();
   const read: Read<number, void> = (bytes, _call, memory) => memory.reserve(bytes);
-  for (const bytes of [100, MIB]) void queue.admit('point', bytes, { ...anonymousCall, onRelease: () => {} }, read, read);
+  for (const bytes of [100, MIB]) void queue.admit('point', bytes, { ...anonymousCall, onRelease: () => {} }, { now: read, later: read });
   assert.equal(queue.budget.usedBytes, 100 + MIB);
 });
 
@@ -213,6 +215,6 @@ test('a read that fails holds nothing, even if its call continues', async () => 
     throw new Error('not ready');
   };
   for (const read of [fail, async (...args: Parameters<typeof fail>) => fail(...args)])
-    await assert.rejects(async () => queue.admit('scan', undefined, { ...anonymousCall, onRelease: () => {} }, read, read));
+    await assert.rejects(async () => queue.admit('scan', undefined, { ...anonymousCall, onRelease: () => {} }, { now: read, later: read }));
   assert.equal(queue.budget.usedBytes, 0);
 });

@@ -8,6 +8,7 @@
 //   A connection that holds nothing may start a read even in a full lane, so that one client that has stopped reading
 //   does not block the other clients of its user. For streams, and beyond a tenant's first few connections, that ends at
 //   twice the share. No connection starts its first stream while the whole budget is used.
+// - A read that has to wait is measured meanwhile. If it is short, it moves to a lane of shorter reads.
 // - A call whose client has stopped reading is reset if another connection waits for its memory. So is a unary one
 //   while the whole budget is used.
 // - The size of a response is unknown in advance, so a read reports it as it grows. Beyond the lane's share, the read
@@ -20,12 +21,12 @@
 import { assert, isYieldForced } from '@distrokv/base';
 import type { Timer, Timers } from '@distrokv/env';
 import { GrpcError, type ServerCall } from '@distrokv/grpc';
-import type { RoomCheck } from '@distrokv/mvcc';
+import type { RoomCheck, Steps } from '@distrokv/mvcc';
 import { Account, Budget } from './budget.ts';
 import type { Sender } from './sender.ts';
 
-/** A get of one key or of a few, any other range, a transaction that may turn out to only read, or a RangeStream. */
-export type ReadKind = 'point' | 'scan' | 'txn' | 'stream';
+/** A get, any other range, a transaction that may turn out to only read, a RangeStream, or any read that was measured as small. */
+export type ReadKind = 'point' | 'scan' | 'txn' | 'stream' | 'small';
 
 /** A running read's part of the budget. */
 export interface ReadMemory {
@@ -38,6 +39,17 @@ export interface ReadMemory {
 }
 
 export type Read<Request, Reply> = (request: Request, call: ServerCall, memory: ReadMemory) => Reply | Promise<Reply>;
+
+/** Estimates the heap that a read takes. From `maxBytes` on, and for many keys, it may throw or return `Infinity`. */
+export type Measure<Request> = (request: Request, maxBytes: number) => Steps<number>;
+
+/** The ways to run one kind of read. */
+export interface Reads<Request, Reply> {
+  readonly now: Read<Request, Reply>;
+  /** Runs in its place after a wait, during which permissions may have changed. */
+  readonly later: Read<Request, Reply>;
+  readonly measure?: Measure<Request> | undefined;
+}
 
 /** The heap that a key-value pair occupies beyond what the response size limit counts. */
 const PAIR_OBJECT_BYTES = 256;
@@ -57,6 +69,9 @@ const VALUE_BYTES = 2 << 20;
 /** What a scan may read before it first reports its size. */
 const FIRST_SCAN_BYTES = 256 << 10;
 const MAX_RUNNING_SCANS = 128;
+const SMALL_BYTES = 64 << 10;
+/** A lane measures this many reads at once. */
+const MAX_MEASURING = 32;
 /** The oldest connection of a lane may have this many streams even if the lane is full, because a client may read several in step. */
 const MIN_STREAMS = 16;
 /** This many connections of a tenant may have a read even if the lane is full. */
@@ -73,7 +88,13 @@ const CANCELLED = new GrpcError('cancelled', 'context canceled', { isAnswer: tru
 /** The memory of a caller in this process, which holds the whole response itself. */
 const UNLIMITED: ReadMemory = { reserve: () => {}, tryReserve: () => true, grow: () => true };
 
-type Reader = Pick<Sender, 'flow' | 'isTenant'>;
+export interface ReadQueueOptions {
+  readonly timers: Timers;
+  readonly budgetBytes: number;
+  readonly senderOf: (call: ServerCall) => Pick<Sender, 'flow' | 'isTenant'>;
+  /** Runs steps in the time slices of the call's sender. */
+  readonly run: <T>(steps: Steps<T>, call: ServerCall) => Promise<T>;
+}
 
 interface Lane {
   readonly name: string;
@@ -86,6 +107,9 @@ interface Lane {
   running: number;
   /** The connections that have started reads. */
   holders: number;
+  /** The queued reads that have yet to be measured. */
+  readonly unmeasured: Map<Ticket, Steps<number>>;
+  measuring: number;
 }
 
 /** The reads of one lane on one connection. */
@@ -109,6 +133,8 @@ class Ticket implements ReadMemory {
   unreadMs = 0;
   /** How long its overdrawn response has kept others from overdrawing. */
   sendingMs = 0;
+  /** The kind as which it is admitted again, once it has been measured. */
+  movedTo: ReadKind | undefined = undefined;
   /** Continues a read that is queued or paused. */
   resume: (() => void) | undefined = undefined;
   readonly #queue: ReadQueue;
@@ -136,7 +162,7 @@ export class ReadQueue {
   /** All reads and unsent responses, except for those that have overdrawn it. */
   readonly budget: Budget;
   readonly #timers: Timers;
-  readonly #readerOf: (call: ServerCall) => Reader;
+  readonly #options: ReadQueueOptions;
   /** A lane may run this many gets, and all lanes together twice as many. */
   readonly #maxPointsPerLane: number;
   readonly #lanes = new Map<string, Lane>();
@@ -150,43 +176,26 @@ export class ReadQueue {
   #unreadTimer: Timer | undefined;
   #isScheduled = false;
 
-  constructor(timers: Timers, budgetBytes: number, readerOf: (call: ServerCall) => Reader) {
-    this.#timers = timers;
-    this.budget = new Budget(budgetBytes);
-    this.#readerOf = readerOf;
-    this.#maxPointsPerLane = Math.max(2, Math.floor(budgetBytes / VALUE_BYTES / 2));
-  }
-
-  /** Returns whether a scan would wait for large ones of its own flow. */
-  isBehindLargeScans(call: ServerCall): boolean {
-    const lane = this.#fullLane('scan', call);
-    return lane !== undefined && bytesOf(lane) > lane.running * FIRST_SCAN_BYTES;
-  }
-
-  /** Returns whether a transaction would wait for others of its own flow. */
-  isBehindTransactions(call: ServerCall): boolean {
-    return this.#fullLane('txn', call) !== undefined;
-  }
-
-  #fullLane(kind: ReadKind, call: ServerCall): Lane | undefined {
-    const lane = this.#lanes.size === 0 ? undefined : this.#lanes.get(`${kind} ${this.#readerOf(call).flow}`);
-    return lane === undefined || (this.#hasSlot(lane) && this.#hasRoom(lane)) ? undefined : lane;
+  constructor(options: ReadQueueOptions) {
+    this.#options = options;
+    this.#timers = options.timers;
+    this.budget = new Budget(options.budgetBytes);
+    this.#maxPointsPerLane = Math.max(2, Math.floor(options.budgetBytes / VALUE_BYTES / 2));
   }
 
   /**
-   * Calls `read` now if the limits allow it, and otherwise `readLater` when the read's turn has come. A read whose keys are
-   * being deleted awaits `deleted` first, so that it keeps no other read from running.
+   * Runs a read now if the limits allow it, and otherwise when its turn has come. A read whose keys are being deleted
+   * awaits `deleted` first, so that it keeps no other read from running.
    */
   admit<Request, Reply>(
     kind: ReadKind,
     request: Request,
     call: ServerCall,
-    read: Read<Request, Reply>,
-    readLater: Read<Request, Reply>,
+    { now, later, measure }: Reads<Request, Reply>,
     deleted?: Promise<unknown>,
   ): Reply | Promise<Reply> {
-    if (deleted !== undefined) return deleted.then(() => this.admit(kind, request, call, readLater, readLater));
-    if (call.isOwnProcess === true && call.isOnConnection !== true) return read(request, call, UNLIMITED);
+    if (deleted !== undefined) return deleted.then(() => this.admit(kind, request, call, { now: later, later, measure }));
+    if (call.isOwnProcess === true && call.isOnConnection !== true) return now(request, call, UNLIMITED);
     const connection = this.#connectionOf(kind, call);
     const ticket = new Ticket(this, connection, call);
     // While a turn is due, the other connections of the lane have precedence.
@@ -195,11 +204,17 @@ export class ReadQueue {
     if (isNext && !isYieldForced('admission') && this.#mayStart(connection)) this.#start(ticket);
     else {
       connection.queue.add(ticket);
+      if (measure !== undefined) connection.lane.unmeasured.set(ticket, measure(request, kind === 'point' ? SMALL_BYTES : VALUE_BYTES));
       this.#waiting.add(connection);
       turn = this.#suspend(ticket);
     }
     call.onRelease?.(() => this.#onRelease(ticket));
-    return turn === undefined ? this.#run(ticket, request, read) : turn.then(() => this.#run(ticket, request, readLater));
+    if (turn === undefined) return this.#run(ticket, request, now);
+    return turn.then(() =>
+      ticket.movedTo === undefined || ticket.isReleased
+        ? this.#run(ticket, request, later)
+        : this.admit(ticket.movedTo, request, call, { now: later, later }),
+    );
   }
 
   /** See `ReadMemory.reserve`. */
@@ -241,15 +256,14 @@ export class ReadQueue {
   }
 
   #connectionOf(kind: ReadKind, call: ServerCall): Connection {
-    const { flow, isTenant } = this.#readerOf(call);
+    const { flow, isTenant } = this.#options.senderOf(call);
     const name = `${kind} ${flow}`;
     let lane = this.#lanes.get(name);
     if (lane === undefined) {
       const memory = new Account(this.budget, isTenant ? TENANT_FRACTION : 1);
-      this.#lanes.set(
-        name,
-        (lane = { name, kind, isTenant, memory, connections: new Map(), overdrawn: undefined, running: 0, holders: 0 }),
-      );
+      const [connections, unmeasured] = [new Map<string, Connection>(), new Map<Ticket, Steps<number>>()];
+      lane = { name, kind, isTenant, memory, connections, overdrawn: undefined, running: 0, holders: 0, unmeasured, measuring: 0 };
+      this.#lanes.set(name, lane);
     }
     let connection = lane.connections.get(call.peer);
     if (connection === undefined) lane.connections.set(call.peer, (connection = { lane, queue: new Set(), started: 0 }));
@@ -279,7 +293,7 @@ export class ReadQueue {
   #start(ticket: Ticket): void {
     const { connection } = ticket;
     ticket.state = 'running';
-    ticket.bytes = connection.lane.kind === 'point' ? 0 : FIRST_SCAN_BYTES;
+    ticket.bytes = connection.lane.kind === 'point' || connection.lane.kind === 'small' ? 0 : FIRST_SCAN_BYTES;
     connection.lane.memory.add(ticket.bytes);
     if (connection.started++ === 0) connection.lane.holders++;
     this.#countRunning(connection.lane, 1);
@@ -311,6 +325,7 @@ export class ReadQueue {
   #dequeue(ticket: Ticket): void {
     const { connection } = ticket;
     connection.queue.delete(ticket);
+    connection.lane.unmeasured.delete(ticket);
     this.#waiting.delete(connection);
     if (connection.queue.size > 0) this.#waiting.add(connection);
     ticket.resume?.();
@@ -353,8 +368,27 @@ export class ReadQueue {
         this.#dequeue(ticket);
         this.#start(ticket);
       }
+      for (const { lane } of this.#waiting) this.#measureSome(lane);
       if (this.#unreadTimer === undefined) this.#resetUnread();
     });
+  }
+
+  #measureSome(lane: Lane): void {
+    for (const [ticket, steps] of lane.unmeasured) {
+      if (lane.measuring === MAX_MEASURING) return;
+      lane.unmeasured.delete(ticket);
+      lane.measuring++;
+      const end = (bytes: number): void => {
+        lane.measuring--;
+        this.#wake();
+        if (ticket.state !== 'queued' || bytes >= (lane.kind === 'point' ? SMALL_BYTES : VALUE_BYTES)) return;
+        ticket.movedTo = bytes < SMALL_BYTES ? 'small' : 'point';
+        this.#dequeue(ticket);
+        this.#leave(ticket);
+      };
+      // If the store has failed, the read itself reports that.
+      this.#options.run(steps, ticket.call).then(end, () => end(Infinity));
+    }
   }
 
   #overdraw(ticket: Ticket): boolean {
