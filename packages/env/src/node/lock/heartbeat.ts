@@ -42,7 +42,7 @@ export class Heartbeat {
     const handle = (await listen(`${stem}.0`)) ?? (await createFile(`${stem}.0`));
     // When a thread ends, Node unlinks its sockets by their original names. Renaming keeps the file in place, so that
     // contenders find a socket without a listener.
-    renameSync(`${stem}.0`, `${stem}.1`);
+    await rename(`${stem}.0`, `${stem}.1`);
     return new Heartbeat(stem, handle);
   }
 

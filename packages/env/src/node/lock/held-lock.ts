@@ -26,7 +26,7 @@ export class HeldLock implements FileLock {
   readonly #timer: NodeJS.Timeout;
   /** Measures the time since the last successful renewal started. */
   #sinceRenewal: Stopwatch;
-  #renewal: Promise<boolean> | undefined;
+  #renewal: Promise<void> | undefined;
   #loss: FsError | undefined;
   #isReleased = false;
 
@@ -70,10 +70,10 @@ export class HeldLock implements FileLock {
     return !this.#isReleased && this.#loss === undefined && this.#sinceRenewal.elapsedMs() > VALIDITY_MS;
   }
 
-  /** A renewal counts from its start, so one that has stalled is followed by another. */
+  /** One renewal that starts after the call is enough. Waiting for a quick one would never end behind a busy thread pool. */
   async #resolveDoubt(): Promise<void> {
     await this.#renewal;
-    while (this.#isInDoubt) if (!(await this.#renew())) return;
+    if (this.#isInDoubt) await this.#renew();
   }
 
   async release(): Promise<void> {
@@ -83,22 +83,20 @@ export class HeldLock implements FileLock {
     await this.#claim.withdraw();
   }
 
-  /** Joins the renewal in flight, if there is one. Resolves to whether it has succeeded. */
-  #renew(): Promise<boolean> {
+  /** Joins the renewal in flight, if there is one. */
+  #renew(): Promise<void> {
     return (this.#renewal ??= this.#renewOnce().finally(() => (this.#renewal = undefined)));
   }
 
-  async #renewOnce(): Promise<boolean> {
+  async #renewOnce(): Promise<void> {
     const sinceAttempt = new Stopwatch();
     const now = wallMs() / 1000;
     try {
       await this.#claim.heartbeat.renew();
       await utimes(this.#claim.file, now, now);
       this.#sinceRenewal = sinceAttempt;
-      return true;
     } catch (thrown) {
       this.#onRenewalError(thrown);
-      return false;
     }
   }
 

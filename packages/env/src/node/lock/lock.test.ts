@@ -287,6 +287,18 @@ test('after a pause, a change fails if the lock has been taken meanwhile, and su
   }
 });
 
+test('a change proceeds even if every renewal takes longer than it is valid', async (t) => {
+  const path = await lockPath(t);
+  const lock = await fs.lock(path);
+  const file = await fs.open(`${path}.data`, 'create');
+  let nowMs = Date.now();
+  t.mock.method(Date, 'now', () => (nowMs += 9000));
+  await file.write(Uint8Array.of(1), 0);
+  assert.equal(file.size(), 1);
+  await file.close();
+  await lock.release();
+});
+
 test('unrelated files in the lock directory are left alone', async (t) => {
   const path = await lockPath(t);
   await mkdir(path);
