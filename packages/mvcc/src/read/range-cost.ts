@@ -11,7 +11,7 @@ export const LARGE_DELETE_KEYS = 512;
 /** A step that only passes deleted keys counts as this many keys. */
 const EMPTY_STEP_KEYS = 32;
 /** The same for each range or key that is looked up. */
-const SEEK_KEYS = 8;
+const SEEK_KEYS = 2;
 /** The heap of a key-value pair, apart from its key and value. */
 const PAIR_BYTES = 256;
 

@@ -8,7 +8,7 @@
 //   A connection that holds nothing may start a read even in a full lane, so that one client that has stopped reading
 //   does not block the other clients of its user. For streams, and beyond a tenant's first few connections, that ends at
 //   twice the share. No connection starts its first stream while the whole budget is used.
-// - A read that has to wait is measured meanwhile. If it is short, it moves to a lane of shorter reads.
+// - A read that has to wait is measured meanwhile. If it is small, it moves to a lane of small reads.
 // - A call whose client has stopped reading is reset if another connection waits for its memory. So is a unary one
 //   while the whole budget is used.
 // - The size of a response is unknown in advance, so a read reports it as it grows. Beyond the lane's share, the read
@@ -69,6 +69,7 @@ const VALUE_BYTES = 2 << 20;
 /** What a scan may read before it first reports its size. */
 const FIRST_SCAN_BYTES = 256 << 10;
 const MAX_RUNNING_SCANS = 128;
+/** Larger reads would fill a second lane, and the two together exceed what a connection may leave unsent. */
 const SMALL_BYTES = 64 << 10;
 /** A lane measures this many reads at once. */
 const MAX_MEASURING = 32;
@@ -133,8 +134,8 @@ class Ticket implements ReadMemory {
   unreadMs = 0;
   /** How long its overdrawn response has kept others from overdrawing. */
   sendingMs = 0;
-  /** The kind as which it is admitted again, once it has been measured. */
-  movedTo: ReadKind | undefined = undefined;
+  /** Whether it has left its queue for the lane of small reads. */
+  isSmall = false;
   /** Continues a read that is queued or paused. */
   resume: (() => void) | undefined = undefined;
   readonly #queue: ReadQueue;
@@ -204,16 +205,14 @@ export class ReadQueue {
     if (isNext && !isYieldForced('admission') && this.#mayStart(connection)) this.#start(ticket);
     else {
       connection.queue.add(ticket);
-      if (measure !== undefined) connection.lane.unmeasured.set(ticket, measure(request, kind === 'point' ? SMALL_BYTES : VALUE_BYTES));
+      if (measure !== undefined) connection.lane.unmeasured.set(ticket, measure(request, SMALL_BYTES));
       this.#waiting.add(connection);
       turn = this.#suspend(ticket);
     }
     call.onRelease?.(() => this.#onRelease(ticket));
     if (turn === undefined) return this.#run(ticket, request, now);
     return turn.then(() =>
-      ticket.movedTo === undefined || ticket.isReleased
-        ? this.#run(ticket, request, later)
-        : this.admit(ticket.movedTo, request, call, { now: later, later }),
+      !ticket.isSmall || ticket.isReleased ? this.#run(ticket, request, later) : this.admit('small', request, call, { now: later, later }),
     );
   }
 
@@ -381,8 +380,8 @@ export class ReadQueue {
       const end = (bytes: number): void => {
         lane.measuring--;
         this.#wake();
-        if (ticket.state !== 'queued' || bytes >= (lane.kind === 'point' ? SMALL_BYTES : VALUE_BYTES)) return;
-        ticket.movedTo = bytes < SMALL_BYTES ? 'small' : 'point';
+        if (ticket.state !== 'queued' || bytes >= SMALL_BYTES) return;
+        ticket.isSmall = true;
         this.#dequeue(ticket);
         this.#leave(ticket);
       };

@@ -280,6 +280,7 @@ for (const user of ['a', 'root'] as const)
       'count of a few large keys': send(range, { ...DATA, countOnly: true }),
       stream: stream(few),
       'transaction that gets': send(txn, { success: [listOp({ key: small })] }),
+      'transaction of 100 gets': send(txn, { success: Array.from({ length: 100 }, () => listOp({ key: small })) }),
       'transaction that lists': send(txn, { success: [listOp(few)] }),
       'transaction that puts and lists': send(txn, { success: [putOp('a/other'), listOp(few)] }),
       'failed compare-and-swap': send(txn, { compare: [isAbsent], success: [putOp('a/few/1')], failure: [rangeOp('a/few/1')] }),
