@@ -91,13 +91,11 @@ export class HeldLock implements FileLock {
   async #renewOnce(): Promise<void> {
     const sinceAttempt = new Stopwatch();
     const now = wallMs() / 1000;
-    try {
-      await this.#claim.heartbeat.renew();
-      await utimes(this.#claim.file, now, now);
-      this.#sinceRenewal = sinceAttempt;
-    } catch (thrown) {
-      this.#onRenewalError(thrown);
-    }
+    // The two calls share one wait for the thread pool, which the application may keep busy for seconds.
+    const results = await Promise.allSettled([utimes(this.#claim.file, now, now), this.#claim.heartbeat.renew()]);
+    const failures = results.filter((result) => result.status === 'rejected');
+    if (failures.length === 0) this.#sinceRenewal = sinceAttempt;
+    for (const { reason } of failures) this.#onRenewalError(reason);
   }
 
   #renewSync(): void {

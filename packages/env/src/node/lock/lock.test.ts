@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import { mkdir, mkdtemp, readdir, rename, rm, utimes, writeFile } from 'node:fs/promises';
+import fsPromises, { mkdir, mkdtemp, readdir, rename, rm, utimes, writeFile } from 'node:fs/promises';
 import net from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -295,6 +295,28 @@ test('a change proceeds even if every renewal takes longer than it is valid', as
   t.mock.method(Date, 'now', () => (nowMs += 9000));
   await file.write(Uint8Array.of(1), 0);
   assert.equal(file.size(), 1);
+  await file.close();
+  await lock.release();
+});
+
+test('a renewal waits for the thread pool only once', async (t) => {
+  const path = await lockPath(t);
+  const lock = await fs.lock(path);
+  const file = await fs.open(`${path}.data`, 'create');
+  const events: string[] = [];
+  const traced =
+    <Args extends unknown[]>(call: (...args: Args) => Promise<void>) =>
+    async (...args: Args): Promise<void> => {
+      events.push('start');
+      await call(...args);
+      events.push('end');
+    };
+  replaceBuiltin(t, fsPromises, 'rename', traced(rename));
+  replaceBuiltin(t, fsPromises, 'utimes', traced(utimes));
+  const laterMs = Date.now() + 9000;
+  t.mock.method(Date, 'now', () => laterMs);
+  await file.write(Uint8Array.of(1), 0);
+  assert.deepEqual(events.slice(0, 4), ['start', 'start', 'end', 'end']);
   await file.close();
   await lock.release();
 });
