@@ -233,6 +233,13 @@ export interface ServerOptions {
    */
   readonly maxArrivingBytes?: number;
   /**
+   * The total size of the unary requests over 256 KiB that are received and handled at a time. Flow control makes further
+   * ones wait. Requests that have an `ArrivingBudget` are exempt.
+   *
+   * @defaultValue No limit.
+   */
+  readonly maxUploadBytes?: number;
+  /**
    * Called when a handler throws anything other than a GrpcError, which the client sees as `unknown` with the error's
    * message. Also called with Http2Error `bad-headers`, once per connection, if the response headers exceed the
    * client's size limit.

@@ -353,8 +353,16 @@ describe('slow readers', () => {
       stream.sendData(new Uint8Array(1 << 16), true);
     };
     for (let i = 0; i < 500; i++) probe.send(headers(1 + 2 * i, request, END_STREAM));
-    assert.equal(requests, 17);
-    assert.equal(probe.lines().filter((line) => line.endsWith('REFUSED_STREAM')).length, 483);
+    assert.equal(requests, 18);
+    assert.equal(probe.lines().filter((line) => line.endsWith('REFUSED_STREAM')).length, 482);
+  });
+
+  test('a single response larger than connectionQueueBytes gets no stream refused', () => {
+    const probe = Probe.ready('server', { connectionQueueBytes: 1 << 20 });
+    probe.send(settings([4, 0]));
+    probe.open(1, END_STREAM).sendData(new Uint8Array(4 << 20));
+    probe.send(headers(3, request, END_STREAM));
+    assert.equal(probe.connection.openStreams, 2);
   });
 
   test('a stream with a short queue gets backpressure once the connection queue is half full', () => {
@@ -367,16 +375,14 @@ describe('slow readers', () => {
     assert.deepEqual(probe.events(), ['writable 5']);
   });
 
-  test('when output is not taken, data stays queued and the connection reports congestion', () => {
+  test('when output is not taken, data stays queued, and only other frames make the connection congested', () => {
     const probe = Probe.ready('server', { outputBytes: 50_000 });
     probe.send(windowUpdate(0, 1 << 30), settings([4, 1 << 30]));
-    for (let i = 0; i < 10; i++) {
-      const stream = probe.open(1 + 2 * i, END_STREAM);
-      assert.equal(probe.connection.congested, false);
-      for (let n = 0; n < 10; n++) stream.sendData(new Uint8Array(10_000));
-      if (probe.connection.congested) break;
-    }
+    const streams = Array.from({ length: 10 }, (_, i) => probe.open(1 + 2 * i, END_STREAM));
+    for (const stream of streams) for (let n = 0; n < 10; n++) stream.sendData(new Uint8Array(10_000));
     assert.ok(probe.connection.outputBytes < 50_000 + 16_384 + 9, `${probe.connection.outputBytes}`);
+    assert.equal(probe.connection.congested, false);
+    for (const stream of streams) stream.sendHeaders([':status', '200', 'long', '~'.repeat(6000)]);
     assert.equal(probe.connection.congested, true);
     probe.lines();
     assert.equal(probe.connection.congested, false);

@@ -117,8 +117,24 @@ export class ConnectionCore<Context> implements StreamHost<Context>, SenderEvent
     if (stream.closed) return;
     const n = Math.min(bytes, stream.window.unread);
     const increment = stream.window.consume(n);
-    if (increment > 0 && !stream.remoteEnded) this.sender.output.windowUpdate(stream.id, increment);
+    this.#grantCredit(stream, increment);
     this.consumeConnection(n);
+  }
+
+  withholdCredit(stream: Http2Stream<Context>): () => void {
+    stream.withheldCredit ??= 0;
+    return () => {
+      const increment = stream.withheldCredit ?? 0;
+      stream.withheldCredit = undefined;
+      this.#grantCredit(stream, increment);
+      this.notifyOutput();
+    };
+  }
+
+  #grantCredit(stream: Http2Stream<Context>, increment: number): void {
+    if (increment === 0 || stream.remoteEnded || stream.closed) return;
+    if (stream.withheldCredit === undefined) this.sender.output.windowUpdate(stream.id, increment);
+    else stream.withheldCredit += increment;
   }
 
   resetStream(stream: Http2Stream<Context>, code: ErrorCode): void {
@@ -294,7 +310,7 @@ export class ConnectionCore<Context> implements StreamHost<Context>, SenderEvent
     this.#outputNotified = false;
     this.#unreadResponses = 0;
     this.firstUnsentId = this.streams.nextLocalId;
-    const chunks = this.sender.output.take();
+    const chunks = this.sender.takeOutput();
     if (!this.closed) this.sender.pump();
     this.notifyOutput();
     return chunks;

@@ -144,7 +144,7 @@ class Http2Connection<Context> implements ClientConnection<Context> {
   }
 
   get congested(): boolean {
-    return this.#core.isServer && !this.#core.sender.hasOutputCapacity;
+    return this.#core.isServer && this.#core.sender.isCongested;
   }
 
   tick(nowMs: number, afterStall: boolean = false): void {

@@ -75,13 +75,15 @@ export interface ConnectionOptions {
    */
   readonly streamQueueBytes?: number;
   /**
-   * Number of untaken output bytes at which DATA stays in the stream queues and a server reports `congested`.
+   * Number of untaken output bytes at which DATA stays in the stream queues. At as many bytes of other frames, a server
+   * reports `congested`.
    *
    * @defaultValue 256 KiB
    */
   readonly outputBytes?: number;
   /**
-   * A server refuses new streams while more than this many bytes are queued across all streams.
+   * A server refuses new streams while more than this many bytes are queued across all streams, apart from the one with
+   * the longest queue.
    *
    * @defaultValue 64 MiB
    */

@@ -122,7 +122,7 @@ export class Receiver<Context> implements FrameSink {
     const { list, tooLarge, check } = this.blocks.finish(bytes, from, to, 'request');
     core.streams.lastPeerId = id;
     if (id > core.lastAcceptedId) return; // Streams above the last stream ID of the GOAWAY are ignored (§6.8).
-    const isFull = core.streams.size >= core.limits.maxConcurrentStreams || core.sender.queuedBytes > core.limits.connectionQueueBytes;
+    const isFull = core.streams.size >= core.limits.maxConcurrentStreams || core.sender.isOverloaded;
     if (isFull) core.refuse(id, ErrorCode.refusedStream);
     else if (tooLarge) core.refuse(id, ErrorCode.enhanceYourCalm);
     else if (check.malformed !== undefined || (endsStream && check.contentLength > 0)) core.refuse(id, ErrorCode.protocolError);

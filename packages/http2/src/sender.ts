@@ -44,8 +44,12 @@ export class Sender<Context> {
   queuedBytes = 0;
   /** The DATA that has been written to the output so far. */
   sentBytes = 0;
+  /** The part of it that has been taken from the output. */
+  #takenBytes = 0;
   /** Streams that have queued data and a positive send window, in round-robin order. */
   readonly #ready = new Set<Http2Stream<Context>>();
+  /** The stream that had the longest queue when data was last queued. */
+  #longest: Http2Stream<Context> | undefined;
   #isPumping = false;
 
   constructor(limits: Limits, events: SenderEvents<Context>) {
@@ -81,6 +85,7 @@ export class Sender<Context> {
       stream.queue.push(bytes);
       stream.queuedBytes += n;
       this.queuedBytes += n;
+      if (stream.queuedBytes > (this.#longest?.queuedBytes ?? 0)) this.#longest = stream;
     }
     this.schedule(stream);
     this.pump();
@@ -111,6 +116,24 @@ export class Sender<Context> {
     return this.output.length < this.#limits.outputBytes;
   }
 
+  /**
+   * Whether the peer should not be read. DATA does not count, because it is bounded without that, and a peer on a slow link
+   * must be able to make short calls while it receives long responses.
+   */
+  get isCongested(): boolean {
+    return this.output.length - (this.sentBytes - this.#takenBytes) >= this.#limits.outputBytes;
+  }
+
+  /** Whether new streams should be refused. One response does not count, so that even the largest leaves the connection usable. */
+  get isOverloaded(): boolean {
+    return this.queuedBytes - (this.#longest?.queuedBytes ?? 0) > this.#limits.connectionQueueBytes;
+  }
+
+  takeOutput(): readonly Uint8Array[] {
+    this.#takenBytes = this.sentBytes;
+    return this.output.take();
+  }
+
   /** Adds the stream to the ready set if it has queued data and a positive send window. */
   schedule(stream: Http2Stream<Context>): void {
     if (stream.queuedBytes > 0 && stream.sendWindow > 0) this.#ready.add(stream);
@@ -134,6 +157,7 @@ export class Sender<Context> {
 
   /** Discards the queued data and trailers of a closed stream. */
   drop(stream: Http2Stream<Context>): void {
+    if (this.#longest === stream) this.#longest = undefined;
     if (stream.queuedBytes === 0) return;
     this.#ready.delete(stream);
     this.queuedBytes -= stream.queuedBytes;

@@ -13,6 +13,7 @@ export interface StreamHost<Context> {
   sendHeaders(stream: Http2Stream<Context>, headers: HeaderBlock | HeaderList, endStream: boolean, extra?: HeaderList): boolean;
   sendData(stream: Http2Stream<Context>, bytes: Uint8Array, endStream: boolean): boolean;
   consume(stream: Http2Stream<Context>, bytes: number): void;
+  withholdCredit(stream: Http2Stream<Context>): () => void;
   resetStream(stream: Http2Stream<Context>, code: ErrorCode): void;
 }
 
@@ -37,6 +38,8 @@ export class Http2Stream<Context> implements Stream<Context> {
    */
   headersReceived = false;
   readonly window: ReceiveWindow;
+  /** The credit that the peer has yet to be told of, while `withholdCredit` is in effect. */
+  withheldCredit: number | undefined = undefined;
   /** The value of content-length, or -1 if there is no length to check. */
   expectedBytes = -1;
   receivedBytes = 0;
@@ -81,6 +84,10 @@ export class Http2Stream<Context> implements Stream<Context> {
 
   stopWindowGrowth(): void {
     this.window.stopGrowing();
+  }
+
+  withholdCredit(): () => void {
+    return this.#host.withholdCredit(this);
   }
 
   consume(bytes: number): void {

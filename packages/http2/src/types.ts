@@ -69,6 +69,11 @@ export interface Stream<Context = unknown> {
   /** Keeps the receive window at its current size. Streams without flow control do not have this method. */
   stopWindowGrowth?(): void;
   /**
+   * Sends no WINDOW_UPDATE for this stream until the result is called. Consumed bytes still return to the connection's
+   * window, so other streams continue.
+   */
+  withholdCredit?(): () => void;
+  /**
    * Closes the stream immediately with RST_STREAM and discards queued data. No further callbacks follow for this
    * stream.
    */
@@ -197,8 +202,9 @@ export interface Connection {
   /** Number of data bytes in the stream queues, waiting for output capacity or flow-control credit. */
   readonly queuedBytes: number;
   /**
-   * Whether the untaken output has reached the `outputBytes` option. Stop reading from the socket until this is false
-   * again. Only servers report congestion, so two endpoints cannot deadlock by waiting for each other.
+   * Whether the untaken output, apart from DATA payloads, has reached the `outputBytes` option. Stop reading from the
+   * socket until this is false again. Only servers report congestion, so two endpoints cannot deadlock by waiting for
+   * each other.
    */
   readonly congested: boolean;
 

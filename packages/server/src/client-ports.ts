@@ -26,6 +26,7 @@ export function clientPorts({ config, env, logger }: ListenerOptions): ClientTra
   const server = createGrpcServer({ env, logger }, 'clients', {
     maxReceiveBytes: config.maxRequestBytes + OVERHEAD_BYTES,
     maxArrivingBytes: budgetOf(config.memoryLimitBytes).partialRequestBytes,
+    maxUploadBytes: budgetOf(config.memoryLimitBytes).uploadBytes,
     timeCalls,
     onUnaryEnd:
       tracer === undefined

@@ -14,6 +14,7 @@ import { errorTrailers, okTrailers } from '../wire/trailers.ts';
 import type { PartialRequestBudget } from './partial-request-budget.ts';
 import type { MethodCounts } from './counts.ts';
 import { type CallRequest, trailersOnlyHeaders, responseHeaders } from './request.ts';
+import type { UploadQueue } from './upload-queue.ts';
 
 /** The parts of the server and the connection that a call depends on. */
 export interface CallHost {
@@ -28,6 +29,7 @@ export interface CallHost {
   readonly memory: BufferPool;
   /** Absent for in-process calls, whose requests arrive complete. */
   readonly partialRequests?: PartialRequestBudget;
+  readonly uploads?: UploadQueue;
   arrivingBudgetOf?(call: ServerCall): ArrivingBudget | undefined;
   onUnexpectedError(error: unknown, path: string): void;
   /** See `ServerStream`. Absent for in-process calls, which have no connection. */

@@ -22,6 +22,7 @@ import type { SharedFrames } from '../wire/shared-frames.ts';
 import { Transport, type TransportHost } from '../wire/transport.ts';
 import { errorTrailers } from '../wire/trailers.ts';
 import type { PartialRequestBudget } from './partial-request-budget.ts';
+import type { UploadQueue } from './upload-queue.ts';
 import { Call, type CallHost } from './call.ts';
 import { Http2Exchange } from './http-exchange.ts';
 import { type CallRequest, parseRequest, trailersOnlyHeaders } from './request.ts';
@@ -41,6 +42,7 @@ export interface ConnectionHost extends TransportHost {
   readonly http2: ConnectionOptions;
   readonly maxReceiveBytes: number;
   readonly partialRequests: PartialRequestBudget;
+  readonly uploads: UploadQueue;
   readonly router: Router;
   readonly deadlines: Deadlines;
   readonly sharedFrames: SharedFrames;
@@ -146,6 +148,7 @@ export class ServerConnection implements ConnectionHandler<StreamContext>, CallH
   readonly maxReceiveBytes: number;
   readonly memory: BufferPool;
   readonly partialRequests: PartialRequestBudget;
+  readonly uploads: UploadQueue;
   readonly isOnConnection = true;
   readonly connection: CallConnection = this;
   readonly hasAwaitedHandshake: boolean;
@@ -179,6 +182,7 @@ export class ServerConnection implements ConnectionHandler<StreamContext>, CallH
     this.maxReceiveBytes = host.maxReceiveBytes;
     this.memory = host.buffers;
     this.partialRequests = host.partialRequests;
+    this.uploads = host.uploads;
     this.#connection = createServerConnection<StreamContext>(this, host.http2, address);
     this.#periodStartMs = this.busyMs = host.env.clock.monotonicMs();
     this.#connection.tick(this.busyMs);

@@ -41,6 +41,7 @@ import { SharedFrames } from '../wire/shared-frames.ts';
 import { Deadlines } from '../wire/deadlines.ts';
 import { startTicks } from '../wire/ticks.ts';
 import { PartialRequestBudget } from './partial-request-budget.ts';
+import { UploadQueue } from './upload-queue.ts';
 import { type ConnectionHost, NewConnection, type ServerConnection } from './connection.ts';
 import type { ServerCounts } from './counts.ts';
 import { callLocally } from './local-call.ts';
@@ -96,6 +97,7 @@ class GrpcServer implements Server, LocalServer {
       http2: { ...keepalive, ...options.http2 },
       maxReceiveBytes: options.maxReceiveBytes ?? DEFAULT_MAX_RECEIVE_BYTES,
       partialRequests: new PartialRequestBudget(options.maxArrivingBytes ?? Infinity),
+      uploads: new UploadQueue(env.timers, options.maxUploadBytes ?? Infinity),
       router: new Router(options),
       deadlines: new Deadlines(env.clock, env.timers),
       buffers,

@@ -9,6 +9,7 @@ import { Call, type CallHost } from './call.ts';
 import { ChunkedResponse, StreamChunkWriter } from './chunked-response.ts';
 import type { CallRequest } from './request.ts';
 import type { Route } from './router.ts';
+import { LARGE_UPLOAD_BYTES, type Upload } from './upload-queue.ts';
 
 export type UnaryRoute = Extract<Route, { kind: 'unary' }>;
 
@@ -20,6 +21,7 @@ export class UnaryCall extends Call {
   /** The buffered bytes that are charged to the `PartialRequestBudget`. */
   #reservedBytes = 0;
   #budget: ArrivingBudget | undefined;
+  #upload: Upload | undefined;
   /** Set only for a `ChunkedResponse`. */
   #writer: StreamChunkWriter | undefined;
   /** The request, which the method's observer gets again with the response. */
@@ -32,7 +34,7 @@ export class UnaryCall extends Call {
   }
 
   override onData(bytes: Uint8Array, endStream: boolean): void {
-    // Replenish the flow-control window immediately. The message size limit bounds what is buffered.
+    // Consume the data immediately. The message size limit bounds what is buffered.
     if (bytes.length > 0) this.stream.consume(bytes.length);
     if (this.done) return;
     try {
@@ -64,7 +66,9 @@ export class UnaryCall extends Call {
       const before = this.#reservedBytes;
       if (before === 0) this.#budget ??= this.host.arrivingBudgetOf?.(this);
       this.host.partialRequests?.grow(before, (this.#reservedBytes = buffer.allocatedBytes));
-      this.#budget?.expect(buffer.expectedBytes);
+      if (this.#budget !== undefined) this.#budget.expect(buffer.expectedBytes);
+      else if (buffer.expectedBytes > LARGE_UPLOAD_BYTES)
+        this.#upload ??= this.host.uploads?.add(this.host, this.stream, buffer.expectedBytes);
       return;
     }
     const message = buffer.next();
@@ -72,11 +76,13 @@ export class UnaryCall extends Call {
       throw buffer.hasPartialMessage ? new GrpcError('internal', 'the request message is truncated') : requestCountError(this.path, 'none');
     if (buffer.hasPartialMessage) throw requestCountError(this.path, 'more than one');
     this.#releaseBuffer();
+    this.#upload?.arrived();
     this.#serve(message, true);
   }
 
   protected override markDone(status: number): void {
     if (this.#buffer !== undefined) this.#releaseBuffer();
+    this.#upload?.end();
     super.markDone(status);
   }
 
