@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Env, MemoryNetwork, SimulatedTime, createMemoryEnv } from '@distrokv/env';
+import { mvccpb } from '@distrokv/proto';
 import { createChannel, createServer } from './index.ts';
 import { frame, preface, requestTo } from './test-support/raw-frames.ts';
 import { Echo, echoResponse, echoRequest } from './test-support/echo-service.ts';
@@ -156,3 +157,26 @@ test('a client can send a burst of calls in a few writes, so that the server nee
   assert.equal(await writesFor(64, false), 1);
   channel.close();
 });
+
+for (const streamWindowBytes of [64 << 10, 4 << 20])
+  test(`a short call passes the long responses that fill its link, with windows of ${streamWindowBytes} bytes`, async () => {
+    const time = new SimulatedTime();
+    const network = new MemoryNetwork({ timers: time.timers, seed: 1, minDelayMs: 5, maxDelayMs: 5 });
+    const env = (host: string): Env => createMemoryEnv({ seed: 1, time, network, host });
+    const server = createServer({ env: env('server') });
+    server.addService(Echo, {
+      unary: ({ limit }) => ({ ...echoResponse(1), kvs: [mvccpb.KeyValue.create({ value: new Uint8Array(limit) })] }),
+    });
+    await server.listen({ host: 'server', port: 1 });
+    const http2 = { streamWindowBytes, connectionWindowBytes: 16 << 20 };
+    const channel = createChannel('server:1', { env: env('client'), http2 });
+    const call = (bytes: number) => channel.unary(Echo.methods.unary, echoRequest(bytes)).then(() => time.monotonicMs());
+    const long = Array.from({ length: 20 }, () => call(1 << 20));
+    await time.advance(500);
+    const short = call(1);
+    await time.advance(30_000);
+    assert.ok((await short) < 1500, `the short call ended at ${await short} ms`);
+    assert.ok(Math.min(...(await Promise.all(long))) > 5000);
+    channel.close();
+    await server.close({ graceMs: 0 });
+  });
