@@ -357,6 +357,16 @@ describe('slow readers', () => {
     assert.equal(probe.lines().filter((line) => line.endsWith('REFUSED_STREAM')).length, 482);
   });
 
+  test('beyond connectionQueueBytes, a peer that can be paused gets no stream refused', () => {
+    const probe = Probe.ready('server', { connectionQueueBytes: 1 << 20 });
+    probe.send(windowUpdate(0, 1 << 30), settings([4, 1 << 30]));
+    const streams = [1, 3, 5].map((id) => probe.open(id, END_STREAM));
+    for (const stream of streams) stream.sendData(new Uint8Array(1 << 20));
+    assert.equal(probe.connection.congested, true);
+    probe.send(headers(7, request, END_STREAM));
+    assert.equal(probe.connection.openStreams, 4);
+  });
+
   test('a single response larger than connectionQueueBytes gets no stream refused', () => {
     const probe = Probe.ready('server', { connectionQueueBytes: 1 << 20 });
     probe.send(settings([4, 0]));

@@ -82,8 +82,8 @@ export interface ConnectionOptions {
    */
   readonly outputBytes?: number;
   /**
-   * A server refuses new streams while more than this many bytes are queued across all streams, apart from the one with
-   * the longest queue.
+   * The limit on the bytes queued across all streams, apart from the one with the longest queue. Beyond it, a server
+   * reports `congested` if its output is full, and otherwise refuses new streams.
    *
    * @defaultValue 64 MiB
    */

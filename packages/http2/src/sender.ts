@@ -117,15 +117,21 @@ export class Sender<Context> {
   }
 
   /**
-   * Whether the peer should not be read. DATA does not count, because it is bounded without that, and a peer on a slow link
-   * must be able to make short calls while it receives long responses.
+   * Whether the peer should not be read. DATA counts only beyond `connectionQueueBytes`, because a peer on a slow link must
+   * be able to make short calls while it receives long responses.
    */
   get isCongested(): boolean {
-    return this.output.length - (this.sentBytes - this.#takenBytes) >= this.#limits.outputBytes;
+    if (this.hasOutputCapacity) return false;
+    return this.#isOverLimit || this.output.length - (this.sentBytes - this.#takenBytes) >= this.#limits.outputBytes;
   }
 
-  /** Whether new streams should be refused. One response does not count, so that even the largest leaves the connection usable. */
+  /** Whether new streams should be refused. If the data waits for credit, the peer must be read, and cannot be paused instead. */
   get isOverloaded(): boolean {
+    return this.#isOverLimit && this.hasOutputCapacity;
+  }
+
+  /** One response does not count, so that even the largest leaves the connection usable. */
+  get #isOverLimit(): boolean {
     return this.queuedBytes - (this.#longest?.queuedBytes ?? 0) > this.#limits.connectionQueueBytes;
   }
 

@@ -202,9 +202,9 @@ export interface Connection {
   /** Number of data bytes in the stream queues, waiting for output capacity or flow-control credit. */
   readonly queuedBytes: number;
   /**
-   * Whether the untaken output, apart from DATA payloads, has reached the `outputBytes` option. Stop reading from the
-   * socket until this is false again. Only servers report congestion, so two endpoints cannot deadlock by waiting for
-   * each other.
+   * Whether the untaken output, apart from DATA payloads, has reached the `outputBytes` option, or it is full
+   * and the queues exceed `connectionQueueBytes`. Stop reading from the socket until this is false again. Only
+   * servers report congestion, so two endpoints cannot deadlock by waiting for each other.
    */
   readonly congested: boolean;
 

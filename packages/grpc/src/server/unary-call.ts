@@ -9,7 +9,7 @@ import { Call, type CallHost } from './call.ts';
 import { ChunkedResponse, StreamChunkWriter } from './chunked-response.ts';
 import type { CallRequest } from './request.ts';
 import type { Route } from './router.ts';
-import { LARGE_UPLOAD_BYTES, type Upload } from './upload-queue.ts';
+import { LARGE_UPLOAD_BYTES, UPLOAD_SAMPLE_BYTES, type Upload } from './upload-queue.ts';
 
 export type UnaryRoute = Extract<Route, { kind: 'unary' }>;
 
@@ -22,6 +22,8 @@ export class UnaryCall extends Call {
   #reservedBytes = 0;
   #budget: ArrivingBudget | undefined;
   #upload: Upload | undefined;
+  /** When the first piece of a large request arrived. */
+  #firstPieceMs: number | undefined;
   /** Set only for a `ChunkedResponse`. */
   #writer: StreamChunkWriter | undefined;
   /** The request, which the method's observer gets again with the response. */
@@ -67,8 +69,7 @@ export class UnaryCall extends Call {
       if (before === 0) this.#budget ??= this.host.arrivingBudgetOf?.(this);
       this.host.partialRequests?.grow(before, (this.#reservedBytes = buffer.allocatedBytes));
       if (this.#budget !== undefined) this.#budget.expect(buffer.expectedBytes);
-      else if (buffer.expectedBytes > LARGE_UPLOAD_BYTES)
-        this.#upload ??= this.host.uploads?.add(this.host, this.stream, buffer.expectedBytes);
+      else if (buffer.expectedBytes > LARGE_UPLOAD_BYTES && this.#upload === undefined) this.#queueUpload(buffer);
       return;
     }
     const message = buffer.next();
@@ -78,6 +79,13 @@ export class UnaryCall extends Call {
     this.#releaseBuffer();
     this.#upload?.arrived();
     this.#serve(message, true);
+  }
+
+  #queueUpload({ bytes, expectedBytes }: MessageBuffer): void {
+    const { nowMs } = this.host.deadlines;
+    this.#firstPieceMs ??= nowMs;
+    if (bytes >= UPLOAD_SAMPLE_BYTES)
+      this.#upload = this.host.uploads?.add(this.host, this.stream, expectedBytes, nowMs - this.#firstPieceMs);
   }
 
   protected override markDone(status: number): void {

@@ -82,14 +82,18 @@ test('slow handlers hold up other requests for three seconds', async () => {
   assert.equal(Math.floor((await last) / 100), 30);
 });
 
-test('stalled uploads hold up other requests for one second', async () => {
+test('a fleet of slow uploads holds up a fast one for a second', async () => {
   await using world = await createWorld();
-  const [stalled] = await Promise.all([world.env('client').net.connect({ host: 'server', port: 1 }), world.time.advance(10)]);
-  stalled.open({ onData: () => {}, onDrain: () => {}, onEnd: () => {}, onClose: () => {} });
-  const start = (id: number) => [frame(1, 4, id, requestTo(unary.path)), frame(0, 0, id, Buffer.of(0, 0, 0x10, 0, 0, 1))];
-  stalled.write(Buffer.concat([preface, ...start(1), ...start(3)]));
+  const connecting = Array.from({ length: 20 }, () => world.env('client').net.connect({ host: 'server', port: 1 }));
+  const [fleet] = await Promise.all([Promise.all(connecting), world.time.advance(10)]);
+  for (const socket of fleet) {
+    socket.open({ onData: () => {}, onDrain: () => {}, onEnd: () => {}, onClose: () => {} });
+    socket.write(Buffer.concat([preface, frame(1, 4, 1, requestTo(unary.path)), frame(0, 0, 1, Buffer.of(0, 0, 0x10, 0, 0, 1))]));
+  }
+  await world.time.advance(1990);
+  for (const socket of fleet) for (let i = 0; i < 8; i++) socket.write(frame(0, 0, 1, new Uint8Array(16 << 10)));
   await world.time.advance(10);
-  const last = world.connect()(0);
-  await world.time.advance(2000);
-  assert.equal(Math.floor((await last) / 100), 10);
+  const fast = world.connect()(0);
+  await world.time.advance(20_000);
+  assert.equal(Math.floor((await fast) / 100), 30);
 });

@@ -2,14 +2,19 @@
 //
 // A request is buffered until its last byte arrives. If hundreds of large ones arrived interleaved, all would be in memory
 // at once. So only some are received at a time. The others get no credit beyond their stream's initial flow-control window
-// and wait in their clients, round-robin by connection. The connection's other calls are not affected.
+// and wait in their clients. The connection's other calls are not affected.
 //
-// Invariant: no request is refused, and none keeps others waiting for longer than `UPLOAD_MS` plus `HANDLER_MS`.
+// Every other turn goes to the connection that has waited longest, so none starves. The rest go to the one that sends
+// fastest, so that it does not wait for a whole fleet on slow links.
+//
+// Invariant: this queue refuses no request, and none keeps others waiting for longer than `UPLOAD_MS` plus `HANDLER_MS`.
 import type { Timer, Timers } from '@distrokv/env';
 import type { Stream } from '@distrokv/http2';
 
 /** A smaller request fits in the initial window, so it cannot be held back. */
 export const LARGE_UPLOAD_BYTES: number = 256 << 10;
+/** A request joins when this much has arrived, which shows its speed. Its first credit is not due yet. */
+export const UPLOAD_SAMPLE_BYTES: number = 96 << 10;
 /** How long a request counts while it arrives, and how long while it is handled. A slow one then makes way for the next. */
 const UPLOAD_MS = 1000;
 const HANDLER_MS = 3000;
@@ -21,11 +26,23 @@ export interface Upload {
   end(): void;
 }
 
+interface Waiter {
+  readonly sampleMs: number;
+  readonly start: () => void;
+}
+
+interface Turn {
+  readonly connection: object;
+  readonly queue: Set<Waiter>;
+  readonly waiter: Waiter;
+}
+
 export class UploadQueue {
   readonly #timers: Timers;
   #freeBytes: number;
-  /** The functions that start the waiting requests, by connection, in the order of the connections' turns. */
-  readonly #waiting = new Map<object, Set<() => void>>();
+  /** The waiting requests by connection, starting with the connection that has waited longest. No set is empty. */
+  readonly #waiting = new Map<object, Set<Waiter>>();
+  #isTurnOfFastest = false;
 
   /** The last request to start may exceed `capacityBytes`. */
   constructor(timers: Timers, capacityBytes: number) {
@@ -33,8 +50,8 @@ export class UploadQueue {
     this.#freeBytes = capacityBytes;
   }
 
-  /** Adds a request that has begun to arrive, and has declared a length of `bytes`. */
-  add(connection: object, stream: Stream, bytes: number): Upload {
+  /** Adds a request that has declared a length of `bytes`, and whose first `UPLOAD_SAMPLE_BYTES` took `sampleMs`. */
+  add(connection: object, stream: Stream, bytes: number, sampleMs: number): Upload {
     /** Set while the request counts. */
     let timer: Timer | undefined;
     const countFor = (ms: number): void => {
@@ -50,26 +67,36 @@ export class UploadQueue {
       this.#startWaiting();
     };
     const returnCredit = stream.withholdCredit?.();
-    const start = (): void => (countFor(UPLOAD_MS), returnCredit?.());
+    const waiter: Waiter = { sampleMs, start: () => (countFor(UPLOAD_MS), returnCredit?.()) };
     const leave = (): void => {
       const queue = this.#waiting.get(connection);
-      if (queue?.delete(start) === true && queue.size === 0) this.#waiting.delete(connection);
+      if (queue?.delete(waiter) === true && queue.size === 0) this.#waiting.delete(connection);
     };
-    this.#waiting.set(connection, (this.#waiting.get(connection) ?? new Set<() => void>()).add(start));
+    this.#waiting.set(connection, (this.#waiting.get(connection) ?? new Set<Waiter>()).add(waiter));
     this.#startWaiting();
     return { arrived: () => (leave(), countFor(HANDLER_MS)), end: () => (leave(), stopCounting()) };
   }
 
-  /** A connection with further requests moves to the end of the map, where this loop visits it again. */
   #startWaiting(): void {
-    for (const [connection, queue] of this.#waiting) {
-      if (this.#freeBytes <= 0) return;
-      const [start] = queue;
+    while (this.#freeBytes > 0) {
+      const next = this.#next();
+      if (next === undefined) return;
+      const { connection, queue, waiter } = next;
+      this.#isTurnOfFastest = !this.#isTurnOfFastest;
+      queue.delete(waiter);
       this.#waiting.delete(connection);
-      if (start === undefined) continue;
-      queue.delete(start);
       if (queue.size > 0) this.#waiting.set(connection, queue);
-      start();
+      waiter.start();
     }
+  }
+
+  #next(): Turn | undefined {
+    let next: Turn | undefined;
+    for (const [connection, queue] of this.#waiting) {
+      const [waiter] = queue;
+      if (waiter !== undefined && waiter.sampleMs < (next?.waiter.sampleMs ?? Infinity)) next = { connection, queue, waiter };
+      if (!this.#isTurnOfFastest) break;
+    }
+    return next;
   }
 }

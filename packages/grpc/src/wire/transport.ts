@@ -2,7 +2,7 @@
 // produces is flushed together.
 //
 // Backpressure works in both directions. While the socket is full, no output is taken from the connection, so its
-// stream queues fill and senders wait. While too many frames other than DATA are pending, the socket is not read.
+// stream queues fill and senders wait. While the connection reports congestion, the socket is not read.
 import { type Env, type Socket, type SocketEvents, beforeNextEvent } from '@distrokv/env';
 import { concatBytes } from '@distrokv/base';
 import { ErrorCode, type Connection } from '@distrokv/http2';
