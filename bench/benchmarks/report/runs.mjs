@@ -3,11 +3,15 @@
 const NOTABLE_STOLEN_SHARE = 0.02;
 
 const LINE_LENGTH = 120;
+/** A run with more rows than this, and more than all others together, does not list them. */
+const MAX_NAMED_ROWS = 20;
 
 /** Returns a paragraph for each run that the rows come from. It names the rows unless they all come from one. */
 export function describeRuns(rows, { isTimeSeries = false } = {}) {
   const groups = Map.groupBy(Object.keys(rows), (name) => describe(rows[name].run, isTimeSeries ? 1 : rows[name].rounds.length));
-  const prefixOf = (names) => (groups.size === 1 ? '' : `For ${names.map((name) => `\`${name}\``).join(', ')}: `);
+  const isMain = (names) => names.length > Math.max(MAX_NAMED_ROWS, Object.keys(rows).length / 2);
+  const listOf = (names) => (isMain(names) ? 'most rows' : names.map((name) => `\`${name}\``).join(', '));
+  const prefixOf = (names) => (groups.size === 1 ? '' : `For ${listOf(names)}: `);
   return [...groups].map(([text, names]) => wrap(prefixOf(names) + text)).join('\n\n');
 }
 
