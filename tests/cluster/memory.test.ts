@@ -120,9 +120,9 @@ test('unread responses count against the memory budget, and a connection that ex
   const isAccepted = stalledReader(t, endpoint, 'Txn', pb.TxnRequest.encode(pb.TxnRequest.create({ success })));
   let accepted = 0;
   while (accepted < 64 && (await isAccepted())) accepted++;
-  assert.equal(accepted, 16);
+  assert.equal(accepted, 17, 'the limit is 16 MiB, without the largest response');
   const { parts } = await memoryOf(endpoint, options);
-  assert.equal(Math.floor((parts.find(({ name }) => name === 'answers')?.bytes ?? 0) / MIB), 16);
+  assert.equal(Math.floor((parts.find(({ name }) => name === 'answers')?.bytes ?? 0) / MIB), 17);
   assert.equal((await client.get('k')).count, 1, 'other connections are served');
 });
 
