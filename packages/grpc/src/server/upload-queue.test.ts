@@ -1,4 +1,4 @@
-// Large requests take turns, in simulated time.
+// Backpressure for large requests, in simulated time.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MemoryNetwork, SimulatedTime, createMemoryEnv } from '@distrokv/env';
