@@ -37,7 +37,7 @@ import { type UsageByFolder, type UsageQuery, usageSteps } from './prefix-usage.
 import { RecordHead } from '../storage/record.ts';
 import type { Retention } from './retention.ts';
 import type { StoreState } from '../storage/state.ts';
-import { type Steps, type Work, after, afterWait, isSteps } from '../steps.ts';
+import { type Steps, type Work, after, afterWait, asSteps, isSteps } from '../steps.ts';
 import { type TxnPath, choosePath, forEachOp, onlyReads, revisionHeader, runPath } from '../txn.ts';
 import { Gaps } from './gaps.ts';
 import type { Turnover } from './turnover.ts';
@@ -152,14 +152,14 @@ export class Reads {
   }
 
   /** Estimates the heap that reading the ranges takes. See `measureRanges`. */
-  *measure(requests: readonly (pb.RangeRequest | pb.Compare)[], maxBytes: number): Steps<number> {
+  *measure(requests: readonly (pb.RangeRequest | pb.Compare)[], maxBytes: number, now: Revision = this.#state.revision): Steps<number> {
     using _ = this.#retention.hold();
     const ranges = requests.map((request) => {
       const isCompare = 'target' in request;
       const requested = isCompare ? 0 : request.revision;
       this.checkRevision(requested);
       const withValues = isCompare ? request.target === pb.CompareTarget.VALUE : !request.keysOnly && !request.countOnly;
-      return { key: request.key, rangeEnd: request.rangeEnd, withValues, at: requested > 0 ? revision(requested) : this.#state.revision };
+      return { key: request.key, rangeEnd: request.rangeEnd, withValues, at: requested > 0 ? revision(requested) : now };
     });
     return yield* measureRanges(this.#kv, ranges, maxBytes, this.#caches.gaps);
   }
@@ -429,10 +429,10 @@ export class Reads {
   /** Like `rangeToApply`, once the command has ended. The caller must have kept revision `at` readable. */
   *rangeAfterCommand(request: pb.RangeRequest, at: Revision, sizeLimit: ResponseSizeLimit, hasRoom?: RoomCheck): Steps<pb.RangeResponse> {
     yield this.waitForRange(request, at);
+    const response = yield* asSteps(this.#rangeResponse(request, at, NON_BLOCKING, sizeLimit, hasRoom));
     const room = waitForRoom(hasRoom, sizeLimit);
     if (room !== undefined) yield room;
-    const work = this.#rangeResponse(request, at, NON_BLOCKING, sizeLimit, hasRoom);
-    return isSteps(work) ? yield* work : work;
+    return response;
   }
 
   #rangeResponse(

@@ -176,8 +176,15 @@ export class AdmissionController {
 
   async #finish({ result, remainder }: Unfinished<CommandResult>, call: ServerCall): Promise<CommandResult> {
     using _ = remainder;
-    const read: Read<undefined, void> = (_request, _call, memory) => this.run(remainder.steps(growIn(memory)), call);
-    await this.reads.admit('txn', undefined, call, { now: read, later: read });
+    const { bytes } = remainder;
+    // A few values are read as by a get, which counts as running until the event loop can afford to encode it.
+    const get: Read<undefined, void> = async (_request, _call, memory) => {
+      memory.reserve(bytes);
+      await this.admitResponse(await this.run(remainder.steps(), call), bytes, call);
+    };
+    const scan: Read<undefined, void> = (_request, _call, memory) => this.run(remainder.steps(growIn(memory)), call);
+    const [kind, read] = bytes < Infinity ? (['point', get] as const) : (['txn', scan] as const);
+    await this.reads.admit(kind, undefined, call, { now: read, later: read });
     return result;
   }
 

@@ -1,6 +1,6 @@
 // The honest bursts of the methods that read and write keys.
 import { fromUtf8, utf8 } from '@distrokv/base';
-import { browse, keyspb, kvservice, etcdserverpb as pb, usage } from '@distrokv/proto';
+import { browse, keyspb, kvservice, type mvccpb, etcdserverpb as pb, usage } from '@distrokv/proto';
 import { putOp } from '../loads/careless.ts';
 import { type Burst, expectCount } from './honest-client.ts';
 
@@ -52,6 +52,28 @@ export const largeValues: Burst = {
       await client.atOnce(5 * count, async (i) =>
         expectCount((await client.call(range, { key: client.key(i % count) }, i)).count, 1, 'keys'),
       );
+    };
+  },
+};
+
+export const previousValues: Burst = {
+  name: 'previous-values',
+  label: '140 transactions, puts and deletes that each return a value of 1 MB',
+  async prepare(client) {
+    const [value, count] = [client.host.randomBytes(1_000_000), Math.ceil(client.size.calls / 50)];
+    for (let i = 0; i < 2 * count; i++) await client.call(put, { key: client.key(i), value }, 0, client.login.root);
+    const expectValue = (pair: mvccpb.KeyValue | undefined): void => expectCount(pair?.value.length ?? 0, value.length, 'bytes');
+    const writeAndRead = async (i: number): Promise<void> => {
+      const get: pb.RequestOp = { request: { case: 'requestRange', value: pb.RangeRequest.create({ key: client.key(i % count) }) } };
+      const found = (await client.call(txn, { success: [get, putOp({ key: client.key('read') })] }, i)).responses[0]?.response;
+      expectValue(found?.case === 'responseRange' ? found.value.kvs[0] : undefined);
+    };
+    return async () => {
+      await client.atOnce(5 * count, writeAndRead);
+      await client.atOnce(count, async (i) => {
+        expectValue((await client.call(put, { key: client.key(i), prevKv: true }, i)).prevKv);
+        expectValue((await client.call(deleteRange, { key: client.key(count + i), prevKv: true }, i)).prevKvs[0]);
+      });
     };
   },
 };

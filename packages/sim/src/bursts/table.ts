@@ -28,9 +28,9 @@ const table: { readonly [S in ClientService as S['typeName']]: Readonly<Record<k
   'etcdserverpb.KV': {
     range: [keys.smallCalls, keys.largeValues, keys.besideLongCalls, streams.fleetRestart, streams.slowLink],
     rangeStream: streams.streamedLists,
-    put: [keys.smallCalls, keys.largeValues, keys.besideLongCalls],
-    deleteRange: [keys.trims, keys.besideLongCalls, streams.watchedDelete],
-    txn: [keys.smallCalls, keys.trims, keys.besideLongCalls],
+    put: [keys.smallCalls, keys.largeValues, keys.previousValues, keys.besideLongCalls],
+    deleteRange: [keys.trims, keys.previousValues, keys.besideLongCalls, streams.watchedDelete],
+    txn: [keys.smallCalls, keys.trims, keys.previousValues, keys.besideLongCalls],
     compact: maintenance,
   },
   'etcdserverpb.Watch': { watch: [streams.fleetRestart, streams.slowLink, streams.watchedDelete] },

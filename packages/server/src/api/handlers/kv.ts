@@ -22,7 +22,7 @@ export function kvHandlers(context: ServiceContext, ranges: RangePipeline, compa
 
     rangeStream: (request, call) => streamRange(context, request, call),
 
-    put: (request, call, principal) => admission.propose({ kind: 'put', request }, principal, call).then(putReply),
+    put: (request, call, principal) => admission.propose({ kind: 'put', request }, principal, call).then((put) => putReply(put, call)),
 
     async deleteRange(request, call, principal) {
       const applied = await admission.propose({ kind: 'delete-range', request }, principal, call);
@@ -43,9 +43,9 @@ export function kvHandlers(context: ServiceContext, ranges: RangePipeline, compa
 
   // A response that carries values waits for its turn to be encoded, and a large one is encoded in time slices.
 
-  function putReply({ header: applied, prevKv }: pb.PutResponse): Reply<pb.PutResponse> {
+  function putReply({ header: applied, prevKv }: pb.PutResponse, call: ServerCall): Reply<pb.PutResponse> {
     const response = { header: header(context, applied?.revision ?? 0), prevKv };
-    return prevKv === undefined ? response : admission.admitResponse(response, prevKv.value.length, undefined);
+    return prevKv === undefined ? response : admission.admitResponse(response, prevKv.value.length, call);
   }
 
   function deleteReply(response: pb.DeleteRangeResponse, call: ServerCall): Reply<pb.DeleteRangeResponse> {

@@ -1,0 +1,83 @@
+// Tests that the responses of writes are bounded in memory as those of reads are, on a complete member in simulated time.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { EMPTY, utf8 } from '@distrokv/base';
+import { type Method, type mvccpb, etcdserverpb as pb, usage } from '@distrokv/proto';
+import { LEAST_MEMORY_BYTES, budgetOf } from '../common/memory-budget.ts';
+import { Members } from '../test-support/members.ts';
+
+const { compact, deleteRange, put, txn } = pb.KV.methods;
+/** It exceeds a client's flow-control window, so that most of an unread response stays in the member. */
+const VALUE_BYTES = 1 << 20;
+const KEYS = 14;
+
+type Operation = NonNullable<pb.RequestOp['request']>;
+type Response = pb.PutResponse | pb.DeleteRangeResponse | pb.RangeResponse | pb.TxnResponse;
+
+const rangeOf = (key: Uint8Array) => ({ key, rangeEnd: Uint8Array.of(...key, 0) });
+/** The operations that return a value. */
+const OPERATIONS: Record<string, (key: Uint8Array) => Operation> = {
+  put: (key) => ({ case: 'requestPut', value: pb.PutRequest.create({ key, prevKv: true }) }),
+  delete: (key) => ({ case: 'requestDeleteRange', value: pb.DeleteRangeRequest.create({ key, prevKv: true }) }),
+  'range delete': (key) => ({ case: 'requestDeleteRange', value: pb.DeleteRangeRequest.create({ ...rangeOf(key), prevKv: true }) }),
+  get: (key) => ({ case: 'requestRange', value: pb.RangeRequest.create({ key }) }),
+  list: (key) => ({ case: 'requestRange', value: pb.RangeRequest.create(rangeOf(key)) }),
+};
+const OTHER_PUT: Operation = { case: 'requestPut', value: pb.PutRequest.create({ key: utf8('other') }) };
+const txnOf = (...operations: Operation[]) => pb.TxnRequest.create({ success: operations.map((request) => ({ request })) });
+
+/** The ways to send one in a write. */
+const FORMS: Record<string, (operation: Operation) => [unknown, unknown] | undefined> = {
+  'by itself': ({ case: kind, value }) => (kind === 'requestRange' ? undefined : [kind === 'requestPut' ? put : deleteRange, value]),
+  'before a put': (operation) => [txn, txnOf(operation, OTHER_PUT)],
+  'nested after a put': (operation) => [txn, txnOf(OTHER_PUT, { case: 'requestTxn', value: txnOf(operation) })],
+};
+
+function pairsIn(response: Response): readonly mvccpb.KeyValue[] {
+  if ('responses' in response) return response.responses.flatMap((op) => (op.response ? pairsIn(op.response.value) : []));
+  if ('prevKvs' in response) return response.prevKvs;
+  return 'kvs' in response ? response.kvs : response.prevKv ? [response.prevKv] : [];
+}
+
+for (const [name, operationOn] of Object.entries(OPERATIONS))
+  for (const [form, callOf] of Object.entries(FORMS)) {
+    if (callOf(operationOn(EMPTY)) === undefined) continue;
+    test(`the large values that a ${name} returns ${form} are read when the client is ready for them`, async (t) => {
+      const members = new Members(1);
+      t.after(() => members.world.close());
+      const memoryLimitBytes = LEAST_MEMORY_BYTES;
+      const server = await members.waitFor(members.start('n1', 'http://n1:2380', 'n1=http://n1:2380', { memoryLimitBytes }));
+      await members.waitFor(server.ready);
+      const channel = members.channel('n1');
+      t.after(() => channel.close());
+      const call = <Q, R>(method: Method<Q, R, 'unary'>, fields: Partial<Q>): Promise<R> =>
+        members.waitFor(channel.unary(method, method.request.create(fields)));
+      const keys = Array.from({ length: KEYS }, (_, i) => utf8(`large/${i}`));
+      const valueOf = (i: number): Uint8Array => new Uint8Array(VALUE_BYTES).fill(i);
+      for (const [i, key] of keys.entries()) await call(put, { key, value: valueOf(i) });
+
+      // A call that is made as a stream grants credit only when it is read.
+      const streams = keys.map((key) => {
+        const [method, request] = callOf(operationOn(key)) as [Method<unknown, Response, 'server-stream'>, unknown];
+        const stream = channel.stream({ ...method, kind: 'server-stream' }, {});
+        stream.send(request);
+        stream.finish();
+        return stream;
+      });
+      await members.time.advance(1000);
+      const { header } = await call(deleteRange, { key: utf8('large/'), rangeEnd: utf8('large0') });
+      assert.ok((header?.revision ?? 0) >= 1 + 2 * KEYS, 'the writes have not waited');
+      await call(compact, { revision: header?.revision ?? 0 });
+      await members.time.advance(1000);
+      const { parts } = await call(usage.Usage.methods.memory, {});
+      const unsentBytes = parts.find((part) => part.name === 'answers')?.bytes ?? NaN;
+      assert.ok(unsentBytes > 0 && unsentBytes < budgetOf(memoryLimitBytes).readBytes, `${unsentBytes} bytes are unsent`);
+
+      const read = streams.map(async (stream, i) => {
+        const values: Uint8Array[] = [];
+        for await (const response of stream.responses) values.push(...pairsIn(response).map(({ value }) => value));
+        return values.length === 1 && Buffer.compare(values[0] ?? EMPTY, valueOf(i)) === 0;
+      });
+      assert.deepEqual(new Set(await members.waitFor(Promise.all(read))), new Set([true]));
+    });
+  }
