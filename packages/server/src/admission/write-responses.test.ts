@@ -9,7 +9,7 @@ import { Members } from '../test-support/members.ts';
 const { compact, deleteRange, put, txn } = pb.KV.methods;
 /** It exceeds a client's flow-control window, so that most of an unread response stays in the member. */
 const VALUE_BYTES = 1 << 20;
-const KEYS = 14;
+const KEYS = 24;
 
 type Operation = NonNullable<pb.RequestOp['request']>;
 type Response = pb.PutResponse | pb.DeleteRangeResponse | pb.RangeResponse | pb.TxnResponse;
