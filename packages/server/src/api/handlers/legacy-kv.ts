@@ -11,7 +11,7 @@ export function legacyKvHandlers(kv: InternalCalls): ServiceHandlers<typeof kvse
       return { success: true };
     },
     async get(request, call) {
-      const { kvs } = await kv.range(pb.RangeRequest.create({ key: utf8(request.key) }), call);
+      const { kvs } = await kv.get(pb.RangeRequest.create({ key: utf8(request.key) }), call);
       return kvs[0] ? { found: true, value: kvs[0].value } : { found: false, value: EMPTY };
     },
     async delete(request, call) {

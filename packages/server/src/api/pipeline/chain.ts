@@ -22,6 +22,7 @@ import { logInForCall } from '../handlers/login.ts';
 import type { ExpiryTask } from '../tasks/expiry.ts';
 import { isPatient, requiresLeader } from '../../common/clients.ts';
 import { type Serve, isUnderWay } from './handover.ts';
+import { ForwardedRead, InternalCall, type OuterCall } from './internal-call.ts';
 import { lasting } from './lasting-calls.ts';
 import { policies } from './methods.ts';
 import { type Policy, authorize } from './policy.ts';
@@ -44,6 +45,8 @@ type Call<Request, Response> = (request: Request, call: ServerCall) => Promise<R
  */
 export interface InternalCalls {
   readonly range: Call<pb.RangeRequest, pb.RangeResponse>;
+  /** Like `range`, for a caller that responds with the result. */
+  readonly get: Call<pb.RangeRequest, pb.RangeResponse>;
   readonly put: Call<pb.PutRequest, pb.PutResponse>;
   readonly deleteRange: Call<pb.DeleteRangeRequest, pb.DeleteRangeResponse>;
   readonly txn: Call<pb.TxnRequest, pb.TxnResponse>;
@@ -56,8 +59,6 @@ interface Endpoint extends Policy<unknown, unknown> {
   readonly path: string;
   readonly isUnary: boolean;
 }
-
-const NEVER_ABORTED = new AbortController().signal;
 
 export class Chain {
   readonly #context: ServiceContext;
@@ -79,10 +80,11 @@ export class Chain {
 
   internalCalls(kv: ServiceHandlers<typeof pb.KV>, lease: ServiceHandlers<typeof pb.Lease>): InternalCalls {
     return {
-      range: this.#internal(pb.KV.methods.range, kv.range, () => true),
+      range: this.#internal(pb.KV.methods.range, kv.range, (outer) => new InternalCall(outer, true)),
+      get: this.#internal(pb.KV.methods.range, kv.range, (outer) => new ForwardedRead(outer)),
       put: this.#internal(pb.KV.methods.put, kv.put),
       deleteRange: this.#internal(pb.KV.methods.deleteRange, kv.deleteRange),
-      txn: this.#internal(pb.KV.methods.txn, kv.txn, isReadOnlyTxn),
+      txn: this.#internal(pb.KV.methods.txn, kv.txn, (outer, request) => new InternalCall(outer, isReadOnlyTxn(request))),
       grant: this.#internal(pb.Lease.methods.leaseGrant, lease.leaseGrant),
     };
   }
@@ -90,21 +92,11 @@ export class Chain {
   #internal<Request, Response>(
     method: Method<Request, Response>,
     handler: unknown,
-    onlyReads?: (request: Request) => boolean,
+    callOf: (outer: OuterCall, request: Request) => InternalCall = (outer) => new InternalCall(outer, false),
   ): Call<Request, Response> {
     const endpoint = endpointOf(this.#context, method, handler, true);
-    return this.#audited(endpoint, async (request, outer: ServerCall & Credentials) => {
-      const { metadata, peer, peerCommonName, isOwnProcess, tracked } = outer;
-      const call = {
-        metadata,
-        peer,
-        peerCommonName,
-        isOwnProcess,
-        tracked,
-        get signal() {
-          return onlyReads?.(request as Request) === true ? outer.signal : NEVER_ABORTED;
-        },
-      } as ServerCall & Credentials;
+    return this.#audited(endpoint, async (request, outer: OuterCall) => {
+      const call = callOf(outer, request as Request) as Credentials as ServerCall;
       const reply = await this.#attempt(endpoint, request, call, true, true);
       return reply instanceof EncodedMessage ? method.response.decode(reply.message) : reply;
     }) as Call<Request, Response>;
