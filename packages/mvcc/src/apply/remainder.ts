@@ -17,7 +17,7 @@ export class Remainder {
     this.#pin = pin;
   }
 
-  add(part: Part, bytes: number = Infinity): void {
+  add(part: Part, bytes: number): void {
     this.bytes += bytes;
     this.#parts.push(part);
   }

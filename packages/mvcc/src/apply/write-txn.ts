@@ -9,7 +9,7 @@ import type { ApplyContext, ApplyOptions } from '../commands/definition.ts';
 import { StoreLimitError } from '../errors.ts';
 import { type KeyRange, keyRange, overlaps } from '../key-range.ts';
 import { type ResponseSizeLimit, responseTooLarge } from '../response-size-limit.ts';
-import { type Steps, type Work, after, afterWait, asSteps } from '../steps.ts';
+import { type Steps, type Work, after, afterWait, asSteps, isSteps } from '../steps.ts';
 import { rangeOf } from '../txn-parts.ts';
 import { type TxnPath, type TxnView, forEachOp, revisionHeader } from '../txn.ts';
 
@@ -17,8 +17,8 @@ const TXN_TOO_LARGE = 'the transaction was applied; read less data in it';
 const NO_PATH: TxnPath = { succeeded: true, ops: [], nested: [] };
 /** The placeholder for a range whose result will not be sent. */
 const SKIPPED_RANGE = pb.RangeResponse.create();
-/** What a command may read while it is applied. Each key counts with its objects, so this is at most 256 keys. */
-const MAX_READ_BYTES = 64 << 10;
+/** What a command may read while it is applied. Each key counts with its objects, so this is about 500 keys. */
+const MAX_READ_BYTES = 128 << 10;
 /** Up to this size, the remainder knows how much it reads. It covers the largest value at the default limits. */
 const MAX_MEASURED_BYTES = 2 << 20;
 /** A step passes a few hundred deleted keys. */
@@ -58,11 +58,33 @@ export class WriteTxn implements TxnView {
   }
 
   range(request: pb.RangeRequest): Work<pb.RangeResponse> {
-    return this.#buildsResponse ? unlessTooLarge(this.#rangeInSteps(request)) : SKIPPED_RANGE;
+    if (!this.#buildsResponse) return SKIPPED_RANGE;
+    if (!this.#isSmallGet(request)) return unlessTooLarge(this.#rangeInSteps(request));
+    try {
+      const response = this.#read(request);
+      return isSteps(response) ? unlessTooLarge(response) : response;
+    } catch (error) {
+      return skipIfTooLarge(error);
+    }
+  }
+
+  /** Measures a get without steps if its key's header is in memory, and counts it if it may be read now. */
+  #isSmallGet({ key, rangeEnd, revision: requested }: pb.RangeRequest): boolean {
+    const { writes } = this.#context;
+    const head = rangeEnd.length === 0 && requested <= 0 && writes.deletion === undefined ? writes.headOf(key) : undefined;
+    const bytes = this.#measuredBytes + key.length + (head?.valueBytes ?? Infinity);
+    if (bytes > MAX_READ_BYTES || isYieldForced('slice')) return false;
+    this.#measuredBytes = bytes;
+    return true;
+  }
+
+  #read(request: pb.RangeRequest): Work<pb.RangeResponse> {
+    const { reads, writes } = this.#context;
+    return reads.rangeToApply(request, writes.visibleRevision, this.#options.patient, this.#sizeLimit);
   }
 
   *#rangeInSteps(request: pb.RangeRequest): Steps<pb.RangeResponse> {
-    const { deletions, reads, writes } = this.#context;
+    const { deletions, writes } = this.#context;
     const { deletion } = writes;
     const isBeingDeleted = deletion !== undefined && overlaps(deletion.range, keyRange(request.key, request.rangeEnd));
     if (this.#options.patient && deletions.hasRunner) {
@@ -71,7 +93,7 @@ export class WriteTxn implements TxnView {
       if (at !== undefined) return this.#postpone(request, at, bytes);
     }
     if (isBeingDeleted) yield* deletion.run();
-    return yield* asSteps(reads.rangeToApply(request, writes.visibleRevision, this.#options.patient, this.#sizeLimit));
+    return yield* asSteps(this.#read(request));
   }
 
   /** Returns the memory that the range takes, or `Infinity` if that is much, or if finding out takes long. */
@@ -174,9 +196,11 @@ export class WriteTxn implements TxnView {
     this.#context.endRevision();
     this.#checkSize();
     if (deletion === undefined || !this.#options.isAwaited) return;
+    // Reads that wait for it take long, whatever their size.
+    const bytes = this.#hasPostponed ? Infinity : 0;
     this.#context.addToRemainder(function* () {
       yield deletion.ended;
-    });
+    }, bytes);
   }
 
   #checkSize(): void {

@@ -183,8 +183,8 @@ export class AdmissionController {
       await this.admitResponse(await this.run(remainder.steps(), call), bytes, call);
     };
     const scan: Read<undefined, void> = (_request, _call, memory) => this.run(remainder.steps(growIn(memory)), call);
-    const [kind, read] = bytes < Infinity ? (['point', get] as const) : (['txn', scan] as const);
-    await this.reads.admit(kind, undefined, call, { now: read, later: read });
+    const [kind, read] = bytes < Infinity ? (['write-point', get] as const) : (['write-scan', scan] as const);
+    await (bytes === 0 ? this.run(remainder.steps(), call) : this.reads.admit(kind, undefined, call, { now: read, later: read }));
     return result;
   }
 

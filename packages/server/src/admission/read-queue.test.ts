@@ -198,6 +198,16 @@ for (const kind of ['point', 'scan', 'txn', 'stream'] as const) {
     });
 }
 
+for (const kind of ['write-point', 'write-scan'] as const)
+  test(`an unread ${kind} that keeps other connections waiting is reset only after a minute`, async () => {
+    const f = new Fixture();
+    const readers = times(100, (i) => f.read(kind, `tenant:${i}`, 1));
+    await f.time.advance(59_000);
+    assert.deepEqual([readers.some(({ isReset }) => isReset), readers.every(({ isDone }) => isDone)], [false, false]);
+    await f.time.advance(3000);
+    assert.ok(readers.some(({ isReset }) => isReset));
+  });
+
 test('unread responses of users without a rate limit are reset while they fill the budget', async () => {
   const f = new Fixture();
   for (let i = 0; i < 300; i++) {

@@ -16,7 +16,7 @@
 //
 // Invariants:
 // 1. No read is refused. A read waits only for running reads, for responses that are being read, for those of its
-//    own connection, and for about `MAX_UNREAD_MS` per unread response of another.
+//    own connection, and for a bounded time per unread response of another.
 // 2. At most one overdrawn read is running, and a lane has at most one overdrawn response.
 import { assert, isYieldForced } from '@distrokv/base';
 import type { Timer, Timers } from '@distrokv/env';
@@ -25,8 +25,13 @@ import type { RoomCheck, Steps } from '@distrokv/mvcc';
 import { Account, Budget } from './budget.ts';
 import type { Sender } from './sender.ts';
 
-/** A get, any other range, a transaction that may turn out to only read, a RangeStream, or any read that was measured as small. */
-export type ReadKind = 'point' | 'scan' | 'txn' | 'stream' | 'small';
+/**
+ * A get, any other range, a transaction that may turn out to only read, a RangeStream, or any read that was measured as
+ * small. What a write has left to read for its response is either a few values or a long range.
+ */
+export type ReadKind = 'point' | 'scan' | 'txn' | 'stream' | 'small' | 'write-point' | 'write-scan';
+
+const isPoint = (kind: ReadKind): boolean => kind === 'point' || kind === 'write-point';
 
 /** A running read's part of the budget. */
 export interface ReadMemory {
@@ -81,6 +86,8 @@ const MIN_CONNECTIONS = 8;
 const MIN_SHARE = 1 / 128;
 /** How long an unread response keeps other reads waiting, and an unread overdrawn response others from overdrawing. */
 const MAX_UNREAD_MS = 5000;
+/** The response of a write cannot be requested again, so it is kept for longer while the budget has room. */
+const MAX_UNREAD_WRITE_MS = 60_000;
 const UNREAD_CHECK_MS = 1000;
 const TENANT_FRACTION = 1 / 5;
 
@@ -276,7 +283,7 @@ export class ReadQueue {
 
   #hasSlot({ isTenant, kind, running }: Lane): boolean {
     const fraction = isTenant ? TENANT_FRACTION : 1;
-    if (kind !== 'point') return running < fraction * MAX_RUNNING_SCANS;
+    if (!isPoint(kind)) return running < fraction * MAX_RUNNING_SCANS;
     return running < fraction * this.#maxPointsPerLane && this.#runningPoints < 2 * this.#maxPointsPerLane;
   }
 
@@ -292,7 +299,7 @@ export class ReadQueue {
   #start(ticket: Ticket): void {
     const { connection } = ticket;
     ticket.state = 'running';
-    ticket.bytes = connection.lane.kind === 'point' || connection.lane.kind === 'small' ? 0 : FIRST_SCAN_BYTES;
+    ticket.bytes = isPoint(connection.lane.kind) || connection.lane.kind === 'small' ? 0 : FIRST_SCAN_BYTES;
     connection.lane.memory.add(ticket.bytes);
     if (connection.started++ === 0) connection.lane.holders++;
     this.#countRunning(connection.lane, 1);
@@ -300,7 +307,7 @@ export class ReadQueue {
 
   #countRunning(lane: Lane, sign: 1 | -1): void {
     lane.running += sign;
-    if (lane.kind === 'point') this.#runningPoints += sign;
+    if (isPoint(lane.kind)) this.#runningPoints += sign;
   }
 
   /** A read that has failed keeps no bytes, because its call may be attempted again, and then releases only the new ticket. */
@@ -411,13 +418,14 @@ export class ReadQueue {
       this.#overdraft = undefined;
       this.#wake();
     }
-    const unread = [...this.#sending].filter((ticket) => ticket.unreadMs >= MAX_UNREAD_MS && this.#isInTheWay(ticket.connection));
+    const unread = [...this.#sending].filter((ticket) => ticket.unreadMs >= MAX_UNREAD_MS && this.#isInTheWay(ticket));
     for (const { call } of unread) call.reset?.();
   }
 
-  #isInTheWay(own: Connection): boolean {
+  #isInTheWay({ connection: own, unreadMs }: Ticket): boolean {
     const isFull = this.budget.freeBytes <= 0;
     if (isFull && own.lane.kind !== 'stream') return true;
+    if (own.lane.kind.startsWith('write') && unreadMs < MAX_UNREAD_WRITE_MS) return false;
     for (const { connection } of this.#paused) if (connection !== own && connection.lane === own.lane) return true;
     const waitsForOwn = ({ lane }: Connection): boolean =>
       lane === own.lane ? isFull || !this.#hasRoom(lane) : isFull && lane.kind === 'stream';

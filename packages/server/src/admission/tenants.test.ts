@@ -239,6 +239,9 @@ for (const user of ['a', 'root'] as const)
     const { id } = await fixture.call(user, leaseGrant, { ttl: 600 });
     const revision = (await fixture.call(user, put, { key: small, lease: id })).header?.revision ?? 0;
     for (let i = 0; i < 3; i++) await fixture.call(user, put, { key: utf8(`a/data/${i}`), value: new Uint8Array(1 << 20) });
+    await fixture.call(user, put, { key: utf8('a/swapped'), value: new Uint8Array(200_000) });
+    const changes = Array.from({ length: 2000 }, (_, i) => keyspb.KeyChange.create({ key: utf8(`a/many/${1000 + i}`) }));
+    await fixture.call(user, keyspb.Keys.methods.write, { changes });
     const channel = fixture.connect();
     // A long read stops before it returns its result.
     const end = deferred<void>();
@@ -284,6 +287,9 @@ for (const user of ['a', 'root'] as const)
       'transaction that lists': send(txn, { success: [listOp(few)] }),
       'transaction that puts and lists': send(txn, { success: [putOp('a/other'), listOp(few)] }),
       'failed compare-and-swap': send(txn, { compare: [isAbsent], success: [putOp('a/few/1')], failure: [rangeOp('a/few/1')] }),
+      'put that returns a large value': send(put, { key: utf8('a/swapped'), prevKv: true }),
+      'delete that returns many keys': send(deleteRange, { key: utf8('a/many/1'), rangeEnd: utf8('a/many/16'), prevKv: true }),
+      'large delete': send(deleteRange, { key: utf8('a/many/2'), rangeEnd: utf8('a/many/3') }),
       'keys of a lease': send(leaseTimeToLive, { id, keys: true }),
       'list of leases': send(leaseLeases, {}),
     };
