@@ -111,18 +111,18 @@ test('unread responses count against the memory budget, and a connection that ex
   const [endpoint = ''] = cluster.endpoints;
   const options = { endpoints: [endpoint], requestTimeoutMs: 60_000 };
   await using client = createClient(options);
-  await client.put('k', new Uint8Array(MIB));
-  // A read would wait for admission before it reached this limit, so the call also writes.
+  await client.put('k', new Uint8Array(MIB / 16));
+  // A read, or a large response of a write, would wait for admission before it reached this limit.
   const success: pb.RequestOp[] = [
     { request: { case: 'requestPut', value: pb.PutRequest.create({ key: utf8('other') }) } },
     { request: { case: 'requestRange', value: GET } },
   ];
   const isAccepted = stalledReader(t, endpoint, 'Txn', pb.TxnRequest.encode(pb.TxnRequest.create({ success })));
   let accepted = 0;
-  while (accepted < 64 && (await isAccepted())) accepted++;
-  assert.equal(accepted, 17, 'the limit is 16 MiB, without the largest response');
+  while (accepted < 512 && (await isAccepted())) accepted++;
+  assert.equal(accepted, 16 * 16 + 1, 'the limit is 16 MiB, without the largest response');
   const { parts } = await memoryOf(endpoint, options);
-  assert.equal(Math.floor((parts.find(({ name }) => name === 'answers')?.bytes ?? 0) / MIB), 17);
+  assert.equal(Math.floor((parts.find(({ name }) => name === 'answers')?.bytes ?? 0) / MIB), 16);
   assert.equal((await client.get('k')).count, 1, 'other connections are served');
 });
 
