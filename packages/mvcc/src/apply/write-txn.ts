@@ -17,7 +17,7 @@ const TXN_TOO_LARGE = 'the transaction was applied; read less data in it';
 const NO_PATH: TxnPath = { succeeded: true, ops: [], nested: [] };
 /** The placeholder for a range whose result will not be sent. */
 const SKIPPED_RANGE = pb.RangeResponse.create();
-/** What a command may read while it is applied. Each key counts with its objects, so this is about 500 keys. */
+/** The limit on a command's reads while it is applied. Each key adds 256 bytes of overhead, so it allows about 500 keys. */
 const MAX_READ_BYTES = 128 << 10;
 /** Up to this size, the remainder knows how much it reads. It covers the largest value at the default limits. */
 const MAX_MEASURED_BYTES = 2 << 20;
@@ -29,7 +29,7 @@ export interface WriteTxnOptions {
   readonly path?: TxnPath;
   /** The keys that the command writes after them. */
   readonly moreKeys?: readonly { readonly key: Uint8Array }[] | undefined;
-  /** What to tell a client whose response is too large. */
+  /** The advice in the error for a response that is too large. */
   readonly advice?: string;
 }
 
