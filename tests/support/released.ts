@@ -6,7 +6,7 @@ import path from 'node:path';
 import { repository } from './cluster.ts';
 
 /** The released commits, oldest first. */
-export const releases = ['cbb3d05', '53872517', 'ac9578ca', 'd720c1df', 'f964c899'] as const;
+export const releases = ['cbb3d05', '53872517', 'ac9578ca', 'd720c1df', 'f964c899', '949cfac7'] as const;
 export type Release = (typeof releases)[number];
 
 const cache = path.join(repository, '.cache');
