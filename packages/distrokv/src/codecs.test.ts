@@ -193,7 +193,7 @@ test('a counter reads back as its count, or its increment is rejected', async (t
     }
 });
 
-test('a schema checks the count of each increment, and only a new counter gets the TTL', async (t) => {
+test('a schema that rejects an amount checks the count instead, and only a new counter gets the TTL', async (t) => {
   const { kv, advance } = await setUp(t);
   const space = kv.space('stock/', json(stock));
   const counts = [2, -1, -2, -1].map((by, i) =>
@@ -245,15 +245,22 @@ test('a schema whose output cannot be stored still strips fields, and its defaul
   }
 });
 
-test('a transaction increments more counters with a schema than it can compare, and checks them', async (t) => {
-  const { kv } = await setUp(t);
-  const counters = kv.space('c/', json(z.number().max(2)));
-  const incrementAll = (): Promise<void> =>
+test('increments under a schema do not conflict, and need no read if the schema accepts their amount', async (t) => {
+  const paths: string[] = [];
+  const { kv } = await setUp(t, (path, send) => (paths.push(path), send()));
+  const counters = kv.space('c/', json(z.number().min(0)));
+  let runs = 0;
+  const addToAll = (by: number): Promise<void> =>
     counters.transaction(async (tx) => {
-      for (let i = 0; i < 200; i++) tx.increment(`${i}`);
+      runs++;
+      for (let i = 0; i < 200; i++) tx.increment(`${i}`, by);
     });
-  await incrementAll();
-  await incrementAll();
-  await assert.rejects(incrementAll(), /does not read 3 back/);
-  assert.equal(await counters.get('199'), 2);
+  await Promise.all([addToAll(1), addToAll(1), counters.increment('0')]);
+  assert.deepEqual(
+    paths.filter((path) => path.startsWith('/etcdserverpb.KV/')),
+    [],
+  );
+  await Promise.all([addToAll(-1), addToAll(-1)]);
+  await assert.rejects(addToAll(-1), /does not read -1 back/);
+  assert.deepEqual([runs, await counters.getMany(['0', '199'])], [5, [1, 0]]);
 });

@@ -1,7 +1,7 @@
 // The stored form of a counter: a safe integer in decimal, which the codecs `json` and `text` both read. The server
 // applies the same rules (mvcc/src/apply/key-change-applier.ts).
 import { equalBytes, messageOf, quote, utf8 } from '@distrokv/base';
-import { type Codec, readsCounters } from './codecs/codec.ts';
+import { type Codec, decodeBorrowed, encodeWith } from './codecs/codec.ts';
 import { KvError } from './errors.ts';
 
 /** A sign and the 16 digits of the largest safe integer. */
@@ -32,22 +32,31 @@ export function encodeCounter(value: number): Uint8Array {
   return utf8(String(value));
 }
 
-/** Throws a TypeError if a space would not read the counter back as `count`. */
-export type CounterCheck = (count: number) => void;
+/**
+ * Returns an error if `codec` would not read `count` back. The server knows no codec, and reading every counter first would
+ * double the cost of an increment. Callers therefore check the amount, and read the counter only if the codec rejects that.
+ */
+export function misreading(codec: Codec<unknown>, count: number): TypeError | undefined {
+  try {
+    const stored = encodeCounter(count);
+    const read = decodeBorrowed(codec, stored);
+    if (typeof read === 'object' ? equalBytes(encodeWith(codec, read), stored) : String(read) === String(count)) return undefined;
+    throw new TypeError(`it would return ${String(read)}`);
+  } catch (cause) {
+    const problem = `increment: a counter is decimal text, and this space's codec does not read ${count} back (${messageOf(cause)})`;
+    return new TypeError(`${problem}; keep counters in a space of json(), or call update`, { cause });
+  }
+}
 
-/** Returns undefined if the codec needs no check. Otherwise the client must compute each count, to check it before it is written. */
-export function counterCheckOf<V>(codec: Codec<V>): CounterCheck | undefined {
-  if (readsCounters(codec)) return undefined;
-  return (count) => {
-    try {
-      const read = codec.decode(encodeCounter(count));
-      const isSame = typeof read === 'object' ? equalBytes(codec.encode(read), encodeCounter(count)) : String(read) === String(count);
-      if (!isSame) throw new TypeError(`it would return ${String(read)}`);
-    } catch (cause) {
-      const problem = `increment: a counter is decimal text, and this space's codec does not read ${count} back (${messageOf(cause)})`;
-      throw new TypeError(`${problem}; keep counters in a space of json(), or call update`, { cause });
-    }
-  };
+/** Like `addToCounter`, but also throws if `codec` would not read the sum. */
+export function addChecked(
+  { key, by, codec }: { key: Uint8Array; by: number; codec: Codec<unknown> },
+  stored: Uint8Array | undefined,
+): Uint8Array {
+  const count = addToCounter(key, stored, by);
+  const error = misreading(codec, count);
+  if (error !== undefined) throw error;
+  return encodeCounter(count);
 }
 
 export function notACounter(key: Uint8Array): KvError {

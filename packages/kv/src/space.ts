@@ -76,13 +76,12 @@ export interface Space<V, K = string> {
   setMany(pairs: Iterable<Pair<K, V>>, options?: SetManyOptions): Promise<number>;
   /**
    * Atomically adds an integer, by default 1, to a counter. A missing key counts as 0. The counter is stored as decimal
-   * text, which the codecs {@link json} and {@link text} both read. With a schema or any other codec except {@link bytes}, the
-   * call works like {@link Space.update}, and rejects with a `TypeError` if the codec would not read the result back, as `cbor`
-   * never does.
+   * text, which the codecs {@link json} and {@link text} both read. If the codec would read neither the amount nor the
+   * sum, as `cbor` never does, the call rejects with a `TypeError`. To enforce the bounds of a schema, call {@link Space.update}.
    *
    * @returns The new value.
    * @throws {@link KvError} `unreadable` if the key holds something else, `too-large` if the result is not a safe integer,
-   * `lost` if `holding` is no longer held, or, against etcd or with such a codec, `conflict` if conflicts persist for 10 s.
+   * `lost` if `holding` is no longer held, or, against etcd, `conflict` if conflicts persist for 10 s.
    * @example
    * ```ts
    * await kv.increment('downloads/today', 1, { ttl: '1d' }); // 1
@@ -427,8 +426,8 @@ export interface Transaction<V, K = string> {
   /** Buffers a write. For `ttl`, see {@link SetOptions.ttl}. */
   set(key: K, value: V, options?: { readonly ttl?: Ttl | 'keep' | undefined }): void;
   /**
-   * Buffers an increment; see {@link Space.increment}. Unless the codec must check the result, it does not read the key,
-   * and so does not conflict with other increments.
+   * Buffers an increment; see {@link Space.increment}. The key does not count as read, so it does not conflict with other
+   * increments.
    */
   increment(key: K, by?: number, options?: { readonly ttl?: Ttl | undefined }): void;
   /** Buffers the deletion of a key. */

@@ -1,5 +1,5 @@
 // The identity codec for raw bytes.
-import { type Codec, createCodec, copyRange, markReadsCounters } from './codec.ts';
+import { type Codec, createCodec, copyRange } from './codec.ts';
 import { pooledCopy } from './to-utf8.ts';
 
 /**
@@ -13,9 +13,7 @@ import { pooledCopy } from './to-utf8.ts';
  * await kv.space('blobs/', bytes).set('logo', Uint8Array.of(1, 2, 3));
  * ```
  */
-export const bytes: Codec<Uint8Array> = markReadsCounters(createCodec(encode, copyRange));
-
-function encode(value: unknown): Uint8Array {
+export const bytes: Codec<Uint8Array> = createCodec((value: unknown) => {
   if (!(value instanceof Uint8Array)) throw new TypeError('expected a Uint8Array');
   return pooledCopy(value);
-}
+}, copyRange);

@@ -59,10 +59,9 @@ test('an error keeps its name, cause and properties, and one without them keeps 
   assert.throws(() => codec.encode(Object.assign(declined, { self: declined })), /circular/);
 });
 
-test('a built-in object that would come back as something else is rejected', () => {
-  const extended = [new Date(0), new Map(), new Set(), /a/].map((value) => Object.assign(value, { zone: 'UTC' }));
-  for (const value of [new ArrayBuffer(1), new DataView(new ArrayBuffer(1)), ...extended])
-    assert.throws(() => codec.encode({ value }), { name: 'TypeError', message: /^cbor: unsupported type/ });
+test('an ArrayBuffer and a DataView are read as their bytes', () => {
+  const { buffer } = Uint8Array.of(1, 2);
+  assert.deepEqual(roundTrip([buffer, new DataView(buffer, 1)]), [Uint8Array.of(1, 2), Uint8Array.of(2)]);
 });
 
 test('each byte array that is read has a buffer of its own', () => {

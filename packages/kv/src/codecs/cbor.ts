@@ -1,19 +1,20 @@
 // The CBOR codec, which is the entry point `distrokv/cbor`. Nothing else imports it, so only its users load the library.
 import { messageOf } from '@distrokv/base';
 import { type EncodeOptions, Tagged, Token, Tokenizer, Type, objectToTokens } from 'cborg';
-import { TAG_DATE_EPOCH, dateEncoder, decode, encode, mapEncoder, regExpEncoder, setEncoder } from 'cborg/extended';
+import { TAG_DATE_EPOCH, decode, encode } from 'cborg/extended';
 import { dateAt } from '../date.ts';
+import { throwHandling } from '../promises.ts';
 import { type Codec, markEnclosed } from './codec.ts';
-import { describeIfLossy, describeIfPrivate, typeTag } from './hidden-state.ts';
+import { describeIfOpaque } from './hidden-state.ts';
 import { type StandardSchemaV1, schemaEncoder, validatorOf } from './standard-schema.ts';
 
 /**
  * Returns a codec for values with `Date`, `Map`, `Set`, `bigint` and bytes, in the standard format CBOR (RFC 8949). The type
- * is checked only at compile time. An instance of your own class is read as a plain object, and a `Buffer` as a `Uint8Array`.
- * An error keeps its name, message, cause and enumerable properties, but not its stack.
+ * is checked only at compile time. An instance of your own class is read as a plain object, and a `Buffer` or an
+ * `ArrayBuffer` as a `Uint8Array`. An error keeps its name, message, cause and enumerable properties, but not its stack.
  *
- * Writing a function, a symbol, a cycle, an instance with private fields, or a built-in object such as a promise, a `Blob` or an
- * `ArrayBuffer` rejects with a `TypeError`. Reading runs no code from the data.
+ * Writing a function, a symbol, a cycle, an instance with only private fields, or a built-in object such as a promise or a `Blob`
+ * rejects with a `TypeError`. Reading runs no code from the data. The codec reads what it writes, not all CBOR.
  *
  * @example
  * ```ts
@@ -52,12 +53,6 @@ function unsupported(what: string): never {
   throw new TypeError(`unsupported type: ${what}`);
 }
 
-/** The tag of such a type has no room for the properties that a subclass adds. */
-function withoutProperties(encoder: TypeEncoder): TypeEncoder {
-  return (value: object, ...rest) =>
-    Object.keys(value).length > 0 ? unsupported(`${typeTag(value)} with properties of its own`) : encoder(value, ...rest);
-}
-
 /** An object with a class name and constructor arguments. For an error, those are its message and, if it has any, its properties. */
 const TAG_OBJECT = 27;
 const HIDDEN_ERROR_PROPERTIES = ['cause', 'errors'];
@@ -69,15 +64,12 @@ const encodeError: TypeEncoder = (error: Error, _type, options, ancestors) => {
   const { name, message } = error;
   const names = [...Object.keys(error), ...HIDDEN_ERROR_PROPERTIES.filter((each) => Object.hasOwn(error, each))];
   const entries = names.filter((each) => each !== 'name' && each !== 'message').map((each) => [each, Reflect.get(error, each)] as const);
-  const properties = Object.fromEntries(entries);
-  const lossy = describeIfPrivate(error, { ...properties, name, message, stack: error.stack });
-  if (lossy !== undefined) unsupported(lossy);
   if (typeof (name as unknown) !== 'string' || typeof (message as unknown) !== 'string')
     unsupported('Error whose name or message is not a string');
   if (openErrors.has(error)) throw new TypeError('an error contains circular references');
   openErrors.add(error);
   try {
-    const tagged = new Tagged(TAG_OBJECT, [name, message, ...(entries.length > 0 ? [properties] : [])]);
+    const tagged = new Tagged(TAG_OBJECT, [name, message, ...(entries.length > 0 ? [Object.fromEntries(entries)] : [])]);
     return objectToTokens(tagged, options, ancestors) as Token[];
   } finally {
     openErrors.delete(error);
@@ -106,17 +98,11 @@ const ENCODING: EncodeOptions = {
     },
     /** The library takes a built-in type that it does not know for a plain object, and would store `{}`. */
     Object(value: object): null {
-      const lossy = describeIfLossy(value);
-      return lossy === undefined ? null : unsupported(lossy);
+      const opaque = describeIfOpaque(value);
+      return opaque === undefined ? null : unsupported(opaque);
     },
     Error: encodeError,
-    Date: withoutProperties(dateEncoder),
-    Map: withoutProperties(mapEncoder),
-    Set: withoutProperties(setEncoder),
-    RegExp: withoutProperties(regExpEncoder),
-    // Both would be read as a Uint8Array.
-    ArrayBuffer: () => unsupported('ArrayBuffer; wrap it in a Uint8Array'),
-    DataView: () => unsupported('DataView; wrap its buffer in a Uint8Array'),
+    Promise: (promise: Promise<unknown>) => throwHandling(promise, 'unsupported type: Promise'),
   },
 };
 

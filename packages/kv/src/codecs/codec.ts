@@ -1,4 +1,5 @@
 // The codec interface, and the fast paths through which the built-in codecs avoid copies.
+import { isPromise, synchronous } from '../promises.ts';
 
 /**
  * Converts keys or values to bytes and back. The built-in codecs are {@link text}, {@link json}, {@link bytes},
@@ -73,18 +74,6 @@ export function keyEncoderOf<T>(codec: Codec<T>): Pick<Codec<T>, 'encode'> {
   return verbatim === undefined ? codec : { encode: verbatim };
 }
 
-const READS_COUNTERS = Symbol.for('distrokv.readsCounters');
-
-/** Marks a codec that reads every counter as its value, so that the server can increment one unchecked. */
-export function markReadsCounters<C extends { readonly decode: object }>(codec: C): C {
-  Object.assign(codec.decode, { [READS_COUNTERS]: true });
-  return codec;
-}
-
-export function readsCounters(codec: { readonly decode: object }): boolean {
-  return READS_COUNTERS in codec.decode;
-}
-
 export function inPlaceEncoderOf(codec: object): InPlaceEncoder {
   return inPlaceEncoders.get(codec) ?? noFastPath;
 }
@@ -96,7 +85,17 @@ function noFastPath(): number {
 /** Returns the codec's range decoder. A user-defined codec might retain its input, so it is given a copy. */
 export function rangeDecoderOf<T>(codec: Codec<T>): RangeDecoder<T> {
   const read = rangeDecoders.get(codec) as RangeDecoder<T> | undefined;
-  return read ?? ((bytes, start, end) => codec.decode(copyRange(bytes, start, end)));
+  return read ?? ((bytes, start, end) => handled(codec.decode(copyRange(bytes, start, end))));
+}
+
+/** A decoder may return a promise, which `get` passes on. A listing or a live map may hold one that nobody awaits. */
+function handled<T>(value: T): T {
+  if (isPromise(value)) value.catch(() => undefined);
+  return value;
+}
+
+export function encodeWith<T>(codec: Pick<Codec<T>, 'encode'>, value: T): Uint8Array {
+  return synchronous(codec.encode(value), 'a codec must encode synchronously, but returned a promise');
 }
 
 /** Decodes bytes that the caller goes on using, or that are part of a larger buffer. */

@@ -47,59 +47,29 @@ test('json rejects values that would not round-trip', () => {
   assert.throws(() => any.decode(utf8('{')), SyntaxError);
 });
 
-test('json rejects an error, bytes, an invalid date and a function in an array, and follows toJSON', () => {
-  for (const value of [
-    Object.assign(new Error('a'), { code: 'E' }),
-    Uint8Array.of(1),
-    new Date(Number.NaN),
-    [() => 1],
-    { toJSON: () => [Infinity] },
-  ])
+test('json rejects an invalid date and a function in an array, and follows toJSON', () => {
+  for (const value of [new Date(Number.NaN), [() => 1], { toJSON: () => [Infinity] }])
     assert.throws(() => json().encode({ value }), { name: 'TypeError', message: /^JSON cannot represent/ });
   const written = { date: new Date(0), url: new URL('http://localhost/'), omitted: undefined };
   assert.deepEqual(json().decode(json().encode(written)), { date: '1970-01-01T00:00:00.000Z', url: 'http://localhost/' });
 });
 
-test('an instance is stored as its properties, unless its data is private', () => {
+test('an instance is stored as its properties without a call of its getters, unless it has only private fields', () => {
   class Sealed {
     readonly #cents = 1250;
-    cents(): number {
-      return this.#cents;
-    }
-  }
-  class Money extends Sealed {
-    readonly currency = 'EUR';
-    get amount(): number {
-      return this.cents() / 100;
-    }
-  }
-  class Serializable extends Sealed {
-    readonly currency = 'EUR';
-    toJSON(): number {
-      return this.cents();
-    }
-  }
-  /** A compiler for older runtimes turns a private field into this. */
-  const fields = new WeakMap<object, number>();
-  class Compiled {
-    readonly currency = (fields.set(this, 1250), 'EUR');
-    get cents(): number | undefined {
-      return fields.get(this);
+    get cents(): number {
+      return assert.fail(`the getter of ${this.#cents} was called`);
     }
   }
   class Named extends Sealed {
     readonly name = 'Ada';
-    get initial(): string {
-      return this.name.charAt(0);
-    }
   }
   for (const each of [json(), cbor()]) {
-    for (const value of [new Sealed(), new Money(), new Compiled()])
-      assert.throws(() => each.encode({ value }), { name: 'TypeError', message: /(Sealed|Money|Compiled) with private fields/ });
+    for (const value of [new Sealed(), new (class extends Sealed {})()])
+      assert.throws(() => each.encode({ value }), { name: 'TypeError', message: /with only private fields/ });
     assert.deepEqual(each.decode(each.encode(new Named())), { name: 'Ada' });
   }
-  assert.throws(() => cbor().encode(new Serializable()), /Serializable with private fields/);
-  assert.equal(json().decode(json().encode(new Serializable())), 1250);
+  assert.deepEqual(json().decode(json().encode(Object.assign(new Error('a'), { code: 'E' }))), { code: 'E' });
 });
 
 /** A schema like those of Zod or Valibot: a required name, and a visit count that defaults to 0. */
@@ -144,6 +114,26 @@ test('a field that a schema strips is not stored, and a transformation is applie
       if (stored !== undefined) assert.deepEqual(make().decode(encoded), stored);
       assert.deepEqual([make(schema).decode(encoded), make(schema).decode(make().encode(written))], [read, read]);
     }
+});
+
+test('an instance that a schema makes is not serialized, and no field that it may hold is stripped', () => {
+  class Money {
+    readonly #currency: string;
+    readonly amount: number;
+    constructor(amount: number, currency: string) {
+      [this.amount, this.#currency] = [amount, currency];
+    }
+    toJSON(): never {
+      assert.fail(`an amount of ${this.#currency} was serialized`);
+    }
+  }
+  const validate = ({ id = 7, price, currency }: { id?: number; price: number; currency: string }) => ({
+    value: { id, price: new Money(price, currency) },
+  });
+  for (const make of [json, cbor] as ((schema?: unknown) => Codec<unknown>)[]) {
+    const encoded = make({ '~standard': { version: 1, vendor: 'test', validate } }).encode({ price: 2, currency: 'EUR' });
+    assert.deepEqual(make().decode(encoded), { price: 2, currency: 'EUR', id: 7 });
+  }
 });
 
 const part = fc.oneof(

@@ -2,8 +2,9 @@
 // writes and reads.
 import { fromUtf8Range } from '@distrokv/base';
 import { isDate } from '../date.ts';
-import { type Codec, createCodec, markEnclosed, markReadsCounters } from './codec.ts';
-import { describeIfLossy } from './hidden-state.ts';
+import { throwHandling } from '../promises.ts';
+import { type Codec, createCodec, markEnclosed } from './codec.ts';
+import { describeIfOpaque } from './hidden-state.ts';
 import { type StandardSchemaV1, schemaEncoder, validatorOf } from './standard-schema.ts';
 import { toUtf8 } from './to-utf8.ts';
 
@@ -29,8 +30,8 @@ export function json(): Codec<unknown>;
  * Returns a JSON codec for values of type `T`. The type is checked only at compile time; pass a schema to validate
  * values at run time.
  *
- * Writing a value that JSON would lose, such as `NaN`, a `Map`, an error or an instance with private fields, rejects with a
- * `TypeError`. An object with `toJSON`, such as a `Date`, is stored and read as the result of that method.
+ * An object is stored as `JSON.stringify` sees it: as the result of its `toJSON`, or else as its enumerable properties. Writing a
+ * value of which nothing would remain, such as `NaN`, a `Map` or an instance with only private fields, rejects with a `TypeError`.
  *
  * @example
  * ```ts
@@ -43,8 +44,9 @@ export function json(): Codec<unknown>;
 export function json<T extends Json<T>>(): Codec<T>;
 /**
  * Returns a JSON codec that validates every write and read with a synchronous Standard Schema, such as one from Zod,
- * Valibot or ArkType. A write stores the schema's output, with its defaults and without the fields that it strips. If the
- * schema would change that output again on a read, the write stores the input, without the stripped fields that are not needed.
+ * Valibot or ArkType. A write stores the schema's output, with its defaults and without the fields that it strips. If a
+ * read would change that output again, the write stores the input with the same fields. If the output contains an instance of a
+ * class, it stores the whole input with the defaults.
  *
  * The schema's output must also be valid input, so that a value can be read, modified and written back. Use a schema
  * that keeps unknown fields, such as `z.looseObject`. Otherwise an older version of the application strips the fields
@@ -65,40 +67,27 @@ export function json<T>(schema?: StandardSchemaV1<unknown, T>): Codec<T> {
   const checked = validatorOf('json', schema);
   const write = (value: unknown): Uint8Array => toUtf8(stringify(value));
   const encode = schema === undefined ? write : schemaEncoder(checked, write, (bytes) => JSON.parse(fromUtf8Range(bytes, 0, bytes.length)));
-  const codec = createCodec(markEnclosed(encode), (bytes, start, end) => checked(JSON.parse(fromUtf8Range(bytes, start, end))));
-  return schema === undefined ? markReadsCounters(codec) : codec;
+  return createCodec(markEnclosed(encode), (bytes, start, end) => checked(JSON.parse(fromUtf8Range(bytes, start, end))));
 }
 
 function stringify(value: unknown): string {
-  const text = JSON.stringify(value) as string | undefined;
+  const text = JSON.stringify(value, rejectLostValue) as string | undefined;
   if (text === undefined) throw new TypeError(`JSON cannot represent ${typeof value}`);
-  rejectLossyValue(value, '');
   return text;
 }
 
-/**
- * Throws for what `JSON.stringify` silently turns into null, or stores without its data. A `toJSON` method and the omission of a
- * property that is undefined or a function are deliberate. `original` has no cycle.
- */
-function rejectLossyValue(original: unknown, name: string | number): void {
-  let value = original;
-  if (typeof value === 'object' && value !== null && 'toJSON' in value && typeof value.toJSON === 'function') {
-    if (isDate(value)) return Number.isNaN(value.getTime()) ? reject('an invalid Date', name) : undefined;
-    value = (value as { toJSON(name: string): unknown }).toJSON(String(name));
-  }
-  if (typeof value === 'number') return Number.isFinite(value) ? undefined : reject(String(value), name);
-  if (value === undefined || typeof value === 'function' || typeof value === 'symbol')
-    return typeof name === 'number' ? reject(value === undefined ? 'undefined' : `a ${typeof value}`, name) : undefined;
-  if (typeof value !== 'object' || value === null) return;
-  if (Array.isArray(value)) {
-    for (let i = 0; i < value.length; i++) rejectLossyValue(value[i], i);
-    return;
-  }
-  const lossy = describeIfLossy(value);
-  if (lossy !== undefined) reject(`a ${lossy}`, name);
-  for (const key of Object.keys(value)) rejectLossyValue((value as Record<string, unknown>)[key], key);
+/** Throws for what JSON silently turns into null or `{}`. Unlike a second pass, a replacer calls no getter or `toJSON` again. */
+function rejectLostValue(this: object, name: string, value: unknown): unknown {
+  const lost = describeIfLost(this, name, value);
+  return lost === undefined ? value : throwHandling(value, `JSON cannot represent ${lost}${name && ` (in ${name})`}`);
 }
 
-function reject(what: string, name: string | number): never {
-  throw new TypeError(`JSON cannot represent ${what}${name === '' ? '' : ` (in ${name})`}`);
+function describeIfLost(parent: object, name: string, value: unknown): string | undefined {
+  if (typeof value === 'string' || typeof value === 'boolean' || typeof value === 'bigint') return undefined;
+  if (typeof value === 'number') return Number.isFinite(value) ? undefined : String(value);
+  // An object omits a property that is undefined or a function, which is deliberate.
+  if (typeof value !== 'object') return Array.isArray(parent) ? (value === undefined ? 'undefined' : `a ${typeof value}`) : undefined;
+  if (value === null) return isDate(Object.getOwnPropertyDescriptor(parent, name)?.value) ? 'an invalid Date' : undefined;
+  const opaque = Array.isArray(value) || value instanceof Number || value instanceof Boolean ? undefined : describeIfOpaque(value);
+  return opaque && `a ${opaque}`;
 }

@@ -1,6 +1,7 @@
 // The subset of Standard Schema v1 (https://standardschema.dev) that codecs need to call any validation
 // library, and the encoder that applies a schema to what is written.
-import { equalBytes, utf8 } from '@distrokv/base';
+import { equalBytes } from '@distrokv/base';
+import { synchronous } from '../promises.ts';
 import { markNormalizing } from './codec.ts';
 
 /**
@@ -29,14 +30,22 @@ export function validatorOf<T>(name: string, schema: StandardSchemaV1<unknown, T
   if (schema === undefined) return (value) => value as T;
   if (typeof schema?.['~standard']?.validate !== 'function')
     throw new TypeError(`${name}: expected a Standard Schema, such as one from Zod 3.24, Valibot 1 or ArkType 2`);
-  return (value) => validated(name, schema, value);
+  // Zod returns a rejected promise if a transformation or a refinement throws.
+  const notSynchronous = `${name}: the schema threw an error or returned a promise, and asynchronous schemas are not supported`;
+  return (value) => validated(schema, value, notSynchronous);
 }
 
 /**
- * Returns an encoder that stores the schema's output, so that a field which the schema strips never reaches the store.
+ * Returns an encoder that applies a schema. A read applies it again, and must return the output that the write computed.
  *
- * A read applies the schema again, which must not change the value further. If it would, as with a transformation that
- * multiplies, the input is stored with the output's defaults and without the stripped fields or, if the schema needs those, whole.
+ * | The output                          | What is stored                                               |
+ * | ----------------------------------- | ------------------------------------------------------------ |
+ * | Is data that a read would keep      | The output                                                   |
+ * | Is data that a read would change    | The input, with the defaults and without the stripped fields |
+ * | Contains an instance of a class     | The whole input, with the defaults                           |
+ *
+ * An instance may hide any field of the input from `toJSON` or in a private field, so it is never serialized, and no field
+ * counts as stripped. If the result would not read back as the output, the input is stored as it is.
  */
 export function schemaEncoder<T>(
   checked: (value: unknown) => T,
@@ -52,15 +61,12 @@ export function schemaEncoder<T>(
   const normalizing = (value: T): Uint8Array => {
     const input = write(value);
     const output = checked(parse(input));
-    const wanted = unlessThrown(() => write(output));
-    if (wanted !== undefined && equalBytes(wanted, input)) return input;
-    // The codec may be unable to write the output, such as a Set under `json`.
-    const printOf = wanted === undefined ? fingerprint : write;
-    const readsAsOutput = (stored: Uint8Array): boolean => equalBytes(printOf(checked(parse(stored))), printOf(output));
-    const candidates = [() => wanted, ...[true, false].map((addsDefaults) => () => write(withKeysOf(output, parse(input), addsDefaults)))];
+    const reshaped = (fields: Fields) => (): unknown => withFieldsOf(output, parse(input), fields);
+    const candidates = unlessThrown(() => isData(output)) ? [() => output, reshaped('same'), reshaped('fewer')] : [reshaped('more')];
     for (const candidate of candidates) {
-      const stored = unlessThrown(candidate);
-      if (stored !== undefined && unlessThrown(() => readsAsOutput(stored)) === true) return stored;
+      const stored = unlessThrown(() => write(candidate()));
+      if (stored === undefined) continue;
+      if (equalBytes(stored, input) || unlessThrown(() => isAlike(checked(parse(stored)), output))) return stored;
     }
     return input;
   };
@@ -75,36 +81,54 @@ function unlessThrown<A>(run: () => A): A | undefined {
   }
 }
 
-const isPlain = (value: object): boolean => Object.getPrototypeOf(value) === Object.prototype;
+const isObject = (value: unknown): value is object => (typeof value === 'object' && value !== null) || typeof value === 'function';
+const isPlain = (value: object): boolean => [Object.prototype, null].includes(Object.getPrototypeOf(value) as object | null);
 
-/** Returns `input`, which was just parsed, without the properties that `output` lacks, and perhaps with those that it adds. */
-function withKeysOf(output: unknown, input: unknown, addsDefaults: boolean): unknown {
-  if (typeof input !== 'object' || input === null || typeof output !== 'object' || output === null) return input;
-  if (Array.isArray(input)) return input.map((item, i) => withKeysOf(Reflect.get(output, i), item, addsDefaults));
+/** Whether the input gains the fields that the output adds, loses those that it lacks, or both. */
+type Fields = 'more' | 'fewer' | 'same';
+
+/** `input` must have just been parsed. */
+function withFieldsOf(output: unknown, input: unknown, fields: Fields): unknown {
+  if (!isObject(input) || !isObject(output) || partsOf(output) === undefined) return input;
+  if (Array.isArray(input)) return input.map((item, i) => withFieldsOf(Reflect.get(output, i), item, fields));
   if (input instanceof Map && output instanceof Map)
-    return new Map(Array.from(input, ([key, item]) => [key, withKeysOf(output.get(key), item, addsDefaults)]));
-  if (!isPlain(input)) return input;
-  const kept = Object.entries(input).filter(([name]) => Object.hasOwn(output, name));
-  const added = addsDefaults ? Object.entries(output).filter(([name]) => !Object.hasOwn(input, name)) : [];
-  return Object.fromEntries([...kept.map(([name, item]) => [name, withKeysOf(Reflect.get(output, name), item, addsDefaults)]), ...added]);
+    return new Map(Array.from(input, ([key, item]) => [key, withFieldsOf(output.get(key), item, fields)]));
+  if (!isPlain(input) || !isPlain(output)) return input;
+  const kept = Object.entries(input).filter(([name]) => fields === 'more' || Object.hasOwn(output, name));
+  const added = Object.entries(output).filter(([name, item]) => fields !== 'fewer' && !Object.hasOwn(input, name) && isData(item));
+  return Object.fromEntries([...kept.map(([name, item]) => [name, withFieldsOf(Reflect.get(output, name), item, fields)]), ...added]);
 }
 
-/** Equal values have equal fingerprints. Throws for a value that may have hidden state. */
-function fingerprint(value: unknown): Uint8Array {
-  const describe = (item: unknown): unknown => {
-    if (typeof item === 'function') throw new TypeError('a function has hidden state');
-    if (typeof item !== 'object' || item === null) return [typeof item, String(item)];
-    if (Object.prototype.toString.call(item) === '[object Date]') return ['date', Number(item)];
-    if (Array.isArray(item) || item instanceof Set || item instanceof Map) return Array.from(item as Iterable<unknown>, describe);
-    if (!isPlain(item)) throw new TypeError('an instance may have hidden state');
-    return Object.entries(item).map(describe);
-  };
-  return utf8(JSON.stringify(describe(value)));
+/** Returns all that an object contains, or undefined if it may hide something. It runs none of the application's code. */
+function partsOf(value: object): readonly unknown[] | undefined {
+  const prototype: unknown = Object.getPrototypeOf(value);
+  if (prototype === Array.prototype || prototype === Set.prototype || prototype === Map.prototype) return [...(value as unknown[])];
+  if (prototype === Date.prototype) return [(value as Date).getTime()];
+  if (prototype === URL.prototype || prototype === RegExp.prototype) return [(value as URL | RegExp).toString()];
+  if (ArrayBuffer.isView(value)) return [Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('latin1')];
+  if (!isPlain(value)) return undefined;
+  const parts: unknown[] = [];
+  for (const name of Reflect.ownKeys(value)) {
+    const property = Object.getOwnPropertyDescriptor(value, name);
+    if (property?.enumerable !== true || !('value' in property)) return undefined;
+    parts.push(name, property.value);
+  }
+  return parts;
 }
 
-function validated<T>(name: string, schema: StandardSchemaV1<unknown, T>, value: unknown): T {
-  const result = schema['~standard'].validate(value);
-  if (result instanceof Promise) throw new TypeError(`${name}: asynchronous schemas are not supported`);
+function isData(value: unknown): boolean {
+  return !isObject(value) || partsOf(value)?.every(isData) === true;
+}
+
+/** Compares data by its contents, and instances only by their class. */
+function isAlike(a: unknown, b: unknown): boolean {
+  if (!isObject(a) || !isObject(b)) return Object.is(a, b);
+  const [x = [], y = []] = [partsOf(a), partsOf(b)];
+  return Object.getPrototypeOf(a) === Object.getPrototypeOf(b) && x.length === y.length && x.every((part, i) => isAlike(part, y[i]));
+}
+
+function validated<T>(schema: StandardSchemaV1<unknown, T>, value: unknown, notSynchronous: string): T {
+  const result = synchronous<Result<T>>(schema['~standard'].validate(value), notSynchronous);
   if (result.issues === undefined) return result.value;
   const issues = result.issues.map(({ message, path = [] }) => {
     const where = path.map((part) => String(typeof part === 'object' ? part.key : part)).join('.');

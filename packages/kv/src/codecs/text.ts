@@ -1,6 +1,6 @@
 // The UTF-8 string codec.
 import { fromUtf8Range } from '@distrokv/base';
-import { type Codec, createCodec, markReadsCounters } from './codec.ts';
+import { type Codec, createCodec } from './codec.ts';
 import { toUtf8, writeAscii } from './to-utf8.ts';
 
 /** Matches an unpaired UTF-16 surrogate, which UTF-8 cannot encode. */
@@ -29,4 +29,4 @@ function encode(value: unknown): Uint8Array {
  * await kv.space('greetings/', text).set('en', 'hello');
  * ```
  */
-export const text: Codec<string> = markReadsCounters(createCodec(encode, fromUtf8Range, writeAscii));
+export const text: Codec<string> = createCodec(encode, fromUtf8Range, writeAscii);

@@ -3,6 +3,7 @@ import { concatBytes, messageOf, prefixEnd, utf8 } from '@distrokv/base';
 import { type TuplePart, afterTuples, writeTuple } from '../codecs/tuple.ts';
 import { type Range, narrow, prefixRange } from '../key-range.ts';
 import { checkOptions } from '../options.ts';
+import { synchronous } from '../promises.ts';
 import type { Bounds } from '../space.ts';
 import type { IndexDefinition, IndexKey } from './types.ts';
 
@@ -73,7 +74,7 @@ export class DeclaredIndex<V> {
   #tuplesOf(value: V): number[][] {
     const { key, keys } = this.#definition;
     try {
-      const result = key === undefined ? keys(value) : key(value);
+      const result = synchronous(key === undefined ? keys(value) : key(value));
       if (result === undefined || result === null) return [];
       if (key !== undefined) return [tupleOf(result)];
       if (!Array.isArray(result) && !(result instanceof Set))

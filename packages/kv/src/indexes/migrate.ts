@@ -8,6 +8,7 @@ import { hex, quote, utf8 } from '@distrokv/base';
 import type { Call } from '../call.ts';
 import { type Range, narrow, prefixRange, singleKeyRange, successor } from '../key-range.ts';
 import { checkOptions } from '../options.ts';
+import { warnIfRejected } from '../promises.ts';
 import { type Write, commit } from '../spaces/commit.ts';
 import { scanRange } from '../spaces/listing.ts';
 import { readLatest } from '../spaces/reads.ts';
@@ -81,7 +82,7 @@ class Step<V, K> {
         if (first === undefined || last === undefined) break;
         if (!(await this.#commit([{ deleteRange: { key: first.key, rangeEnd: successor(last.key) } }]))) return;
         done += pairs.length;
-        this.#options.onProgress?.({ step: 'drop', done, total: Math.max(done, total) });
+        warnIfRejected(session.env, 'onProgress', this.#options.onProgress?.({ step: 'drop', done, total: Math.max(done, total) }));
       }
     }
     await this.advance({ ...state, dropping: [] });
@@ -96,7 +97,7 @@ class Step<V, K> {
       onCommit: this.#onCommit,
       onRejected(error) {
         if (error.code !== 'unreadable' || onUnreadable === undefined) throw error;
-        onUnreadable(error);
+        warnIfRejected(table.session.env, 'onUnreadable', onUnreadable(error));
       },
     });
     const saved = await this.#readProgress();
@@ -111,7 +112,7 @@ class Step<V, K> {
         const progress: Progress = { after: hex(table.idOf(last.key)), done };
         if (!(await this.#commit([{ key: table.progressKey, value: utf8(JSON.stringify(progress)) }]))) return;
       }
-      onProgress?.({ step: 'backfill', done, total: more ? Math.max(done, total) : done });
+      warnIfRejected(table.session.env, 'onProgress', onProgress?.({ step: 'backfill', done, total: more ? Math.max(done, total) : done }));
     }
     await this.advance({ ...state, rewriting: false, indexes: state.indexes.map((index) => ({ ...index, complete: true })) });
   }

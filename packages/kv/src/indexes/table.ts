@@ -78,7 +78,7 @@ export class Table<V, K> extends Namespace<V, K> {
     if (this.rewrite === undefined) return pair.value;
     const result = this.rewrite(this.decodeValue(pair));
     checkUpdateResult(result, 'rewrite');
-    return this.values.encode(result);
+    return this.encodeValue(result);
   }
 
   /** Reads the current definition. */

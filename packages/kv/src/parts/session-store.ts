@@ -7,6 +7,7 @@ import { text } from '../codecs/text.ts';
 import { dateAt, unixMsOf } from '../date.ts';
 import type { Duration } from '../duration.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
+import { warnIfRejected } from '../promises.ts';
 import type { Prefix, Space } from '../space.ts';
 import { SKIPPED, decodeOrSkip, pages } from '../spaces/listing.ts';
 import { type Namespace, namespaceOf } from '../spaces/namespace.ts';
@@ -86,6 +87,10 @@ export function sessionStore<S extends object>(
       value === undefined ? touchKey(session, key, expiry, call) : commitAll(session, [], [{ key, value, expiry }], call);
     await session.accept(() => session.order.write(key, {}, send, kindOf(session, method, expiry)));
   };
+  const callBack = <T>(work: Promise<T>, done: Callback<T> | undefined): void => {
+    const finish: Callback<T> = (...outcome) => warnIfRejected(ns.session.env, 'a callback of the session store', done?.(...outcome));
+    work.then((result) => finish(null, result), finish);
+  };
 
   return Object.assign(new (expressSession.Store as new () => S)(), {
     get: (id: string, done: Callback<SessionData | undefined>) =>
@@ -119,7 +124,7 @@ async function loadAll(ns: Sessions): Promise<SessionData[]> {
   const decode = (pair: mvccpb.KeyValue): SessionData & { readonly id: string } => ({ ...ns.decodeValue(pair), id: ns.decodeKey(pair) });
   for await (const { pairs } of pages(ns, {}, false)) {
     for (const pair of pairs) {
-      const data = decodeOrSkip(decode, pair, { onUnreadable: () => undefined });
+      const data = decodeOrSkip(ns.session, decode, pair, { onUnreadable: () => undefined });
       if (data === SKIPPED) continue;
       const value = await withCurrentExpiry(ns, pair, data);
       all.push(value);
@@ -137,11 +142,4 @@ async function withCurrentExpiry({ session }: Sessions, pair: mvccpb.KeyValue, d
   if (typeof data.cookie?.expires !== 'string' || pair.lease === 0n) return data;
   const remainingMs = (await readExpiry(session, pair, {})).remainingMs + (pair.lease === KEY_EXPIRY_LEASE ? 0 : LEASE_ROUNDING_MS);
   return { ...data, cookie: { ...data.cookie, expires: dateAt(session.env.clock.wallMs() + remainingMs).toISOString() } };
-}
-
-function callBack<T>(work: Promise<T>, done: Callback<T> | undefined): void {
-  work.then(
-    (result) => done?.(null, result),
-    (error: unknown) => done?.(error),
-  );
 }

@@ -1,9 +1,10 @@
 // Runs the handler on a claimed job and applies the worker's retry policy to the outcome.
 import { messageOf } from '@distrokv/base';
 import { type QueueKeys, describeError } from '@distrokv/proto';
-import { type Codec, decodeBorrowed } from '../codecs/codec.ts';
+import { type Codec, decodeBorrowed, encodeWith } from '../codecs/codec.ts';
 import { type Duration, toMs } from '../duration.ts';
 import { KvError } from '../errors.ts';
+import { synchronous } from '../promises.ts';
 import type { Session } from '../session.ts';
 import type { ClaimedJob } from './job-claims.ts';
 import type { FinishedJob, JobOutcomes } from './job-outcomes.ts';
@@ -92,7 +93,7 @@ export class JobRunner<T, R> {
     if (results === undefined) return this.#outcomes.complete(claimed);
     let encoded: Uint8Array | undefined;
     try {
-      encoded = results.encode(result);
+      encoded = encodeWith(results, result);
       return await this.#outcomes.completeWithResult(claimed, encoded, keep);
     } catch (cause) {
       if (encoded !== undefined && !isTooLargeError(cause)) throw cause;
@@ -126,7 +127,7 @@ export class JobRunner<T, R> {
   #delayMs(claimed: ClaimedJob, error: unknown): number {
     const { backoff } = this.#policy;
     try {
-      if (backoff !== undefined) return toMs(backoff(claimed.attempt, error), 'backoff');
+      if (backoff !== undefined) return toMs(synchronous(backoff(claimed.attempt, error)), 'backoff');
     } catch (invalid) {
       this.warn(claimed, `is retried after the default delay, because the backoff function failed: ${messageOf(invalid)}`);
     }

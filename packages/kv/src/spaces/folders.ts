@@ -21,7 +21,7 @@ export function folders<V, K>(ns: Namespace<V, K>, options: SkipUnreadable & Cal
       throw new TypeError('folders: keys of tuple() have no folders; use list or keys with a prefix, such as { prefix: [part] }');
     const { signal } = checkOptions('folders', options, { onUnreadable: true, signal: true });
     for await (const folder of findFolders(ns, { signal })) {
-      const name = decodeOrSkip((key) => nameOf(key, ns.prefix), folder, options);
+      const name = decodeOrSkip(ns.session, (key) => nameOf(key, ns.prefix), folder, options);
       if (name !== SKIPPED) yield name;
     }
   });

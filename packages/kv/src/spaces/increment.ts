@@ -1,9 +1,9 @@
 // `Space.increment`. Concurrent increments of one key in one process are sent as their sum, and each caller gets the
-// value that it would have got alone. The server knows no codec, so if that may reject or misread a count, the increment
-// is an update instead.
+// value that it would have got alone.
 import { quote } from '@distrokv/base';
 import type { Guard } from '../call.ts';
-import { addAmounts, addToCounter, checkAmount, counterCheckOf, encodeCounter } from '../counter.ts';
+import type { Codec } from '../codecs/codec.ts';
+import { addAmounts, addChecked, checkAmount, misreading } from '../counter.ts';
 import { KvError } from '../errors.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
 import type { BatchedCall } from '../order/pipeline.ts';
@@ -11,28 +11,38 @@ import type { Session } from '../session.ts';
 import type { IncrementOptions } from '../space.ts';
 import { type Counter, type Increment, claimConditions, commit } from './commit.ts';
 import type { Namespace } from './namespace.ts';
-import { type Update, applyUpdate } from './update.ts';
+import { readLatest } from './reads.ts';
 
 const INCREMENT_OPTIONS: OptionNames<IncrementOptions> = { ttl: true, holding: true, signal: true };
 
+export type CheckedIncrement = Increment & { readonly codec: Codec<unknown> };
+type IncrementCall = BatchedCall<CheckedIncrement, number>;
+
 export async function increment<V, K>(ns: Namespace<V, K>, key: K, by: number, options: IncrementOptions): Promise<number> {
   const { ttl } = checkOptions('increment', options, INCREMENT_OPTIONS);
-  const write = { key: ns.encodeKey(key), by: checkAmount(by), expiry: ns.session.expiryOf(ttl) };
+  const write = { key: ns.encodeKey(key), by: checkAmount(by), expiry: ns.session.expiryOf(ttl), codec: ns.values };
   const { session } = ns;
-  const check = counterCheckOf(ns.values);
-  if (check === undefined)
-    return session.order.add(write.key, write, options, { kind: 'increment', run: (calls, shared) => commitSum(session, calls, shared) });
-  const change: Update['change'] = (old) => {
-    const value = addToCounter(write.key, old?.value, by);
-    check(value);
-    return { value, encoded: encodeCounter(value) };
-  };
-  return (await applyUpdate(session, { key: write.key, expiry: write.expiry, expiresIfNew: true, change }, options)) as number;
+  return session.order.add(write.key, write, options, { kind: 'increment', run: (calls, shared) => commitSum(session, calls, shared) });
 }
 
-async function commitSum(session: Session, calls: readonly BatchedCall<Increment, number>[], options: Guard): Promise<void> {
+/** Rejects the calls whose counts the codec would not read, judging by the counter as it is now, and returns the others. */
+async function withoutMisread(session: Session, calls: readonly IncrementCall[], options: Guard): Promise<IncrementCall[]> {
+  let stored = (await readLatest(session, [(calls[0] as IncrementCall).input.key], options))[0]?.value;
+  return calls.filter((call) => {
+    try {
+      if (!call.isSettled) stored = addChecked(call.input, stored);
+    } catch (error) {
+      call.reject(error);
+    }
+    return !call.isSettled;
+  });
+}
+
+async function commitSum(session: Session, all: readonly IncrementCall[], options: Guard): Promise<void> {
+  const calls = all.some(({ input }) => misreading(input.codec, input.by)) ? await withoutMisread(session, all, options) : all;
+  if (calls[0] === undefined) return;
   // Only the first increment can create the key, so only its TTL matters.
-  const { key, expiry } = (calls[0] as BatchedCall<Increment, number>).input;
+  const { key, expiry } = calls[0].input;
   const by = calls.reduce((sum, { input }) => addAmounts(key, sum, input.by), 0);
   const outcome = await commit(session, claimConditions(options.holding), [{ key, by, expiry }], options);
   if (outcome.error) throw outcome.error;

@@ -5,6 +5,7 @@ import { type Range, successor } from '../key-range.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
 import type { Session } from '../session.ts';
 import type { Call } from '../call.ts';
+import { warnIfRejected } from '../promises.ts';
 import type { Bounds, ListOptions, Listing, Page, PagedListing, SkipUnreadable } from '../space.ts';
 import { cursorAt, rangeAfter } from './cursor.ts';
 import { BOUND_OPTIONS, type Namespace, checkRevision } from './namespace.ts';
@@ -90,7 +91,7 @@ export function pagedListing<R extends { readonly key: Uint8Array }, T>(
     if (range === undefined || remaining === 0) return;
     for await (const { pairs } of source.scan(range)) {
       for (const pair of pairs) {
-        const row = decodeOrSkip(decode, pair, options);
+        const row = decodeOrSkip(session, decode, pair, options);
         if (row === SKIPPED) continue;
         yield row;
         if (--remaining === 0) return;
@@ -105,7 +106,7 @@ export function pagedListing<R extends { readonly key: Uint8Array }, T>(
     for await (const { pairs, revision, more } of source.scan(range)) {
       taken.revision = revision;
       for (const pair of pairs) {
-        const row = decodeOrSkip(decode, pair, options);
+        const row = decodeOrSkip(session, decode, pair, options);
         if (row !== SKIPPED && taken.items.push(row) === limit) return more || pair !== pairs.at(-1) ? { ...taken, last: pair.key } : taken;
       }
     }
@@ -135,12 +136,12 @@ async function currentRevision(session: Session, prefix: Uint8Array, call: Call)
 export const SKIPPED: unique symbol = Symbol('skipped');
 
 /** Returns `SKIPPED` if the row is unreadable and the caller has chosen to skip such rows. */
-export function decodeOrSkip<R, T>(decode: (row: R) => T, row: R, { onUnreadable }: SkipUnreadable): T | typeof SKIPPED {
+export function decodeOrSkip<R, T>({ env }: Session, decode: (row: R) => T, row: R, { onUnreadable }: SkipUnreadable): T | typeof SKIPPED {
   try {
     return decode(row);
   } catch (error) {
     if (onUnreadable === undefined || !(error instanceof KvError)) throw error;
-    onUnreadable(error);
+    warnIfRejected(env, 'onUnreadable', onUnreadable(error));
     return SKIPPED;
   }
 }

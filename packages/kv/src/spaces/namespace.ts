@@ -8,6 +8,7 @@ import {
   type InPlaceEncoder,
   rangeDecoderOf,
   inPlaceEncoderOf,
+  encodeWith,
   isEnclosed,
   keyEncoderOf,
 } from '../codecs/codec.ts';
@@ -49,8 +50,12 @@ export class Namespace<V, K> {
 
   /** Returns the full key in the store, including the prefix. */
   encodeKey(key: K): Uint8Array {
-    const suffix = this.#keyEncoder.encode(key);
+    const suffix = encodeWith(this.#keyEncoder, key);
     return this.prefix.length === 0 ? suffix : concatBytes([this.prefix, suffix]);
+  }
+
+  encodeValue(value: V): Uint8Array {
+    return encodeWith(this.values, value);
   }
 
   /** See `Session.peek`. */

@@ -19,7 +19,7 @@ export function search<V, K>(ns: Namespace<V, K>, text: string, options: SearchO
     if (remaining === 0) return;
     const decode = (pair: mvccpb.KeyValue): [K, V] => [ns.decodeKey(pair), ns.decodeValue(pair)];
     for await (const pair of findMatches(ns, needle, options)) {
-      const row = decodeOrSkip(decode, pair, options);
+      const row = decodeOrSkip(ns.session, decode, pair, options);
       if (row === SKIPPED) continue;
       yield row;
       if (--remaining === 0) return;

@@ -8,7 +8,7 @@
 // The read set and the writes must each fit within the server's limit on operations per transaction.
 import { compareBytes } from '@distrokv/base';
 import { mvccpb } from '@distrokv/proto';
-import { type CounterCheck, addAmounts, addToCounter, checkAmount, counterCheckOf, encodeCounter } from '../counter.ts';
+import { addAmounts, addChecked, addToCounter, checkAmount, encodeCounter, misreading } from '../counter.ts';
 import { KvError, orRolledBack } from '../errors.ts';
 import { planBuffered } from '../indexes/buffered.ts';
 import { throwCountingEntries } from '../indexes/plan.ts';
@@ -33,9 +33,10 @@ import {
   nothingNewer,
   unchanged,
 } from './commit.ts';
+import type { CheckedIncrement } from './increment.ts';
 import { type Chunk, pages } from './listing.ts';
 import { BOUND_OPTIONS, type Namespace, namespaceOf } from './namespace.ts';
-import { MAX_TXN_OPS, readLatest } from './reads.ts';
+import { readLatest } from './reads.ts';
 
 export async function transaction<T, V, K>(ns: Namespace<V, K>, run: (tx: Transaction<V, K>) => Promise<T>, options: Guard): Promise<T> {
   const { session } = ns;
@@ -76,7 +77,6 @@ class Attempt {
   readonly #jobs = new Map<string, NewJob>();
   /** For the keys of `#writes` that are records of an indexed space, that space. */
   #tables: Map<string, Table<unknown, unknown>> | undefined;
-  #hasCheckedIncrement = false;
   #isEnded = false;
 
   constructor(session: Session, options: Guard) {
@@ -88,7 +88,6 @@ class Attempt {
     let result: T;
     try {
       result = await run();
-      if (this.#hasCheckedIncrement) await this.#computeCounters();
     } catch (error) {
       if (this.#compactedError === undefined) throw error;
       return { error: this.#compactedError };
@@ -101,6 +100,8 @@ class Attempt {
       await checkClaim(this.#session, this.#options);
       return { result };
     }
+    const doubtful = [...this.#writes.values()].filter((write) => 'by' in write).filter(({ codec, by }) => misreading(codec, by));
+    if (doubtful.length > 0) await this.#checkCounters(doubtful);
     const sends = this.#jobs.size === 0 ? [] : await this.#planSends();
     const conditions = [...claimConditions(this.#options.holding), ...this.#keysRead.values(), ...this.#rangesRead];
     for (const send of sends) conditions.push(...send.conditions);
@@ -155,15 +156,14 @@ class Attempt {
       set: (key, value, options = {}) => {
         const { ttl } = checkOptions('set', options, { ttl: true });
         this.#write(
-          { key: ns.encodeKey(key), value: ns.values.encode(value), expiry: ttl === 'keep' ? ttl : this.#session.expiryOf(ttl) },
+          { key: ns.encodeKey(key), value: ns.encodeValue(value), expiry: ttl === 'keep' ? ttl : this.#session.expiryOf(ttl) },
           table,
         );
       },
       increment: (key, by = 1, options = {}) => {
         if (table !== undefined) rejectIncrement();
         const expiry = this.#session.expiryOf(checkOptions('increment', options, { ttl: true }).ttl);
-        const increment = { key: ns.encodeKey(key), by: checkAmount(by), expiry, check: counterCheckOf(ns.values) };
-        this.#hasCheckedIncrement ||= increment.check !== undefined;
+        const increment = { key: ns.encodeKey(key), by: checkAmount(by), expiry, codec: ns.values };
         this.#write(followedBy(this.#writes.get(mapKeyOf(increment.key)), increment));
       },
       delete: (key) => this.#write({ deleteRange: singleKeyRange(ns.encodeKey(key)) }, table),
@@ -219,24 +219,11 @@ class Attempt {
     return pair;
   }
 
-  /** Turns each increment whose result must be checked into a read and a put. */
-  async #computeCounters(): Promise<void> {
-    const counters = [...this.#writes.values()].filter((write) => 'by' in write && write.check !== undefined) as CheckedIncrement[];
-    if (this.#keysRead.size + this.#rangesRead.length + this.#writes.size >= MAX_TXN_OPS) return this.#checkCounters(counters);
-    const compute = async (write: CheckedIncrement): Promise<void> => {
-      const pair = await this.#fetch(write.key);
-      this.#write(
-        followedBy(pair ? { key: write.key, value: pair.value, expiry: 'keep' } : { deleteRange: singleKeyRange(write.key) }, write),
-      );
-    };
-    await Promise.all(counters.map(compute));
-  }
-
-  /** A transaction can increment more keys than it can compare. The server then adds, so a concurrent increment goes unchecked. */
+  /** The counters do not join the read set, so they cause no conflict, and a concurrent increment goes unchecked. */
   async #checkCounters(counters: readonly CheckedIncrement[]): Promise<void> {
     const keys = counters.map(({ key }) => key);
     const stored = await readLatest(this.#session, keys, this.#options);
-    for (const [i, { key, by, check }] of counters.entries()) check?.(addToCounter(key, stored[i]?.value, by));
+    for (const [i, counter] of counters.entries()) addChecked(counter, stored[i]?.value);
   }
 
   /** The latest value of a key is also its value at this attempt's revision, unless it was written after that. */
@@ -299,7 +286,6 @@ class Attempt {
   }
 }
 
-type CheckedIncrement = Increment & { readonly check: CounterCheck | undefined };
 type Write = Put | CheckedIncrement | Deletion;
 
 function keyOf(write: Write): Uint8Array {
@@ -308,13 +294,11 @@ function keyOf(write: Write): Uint8Array {
 
 /** Combines an increment with the write that is already buffered for its key. */
 function followedBy(earlier: Write | undefined, increment: CheckedIncrement): Write {
-  const { key, by, expiry, check } = increment;
+  const { key, by, expiry } = increment;
   if (earlier === undefined) return increment;
-  if ('by' in earlier) return { ...earlier, by: addAmounts(key, earlier.by, by), check: check ?? earlier.check };
+  if ('by' in earlier) return { ...earlier, by: addAmounts(key, earlier.by, by) };
   const put = 'deleteRange' in earlier ? { key, value: undefined, expiry } : earlier;
-  const count = addToCounter(key, put.value, by);
-  check?.(count);
-  return { ...put, value: encodeCounter(count) };
+  return { ...put, value: addChecked(increment, put.value) };
 }
 
 /** Presents a buffered write as a stored key-value pair. An increment is added to `stored`. */

@@ -6,6 +6,7 @@ import { isNormalizing } from '../codecs/codec.ts';
 import { ConflictRetries } from '../conflict-retries.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
 import type { BatchedCall } from '../order/pipeline.ts';
+import { throwHandling } from '../promises.ts';
 import type { Session } from '../session.ts';
 import type { UpdateOptions } from '../space.ts';
 import type { Expiry } from '../ttl.ts';
@@ -19,8 +20,6 @@ export interface Update {
   readonly key: Uint8Array;
   /** Undefined keeps the key's expiry. */
   readonly expiry: Expiry | undefined;
-  /** Whether `expiry` applies only if the update creates the key. */
-  readonly expiresIfNew?: boolean;
   /** Runs the caller's function. It works on bytes, because the calls of a batch may use different codecs. */
   readonly change: (old: Stored | undefined) => { readonly value: unknown; readonly encoded: Uint8Array };
 }
@@ -28,7 +27,11 @@ export interface Update {
 type UpdateCall = BatchedCall<Update, unknown>;
 
 export async function update<V, K>(ns: Namespace<V, K>, key: K, change: (old: V | undefined) => V, options: UpdateOptions): Promise<V> {
-  return (await applyUpdate(ns.session, updateOf(ns, key, change, options), options)) as V;
+  const [{ session }, input] = [ns, updateOf(ns, key, change, options)];
+  return session.order.add(input.key, input, options, {
+    kind: 'update',
+    run: (calls, shared) => commitUpdates(session, calls, shared),
+  }) as Promise<V>;
 }
 
 /** Validates the arguments of `update`. */
@@ -37,7 +40,7 @@ export function updateOf<V, K>(ns: Namespace<V, K>, key: K, change: (old: V | un
   const run: Update['change'] = (old) => {
     const value = change(old && ns.decodeValue(old));
     checkUpdateResult(value, 'update');
-    const encoded = ns.values.encode(value);
+    const encoded = ns.encodeValue(value);
     return { value: isNormalizing(ns.values) ? ns.values.decode(encoded) : value, encoded };
   };
   return {
@@ -48,15 +51,10 @@ export function updateOf<V, K>(ns: Namespace<V, K>, key: K, change: (old: V | un
   };
 }
 
-/** Resolves to the `value` of the change that was committed. */
-export function applyUpdate(session: Session, input: Update, options: Guard): Promise<unknown> {
-  return session.order.add(input.key, input, options, { kind: 'update', run: (calls, shared) => commitUpdates(session, calls, shared) });
-}
-
 export function checkUpdateResult(value: unknown, method: string): void {
   if (value === undefined) throw new TypeError(`${method}: the function returned undefined; to delete the key, call delete`);
   if (typeof value === 'object' && value !== null && 'then' in value && typeof value.then === 'function')
-    throw new TypeError(`${method}: the function returned a promise; use a transaction for asynchronous work`);
+    throwHandling(value, `${method}: the function returned a promise; use a transaction for asynchronous work`);
 }
 
 async function commitUpdates(session: Session, calls: readonly UpdateCall[], options: Guard): Promise<void> {
@@ -91,10 +89,9 @@ function runChanges(
     if (call.isSettled) continue;
     try {
       const { value, encoded } = call.input.change(current);
-      const expiry = call.input.expiresIfNew === true && current !== undefined ? undefined : call.input.expiry;
       // The copy keeps a function that modifies its argument, such as a byte array, from changing an earlier result.
       current = mvccpb.KeyValue.create({ ...stored, key, value: calls.length > 1 ? Uint8Array.from(encoded) : encoded });
-      put = { key, value: encoded, expiry: expiry ?? put?.expiry ?? (stored && 'keep') };
+      put = { key, value: encoded, expiry: call.input.expiry ?? put?.expiry ?? (stored && 'keep') };
       outcomes.push(() => call.resolve(value));
     } catch (error) {
       outcomes.push(() => call.reject(error));

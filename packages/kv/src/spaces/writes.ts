@@ -40,7 +40,7 @@ export function putOfSet<V, K>(
   options: SetOptions,
 ): { readonly write: Put; readonly conditions: Condition[] } {
   const { ttl, ifAbsent, holding } = checkOptions('set', options, SET_OPTIONS);
-  const write: Put = { key: ns.encodeKey(key), value: ns.values.encode(value), expiry: ttl === 'keep' ? ttl : ns.session.expiryOf(ttl) };
+  const write: Put = { key: ns.encodeKey(key), value: ns.encodeValue(value), expiry: ttl === 'keep' ? ttl : ns.session.expiryOf(ttl) };
   const conditions = [...claimConditions(holding), ...revisionCondition(write.key, options)];
   if (ifAbsent === true) conditions.push(unchanged(write.key, 0));
   return { write, conditions };
@@ -77,7 +77,7 @@ export function putsOfSetMany<V, K>(ns: Namespace<V, K>, pairs: Iterable<Pair<K,
     if (!Array.isArray(pair)) throw new TypeError(`setMany: expected [key, value] pairs, got ${typeof pair}`);
     const [key, value, own = {}] = pair as Pair<K, V>;
     const expiry = session.expiryOf(checkOptions('setMany', own, { ttl: true }).ttl) ?? defaultExpiry;
-    const put = { key: ns.encodeKey(key), value: ns.values.encode(value), expiry };
+    const put = { key: ns.encodeKey(key), value: ns.encodeValue(value), expiry };
     puts.set(mapKeyOf(put.key), put);
   }
   return [...puts.values()];
