@@ -26,6 +26,11 @@ async function startCluster(t: TestContext, isAudited: boolean) {
   tenants.userAgent = 'grpc-python/1.70.0';
   const near = await tenants.logIn('shop', name);
   const storage = () => members.machine(name).process?.running?.storage;
+  const isReceiving = () =>
+    members
+      .diskOf(name)
+      .files()
+      .some(({ path }) => path.includes('snapshot.in'));
   const cut = (isCut: boolean) => NAMES.forEach((peer) => peer !== name && members.setPartition(name, peer, isCut));
 
   /** Cuts the member off until the others have truncated their logs. */
@@ -50,7 +55,7 @@ async function startCluster(t: TestContext, isAudited: boolean) {
   }
 
   const lease = async (caller: Caller) => (await caller.call(pb.Lease.methods.leaseGrant, { ttl: 3600 })).id;
-  return { tenants, members, name, other, root, near, storage, cut, lag, catchUp, lease };
+  return { tenants, members, name, other, root, near, storage, isReceiving, cut, lag, catchUp, lease };
 }
 
 type Cluster = Awaited<ReturnType<typeof startCluster>>;
@@ -196,20 +201,15 @@ for (const isAudited of [false, true]) {
   });
 
   test(`calls that arrive during an installation are served once${isAudited ? ', and audited once' : ''}`, async (t) => {
-    const { tenants, members, name, near, root, lag, catchUp, lease } = await startCluster(t, isAudited);
+    const { tenants, members, name, near, root, isReceiving, lag, catchUp, lease } = await startCluster(t, isAudited);
     const id = await lease(near);
     await lag(() => root.put('shop/read', utf8('new')));
     const renewals = near.stream(pb.Lease.methods.leaseKeepAlive);
     const renewed = collect(renewals);
     const [reads, writes]: [Promise<unknown>[], Promise<unknown>[]] = [[], []];
-    const staging = () =>
-      members
-        .diskOf(name)
-        .files()
-        .some(({ path }) => path.includes('snapshot.in'));
     members.machine(name).disk.callMs = 5;
     await catchUp(() => {
-      if (writes.length === 0 && !staging()) return;
+      if (writes.length === 0 && !isReceiving()) return;
       writes.push(near.send(put, { key: utf8(`shop/k${writes.length}`) }).then(() => 'written', String));
       reads.push(near.send(range, { key: utf8('shop/read') }).then(({ kvs }) => text(kvs[0]?.value), String));
       renewals.send({ id });
@@ -259,24 +259,59 @@ test('lasting calls outlive a loss of the leader during the installation, and th
 });
 
 test('a lease is revoked while its member is still receiving a snapshot', async (t) => {
-  const { members, name, near, root, storage, cut, lag, lease } = await startCluster(t, false);
+  const { members, name, near, root, storage, isReceiving, cut, lag, lease } = await startCluster(t, false);
   const id = await lease(near);
   await lag(async () => {});
   const [{ disk }, before] = [members.machine(name), storage()];
   disk.callMs = 200;
   cut(false);
-  while (
-    !members
-      .diskOf(name)
-      .files()
-      .some(({ path }) => path.includes('snapshot.in'))
-  )
-    await members.time.advance(20);
+  while (!isReceiving()) await members.time.advance(20);
   near.send(pb.Lease.methods.leaseRevoke, { id }).catch(() => {});
   await members.time.advance(500);
   assert.equal((await root.call(pb.Lease.methods.leaseTimeToLive, { id })).ttl, -1);
   assert.equal(storage(), before);
   disk.callMs = 0;
+});
+
+test('leases are renewed, on old and new streams, while their member catches up after the installation', async (t) => {
+  const { members, name, near, root, storage, isReceiving, cut, lag, lease } = await startCluster(t, false);
+  const id = await lease(near);
+  const old = near.stream(pb.Lease.methods.leaseKeepAlive);
+  const renewed = collect(old);
+  await lag(async () => {});
+  const [{ disk }, before] = [members.machine(name), storage()];
+  disk.callMs = 200;
+  cut(false);
+  while (!isReceiving()) await members.time.advance(20);
+  // These follow the snapshot, and take 10 s to cross the link.
+  await members.waitFor(
+    Promise.all(Array.from({ length: 10 }, () => root.send(put, { key: utf8('late'), value: new Uint8Array(50_000) }))),
+  );
+  for (const peer of NAMES) members.world.network.sockets.shape(peer, name, { delayMs: 1, jitterMs: 0, bytesPerSecond: 50_000, loss: 0 });
+  disk.callMs = 0;
+  while (storage() === undefined || storage() === before) await members.time.advance(20);
+
+  for (let count = 1; count <= 3; count++) {
+    old.send({ id });
+    const fresh = collect(near.stream(pb.Lease.methods.leaseKeepAlive, { id }));
+    await members.time.advance(2000);
+    assert.deepEqual([renewed.end, renewed.responses.length, fresh.responses[0]?.ttl], [undefined, count, 3600]);
+  }
+  assert.equal(await members.httpStatus(name, 'GET /readyz'), 503);
+});
+
+test('a stream of renewals with `hasleader` ends at the installation, so that its client goes to another member', async (t) => {
+  const { tenants, members, name, root, isReceiving, cut, lag, catchUp } = await startCluster(t, false);
+  await root.call(auth.authDisable, {});
+  await lag(async () => {});
+  members.machine(name).disk.callMs = 20;
+  cut(false);
+  while (!isReceiving()) await members.time.advance(20);
+  const channel = members.channel(name, tenants.userAgent);
+  t.after(() => channel.close());
+  const seen = collect(channel.stream(pb.Lease.methods.leaseKeepAlive, { metadata: { hasleader: 'true' } }));
+  await catchUp();
+  assert.match(String(seen.end), /server stopped/);
 });
 
 test('a connection that a starting member holds is served by the one that replaces it', async (t) => {

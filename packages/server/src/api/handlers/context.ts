@@ -83,8 +83,13 @@ export function withHeader<T extends { readonly header: pb.ResponseHeader | unde
  *
  * Throws NotReady, or ApiError `invalid-auth-token`. Both may clear once `Authenticator.catchUp` has resolved.
  */
-export function principalOf({ auth, config, replica, store, waitingFor }: ServiceContext, call: Credentials): Principal | undefined {
-  if (!replica.isReady) throw new NotReady(waitingFor?.());
+export function principalOf(context: ServiceContext, call: Credentials): Principal | undefined {
+  if (!context.replica.isReady) throw new NotReady(context.waitingFor?.());
+  return principalInStore(context, call);
+}
+
+/** Like `principalOf`, for a caller that knows by other means that the store is recent enough. */
+export function principalInStore({ auth, config, store }: ServiceContext, call: Credentials): Principal | undefined {
   if (store.auth.isOn) return auth.authenticator.identify(call);
   if (config.rootPasswordFile !== undefined) throw new NotReady('it is enabling authentication; retry');
   return undefined;

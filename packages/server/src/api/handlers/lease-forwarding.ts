@@ -2,7 +2,9 @@
 //
 // A member answers a renewal once it has applied it. One whose disk hangs stops applying, and a client that has no other
 // endpoint, or does not reopen its stream, would lose its lease. etcd's followers need no log entry for
-// a renewal, and forward it. A lagging member therefore asks the leader to propose the renewal and to report the result.
+// a renewal, and forward it. A member that lags, or is catching up after a Raft snapshot, therefore asks the leader to
+// propose the renewal and to report the result.
+//
 // Renewing twice is harmless, so the renewals that were in flight when the lag was noticed are forwarded too.
 import { defined } from '@distrokv/base';
 import type { Caller } from '@distrokv/mvcc';
@@ -49,8 +51,9 @@ export class LeaseForwarding {
   }
 
   get #lags(): boolean {
-    const { fitness, id, leader } = this.#context.replica;
-    return fitness.verdict.problem === 'lagging' && !fitness.canServe && leader !== undefined && leader !== id;
+    const { fitness, id, isReady, leader } = this.#context.replica;
+    const isBehind = !isReady || (fitness.verdict.problem === 'lagging' && !fitness.canServe);
+    return isBehind && leader !== undefined && leader !== id;
   }
 
   async #forward(id: bigint, caller: Caller | undefined): Promise<Response> {

@@ -17,29 +17,26 @@ import { etcdserverpb as pb } from '@distrokv/proto';
 import { type ReadMemory, heapBytesOf } from '../../admission/read-queue.ts';
 import type { Sender } from '../../admission/sender.ts';
 import { budgetOf } from '../../common/memory-budget.ts';
-import { Interrupted, serverStopped } from '../../consensus/replica/errors.ts';
+import { Interrupted, NotReady, serverStopped } from '../../consensus/replica/errors.ts';
 import type { Principal } from '../auth/principal.ts';
-import { type ServiceContext, header, isReplaced, withHeader } from './context.ts';
+import { type ServiceContext, header, isReplaced, principalInStore, withHeader } from './context.ts';
 import { encodeLeaseList } from './read/encode.ts';
 import type { ExpiryTask } from '../tasks/expiry.ts';
 import type { LeaseForwarding } from './lease-forwarding.ts';
 import { type KeepAliveCall, RenewalBudget, RenewalPipeline } from './lease-renewals.ts';
 import type { ServiceHandlers } from '../pipeline/chain.ts';
-import { Progress } from '../pipeline/handover.ts';
 import { Requests } from './requests.ts';
-import { isPatient } from '../../common/clients.ts';
+import { isPatient, resumesStream } from '../../common/clients.ts';
 import { leaseRows } from '../pipeline/methods.ts';
-import { authorize } from '../pipeline/policy.ts';
+import { authorize, loggedIn } from '../pipeline/policy.ts';
 
 /** The memory needed to sort and encode one lease ID. */
 const LISTED_LEASE_BYTES = 100;
 /** A shorter list never waits for memory. */
 const SMALL_LIST_BYTES = 256 << 10;
 
-const interruptedStreams = new Progress<{
-  readonly requests: Requests<pb.LeaseKeepAliveRequest>;
-  readonly unanswered: readonly bigint[];
-}>();
+/** These are not saved as a `Progress`, which would make them wait until the next member has caught up. */
+const interruptedStreams = new WeakMap<KeepAliveCall, { requests: Requests<pb.LeaseKeepAliveRequest>; unanswered: bigint[] }>();
 
 export class LeaseService {
   readonly #context: ServiceContext;
@@ -122,13 +119,13 @@ export class LeaseService {
     const { admission, auth, env, replica } = this.#context;
     try {
       if (replica.isStale) await replica.linearize(isPatient(call));
-      const caughtUp = auth.authenticator.catchUp(call);
+      const caughtUp = this.#isTakingOver ? undefined : auth.authenticator.catchUp(call);
       if (caughtUp !== undefined) await caughtUp;
       if (this.#isStopped) throw serverStopped();
     } catch (error) {
       throw isReplaced(this.#context) ? new Interrupted() : error;
     }
-    const { requests, unanswered } = interruptedStreams.take(call) ?? { requests: new Requests(call.requests), unanswered: [] };
+    const { requests, unanswered } = interruptedStreams.get(call) ?? { requests: new Requests(call.requests), unanswered: [] };
     // A flow-control window of the maximum size holds 300,000 requests. On a busy member, a lease could expire while
     // its renewal waits behind them.
     call.stopWindowGrowth?.();
@@ -140,18 +137,36 @@ export class LeaseService {
       unanswered,
       budget: this.#renewals,
       waitMs: (id) => sender.paceRenewal(id),
-      renew: (id) => this.#forwarding.renew(id, authorize(this.#context, leaseRows.leaseKeepAlive, { id }, call), isPatient(call)),
+      renew: (id) => this.#forwarding.renew(id, this.#renewerOf(id, call), isPatient(call)),
       withHeader: (response) => withHeader(this.#context, response),
     });
-    const stop = (): void =>
-      pipeline.fail(
-        isReplaced(this.#context) ? interruptedStreams.save(call, { requests, unanswered: pipeline.unanswered }) : serverStopped(),
-      );
+    const stop = (): void => {
+      interruptedStreams.set(call, { requests, unanswered: pipeline.unanswered });
+      // No member renews anything during the installation, so a client that can go to another is sent there.
+      pipeline.fail(isReplaced(this.#context) && !resumesStream(call) ? new Interrupted() : serverStopped());
+    };
     this.#streams.add(stop);
     try {
       await pipeline.run();
     } finally {
       this.#streams.delete(stop);
+    }
+  }
+
+  /** Whether this member is catching up after a Raft snapshot, with the clients of its predecessor. Leases cannot wait for that. */
+  get #isTakingOver(): boolean {
+    return !this.#context.replica.isReady && this.#context.tenure?.followsReadyMember === true;
+  }
+
+  #renewerOf(id: bigint, call: KeepAliveCall): Principal | undefined {
+    if (!this.#isTakingOver) return authorize(this.#context, leaseRows.leaseKeepAlive, { id }, call);
+    try {
+      const principal = principalInStore(this.#context, call);
+      if (principal !== undefined) loggedIn(principal);
+      return principal;
+    } catch (error) {
+      // The caller may have logged in after the snapshot was taken.
+      throw error instanceof ApiError ? new NotReady() : error;
     }
   }
 

@@ -175,7 +175,7 @@ export class Chain {
     });
   }
 
-  /** A member that expects a Raft snapshot still serves streams, urgent calls, and what needs only its own state. */
+  /** A member that is behind still serves streams, urgent calls, and what needs only its own state. */
   #isForNextMember({ dependsOn, isInternal, isUnary, isUrgent }: Endpoint, request: unknown): boolean {
     return !isInternal && (isReplaced(this.#context) || (isUnary && isUrgent !== true && valueOf(dependsOn, request) === 'cluster'));
   }

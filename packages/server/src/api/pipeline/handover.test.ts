@@ -12,6 +12,7 @@ test('a call that arrives in a new term does not overtake those that wait for th
     isStale: false,
     timeoutMs: 7000,
     welcomesClients: Promise.resolve(),
+    onLeaderChange() {},
     onReadinessChange() {},
     outages: { onLeaderless() {} },
   };

@@ -7,11 +7,13 @@
 // That is allowed only if the call has had no effect, or if its handler has saved its progress in a `Progress`. The
 // same happens, without a new member, to the watches of a member that stops being ready.
 //
-//   serving ──► expecting ──► replaced       (the next member starts in `serving`)
-//      ▲────────────┘
+//   serving ──► behind ──► replaced       (the next member starts in `behind`)
+//      ▲───────────┘
 //
-// A member is `expecting` while it receives a snapshot. It would propose a write, but never learn the result, so it
-// leaves new calls that need the cluster to the next member too, except those that release what others wait for.
+// A member is `behind` while it receives a snapshot, and its successor until it has caught up. It would propose a write,
+// but learn the result late or never. So new calls that need the cluster are held then too, except those that renew a
+// lease or release what others wait for.
+import { defined } from '@distrokv/base';
 import type { Timer, Timers } from '@distrokv/env';
 import type { GrpcError, ServerCall } from '@distrokv/grpc';
 import { owned } from '@distrokv/mvcc';
@@ -50,7 +52,9 @@ export class Progress<T> {
 
 /** One member's part in the handover. */
 export interface Tenure {
-  readonly state: 'serving' | 'expecting' | 'replaced';
+  readonly state: 'serving' | 'behind' | 'replaced';
+  /** Whether an earlier member had caught up. This one's store is then newer than one that has authorized calls. */
+  readonly followsReadyMember: boolean;
   /** Returns a function that stays valid for later members, and serves `path` with `serve` until one of them calls this. */
   route(path: string, serve: Serve): Serve;
   /** Serves an interrupted call again. `request` must not be borrowed. */
@@ -59,12 +63,13 @@ export interface Tenure {
 
 export type ServingReplica = Pick<
   Replica,
-  'isReady' | 'isStale' | 'onReadinessChange' | 'outages' | 'term' | 'timeoutMs' | 'welcomesClients'
+  'isReady' | 'isStale' | 'onLeaderChange' | 'onReadinessChange' | 'outages' | 'term' | 'timeoutMs' | 'welcomesClients'
 >;
 
 interface Current extends Tenure {
   readonly replica: ServingReplica;
   isReplaced: boolean;
+  isCatchingUp: boolean;
   /** The Raft term in which a snapshot began to arrive. A later leader may be able to send entries instead. */
   snapshotTerm: number | undefined;
 }
@@ -85,8 +90,9 @@ export class Handover {
   readonly #routes = new Map<string, Route>();
   readonly #held = new Set<HeldCall>();
   #current: Current | undefined;
-  /** From the end of a member until the next one welcomes clients. */
+  /** From the end of a member until the next one knows a leader or welcomes clients. */
   #isBetween = false;
+  #wasReady = false;
   #isClosed = false;
 
   constructor(timers: Pick<Timers, 'after' | 'defer'>) {
@@ -97,21 +103,25 @@ export class Handover {
   attach(replica: ServingReplica): Tenure {
     const current: Current = {
       replica,
+      followsReadyMember: this.#wasReady,
       isReplaced: false,
+      isCatchingUp: this.#isBetween,
       snapshotTerm: undefined,
       get state() {
         if (this.isReplaced) return 'replaced';
-        return this.snapshotTerm !== undefined && this.snapshotTerm === replica.term ? 'expecting' : 'serving';
+        return this.isCatchingUp || this.snapshotTerm === replica.term ? 'behind' : 'serving';
       },
       route: (path, serve) => this.#route(path, serve),
       resume: (path, request, call) => this.#hold(this.#routes.get(path) as Route, request, call),
     };
     this.#current = current;
     void replica.welcomesClients.then(() => {
-      if (!current.isReplaced) this.#isBetween = false;
-      this.#release();
+      current.isCatchingUp = false;
+      this.#takeOver(current);
     });
+    replica.onLeaderChange(() => this.#timers.defer(() => this.#takeOver(current)));
     replica.onReadinessChange(() => this.#releaseSoon());
+    // The chain rejects a call that requires a leader while there is none, so that one need not wait.
     replica.outages.onLeaderless(() => this.#releaseSoon(requiresLeader));
     return current;
   }
@@ -124,7 +134,9 @@ export class Handover {
 
   /** Call it before the current member stops to make way for another. */
   replace(): void {
-    if (this.#current !== undefined) this.#current.isReplaced = true;
+    const current = defined(this.#current, 'the member to replace');
+    current.isReplaced = true;
+    this.#wasReady ||= current.replica.isReady && !current.replica.isStale;
     this.#isBetween = true;
   }
 
@@ -132,6 +144,14 @@ export class Handover {
   close(): void {
     this.#isClosed = true;
     for (const held of this.#held) held.fail(serverStopped());
+  }
+
+  /** The chain of a member that is behind serves what it can, and returns the other calls in the same order. */
+  #takeOver({ isReplaced }: Current): void {
+    if (isReplaced) return;
+    const wasBetween = this.#isBetween;
+    this.#isBetween = false;
+    this.#release((call) => wasBetween && !underWay.has(call));
   }
 
   #route(path: string, serve: Serve): Serve {
@@ -179,18 +199,17 @@ export class Handover {
   }
 
   /** The replica is in the middle of a step when it calls its listeners. */
-  #releaseSoon(isRejected?: (call: ServerCall) => boolean): void {
-    if (this.#held.size > 0) this.#timers.defer(() => this.#release(isRejected));
+  #releaseSoon(goesAnyway?: (call: ServerCall) => boolean): void {
+    if (this.#held.size > 0) this.#timers.defer(() => this.#release(goesAnyway));
   }
 
-  /** The chain rejects a call that requires a leader while there is none, so `isRejected` ones need not wait. */
-  #release(isRejected: (call: ServerCall) => boolean = () => false): void {
+  #release(goesAnyway: (call: ServerCall) => boolean = () => false): void {
     if (this.#isBetween) return;
     for (const held of [...this.#held]) {
       const { call } = held;
       // A client that has canceled its call must not have it take effect seconds later.
       if (call.signal.aborted && !underWay.has(call)) held.fail(serverStopped());
-      else if (this.#mayGo(call) || isRejected(call)) held.go();
+      else if (this.#mayGo(call) || goesAnyway(call)) held.go();
     }
   }
 }
