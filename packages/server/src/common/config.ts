@@ -332,12 +332,7 @@ export interface ServerConfig {
    * @defaultValue `false`
    */
   readonly autoQuota?: boolean;
-  /**
-   * Whether the member shares its event loop with an application. It then writes its Raft log on the thread pool, so that
-   * a disk that takes no writes does not stop the application.
-   *
-   * @defaultValue `false`
-   */
+  /** @deprecated It has no effect, because every member writes its Raft log on the thread pool. */
   readonly isEmbedded?: boolean;
   /**
    * The memory limit of the process, which is divided among the caches, queues and buffers. Values below

@@ -4,12 +4,11 @@ import { type ServerConfig, parseEndpointUrls, parseInitialCluster, serverDefaul
 export const machineName = (index: number): string => `n${index + 1}`;
 export const peerUrlOf = (name: string): string => `http://${name}:2380`;
 
-/** The initial cluster consists of the first `size` machines, and of the member itself. Every third one writes as an embedded member does. */
+/** The initial cluster consists of the first `size` machines, and of the member itself. */
 export function memberConfig(index: number, size: number): ServerConfig {
   const name = machineName(index);
   const names = new Set([...Array.from({ length: size }, (_, i) => machineName(i)), name]);
-  const config = hostConfig(name, peerUrlOf(name), [...names].map((each) => `${each}=${peerUrlOf(each)}`).join());
-  return { ...config, isEmbedded: index % 3 === 2 };
+  return hostConfig(name, peerUrlOf(name), [...names].map((each) => `${each}=${peerUrlOf(each)}`).join());
 }
 
 /** Configures a member on the host of the same name. `cluster` has the format of `--initial-cluster`. */

@@ -18,14 +18,11 @@ export class Preallocator {
   /** The target size of the reserve. A new segment reaches it gradually. */
   readonly reserveBytes: number;
   readonly #aheadBytes: number;
-  readonly #mayBlock: boolean;
   /** Called when preallocation starts to fail because the disk is full. */
   onFull: () => void = () => {};
   #isFull = false;
 
-  /** See `RaftLogOptions.mayBlock`. */
-  constructor(segmentBytes: number, mayBlock: boolean) {
-    this.#mayBlock = mayBlock;
+  constructor(segmentBytes: number) {
     this.reserveBytes = Math.floor(segmentBytes * RESERVE_FRACTION);
     this.#aheadBytes = Math.min(AHEAD_BYTES, segmentBytes >>> 2);
   }
@@ -36,22 +33,18 @@ export class Preallocator {
   }
 
   /**
-   * Appends a record, preallocating first if necessary. Returns a promise unless it is done. Fails with FsError
-   * `no-space` if the disk is full and the record does not fit in what remains of the reserve.
+   * Appends a record, preallocating first if necessary. Fails with FsError `no-space` if the disk is full and the record
+   * does not fit in what remains of the reserve.
    */
-  append(writer: LogWriter, record: BatchRecord): Promise<void> | void {
-    if (writer.roomBytes >= this.reserveBytes + record.byteLength) return this.#write(writer, record);
-    return this.#extend(writer, record.byteLength + this.#aheadBytes).then(() => this.#write(writer, record));
-  }
-
-  #write(writer: LogWriter, { first, rest, byteLength }: BatchRecord): Promise<void> | void {
+  async append(writer: LogWriter, { first, rest, byteLength }: BatchRecord): Promise<void> {
+    if (writer.roomBytes < this.reserveBytes + byteLength) await this.#extend(writer, byteLength + this.#aheadBytes);
     if (writer.roomBytes < byteLength)
       throw new FsError(
         'no-space',
         writer.path,
         `cannot write ${writer.path}: the disk is full and the reserved space of the Raft log is exhausted`,
       );
-    return this.#mayBlock ? writer.append(first, ...rest) : writer.write(first, ...rest);
+    await writer.write(first, ...rest);
   }
 
   /** Grows the reserve by up to `bytes`. It must not overlap with a write. */
@@ -62,8 +55,7 @@ export class Preallocator {
 
   async #extend(writer: LogWriter, bytes: number): Promise<void> {
     try {
-      if (this.#mayBlock) writer.makeRoom(writer.roomBytes + bytes);
-      else await writer.extend(writer.roomBytes + bytes);
+      await writer.extend(writer.roomBytes + bytes);
       if (writer.roomBytes >= this.reserveBytes) this.#isFull = false;
     } catch (error) {
       if (!isDiskFull(error)) throw error;

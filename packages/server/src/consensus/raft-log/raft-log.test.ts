@@ -13,10 +13,8 @@ import { RaftLog } from './raft-log.ts';
 const identity = { clusterId: clusterId(7n), memberId: memberId(1n << 63n) };
 const modes: readonly CrashMode[] = ['lost', 'kept', 'torn', 'reordered'];
 
-/** The seed decides whether the log writes on the event loop. */
 function openLog(env: MemoryEnv, onFatal: (error: unknown) => void = (error) => assert.fail(String(error))): Promise<RaftLog> {
-  const mayBlock = env.random.chance(0.5);
-  return RaftLog.open({ env, logger: silentLogger, directory: '/raft', identity, segmentBytes: 600, recentBytes: 400, mayBlock, onFatal });
+  return RaftLog.open({ env, logger: silentLogger, directory: '/raft', identity, segmentBytes: 600, recentBytes: 400, onFatal });
 }
 
 interface Write {

@@ -9,8 +9,8 @@
 // an earlier index, and the later batch wins. Log truncation (`compact`) deletes whole segments from the front. Recent
 // entries are read from memory (`entry-cache.ts`), and older ones from the files.
 //
-// Writes use group commit: all writes that queue up during one sync share the next. Syncs run off the event loop,
-// so that a slow disk does not stall the whole member. In an application's process, so do the writes.
+// Writes use group commit: all writes that queue up during one sync share the next. Writes and syncs run off the event
+// loop, so that a member with a hung disk still logs, answers probes and obeys signals.
 //
 // Invariants:
 //
@@ -84,11 +84,6 @@ export interface RaftLogOptions {
    * The size of the entry cache. Defaults to 8 MiB. Entries that wait to be applied may take up to four times as much.
    */
   readonly recentBytes?: number;
-  /**
-   * Whether batches are written on the event loop. That saves each a round trip to the thread pool, but stops the process
-   * while the file system takes no writes, as when it is frozen for a snapshot.
-   */
-  readonly mayBlock?: boolean;
   /** Called when a write or sync fails. The member must stop. */
   readonly onFatal: (error: unknown) => void;
 }
@@ -144,7 +139,7 @@ export class RaftLog implements LogStorage {
     const { env, directory } = options;
     await env.fs.makeDirectory(directory);
     const state = new LogState(options.recentBytes ?? DEFAULT_RECENT_BYTES);
-    const preallocator = new Preallocator(options.segmentBytes ?? DEFAULT_SEGMENT_BYTES, options.mayBlock === true);
+    const preallocator = new Preallocator(options.segmentBytes ?? DEFAULT_SEGMENT_BYTES);
     let writer = await recoverSegments(env, directory, state, preallocator.reserveBytes, options.unneededUpTo);
     if (!writer) {
       const identity = typeof options.identity === 'function' ? await options.identity() : options.identity;
@@ -343,10 +338,7 @@ export class RaftLog implements LogStorage {
         const group = this.#queue;
         this.#queue = [];
         const appended: AppendedWrite[] = [];
-        for (const write of group) {
-          const wait = 'onEnded' in write ? this.#endSegment(write, appended) : this.#append(write, appended);
-          if (wait !== undefined) await wait;
-        }
+        for (const write of group) await ('onEnded' in write ? this.#endSegment(write, appended) : this.#append(write, appended));
         await this.#syncAndReport(appended);
       }
       this.#writing = undefined;
@@ -359,29 +351,24 @@ export class RaftLog implements LogStorage {
     }
   }
 
-  /** Adds the write to `appended`. Returns a promise unless it is done. */
-  #append(write: LogWrite, appended: AppendedWrite[]): Promise<void> | undefined {
+  /** Writes a batch without syncing it, and adds it to `appended`. */
+  async #append(write: LogWrite, appended: AppendedWrite[]): Promise<void> {
     if (!write.hardState && write.entries.length === 0) return void appended.push({ write, location: undefined });
     const record = encodeBatch(write);
     const first = write.entries[0]?.index;
     const overwritesEarlierSegment = first !== undefined && first <= this.#state.current.header.previousIndex;
     const startMs = this.#env.clock.monotonicMs();
     const isSegmentFull = this.#writer.byteLength >= this.#segmentBytes && !this.#preallocator.isFull;
-    const finish = (): undefined => {
-      this.writes.observe((this.#env.clock.monotonicMs() - startMs) / 1000);
-      this.writtenBytes += record.byteLength;
-      if (write.hardState) this.#hardState = write.hardState;
-      appended.push({ write, location: { offset: this.#writer.byteLength - record.byteLength, length: record.byteLength } });
-    };
-    if (overwritesEarlierSegment || isSegmentFull) return this.#writeToNewSegment(write, record, appended).then(finish);
-    const append = (): Promise<void> | void => this.#preallocator.append(this.#writer, record);
-    const retry = (error: unknown): Promise<void> => this.#retryAfter(error, append, () => this.#writer.rewind()).then(finish);
-    try {
-      const written = append();
-      return written === undefined ? finish() : written.then(finish, retry);
-    } catch (error) {
-      return retry(error);
-    }
+    if (overwritesEarlierSegment || isSegmentFull) await this.#writeToNewSegment(write, record, appended);
+    else
+      await this.#retryWhileDiskFull(
+        () => this.#preallocator.append(this.#writer, record),
+        () => this.#writer.rewind(),
+      );
+    this.writes.observe((this.#env.clock.monotonicMs() - startMs) / 1000);
+    this.writtenBytes += record.byteLength;
+    if (write.hardState) this.#hardState = write.hardState;
+    appended.push({ write, location: { offset: this.#writer.byteLength - record.byteLength, length: record.byteLength } });
   }
 
   async #syncAndReport(appended: AppendedWrite[]): Promise<void> {
@@ -449,28 +436,22 @@ export class RaftLog implements LogStorage {
    * Retries `work` for as long as the disk is full. This is safe because the write has not been acknowledged, and
    * earlier writes stay readable. Any other failure is fatal.
    */
-  #retryWhileDiskFull(work: () => Promise<void>): Promise<void> {
-    return work().catch((error: unknown) => this.#retryAfter(error, work));
-  }
-
-  /** Like `#retryWhileDiskFull`, once `work` has failed with `error`. */
-  async #retryAfter(error: unknown, work: () => void | Promise<void>, undo?: () => Promise<void>): Promise<void> {
+  async #retryWhileDiskFull(work: () => Promise<void>, undo?: () => Promise<void>): Promise<void> {
     for (;;) {
-      if (this.#stopped || !isDiskFull(error)) throw error;
-      if (!this.#isReserveExhausted)
-        this.#logger.error('the disk is full: this member accepts no writes until space is freed', { path: error.path });
-      this.#isReserveExhausted = true;
-      this.#takeNextSync()?.reject(error);
-      this.#preallocator.onFull();
-      await undo?.();
-      await this.#env.timers.sleep(DISK_FULL_RETRY_MS);
       try {
         await work();
         this.#isReserveExhausted = false;
         return;
-      } catch (next) {
-        error = next;
+      } catch (error) {
+        if (this.#stopped || !isDiskFull(error)) throw error;
+        if (!this.#isReserveExhausted)
+          this.#logger.error('the disk is full: this member accepts no writes until space is freed', { path: error.path });
+        this.#isReserveExhausted = true;
+        this.#takeNextSync()?.reject(error);
       }
+      this.#preallocator.onFull();
+      await undo?.();
+      await this.#env.timers.sleep(DISK_FULL_RETRY_MS);
     }
   }
 }

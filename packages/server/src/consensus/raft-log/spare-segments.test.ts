@@ -10,7 +10,7 @@ import { salvageRaftLog } from './salvage.ts';
 const identity = { clusterId: clusterId(7n), memberId: memberId(1n) };
 
 function openLog(env: MemoryEnv, segmentBytes: number, onFatal = (error: unknown): void => assert.fail(String(error))): Promise<RaftLog> {
-  return RaftLog.open({ env, logger: silentLogger, directory: '/raft', identity, segmentBytes, recentBytes: 0, mayBlock: true, onFatal });
+  return RaftLog.open({ env, logger: silentLogger, directory: '/raft', identity, segmentBytes, recentBytes: 0, onFatal });
 }
 
 /** Entries have the same size, so the old records of a recycled file lie exactly where new ones would. */
@@ -34,10 +34,10 @@ test('a log that recycles its segments writes its bytes about once instead of tw
     const open = env.fs.open.bind(env.fs);
     t.mock.method(env.fs, 'open', async (...args: Parameters<typeof open>) => {
       const file = await open(...args);
-      const writeSync = file.writeSync.bind(file);
-      file.writeSync = (bytes, position) => {
+      const write = file.write.bind(file);
+      file.write = (bytes, position) => {
         written += bytes.length;
-        writeSync(bytes, position);
+        return write(bytes, position);
       };
       return file;
     });

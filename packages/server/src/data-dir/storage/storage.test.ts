@@ -1,7 +1,7 @@
-// Tests the crash safety of the first start, which creates the store, the log and the other files concurrently.
+// Tests how a member opens its files: at a first start that crashes, and after it has taken them from a live owner.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { seededRandom } from '@distrokv/base';
+import { logIndex, seededRandom, term, utf8 } from '@distrokv/base';
 import { type MemoryEnv, createMemoryEnv, silentLogger } from '@distrokv/env';
 import { type ServerConfig, parseEndpointUrl, serverDefaults } from '../../common/config.ts';
 import { bootstrapOf } from '../identity.ts';
@@ -25,6 +25,11 @@ async function start(env: MemoryEnv): Promise<Storage> {
   return storage;
 }
 
+function append({ log }: Storage, index: number): Promise<void> {
+  const entry = { index: logIndex(index), term: term(1), kind: 'command' as const, data: utf8(`entry ${index}`) };
+  return new Promise((onDurable) => log.write({ hardState: undefined, entries: [entry], onDurable }));
+}
+
 test('after a crash at any point of the first start, the next start completes it', async () => {
   const { identity, members } = bootstrapOf(config);
   const uninterrupted = createMemoryEnv({ seed: 1 });
@@ -40,4 +45,16 @@ test('after a crash at any point of the first start, the next start completes it
       await storage.close({ flush: false });
     }
   }
+});
+
+test('the Raft log is never written on the event loop', async (t) => {
+  const env = createMemoryEnv({ seed: 1 });
+  const open = env.fs.open.bind(env.fs);
+  t.mock.method(env.fs, 'open', async (...args: Parameters<typeof open>) =>
+    Object.assign(await open(...args), { writeSync: () => assert.fail(`a blocking write of ${args[0]}`) }),
+  );
+  const storage = await start(env);
+  await storage.log.topUp();
+  await append(storage, 1);
+  await storage.close({ flush: true });
 });

@@ -318,7 +318,6 @@ async function openLog(
     directory: raft,
     identity,
     unneededUpTo: skipsFlushedLog ? unneededUpTo : undefined,
-    mayBlock: config.isEmbedded !== true,
     recentBytes: budgetOf(config.memoryLimitBytes).entryCacheBytes,
     ...sizes,
     onFatal,
