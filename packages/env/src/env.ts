@@ -212,7 +212,8 @@ export interface FileSystem {
    * directory takes the lock over after 10 s without a heartbeat. The former holder is then fenced: every change that
    * it attempts in or below the directory through this FileSystem fails with FsError `lock-lost`. That includes writes
    * to files that are already open, and syncs that complete after the takeover. Reads still work. The error is
-   * permanent, and the caller must stop.
+   * permanent, and the caller must stop. Calls that it has already begun can still take effect, and so can `writeSync`
+   * until the loss is noticed: see `LockOptions.onTakeover`.
    */
   lock(path: string, options?: LockOptions): Promise<FileLock>;
 }
@@ -227,6 +228,11 @@ export interface LockOptions {
    * rejected.
    */
   readonly onLost?: (error: FsError) => void;
+  /**
+   * Called and awaited with the lock held, if an earlier holder has lost it by timeout and may still be running. It must
+   * replace every file that such a holder may have open for writing. If it fails, so does `lock`, and the next holder is called.
+   */
+  readonly onTakeover?: () => Promise<void>;
 }
 
 export interface FileLock {

@@ -1,4 +1,5 @@
 // Entry point of `log-file`: the append-only record files behind the engine's WAL, its manifest and the Raft log.
+export * from './copy-file.ts';
 export * from './errors.ts';
 export {
   HEADER_BYTES,

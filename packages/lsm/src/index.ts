@@ -46,6 +46,7 @@ export { destroyStore } from './tools/destroy.ts';
 export type { LostKey } from './tools/lost-keys.ts';
 export type { LostRange } from './tools/lost-ranges.ts';
 export { type RepairOptions, type RepairReport, repairStore } from './tools/repair.ts';
+export { fenceStore } from './recovery.ts';
 export { type ManifestSummary, summarizeManifest, verifyFile } from './store-files.ts';
 export { verifyStore } from './tools/verify.ts';
 export { LogWriter, MAX_LOG_BYTES, RECORD_HEADER_BYTES, copyRange, readLog, recordAt } from './released.ts';

@@ -26,7 +26,7 @@ import { DiskSpace } from './log/disk-space.ts';
 import { rejectForeignDirectory } from './log/foreign-directory.ts';
 import type { Segment } from './log/wal-segments.ts';
 import { START_DELAY_MS, diskBytesFor, resolveSettings } from './options.ts';
-import { type Resources, type Recovered, recover } from './recovery.ts';
+import { type Resources, type Recovered, fenceStore, recover } from './recovery.ts';
 import { BlockCache } from './table/block-cache.ts';
 import { CacheGrowth } from './table/cache-growth.ts';
 import { isAvailable } from './table/compression.ts';
@@ -64,7 +64,8 @@ export async function openEngine(options: EngineOptions & MemoryUse & ValueSepar
     );
   await rejectForeignDirectory(env.fs, directory);
   await env.fs.makeDirectory(directory);
-  const lock = options.directoryIsLocked === true ? undefined : await env.fs.lock(`${directory}/LOCK`);
+  const onTakeover = (): Promise<void> => fenceStore(env.fs, directory);
+  const lock = options.directoryIsLocked === true ? undefined : await env.fs.lock(`${directory}/LOCK`, { onTakeover });
   try {
     const settings = resolveSettings(options, await diskBytesFor(options));
     const files = new FilePool(env.fs, settings.maxOpenFiles);

@@ -7,7 +7,8 @@
 // Recovery has two phases. The first only reads and validates, and the second starts to modify the directory only if
 // the first succeeded. A corrupt store, or one in a newer format, is therefore left exactly as it was found.
 import { unreachable } from '@distrokv/base';
-import { syncDirectoryOrFail } from '@distrokv/log-file';
+import type { FileSystem } from '@distrokv/env';
+import { copyFile, syncDirectoryOrFail } from '@distrokv/log-file';
 import { SlicedApplier } from './write/sliced-apply.ts';
 import { beginApply } from './write/batch.ts';
 import type { BlockCache } from './table/block-cache.ts';
@@ -59,6 +60,8 @@ export async function recover({ settings, files, cache, owner, space }: Resource
   const stored = await readManifest(env, directory);
   if (stored === undefined) checkEmpty(directory, names);
   const state = stored?.state ?? new ManifestState();
+  // The number of an orphan is not used again, because a former owner may still rename or delete a file of that name.
+  for (const name of names) if (/^\d{6,12}\.(sst|val)/.test(name)) state.nextNumber = Math.max(state.nextNumber, Number.parseInt(name) + 1);
   const keyspaces = new Keyspaces(owner, state);
   const newKeyspaces = keyspaces.missing(settings.keyspaces);
   keyspaces.add(newKeyspaces);
@@ -106,6 +109,18 @@ export async function recover({ settings, files, cache, owner, space }: Resource
     await manifest?.drop().catch(() => {});
     throw error;
   }
+}
+
+/**
+ * Replaces the files that a former owner may still write and that recovery keeps. See `LockOptions.onTakeover`.
+ *
+ * @internal
+ */
+export async function fenceStore(fs: FileSystem, directory: string): Promise<void> {
+  if ((await fs.sizeOf(`${directory}/${MANIFEST}`)) === undefined) return;
+  for (const name of await fs.readDirectory(directory))
+    if (name === MANIFEST || parseName(name)?.kind === 'segment') await copyFile(fs, `${directory}/${name}`, `${directory}/${name}`);
+  await syncDirectoryOrFail(fs, directory);
 }
 
 /**

@@ -30,6 +30,8 @@ export class MemoryFileSystem implements FileSystem {
   readonly #disk: Disk;
   /** The locks that are held, by normalized path. */
   readonly #locks = new Map<string, LockOptions>();
+  /** The locks whose next holder must fence the files. */
+  #evicted = new Set<string>();
 
   constructor(options: MemoryFileSystemOptions = {}, disk?: Disk) {
     const { random = seededRandom(0), rules = defaultDiskRules(), capacityBytes = Infinity } = options;
@@ -130,7 +132,9 @@ export class MemoryFileSystem implements FileSystem {
     this.#disk.lose(() => {
       for (const [path, { onLost }] of this.#locks) onLost?.(fsError('lock-lost', 'hold', `/${path}`));
     });
-    return new MemoryFileSystem({}, this.#disk.next());
+    const next = new MemoryFileSystem({}, this.#disk.next());
+    next.#evicted = new Set(this.#locks.keys());
+    return next;
   }
 
   /** Returns an independent copy of all files as they are now, like a volume snapshot. This instance remains usable. */
@@ -284,6 +288,11 @@ export class MemoryFileSystem implements FileSystem {
     if (this.#locks.has(key)) throw new FsError('locked', path, `${path} is locked by process 1 (the simulation)`);
     if (entry.node === undefined) this.#setEntry(entry, new DirectoryNode());
     this.#locks.set(key, options);
+    if (this.#evicted.has(key) && options.onTakeover) {
+      await options.onTakeover().finally(() => this.#locks.delete(key));
+      this.#evicted.delete(key);
+      this.#locks.set(key, options);
+    }
     return {
       release: async () => {
         this.#locks.delete(key);

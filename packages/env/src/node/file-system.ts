@@ -156,15 +156,20 @@ export class NodeFileSystem implements FileSystem {
 
   async lock(path: string, options?: LockOptions): Promise<FileLock> {
     // Imported lazily, so that programs that only act as clients never load the lock code.
-    const { acquireLock } = await import('./lock/lock.ts');
+    const { acquireLock, completeTakeover } = await import('./lock/lock.ts');
     const lock = await acquireLock(path, options, await this.#confirmLocks('lock', path));
     this.#locks.add(lock);
-    return {
-      release: async () => {
-        await lock.release();
-        this.#locks.delete(lock);
-      },
+    const release = async (): Promise<void> => {
+      await lock.release();
+      this.#locks.delete(lock);
     };
+    try {
+      if (options?.onTakeover) await completeTakeover(this, path, options.onTakeover);
+    } catch (error) {
+      await release();
+      throw error;
+    }
+    return { release };
   }
 
   /** Returns the locks of this process that cover `path`. Throws FsError `lock-lost` if one of them has been lost. */

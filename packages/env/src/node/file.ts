@@ -74,7 +74,7 @@ export class NodeFile implements File {
 
   writeSync(bytes: Uint8Array, position: number): void {
     this.#checkOpen('write');
-    for (const lock of this.#locks) lock.confirmSync('write', this.path);
+    for (const lock of this.#locks) lock.check('write', this.path);
     assert(position >= 0 && position <= this.#size, 'a write must not leave a hole in a file');
     let done = 0;
     while (done < bytes.length) {

@@ -279,7 +279,6 @@ function lockTests(createFixture: CreateFixture): void {
     await makeFile(env, a, 'kept');
     const file = await fs.open(a, 'write');
     await takeOver(path);
-    assert.throws(() => file.writeSync(utf8('lost'), 0), { code: 'lock-lost', path: a });
     const changes = [
       () => file.write(utf8('lost'), 0),
       () => file.truncate(0),
@@ -293,6 +292,7 @@ function lockTests(createFixture: CreateFixture): void {
       () => fs.removeFile(a),
     ];
     for (const change of changes) await assert.rejects(change, { code: 'lock-lost' }, String(change));
+    assert.throws(() => file.writeSync(utf8('lost'), 0), { code: 'lock-lost', path: a });
     assert.deepEqual(lossCodes, ['lock-lost']);
     assert.equal(await textOf(env, a), 'kept');
     await file.close();

@@ -2,10 +2,10 @@
 // the syncs of the Raft log.
 import { messageOf, utf8 } from '@distrokv/base';
 import { type File, type FileSystem, FsError, type Logger, type Timers, diskFailureOf } from '@distrokv/env';
+import { copyFile } from '@distrokv/log-file';
 
 const DISK_FULL_RETRY_MS = 500;
 const READ_ATTEMPTS = 3;
-const COPY_BUFFER_BYTES = 1 << 20;
 /**
  * A growing file is synced each time it gains this many bytes, because a backlog of dirty pages slows down the next
  * sync of the Raft log.
@@ -72,24 +72,8 @@ export async function linkOrCopy(fs: FileSystem, existing: string, path: string)
     await fs.link(existing, path);
   } catch (error) {
     if (!(error instanceof FsError) || (error.code !== 'other-file-system' && !isLinkRefused(error))) throw error;
-    await copy(fs, existing, path);
+    await copyFile(fs, existing, path);
   }
-}
-
-async function copy(fs: FileSystem, existing: string, path: string): Promise<void> {
-  const temporary = `${path}.tmp`;
-  await removeIfExists(fs, temporary);
-  const from = await fs.open(existing, 'read');
-  const to = await fs.open(temporary, 'create');
-  try {
-    const buffer = new Uint8Array(COPY_BUFFER_BYTES);
-    for (let offset = 0; offset < from.size(); offset += buffer.length)
-      await to.write(buffer.subarray(0, await from.read(buffer, offset)), offset);
-    await to.sync();
-  } finally {
-    await Promise.all([from.close(), to.close()]);
-  }
-  await fs.rename(temporary, path);
 }
 
 /**

@@ -8,11 +8,12 @@
 // `common/data-files.ts` lists the other files. Feature levels are defined in packages/mvcc/src/feature-levels.ts.
 import { logIndex, messageOf, utf8 } from '@distrokv/base';
 import { type FileLock, type FileSystem, FsError, type LockOptions, diskFailureOf, withDiskRemedy } from '@distrokv/env';
-import { LsmError } from '@distrokv/lsm';
+import { LsmError, fenceStore } from '@distrokv/lsm';
 import { OWN_LEVEL } from '@distrokv/mvcc';
 import { DamageError, REJOIN_FLAGS, ServerError } from '../common/errors.ts';
-import { dataPath, hasMarker, readMarker, writeMarker } from '../common/data-files.ts';
-import { removeTree } from '../common/files.ts';
+import { dataFilesWhere, dataPath, hasMarker, readMarker, writeMarker } from '../common/data-files.ts';
+import { removeIfExists, removeTree } from '../common/files.ts';
+import { fenceSegments } from '../consensus/raft-log/recovery.ts';
 import { salvageRaftLog } from '../consensus/raft-log/salvage.ts';
 import { checkNoForeignFiles } from './foreign-files.ts';
 import { damagedPart } from '../common/corruption.ts';
@@ -49,7 +50,7 @@ export async function openDataDirectory(
   try {
     const isOurs = await hasStartedBefore(fs, path);
     await fs.makeDirectory(path);
-    lock = await fs.lock(dataPath(path, 'LOCK'), options);
+    lock = await lockDataDirectory(fs, path, options);
     // Make LOCK durable, so that if the first start is interrupted after this point, the next one recognizes the
     // directory as its own.
     if (!isOurs) await fs.syncDirectory(path);
@@ -84,6 +85,17 @@ export async function openDataDirectory(
     await Promise.all([log?.lock.release(), lock?.release()]);
     throw asServerError(error, path);
   }
+}
+
+/** Acquires the lock. After a takeover, it puts the files out of the former owner's reach. Throws FsError. */
+export function lockDataDirectory(fs: FileSystem, path: string, options: LockOptions = {}): Promise<FileLock> {
+  const onTakeover = async (): Promise<void> => {
+    // Without its source, a rename that is still waiting fails.
+    for (const name of dataFilesWhere(({ kind }) => kind === 'marker')) await removeIfExists(fs, `${dataPath(path, name)}.tmp`);
+    await fenceSegments(fs, dataPath(path, 'raft'));
+    await fenceStore(fs, dataPath(path, 'db'));
+  };
+  return fs.lock(dataPath(path, 'LOCK'), { ...options, onTakeover });
 }
 
 /** If the locked directory is a stopped standby, removes what it kept in order to resume. */

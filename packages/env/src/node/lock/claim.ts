@@ -3,6 +3,7 @@
 //
 //   1234.88121.0f3c….4026531836.5d2e9a0b    claim: pid, process start time, boot ID, pid namespace, token
 //   5d2e9a0b.17                             heartbeat: token, counter
+//   evicted                                 the claim of a holder that timed out, until its files have been fenced
 //
 // The claim file contains the host name and the time of the claim.
 //
@@ -16,6 +17,8 @@ import { Heartbeat, removeIfExists } from './heartbeat.ts';
 import { Stopwatch } from './stopwatch.ts';
 import type { ProcessIdentity } from './process-identity.ts';
 import { createNodeRandom } from '../random.ts';
+
+export const EVICTED = 'evicted';
 
 export interface Claim extends ProcessIdentity {
   /** The path of the claim file. */

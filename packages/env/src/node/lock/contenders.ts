@@ -6,11 +6,12 @@
 // 3. A timeout, for all other claims, mainly those from other machines. A holder renews its heartbeat every 2 s
 //    (held-lock.ts), and loses the lock if a contender observes no renewal for 10 s. The contender measures this on its
 //    own clock, so clock skew does not matter.
-import { stat } from 'node:fs/promises';
+import { rename, stat } from 'node:fs/promises';
 import { defined } from '@distrokv/base';
+import { isMissing } from '../errors.ts';
 import { monotonicMs, wallMs } from '../host-time.ts';
 import { probe, isBound, removeIfExists } from './heartbeat.ts';
-import { type Claim, type OwnClaim, isOurs, readClaimInfo, readClaims, removeClaim } from './claim.ts';
+import { type Claim, EVICTED, type OwnClaim, isOurs, readClaimInfo, readClaims, removeClaim } from './claim.ts';
 import { type ProcessIdentity, isRunning } from './process-identity.ts';
 
 const HEARTBEAT_TIMEOUT_MS = 10_000;
@@ -78,6 +79,8 @@ export class Contenders {
       if (claim.token === mine?.token) continue;
       const liveness = await this.#livenessOf(claim);
       if (liveness === 'dead') {
+        // This process may not be the next holder, or may crash before it has fenced the files, so the eviction is recorded.
+        if (this.evicted.has(processKey(claim))) await rename(claim.file, `${this.#lock}/${EVICTED}`).catch(ignoreMissing);
         await removeClaim(claim);
         continue;
       }
@@ -147,6 +150,10 @@ export class Contenders {
     this.evicted.add(processKey(claim));
     return 'dead';
   }
+}
+
+function ignoreMissing(thrown: unknown): void {
+  if (!isMissing(thrown)) throw thrown;
 }
 
 function processKey({ pid, start, boot, namespace }: ProcessIdentity): string {

@@ -12,11 +12,10 @@
 // Other machines cannot reach the socket, so the file name includes a counter: each renewal renames TOKEN.1 to TOKEN.2,
 // and so on. The rename also settles the race when another machine presumes the holder dead. That machine unlinks the
 // name it last saw, the holder renames the same name, and the file system lets only one of them succeed.
-import { constants, renameSync } from 'node:fs';
+import { constants } from 'node:fs';
 import { type FileHandle, lstat, open, readFile, rename, unlink } from 'node:fs/promises';
 import { type Server, connect, createServer } from 'node:net';
 import { basename, dirname } from 'node:path';
-import { assert } from '@distrokv/base';
 import { isErrno, isMissing } from '../errors.ts';
 import { MAX_SOCKET_PATH_BYTES } from '../unix-socket.ts';
 
@@ -35,7 +34,6 @@ export class Heartbeat {
   /** The socket or open file that the kernel closes when the holder exits. */
   readonly #handle: Server | FileHandle | undefined;
   #count = 1;
-  #isRenewing = false;
 
   /** Creates a heartbeat. `stem` is its path without the counter. Throws errors from node:fs. */
   static async start(stem: string): Promise<Heartbeat> {
@@ -53,32 +51,11 @@ export class Heartbeat {
 
   /**
    * Increments the counter in the file name. Throws errors from node:fs; `isMissing` is true for them if the heartbeat
-   * was removed.
+   * was removed. Calls must not overlap.
    */
   async renew(): Promise<void> {
-    assert(!this.#isRenewing, 'heartbeat renewals must not overlap');
-    this.#isRenewing = true;
-    const from = this.#count;
-    try {
-      await rename(this.#name(from), this.#name(from + 1));
-      if (this.#count === from) this.#count++;
-    } catch (thrown) {
-      if (this.#count === from) throw thrown; // Otherwise `renewSync` renamed it first.
-    } finally {
-      this.#isRenewing = false;
-    }
-  }
-
-  /** Like `renew`, but synchronous. It is safe to call while `renew` is in flight. */
-  renewSync(): void {
-    const to = this.#count + 2;
-    try {
-      renameSync(this.#name(this.#count), this.#name(to));
-    } catch (thrown) {
-      if (!this.#isRenewing || !isMissing(thrown)) throw thrown;
-      renameSync(this.#name(this.#count + 1), this.#name(to));
-    }
-    this.#count = to;
+    await rename(this.#name(this.#count), this.#name(this.#count + 1));
+    this.#count++;
   }
 
   async stop(): Promise<void> {

@@ -1,6 +1,5 @@
 // A directory lock that this process holds. It renews its heartbeat periodically and detects when another machine has
 // taken the lock over.
-import { utimesSync } from 'node:fs';
 import { utimes } from 'node:fs/promises';
 import { dirname, join, sep } from 'node:path';
 import type { FileLock } from '../../env.ts';
@@ -51,18 +50,13 @@ export class HeldLock implements FileLock {
    * Returns a promise only if the lock is in doubt, because the process was paused or its disk has stalled.
    */
   confirm(verb: string, path: string): Promise<void> | undefined {
-    if (this.#isInDoubt) return this.#resolveDoubt().then(() => this.#check(verb, path));
-    this.#check(verb, path);
+    if (this.#isInDoubt) return this.#resolveDoubt().then(() => this.check(verb, path));
+    this.check(verb, path);
     return undefined;
   }
 
-  /** Like `confirm`, for a caller that is about to block anyway. */
-  confirmSync(verb: string, path: string): void {
-    if (this.#isInDoubt) this.#renewSync();
-    this.#check(verb, path);
-  }
-
-  #check(verb: string, path: string): void {
+  /** Like `confirm`, but goes by what is known so far. */
+  check(verb: string, path: string): void {
     if (this.#loss !== undefined && !this.#isReleased) throw fsError('lock-lost', verb, path, undefined, this.#loss);
   }
 
@@ -96,18 +90,6 @@ export class HeldLock implements FileLock {
     const failures = results.filter((result) => result.status === 'rejected');
     if (failures.length === 0) this.#sinceRenewal = sinceAttempt;
     for (const { reason } of failures) this.#onRenewalError(reason);
-  }
-
-  #renewSync(): void {
-    const sinceAttempt = new Stopwatch();
-    const now = wallMs() / 1000;
-    try {
-      this.#claim.heartbeat.renewSync();
-      utimesSync(this.#claim.file, now, now);
-      this.#sinceRenewal = sinceAttempt;
-    } catch (thrown) {
-      this.#onRenewalError(thrown);
-    }
   }
 
   /**

@@ -13,6 +13,7 @@ import { Worker } from 'node:worker_threads';
 import { rejectsWith } from '../../test-support/contract.ts';
 import { pretendPlatform, replaceBuiltin } from '../../test-support/other-platform.ts';
 import type { File } from '../../env.ts';
+import { fsError } from '../../errors.ts';
 import { createNodeEnv } from '../env.ts';
 import { isMissing } from '../errors.ts';
 import { Heartbeat, probe } from './heartbeat.ts';
@@ -88,7 +89,7 @@ test('the error names a live holder, and the lock of a killed holder is taken ov
     return true;
   });
   await kill(holder);
-  const lock = await fs.lock(path);
+  const lock = await fs.lock(path, { onTakeover: () => assert.fail('a dead holder needs no fence') });
   assert.equal((await readdir(path)).length, 2, 'the claim of the dead holder is removed');
   await lock.release();
   assert.deepEqual(await readdir(path), []);
@@ -201,7 +202,7 @@ test('a claim is stale if its pid is unused, was reused or belongs to an earlier
     const file = await writeClaim(path, claim);
     const before = new Date(Date.now() - 60_000);
     await utimes(file, before, before);
-    await (await fs.lock(path)).release();
+    await (await fs.lock(path, { onTakeover: async () => {} })).release();
     assert.deepEqual(await readdir(path), [], JSON.stringify(claim));
   }
 });
@@ -230,11 +231,23 @@ test('a holder on another machine keeps its lock as long as it renews its heartb
   assert.equal(await livenessAt(11_000), 'alive');
   assert.equal(await livenessAt(20_000), 'alive');
   assert.equal(await livenessAt(21_000), undefined);
-  assert.deepEqual(await readdir(path), [], `${file} is removed`);
+  assert.deepEqual(await readdir(path), ['evicted'], `${file} is removed`);
   // The store inside the data directory has its own lock, and taking that over must not need a second timeout.
   await writeClaim(path, { boot: 'another-boot', pid: 7 }, '00ff.1');
   assert.equal((await new Contenders(path, self, false).find())?.liveness, 'silent');
   assert.equal(await new Contenders(path, self, false, contenders.evicted).find(), undefined);
+});
+
+test('after a timeout, each holder is asked to fence the files until one has done so', onLinux, async (t) => {
+  const path = await lockPath(t);
+  const before = new Date(Date.now() - 60_000);
+  await utimes(await writeClaim(path, { boot: 'another-boot', pid: 7 }, '00ff.1'), before, before);
+  await (await fs.lock(path)).release();
+  const failing = fs.lock(path, { onTakeover: () => Promise.reject(fsError('no-space', 'write', 'log')) });
+  await assert.rejects(failing, { code: 'no-space', message: /if that process has ended, remove \S+evicted/ });
+  let fences = 0;
+  for (let i = 0; i < 2; i++) await (await fs.lock(path, { onTakeover: async () => void fences++ })).release();
+  assert.equal(fences, 1);
 });
 
 test('exactly one of a concurrent heartbeat renewal and a takeover succeeds', async (t) => {
@@ -242,12 +255,7 @@ test('exactly one of a concurrent heartbeat renewal and a takeover succeeds', as
   await mkdir(path);
   const stem = `${path}/00ff`;
   const heartbeat = await Heartbeat.start(stem);
-  for (let i = 0; i < 100; i++) {
-    const renewed = heartbeat.renew();
-    if (i % 2 === 0) await Promise.resolve();
-    heartbeat.renewSync();
-    await renewed;
-  }
+  await heartbeat.renew();
   const [name = ''] = await readdir(path);
   const renewed = heartbeat.renew().then(
     () => true,
@@ -259,7 +267,7 @@ test('exactly one of a concurrent heartbeat renewal and a takeover succeeds', as
   );
   assert.notEqual(await renewed, await taken);
   await heartbeat.stop();
-  assert.throws(() => heartbeat.renewSync(), isMissing);
+  await assert.rejects(heartbeat.renew(), isMissing);
 });
 
 test('after a pause, a change fails if the lock has been taken meanwhile, and succeeds otherwise', async (t) => {
@@ -268,7 +276,6 @@ test('after a pause, a change fails if the lock has been taken meanwhile, and su
   t.mock.method(Date, 'now', () => now() + pausedMs);
   const changes: Record<string, (file: File) => unknown> = {
     write: (file) => file.write(Uint8Array.of(1), 0),
-    writeSync: (file) => file.writeSync(Uint8Array.of(1), 0),
     truncate: (file) => file.truncate(0),
     sync: (file) => file.sync(),
     link: (file) => fs.link(file.path, `${file.path}.${links++}`),

@@ -11,17 +11,18 @@
 //
 // The hard part is deciding that a holder is dead and not merely paused (contenders.ts). On one machine the kernel
 // knows. Across machines that share a network file system only a timeout is available, so the lock acts as a lease: the
-// holder renews it, and checks that it still holds it before changing a file (held-lock.ts).
+// holder renews it, and checks that it still holds it before changing a file (held-lock.ts). A change that has passed
+// that check can still wait for any length of time, so the next holder also fences the files (`LockOptions.onTakeover`).
 import { mkdir } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import type { LockOptions } from '../../env.ts';
+import type { FileSystem, LockOptions } from '../../env.ts';
 import { FsError } from '../../errors.ts';
 import { nodeCrypto } from '../builtin.ts';
 import { isErrno, withFsError } from '../errors.ts';
 import { HeldLock } from './held-lock.ts';
 import { monotonicMs } from '../host-time.ts';
 import { isLocal } from '../local-file-system.ts';
-import { OwnClaim, readClaimInfo } from './claim.ts';
+import { EVICTED, OwnClaim, readClaimInfo } from './claim.ts';
 import { type Contender, Contenders, LEGACY_HEARTBEAT_TIMEOUT_MS } from './contenders.ts';
 import { type ProcessIdentity, commandOf, ownIdentity } from './process-identity.ts';
 import { nodeTimers } from '../time.ts';
@@ -63,6 +64,18 @@ export async function acquireLock(
     }
     await nodeTimers.sleep(nodeCrypto().randomInt(RETRY_MS.min, RETRY_MS.max));
   }
+}
+
+/** Calls `onTakeover` if an eviction is on record in the lock `path`, which the caller holds, and then clears the record. */
+export async function completeTakeover(fs: FileSystem, path: string, onTakeover: () => Promise<void>): Promise<void> {
+  const record = `${path}/${EVICTED}`;
+  if ((await fs.sizeOf(record)) === undefined) return;
+  await onTakeover().catch((cause: unknown) => {
+    if (!(cause instanceof FsError)) throw cause;
+    const remedy = `if that process has ended, remove ${record} to skip this step`;
+    throw new FsError(cause.code, path, `cannot protect the files from their former owner: ${cause.message}; ${remedy}`, { cause });
+  });
+  await fs.removeFile(record);
 }
 
 async function makeLockDirectory(path: string): Promise<void> {

@@ -10,11 +10,13 @@ import {
   LsmError,
   type OnRecord,
   type ScannedLog,
+  copyFile,
   salvageLog,
   scanLog,
   syncDirectoryOrFail,
 } from '@distrokv/log-file';
 import { DamageError, REJOIN_FLAGS, ServerError } from '../../common/errors.ts';
+import { listDirectory } from '../../common/files.ts';
 import { SECTOR_BYTES, isReadError, readAroundBadSectors } from './bad-sectors.ts';
 import { type BatchRecord, type LogIdentity, type LogRecord, type SegmentHeader, decodeRecord, encodeHeader } from './codec.ts';
 import type { LogState } from './log-state.ts';
@@ -254,10 +256,22 @@ export function sequencesIn(names: readonly string[]): number[] {
   return segments.map((name) => Number(name.slice(0, -SUFFIX.length))).sort((a, b) => a - b);
 }
 
-async function listSegments(fs: FileSystem, directory: string): Promise<number[]> {
-  const names = await fs.readDirectory(directory);
+/** Deletes the unfinished and spare segments, and returns the sequence numbers of the others. */
+async function removeTemporaries(fs: FileSystem, directory: string): Promise<number[]> {
+  const names = await listDirectory(fs, directory);
   for (const name of names) if (name.endsWith(TEMPORARY_SUFFIX)) await fs.removeFile(`${directory}/${name}`);
-  const sequences = sequencesIn(names);
+  return sequencesIn(names);
+}
+
+/** Replaces the segments that a former owner may still change: it appends to the newest, and trims the one before. */
+export async function fenceSegments(fs: FileSystem, directory: string): Promise<void> {
+  const paths = (await removeTemporaries(fs, directory)).slice(-2).map((sequence) => segmentPath(directory, sequence));
+  for (const path of paths) await copyFile(fs, path, path);
+  if (paths.length > 0) await syncDirectoryOrFail(fs, directory);
+}
+
+async function listSegments(fs: FileSystem, directory: string): Promise<number[]> {
+  const sequences = await removeTemporaries(fs, directory);
   for (let i = 1; i < sequences.length; i++) {
     const missing = (sequences[i - 1] as number) + 1;
     if (sequences[i] !== missing)

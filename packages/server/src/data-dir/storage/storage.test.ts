@@ -1,8 +1,10 @@
 // Tests how a member opens its files: at a first start that crashes, and after it has taken them from a live owner.
 import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import { tmpdir } from 'node:os';
 import { test } from 'node:test';
 import { logIndex, seededRandom, term, utf8 } from '@distrokv/base';
-import { type MemoryEnv, createMemoryEnv, silentLogger } from '@distrokv/env';
+import { type Env, createMemoryEnv, createNodeEnv, silentLogger } from '@distrokv/env';
 import { type ServerConfig, parseEndpointUrl, serverDefaults } from '../../common/config.ts';
 import { bootstrapOf } from '../identity.ts';
 import { type Storage, openStorage } from './storage.ts';
@@ -19,8 +21,8 @@ const config: ServerConfig = {
   initialClusterState: 'new',
 };
 
-async function start(env: MemoryEnv): Promise<Storage> {
-  const storage = await openStorage({ config, env, logger: silentLogger, onFatal: () => {} });
+async function start(env: Env, dataDirectory = config.dataDirectory): Promise<Storage> {
+  const storage = await openStorage({ config: { ...config, dataDirectory }, env, logger: silentLogger, onFatal: () => {} });
   await storage.directory.markLevel(storage.store.level);
   return storage;
 }
@@ -57,4 +59,31 @@ test('the Raft log is never written on the event loop', async (t) => {
   await storage.log.topUp();
   await append(storage, 1);
   await storage.close({ flush: true });
+});
+
+const onPosix = { skip: process.platform === 'win32' && 'Windows does not replace an open file' };
+
+test('after a takeover, nothing that the former owner writes to its open files has any effect', onPosix, async (t) => {
+  const path = fs.mkdtempSync(`${tmpdir()}/distrokv-takeover-`);
+  t.after(() => fs.rmSync(path, { recursive: true }));
+  const former = await start(createNodeEnv(), path);
+  await append(former, 1);
+  await former.log.endSegment();
+  await former.close({ flush: true });
+  const unfinished = ['raft/0000000000000003.raftlog.tmp', 'db/manifest.tmp', 'db/000900.sst.tmp', 'INSTALL.tmp'];
+  const names = [...fs.readdirSync(`${path}/raft`).map((name) => `raft/${name}`), 'db/manifest', ...unfinished];
+  const descriptors = names.map((name) => fs.openSync(`${path}/${name}`, fs.constants.O_RDWR | fs.constants.O_CREAT));
+  fs.writeFileSync(`${path}/LOCK/evicted`, '');
+
+  const owner = await start(createNodeEnv(), path);
+  await append(owner, 2);
+  for (const fd of descriptors) {
+    fs.writeSync(fd, Buffer.alloc(4096, 0xff), 0, 4096, 0);
+    fs.closeSync(fd);
+  }
+  for (const name of unfinished) assert.ok(!fs.existsSync(`${path}/${name}`), `${name} can no longer be renamed`);
+  await owner.close({ flush: true });
+  const next = await start(createNodeEnv(), path);
+  assert.equal(next.log.lastIndex(), 2);
+  await next.close({ flush: false });
 });

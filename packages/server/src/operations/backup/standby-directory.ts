@@ -17,6 +17,7 @@ import { dataPath, readMarker, removeMarkers, writeMarker } from '../../common/d
 import { ServerError } from '../../common/errors.ts';
 import { linkTree, listDirectory, removeTree } from '../../common/files.ts';
 import { type CheckedStore, RejectedStoreError, checkStore } from '../../data-dir/check-store.ts';
+import { lockDataDirectory } from '../../data-dir/data-directory.ts';
 import { ETCD_SOURCE } from '../../data-dir/foreign-files.ts';
 import type { Loss } from '../../data-dir/losses.ts';
 import { type NewMemberOptions, checkEmpty, installNewMember, planMember } from '../../data-dir/new-member.ts';
@@ -138,7 +139,7 @@ export async function withStandbyDirectory<T>(
   use: (directory: StandbyDirectory) => Promise<T>,
 ): Promise<T> {
   await env.fs.makeDirectory(path);
-  const lock = await env.fs.lock(dataPath(path, 'LOCK')).catch((error: unknown) => {
+  const lock = await lockDataDirectory(env.fs, path).catch((error: unknown) => {
     if (!(error instanceof FsError) || error.code !== 'locked') throw error;
     throw new ServerError('data-locked', error.message, { cause: error });
   });
