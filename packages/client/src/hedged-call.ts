@@ -15,7 +15,7 @@
 // Otherwise each endpoint gets at most one attempt, and all attempts share one deadline. Losing attempts are not cancelled; their
 // results are ignored.
 import type { Clock, Timers } from '@distrokv/env';
-import { type CallOptions, type Channel, GrpcError } from '@distrokv/grpc';
+import { type CallOptions, type CallSequence, type Channel, GrpcError } from '@distrokv/grpc';
 import type { ClientError } from './errors.ts';
 import { type CallKind, cancelledError, closedError, connectTimeoutError, toClientError } from './outcome.ts';
 import { combineFailures, decideRetry } from './retry-policy.ts';
@@ -49,12 +49,12 @@ export interface Dispatcher {
 export type Send<A> = (channel: Channel, options: CallOptions) => Promise<A>;
 
 /**
- * Writes that share this object go to one endpoint in the order of their calls. Each is sent only once, because a repeat
- * could follow a later one. If one fails without an effect, it is up to the caller to repeat it.
+ * Writes that share this object go to one endpoint, on one connection. Each is sent only once, because a repeat could follow
+ * a later one. If one fails without an effect, it is up to the caller to repeat it.
  *
  * @internal
  */
-export interface Pipeline {
+export interface Pipeline extends CallSequence {
   route?: Route;
 }
 
@@ -128,8 +128,8 @@ export class HedgedCall<A> implements Hedgeable {
     route.onCallStart(nowMs);
     const splitsBurst = kind === 'read';
     const options = signal
-      ? { timeoutMs: remainingMs, failsIfRefused, splitsBurst, signal }
-      : { timeoutMs: remainingMs, failsIfRefused, splitsBurst };
+      ? { timeoutMs: remainingMs, failsIfRefused, splitsBurst, sequence: pipeline, signal }
+      : { timeoutMs: remainingMs, failsIfRefused, splitsBurst, sequence: pipeline };
     this.#send(route.channel, options).then(
       (response) => {
         route.onCallEnd(true);

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { GrpcError } from '@distrokv/grpc';
-import { type KvError, PermanentError, bytes, text } from '@distrokv/kv';
+import { type KvError, PermanentError, bytes, connect, text } from '@distrokv/kv';
+import { startRealServer } from './test-support/real-server.ts';
 import { setUp } from './test-support/store-fixture.ts';
 
 const throttled = (): GrpcError => new GrpcError('resource-exhausted', 'etcdserver: too many requests');
@@ -30,9 +31,47 @@ test('sets of a busy key are pipelined, and each has its own revision', async (t
   assert.deepEqual([most, revisions], [49, Array.from({ length: 50 }, (_, i) => i + 2)]);
 });
 
+test('writes keep their order when they take several frames, or fill a flow-control window', async (t) => {
+  const server = await startRealServer();
+  t.after(() => server.close());
+  for (const [count, length] of [
+    [2, 300_000],
+    [20, 30_000],
+    [1000, 1500],
+  ] as const) {
+    await using kv = await connect(server.endpoint, { requestTimeout: '10m' });
+    const sets = Array.from({ length: count }, (_, i) => kv.set('a', `${i}`.padEnd(length)));
+    const [revisions, wasDeleted] = await Promise.all([Promise.all(sets), kv.delete('a')]);
+    assert.deepEqual(
+      revisions,
+      revisions.map((_, i) => (revisions[0] as number) + i),
+    );
+    assert.deepEqual([wasDeleted, await kv.get('a')], [true, undefined]);
+  }
+});
+
+test('a write that is held up in the client is not overtaken', async (t) => {
+  let puts = 0;
+  const { kv } = await setUp(t, (path, send) => (path.endsWith('/Put') && ++puts === 2 ? Promise.resolve().then(() => send()) : send()));
+  assert.deepEqual(await Promise.all(['1', '2', '3'].map((value) => kv.set('a', value))), [2, 3, 4]);
+});
+
+test('on etcd, which may reorder concurrent requests, a write waits for the response to its predecessor', async (t) => {
+  let [inFlight, most] = [0, 0];
+  const { kv } = await setUp(t, (path, send) => {
+    if (path.startsWith('/distrokv.')) return Promise.reject(new GrpcError('unimplemented', 'unknown service'));
+    most = Math.max(most, ++inFlight);
+    return send().finally(() => inFlight--);
+  });
+  const revisions = await Promise.all(['1', '2', '3', '4'].map((value) => kv.set('a', value)));
+  assert.deepEqual([most, revisions], [1, [2, 3, 4, 5]]);
+});
+
 test('a refused set is repeated unless a later one has overtaken it', async (t) => {
   let puts = 0;
-  const { kv } = await setUp(t, (path, send) => (path.endsWith('/Put') && [2, 4].includes(++puts) ? Promise.reject(throttled()) : send()));
+  const { kv } = await setUp(t, (path, send) =>
+    path.endsWith('/Put') && [2, 4].includes(++puts) ? send('request').then(() => Promise.reject(throttled())) : send(),
+  );
   const outcomes = ['1', '2', '3', '4'].map((value) =>
     kv.set('a', value).catch(({ reason, retryable }: KvError) => `${reason} ${retryable}`),
   );

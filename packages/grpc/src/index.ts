@@ -24,6 +24,7 @@ export { type ConnectionFailure, GrpcError, StatusCode, type StatusName } from '
 export { Encoded, EncodedMessage } from './encoded.ts';
 export { type ChunkWriter, ChunkedResponse } from './server/chunked-response.ts';
 export { createChannel } from './client/channel.ts';
+export type { CallSequence } from './client/unary-call.ts';
 export type { ClientCounts, MessageObserver, MethodCounts, ObservedCall, ServerCounts } from './server/counts.ts';
 export { createServer } from './server/server.ts';
 export { addReflection } from './server/reflection.ts';

@@ -199,3 +199,14 @@ test('a held connection is answered at once if its client sends a request withou
   const [headers] = (await once(session.request({ ':path': '/livez' }), 'response')) as [Record<string, unknown>];
   assert.deepEqual([headers[':status'], channel.isReady], [204, false]);
 });
+
+test('a call of a sequence is not sent on another connection than the first, where it could overtake that', async (t) => {
+  let served = 0;
+  const { channel, port } = await createPair(t, { unary: () => echoResponse(++served) });
+  const other = createChannel(`127.0.0.1:${port}`, { connectTimeoutMs: 60_000 });
+  t.after(() => other.close());
+  const options = { timeoutMs: 60_000, sequence: {} };
+  await channel.unary(Echo.methods.unary, echoRequest(1), options);
+  await assert.rejects(other.unary(Echo.methods.unary, echoRequest(1), options), { code: 'unavailable', neverSent: true });
+  assert.equal(served, 1);
+});

@@ -20,8 +20,6 @@ const FALLBACK_MS = 60_000;
 const MEMBER_TOO_OLD = /runs? an older version/;
 
 export class KeysService {
-  /** Whether the service has answered, and has not been missing since. */
-  isPresent = false;
   readonly #session: KeysSession;
   #fallbackUntilMs = -Infinity;
 
@@ -34,14 +32,11 @@ export class KeysService {
     const { client, env } = this.#session;
     if (env.clock.monotonicMs() < this.#fallbackUntilMs) return undefined;
     try {
-      const response = await this.#session.write(call, (signal) => client.write(request, signal));
-      this.isPresent = true;
-      return response;
+      return await this.#session.write(call, (signal) => client.write(request, signal));
     } catch (error) {
       const cause = error instanceof KvError ? error.cause : undefined;
       if (!(cause instanceof ClientError) || cause.code !== 'refused') throw error;
       if (cause.status !== 'unimplemented' && !MEMBER_TOO_OLD.test(cause.message)) throw counterError(cause, request) ?? error;
-      this.isPresent = false;
       this.#fallbackUntilMs = env.clock.monotonicMs() + FALLBACK_MS;
       return undefined;
     }

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import { type Client, createClient, etcdserverpb as pb } from '@distrokv/client';
-import type { Channel } from '@distrokv/grpc';
+import type { CallSequence, Channel } from '@distrokv/grpc';
 import { type KvError, type Store, storeOn } from '@distrokv/kv';
 import { NUMBER_PROBE, NumberedWrite } from '@distrokv/proto';
 import { OwnChannel } from '@distrokv/server';
@@ -28,16 +28,20 @@ export interface Fixture {
   readonly reconnect: () => void;
 }
 
-/** Stands between the store and the member in each unary call. The probe for numbers has the path `probe`. */
-export type Interceptor = (path: string, send: (drops?: 'number') => Promise<unknown>) => Promise<unknown>;
+/**
+ * Stands between the store and the member in each unary call. The probe for numbers has the path `probe`. A request that is
+ * dropped leaves the client, but does not reach the member.
+ */
+export type Interceptor = (path: string, send: (drops?: 'number' | 'request') => Promise<unknown>) => Promise<unknown>;
 
 function intercepted(channel: OwnChannel, intercept: Interceptor | undefined): OwnChannel {
   if (intercept === undefined) return channel;
   const send = channel.unary.bind(channel);
   const unary = (...[method, request, options]: Parameters<typeof send>): Promise<unknown> =>
-    intercept(request === NUMBER_PROBE ? 'probe' : method.path, (drops) =>
-      send(method, drops === 'number' && request instanceof NumberedWrite ? request.request : request, options),
-    );
+    intercept(request === NUMBER_PROBE ? 'probe' : method.path, (drops) => {
+      if (drops === 'request') return Promise.resolve((options as { sequence?: CallSequence }).sequence?.onSent?.(true));
+      return send(method, drops === 'number' && request instanceof NumberedWrite ? request.request : request, options);
+    });
   return Object.assign(channel, { unary });
 }
 

@@ -5,6 +5,18 @@ import type { CallOptions } from '../types.ts';
 import { MessageBuffer, PREFIX_BYTES, decodeResponse, frame, isOneMessage } from '../wire/framing.ts';
 import { Call, type CallOwner, type StreamOpener } from './call.ts';
 
+/**
+ * Unary calls that must arrive in order share this as their option `sequence`. One that would use another connection than the
+ * first fails without being sent.
+ *
+ * @internal
+ */
+export interface CallSequence {
+  connection?: object;
+  /** Unless `isWhole`, a part of the request waits for flow control, and the frames of a later one could pass it. */
+  onSent?: (isWhole: boolean) => void;
+}
+
 export class UnaryCall extends Call {
   readonly #request: Uint8Array;
   readonly #resolve: (response: unknown) => void;
@@ -13,18 +25,20 @@ export class UnaryCall extends Call {
   #buffer: MessageBuffer | undefined;
   #response: unknown;
   readonly #splitsBurst: boolean;
+  readonly #sequence: CallSequence | undefined;
   #hasResponse = false;
 
   constructor(
     owner: CallOwner,
     method: Method<unknown, unknown>,
     request: unknown,
-    options: CallOptions,
+    options: CallOptions & { readonly sequence?: CallSequence | undefined },
     settle: { readonly resolve: (response: unknown) => void; readonly reject: (error: GrpcError) => void },
   ) {
     super(owner, method, options);
     this.#request = frame(method.request, request);
     this.#splitsBurst = options.splitsBurst === true;
+    this.#sequence = options.sequence;
     this.#resolve = settle.resolve;
     this.#reject = settle.reject;
   }
@@ -34,8 +48,12 @@ export class UnaryCall extends Call {
   }
 
   protected override onOpen(connection: StreamOpener): void {
+    const sequence = this.#sequence;
+    if (sequence !== undefined && (sequence.connection ??= connection) !== connection)
+      return this.abort(new GrpcError('unavailable', 'the connection of the earlier calls has ended', { neverSent: true }));
     this.stream = connection.openStream(this, false);
     this.stream?.sendData(this.#request, true);
+    sequence?.onSent?.(this.stream?.queuedBytes === 0);
     if (this.#splitsBurst) connection.onRequestSent?.();
   }
 

@@ -1,7 +1,7 @@
 // The batches in the line of a key (`key-order.ts`), and the one that sends each call as a request of its own.
 import type { Pipeline } from '@distrokv/client';
 import type { Guard } from '../call.ts';
-import { KvError } from '../errors.ts';
+import { KvError, isPassing } from '../errors.ts';
 
 /** One call in a batch. */
 export interface BatchedCall<I, R> {
@@ -30,17 +30,35 @@ export interface WriteCall extends Guard {
   readonly deadlineMs?: number | undefined;
 }
 
+/** It must reject instead of throwing, if it has a `kind`. */
 export type Send<A> = (call: WriteCall) => Promise<A>;
 
 /**
- * Sends the writes at once, on one connection, and each only once. Those that had no effect return to the line, unless a
- * later one was applied or may have been. They then fail, because sending them again would reverse the order.
+ * Sends the writes on one connection, and each only once. A write leaves when all of its predecessor is in the output of that
+ * connection. If flow control holds a part back, or the server may reorder requests, the rest return to the line.
+ *
+ * So do those that had no effect, unless a later one was applied or may have been. They then fail, because sending them again
+ * would reverse the order.
  */
 export async function pipeline<A>(calls: readonly BatchedCall<Send<A>, A>[], options: WriteCall): Promise<unknown> {
   const [first] = calls;
   if (first !== undefined && calls.length === 1) return first.resolve(await first.input(options));
   const shared: Pipeline = {};
-  const results = await Promise.allSettled(calls.map(async (call) => call.input({ signal: call.options.signal, pipeline: shared })));
+  const writes: Promise<A>[] = [];
+  for (const { input, options: own } of calls) {
+    const mayFollow = await new Promise<boolean>((resolve) => {
+      // A server that numbers writes is DistroKV, which takes requests as they arrive. etcd runs each in its own goroutine.
+      shared.onSent = (isWhole) => resolve(isWhole && shared.route?.keepsNumbers === true);
+      const write = input({ signal: own.signal, pipeline: shared });
+      writes.push(write);
+      write.then(
+        () => resolve(true),
+        (error: unknown) => resolve(!isPassing(error)),
+      );
+    });
+    if (!mayFollow) break;
+  }
+  const results = await Promise.allSettled(writes);
   const lastApplied = results.findLastIndex((result) => result.status === 'fulfilled' || (result.reason as KvError).maybeApplied);
   let failure: KvError | undefined;
   for (const [i, result] of results.entries()) {

@@ -85,7 +85,7 @@ export function sessionStore<S extends object>(
     const value = method === 'set' ? sessionCodec.encode(data) : undefined;
     const send = (call: Call): Promise<unknown> =>
       value === undefined ? touchKey(session, key, expiry, call) : commitAll(session, [], [{ key, value, expiry }], call);
-    await session.accept(() => session.order.write(key, {}, send, kindOf(session, method, expiry)));
+    await session.accept(() => session.order.write(key, {}, send, kindOf(method, expiry)));
   };
   const callBack = <T>(work: Promise<T>, done: Callback<T> | undefined): void => {
     const finish: Callback<T> = (...outcome) => warnIfRejected(ns.session.env, 'a callback of the session store', done?.(...outcome));

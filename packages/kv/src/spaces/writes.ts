@@ -18,7 +18,7 @@ export async function set<V, K>(ns: Namespace<V, K>, key: K, value: V, options: 
   const { write, conditions } = putOfSet(ns, key, value, options);
   const line = session.order.tryEnter(write.key);
   if (line === undefined) {
-    const kind = kindOf(session, 'set', write.expiry, options.ifAbsent === true ? 0 : options.ifRevision);
+    const kind = kindOf('set', write.expiry, options.ifAbsent === true ? 0 : options.ifRevision);
     return (await session.order.write(write.key, options, (call) => sendPut(session, conditions, write, call), kind)).header?.revision ?? 0;
   }
   let failure: unknown;
@@ -51,13 +51,10 @@ function sendPut(session: Session, conditions: readonly Condition[], write: Put,
   return session.write(call, (signal) => session.client.put(write.key, write.value, signal));
 }
 
-/**
- * Returns the kind of a write to one key. Writes of one kind take the same path through the client and the server, so they
- * stay in order when they are pipelined. Without the Keys service, a write first waits for the lease of its TTL.
- */
-export function kindOf(session: Session, method: 'set' | 'delete' | 'touch', expiry: Put['expiry'], ifRevision?: number): string {
+/** Writes of one kind take the same path through the server, so they stay in order when they are pipelined. */
+export function kindOf(method: 'set' | 'delete' | 'touch', expiry: Put['expiry'], ifRevision?: number): string {
   if (method !== 'touch' && expiry === undefined && ifRevision === undefined) return 'plain';
-  return `${method} ${ifRevision} ${session.keys.isPresent ? typeof expiry : JSON.stringify(expiry)}`;
+  return `${method} ${ifRevision} ${typeof expiry}`;
 }
 
 export async function setMany<V, K>(ns: Namespace<V, K>, pairs: Iterable<Pair<K, V>>, options: SetManyOptions): Promise<number> {
@@ -127,7 +124,7 @@ export async function remove<V, K>(
     deleteRange(session, conditions, singleKeyRange(fullKey), companions && singleKeyRange(companions.deleted.encodeKey(key)), call);
   const deleting = companions
     ? session.order.writeAll([fullKey, companions.ordered.encodeKey(key)], options, () => send(options))
-    : session.order.write(fullKey, options, send, kindOf(session, 'delete', undefined, options.ifRevision));
+    : session.order.write(fullKey, options, send, kindOf('delete', undefined, options.ifRevision));
   return (await deleting) > 0;
 }
 
@@ -177,7 +174,7 @@ export async function deleteRange(
 export async function touch<V, K>(ns: Namespace<V, K>, key: K, ttl: Ttl, options: Call): Promise<boolean> {
   const expiry = expiryOfTouch(ns.session, ttl, options);
   const [{ session }, fullKey] = [ns, ns.encodeKey(key)];
-  return session.order.write(fullKey, options, (call) => touchKey(session, fullKey, expiry, call), kindOf(session, 'touch', expiry));
+  return session.order.write(fullKey, options, (call) => touchKey(session, fullKey, expiry, call), kindOf('touch', expiry));
 }
 
 /** Validates the arguments of `touch`. */
