@@ -45,10 +45,10 @@ export class KeyMismatchError extends ServerError {
 
 const DEFAULT_TIMEOUT_MS = 300_000;
 /**
- * The number of calls per directory target that have timed out but still block a libuv thread. The Raft log shares that
- * thread pool, so new calls fail at once while any call is stuck.
+ * Settles when those calls to a directory target have returned that timed out or were aborted. Each may still block a libuv
+ * thread, and the Raft log shares that thread pool, so new calls wait for them.
  */
-const stuckCalls = new WeakMap<BackupPlace, number>();
+const abandonedCalls = new WeakMap<BackupPlace, Promise<unknown>>();
 
 /**
  * Wraps a backup target with encryption, checksums and timeouts. An archive is itself a backup target, so it can carry
@@ -173,24 +173,25 @@ export class Archive implements BackupPlace {
     const target = this.#target;
     return new Promise<T>((resolve, reject) => {
       signal?.throwIfAborted();
-      if (target.folder !== undefined && (stuckCalls.get(target) ?? 0) > 0) throw new Error(`${this.title} is still not responding`);
-      const running = operation(abort.signal);
+      const running = abandonedCalls.get(target)?.then(() => operation(abort.signal)) ?? operation(abort.signal);
       const finish = (): void => {
         timer?.cancel();
         signal?.removeEventListener('abort', onAbort);
       };
       const fail = (reason: Error): void => {
         finish();
+        // A call that is still waiting never starts, and does not keep its data in memory.
+        operation = () => Promise.reject(reason);
+        if (target.folder !== undefined)
+          abandonedCalls.set(
+            target,
+            Promise.allSettled([abandonedCalls.get(target), running]).then(() => {}),
+          );
         abort.abort(reason);
         reject(reason);
       };
       const onAbort = (): void => fail(signal?.reason as Error);
-      const timer = env?.timers.after(timeoutMs, () => {
-        const count = (change: number): unknown => stuckCalls.set(target, (stuckCalls.get(target) ?? 0) + change);
-        count(1);
-        void Promise.allSettled([running]).then(() => count(-1));
-        fail(new Error(`${this.title} did not respond within ${timeoutMs / 1000} s`));
-      });
+      const timer = env?.timers.after(timeoutMs, () => fail(new Error(`${this.title} did not respond within ${timeoutMs / 1000} s`)));
       signal?.addEventListener('abort', onAbort);
       running.finally(finish).then(resolve, reject);
     });

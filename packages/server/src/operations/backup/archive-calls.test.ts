@@ -1,0 +1,32 @@
+// Tests that a hung backup directory blocks only a bounded number of threads.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { EMPTY, deferred } from '@distrokv/base';
+import { createMemoryEnv } from '@distrokv/env';
+import type { BackupPlace } from '../../common/backup-target.ts';
+import { Archive } from './archive.ts';
+
+test('no call reaches a directory until the aborted and timed-out ones have returned, and none fails for that alone', async () => {
+  const env = createMemoryEnv({ seed: 1 });
+  const healed = deferred<Uint8Array>();
+  const started: string[] = [];
+  const get = (name: string): Promise<Uint8Array> => {
+    started.push(name);
+    return healed.promise;
+  };
+  const unused = (): never => assert.fail('not called');
+  const target: BackupPlace = { title: '/backup', folder: '/backup', get, put: unused, list: unused, remove: unused };
+  for (let term = 1; term <= 10; term++) {
+    const abort = new AbortController();
+    const call = new Archive(target, { env, signal: abort.signal }).get(`term ${term}`);
+    abort.abort(new Error('no longer the leader'));
+    await assert.rejects(call, /no longer the leader/);
+  }
+  const archive = new Archive(target, { env, timeoutMs: 1000 });
+  await Promise.all([assert.rejects(archive.get('timed out'), /did not respond within 1 s/), env.time.advance(1000)]);
+  const last = archive.get('last');
+  assert.deepEqual(started, ['term 1']);
+  healed.resolve(EMPTY);
+  assert.equal(await last, EMPTY);
+  assert.deepEqual(started, ['term 1', 'last']);
+});
