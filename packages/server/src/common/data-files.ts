@@ -4,6 +4,7 @@
 // whole directory, and the damage sweep, iterate over the table and therefore cannot forget it.
 import { fromUtf8 } from '@distrokv/base';
 import type { FileSystem } from '@distrokv/env';
+import { ServerError } from './errors.ts';
 import { readUnlessBadSector, removeIfExists, writeFileAtomically } from './files.ts';
 
 /** What an installation replaces: only the store, also the member's ID, or also the history of the cluster. */
@@ -102,6 +103,13 @@ export async function readMarker(fs: FileSystem, directory: string, name: DataFi
   if (!(await hasMarker(fs, directory, name))) return undefined;
   const bytes = await readUnlessBadSector(fs, dataPath(directory, name), MAX_MARKER_BYTES);
   return bytes === undefined ? UNREADABLE_TEXT : fromUtf8(bytes);
+}
+
+/** Returns the error for a marker whose `text` is not valid. A failed read says nothing about its contents. */
+export function invalidMarker(path: string, text: string | undefined, remedy: string): ServerError {
+  if (text !== UNREADABLE_TEXT) return new ServerError('corrupt', `${path} is corrupt or from a newer version: ${remedy}`);
+  const advice = "check the disk and the kernel's log, and try again. If only this file keeps failing, it has a bad sector";
+  return new ServerError('disk', `cannot read ${path}: input/output error; ${advice}: ${remedy}`);
 }
 
 /** The marker is replaced atomically, and is durable when the promise resolves. */

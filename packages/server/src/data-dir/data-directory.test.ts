@@ -78,3 +78,15 @@ test('following the error message repairs a corrupt VERSION file', async () => {
   await writeFileAtomically(fs, '/d', 'VERSION', `${line}\n`);
   assert.equal((await openDataDirectory(fs, '/d')).initialized, true);
 });
+
+test('a failed read of VERSION is reported as such', async () => {
+  const fs = await withFiles();
+  const directory = await openDataDirectory(fs, '/d');
+  await directory.markLevel(1);
+  await directory.release();
+  fs.makeUnreadable('/d/VERSION', 0, 1);
+  await assert.rejects(openDataDirectory(fs, '/d'), {
+    code: 'disk',
+    message: /^cannot read \/d\/VERSION: input\/output error; check the disk/,
+  });
+});

@@ -11,7 +11,7 @@ import { type FileLock, type FileSystem, FsError, type LockOptions, diskFailureO
 import { LsmError, fenceStore } from '@distrokv/lsm';
 import { OWN_LEVEL } from '@distrokv/mvcc';
 import { DamageError, REJOIN_FLAGS, ServerError } from '../common/errors.ts';
-import { dataFilesWhere, dataPath, hasMarker, readMarker, writeMarker } from '../common/data-files.ts';
+import { dataFilesWhere, dataPath, hasMarker, invalidMarker, readMarker, writeMarker } from '../common/data-files.ts';
 import { removeIfExists, removeTree } from '../common/files.ts';
 import { fenceSegments } from '../consensus/raft-log/recovery.ts';
 import { salvageRaftLog } from '../consensus/raft-log/salvage.ts';
@@ -192,8 +192,7 @@ async function checkVersion(fs: FileSystem, path: string): Promise<number> {
   const text = await readMarker(fs, path, 'VERSION');
   if (text === undefined) return 0;
   const level = Number(/^distrokv ([1-9]\d{0,8})\n$/.exec(text)?.[1]);
-  if (Number.isNaN(level))
-    throw new ServerError('corrupt', `${dataPath(path, 'VERSION')} is corrupt or from a newer version: ${VERSION_REMEDY}`);
+  if (Number.isNaN(level)) throw invalidMarker(dataPath(path, 'VERSION'), text, VERSION_REMEDY);
   if (level > OWN_LEVEL)
     throw new ServerError(
       'newer-format',

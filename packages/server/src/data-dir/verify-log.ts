@@ -4,7 +4,8 @@ import { type FileSystem, FsError } from '@distrokv/env';
 import type { Fault } from '@distrokv/lsm';
 import { dataPath, hasMarker } from '../common/data-files.ts';
 import { REJOIN_FLAGS } from '../common/errors.ts';
-import { salvageRaftLog } from '../consensus/raft-log/salvage.ts';
+import { UNREADABLE_SECTOR, salvageRaftLog } from '../consensus/raft-log/salvage.ts';
+import { readWitness } from './witness.ts';
 
 const ATTEMPTS = 3;
 
@@ -19,8 +20,17 @@ export async function verifyRaftLog(fs: FileSystem, dataDirectory: string): Prom
   const advice = `if this is the only member, run "distrokv repair ${dataDirectory}"; otherwise move ${dataDirectory} aside and start with ${REJOIN_FLAGS}`;
   for (let attempt = 1; ; attempt++)
     try {
-      const { faults } = await salvageRaftLog(fs, directory, logIndex(Number.MAX_SAFE_INTEGER));
-      return faults.map(({ file, offset = 0, what }) => ({ kind: 'corrupt', file, offset, what, advice }));
+      // The witness is read first, because a running member may advance both.
+      const witness = await readWitness(fs, dataDirectory, undefined);
+      const { faults, identity, lastIndex } = await salvageRaftLog(fs, directory, logIndex(Number.MAX_SAFE_INTEGER));
+      const applied = witness !== undefined && witness.identity.memberId === identity?.memberId ? witness.index : 0;
+      const lostEnd = `the log has lost its end: the member has applied entry ${applied}, but the log ends at entry ${lastIndex}`;
+      if (faults.length === 0 && applied > lastIndex) return [{ kind: 'corrupt', file: directory, offset: 0, what: lostEnd, advice }];
+      return faults.map(({ file, offset = 0, what }) =>
+        what === UNREADABLE_SECTOR
+          ? { kind: 'unreadable', file, offset, what, advice: `check the disk for errors; then: ${advice}` }
+          : { kind: 'corrupt', file, offset, what, advice },
+      );
     } catch (error) {
       // A running member has truncated its log meanwhile.
       if (!(error instanceof FsError) || error.code !== 'not-found' || attempt === ATTEMPTS) throw error;

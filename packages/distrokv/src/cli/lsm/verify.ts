@@ -51,12 +51,13 @@ export async function runVerify(host: Host, directory: string, format: LsmFormat
   }
   if (faults.length === 0) return;
   const subject = faults.every(({ file }) => isMember && file.startsWith(`${dirname(directory)}/raft`)) ? dirname(directory) : directory;
+  const verdict = faults.every(({ kind }) => kind === 'unreadable') ? 'cannot be read in full' : 'is corrupt';
   if (inUse)
     throw new CommandError(
       'failed',
-      `${subject} is corrupt (faults: ${faults.length}), or was modified during verification: another process is using it; stop that process and verify again`,
+      `${subject} ${verdict} (faults: ${faults.length}), or was modified during verification: another process is using it; stop that process and verify again`,
     );
-  throw new CommandError('failed', `${subject} is corrupt (faults: ${faults.length})`);
+  throw new CommandError('failed', `${subject} ${verdict} (faults: ${faults.length})`);
 }
 
 /**

@@ -10,6 +10,8 @@ import { SECTOR_BYTES, readAroundBadSectors } from './bad-sectors.ts';
 import { type LogIdentity, type LogRecord, decodeRecord } from './codec.ts';
 import { RAFT_LOG, segmentPath, sequencesIn } from './recovery.ts';
 
+export const UNREADABLE_SECTOR = 'unreadable sector';
+
 export interface LogFault {
   /** The segment, or the directory if it has none. */
   readonly file: string;
@@ -86,7 +88,7 @@ class Salvage implements LogSalvage {
   }
 
   addSegment(bytes: Uint8Array, badSectors: readonly number[], path: string, isLast: boolean): void {
-    if (badSectors[0] !== undefined) this.faults.push({ file: path, offset: badSectors[0], what: 'unreadable sector' });
+    if (badSectors[0] !== undefined) this.faults.push({ file: path, offset: badSectors[0], what: UNREADABLE_SECTOR });
     const found = this.#read(bytes, path);
     if (!found) return;
     const { salt, end, proof } = found;

@@ -13,7 +13,7 @@ import { messageOf } from '@distrokv/base';
 import { type Env, type FileSystem, FsError, type Logger } from '@distrokv/env';
 import { type StoreState, readState } from '@distrokv/mvcc';
 import { damagedPart } from '../../common/corruption.ts';
-import { dataPath, readMarker, removeMarkers, writeMarker } from '../../common/data-files.ts';
+import { dataPath, invalidMarker, readMarker, removeMarkers, writeMarker } from '../../common/data-files.ts';
 import { ServerError } from '../../common/errors.ts';
 import { linkTree, listDirectory, removeTree } from '../../common/files.ts';
 import { type CheckedStore, RejectedStoreError, checkStore } from '../../data-dir/check-store.ts';
@@ -81,12 +81,10 @@ export async function inspectStandby(fs: FileSystem, path: string): Promise<Cont
   const names = (await listDirectory(fs, path)).filter((name) => !['LOCK', 'lost+found', 'STANDBY.tmp'].includes(name));
   const record = parseRecord((await readMarker(fs, path, 'STANDBY.json')) ?? '');
   if (names.includes('STANDBY') && !names.includes('VERSION')) {
-    const [timeline = '', state] = ((await readMarker(fs, path, 'STANDBY')) ?? '').split('\n');
+    const text = await readMarker(fs, path, 'STANDBY');
+    const [timeline = '', state] = (text ?? '').split('\n');
     if (state !== 'loading' && state !== 'loaded' && state !== 'staged')
-      throw new ServerError(
-        'corrupt',
-        `${dataPath(path, 'STANDBY')} is corrupt or from a newer version; nothing was changed: choose a new directory`,
-      );
+      throw invalidMarker(dataPath(path, 'STANDBY'), text, 'nothing was changed; choose a new directory');
     return { state, record: record ?? newRecord(timeline) };
   }
   if (record && names.includes('db.next') && record.logHash === (await hashLog(fs, path))) return { state: 'stopped', record };
