@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { deferred } from '@distrokv/base';
-import { FileWatch, type Hang } from './file-watch.ts';
+import { FileWatch, type Hang, describeHang } from './file-watch.ts';
 import { type MemoryEnv, createMemoryEnv } from './memory/env.ts';
 import { startThread } from './node/threads.ts';
 
@@ -33,6 +33,16 @@ test('the oldest hung call is named after 5 s, and then twice a minute until it 
   assert.equal(FileWatch.of(watch.env), watch);
 });
 
+test('a warning names the file as it is called now, and both possible causes', async () => {
+  const { env, watch, hangs } = watched();
+  const file = await watch.env.fs.open('/a.tmp', 'create');
+  await watch.env.fs.rename('/a.tmp', '/a');
+  env.fs.delayBy(() => new Promise(() => {}));
+  void file.sync();
+  await env.time.advance(6000);
+  assert.match(hangs.map(describeHang).join(), /^sync of \/a has not returned for 5 s: either .*thread pool.*, or the disk/);
+});
+
 test('a wait outlasts any number of slow calls, but not a hung one', async () => {
   const { env, watch } = watched();
   const patience = { waitMs: 1000, hungMs: 20_000 };
@@ -44,7 +54,7 @@ test('a wait outlasts any number of slow calls, but not a hung one', async () =>
     .waitUnlessHung(slow(), patience)
     .then(async (first) => [first, await watch.waitUnlessHung(watch.env.fs.sizeOf('/hung'), patience)]);
   await env.time.advance(300_000);
-  assert.deepEqual(await waits, [undefined, { operation: 'sizeOf', path: '/hung', ms: 20_000 }]);
+  assert.deepEqual(await waits, [undefined, { operation: 'stat', path: '/hung', ms: 20_000 }]);
 });
 
 test('a slow lookup is named once, and is no reason to give up a wait', async () => {

@@ -3,8 +3,8 @@
 import type { File, FileSystem } from './env.ts';
 
 export interface FileObserver {
-  /** An asynchronous call has begun. */
-  onCall(operation: keyof FileSystem | keyof File, path: string, result: Promise<unknown>): void;
+  /** An asynchronous call has begun. `operation` is its name in messages, which is mostly that of the system call. */
+  onCall(operation: string, path: string, result: Promise<unknown>): void;
   onTransfer(direction: 'read' | 'write', path: string, bytes: number): void;
 }
 
@@ -12,30 +12,36 @@ export interface FileObserver {
 type Complete = { readonly [Name in keyof Required<FileSystem>]: FileSystem[Name] };
 
 export function observeFileSystem(fs: FileSystem, observer: FileObserver): FileSystem {
-  const call = <T>(operation: keyof FileSystem, path: string, result: Promise<T>): Promise<T> => {
+  const call = <T>(operation: string, path: string, result: Promise<T>): Promise<T> => {
     observer.onCall(operation, path, result);
     return result;
   };
-  const optional = <Rest extends unknown[], T>(name: keyof FileSystem, method: ((path: string, ...rest: Rest) => Promise<T>) | undefined) =>
+  const optional = <Rest extends unknown[], T>(name: string, method: ((path: string, ...rest: Rest) => Promise<T>) | undefined) =>
     method && ((path: string, ...rest: Rest): Promise<T> => call(name, path, method(path, ...rest)));
+  /** The files that are open for writing. Many are created under a temporary name, which messages must not keep using. */
+  const writable = new Set<ObservedFile>();
   const observed: Complete = {
     isHost: fs.isHost,
-    open: async (path, mode) => new ObservedFile(await call('open', path, fs.open(path, mode)), observer),
+    open: async (path, mode) =>
+      new ObservedFile(await call('open', path, fs.open(path, mode)), observer, mode === 'read' ? undefined : writable),
     openSync: (path) => new ObservedFile(fs.openSync(path), observer),
-    readFile: (path, maxBytes) => call('readFile', path, fs.readFile(path, maxBytes)),
-    readDirectory: (path) => call('readDirectory', path, fs.readDirectory(path)),
-    makeDirectory: (path) => call('makeDirectory', path, fs.makeDirectory(path)),
-    syncDirectory: (path) => call('syncDirectory', path, fs.syncDirectory(path)),
-    rename: (from, to) => call('rename', from, fs.rename(from, to)),
+    readFile: (path, maxBytes) => call('read', path, fs.readFile(path, maxBytes)),
+    readDirectory: (path) => call('readdir', path, fs.readDirectory(path)),
+    makeDirectory: (path) => call('mkdir', path, fs.makeDirectory(path)),
+    syncDirectory: (path) => call('sync', path, fs.syncDirectory(path)),
+    async rename(from, to) {
+      await call('rename', from, fs.rename(from, to));
+      for (const file of writable) if (file.path === from) file.path = to;
+    },
     link: (existing, path) => call('link', path, fs.link(existing, path)),
-    removeFile: (path) => call('removeFile', path, fs.removeFile(path)),
-    removeDirectory: (path) => call('removeDirectory', path, fs.removeDirectory(path)),
-    sizeOf: (path) => call('sizeOf', path, fs.sizeOf(path)),
+    removeFile: (path) => call('unlink', path, fs.removeFile(path)),
+    removeDirectory: (path) => call('rmdir', path, fs.removeDirectory(path)),
+    sizeOf: (path) => call('stat', path, fs.sizeOf(path)),
     diskReads: () => fs.diskReads(),
-    linkDirectory: optional('linkDirectory', fs.linkDirectory?.bind(fs)),
-    linkedDirectory: optional('linkedDirectory', fs.linkedDirectory?.bind(fs)),
-    freeBytes: optional('freeBytes', fs.freeBytes?.bind(fs)),
-    volumeBytes: optional('volumeBytes', fs.volumeBytes?.bind(fs)),
+    linkDirectory: optional('symlink', fs.linkDirectory?.bind(fs)),
+    linkedDirectory: optional('readlink', fs.linkedDirectory?.bind(fs)),
+    freeBytes: optional('statfs', fs.freeBytes?.bind(fs)),
+    volumeBytes: optional('statfs', fs.volumeBytes?.bind(fs)),
     async lock(path, options) {
       const lock = await call('lock', path, fs.lock(path, options));
       return { release: () => call('lock', path, lock.release()) };
@@ -45,14 +51,16 @@ export function observeFileSystem(fs: FileSystem, observer: FileObserver): FileS
 }
 
 class ObservedFile implements File {
-  readonly path: string;
+  path: string;
   readonly #file: File;
   readonly #observer: FileObserver;
+  readonly #openFiles: Set<ObservedFile> | undefined;
 
-  constructor(file: File, observer: FileObserver) {
+  constructor(file: File, observer: FileObserver, openFiles?: Set<ObservedFile>) {
     this.path = file.path;
     this.#file = file;
     this.#observer = observer;
+    this.#openFiles = openFiles?.add(this);
   }
 
   size(): number {
@@ -88,6 +96,7 @@ class ObservedFile implements File {
   }
 
   close(): Promise<void> {
+    this.#openFiles?.delete(this);
     return this.#call('close', this.#file.close());
   }
 
