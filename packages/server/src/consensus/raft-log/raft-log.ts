@@ -125,6 +125,7 @@ export class RaftLog implements LogStorage {
   #queue: (LogWrite | SegmentEnd)[] = [];
   /** Set while the queue is being processed. Only one group of writes is in flight at a time. */
   #writing: Promise<void> | undefined;
+  #groupStartMs = 0;
   #removing: Promise<void> | undefined;
   /** Set while `topUp` writes. It never rejects. */
   #toppingUp: Promise<void> | undefined;
@@ -181,6 +182,11 @@ export class RaftLog implements LogStorage {
   /** Whether a write is in flight or queued, in which case a new write waits for a later sync. */
   get isBusy(): boolean {
     return this.#writing !== undefined;
+  }
+
+  /** How long the writes in flight have waited for the disk so far, or 0 if there are none. */
+  get pendingMs(): number {
+    return this.isBusy ? this.#env.clock.monotonicMs() - this.#groupStartMs : 0;
   }
 
   /** The recent latency of syncs, or 0 if it is unknown. See `sync-latency.ts`. */
@@ -333,6 +339,7 @@ export class RaftLog implements LogStorage {
 
   async #processQueue(): Promise<void> {
     try {
+      this.#groupStartMs = this.#env.clock.monotonicMs();
       if (this.#toppingUp !== undefined) await this.#toppingUp;
       while (this.#queue.length > 0) {
         const group = this.#queue;
@@ -340,6 +347,7 @@ export class RaftLog implements LogStorage {
         const appended: AppendedWrite[] = [];
         for (const write of group) await ('onEnded' in write ? this.#endSegment(write, appended) : this.#append(write, appended));
         await this.#syncAndReport(appended);
+        this.#groupStartMs = this.#env.clock.monotonicMs();
       }
       this.#writing = undefined;
     } catch (error) {

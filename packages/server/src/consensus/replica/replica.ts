@@ -446,7 +446,7 @@ export class Replica {
   }
 
   /** The latency of the Raft log's writes and syncs, and the bytes written. */
-  get logMetrics(): Pick<RaftLog, 'syncs' | 'writes' | 'writtenBytes'> {
+  get logMetrics(): Pick<RaftLog, 'syncs' | 'writes' | 'writtenBytes' | 'pendingMs'> {
     return this.#options.log;
   }
 

@@ -1,6 +1,6 @@
 // Reports this member's Raft status, health, sync latency and recent samples, both to its own dashboard and to peers that call
 // Observe. It does no work between calls.
-import { EMPTY, type Histogram } from '@distrokv/base';
+import { EMPTY } from '@distrokv/base';
 import type { peer as pb } from '@distrokv/proto';
 import type { Sample } from '@distrokv/pictures';
 import type { ServiceContext } from '../../api/handlers/context.ts';
@@ -17,13 +17,13 @@ const NO_RECORDING: ReturnType<Replica['recorder']['poll']> = { recording: undef
 
 export class StatusReporter {
   readonly #context: ServiceContext;
-  readonly #syncs: RecentMean;
+  readonly #syncs: RecentSyncs;
   /** This member's recent samples. Empty if its dashboard is disabled. */
   samples: readonly Sample[] = [];
 
   constructor(context: ServiceContext) {
     this.#context = context;
-    this.#syncs = new RecentMean(context.replica.logMetrics.syncs);
+    this.#syncs = new RecentSyncs(context.replica.logMetrics);
   }
 
   observe({ withPast }: Pick<pb.ObserveRequest, 'withPast'>): pb.ObserveResponse {
@@ -58,21 +58,23 @@ export class StatusReporter {
   }
 }
 
-/** The mean of a histogram's recent observations. */
-class RecentMean {
-  readonly #histogram: Histogram;
+/** The mean duration of the log's recent syncs, in seconds. */
+export class RecentSyncs {
+  readonly #log: Replica['logMetrics'];
   #atMs = -Infinity;
   #count = 0;
   #sum = 0;
   #mean = 0;
 
-  constructor(histogram: Histogram) {
-    this.#histogram = histogram;
+  constructor(log: Replica['logMetrics']) {
+    this.#log = log;
   }
 
   at(nowMs: number): number {
+    // A stalled disk completes no sync, so the mean would go on describing the time before.
+    if (this.#log.pendingMs >= SYNC_WINDOW_MS) return this.#log.pendingMs / 1000;
     if (nowMs - this.#atMs < SYNC_WINDOW_MS) return this.#mean;
-    const { sum, counts } = this.#histogram;
+    const { sum, counts } = this.#log.syncs;
     const count = counts.reduce((total, each) => total + each, 0);
     // Without new observations, the previous mean remains the best estimate.
     if (count > this.#count) this.#mean = (sum - this.#sum) / (count - this.#count);
