@@ -124,5 +124,5 @@ test("a thread's hung call is named by the watch of its parent", async () => {
   await env.time.advance(1000);
   await thread.stop();
   await env.time.advance(60_000);
-  assert.deepEqual(hangs, [{ operation: 'syncDirectory', path: '/db', ms: 5000 }]);
+  assert.deepEqual(hangs, [{ operation: 'sync', path: '/db', ms: 5000 }]);
 });
