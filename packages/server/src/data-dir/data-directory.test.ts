@@ -23,11 +23,14 @@ test('a directory with foreign data is rejected with a specific error and left u
       '/d/member/wal/0.wal',
     ],
     [/^data-dir: \/d is an etcd data directory/, '/d/member/wal/0.wal', '/d/LOCK/'],
-    [/^data-dir: \/d contains an unfinished restore/, '/d/RESTORING', '/d/db/manifest'],
+    [/^data-dir: \/d contains an unfinished restore.* run the same restore again$/, '/d/RESTORING', '/d/db/manifest'],
     [/^data-dir: \/d is a LevelDB or RocksDB database/, '/d/CURRENT', '/d/LOCK', '/d/MANIFEST-000004'],
     [/^data-dir: \/d is a storage engine directory/, '/d/manifest', '/d/000001.wal', '/d/LOCK/'],
     [/^data-dir: \/d is not empty and is not a DistroKV data directory \(it contains a, b, c, …\)/, '/d/a', '/d/b', '/d/c/', '/d/d'],
     [/^data-dir: \/d is not empty .* \(it contains LOCK\)/, '/d/LOCK'],
+    [/\(it contains notes\)/, '/d/cert.pem', '/d/notes/cert.pem', '/d/notes/a.txt'],
+    [/\(it contains Download\)/, '/d/Download/cert.pem'],
+    [/\(it contains project\)/, '/d/project/.git/'],
   ];
   for (const [message, ...files] of cases) {
     const fs = await withFiles(...files);
@@ -37,8 +40,9 @@ test('a directory with foreign data is rejected with a specific error and left u
   }
 });
 
-test('system files are ignored, and so are foreign files in an initialized data directory', async () => {
-  for (const files of [['/d/lost+found/', '/d/.DS_Store', '/d/..data/'], ['/d/LOCK/', '/d/notes'], ['/e/f']]) {
+test('system files and certificates are ignored, and so are foreign files in an initialized data directory', async () => {
+  const certificates = ['/d/cert.pem', '/d/ca.crt', '/d/tls/tls.key', '/d/tls/..data/'];
+  for (const files of [certificates, ['/d/lost+found/', '/d/.DS_Store', '/d/..data/'], ['/d/LOCK/', '/d/notes'], ['/e/f']]) {
     const directory = await openDataDirectory(await withFiles(...files), '/d');
     assert.equal(directory.initialized, false, files.join());
   }

@@ -2,7 +2,7 @@
 // by its own interrupted first start. Otherwise, pointed at an etcd data directory for example, it would serve an empty
 // store next to the real data and look healthy.
 import type { FileSystem } from '@distrokv/env';
-import { type DataFile, dataPath, readMarker } from '../common/data-files.ts';
+import { DATA_FILES, type DataFile, dataPath, readMarker } from '../common/data-files.ts';
 import { ServerError } from '../common/errors.ts';
 import { isDirectory, listDirectory } from '../common/files.ts';
 
@@ -12,16 +12,34 @@ export const ETCD_SOURCE = 'etcd-';
 /** The directory in which `--auto-tls` and `--peer-auto-tls` store generated certificates, as in etcd. */
 const AUTO_TLS_DIRECTORY: DataFile = 'fixtures';
 
+const TLS_FILE = /\.(pem|crt|cer|der|key|csr|crl|srl)$/i;
+
+export const UNFINISHED_RESTORE_ADVICE = 'if no restore is running, remove the files that it wrote, and run the same restore again';
+
+/**
+ * Returns the entries that keep a directory from counting as empty, for a first start, a restore, a standby and
+ * `--wal-dir` alike. The others are never changed: what file systems and desktops create, certificates and keys, and
+ * subdirectories that hold only those.
+ */
+export async function listContents(fs: FileSystem, path: string): Promise<string[]> {
+  const isIgnored = (name: string): boolean => name.startsWith('.') || name === 'lost+found' || TLS_FILE.test(name);
+  const contents: string[] = [];
+  for (const name of await listDirectory(fs, path)) {
+    if (isIgnored(name) || name === AUTO_TLS_DIRECTORY) continue;
+    // A member clears the directories that have its own names, and some file systems ignore case.
+    const isReserved = Object.keys(DATA_FILES).some((own) => name.toLowerCase().startsWith(own.toLowerCase()));
+    const inner = !isReserved && (await isDirectory(fs, `${path}/${name}`)) ? await listDirectory(fs, `${path}/${name}`) : [];
+    if (!inner.some((each) => TLS_FILE.test(each)) || !inner.every(isIgnored)) contents.push(name);
+  }
+  return contents;
+}
+
 /**
  * Checks a directory that has no VERSION file. Throws `ServerError` with code `foreign-data` if a member must not start
  * in it. Modifies nothing.
  */
 export async function checkNoForeignFiles(fs: FileSystem, path: string): Promise<void> {
-  // Ignore entries that file systems and desktops create, and the certificates that a member generates before it
-  // starts.
-  const names = (await listDirectory(fs, path)).filter(
-    (name) => !name.startsWith('.') && !['lost+found', AUTO_TLS_DIRECTORY].includes(name),
-  );
+  const names = await listContents(fs, path);
   const has = (name: DataFile): boolean => names.includes(name);
   const reject = (reason: string, advice: string): never => {
     throw new ServerError('foreign-data', `data-dir: ${path} ${reason}; nothing was changed: ${advice}`);
@@ -37,8 +55,7 @@ export async function checkNoForeignFiles(fs: FileSystem, path: string): Promise
       'is a standby that follows a backup',
       `stop "distrokv restore --follow" if it is running, and run "distrokv backup promote --data-dir ${path}"`,
     );
-  if (has('RESTORING'))
-    reject('contains an unfinished restore', 'if no restore is running, remove the directory and run "distrokv snapshot restore" again');
+  if (has('RESTORING')) reject('contains an unfinished restore', UNFINISHED_RESTORE_ADVICE);
   if (names.includes('CURRENT')) reject('is a LevelDB or RocksDB database', 'choose an empty directory');
   if (names.includes('manifest'))
     reject(

@@ -13,10 +13,11 @@ import type { LoadedState } from '@distrokv/mvcc';
 import { type ServerConfig, checkFirstStart } from '../common/config.ts';
 import { type DataFile, dataFilesWhere, dataPath, removeMarkers } from '../common/data-files.ts';
 import { ServerError } from '../common/errors.ts';
-import { isDirectory, listDirectory, removeIfExists, removeTree } from '../common/files.ts';
+import { isDirectory, removeIfExists, removeTree } from '../common/files.ts';
 import { adoptListedUrls } from '../common/peer-urls.ts';
 import type { LogIdentity } from '../consensus/raft-log/codec.ts';
 import { type CheckedStore, checkStore } from './check-store.ts';
+import { UNFINISHED_RESTORE_ADVICE, listContents } from './foreign-files.ts';
 import { bootstrapOf } from './identity.ts';
 import { install } from './install.ts';
 import { UUID_BYTES } from './new-history.ts';
@@ -72,7 +73,7 @@ export async function createMemberDirectory(
   const { fs } = env;
   const { dataDirectory } = member;
   const { identity, initialState } = await planMember(options);
-  checkEmpty(dataDirectory, await listDirectory(fs, dataDirectory));
+  checkEmpty(dataDirectory, await listContents(fs, dataDirectory));
   const existed = await isDirectory(fs, dataDirectory);
   await fs.makeDirectory(dataDirectory);
   // If two restores race for one directory, the second fails here without changing anything.
@@ -118,12 +119,12 @@ export async function installNewMember(
   }
 }
 
-/** Throws `ServerError` with code `foreign-data` unless `names`, the contents of the directory, is empty. */
+/** Throws `ServerError` with code `foreign-data` unless `names`, which come from `listContents`, is empty. */
 export function checkEmpty(directory: string, names: readonly string[]): void {
   const directoryError = (reason: string): ServerError => new ServerError('foreign-data', `data-dir: ${directory} ${reason}`);
   const has = (name: DataFile): boolean => names.includes(name);
   if (has('STANDBY') || has('STANDBY.json')) throw directoryError('is a standby: continue it with --follow, or choose a new directory');
-  if (has('RESTORING')) throw directoryError('contains an unfinished restore: if no restore is running, remove the directory');
+  if (has('RESTORING')) throw directoryError(`contains an unfinished restore: ${UNFINISHED_RESTORE_ADVICE}`);
   if (names.length > 0) throw directoryError('is not empty; nothing was changed: choose a new directory');
 }
 
@@ -132,7 +133,8 @@ async function cleanUp(fs: FileSystem, directory: string, existed: boolean): Pro
   const markers = dataFilesWhere(({ kind }) => kind === 'marker').filter((name) => name !== 'RESTORING');
   await removeMarkers(fs, directory, ...markers);
   for (const name of markers) await removeIfExists(fs, `${dataPath(directory, name)}.tmp`);
-  for (const name of dataFilesWhere(({ kind }) => kind !== 'marker')) await removeTree(fs, dataPath(directory, name));
+  // A restore writes nothing of the kind `other`, and an empty directory may hold some of it.
+  for (const name of dataFilesWhere(({ kind }) => kind !== 'marker' && kind !== 'other')) await removeTree(fs, dataPath(directory, name));
   await fs.removeFile(dataPath(directory, 'RESTORING'));
   if (!existed) await fs.removeDirectory(directory);
 }

@@ -5,6 +5,7 @@ import type { FileLock, FileSystem, LockOptions } from '@distrokv/env';
 import { dataPath } from '../common/data-files.ts';
 import { ServerError } from '../common/errors.ts';
 import { isDirectory, listDirectory } from '../common/files.ts';
+import { listContents } from './foreign-files.ts';
 
 export interface WalDirectory {
   readonly path: string;
@@ -43,7 +44,7 @@ async function linkLogDirectory(fs: FileSystem, path: string, raft: string): Pro
   if (fs.linkDirectory === undefined)
     throw new ServerError('invalid-config', 'wal-dir: this file system does not support links to directories');
   const log = `${path}/raft`;
-  const others = (await listDirectory(fs, path)).filter((name) => !['LOCK', 'raft', 'lost+found'].includes(name) && !name.startsWith('.'));
+  const others = (await listContents(fs, path)).filter((name) => !['LOCK', 'raft'].includes(name));
   if (others.length > 0 || (await listDirectory(fs, log)).length > 0)
     throw new ServerError('foreign-data', `wal-dir: ${path} is not empty; nothing was changed: choose an empty directory`);
   await fs.makeDirectory(log);

@@ -18,7 +18,7 @@ import { ServerError } from '../../common/errors.ts';
 import { linkTree, listDirectory, removeTree } from '../../common/files.ts';
 import { type CheckedStore, RejectedStoreError, checkStore } from '../../data-dir/check-store.ts';
 import { lockDataDirectory } from '../../data-dir/data-directory.ts';
-import { ETCD_SOURCE } from '../../data-dir/foreign-files.ts';
+import { ETCD_SOURCE, listContents } from '../../data-dir/foreign-files.ts';
 import type { Loss } from '../../data-dir/losses.ts';
 import { type NewMemberOptions, checkEmpty, installNewMember, planMember } from '../../data-dir/new-member.ts';
 import { withEngine } from '../../data-dir/offline-engine.ts';
@@ -78,7 +78,7 @@ const newRecord = (timeline: string): StandbyRecord => ({ timeline, index: 0, kn
  * `ServerError` with code `foreign-data` for one that holds anything else.
  */
 export async function inspectStandby(fs: FileSystem, path: string): Promise<Contents | undefined> {
-  const names = (await listDirectory(fs, path)).filter((name) => !['LOCK', 'lost+found', 'STANDBY.tmp'].includes(name));
+  const names = (await listContents(fs, path)).filter((name) => !['LOCK', 'STANDBY.tmp'].includes(name));
   const record = parseRecord((await readMarker(fs, path, 'STANDBY.json')) ?? '');
   if (names.includes('STANDBY') && !names.includes('VERSION')) {
     const text = await readMarker(fs, path, 'STANDBY');
