@@ -22,9 +22,8 @@ export interface Remains {
   /** The disk of its only member, and of a member that had a peer. */
   readonly loneDisk: MemoryFileSystem;
   readonly survivorDisk: MemoryFileSystem;
-  /** The disk of a standby, and what that has logged. */
+  /** The disk of a standby. */
   readonly standbyDisk: MemoryFileSystem;
-  readonly standbyWarnings: readonly string[];
   readonly snapshot: Uint8Array;
   readonly targetCopy: BackupPlace;
 }
@@ -159,8 +158,8 @@ export class Scene {
     const loneDisk = await copyOf(t.members.diskOf('n1'));
     const timeline = (await listTimelines(t.target)).find(({ id }) => !known.includes(id))?.id ?? '';
     const targetCopy = new DirectoryBackupTarget(this.#envOn(await copyOf(t.env.fs, '/backup')), '/backup');
-    const [standbyDisk, standbyWarnings] = [new MemoryFileSystem(), [] as string[]];
-    await t.waitFor(follow({ place: t.target, bumpRevision: 0, logger: loggerTo(standbyWarnings) }, this.#envOn(standbyDisk), timeline));
+    const standbyDisk = new MemoryFileSystem();
+    await t.waitFor(follow({ place: t.target, bumpRevision: 0, logger: silentLogger }, this.#envOn(standbyDisk), timeline));
 
     await t.start();
     const snapshot = await t.waitFor(this.#saveSnapshot());
@@ -169,7 +168,7 @@ export class Scene {
     await t.waitFor(t.send(pb.Cluster.methods.memberRemove, { id: peer?.id ?? 0n }));
     const seen = await t.put('late');
     await t.stop();
-    return { remains: { timeline, loneDisk, survivorDisk, standbyDisk, standbyWarnings, snapshot, targetCopy }, seen };
+    return { remains: { timeline, loneDisk, survivorDisk, standbyDisk, snapshot, targetCopy }, seen };
   }
 
   /** Leaves the remains unchanged. `warning` is the last one about revisions. */

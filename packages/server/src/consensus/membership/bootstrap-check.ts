@@ -154,7 +154,7 @@ export class BootstrapCheck {
     this.#rejectedBy.add(peer);
     const { voters } = replica().status.configuration;
     if (2 * voters.filter((voter) => this.#rejectedBy.has(voter)).length <= voters.length) return;
-    this.#fail(`this member's data directory belongs to an earlier cluster (${reason})`, rejoinRemedy(config));
+    this.#fail(`this member's data directory belongs to an earlier cluster or another restore (${reason})`, rejoinRemedy(config));
   }
 
   /** Called when the current leader knows that this member acknowledged entries that are missing from its log. */

@@ -170,15 +170,16 @@ export class IncarnationRegistry {
 
 /** Returns a rejection if the data of the two members belongs to different clusters. */
 export function checkCluster(member: MemberId, remote: Omit<Greeting, keyof Incarnation>, local: Greeting): PeerRejection | undefined {
+  // This comes first because a different restore usually changes the UUID too, which does not name the cause.
+  if (remote.initialDigest && local.initialDigest && remote.initialDigest !== local.initialDigest)
+    return {
+      kind: 'other-cluster',
+      why: `member ${hexId(member)} was restored to a different state: restore every member from the same snapshot or --position, with the same --bump-revision`,
+    };
   if (remote.clusterUuid.length > 0 && local.clusterUuid.length > 0 && hex(remote.clusterUuid) !== hex(local.clusterUuid))
     return {
       kind: 'other-cluster',
       why: `the data of member ${hexId(member)} belongs to cluster UUID ${hex(remote.clusterUuid)}, not ${hex(local.clusterUuid)}, although the cluster settings match`,
-    };
-  if (remote.initialDigest && local.initialDigest && remote.initialDigest !== local.initialDigest)
-    return {
-      kind: 'other-cluster',
-      why: `member ${hexId(member)} was restored to a different state: restore every member with the same --position`,
     };
   return undefined;
 }

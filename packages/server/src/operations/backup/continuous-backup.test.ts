@@ -2,9 +2,13 @@
 // own timeline.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { EMPTY, memberId } from '@distrokv/base';
 import { createMemoryEnv, silentLogger } from '@distrokv/env';
+import { ReplicatedState } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { parseEndpointUrls, parseInitialCluster, serverDefaults } from '../../common/config.ts';
+import { type Greeting, checkCluster } from '../../consensus/peers/handshake.ts';
+import { withEngine } from '../../data-dir/offline-engine.ts';
 import { BackupFixture } from '../../test-support/backup-fixture.ts';
 import type { BackupPlace } from '../../common/backup-target.ts';
 import { planRestore } from './restore-plan.ts';
@@ -92,6 +96,41 @@ test('a restore warns if its bump stays below the revision of another timeline',
   await t.stop('new');
   const advice = /reached revision 20000000000002, .* --bump-revision (\d+)/.exec(await warningsOf(1e9));
   assert.match(await warningsOf(Number(advice?.[1] ?? assert.fail('no warning'))), onlyLead);
+});
+
+test('members that were restored with different bumps reject each other, and name the cause', async () => {
+  const { t, plan } = await clusterWithBackup();
+  await t.stop();
+  const greetingAfter = async (name: string, bumpRevision: number): Promise<Greeting> => {
+    const options = restoreOptions(t, name, THREE_MEMBERS);
+    await t.waitFor(restoreBackup({ ...options, plan, bumpRevision }));
+    const greetingOf = ({ cluster }: ReplicatedState): Greeting => ({
+      number: 1,
+      run: 1,
+      clusterUuid: cluster.uuid ?? EMPTY,
+      initialDigest: cluster.initialDigest,
+    });
+    return t.waitFor(withEngine(options.env, '/data/db', async (engine) => greetingOf(new ReplicatedState(engine))));
+  };
+  const [a, b, c] = [await greetingAfter('a', 1e9), await greetingAfter('b', 1e9), await greetingAfter('c', 2e9)];
+  assert.equal(checkCluster(memberId(2n), b, a), undefined);
+  assert.match(checkCluster(memberId(3n), c, a)?.why ?? '', /was restored to a different state: .* the same --bump-revision/);
+});
+
+test('a restore accepts a new volume with certificates, and leaves them alone whether it fails or not', async () => {
+  const { t, plan } = await clusterWithBackup();
+  await t.stop();
+  const options = { ...restoreOptions(t, 'new'), plan };
+  const { fs } = options.env;
+  for (const directory of ['lost+found', 'fixtures', '.shared']) await fs.makeDirectory(`/data/${directory}`);
+  const files = ['lost+found/#12', 'fixtures/cert.pem', '.shared/notes', 'server.key'].map((name) => `/data/${name}`);
+  for (const path of files) await (await fs.open(path, 'create')).close();
+  const before = await fs.readDirectory('/data');
+  const onProgress = (): Promise<void> => Promise.reject(new Error('interrupted'));
+  await assert.rejects(t.waitFor(restoreBackup({ ...options, onProgress })), /interrupted/);
+  assert.deepEqual(await fs.readDirectory('/data'), before);
+  await t.waitFor(restoreBackup(options));
+  for (const path of files) assert.equal(await fs.sizeOf(path), 0, path);
 });
 
 test('a restored cluster records its parent timeline and supersedes it only if the parent has stopped', async () => {

@@ -6,7 +6,6 @@ import type { Engine } from '@distrokv/lsm';
 import { type NewMemberOptions, planMember } from '../../data-dir/new-member.ts';
 import { ServerError } from '../../common/errors.ts';
 import { checkNotMigration } from '../../data-dir/foreign-files.ts';
-import { warnOfRevision } from '../../data-dir/revision-warning.ts';
 import { Archive, KeyMismatchError, MissingObjectError } from './archive.ts';
 import { fetchBaseBackup } from './verify-base-backup.ts';
 import { type Segment, listBaseBackups, contiguousSegments, segmentsAfter } from './catalog.ts';
@@ -118,7 +117,6 @@ class Standby implements FollowedSource<LogReplayer> {
   #caughtUpToMs: number;
   /** The index at which the listing of layout 1 segments resumes. */
   #legacyFirst = 0;
-  #hasReported = false;
 
   constructor(options: FollowOptions, directory: StandbyDirectory) {
     const { env, place } = options;
@@ -183,9 +181,6 @@ class Standby implements FollowedSource<LogReplayer> {
     const { index } = replayer.position;
     const timeMs = Math.max(replayer.timeMs, this.#caughtUpToMs);
     await this.#follower.save(index, timeMs);
-    // A promotion cannot be repeated with another bump, so the operator must learn of the choice before the failover.
-    if (!this.#hasReported) warnOfRevision(this.#options, { revision: replayer.revision, isLowerBound: true });
-    this.#hasReported = true;
     this.#options.onStatus({ timeline: this.#timeline, position: index, revision: replayer.revision, timeMs, error });
   }
 

@@ -28,7 +28,7 @@ export interface RestoreOptions extends NewMemberOptions {
    */
   readonly skipHashCheck?: boolean;
   readonly onProgress: OnProgress;
-  /** Gets a warning if revisions may go backward. */
+  /** Gets a warning if a later recovery could reuse the bumped revisions. */
   readonly logger?: Logger | undefined;
 }
 

@@ -1,6 +1,7 @@
 // Every pair of recoveries. The first one replaces a cluster, and clients use its successor. The second one then starts
-// from the remains of either cluster. Its revisions must continue above all that clients have seen, or it must say so,
-// with a bump that is enough. It must also say if a third recovery could fall behind it.
+// from the remains of either cluster. Its revisions must continue above all that clients have seen. If they do not and the
+// backup target shows it, it must say so, with a bump that is enough. Otherwise the manual's bump must be enough. It must
+// also say if a third recovery could fall behind it.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { RECOVERIES, type Remains, Scene } from '../../test-support/recoveries.ts';
@@ -23,12 +24,14 @@ async function checkSecondRecoveries(scene: Scene, remains: Remains, seen: numbe
         isAhead,
         label,
       );
+      if (!knowsSuccessor && bump === USUAL_BUMP) assert.equal(warning, undefined, `${label}: it warns without evidence`);
       if (revision >= seen) continue;
       assert.ok(takesBump, `${label}: it continues at ${revision}`);
-      assert.match(warning ?? '', new RegExp(`continues at revision ${revision}\\b`), label);
-      if (knowsSuccessor) assert.match(warning ?? '', new RegExp(`reached revision ${seen},`), label);
-      const advised = await scene.recover(run, remains, advisedBump(warning));
-      assert.ok(advised.revision >= seen, `${label}: the advised bump continues at ${advised.revision}`);
+      if (knowsSuccessor)
+        assert.match(warning ?? '', new RegExp(`reached revision ${seen},.* continues at revision ${revision}\\b`), label);
+      const enough = knowsSuccessor ? advisedBump(warning) : scene.clockRevision + 2 * USUAL_BUMP;
+      const advised = await scene.recover(run, remains, enough);
+      assert.ok(advised.revision >= seen, `${label}: a bump of ${enough} continues at ${advised.revision}`);
       assert.equal(advised.warning, undefined, label);
     }
 }
@@ -39,28 +42,19 @@ const FIRST_RECOVERIES = [
   ['force', 'no'],
   ['restore', 'no'],
   ['restore', 'the usual'],
-  ['restore', 'the advised'],
+  ['restore', "the clock's"],
   ['snapshot restore', 'the usual'],
   ['promote', 'the usual'],
 ] as const;
 
 for (const [name, bumpKind] of isFullRun ? FIRST_RECOVERIES : FIRST_RECOVERIES.slice(0, 1))
-  test(`after ${name} with ${bumpKind} bump, no recovery moves revisions backward without saying so`, async () => {
+  test(`after ${name} with ${bumpKind} bump, every recovery can keep revisions from going backward`, async () => {
     const scene = new Scene();
     const original = await scene.live();
     const { run } = RECOVERIES[name];
-    const bump =
-      bumpKind === 'the advised'
-        ? advisedBump((await scene.recover(run, original.remains, 0)).warning)
-        : Number(bumpKind === 'the usual') * USUAL_BUMP;
+    const bump = { no: 0, 'the usual': USUAL_BUMP, "the clock's": scene.clockRevision + 2 * USUAL_BUMP }[bumpKind];
     const successor = await scene.live((await scene.recover(run, original.remains, bump)).disk);
     const seen = Math.max(original.seen, successor.seen);
     await checkSecondRecoveries(scene, original.remains, seen, 'the original');
     await checkSecondRecoveries(scene, successor.remains, seen, 'the successor');
   });
-
-test('a standby warns when it starts, because its promotion cannot be repeated', async () => {
-  const scene = new Scene();
-  const { remains } = await scene.live();
-  assert.match(remains.standbyWarnings[0] ?? '', /continues at revision \d+ or later: .* --bump-revision \d{14} /);
-});
