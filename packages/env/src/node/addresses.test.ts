@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import type { LookupAddress } from 'node:dns';
 import { test } from 'node:test';
 import { setImmediate as settle } from 'node:timers/promises';
-import { promisify } from 'node:util';
 import { rotatingLookup, sharingLookups } from './addresses.ts';
 
 test('each attempt starts with the next address of a name, and lookup errors are passed through', () => {
@@ -22,39 +21,62 @@ test('each attempt starts with the next address of a name, and lookup errors are
   assert.deepEqual(results, [unknown]);
 });
 
-test('a name takes one thread however often it is looked up, and silent names take one together', async () => {
-  const running: { name: string; end(code?: string): Promise<void> }[] = [];
-  const lookUp = sharingLookups((name, _, callback) => {
-    const end = (code?: string): Promise<void> => {
-      running.splice(running.indexOf(lookup), 1);
-      callback(code === undefined ? null : Object.assign(new Error(code), { code }), []);
-      return settle();
-    };
-    const lookup = { name, end };
-    running.push(lookup);
-  });
-  const answers: string[] = [];
-  const ask = async (...names: string[]): Promise<string> => {
-    for (const name of names) lookUp(name, { all: true }, (error) => answers.push(`${name} ${error?.code ?? 'found'}`));
-    await settle();
-    return running.map(({ name }) => name).join();
-  };
-  assert.equal(await ask('a', 'a', 'b'), 'a,b');
-  for (let i = 0; i < 2; i++) await running[0]?.end('EAI_AGAIN');
-  assert.deepEqual(answers.splice(0), ['a EAI_AGAIN', 'a EAI_AGAIN', 'b EAI_AGAIN']);
-  assert.equal(await ask('a', 'b', 'healthy'), 'a,healthy');
-  for (let i = 0; i < 3; i++) await running[0]?.end();
-  assert.deepEqual(answers, ['a found', 'healthy found', 'b found']);
-  assert.equal(await ask('a', 'b'), 'a,b');
+test('localhost has an IPv4 address on an IPv6-only host too', () => {
+  const v4 = { address: '127.0.0.1', family: 4 };
+  const v6 = { address: '::1', family: 6 };
+  const results: unknown[] = [];
+  const lookUp = (name: string, error: Error | null, resolved: LookupAddress[]): void =>
+    rotatingLookup(0, (_, __, callback) => callback(error, resolved))(name, { all: true }, (_, found) => results.push(found));
+  lookUp('localhost', null, [v6]);
+  lookUp('localhost', new Error('ENOTFOUND'), []);
+  lookUp('localhost', null, [v4]);
+  lookUp('etcd', null, [v6]);
+  assert.deepEqual(results, [[v6, v4], [v4], [v4], [v6]]);
 });
 
-test('a name that waits behind two unanswered ones is looked up in another process', { timeout: 60_000 }, async () => {
-  const bypassed: string[] = [];
+/** A shared lookup whose resolver and bypass answer only when the test says so. */
+function manualLookups() {
+  const lookups: { name: string; end(code?: string): void }[] = [];
+  const bypasses: { name: string; signal: AbortSignal; answer(): void }[] = [];
+  const answers: string[] = [];
   const lookUp = sharingLookups(
-    () => {},
-    (name) => (bypassed.push(name), Promise.resolve([{ address: '10.0.0.3', family: 4 }])),
+    (name, _, callback) => lookups.push({ name, end: (code) => callback(code ? Object.assign(new Error(code), { code }) : null, []) }),
+    (name, _, signal) => new Promise((resolve) => bypasses.push({ name, signal, answer: () => resolve([]) })),
   );
-  for (const name of ['dead-1', 'dead-2']) lookUp(name, { all: true }, () => assert.fail(`${name} was answered`));
-  for (let i = 0; i < 2; i++) assert.deepEqual(await promisify(lookUp)('healthy', { all: true }), [{ address: '10.0.0.3', family: 4 }]);
-  assert.deepEqual(bypassed, ['healthy', 'healthy']);
+  const ask = (...names: string[]): void =>
+    names.forEach((name) => lookUp(name, { all: true }, (error) => answers.push(`${name} ${error?.code ?? 'found'}`)));
+  return { lookups, bypasses, ask, takeAnswers: () => settle().then(() => answers.splice(0)) };
+}
+
+test('a name takes one thread however often it is looked up, and never waits for the lookup of another', async (t) => {
+  t.mock.timers.enable({ apis: ['setInterval'] });
+  const { lookups, bypasses, ask, takeAnswers } = manualLookups();
+  ask('a', 'a', 'b');
+  assert.equal(lookups.length, 2);
+  for (const lookup of lookups.splice(0)) lookup.end('EAI_AGAIN');
+  assert.deepEqual(await takeAnswers(), ['a EAI_AGAIN', 'a EAI_AGAIN', 'b EAI_AGAIN']);
+  ask('a', 'b');
+  lookups[1]?.end();
+  assert.deepEqual(await takeAnswers(), ['b found']);
+  t.mock.timers.tick(1000);
+  assert.equal(bypasses.map(({ name }) => name).join(), 'a');
+});
+
+test('the callers of a lookup that is a second old ask again in another process, at most once a second', async (t) => {
+  t.mock.timers.enable({ apis: ['setInterval'] });
+  const { lookups, bypasses, ask, takeAnswers } = manualLookups();
+  ask('a');
+  t.mock.timers.tick(999);
+  assert.equal(bypasses.length, 0);
+  for (const ms of [1, 1000, 1000]) t.mock.timers.tick(ms);
+  assert.equal(bypasses.length, 1, 'only a new caller asks again');
+  ask('a', 'a', 'a');
+  assert.equal(bypasses.length, 2);
+  bypasses[1]?.answer();
+  assert.deepEqual(await takeAnswers(), Array(4).fill('a found'));
+  t.mock.timers.tick(1000);
+  assert.deepEqual([lookups.length, bypasses.length], [1, 2]);
+  lookups[0]?.end('EAI_AGAIN');
+  assert.deepEqual(await takeAnswers(), []);
+  assert.ok(bypasses[0]?.signal.aborted);
 });

@@ -5,66 +5,57 @@ import { promisify } from 'node:util';
 import { nodeDns } from './builtin.ts';
 import { getent } from './getent.ts';
 
-type Resolve = (
-  name: string,
-  options: LookupAllOptions,
-  callback: (error: NodeJS.ErrnoException | null, addresses: LookupAddress[]) => void,
-) => void;
+type Callback = (error: NodeJS.ErrnoException | null, addresses: LookupAddress[]) => void;
+type Resolve = (name: string, options: LookupAllOptions, callback: Callback) => void;
 
-const LOOKUP_THREADS = 2;
-/** How long a lookup waits for one of them. */
-const THREAD_WAIT_MS = 200;
+const BYPASS_INTERVAL_MS = 1000;
 
 /**
- * Keeps names that get no answer from delaying the others. libuv runs only two lookups at a time, and cannot cancel one,
- * so the abandoned attempts to reach one dead name would fill its queue. Callers therefore share the lookup of a name,
- * and the names whose last lookup timed out take turns on one thread. Until their first timeout, two such names still take
- * both threads, and the others then use `bypass`.
+ * Keeps names that get no answer from delaying the others. libuv runs only two lookups at a time and cannot cancel one, so
+ * all callers share one lookup per name. That lookup may wait behind two others, or for a reply that was lost. Once it is a
+ * second old, its callers therefore also ask `bypass`, at most once a second, and take the first answer.
  */
 export function sharingLookups(resolve: Resolve, bypass: typeof getent = getent): Resolve {
-  const pending = new Map<string, Promise<LookupAddress[]>>();
-  /** The end of the last lookup in each queue. A name has its own queue, unless it is silent. */
-  const queues = new Map<string, Promise<void>>();
-  const silent = new Set<string>();
-  /** The names that libuv has been given, in the order in which it serves them. */
-  const submitted = new Set<string>();
-  const bypassing = new Map<string, Promise<LookupAddress[]>>();
-  const start = (key: string, name: string, options: LookupAllOptions): Promise<LookupAddress[]> => {
-    const queue = silent.has(name) ? '' : name;
-    const result = (queues.get(queue) ?? Promise.resolve()).then(() => (submitted.add(name), promisify(resolve)(name, options)));
-    const finish = (error?: NodeJS.ErrnoException): void => {
-      if (error?.code === 'EAI_AGAIN') silent.add(name);
-      else silent.delete(name);
-      pending.delete(key);
-      submitted.delete(name);
-      if (queues.get(queue) === end) queues.delete(queue);
-    };
-    const end: Promise<void> = result.then(() => finish(), finish);
-    queues.set(queue, end);
-    pending.set(key, result);
-    return result;
-  };
-  const startBypass = (key: string, name: string, options: LookupAllOptions): Promise<LookupAddress[]> => {
-    const own = pending.get(key) ?? start(key, name, options);
+  /** For each running lookup, the function that adds a caller to it. */
+  const running = new Map<string, (callback: Callback) => void>();
+  const start = (key: string, name: string, options: LookupAllOptions): ((callback: Callback) => void) => {
+    const waiting: Callback[] = [];
     const ended = new AbortController();
-    const first = new Promise<LookupAddress[]>((settle, reject) => {
-      const timer = setTimeout(() => {
-        if (!silent.has(name) && [...submitted].indexOf(name) >= LOOKUP_THREADS) bypass(name, options, ended.signal).then(settle, () => {});
-      }, THREAD_WAIT_MS);
-      void own.finally(() => clearTimeout(timer)).then(settle, reject);
-    }).finally(() => {
-      bypassing.delete(key);
+    let [isDue, hasNewCaller] = [false, false];
+    const answer: Callback = (error, addresses) => waiting.splice(0).forEach((callback) => callback(error, addresses));
+    const bypassIfDue = (): void => {
+      if (!isDue || !hasNewCaller || waiting.length === 0) return;
+      isDue = hasNewCaller = false;
+      bypass(name, options, ended.signal).then(
+        (addresses) => answer(null, addresses),
+        () => {},
+      );
+    };
+    const timer = setInterval(() => {
+      isDue = true;
+      bypassIfDue();
+    }, BYPASS_INTERVAL_MS);
+    const end: Callback = (error, addresses) => {
+      running.delete(key);
+      clearInterval(timer);
       ended.abort();
-    });
-    bypassing.set(key, first);
-    return first;
+      answer(error, addresses);
+    };
+    promisify(resolve)(name, options).then(
+      (addresses) => end(null, addresses),
+      (error: NodeJS.ErrnoException) => end(error, []),
+    );
+    return (callback) => {
+      waiting.push(callback);
+      hasNewCaller = true;
+      bypassIfDue();
+    };
   };
   return (name, options, callback) => {
     const key = `${name} ${options.family ?? 0} ${options.hints ?? 0}`;
-    (bypassing.get(key) ?? startBypass(key, name, options)).then(
-      (addresses) => callback(null, addresses),
-      (error: NodeJS.ErrnoException) => callback(error, []),
-    );
+    const join = running.get(key) ?? start(key, name, options);
+    running.set(key, join);
+    join(callback);
   };
 }
 
@@ -84,10 +75,13 @@ export function lookupOption(attempt: number = 0): { readonly lookup?: LookupFun
  */
 export function rotatingLookup(attempt: number, resolve: Resolve = sharedLookup): LookupFunction {
   return (name, options, callback) =>
-    resolve(name, { ...options, all: true }, (error, addresses) => {
-      const from = attempt % Math.max(1, addresses?.length ?? 0);
-      const [first, ...others] = [...(addresses ?? []).slice(from), ...(addresses ?? []).slice(0, from)];
-      if (error !== null || first === undefined) callback(error, []);
+    resolve(name, { ...options, all: true }, (error, resolved) => {
+      const addresses = error === null ? [...resolved] : [];
+      // Node asks with AI_ADDRCONFIG, which drops 127.0.0.1 on a host whose other addresses are all IPv6.
+      if (name === 'localhost' && !addresses.some(({ family }) => family === 4)) addresses.push({ address: '127.0.0.1', family: 4 });
+      const from = attempt % Math.max(1, addresses.length);
+      const [first, ...others] = [...addresses.slice(from), ...addresses.slice(0, from)];
+      if (first === undefined) callback(error, []);
       else if (options.all === true) callback(null, [first, ...others]);
       else callback(null, first.address, first.family);
     });
