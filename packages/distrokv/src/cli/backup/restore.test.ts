@@ -57,8 +57,9 @@ test('get and put recover a key and a prefix from a backup', async () => {
 });
 
 test('a dry run says which bump keeps revisions from going backward', async () => {
-  const dryRun = (...flags: string[]) => run('restore', join(root, 'backup'), '--dry-run', ...flags);
+  const dryRun = (...flags: string[]) => run('restore', join(root, 'backup'), '--dry-run', '--revision', '5', ...flags);
   const advice = /^Warning: .* (--bump-revision \d+ --mark-compacted)$/m.exec((await dryRun()).err)?.[1] ?? assert.fail('no warning');
+  assert.equal(advice, '--bump-revision 1000000000 --mark-compacted');
   assert.equal((await dryRun(...advice.split(' '))).err, '');
 });
 
@@ -158,7 +159,7 @@ test('restore recognizes a directory left by an interrupted restore', async () =
   await writeFile(join(directory, 'RESTORING'), '');
   const { code, err } = await run('restore', join(root, 'backup'), '--data-dir', directory);
   assert.equal(code, 1);
-  assert.match(err, /contains an unfinished restore: if no restore is running, remove the directory/);
+  assert.match(err, /contains an unfinished restore: if no restore is running, remove the files that it wrote/);
 });
 
 test('restore rejects a snapshot file and points to "snapshot restore"', async () => {
@@ -176,4 +177,13 @@ test('--at defaults to UTC, and rejects future and malformed times', async () =>
   assert.match(await errorAt('2999-03-01 12:30'), /--at: 2999-03-01T12:30:00Z is in the future; the current time is 2/);
   for (const time of ['yesterday', '12:30', '2020-13-01T12:30'])
     assert.match(await errorAt(time), /is not a valid time; expected a format such as 2026-03-01T12:30:00Z/);
+});
+
+test('verify asks for a login if the cluster needs one', async (t) => {
+  const secured = await startRealServer();
+  t.after(() => secured.close());
+  for (const words of ['user add root:secret', 'auth enable']) await run('--endpoints', secured.endpoint, ...words.split(' '));
+  const { code, err } = await run('--endpoints', secured.endpoint, 'backup', 'verify', join(root, 'backup'), '--revision', '5');
+  assert.equal(code, 1);
+  assert.match(err, /log in with --user NAME\n$/);
 });

@@ -85,3 +85,11 @@ test('import reports a bad row with the number of its line', async () => {
   ];
   for (const [contents, line, message] of cases) await assert.rejects(read(contents), { line, message });
 });
+
+test('import keeps a row of totals in a CSV file, and warns of it', async () => {
+  const warnings: string[] = [];
+  const rows = await read('key,value\nsums/total,1\nTotal,1\n', 'utf-8', warnings);
+  assert.deepEqual(rows.flat(), ['sums/total', '1', 'Total', '1']);
+  await read('{"key":"Total","value":"1"}', 'utf-8', warnings);
+  assert.deepEqual(warnings, [`3: "Total" is taken as a key: if this is a spreadsheet's row of totals, remove it`]);
+});

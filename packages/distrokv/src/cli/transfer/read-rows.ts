@@ -8,6 +8,8 @@ import { FIELDS, LineError, type RawRow, type Row, parseRow } from './row.ts';
 const START_CHARACTERS = 16 << 10;
 /** How a spreadsheet saves a long number, such as an ID or a timestamp, after dropping its last digits. */
 const ROUNDED_NUMBER = /^-?\d([.,]\d+)?E\+\d\d$/;
+/** How spreadsheets label a row of sums. A key can have such a name too, so the row is imported. */
+const TOTAL_LABEL = /^\s*((grand |sub)?totals?|sum):?\s*$/i;
 
 /** Calls `warn` at most once for each kind of doubt. Throws LineError. */
 export async function* readRows(
@@ -23,7 +25,7 @@ export async function* readRows(
   }
   const isJson = /^\s*(\{|\[\s*[[{\]"\d]|\[?\s*$)/.test(start);
   const ignored = new Set<string>();
-  let hasRounded = false;
+  let [hasRounded, hasTotal] = [false, false];
   for await (const raw of isJson ? readJson(whole()) : readCsv(start, text)) {
     const row = parseRow(raw);
     for (const name of unknownFields(raw)) {
@@ -33,6 +35,10 @@ export async function* readRows(
     if (!isJson && !hasRounded && [raw.fields['key'], raw.fields['value']].some((cell) => ROUNDED_NUMBER.test(String(cell)))) {
       warn(raw.line, 'a spreadsheet may have rounded this number: format the columns as text before you open the file');
       hasRounded = true;
+    }
+    if (!isJson && !hasTotal && TOTAL_LABEL.test(String(raw.fields['key']))) {
+      warn(raw.line, `${JSON.stringify(raw.fields['key'])} is taken as a key: if this is a spreadsheet's row of totals, remove it`);
+      hasTotal = true;
     }
     yield { ...row, line: raw.line };
   }
