@@ -1,6 +1,7 @@
 // Entry point of `base`, the utilities that all other packages share. The package is pure: it performs no I/O and reads
 // no clock.
 export * from './assert.ts';
+export * from './byte-ranges.ts';
 export * from './byte-search.ts';
 export * from './bytes.ts';
 export * from './checksum.ts';
@@ -12,9 +13,10 @@ export * from './histogram.ts';
 export * from './ids.ts';
 export * from './partition-point.ts';
 export * from './random.ts';
-export * from './byte-ranges.ts';
 export * from './redact.ts';
+export * from './release.ts';
 export * from './sha1.ts';
 export * from './slab-copy.ts';
+export * from './text-file.ts';
 export * from './varint.ts';
 export * from './yield-points.ts';

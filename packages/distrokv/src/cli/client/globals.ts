@@ -1,9 +1,10 @@
 // The global flags of the client commands, which match etcdctl's. The command line takes precedence over DISTROKV_*
 // environment variables, and those over ETCDCTL_*.
 import { readFile } from 'node:fs/promises';
-import { hasUrlCredentials, messageOf } from '@distrokv/base';
+import { hasUrlCredentials, messageOf, withoutFileMarks } from '@distrokv/base';
 import { type Client, type ClientOptions, createClient, type TlsOptions } from '@distrokv/client';
 import type { Command } from 'commander';
+import type { GivenPassword } from '../auth/password.ts';
 import { usage } from '../errors.ts';
 import { tryParseDuration, parseDuration } from '../duration.ts';
 import type { Host } from '../host.ts';
@@ -35,7 +36,7 @@ export interface Globals {
 export interface LoginFlags {
   readonly username: string;
   /** Returns the password. If none was given, prompts for it on the first call. */
-  readonly password: () => Promise<string>;
+  readonly password: () => Promise<GivenPassword>;
 }
 
 /** The TLS flags. `ca`, `cert` and `key` are file paths. */
@@ -68,8 +69,11 @@ interface GlobalValues {
 export function readGlobals(command: Command, host: Host): Globals {
   const flags: GlobalValues = command.optsWithGlobals();
   const fromEnv = (name: GlobalVariable): { text: string; source: string } | undefined => {
-    const source = [`DISTROKV_${name}`, `ETCDCTL_${name}`].find((item) => host.env[item]);
-    return source === undefined ? undefined : { text: host.env[source] ?? '', source };
+    const source = [`DISTROKV_${name}`, `ETCDCTL_${name}`].find((item) => withoutFileMarks(host.env[item] ?? ''));
+    if (source === undefined) return undefined;
+    const text = host.env[source] ?? '';
+    // `parseLogin` needs a password verbatim.
+    return { text: name === 'USER' || name === 'PASSWORD' ? text : withoutFileMarks(text), source };
   };
   const flagOrEnv = (flag: string | undefined, flagName: string, name: GlobalVariable) =>
     flag === undefined ? fromEnv(name) : { text: flag, source: flagName };
@@ -131,14 +135,15 @@ export function parseLogin(
 ): LoginFlags | undefined {
   if (user === undefined || user === '') return undefined;
   const colon = password === undefined ? user.indexOf(':') : -1;
-  const username = colon < 0 ? user : user.slice(0, colon);
+  const username = withoutFileMarks(colon < 0 ? user : user.slice(0, colon));
   const knownPassword = colon < 0 ? password : user.slice(colon + 1);
-  let reading: Promise<string> | undefined;
-  const read = async (): Promise<string> => {
+  let reading: Promise<GivenPassword> | undefined;
+  const read = async (): Promise<GivenPassword> => {
+    if (knownPassword !== undefined) return { password: withoutFileMarks(knownPassword), verbatim: knownPassword };
     const { promptPassword, readPasswordFile } = await import('../auth/password.ts');
     return passwordFile === undefined ? promptPassword(host, username) : readPasswordFile(passwordFile);
   };
-  return { username, password: async () => knownPassword ?? (reading ??= read()) };
+  return { username, password: () => (reading ??= read()) };
 }
 
 /** Runs `work` with a client and the requested output format (or `fallback`), and closes the client afterwards. */
@@ -163,13 +168,29 @@ export type Connection = Pick<ClientOptions, 'endpoints' | 'tls' | 'username' | 
  * `usage`.
  */
 export async function readConnection(globals: Globals): Promise<Connection> {
-  const { login, token, isDiagnostic } = globals;
-  return {
+  const { login, token, isDiagnostic, requestTimeoutMs } = globals;
+  const connection = {
     ...(await readAddresses(globals)),
     ...(token !== undefined && { token }),
     ...(isDiagnostic === true && { isDiagnostic }),
-    ...(login && { username: login.username, password: await login.password() }),
   };
+  if (login === undefined) return connection;
+  const { password, verbatim } = await login.password();
+  const plain = { ...connection, username: login.username, password };
+  // Only the cluster knows in which of the two forms the password was stored.
+  return password === verbatim || (await canLogIn({ ...plain, requestTimeoutMs })) ? plain : { ...plain, password: verbatim };
+}
+
+async function canLogIn(options: ClientOptions): Promise<boolean> {
+  const client = createClient(options);
+  try {
+    await client.memberList({ serializable: true });
+    return true;
+  } catch {
+    return false;
+  } finally {
+    await client.close();
+  }
 }
 
 async function readAddresses({ endpoints, tls: flags, env }: Globals): Promise<Connection> {

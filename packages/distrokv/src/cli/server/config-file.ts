@@ -2,7 +2,7 @@
 // its source. This module checks only the YAML syntax and the type of each value. `config.ts` validates the values
 // themselves, whatever their source.
 import { readFile, stat } from 'node:fs/promises';
-import { messageOf } from '@distrokv/base';
+import { messageOf, textFileLines } from '@distrokv/base';
 import { type Document, isMap, isScalar, LineCounter, type Pair, parseAllDocuments, visit } from 'yaml';
 import { z } from 'zod';
 import { usage } from '../errors.ts';
@@ -49,17 +49,10 @@ async function readText(path: string): Promise<string> {
   try {
     const { size } = await stat(path);
     if (size > maxBytes) throw usage(`its size of ${size} bytes exceeds the limit of ${maxBytes}`);
-    return decode(await readFile(path));
+    return textFileLines(await readFile(path), { fatal: true }).join('\n');
   } catch (error) {
     throw usage(`--config-file ${path}: cannot be read: ${messageOf(error)}`);
   }
-}
-
-/** Decodes UTF-8, or UTF-16 with a byte order mark, which is what PowerShell's output redirection writes. */
-function decode(bytes: Uint8Array): string {
-  const [first, second] = bytes;
-  const encoding = first === 0xff && second === 0xfe ? 'utf-16le' : first === 0xfe && second === 0xff ? 'utf-16be' : 'utf-8';
-  return new TextDecoder(encoding, { fatal: true }).decode(bytes);
 }
 
 /**

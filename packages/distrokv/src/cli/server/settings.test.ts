@@ -1,5 +1,8 @@
 // Tests the precedence, defaults and validation of server settings.
 import assert from 'node:assert/strict';
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { buildServerSetup, type ServerSetup } from './config.ts';
 import { parseConfig } from './config-file.ts';
@@ -303,3 +306,17 @@ for (const [description, given, message] of invalidSettings) {
     });
   });
 }
+
+test('a byte order mark and a CR are removed from variables, unless a directory or the cluster ID has them', async (t) => {
+  const root = mkdtempSync(join(tmpdir(), 'distrokv-settings-'));
+  t.after(() => rmSync(root, { recursive: true }));
+  const data = join(root, 'data');
+  const env = { ETCD_NAME: '\uFEFFn1\r', ETCD_DATA_DIR: `${data}\r`, ETCD_INITIAL_CLUSTER_TOKEN: 'token\r', ETCD_WAL_DIR: '\r' };
+  const { name, dataDirectory, initialClusterToken, walDirectory } = (await setup({ env })).config;
+  assert.deepEqual([name, dataDirectory, initialClusterToken, walDirectory], ['n1', data, 'token\r', undefined]);
+  // Windows has no such names.
+  if (process.platform === 'win32') return;
+  for (const directory of [`${data}\r`, `${data}\r.distrokv`]) mkdirSync(directory);
+  assert.equal((await setup({ env })).config.dataDirectory, `${data}\r`);
+  assert.equal((await setup({ env: { ETCD_NAME: `${data}\r` } })).config.dataDirectory, `${data}\r.distrokv`);
+});

@@ -2,6 +2,8 @@
 // then defaults. If a config file is given, it is the only source, and flags and environment variables are ignored.
 // The exception is the backup key file, which applies from any source.
 // Values remain strings here. `config.ts` validates them, so the same rules apply to every source.
+import { existsSync } from 'node:fs';
+import { withoutFileMarks } from '@distrokv/base';
 import { usage } from '../errors.ts';
 import { globalVariables } from '../client/variables.ts';
 import { environmentName, findServerFlag, serverFlagNames, type ServerFlagName } from './flags.ts';
@@ -109,7 +111,7 @@ function readEnvironment(env: SettingsSources['env']): { values: RawSetting[]; u
     for (const flag of [...serverFlagNames, ...unsupportedFlags.keys()]) {
       const name = environmentName(prefix, flag);
       known.add(name);
-      const value = env[name];
+      const value = variableValue(flag, env[name] ?? '');
       // As in etcd, an empty variable counts as unset.
       if (value) values.push({ flag, value, source: name });
     }
@@ -122,6 +124,17 @@ function readEnvironment(env: SettingsSources['env']): { values: RawSetting[]; u
     unknown: unknown.map((name) => ({ flag: name.slice(name.indexOf('_') + 1), value: env[name] ?? '', source: name })),
     warnings: unknown.length > 0 ? [`${unknown.sort().map(withSuggestion).join(', ')}: unrecognized environment variable, ignored`] : [],
   };
+}
+
+/**
+ * Removes what a file from Windows leaves in a variable, unless something may already depend on it: the cluster's ID, a
+ * stored password, or a directory. Otherwise a member would start empty next to its data.
+ */
+function variableValue(flag: string, verbatim: string): string {
+  const value = withoutFileMarks(verbatim);
+  if (value === verbatim || value === '') return value;
+  const isIdentity = ['initial-cluster-token', 'discovery-user', 'discovery-password'].includes(flag);
+  return isIdentity || existsSync(flag === 'name' ? `${verbatim}.distrokv` : verbatim) ? verbatim : value;
 }
 
 function withSuggestion(variable: string): string {

@@ -7,7 +7,7 @@
 // that try at the same time can fail on each other's changes, and find the work done at their next attempt. Afterward,
 // only the leader changes the password: a new file reaches the members at different times, and they would otherwise
 // undo each other's changes.
-import { fromUtf8, messageOf } from '@distrokv/base';
+import { fromUtf8, messageOf, textFileLines } from '@distrokv/base';
 import type { Env, Logger, Timer } from '@distrokv/env';
 import { ApiError, type Auth, type AuthChange } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
@@ -27,6 +27,12 @@ export interface RootPasswordOptions {
   readonly auth: Auth;
   readonly passwords: Passwords;
   readonly replica: Pick<Replica, 'isReady' | 'leader' | 'linearize' | 'propose' | 'status'>;
+}
+
+interface PasswordFile {
+  readonly password: string;
+  /** The line with its byte order mark or lone CR. Older versions stored that, and clients may send it, so it is kept. */
+  readonly verbatim: string;
 }
 
 export class RootPassword {
@@ -73,7 +79,7 @@ export class RootPassword {
     logger.info('enabled authentication with the password in --root-password-file');
   }
 
-  async #setPassword(password: string): Promise<void> {
+  async #setPassword({ password, verbatim }: PasswordFile): Promise<void> {
     const { auth, logger, passwords } = this.#options;
     const root = auth.user(ROOT);
     if (root !== undefined) {
@@ -81,7 +87,8 @@ export class RootPassword {
       if (root.options?.noPassword === true) return;
       const hash = fromUtf8(root.password);
       if (this.#matched?.password === password && this.#matched.hash === hash) return;
-      if (await passwords.matches(password, root.password)) return void (this.#matched = { password, hash });
+      for (const form of new Set([password, verbatim]))
+        if (await passwords.matches(form, root.password)) return void (this.#matched = { password, hash });
     }
     const hash = await passwords.hash(password);
     const fields = { name: ROOT, hashedPassword: Buffer.from(hash).toString('base64') };
@@ -98,15 +105,15 @@ export class RootPassword {
     await replica.propose({ kind: 'auth', request }, auth.isOn ? new Principal(auth, ROOT) : undefined);
   }
 
-  async #read(): Promise<string> {
+  async #read(): Promise<PasswordFile> {
     const { env, path } = this.#options;
     const invalid = (reason: string): ServerError => new ServerError('invalid-config', `root-password-file: ${reason}`);
     const bytes = await env.fs.readFile(path, MAX_FILE_BYTES).catch((error: unknown) => Promise.reject(invalid(messageOf(error))));
-    const [password = ''] = fromUtf8(bytes).split(/\r?\n/);
+    const [password = ''] = textFileLines(bytes);
     const length = Buffer.byteLength(password);
     if (length === 0 || length > MAX_PASSWORD_BYTES)
       throw invalid(`the first line of ${path} has ${length} bytes: it must be a password of 1 to ${MAX_PASSWORD_BYTES} bytes`);
-    return password;
+    return { password, verbatim: fromUtf8(bytes).split(/\r?\n/)[0] ?? '' };
   }
 
   #warn(error: unknown): void {

@@ -1,4 +1,5 @@
 // Backup encryption keys, and the format of the key file.
+import { textFileLines } from '@distrokv/base';
 import { ServerError } from '../../common/errors.ts';
 
 export const KEY_BYTES = 32;
@@ -14,9 +15,7 @@ export const NO_KEY = '00000000';
  */
 export function parseBackupKeys(contents: Uint8Array, file: string): Uint8Array[] {
   const advice = 'generate a key with "openssl rand -hex 32"';
-  // Windows PowerShell redirects output as UTF-16.
-  const text = new TextDecoder(contents[0] === 0xff && contents[1] === 0xfe ? 'utf-16le' : 'utf-8').decode(contents);
-  const keys = text.split(/\r\n|\r|\n/).flatMap((rawLine, i) => {
+  const keys = textFileLines(contents).flatMap((rawLine, i) => {
     const line = rawLine.trim();
     if (line === '' || line.startsWith('#')) return [];
     if (/^[0-9a-f]{64}$/i.test(line)) return [Buffer.from(line, 'hex')];

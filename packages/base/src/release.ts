@@ -1,0 +1,17 @@
+// The release of DistroKV that this code belongs to, which members report to each other.
+
+/** The release script sets it. */
+export const RELEASE = '0.4.0';
+
+/**
+ * Whether `release` precedes `other`. Both look like "1.2.3" or "1.2.3-rc.1". The empty string stands for the releases
+ * that do not report theirs, and precedes all others.
+ */
+export function isEarlierRelease(release: string, other: string): boolean {
+  return sortKey(release) < sortKey(other);
+}
+
+/** Pads the numbers, and makes a final release sort after its prereleases. */
+function sortKey(release: string): string {
+  return release && `${release.replace(/\d+/g, (digits) => digits.padStart(10, '0'))}~`;
+}
