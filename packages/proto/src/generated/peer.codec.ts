@@ -711,13 +711,15 @@ export function createPeerHello(fields: Partial<PeerHello>): PeerHello {
     clusterUuid: fields.clusterUuid ?? EMPTY,
     ackIntervalMs: fields.ackIntervalMs ?? 0,
     initialDigest: fields.initialDigest ?? 0,
+    release: fields.release ?? '',
   };
 }
 
 export const emptyPeerHello: PeerHello = createPeerHello({});
 
 export function readPeerHello(r: Reader, end: number, before: PeerHello): PeerHello {
-  let { clusterId, memberId, formatVersion, peerUrls, level, startNumber, run, clusterUuid, ackIntervalMs, initialDigest } = before;
+  let { clusterId, memberId, formatVersion, peerUrls, level, startNumber, run, clusterUuid, ackIntervalMs, initialDigest, release } =
+    before;
   while (r.at < end) {
     const tag = r.tag();
     switch (tag) {
@@ -751,15 +753,19 @@ export function readPeerHello(r: Reader, end: number, before: PeerHello): PeerHe
       case 80:
         initialDigest = r.uint32();
         break;
+      case 90:
+        release = r.string();
+        break;
       default:
-        r.unknown(tag, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
+        r.unknown(tag, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]);
     }
   }
   r.leave(end);
-  return { clusterId, memberId, formatVersion, peerUrls, level, startNumber, run, clusterUuid, ackIntervalMs, initialDigest };
+  return { clusterId, memberId, formatVersion, peerUrls, level, startNumber, run, clusterUuid, ackIntervalMs, initialDigest, release };
 }
 
 export function writePeerHello(w: Writer, m: PeerHello): void {
+  if (m.release !== '') w.string(90, m.release);
   if (m.initialDigest !== 0) w.uint32(80, m.initialDigest);
   if (m.ackIntervalMs !== 0) w.uint32(72, m.ackIntervalMs);
   if (m.clusterUuid.length > 0) w.bytes(66, m.clusterUuid);

@@ -353,6 +353,8 @@ export interface PeerHello {
   readonly ackIntervalMs: number;
   /** The digest of the state that the cluster was restored to, or 0 if none was recorded. */
   readonly initialDigest: number;
+  /** The sender's release, such as "1.2.3". It is only reported to operators. Empty in older versions. */
+  readonly release: string;
 }
 export const PeerHello: GeneratedType<PeerHello> = messageType(
   'distrokv.peer.PeerHello',
@@ -370,6 +372,7 @@ export const PeerHello: GeneratedType<PeerHello> = messageType(
     clusterUuid: 8,
     ackIntervalMs: 9,
     initialDigest: 10,
+    release: 11,
   },
 );
 

@@ -34,6 +34,8 @@ export class Replicas {
   readonly failures: unknown[] = [];
   /** The feature level that each member advertises, if it differs from that of the current version. */
   readonly featureLevels: Map<number, number> = new Map();
+  /** The releases of the members that do not run this one. */
+  readonly releases: Map<number, string> = new Map();
   /** The feature level that each member has recorded as required for its data directory. */
   readonly requiredLevels: Map<number, number> = new Map();
   /** If true, new disks start like those of a cluster that the first release created, which has no UUID. */
@@ -84,6 +86,7 @@ export class Replicas {
     const peers = {
       send: (messages: readonly Message[]): void => this.#deliver(id, messages),
       levelOf: (peer: MemberId): number | undefined => this.#levelOf(id, Number(peer)),
+      releaseOf: (peer: MemberId): string | undefined => this.releases.get(Number(peer)),
     };
     const replica = new Replica({
       env,

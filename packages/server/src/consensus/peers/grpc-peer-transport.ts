@@ -43,6 +43,7 @@ export function grpcPeerTransport(options: PeerOptions, { config, env, logger }:
     moved: () => peers.moved,
     traffic: () => peers.traffic,
     levelOf: (peer) => peers.levelOf(peer),
+    releaseOf: (peer) => peers.releaseOf(peer),
     sendSnapshot: (to, source) => peers.sendSnapshot(to, source),
     observe: (member, request) => peers.observe(member, request),
     compare: (peer, comparison) => peers.compare(peer, comparison),

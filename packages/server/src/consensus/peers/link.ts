@@ -54,7 +54,7 @@ export class PeerLink {
   readonly #events: LinkEvents;
   #stream: PeerStream | undefined;
   #detector: SilenceDetector | undefined;
-  #level = 1;
+  #hello: pb.PeerHello | undefined;
   #target: string | undefined;
   #channel: Channel | undefined;
   #replaced: { readonly channel: Channel; readonly timer: Timer } | undefined;
@@ -86,7 +86,12 @@ export class PeerLink {
 
   /** The feature level that the peer reported, while it is connected. See packages/mvcc/src/feature-levels.ts. */
   get level(): number | undefined {
-    return this.#stream && this.#level;
+    return this.#stream && this.#hello && featureLevelOf(this.#hello);
+  }
+
+  /** The release that the peer reported, while it is connected. */
+  get release(): string | undefined {
+    return this.#stream && this.#hello?.release;
   }
 
   /** The channel for other calls to the peer, while it is connected. */
@@ -212,7 +217,7 @@ export class PeerLink {
         } else if (hello && !this.#closed) {
           await this.#checkHello(hello);
           this.#stream = stream;
-          this.#level = featureLevelOf(hello);
+          this.#hello = hello;
           onConnected();
           this.#events.onOpen(this);
         }

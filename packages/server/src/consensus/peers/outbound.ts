@@ -83,6 +83,10 @@ export class Outbound implements LinkEvents {
     return this.#current?.level;
   }
 
+  get release(): string | undefined {
+    return this.#current?.release;
+  }
+
   /** The channel for small calls to the peer, while it is connected. */
   get channel(): PeerLink['channel'] {
     return this.#control?.link.channel ?? this.bulkChannel;

@@ -2,7 +2,7 @@
 // level.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clusterId, logIndex, memberId, term } from '@distrokv/base';
+import { RELEASE, clusterId, logIndex, memberId, term } from '@distrokv/base';
 import { type Logger, createMemoryEnv, silentLogger } from '@distrokv/env';
 import { createChannel, createServer } from '@distrokv/grpc';
 import { peer as pb } from '@distrokv/proto';
@@ -59,6 +59,7 @@ async function connectToOlder(level: number, overrides: Partial<PeersOptions> = 
   return {
     response: await response,
     reportedLevel: peers.levelOf(OLDER),
+    reportedRelease: peers.releaseOf(OLDER),
     reasons,
     end: async () => {
       channel.close();
@@ -84,6 +85,13 @@ test('a peer that reports no feature level is at level 1, and is accepted if it 
   assert.ok(!(response instanceof Error));
   assert.equal(reportedLevel, 1);
   assert.deepEqual(reasons, []);
+  await end();
+});
+
+test('the handshake carries the release, which is empty for a peer that reports none', async () => {
+  const { response, reportedRelease, end } = await connectToOlder(1);
+  assert.equal((response as { value: pb.PeerBatch }).value.hello?.release, RELEASE);
+  assert.equal(reportedRelease, '');
   await end();
 });
 

@@ -8,7 +8,7 @@
 // A sender that is not in this member's configuration may still be a member, because its configuration may be newer.
 // Its messages are accepted, and responses go to the addresses that it advertises, for as long as its stream stays
 // open.
-import { type LogIndex, type MemberId, hexId, logIndex, memberId } from '@distrokv/base';
+import { type LogIndex, type MemberId, RELEASE, hexId, logIndex, memberId } from '@distrokv/base';
 import type { ClientTls, Env, Logger, Timer } from '@distrokv/env';
 import { GrpcError, type Server, type ServerStream } from '@distrokv/grpc';
 import { ApiError, OWN_LEVEL } from '@distrokv/mvcc';
@@ -99,6 +99,7 @@ export class Peers implements PeerSender {
       formatVersion: FORMAT_VERSION,
       peerUrls,
       level: OWN_LEVEL,
+      release: RELEASE,
       startNumber: number,
       run,
       clusterUuid,
@@ -235,6 +236,10 @@ export class Peers implements PeerSender {
 
   levelOf(peer: MemberId): number | undefined {
     return this.#outbound.get(peer)?.level;
+  }
+
+  releaseOf(peer: MemberId): string | undefined {
+    return this.#outbound.get(peer)?.release;
   }
 
   /** The members that are connected at an address that the configuration does not list. */

@@ -50,6 +50,13 @@ test('a new command is rejected until every member supports it', () =>
     assert.deepEqual(marked, [2, 2, 2], 'every data directory records the new level');
   }));
 
+test('a member of an earlier release counts as older although it has the same level', () =>
+  withNewCommand(async (replicas) => {
+    replicas.releases.set(2, '').set(3, '1000.0.0');
+    assert.deepEqual(replicas.member(1).replica.olderMembers, ['2']);
+    assert.equal(await propose(replicas, 1), 'done');
+  }));
+
 test('a disconnected member counts as the oldest version until a new command has been applied', () =>
   withNewCommand(async (replicas) => {
     replicas.isolated.add(3);

@@ -6,7 +6,7 @@
 //
 // Once a command of some level has been applied, that level needs no further check, because no member can be downgraded
 // below it (decisions/0007-feature-levels.md).
-import { type MemberId, hexId } from '@distrokv/base';
+import { type MemberId, RELEASE, hexId, isEarlierRelease } from '@distrokv/base';
 import type { Logger } from '@distrokv/env';
 import { OWN_LEVEL, type Store } from '@distrokv/mvcc';
 import type { Configuration } from '@distrokv/raft';
@@ -24,6 +24,7 @@ export interface FeatureLevelsOptions {
   readonly configuration: () => Configuration;
   /** Returns the feature level that a peer reported on its current connection, or undefined if it is not connected. */
   readonly levelOf: (peer: MemberId) => number | undefined;
+  readonly releaseOf: (peer: MemberId) => string | undefined;
 }
 
 export class FeatureLevels {
@@ -52,9 +53,11 @@ export class FeatureLevels {
     return outdated.level === undefined ? new MemberNotConnected(this.#nameOf(outdated.id)) : olderMember(this.#nameOf(outdated.id));
   }
 
-  /** The names of the connected members that run an older version than this one. */
+  /** The names of the connected members that run an older version than this one. Two releases can have one level. */
   get olderMembers(): string[] {
-    const older = this.#members().filter(({ level = OWN_LEVEL }) => level < OWN_LEVEL);
+    const older = this.#members().filter(
+      ({ id, level = OWN_LEVEL }) => level < OWN_LEVEL || isEarlierRelease(this.#options.releaseOf(id) ?? RELEASE, RELEASE),
+    );
     return older.map(({ id }) => this.#nameOf(id));
   }
 
@@ -71,7 +74,7 @@ export class FeatureLevels {
     this.#lastLogged = older;
     const { logger } = this.#options;
     if (older === '') logger.info('all members support the feature level of this version', { understands: OWN_LEVEL });
-    else logger.info('some members run an older version: newer features are rejected until they are upgraded', { members: older });
+    else logger.info('some members run an older version: features that they lack are rejected until they are upgraded', { members: older });
   }
 
   /**

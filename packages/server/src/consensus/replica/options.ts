@@ -18,6 +18,8 @@ export interface PeerSender {
    * `feature-levels.ts`.
    */
   levelOf?(peer: MemberId): number | undefined;
+  /** Likewise for its release, which is empty if the peer is too old to report it. */
+  releaseOf?(peer: MemberId): string | undefined;
 }
 
 /**

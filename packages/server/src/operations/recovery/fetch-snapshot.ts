@@ -15,7 +15,7 @@ export function createSnapshotFetcher({ env, config }: { readonly env: Env; read
   const peerUrls = config.initialAdvertisePeerUrls.map(({ text }) => text);
   return async (targets, { clusterId, memberId }, index) => {
     const files = config.peerTls && (await TlsFiles.open(env, config.peerTls));
-    const greeting = { startNumber: 0, run: 0, clusterUuid: EMPTY, initialDigest: 0, ackIntervalMs: 0 };
+    const greeting = { startNumber: 0, run: 0, clusterUuid: EMPTY, initialDigest: 0, ackIntervalMs: 0, release: '' };
     const hello = { clusterId, memberId, formatVersion: FORMAT_VERSION, peerUrls, level: OWN_LEVEL, ...greeting };
     let failure: unknown = new GrpcError('unavailable', 'the peer has no known address');
     for (const target of targets) {
