@@ -95,6 +95,8 @@ class ManagedServer implements MembershipManager, RoleHost {
   #reportFor: (caller?: Report) => Report | undefined = () => undefined;
   #server: OwnServer | undefined;
   #member: ManagedMember | undefined;
+  /** Aborts when `#member` stops. */
+  #memberStopped = new AbortController();
   #lastIdentity = { clusterId: 0n, memberId: 0n };
   #hasCorruptLog = false;
   #fileProblems: readonly string[] = [];
@@ -238,7 +240,7 @@ class ManagedServer implements MembershipManager, RoleHost {
           break;
         }
       }
-      const outcome = this.#member && (await reconciler.step(this.#member));
+      const outcome = this.#member && (await reconciler.step(this.#member, this.#memberStopped.signal));
       if (outcome !== undefined) return outcome;
       if (!hasStopped && wasStopping === this.stopping.aborted) await this.pause(reconciler.isBusy);
     }
@@ -294,6 +296,8 @@ class ManagedServer implements MembershipManager, RoleHost {
   // The callbacks of the member; see `MembershipManager`.
 
   attach(member: ManagedMember | undefined): void {
+    this.#memberStopped.abort();
+    this.#memberStopped = new AbortController();
     this.#member = member;
     if (member !== undefined) this.#lastIdentity = member.log.identity;
   }

@@ -74,8 +74,21 @@ export class Reconciler {
     return { ...report, isCallerAdded: configuration.addresses.has(callerId), isCallerRemoved: store.isRemoved(callerId) };
   }
 
-  /** Runs one survey and acts on it. */
-  async step(member: ManagedMember): Promise<Outcome | undefined> {
+  /**
+   * Runs one survey and acts on it. A member can stop during any wait, for example to install a snapshot, and its store
+   * is then closed. The step ends with it: once `stopped` has aborted, it reaches no outcome and reports no error.
+   */
+  async step(member: ManagedMember, stopped: AbortSignal): Promise<Outcome | undefined> {
+    try {
+      const outcome = await this.#step(member, stopped);
+      return stopped.aborted ? undefined : outcome;
+    } catch (error) {
+      if (!stopped.aborted) throw error;
+      return undefined;
+    }
+  }
+
+  async #step(member: ManagedMember, stopped: AbortSignal): Promise<Outcome | undefined> {
     const { replica, store, peers } = member;
     const applied = appliedConfiguration(store);
     const { configuration: latest, commit } = replica.status;
@@ -84,6 +97,7 @@ export class Reconciler {
       (this.#host.desired.members.find(({ peerUrls }) => addressOf(peerUrls) === addressOf(urls))?.name ?? hexId(id));
     const seats = [...latest.addresses].filter(([id]) => !member.isVacated(id)).map(([id, peerUrls]) => ({ name: nameOf(id), peerUrls }));
     const { own, survey } = await this.#host.survey(() => this.report(member), seats);
+    stopped.throwIfAborted();
     if ([...survey.reports.values()].some(({ isCallerRemoved }) => isCallerRemoved)) return 'removed';
     const view: ClusterView = {
       configuration: applied.configuration,
