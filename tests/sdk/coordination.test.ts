@@ -229,6 +229,25 @@ test('a leaked lock is released with a warning when it is garbage collected', as
   assert.match((await warned)[0].message, /the lock locks\/forgotten was never released/);
 });
 
+test('a lock is held for as long as anything that it has handed out may be in use', async (t) => {
+  const own = await connect(cluster.endpoints);
+  t.after(() => own.close({ timeout: '1ms' }));
+  const parts = await Promise.all([
+    own.lock('kept/release').then(({ release }) => release),
+    own.lock('kept/dispose').then((lock) => lock[Symbol.asyncDispose]),
+    own.lock('kept/signal').then(({ signal }) => signal),
+    own.lock('kept/listener').then(({ signal }) => signal.addEventListener('abort', () => undefined)),
+    own.elect('kept/proclaim', 'me').then(({ proclaim }) => proclaim),
+    own.semaphore('kept/slot', 1).then(({ release }) => release),
+  ]);
+  const held = await kv.count({ prefix: 'kept/' });
+  await kv.lock('locks/dropped').then((holding) => kv.set('fenced', '', { holding }));
+  const collecting = setInterval(gc, 10);
+  await (await kv.lock('locks/dropped')).release();
+  clearInterval(collecting);
+  assert.equal(await kv.count({ prefix: 'kept/' }), held, `of ${parts.length} claims`);
+});
+
 test('a released lock, leadership or semaphore slot is garbage collected', async () => {
   const released = async (claiming: Promise<Lock>): Promise<WeakRef<Lock>> => {
     const handle = await claiming;
@@ -241,6 +260,17 @@ test('a released lock, leadership or semaphore slot is garbage collected', async
     handles.map((handle) => handle.deref() === undefined),
     [true, true, true],
   );
+});
+
+test('a watch goes on while its consumer keeps only `next`', async () => {
+  const next = await (async () => {
+    const watch = kv.watch({ key: 'kept-watch' });
+    await watch.ready;
+    return Reflect.get(watch[Symbol.asyncIterator](), 'next') as () => Promise<IteratorResult<unknown>>;
+  })();
+  for (let i = 0; i < 5; i++) await kv.get('kept-watch').then(() => gc());
+  await kv.set('kept-watch', '');
+  assert.equal((await next()).done, false);
 });
 
 test('every iterator that waits for a change ends when its consumer does', async () => {

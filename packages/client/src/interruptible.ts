@@ -14,7 +14,7 @@ const registries = new WeakMap<object, FinalizationRegistry<Source>>();
  * A generator queues `return` and `throw` behind a pending `next`, so one that waits for an event would outlive its
  * consumer until that event comes. This one aborts the signal first, upon which `start`'s generator must end.
  *
- * It also ends when it is garbage collected before `owner`, so nothing that `start` captures may refer to it.
+ * It also ends when it and its `next` are garbage collected before `owner`, so nothing that `start` captures may refer to them.
  */
 export function interruptible<T>(owner: object, start: (ended: AbortSignal) => Stream<T>): Stream<T> {
   const ended = new AbortController();
@@ -36,9 +36,8 @@ export function interruptible<T>(owner: object, start: (ended: AbortSignal) => S
     return: (value) => (interrupt(), generator.return(value)),
     throw: (error: unknown) => (interrupt(), generator.throw(error)),
   };
-  const handle = Object.assign(Object.create(generator) as Stream<T>, methods);
-  registry.register(handle, source, source);
-  return handle;
+  registry.register(methods.next, source, source);
+  return Object.assign(Object.create(generator) as Stream<T>, methods);
 }
 
 /** Somebody may still await a `next`, so this waits its turn. */

@@ -169,8 +169,8 @@ export interface LockOptions extends Call {
 }
 
 /**
- * A held lock. Disposing of it releases it, so it works with `await using`. Keep a reference to it: a lock that is
- * garbage collected is released with a warning.
+ * A held lock. Disposing of it releases it, so it works with `await using`. Keep a reference to it, or to `release`: a lock
+ * that is garbage collected is released with a warning, unless its `signal` has been read.
  */
 export interface Lock extends Claim, AsyncDisposable {
   /** Releases the lock. It is safe to call this more than once. */

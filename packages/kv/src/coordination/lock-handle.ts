@@ -1,5 +1,6 @@
-// Creates the handle that the application gets for a lock, a leadership or a semaphore slot. A handle that is garbage
-// collected without being released is released with a warning.
+// Creates the handle that the application gets for a lock, a leadership or a semaphore slot. A claim that nobody can
+// use or release any more is released with a warning. That is when the handle and its functions have been garbage collected,
+// and the application has never taken its signal: listeners and derived signals can depend on that without referring to it.
 import type { Held } from '@distrokv/client';
 import { allowManyListeners } from '@distrokv/env';
 import { registerClaim } from '../claims.ts';
@@ -15,6 +16,9 @@ interface LeakRecord {
   readonly ownership: Ownership;
   readonly warn: Session['env']['warn'];
 }
+
+/** Keeps a handle alive for as long as one of its functions is. */
+const handles = new WeakMap<object, Lock>();
 
 function releaseLeaked({ label, ownership, warn }: LeakRecord): void {
   if (ownership.signal.aborted) return;
@@ -47,10 +51,22 @@ export function createLockHandle<Extra extends object>(
   const stop = new AbortController();
   if (signal.aborted) stop.abort(signal.reason);
   else signal.addEventListener('abort', () => stop.abort(signal.reason), { once: true });
-  const handle = registerClaim({ fence, signal: allowManyListeners(stop.signal), release, [Symbol.asyncDispose]: release, ...extra }, key);
   // The lease renewal keeps this registry alive through `hold`, and neither may refer to the handle. A global registry would
   // keep the whole client for as long as its lock has not ended.
   const leakDetector = new FinalizationRegistry(releaseLeaked);
+  const releaseByHolder = (): Promise<void> => release();
+  const handle = {
+    fence,
+    get signal() {
+      leakDetector.unregister(stop);
+      return allowManyListeners(stop.signal);
+    },
+    release: releaseByHolder,
+    [Symbol.asyncDispose]: releaseByHolder,
+    ...extra,
+  };
+  for (const member of [releaseByHolder, ...Object.values(extra as Record<string, unknown>)])
+    if (typeof member === 'function') handles.set(member, handle);
   leakDetector.register(handle, { label, ownership, warn: session.env.warn }, stop);
   // Closing the store releases the lock, so that waiters need not wait for the lease to expire.
   const { claims, criticalSections } = session.shutdown;
@@ -62,5 +78,5 @@ export function createLockHandle<Extra extends object>(
     leakDetector.unregister(stop);
   };
   void (isHeldForLife ? hold() : criticalSections.run(hold));
-  return handle;
+  return registerClaim(handle, key, stop.signal);
 }
