@@ -1,7 +1,6 @@
-// A compile-time compatibility test: uses of the typed API that compiled against the releases ac9578ca and d720c1df. It
-// is never run.
+// A compile-time compatibility test: uses of the typed API that compiled against earlier releases. It is never run.
 import type { Server } from 'node:http';
-import { type Bounds, type RateLimit, type Space, type Store, json } from 'distrokv';
+import { type Bounds, type Listing, type Page, type RateLimit, type Space, type Store, json } from 'distrokv';
 
 /** The methods of a store do not use `this`. The linter cannot know that unless they are properties. */
 type Unbound = Omit<Store, 'close'> & { close: Store['close'] };
@@ -32,3 +31,24 @@ export function widen<K>(bounds: Bounds<'a' | 'b'>, generic: Bounds<K>, scores: 
   const wider: [Bounds<string>, Bounds<unknown>, Space<unknown, unknown>] = [bounds, generic, scores];
   return wider;
 }
+
+/** In f964c899, all four methods returned the same type. */
+export function listOrSearch(users: Space<number>, query: string | undefined): unknown[] {
+  let [rows, names] = [users.list(), users.keys()];
+  if (query !== undefined) rows = users.search(query);
+  else names = users.folders();
+  return [rows.toArray(), names.toArray()];
+}
+
+export async function searchOrOwn(users: Space<number>, query: string, own: Listing<[string, number]>): Promise<[string, number][]> {
+  let rows = users.search(query);
+  if (query === '') rows = own;
+  for await (const [, age] of users.search(query)) age.toFixed();
+  return rows.toArray();
+}
+
+export function stubListings(rows: Listing<[string, number]>, names: Listing<string>): Partial<Space<number>> {
+  return { list: () => rows, search: () => rows, keys: () => names, folders: () => names };
+}
+
+export const firstPage = (users: Space<number>): Promise<Page<[string, number]>> => users.list({ limit: 20 }).page();

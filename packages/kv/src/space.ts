@@ -157,14 +157,19 @@ export interface Space<V, K = string> {
    *
    * @throws `TypeError` if the space has {@link tuple} keys.
    */
-  folders(options?: SkipUnreadable & Call): Listing<string>;
+  folders<Held extends Listing<string> = Listing<string>>(options?: SkipUnreadable & Call): Held;
+  /** Lets a stub of this method return a plain {@link Listing}. `Held` is as for {@link Space.search}. */
+  folders<Held extends Listing<string> = Listing<string>>(options?: SkipUnreadable & Call): Held;
   /**
    * Lists the pairs whose encoded key or value contains `text`. There is no index: DistroKV scans the space on the
    * server, and against etcd the client reads all of it.
    *
+   * @typeParam Held - Inferred, so that a variable that holds a `list()` accepts the result. It still has no `page`.
    * @throws {@link KvError} `unreadable` or `compacted`.
    */
-  search(text: string, options?: SearchOptions): Listing<[K, V]>;
+  search<Held extends Listing<[K, V]> = Listing<[K, V]>>(text: string, options?: SearchOptions): Held;
+  /** Lets a stub of this method return a plain {@link Listing}. */
+  search<Held extends Listing<[K, V]> = Listing<[K, V]>>(text: string, options?: SearchOptions): Held;
   /**
    * Watches the space, a range of it (bounds) or a single `key`. With `from`, the watch starts at that revision, which
    * can be in the past.
