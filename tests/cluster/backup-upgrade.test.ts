@@ -24,6 +24,7 @@ for (const [creator, writer] of [
   ['ac9578ca', 'ac9578ca'],
   ['d720c1df', 'd720c1df'],
   ['f964c899', 'f964c899'],
+  ['949cfac7', '949cfac7'],
 ] as const)
   test(`a cluster created by ${creator} and backed up by ${writer} keeps a readable backup across the upgrade`, async (t) => {
     const [first, last] = [releasedProgram(creator), releasedProgram(writer)];
