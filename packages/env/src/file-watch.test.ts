@@ -40,7 +40,7 @@ test('a warning names the file as it is called now, and both possible causes', a
   env.fs.delayBy(() => new Promise(() => {}));
   void file.sync();
   await env.time.advance(6000);
-  assert.match(hangs.map(describeHang).join(), /^sync of \/a has not returned for 5 s: either .*thread pool.*, or the disk/);
+  assert.match(hangs.map(describeHang).join(), /^sync of \/a has not returned for 5 s: check .*thread pool.*, or whether the disk/);
 });
 
 test('a wait outlasts any number of slow calls, but not a hung one', async () => {

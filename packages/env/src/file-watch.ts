@@ -57,7 +57,7 @@ export function describeHang({ operation, path, ms }: Hang): string {
   if (operation === 'thread') return `the thread ${path} has made no progress for ${ms / 1000} s: check the disks and the CPU load`;
   if (operation === 'lookup') return `the DNS lookup of ${path} has not returned for ${ms / 1000} s: check the name and the name servers`;
   // A call that waits for a thread cannot be told from one that waits for the disk.
-  return `${operation} of ${path} has not returned for ${ms / 1000} s: either other work fills Node's thread pool (UV_THREADPOOL_SIZE), or the disk or mount is not responding`;
+  return `${operation} of ${path} has not returned for ${ms / 1000} s: check whether other work fills Node's thread pool (UV_THREADPOOL_SIZE), or whether the disk or mount hangs`;
 }
 
 export class FileWatch {
