@@ -67,6 +67,10 @@ export class Placement {
     });
   }
 
+  get laggingFollowers(): MemberId[] {
+    return this.#member.peers.filter((id) => this.#fitnessOf(id)?.problem === 'lagging');
+  }
+
   /** Returns the best of the followers in `candidates`: by health, then by priority, and then by match index. */
   best(candidates: readonly MemberId[]): MemberId | undefined {
     const matchOf = (id: MemberId): number => this.#followers.get(id)?.match ?? 0;

@@ -197,6 +197,11 @@ export class Raft {
     return this.#role.role === 'leader' ? this.#role.placement.slowDisks : [];
   }
 
+  /** The followers that report the problem `lagging`. Empty unless this member is the leader. */
+  get laggingFollowers(): readonly MemberId[] {
+    return this.#role.role === 'leader' ? this.#role.placement.laggingFollowers : [];
+  }
+
   #maybeBecomeLeader(candidate: Candidate): void {
     if (candidate.elected) this.#role = new Leader(this.#member, candidate.predecessor);
   }

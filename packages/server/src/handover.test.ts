@@ -314,7 +314,7 @@ test('a stream of renewals with `hasleader` ends at the installation, so that it
   assert.match(String(seen.end), /server stopped/);
 });
 
-test('a connection that a starting member holds is served by the one that replaces it', async (t) => {
+test('a connection that a starting member holds is answered once the one that replaces it has caught up', async (t) => {
   const { tenants, members, name, root, lag, catchUp } = await startCluster(t, false);
   await root.call(auth.authDisable, {});
   const index = NAMES.indexOf(name);
@@ -322,8 +322,11 @@ test('a connection that a starting member holds is served by the one that replac
   await lag(async () => {});
   const cluster = NAMES.map((each) => `${each}=http://${each}:2380`).join();
   tenants.servers[index] = await members.waitFor(members.start(name, `http://${name}:2380`, cluster));
-  const read = tenants.connect(name).send(range, { key: utf8('filler') });
-  await catchUp();
+  const channel = members.channel(name);
+  t.after(() => channel.close());
+  const read = channel.unary(range, pb.RangeRequest.create({ key: utf8('filler') }));
+  members.machine(name).disk.callMs = 5;
+  await catchUp(() => assert.equal(channel.isReady, false));
   assert.equal((await members.waitFor(read)).count, 1);
 });
 

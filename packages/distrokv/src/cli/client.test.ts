@@ -177,7 +177,7 @@ test('an endpoint that accepts connections but never responds is skipped, and is
   assert.equal(put.code, 1);
   assert.match(
     put.err,
-    /^Error: cannot reach 127\.0\.0\.1:\d+: no connection within (180 ms: the server accepted the connection but did not complete the HTTP\/2 handshake: it is hung or .*|200 ms: .*)\n$/,
+    /^Error: cannot reach 127\.0\.0\.1:\d+: no connection within (180 ms: the server accepted the connection but did not complete the HTTP\/2 handshake: it is catching up, is hung or .*|200 ms: .*)\n$/,
   );
 });
 

@@ -1,10 +1,10 @@
 // The `endpoint status` command. It queries all endpoints concurrently, prints the results that arrive, and then fails
 // if any endpoint did not respond.
-import type { Client } from '@distrokv/client';
+import { type Client, ClientError } from '@distrokv/client';
 import { CommandError } from '../errors.ts';
 import type { Host } from '../host.ts';
 import type { EndpointStatus } from '../output/formatter.ts';
-import { withRemedy } from '../client/error-advice.ts';
+import { NO_HANDSHAKE_ADVICE, withRemedy } from '../client/error-advice.ts';
 import { type Globals, withClient } from '../client/globals.ts';
 import { diagnostic } from './diagnostic.ts';
 import { defaultFormat, endpointError } from './endpoints.ts';
@@ -31,10 +31,16 @@ export async function runEndpointStatus(host: Host, globals: Globals): Promise<v
     const progress = new Set(results.flatMap(({ status }) => (status instanceof Error ? [] : status.membershipProgress)));
     for (const line of progress) host.stderr.write(`Membership: ${line}.\n`);
     const failed = results.flatMap(({ endpoint, status }) =>
-      status instanceof Error ? [`${endpoint}: ${withRemedy(status.message)}`] : [],
+      status instanceof Error ? [`${endpoint}: ${describeFailure(status, responding.length > 0)}`] : [],
     );
     if (failed.length > 0) throw new CommandError('failed', `failed to get the status of ${failed.join('; ')}`);
   });
+}
+
+/** If other members have responded, their warnings name a member that is catching up. */
+function describeFailure({ cause, message }: Error, haveOthersResponded: boolean): string {
+  const hasNoHandshake = cause instanceof ClientError && cause.reasons.includes('handshake-timeout');
+  return hasNoHandshake && !haveOthersResponded ? `${message}: ${NO_HANDSHAKE_ADVICE}` : withRemedy(message);
 }
 
 async function statusOf(client: Client, endpoint: string): Promise<EndpointStatus> {

@@ -17,6 +17,10 @@ const remedies: readonly (readonly [fragment: string, remedy: string])[] = [
   ['given member URLs are invalid', 'each URL must be http://HOST:PORT or https://HOST:PORT'],
 ];
 
+/** A member completes no handshake until it has caught up, and a restart would only make that start over. */
+export const NO_HANDSHAKE_ADVICE =
+  'it is catching up, is hung or is a different kind of server: to see which, run "distrokv status --cluster" with --endpoints of another member';
+
 /** Returns the error's message on a single line. */
 export function formatError(error: ClientError): string {
   return messageLine(error.message);
@@ -45,7 +49,6 @@ export function formatErrorWithRemedy(error: ClientError, commandName?: string):
     return `cannot reach ${formatError(error)}: the endpoint does not use TLS: specify it as http://HOST:PORT`;
   if (reasons.includes('tls')) return `cannot reach ${formatError(error)}: check --cacert, --cert and --key`;
   if (commandName === 'migrate') return `cannot reach ${formatError(error)}: check that etcd runs at the endpoints of --from`;
-  if (reasons.includes('handshake-timeout'))
-    return `cannot reach ${formatError(error)}: it is hung or is a different kind of server: restart it, or choose another with --endpoints HOST:PORT`;
+  if (reasons.includes('handshake-timeout')) return `cannot reach ${formatError(error)}: ${NO_HANDSHAKE_ADVICE}`;
   return `cannot reach ${formatError(error)}: start a server with "distrokv server", or specify one with --endpoints HOST:PORT`;
 }

@@ -11,7 +11,7 @@ test('a call that arrives in a new term does not overtake those that wait for th
     isReady: true,
     isStale: false,
     timeoutMs: 7000,
-    welcomesClients: Promise.resolve(),
+    onWelcomeChange() {},
     onLeaderChange() {},
     onReadinessChange() {},
     outages: { onLeaderless() {} },

@@ -13,7 +13,7 @@
 // A member is `behind` while it receives a snapshot, and its successor until it has caught up. It would propose a write,
 // but learn the result late or never. So new calls that need the cluster are held then too, except those that renew a
 // lease or release what others wait for.
-import { defined } from '@distrokv/base';
+import { type Deferred, deferred, defined } from '@distrokv/base';
 import type { Timer, Timers } from '@distrokv/env';
 import type { GrpcError, ServerCall } from '@distrokv/grpc';
 import { owned } from '@distrokv/mvcc';
@@ -55,6 +55,8 @@ export interface Tenure {
   readonly state: 'serving' | 'behind' | 'replaced';
   /** Whether an earlier member had caught up. This one's store is then newer than one that has authorized calls. */
   readonly followsReadyMember: boolean;
+  /** Returns a promise while new connections must wait (`readiness.ts`). A later member may be the one to resolve it. */
+  untilWelcome(): Promise<void> | undefined;
   /** Returns a function that stays valid for later members, and serves `path` with `serve` until one of them calls this. */
   route(path: string, serve: Serve): Serve;
   /** Serves an interrupted call again. `request` must not be borrowed. */
@@ -63,7 +65,7 @@ export interface Tenure {
 
 export type ServingReplica = Pick<
   Replica,
-  'isReady' | 'isStale' | 'onLeaderChange' | 'onReadinessChange' | 'outages' | 'term' | 'timeoutMs' | 'welcomesClients'
+  'isReady' | 'isStale' | 'onLeaderChange' | 'onReadinessChange' | 'onWelcomeChange' | 'outages' | 'term' | 'timeoutMs'
 >;
 
 interface Current extends Tenure {
@@ -93,6 +95,7 @@ export class Handover {
   /** From the end of a member until the next one knows a leader or welcomes clients. */
   #isBetween = false;
   #wasReady = false;
+  #welcome: Deferred<void> | undefined = deferred();
   #isClosed = false;
 
   constructor(timers: Pick<Timers, 'after' | 'defer'>) {
@@ -111,14 +114,12 @@ export class Handover {
         if (this.isReplaced) return 'replaced';
         return this.isCatchingUp || this.snapshotTerm === replica.term ? 'behind' : 'serving';
       },
+      untilWelcome: () => this.#welcome?.promise,
       route: (path, serve) => this.#route(path, serve),
       resume: (path, request, call) => this.#hold(this.#routes.get(path) as Route, request, call),
     };
     this.#current = current;
-    void replica.welcomesClients.then(() => {
-      current.isCatchingUp = false;
-      this.#takeOver(current);
-    });
+    replica.onWelcomeChange((isWelcoming) => this.#timers.defer(() => this.#setWelcoming(current, isWelcoming)));
     replica.onLeaderChange(() => this.#timers.defer(() => this.#takeOver(current)));
     replica.onReadinessChange(() => this.#releaseSoon());
     // The chain rejects a call that requires a leader while there is none, so that one need not wait.
@@ -138,12 +139,22 @@ export class Handover {
     current.isReplaced = true;
     this.#wasReady ||= current.replica.isReady && !current.replica.isStale;
     this.#isBetween = true;
+    this.#welcome ??= deferred();
   }
 
   /** Fails the held calls, because no member will follow. */
   close(): void {
     this.#isClosed = true;
     for (const held of this.#held) held.fail(serverStopped());
+  }
+
+  #setWelcoming(current: Current, isWelcoming: boolean): void {
+    if (current.isReplaced) return;
+    if (!isWelcoming) return void (this.#welcome ??= deferred());
+    this.#welcome?.resolve();
+    this.#welcome = undefined;
+    current.isCatchingUp = false;
+    this.#takeOver(current);
   }
 
   /** The chain of a member that is behind serves what it can, and returns the other calls in the same order. */

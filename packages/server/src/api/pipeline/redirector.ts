@@ -23,6 +23,7 @@ import { steppedAside, timedOut } from '../../consensus/replica/errors.ts';
 import type { Replica } from '../../consensus/replica/replica.ts';
 import { isOwnClient, isPatient, isProxied, isSteerable, resumesStream, sendsRemainingTimeout } from '../../common/clients.ts';
 import { ConnectionHolds, type Drain } from './connection-holds.ts';
+import type { Tenure } from './handover.ts';
 
 /** A client that uses one endpoint at a time dials the next after 250 ms (RFC 8305), so a shorter hold is useless. */
 const MIN_HOLD_MS = 300;
@@ -44,7 +45,8 @@ export interface RedirectorOptions {
   readonly env: Pick<Env, 'clock' | 'timers'>;
   readonly config: { readonly steersClients?: boolean | undefined };
   readonly stalls: { readonly starvedMs: number } | undefined;
-  readonly replica: Pick<Replica, 'fitness' | 'leadership' | 'outages' | 'timeoutMs' | 'welcomesClients'>;
+  readonly replica: Pick<Replica, 'fitness' | 'leadership' | 'outages' | 'timeoutMs'>;
+  readonly tenure?: Pick<Tenure, 'untilWelcome'>;
 }
 
 interface ConnectionState {
@@ -66,7 +68,6 @@ export class Redirector {
   readonly #tracked = new Map<ServerCall, () => void>();
   readonly #abandoned = new WeakSet<ServerCall>();
   readonly #holds: ConnectionHolds;
-  #welcome: Promise<void> | undefined;
 
   constructor(context: RedirectorOptions) {
     this.#context = context;
@@ -76,7 +77,6 @@ export class Redirector {
   start(): void {
     const { config, replica } = this.#context;
     if (config.steersClients === false) return;
-    this.#welcome = replica.welcomesClients.then(() => (this.#welcome = undefined));
     replica.fitness.onChange(({ stepsAside }) => {
       if (stepsAside) this.isActive = true;
       else if (this.isActive) this.stop();
@@ -92,11 +92,15 @@ export class Redirector {
 
   /** See `Server.holdConnections`. */
   hold(peer: string): ConnectionHold | undefined {
-    if (this.#welcome !== undefined || !this.isActive) return this.#welcome;
+    const { config, replica, tenure } = this.#context;
+    const welcome = config.steersClients === false ? undefined : tenure?.untilWelcome();
+    if (welcome !== undefined || !this.isActive) return welcome;
     const predecessors = this.#holds.takePredecessors(peer);
-    if (predecessors.length === 0 && this.#context.replica.fitness.canServe) return undefined;
+    if (predecessors.length === 0 && replica.fitness.canServe) return undefined;
     const holdMs = predecessors.length === 0 ? BLIND_HOLD_MS : Math.min(...predecessors.map((drain) => drain.holdMs));
-    return this.#holds.hold(holdMs).then(() => (connection) => this.#opened(connection, predecessors));
+    // The member may have found a leader, or have been replaced, by the end of the hold.
+    const released = this.#holds.hold(holdMs).then(() => tenure?.untilWelcome());
+    return released.then(() => (connection) => this.#opened(connection, predecessors));
   }
 
   /**

@@ -101,9 +101,14 @@ export class Leadership {
 
   /** The warnings for this member's status. */
   get warnings(): string[] {
-    return this.slowDisks.map(
+    const slow = this.slowDisks.map(
       ({ name, syncMs }) => `member ${name} has a slow disk, whose syncs take ${syncMs} ms or more: give it a faster or a dedicated one`,
     );
+    // Such a member may be unable to speak for itself.
+    const behind = this.#options.raft.laggingFollowers.map(
+      (id) => `member ${this.#nameOf(id)} is catching up, and may accept no connection until it has: wait, or check its disk, CPU and link`,
+    );
+    return [...slow, ...behind];
   }
 
   /**

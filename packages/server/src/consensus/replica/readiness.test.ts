@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { fromUtf8, utf8 } from '@distrokv/base';
 import { type Channel, GrpcError } from '@distrokv/grpc';
-import type { Auth } from '@distrokv/mvcc';
 import {
   type Method,
   type Service,
@@ -20,10 +19,10 @@ import {
 import { type ServerConfig, parseEndpointUrls } from '../../common/config.ts';
 import type { RunningServer } from '../../running-server.ts';
 import { Members } from '../../test-support/members.ts';
-import { Readiness } from './readiness.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
 const KEY = utf8('k');
+const THIN_LINK = { delayMs: 1, jitterMs: 0, bytesPerSecond: 20_000, loss: 0 };
 const NOT_READY = { code: 'unavailable', message: /^etcdserver: no leader has brought this member up to date yet/ };
 const NO_TOKEN = { message: 'etcdserver: user name is empty' };
 
@@ -212,15 +211,41 @@ test('a restarted member completes no gRPC connection until it has caught up, bu
   assert.equal((await members.waitFor(firstCheck)).status, health.ServingStatus.SERVING);
 });
 
-test('connections are held for one election timeout without a leader, and for 5 s while catching up', async () => {
-  const isHeldAt = (ms: number, hasLeader: boolean): Promise<boolean> => {
-    const readiness = new Readiness({ auth: { sum: 0 } as Auth, members: [] }, { entries: () => [] });
-    if (hasLeader) readiness.leaderFound();
-    readiness.tick(ms, 1000);
-    return Promise.race([readiness.welcomesClients, Promise.resolve(true)]).then((isHeld) => isHeld === true);
-  };
-  assert.deepEqual([await isHeldAt(900, false), await isHeldAt(1000, false)], [true, false]);
-  assert.deepEqual([await isHeldAt(4900, true), await isHeldAt(5000, true)], [true, false]);
+/** Restarts n3 without a leader in reach. Its link is then too thin for it to catch up within 20 s. */
+async function restartFarBehind(t: TestContext): Promise<Cluster> {
+  const cluster = await Cluster.begin(t, NAMES);
+  await cluster.stop('n3');
+  for (let i = 0; i < 8; i++) await cluster.call('n1', pb.KV.methods.put, { key: KEY, value: new Uint8Array(50_000) });
+  for (const peer of ['n1', 'n2']) cluster.members.world.network.sockets.shape(peer, 'n3', THIN_LINK);
+  cluster.isolate('n3');
+  await cluster.start('n3');
+  return cluster;
+}
+
+/** Whether a new connection is answered within `ms`. */
+async function accepts(cluster: Cluster, name: string, ms: number): Promise<boolean> {
+  const channel = cluster.channel(name);
+  channel.unary(health.Health.methods.check, { service: '' }).catch(() => {});
+  await cluster.members.time.advance(ms);
+  return channel.isReady;
+}
+
+test('connections are held for as long as a member catches up under a leader, whose status says so', async (t) => {
+  const cluster = await restartFarBehind(t);
+  const { members } = cluster;
+  assert.equal(await accepts(cluster, 'n3', 2000), true, 'without a leader');
+  cluster.isolate('n3', false);
+  await members.time.advance(5000);
+  assert.equal(await accepts(cluster, 'n3', 3000), false);
+  assert.deepEqual([await members.httpStatus('n3', 'GET /livez'), await members.httpStatus('n3', 'GET /readyz')], [200, 503]);
+  const { warnings } = await cluster.call(members.world.leader?.name ?? assert.fail(), pb.Maintenance.methods.status, {});
+  assert.match(warnings.join(), /member n3 is catching up/);
+
+  cluster.isolate('n3');
+  assert.equal(await accepts(cluster, 'n3', 3000), true, 'after it has lost the leader again');
+  cluster.isolate('n3', false);
+  await members.waitFor(cluster.servers.get('n3')?.ready ?? assert.fail());
+  assert.equal(await accepts(cluster, 'n3', 3000), true);
 });
 
 test('a member that restarts without a quorum serves local reads, and authorizes its watches again when a leader appears', async (t) => {

@@ -14,8 +14,9 @@
 //   nothing.
 //
 // The rule is enforced for every request in `api/handlers/context.ts`. To spare requests the wait, the member also holds
-// back new connections for a short while, so that clients stay with the other members.
-import { type LogIndex, deferred, logIndex } from '@distrokv/base';
+// back new connections until it is ready, as etcd does, so that clients stay with the other members. Only a member
+// without a leader accepts them, because its clients may have no better one, and it can tell them what is wrong.
+import { type LogIndex, logIndex } from '@distrokv/base';
 import { type Store, commandKindOf } from '@distrokv/mvcc';
 import type { Entry, RaftStatus } from '@distrokv/raft';
 import type { RaftLog } from '../raft-log/raft-log.ts';
@@ -23,9 +24,6 @@ import { ProposalReader } from './proposal-codec.ts';
 
 /** How much of the log one tick searches for auth changes. */
 const SCAN_BYTES = 1 << 20;
-
-/** How long after its start a member that is catching up holds back connections. */
-const MAX_HOLD_MS = 5000;
 
 type State = 'starting' | 'stale' | 'catching-up' | 'caught-up';
 
@@ -37,7 +35,8 @@ export class Readiness {
   /** The unapplied entries up to this index contain no auth change. */
   #scannedIndex: LogIndex = logIndex(0);
   #authSum: number;
-  readonly #welcome = deferred<void>();
+  #isWelcoming = false;
+  #onWelcomeChange: (isWelcoming: boolean) => void = () => {};
 
   constructor(store: Pick<Store, 'auth' | 'members'>, log: Pick<RaftLog, 'entries'>) {
     this.#store = store;
@@ -53,19 +52,18 @@ export class Readiness {
     return this.#state === 'stale';
   }
 
-  /** Resolves when the member is ready, or is unlikely to be soon. Clients are then better off with an error. */
-  get welcomesClients(): Promise<void> {
-    return this.#welcome.promise;
+  /** A member welcomes new connections while it is ready or has no leader. It does not at first. */
+  onWelcomeChange(listener: (isWelcoming: boolean) => void): void {
+    this.#onWelcomeChange = listener;
   }
 
   /** A leader that exists makes contact within an election timeout. */
-  tick(sinceStartMs: number, electionMs: number): void {
-    if (sinceStartMs >= MAX_HOLD_MS || (this.#state === 'starting' && sinceStartMs >= electionMs)) this.#welcome.resolve();
+  tick(leaderSilentMs: number, electionMs: number): void {
+    this.#welcome(this.isReady || leaderSilentMs >= electionMs);
   }
 
-  /** The connections that are held may outlive this member, and the next one does not know of them. */
-  stop(): void {
-    this.#welcome.resolve();
+  #welcome(isWelcoming: boolean): void {
+    if (isWelcoming !== this.#isWelcoming) this.#onWelcomeChange((this.#isWelcoming = isWelcoming));
   }
 
   onChange(listener: (isReady: boolean) => void): void {
@@ -112,7 +110,7 @@ export class Readiness {
   #enter(state: State): void {
     const wasReady = this.isReady;
     this.#state = state;
-    if (this.isReady) this.#welcome.resolve();
+    if (this.isReady) this.#welcome(true);
     if (this.isReady !== wasReady) for (const listener of this.#listeners) listener(this.isReady);
   }
 }

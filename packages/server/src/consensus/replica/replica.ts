@@ -216,7 +216,6 @@ export class Replica {
   /** Stops the replica. Pending requests fail with "server stopped". Entries that were applied stay applied. */
   async stop(): Promise<void> {
     this.#stopped = true;
-    this.#readiness.stop();
     this.#tickTimer?.cancel();
     this.#proposals.failAll(serverStopped());
     this.#readBarrier.failAll(serverStopped());
@@ -271,9 +270,9 @@ export class Replica {
     return this.#readiness.isStale;
   }
 
-  /** See `Readiness.welcomesClients`. */
-  get welcomesClients(): Promise<void> {
-    return this.#readiness.welcomesClients;
+  /** See `Readiness.onWelcomeChange`. */
+  onWelcomeChange(listener: (isWelcoming: boolean) => void): void {
+    this.#readiness.onWelcomeChange(listener);
   }
 
   onReadinessChange(listener: (isReady: boolean) => void): void {
@@ -494,11 +493,17 @@ export class Replica {
     this.#proposals.flush(); // Even if the disk hangs, batched commands must get a deadline.
     this.#proposals.expire();
     this.#readBarrier.tick();
-    this.#readiness.tick(sinceStartMs, this.#options.electionMs);
+    this.#readiness.tick(Math.min(sinceStartMs, this.#leaderSilentMs), this.#options.electionMs);
     this.#levels.poll();
     this.leadership.handOverIfDue();
     this.#processReady();
     this.#checkFitness(sinceStartMs);
+  }
+
+  /** A member that cannot campaign never forgets its leader, so knowing one is not enough. */
+  get #leaderSilentMs(): number {
+    if (this.#softState.role === 'leader') return 0;
+    return this.leaderless.currentMs ?? this.#raft.status().ticksSinceLeader * this.#options.heartbeatMs;
   }
 
   #checkFitness(sinceStartMs: number): void {
