@@ -203,10 +203,12 @@ export class Chain {
     return isPatient(call) && valueOf(endpoint.dependsOn, request) === 'cluster' ? 'recheck' : 'none';
   }
 
-  #checkMember({ servedBy }: Endpoint, request: unknown, call: ServerCall): void {
+  #checkMember({ isUnary, servedBy }: Endpoint, request: unknown, call: ServerCall): void {
     const { replica } = this.#context;
     if (replica.isLearner && valueOf(servedBy, request) === 'voters') throw notSupportedForLearner();
-    if (replica.leader === undefined && servedBy !== 'always' && requiresLeader(call)) throw noLeader();
+    if (replica.leader !== undefined || servedBy === 'always' || !requiresLeader(call)) return;
+    // etcd's Go client gives a watch up on this error, so a new stream sits out an election, as an open one does.
+    if (isUnary || replica.outages.isLeaderless) throw noLeader();
   }
 
   /** Returns a promise if the leader is behind with deleting an expired key that the request could observe. */

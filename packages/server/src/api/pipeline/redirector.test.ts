@@ -367,6 +367,24 @@ for (const client of [OWN, RUST])
     assert.match(String(ending), client === OWN ? /request timed out/ : /undefined/);
   });
 
+test('a new watch with hasleader is rejected only when an open one would end', async (t) => {
+  const fixture = await Fixture.start(t);
+  const { members, servers, healthy } = fixture;
+  const channel = fixture.channel(fixture.victim, GO);
+  await fixture.call(channel, pb.Maintenance.methods.status, {});
+  // Without a quorum, the member knows at once that it has no leader, and finds no other.
+  await members.stop(...servers.filter((_, i) => NAMES[i] !== fixture.victim && NAMES[i] !== healthy));
+  await members.stop(...servers.filter((_, i) => NAMES[i] === healthy));
+  await assert.rejects(fixture.call(channel, pb.KV.methods.range, { key: KEY, serializable: true }, HAS_LEADER), /no leader$/);
+  let end: unknown;
+  void fixture.watch(channel, HAS_LEADER).then((error) => (end = error));
+  await members.time.advance(500);
+  assert.equal(end, undefined);
+  await members.time.advance(3000);
+  assert.match(String(end), /no leader$/);
+  assert.match(String(await members.waitFor(fixture.watch(channel, HAS_LEADER))), /no leader$/);
+});
+
 test('of the writes in one proposal, only one with hasleader ends early, with an unknown outcome', async (t) => {
   const fixture = await Fixture.start(t);
   const channels = [GO, RUST, OWN].map((client) => fixture.channel(fixture.victim, client));

@@ -5,6 +5,8 @@ import { LEADERLESS_ELECTIONS, STRANDED_ELECTIONS } from './limits.ts';
 export class Outages {
   /** Whether this member has been stuck for `STRANDED_ELECTIONS`. */
   isStranded = false;
+  /** Whether there had been no leader for `LEADERLESS_ELECTIONS` at the last tick. */
+  isLeaderless = false;
   readonly #electionMs: number;
   #leaderSeenMs = 0;
   #stuckSinceMs = Infinity;
@@ -32,8 +34,8 @@ export class Outages {
     if (!isLeftBehind || applied !== this.#applied) this.#stuckSinceMs = Infinity;
     if (isLeftBehind) this.#stuckSinceMs = Math.min(this.#stuckSinceMs, sinceStartMs);
     this.#applied = applied;
-    if (sinceStartMs - this.#leaderSeenMs >= LEADERLESS_ELECTIONS * this.#electionMs)
-      for (const listener of this.#leaderlessListeners) listener();
+    this.isLeaderless = sinceStartMs - this.#leaderSeenMs >= LEADERLESS_ELECTIONS * this.#electionMs;
+    if (this.isLeaderless) for (const listener of this.#leaderlessListeners) listener();
     this.isStranded = sinceStartMs - this.#stuckSinceMs >= STRANDED_ELECTIONS * this.#electionMs;
     if (this.isStranded) for (const listener of this.#strandedListeners) listener();
   }
