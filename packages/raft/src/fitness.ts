@@ -39,6 +39,8 @@ const HUNG_TIMEOUTS = 5;
 /** Members get over a common slowdown at different moments, so the majority's vitals count at their recent worst. */
 const PEAK_TIMEOUTS = 2;
 const SLOW_DISK_TIMEOUTS = 3;
+/** The others need this long to elect a successor to a leader whose entries could not reach them. */
+const CUT_OFF_TIMEOUTS = 3;
 /** After a relapse, a member stays aside for this long. The time doubles with each further one. */
 const FIRST_PROBATION_TIMEOUTS = 2;
 const MAX_PROBATION_TIMEOUTS = 16;
@@ -85,6 +87,7 @@ export class FitnessJudge {
   #otherLeaderAtTick = -Infinity;
   /** The term whose leader says that it does not hear this member. */
   #unheardInTerm: Term | undefined;
+  #cutOffAtTick = -Infinity;
 
   #survey: Survey | undefined;
   #surveyAtTick = -Infinity;
@@ -114,6 +117,16 @@ export class FitnessJudge {
   /** Whether the oldest write in flight has been running for an election timeout, not counting its wait for others. */
   get isWriteOverdue(): boolean {
     return this.#writeTicks >= this.#member.limits.electionTicks && this.#member.log.durableWriteId === this.#durableWriteId;
+  }
+
+  /** Whether this member has just been a leader whose entries could not reach a quorum. It would win again, with its longer log. */
+  get wasCutOff(): boolean {
+    return this.#ticks - this.#cutOffAtTick < CUT_OFF_TIMEOUTS * this.#member.limits.electionTicks;
+  }
+
+  /** Called at every tick at which this member is such a leader. */
+  recordCutOff(): void {
+    this.#cutOffAtTick = this.#ticks;
   }
 
   /** The members that are silent or have a problem, as of the latest survey. */
@@ -215,9 +228,10 @@ export class FitnessJudge {
     this.#outdoneAtTick = this.#ticks;
   }
 
-  /** Whether this member has lost its leader, and either a quorum too or no other member has. */
+  /** Whether this member has lost its leader, and either a quorum too or no other member has; or leads, and is cut off. */
   get #isIsolated(): boolean {
     const silenceTicks = silenceTicksOf(this.#member);
+    if (this.#ticks - this.#cutOffAtTick < silenceTicks) return true;
     // A member that has just started needs time to connect.
     if (this.#ticks - this.#leaderSeenAtTick < silenceTicks || this.#ticks < this.#member.limits.electionTicks) return false;
     if (this.#ticks - this.#quorumHeardAtTick >= silenceTicks) return true;

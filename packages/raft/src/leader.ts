@@ -134,9 +134,9 @@ export class Leader {
     return voter === this.leader ? this.#ticks : (this.#followers.get(voter)?.lastContactTick ?? 0);
   }
 
-  /** Whether this member may remain leader: it can reach a quorum, and it has not been removed. */
+  /** Whether this member may remain leader: its heartbeats and entries can reach a quorum, and it has not been removed. */
   get canLead(): boolean {
-    return this.hasQuorum && !this.isRemoved;
+    return this.hasQuorum && !this.placement.mustStepDown && !this.isRemoved;
   }
 
   /**

@@ -10,10 +10,14 @@
 //
 // Without a healthy voter, the leader stays. A transfer suspends writes, for an election timeout if it fails. The target
 // must therefore be nearly up to date, and attempts are far apart.
+//
+// A leader whose heartbeats arrive but whose entries do not, as when its link drops large packets, cannot bring a target
+// up to date. It counts as isolated, and steps down if the others can elect a leader without it.
 import type { LogIndex, MemberId } from '@distrokv/base';
 import type { MemberState } from './member-state.ts';
 import type { Fitness } from './messages.ts';
 import type { Progress } from './progress.ts';
+import { isQuorum } from './quorum.ts';
 import type { Handover, SlowDisk } from './types.ts';
 
 /** The priority of a member that reports none. */
@@ -27,6 +31,8 @@ const TIMEOUTS: Readonly<Record<Handover['reason'], { readonly healthy: number; 
 };
 /** A joining member may vote once its disk is at most this many election timeouts behind the commit index. */
 const JOIN_LAG_TIMEOUTS = 3;
+/** Entries cannot reach a follower once its connection has been blocked for this many election timeouts. Replacing one takes less. */
+const BLOCKED_TIMEOUTS = 2;
 
 /** An instance belongs to one leader and term. */
 export class Placement {
@@ -38,6 +44,8 @@ export class Placement {
   readonly #maxLagTicks: number;
   /** The commit index at each of the latest ticks, oldest first. */
   readonly #commits: LogIndex[] = [];
+  /** For how many ticks each follower has answered heartbeats behind a blocked connection, since it reached `match`. */
+  readonly #blocked = new Map<MemberId, { readonly match: LogIndex; readonly ticks: number }>();
   #ticks = 0;
   #lastAttemptTick = -Infinity;
 
@@ -49,10 +57,36 @@ export class Placement {
 
   /** `ticks` is the leader's count, to which `Progress.lastContactTick` refers. */
   tick(ticks: number): void {
-    const { peers, log, limits } = this.#member;
+    const { peers, log, limits, fitness } = this.#member;
     this.#ticks = ticks;
     if (this.#commits.push(log.commit) > JOIN_LAG_TIMEOUTS * limits.electionTicks) this.#commits.shift();
     this.#healthyTicks = new Map(peers.map((id) => [id, this.#isHealthy(id) ? (this.#healthyTicks.get(id) ?? 0) + 1 : 0]));
+    for (const [id, progress] of this.#followers) {
+      const { match } = progress;
+      if (this.#blocked.get(id)?.match !== match) this.#blocked.delete(id);
+      if (match < log.lastIndex && this.#isResponsive(progress) && fitness.selfReport?.blockedPeers?.includes(id) === true)
+        this.#blocked.set(id, { match, ticks: (this.#blocked.get(id)?.ticks ?? 0) + 1 });
+    }
+    if (this.#isCutOff) fitness.recordCutOff();
+  }
+
+  /** Whether this leader should step down without a transfer. */
+  get mustStepDown(): boolean {
+    return this.#isCutOff && isQuorum(this.#member.configuration, (id) => this.#responds(id));
+  }
+
+  /** Whether a quorum answers heartbeats, but entries cannot reach one. */
+  get #isCutOff(): boolean {
+    if (this.#blocked.size === 0) return false;
+    const { id: leader, configuration, limits } = this.#member;
+    const isBlocked = (id: MemberId): boolean => (this.#blocked.get(id)?.ticks ?? 0) >= BLOCKED_TIMEOUTS * limits.electionTicks;
+    const answers = (id: MemberId): boolean => id === leader || this.#responds(id);
+    return isQuorum(configuration, answers) && !isQuorum(configuration, (id) => answers(id) && !isBlocked(id));
+  }
+
+  #responds(id: MemberId): boolean {
+    const progress = this.#followers.get(id);
+    return progress !== undefined && this.#isResponsive(progress);
   }
 
   /** A member that restarts quickly may never look unhealthy at a tick. */

@@ -93,8 +93,8 @@ export class Raft {
 
   /**
    * Starts an election now, beginning with a pre-vote, which members with an active leader reject. It has no effect on
-   * a leader, a non-voter, a member with a stalled disk or a member in a lease's quiet period. A sole voter ignores the
-   * quiet period, since no other member can hold a lease.
+   * a leader, a non-voter, a member with a stalled disk, a former leader whose entries were blocked, or a member in a
+   * lease's quiet period. A sole voter ignores the quiet period, since no other member can hold a lease.
    */
   campaign(): void {
     const { votingPeers, isInQuietPeriod } = this.#member;
@@ -128,7 +128,7 @@ export class Raft {
 
   get #canCampaign(): boolean {
     const { isPromotable, votingPeers, fitness } = this.#member;
-    return isPromotable && !(fitness.isWriteOverdue && votingPeers.length > 0);
+    return isPromotable && !((fitness.isWriteOverdue || fitness.wasCutOff) && votingPeers.length > 0);
   }
 
   #maybeBecomeCandidate(preCandidate: PreCandidate): void {

@@ -111,6 +111,8 @@ export interface ApplyAhead {
 export interface SelfReport extends Pick<Fitness, 'priority' | 'syncMs' | 'canLead'> {
   /** How long an event has recently had to wait, on average, because the process was kept from running. */
   readonly stallMs: number;
+  /** The peers to which the connection for appends has stopped carrying bytes. On a link that is only thin, it has not. */
+  readonly blockedPeers?: readonly MemberId[];
 }
 
 /** A member's judgment of itself. It is the same object for as long as nothing changes. */

@@ -369,12 +369,12 @@ for (const client of [OWN, RUST])
 
 test('a new watch with hasleader is rejected only when an open one would end', async (t) => {
   const fixture = await Fixture.start(t);
-  const { members, servers, healthy } = fixture;
+  const { members, servers } = fixture;
   const channel = fixture.channel(fixture.victim, GO);
   await fixture.call(channel, pb.Maintenance.methods.status, {});
-  // Without a quorum, the member knows at once that it has no leader, and finds no other.
-  await members.stop(...servers.filter((_, i) => NAMES[i] !== fixture.victim && NAMES[i] !== healthy));
-  await members.stop(...servers.filter((_, i) => NAMES[i] === healthy));
+  // The member learns at once that its leader is gone, and finds no other.
+  await members.waitFor(Promise.all(servers.filter((_, i) => NAMES[i] !== fixture.victim).map((server) => server.stop({ graceMs: 0 }))));
+  await members.time.advance(200);
   await assert.rejects(fixture.call(channel, pb.KV.methods.range, { key: KEY, serializable: true }, HAS_LEADER), /no leader$/);
   let end: unknown;
   void fixture.watch(channel, HAS_LEADER).then((error) => (end = error));

@@ -40,6 +40,7 @@ export function grpcPeerTransport(options: PeerOptions, { config, env, logger }:
     part: (member) => peers.part(member),
     meet: (other) => peers.meet(other),
     connectedSinceMs: (peer) => peers.connectedSinceMs(peer),
+    blocked: () => peers.blocked(),
     moved: () => peers.moved,
     traffic: () => peers.traffic,
     levelOf: (peer) => peers.levelOf(peer),

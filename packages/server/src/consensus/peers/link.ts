@@ -79,6 +79,10 @@ export class PeerLink {
     return this.#stream;
   }
 
+  get isSilent(): boolean {
+    return this.#detector?.isSilent === true;
+  }
+
   /** Whether the connection has been silent for so long that it will probably be replaced. */
   get isOverdue(): boolean {
     return this.#detector?.isOverdue === true;

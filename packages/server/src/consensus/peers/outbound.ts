@@ -74,6 +74,11 @@ export class Outbound implements LinkEvents {
     return this.#connectedSinceMs;
   }
 
+  /** Whether the main connection has stopped carrying bytes. */
+  get isBlocked(): boolean {
+    return this.#current?.isSilent === true;
+  }
+
   get queuedBytes(): number {
     return this.#queuedBytes;
   }

@@ -242,6 +242,10 @@ export class Peers implements PeerSender {
     return this.#outbound.get(peer)?.release;
   }
 
+  blocked(): MemberId[] {
+    return [...this.#outbound].flatMap(([member, { isBlocked }]) => (isBlocked ? [member] : []));
+  }
+
   /** The members that are connected at an address that the configuration does not list. */
   get moved(): MovedPeer[] {
     return [...this.#outbound.values()].flatMap(({ moved }) => moved ?? []);

@@ -84,6 +84,11 @@ export class SilenceDetector {
     this.#checks = options.env.timers.every(options.electionMs / CHECKS_PER_ELECTION, () => this.#check());
   }
 
+  /** Whether the silence has lasted long enough for a probe. */
+  get isSilent(): boolean {
+    return this.#silentChecks >= SILENT_CHECKS_BEFORE_PROBE;
+  }
+
   /** Whether nothing has been acknowledged for an election timeout. */
   get isOverdue(): boolean {
     return this.#silentChecks >= CHECKS_PER_ELECTION;

@@ -46,7 +46,7 @@ export class Leadership {
     for (const peer of this.#down) if (peers.levelOf?.(peer) !== undefined) this.#down.delete(peer);
     // A target that cannot win its election would depose the leader for nothing.
     const canLead = isServing && this.isConnectedToQuorum && !this.#isStopping && !this.#diskFullMembers().has(id);
-    raft.selfReport = { priority, syncMs: log.syncMs, stallMs: stalls?.starvedMs ?? 0, canLead };
+    raft.selfReport = { priority, syncMs: log.syncMs, stallMs: stalls?.starvedMs ?? 0, canLead, blockedPeers: peers.blocked?.() ?? [] };
     if (!this.#hasMetAllVoters) this.#campaignIfAllConnected();
   }
 

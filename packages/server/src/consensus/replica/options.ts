@@ -20,6 +20,8 @@ export interface PeerSender {
   levelOf?(peer: MemberId): number | undefined;
   /** Likewise for its release, which is empty if the peer is too old to report it. */
   releaseOf?(peer: MemberId): string | undefined;
+  /** See `SelfReport.blockedPeers`. */
+  blocked?(): readonly MemberId[];
 }
 
 /**

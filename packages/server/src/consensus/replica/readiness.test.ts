@@ -22,7 +22,7 @@ import { Members } from '../../test-support/members.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
 const KEY = utf8('k');
-const THIN_LINK = { delayMs: 1, jitterMs: 0, bytesPerSecond: 20_000, loss: 0 };
+const THIN_LINK = { delayMs: 1, jitterMs: 0, bytesPerSecond: 100_000, loss: 0 };
 const NOT_READY = { code: 'unavailable', message: /^etcdserver: no leader has brought this member up to date yet/ };
 const NO_TOKEN = { message: 'etcdserver: user name is empty' };
 
@@ -215,7 +215,7 @@ test('a restarted member completes no gRPC connection until it has caught up, bu
 async function restartFarBehind(t: TestContext): Promise<Cluster> {
   const cluster = await Cluster.begin(t, NAMES);
   await cluster.stop('n3');
-  for (let i = 0; i < 8; i++) await cluster.call('n1', pb.KV.methods.put, { key: KEY, value: new Uint8Array(50_000) });
+  for (let i = 0; i < 10; i++) await cluster.call('n1', pb.KV.methods.put, { key: KEY, value: new Uint8Array(200_000) });
   for (const peer of ['n1', 'n2']) cluster.members.world.network.sockets.shape(peer, 'n3', THIN_LINK);
   cluster.isolate('n3');
   await cluster.start('n3');
