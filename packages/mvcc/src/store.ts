@@ -201,11 +201,9 @@ export class Store extends ReplicatedState {
     this.#isEntryOpen = false;
     const isComplete = this.deletions.pending.length === 0;
     this.digests.record(this, isComplete);
-    const isCompacted = state.compactRevision > this.#historyTrimmedTo;
-    if (isCompacted) this.#trimHistory(state.compactRevision);
     this.watches.publish(this.#writes.take(), state.revision);
-    // This must follow `publish`, which reads the entry's changes at revisions that the same entry may have compacted.
-    if (isCompacted) this.#retention.compacted(state.compactRevision);
+    // This must follow `publish`, which reads or defers the entry's changes at revisions that the same entry may have compacted.
+    if (state.compactRevision > this.#historyTrimmedTo) this.#trimHistory(state.compactRevision);
     this.#isWriteShared = !isComplete;
     return isComplete ? this.#endWrite() : writer.spill();
   }
@@ -235,6 +233,7 @@ export class Store extends ReplicatedState {
     this.#changesKeptFrom = keptFrom;
     this.authors.forget(compactRevision);
     this.#historyTrimmedTo = compactRevision;
+    this.#retention.compacted(compactRevision);
   }
 
   // --- Observing what has been applied. ---

@@ -65,7 +65,7 @@ test('for a sink that cannot stream, a large revision is delivered atomically, i
   const f = await filled();
   const { watches } = f.store;
   const sink = new RecordingSink(watches);
-  watches.create(watch(all, { prevKv: true }), sink);
+  const current = watches.create(watch(all, { prevKv: true }), sink);
   await f.del(del('k', { end: 'l' }));
   assert.equal(sink.batches.length, 0);
   let steps = 0;
@@ -76,9 +76,11 @@ test('for a sink that cannot stream, a large revision is delivered atomically, i
 
   for (const key of KEYS) await f.put(put(key, LARGE));
   while (watches.step());
+  watches.remove(current);
   await f.del(del('k', { end: 'l' }));
-  for (let i = 0; i < 3; i++) watches.step();
   const { revision } = f.store.state;
+  watches.create(watch(all, { prevKv: true, startRevision: revision }), sink);
+  for (let i = 0; i < 3; i++) watches.step();
   await f.put(put('elsewhere'));
   await f.compact(revision + 1);
   while (watches.step());
@@ -147,6 +149,46 @@ test('a streamed revision outlasts history compactions, and its changes go with 
   await compactAll();
   assert.deepEqual([...keys.history.between(0, large.revision)], []);
 });
+
+for (const Sink of [RecordingSink, StreamingSink])
+  for (const stepsBefore of ['the same entry', 0, 1, 3] as const)
+    test(`a current watcher of a ${Sink.name} gets a large delete that is compacted after ${stepsBefore} steps`, async () => {
+      const f = await filled();
+      const { watches, keys } = f.store;
+      const [sink, blocked, late] = [new Sink(watches), new Sink(watches), new Sink(watches)];
+      blocked.hasRoom = false;
+      for (const each of [sink, blocked]) watches.create(watch(all, { prevKv: true }), each);
+      const revision = f.store.state.revision + 1;
+      const deletion: Command = { kind: 'delete-range', request: del('k', { end: 'l' }) };
+      const compaction = (at: number): Command[] => [
+        { kind: 'put', request: put('elsewhere') },
+        { kind: 'compact', request: { revision: at, physical: false } },
+      ];
+      if (stepsBefore === 'the same entry') await f.apply(deletion, ...compaction(revision + 1));
+      else {
+        await f.apply(deletion);
+        for (let i = 0; i < stepsBefore; i++) watches.step();
+        await f.apply(...compaction(revision + 1));
+      }
+      await f.apply(...compaction(revision + 2));
+      await f.store.reclaim();
+      watches.create(watch(all, { startRevision: revision }), late);
+      blocked.resume();
+      while (watches.step());
+
+      const streamed = sink instanceof StreamingSink ? sink.streamed : [];
+      assert.deepEqual(
+        [...sink.all, ...streamed.flatMap(eventsOf)].map(shape),
+        KEYS.map((key) => [1, revision, key.charCodeAt(1), 0, LARGE.length]),
+      );
+      assert.equal(sink.compactedAt, undefined);
+      for (const other of [blocked, late]) assert.deepEqual([other.compactedAt, other.all], [revision + 2, []]);
+      for (const large of streamed) large.release();
+      await f.apply(...compaction(revision + 3));
+      await f.store.reclaim();
+      assert.deepEqual([...keys.history.between(0, revision)], []);
+      assert.ok(f.store.sizeBytes < LARGE.length, `${f.store.sizeBytes} bytes are kept`);
+    });
 
 test('the events of one revision for many groups are read a few groups at a time', async () => {
   const f = await StoreFixture.open();

@@ -11,6 +11,7 @@ import type { mvccpb } from '@distrokv/proto';
 import { isInRange } from '../key-range.ts';
 import { ResponseSizeLimit } from '../response-size-limit.ts';
 import type { History } from '../storage/history.ts';
+import type { KeptHistory } from './deferred-watchers.ts';
 import { EventBatch, eventBytes } from './event-batch.ts';
 import type { RevisionPart, StreamableRevision, WatchGroup } from './watcher.ts';
 
@@ -44,12 +45,13 @@ export class LargeRevision implements StreamableRevision {
   readonly #compactRevision: number;
   #measuredTo = 0;
 
-  constructor(owner: LargeRevisions, group: WatchGroup, revision: number) {
+  constructor(owner: LargeRevisions, group: WatchGroup, revision: number, kept: KeptHistory | undefined) {
     this.#owner = owner;
     this.group = group;
     this.revision = revision;
     this.#sizeLimit = new ResponseSizeLimit(owner.options.revisionBytes);
-    this.#compactRevision = owner.options.compactRevision();
+    this.#compactRevision = kept?.compactRevision ?? owner.options.compactRevision();
+    this.retention = kept?.retention;
   }
 
   get eventCount(): number {
@@ -138,10 +140,11 @@ export class LargeRevisions {
     this.cache = new PartCache(Math.min(CACHE.maxBytes, CACHE.fraction * options.revisionBytes));
   }
 
-  /** `revision` must be complete and not compacted. The caller must release the result. */
-  acquire(group: WatchGroup, revision: number): LargeRevision {
+  /** `revision` must be complete, and either not compacted or in `kept`, which this takes over. The caller must release the result. */
+  acquire(group: WatchGroup, revision: number, kept: KeptHistory | undefined): LargeRevision {
     const revisions = this.#byGroup.get(group) ?? new Map<number, LargeRevision>();
-    const large = revisions.get(revision) ?? new LargeRevision(this, group, revision);
+    const large = revisions.get(revision) ?? new LargeRevision(this, group, revision, kept);
+    if (large.retention !== kept?.retention) kept?.retention[Symbol.dispose]();
     this.#byGroup.set(group, revisions.set(revision, large));
     large.references++;
     return large;

@@ -6,8 +6,9 @@
 // entry is committed. A watcher is behind (etcd's "unsynced") if it starts in the past, if its sink applies
 // backpressure, or if an entry is too expensive to deliver at once. Such a watcher keeps only its next revision, and
 // `step` reads the history for it, one slice at a time, until it catches up. A slow watcher therefore needs no event
-// buffer and never blocks a writer. The price is that it is canceled if a history compaction overtakes it. Flows (users
-// or connections) catch up round-robin, so a client with many lagging watchers mostly delays itself.
+// buffer and never blocks a writer. The price is that it is canceled if a history compaction overtakes it, unless only
+// the hub has held it back (deferred-watchers.ts). Flows (users or connections) catch up round-robin, so a client with
+// many lagging watchers mostly delays itself.
 //
 // The hub provides these guarantees (see etcd's "API guarantees"):
 // 1. Ordered and unique: a watcher's `next` revision only increases, and no event before it is delivered.
@@ -22,6 +23,7 @@ import { type Changes, NO_CHANGES } from '../apply/command-writes.ts';
 import type { Change } from '../storage/history.ts';
 import type { KeyRange } from '../key-range.ts';
 import type { Steps } from '../steps.ts';
+import { DeferredWatchers } from './deferred-watchers.ts';
 import type { EventBatch } from './event-batch.ts';
 import { EventCollector } from './event-collector.ts';
 import { WatchGroups } from './group-registry.ts';
@@ -64,6 +66,7 @@ export class WatchHub {
   /** The watchers that are behind in a range that is incomplete. */
   #waiting: Watcher[] = [];
   readonly #large: LargeRevisions;
+  readonly #deferred: DeferredWatchers;
   /** The queued watchers whose next revision is large. Each of their turns measures a part of it. */
   readonly #measuring = new Map<Watcher, LargeRevision>();
   /** The remaining steps of the slice of history that is being read. */
@@ -78,6 +81,7 @@ export class WatchHub {
     this.#options = options;
     this.#revision = options.revision;
     this.#large = new LargeRevisions(options);
+    this.#deferred = new DeferredWatchers(options.compactRevision(), options.retain);
   }
 
   /** The revision up to which all events have been delivered to the synced watchers. */
@@ -134,6 +138,7 @@ export class WatchHub {
     watcher.state = 'ended';
     this.#measuring.get(watcher)?.release();
     this.#measuring.delete(watcher);
+    this.#deferred.remove(watcher);
     this.#groups.leave(watcher.group);
     this.#size--;
   }
@@ -143,9 +148,9 @@ export class WatchHub {
     for (const watcher of watchers) if (watcher.state === 'behind') this.#enqueue(watcher);
   }
 
-  /** See `LargeRevisions.beforeCompaction`. */
+  /** Must be called before a history compaction takes effect. Returns the oldest revision whose changes must be kept. */
   beforeCompaction(compactRevision: number): number {
-    return this.#large.beforeCompaction(compactRevision);
+    return Math.min(this.#large.beforeCompaction(compactRevision), this.#deferred.beforeCompaction(compactRevision, this.#revision));
   }
 
   onComplete(): void {
@@ -189,7 +194,7 @@ export class WatchHub {
         this.#groups.find(change.key, (group) => void (group.hasSynced && collectorOf(group).miss(change.revision)));
         continue;
       }
-      const event = this.#eventOf(change);
+      const event = this.#eventOf(change, this.#options.compactRevision());
       let bytes = 0;
       this.#groups.find(change.key, (group) => {
         if (!group.hasSynced) return;
@@ -275,23 +280,36 @@ export class WatchHub {
 
   /** Marks a watcher as behind, so that it reads the history starting at revision `next`. */
   #fallBehind(watcher: Watcher, next: number): void {
-    if (watcher.state === 'synced') this.#unsync(watcher);
+    if (watcher.state === 'synced') {
+      this.#unsync(watcher);
+      this.#deferred.add(watcher);
+    }
     watcher.state = 'behind';
     watcher.group.addBehind(watcher);
     watcher.next = next;
     if (watcher.sink.hasRoom) this.#enqueue(watcher);
-    else watcher.sink.park(watcher);
+    else this.#park(watcher);
+  }
+
+  #park(watcher: Watcher): void {
+    this.#deferred.remove(watcher);
+    watcher.sink.park(watcher);
+  }
+
+  /** Returns the oldest revision that the watcher may read. */
+  #compactRevisionOf(watcher: Watcher): number {
+    return this.#deferred.compactRevisionOf(watcher) ?? this.#options.compactRevision();
   }
 
   /** Returns a function that builds the event for a change on first use, so that all groups share it. */
-  #eventOf(change: Change): (withPrevious: boolean) => mvccpb.Event {
+  #eventOf(change: Change, compactRevision: number): (withPrevious: boolean) => mvccpb.Event {
     let withoutPrevKv: mvccpb.Event | undefined;
     let withPrevKv: mvccpb.Event | undefined;
-    const { history, compactRevision } = this.#options;
+    const { history } = this.#options;
     return (withPrevious) =>
       withPrevious
-        ? (withPrevKv ??= history.event(change, true, compactRevision()))
-        : (withoutPrevKv ??= history.event(change, false, compactRevision()));
+        ? (withPrevKv ??= history.event(change, true, compactRevision))
+        : (withoutPrevKv ??= history.event(change, false, compactRevision));
   }
 
   // --- Catch-up from the history. ---
@@ -316,13 +334,13 @@ export class WatchHub {
     if (first.state !== 'behind') return;
     const large = this.#measuring.get(first);
     if (large !== undefined) return this.#measure(first, large);
-    const compacted = this.#options.compactRevision();
+    const compacted = this.#compactRevisionOf(first);
     if (first.next < compacted) {
       this.remove(first);
       first.sink.compacted(first, compacted);
     } else if (this.#isIncomplete(first)) this.#waiting.push(first);
     else if (first.sink.hasRoom) yield* this.#readFor(this.#batchOf(first));
-    else first.sink.park(first);
+    else this.#park(first);
   }
 
   #measure(watcher: Watcher, large: LargeRevision): void {
@@ -342,7 +360,7 @@ export class WatchHub {
     const isNear = (watcher: Watcher): boolean => {
       const { state, next, sink } = watcher;
       const isAlike = (sink.stream === undefined) === (first.sink.stream === undefined) && !this.#measuring.has(watcher);
-      const isAhead = next >= first.next && next < first.next + SLICE_REVISIONS;
+      const isAhead = next >= Math.max(first.next, this.#compactRevisionOf(watcher)) && next < first.next + SLICE_REVISIONS;
       return state === 'behind' && isAhead && isAlike && sink.hasRoom && !this.#isIncomplete(watcher);
     };
     const batch = [first, ...this.#queue.extract(isNear, MAX_DELIVERIES - 1)];
@@ -368,11 +386,13 @@ export class WatchHub {
    * `endRevision`.
    */
   *#readGroups(watchers: readonly Watcher[]): Steps<{ readonly groups: Groups; readonly endRevision: number }> {
-    const { next: from, sink } = watchers[0] as Watcher;
+    // No watcher is further behind than the first, so the history that it may read serves all of them.
+    const first = watchers[0] as Watcher;
+    const { next: from, sink } = first;
     const maxBytes = sink.prefersSmallBatches === true ? SMALL.sliceBytes : Infinity;
     const streamedBytes = streamedBytesOf(sink);
     const groups = new Map(watchers.map(({ group }) => [group, new EventCollector(this.#options.revisionBytes, streamedBytes)] as const));
-    assert(from >= this.#options.compactRevision(), 'history must not be read before the compaction revision');
+    assert(from >= this.#compactRevisionOf(first), 'history must not be read before the compaction revision');
     const to = Math.min(this.#revision, from + SLICE_REVISIONS - 1);
     let revision = 0;
     let [cost, costOfStep, totalBytes] = [0, 0, 0];
@@ -384,12 +404,12 @@ export class WatchHub {
         costOfStep = 0;
         if (!watchers.some(({ state, group }) => state === 'behind' && groups.get(group)?.missedFrom === Infinity)) break;
         // A revision that was compacted between steps cannot be read to its end.
-        if (revision < this.#options.compactRevision()) {
+        if (revision < this.#compactRevisionOf(first)) {
           for (const collector of groups.values()) collector.miss(revision);
           return endAll(groups, revision);
         }
       }
-      const event = this.#eventOf(change);
+      const event = this.#eventOf(change, this.#compactRevisionOf(first));
       let bytes = 0;
       this.#groups.find(change.key, (group) => {
         const collector = groups.get(group);
@@ -426,7 +446,8 @@ export class WatchHub {
         return watcher.sink.tooLarge?.(watcher, tooLargeAt);
       }
       // If a compaction has passed the revision during the slice, the watcher's next turn cancels it.
-      if (tooLargeAt >= this.#options.compactRevision()) this.#measuring.set(watcher, this.#large.acquire(watcher.group, tooLargeAt));
+      if (tooLargeAt >= this.#compactRevisionOf(watcher))
+        this.#measuring.set(watcher, this.#large.acquire(watcher.group, tooLargeAt, this.#deferred.take(watcher)));
     }
     this.#advance(watcher, missedFrom);
   }
@@ -434,6 +455,7 @@ export class WatchHub {
   /** Continues a watcher that is behind, and has every event before revision `next`. */
   #advance(watcher: Watcher, next: number): void {
     watcher.next = Math.max(watcher.next, next);
+    this.#deferred.onAdvance(watcher);
     if (watcher.next > this.#revision) this.#sync(watcher);
     else this.#enqueue(watcher);
   }
@@ -449,6 +471,7 @@ export class WatchHub {
     this.#syncedCount++;
     assert(watcher.next > this.#revision, 'a synced watcher must have received every event');
     watcher.state = 'synced';
+    this.#deferred.remove(watcher);
     const { group } = watcher;
     group.leaveBehind(watcher);
     if (watcher.next > this.#revision + 1) group.addEarly(watcher);
