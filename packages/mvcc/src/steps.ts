@@ -31,10 +31,6 @@ export function afterWait<T>(wait: Promise<unknown> | undefined, next: () => Wor
   return wait === undefined ? next() : afterSteps(waitFor(wait), next);
 }
 
-export function* asSteps<T>(work: Work<T>): Steps<T> {
-  return isSteps(work) ? yield* work : work;
-}
-
 function* waitFor(wait: Promise<unknown>): Steps<void> {
   yield wait;
 }

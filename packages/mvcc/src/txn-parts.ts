@@ -34,6 +34,9 @@ export function hasRange({ compare, success, failure }: pb.TxnRequest): boolean 
   return compare.some(isRange) || success.some(isRangeOp) || failure.some(isRangeOp);
 }
 
+/** This many single keys of a transaction are read while it is applied, however large their values are. */
+export const APPLIED_READS = 4;
+
 function isRange({ rangeEnd }: { readonly rangeEnd: Uint8Array }): boolean {
   return rangeEnd.length > 0;
 }

@@ -6,7 +6,8 @@
 // leaves most of them to a `Deletion` (deletions.ts).
 import { EMPTY, type Revision, assert, revision } from '@distrokv/base';
 import type { Peek, PutParts } from '@distrokv/lsm';
-import { KEY_EXPIRY_LEASE, etcdserverpb as pb } from '@distrokv/proto';
+import { KEY_EXPIRY_LEASE, type mvccpb, etcdserverpb as pb } from '@distrokv/proto';
+import { type ResponseSizeLimit, keyValueBytes } from '../response-size-limit.ts';
 import type { StoreCounts } from '../store-counts.ts';
 import { type Change, History } from '../storage/history.ts';
 import type { KeyRange } from '../key-range.ts';
@@ -19,6 +20,7 @@ import { BorrowedPut } from '../fast-path/put.ts';
 import type { BorrowedTxn } from '../fast-path/compare-and-swap.ts';
 import { type PlannedPut, QuotaCheck } from '../quotas/quota-check.ts';
 import type { Quotas } from '../quotas/quotas.ts';
+import { keyValue } from '../read/range.ts';
 import { RecordHead } from '../storage/record.ts';
 import type { ReplicatedState } from '../state/replicated-state.ts';
 import type { Steps, Work } from '../steps.ts';
@@ -46,6 +48,9 @@ export interface Changes {
 }
 
 export const NO_CHANGES: Changes = { list: [], missedFrom: Infinity };
+
+/** The request fields that determine whether the previous value must be read, and not just its header. */
+type PreviousValueOptions = Pick<pb.PutRequest, 'key' | 'prevKv' | 'ignoreValue'>;
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
@@ -193,7 +198,7 @@ export class CommandWrites {
     return this.#quotaCheck.txn(path, nonBlocking, morePuts);
   }
 
-  /** Throws ApiError `quota-exceeded`, having changed nothing, unless the command has called `plan`. It ignores `prevKv`. */
+  /** Throws ApiError `quota-exceeded`, having changed nothing, unless the command has called `plan`. */
   put(request: pb.PutRequest): pb.PutResponse {
     const parts = this.#locate(request);
     const { key, keyStart, keyEnd } = parts;
@@ -202,12 +207,12 @@ export class CommandWrites {
       this.#quotaCheck.put(key, keyStart, keyEnd, parts.restEnd - parts.restStart);
     }
     const slot = this.#cache.find(key, keyStart, keyEnd);
-    const value = this.#loadPrevious(request, slot, request.ignoreValue);
+    const previous = this.#previousOf(request, slot);
     // The lease stays the same, but the caller is about to give the key a new deadline.
     if (request.lease === KEY_EXPIRY_LEASE && this.#head.lease === KEY_EXPIRY_LEASE) this.#expiries.remove(request.key);
-    if (value !== undefined) this.#locate({ key: request.key, value });
+    if (request.ignoreValue && previous) this.#locate(previous);
     const at = this.#write(slot, request.ignoreLease ? this.#head.lease : request.lease);
-    return { header: revisionHeader(at), prevKv: undefined };
+    return { header: revisionHeader(at), prevKv: request.prevKv ? previous : undefined };
   }
 
   /** Points `#parts` at a key and a value, without copying them. */
@@ -262,15 +267,21 @@ export class CommandWrites {
     this.#turnover.add(at, 1, key, keyStart, keyEnd);
   }
 
-  /** Loads the key's current header into `#head`, from the cache or the engine. Returns a copy of its value if that is needed. */
-  #loadPrevious(request: Pick<pb.PutRequest, 'key'>, slot: number, needsValue = false): Uint8Array | undefined {
-    if (needsValue) {
-      const found = this.#readHead(request.key, true);
-      return found?.bytes.slice(this.#valueStart, found.end);
+  /**
+   * Loads the key's current header into `#head`, from the cache or the engine. Returns a copy of the current key-value
+   * pair only if the request needs it.
+   */
+  #previousOf(request: PreviousValueOptions, slot: number): mvccpb.KeyValue | undefined {
+    const { prevKv, ignoreValue } = request;
+    const head = this.#head;
+    if (slot !== NOT_CACHED && !prevKv && !ignoreValue) {
+      this.#readCached(slot);
+      return undefined;
     }
-    if (slot === NOT_CACHED) this.#readHead(request.key);
-    else this.#readCached(slot);
-    return undefined;
+    const found = this.#readHead(request.key, prevKv || ignoreValue);
+    if (!found || (!prevKv && !ignoreValue)) return undefined;
+    const { createRevision, version, lease } = head;
+    return keyValue(request.key, found.version, { createRevision, version, lease, value: found.bytes.slice(this.#valueStart, found.end) });
   }
 
   /**
@@ -339,16 +350,17 @@ export class CommandWrites {
     if (head.version === 0) head.clear();
   }
 
-  /** Deletes a single key, which needs no steps. Returns whether it existed. */
-  deleteKey(key: Uint8Array): boolean {
-    const valueBytes = this.valueBytesOf(key);
-    if (this.#head.version === 0) return false;
-    this.delete(key, this.#head.lease, valueBytes);
-    return true;
+  /** Deletes a single key, which needs no steps. */
+  deleteKey({ key, prevKv }: pb.DeleteRangeRequest, sizeLimit: ResponseSizeLimit): pb.DeleteRangeResponse {
+    const previous = this.#previousOf({ key, prevKv, ignoreValue: false }, this.#cache.find(key, 0, key.length));
+    if (previous) sizeLimit.add(keyValueBytes(previous));
+    const deleted = this.#head.version > 0 ? 1 : 0;
+    if (deleted > 0) this.delete(key, this.#head.lease, this.#head.valueBytes);
+    return { header: revisionHeader(this.visibleRevision), deleted, prevKvs: previous && !sizeLimit.isOver ? [previous] : [] };
   }
 
   valueBytesOf(key: Uint8Array): number {
-    this.#loadPrevious({ key }, this.#cache.find(key, 0, key.length));
+    this.#previousOf({ key, prevKv: false, ignoreValue: false }, this.#cache.find(key, 0, key.length));
     return this.#head.valueBytes;
   }
 

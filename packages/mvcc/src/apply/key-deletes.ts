@@ -1,10 +1,12 @@
 // Deletes the keys of a range or of a lease, for the command that is being applied. A delete that takes more than a few
 // steps is handed to the command's `Deletion` (deletions.ts), and so is every delete after it.
 import { type Revision, isYieldForced, revision } from '@distrokv/base';
-import type { etcdserverpb as pb } from '@distrokv/proto';
+import type { mvccpb, etcdserverpb as pb } from '@distrokv/proto';
 import { type KeyRange, isEmptyRange, keyAfter, keyRange } from '../key-range.ts';
 import type { Gaps } from '../read/gaps.ts';
 import { KeyScan } from '../read/key-scan.ts';
+import { keyValue } from '../read/range.ts';
+import { type ResponseSizeLimit, keyValueBytes } from '../response-size-limit.ts';
 import type { StateParts } from '../state/replicated-state.ts';
 import { StepWork, type Steps, type Work, isSteps } from '../steps.ts';
 import type { StoreCounts } from '../store-counts.ts';
@@ -26,7 +28,7 @@ export interface KeyDeletesOptions {
 
 /** Deletes one key, whose record has this lease and a value of this size. */
 type DeleteKey = (key: Uint8Array, lease: bigint, valueBytes: number) => void;
-type Response = { -readonly [K in keyof pb.DeleteRangeResponse]: pb.DeleteRangeResponse[K] };
+type Response = { -readonly [K in keyof pb.DeleteRangeResponse]: pb.DeleteRangeResponse[K] } & { prevKvs: mvccpb.KeyValue[] };
 
 export class KeyDeletes {
   /** See `Store.onRemoval`. */
@@ -42,25 +44,25 @@ export class KeyDeletes {
 
   /**
    * With `nonBlocking`, a step may yield a promise for disk I/O, and the response is complete only when the command's
-   * `Deletion`, if it has one, has run. It ignores `prevKv`.
+   * `Deletion`, if it has one, has run. If the previous values exceed `sizeLimit`, the response contains none of them.
    */
-  range(request: pb.DeleteRangeRequest, nonBlocking: boolean): Work<pb.DeleteRangeResponse> {
+  range(request: pb.DeleteRangeRequest, nonBlocking: boolean, sizeLimit: ResponseSizeLimit): Work<pb.DeleteRangeResponse> {
     const { writes, counts } = this.#options;
     const range = keyRange(request.key, request.rangeEnd);
     counts.deletes++;
-    if (!range.single || writes.deletion !== undefined) return this.#range(range, nonBlocking);
-    const hasExisted = writes.deleteKey(request.key);
-    if (hasExisted) this.#noteDelete();
-    return { header: revisionHeader(writes.visibleRevision), deleted: hasExisted ? 1 : 0, prevKvs: [] };
+    if (!range.single || writes.deletion !== undefined) return this.#range(range, request.prevKv, nonBlocking, sizeLimit);
+    const response = writes.deleteKey(request, sizeLimit);
+    if (response.deleted > 0) this.#noteDelete();
+    return response;
   }
 
-  *#range(given: KeyRange, nonBlocking: boolean): Steps<pb.DeleteRangeResponse> {
+  *#range(given: KeyRange, prevKv: boolean, nonBlocking: boolean, sizeLimit: ResponseSizeLimit): Steps<pb.DeleteRangeResponse> {
     const { writes } = this.#options;
     const response: Response = { header: undefined, deleted: 0, prevKvs: [] };
     const range = given.single ? { single: false, from: given.from, to: keyAfter(given.from) } : given;
     const at = writes.nextRevision;
     const sweep = (deleteKey: DeleteKey, isFirst: boolean): Steps<void> =>
-      this.#sweep(range, { at, isFirst, nonBlocking }, deleteKey, response);
+      this.#sweep(range, { at, isFirst, nonBlocking }, deleteKey, response, prevKv ? sizeLimit : undefined);
     if (!isEmptyRange(range)) yield* this.#run(sweep, nonBlocking, () => range);
     response.header = revisionHeader(writes.visibleRevision);
     return response;
@@ -131,6 +133,7 @@ export class KeyDeletes {
     { at, isFirst, nonBlocking }: { readonly at: Revision; readonly isFirst: boolean; readonly nonBlocking: boolean },
     deleteKey: DeleteKey,
     response: Response,
+    sizeLimit: ResponseSizeLimit | undefined,
   ): Steps<void> {
     const { state, writes, gaps } = this.#options;
     // No command puts a key that it deletes, so its first delete finds the keys of the last revision, whose gaps are known.
@@ -142,9 +145,11 @@ export class KeyDeletes {
           yield* has;
           continue;
         }
-        const read = keys.header();
+        const read = sizeLimit === undefined || sizeLimit.isOver ? keys.header() : keys.record();
         const record = isSteps(read) ? yield* read : read;
         const key = Buffer.from(keys.key);
+        if (sizeLimit !== undefined)
+          collect(response, keyValue(key, keys.modRevision, { ...record, value: Buffer.from(record.value) }), sizeLimit);
         deleteKey(key, record.lease, keys.valueBytes);
         response.deleted++;
         const spilling = writes.spill(nonBlocking);
@@ -155,4 +160,10 @@ export class KeyDeletes {
     }
     if (range.to !== undefined) gaps.add({ low: range.from, high: range.to, at, scanCost: response.deleted });
   }
+}
+
+function collect({ prevKvs }: Response, previous: mvccpb.KeyValue, sizeLimit: ResponseSizeLimit): void {
+  sizeLimit.add(keyValueBytes(previous));
+  if (sizeLimit.isOver) prevKvs.length = 0;
+  else prevKvs.push(previous);
 }

@@ -1,14 +1,12 @@
 // The parts of a response that are filled in after its command has been applied, so that they do not hold up the log:
-// the number of keys that a large delete removes, and long ranges and large values (write-txn.ts). Only the member whose
-// client waits has them.
+// the number of keys that a large delete removes, and the long ranges of a transaction. Only the member whose client
+// waits has them.
 import type { RoomCheck } from '../read/range.ts';
 import type { Steps } from '../steps.ts';
 
 type Part = (hasRoom: RoomCheck | undefined) => Steps<void>;
 
 export class Remainder {
-  /** The size of what it reads, or `Infinity` if that is unknown or may take long. */
-  bytes = 0;
   readonly #parts: Part[] = [];
   readonly #pin: Disposable;
 
@@ -17,8 +15,7 @@ export class Remainder {
     this.#pin = pin;
   }
 
-  add(part: Part, bytes: number): void {
-    this.bytes += bytes;
+  add(part: Part): void {
     this.#parts.push(part);
   }
 

@@ -50,7 +50,7 @@ export class StateMachine {
       ...parts,
       ...rest,
       endRevision: () => this.#endRevision(undefined),
-      addToRemainder: (part, bytes) => (this.#remainder ??= new Remainder(retention.hold())).add(part, bytes),
+      addToRemainder: (part) => (this.#remainder ??= new Remainder(retention.hold())).add(part),
     };
     this.#access = access;
     this.level = readLevel(parts.spaces.meta);

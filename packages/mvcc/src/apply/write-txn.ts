@@ -1,65 +1,61 @@
-// Executes the operations of a command that is being applied from the log. Each operation sees the writes of the
-// operations before it. A write returns its previous values by reading its keys first.
-//
-// A long range is read after the command has ended, at a revision that has the same keys. So is the rest of a response that
-// is not small. It then draws on the memory of reads, and waits while its client is behind.
-import { EMPTY, type Revision, isYieldForced, revision } from '@distrokv/base';
-import { type mvccpb, etcdserverpb as pb } from '@distrokv/proto';
+// Executes the operations of a transaction that is being applied from the log. Each operation sees the writes of the
+// operations before it. A long range is read after the command has ended, at a revision that has the same keys, so that it
+// does not hold up the log. So are the further gets of a response that is already large.
+import { type Revision, isYieldForced, revision } from '@distrokv/base';
+import { etcdserverpb as pb } from '@distrokv/proto';
 import type { ApplyContext, ApplyOptions } from '../commands/definition.ts';
 import { StoreLimitError } from '../errors.ts';
 import { type KeyRange, keyRange, overlaps } from '../key-range.ts';
-import { type ResponseSizeLimit, responseTooLarge } from '../response-size-limit.ts';
-import { type Steps, type Work, after, afterWait, asSteps, isSteps } from '../steps.ts';
-import { rangeOf } from '../txn-parts.ts';
+import { type ResponseSizeLimit, keyValueBytes, responseTooLarge } from '../response-size-limit.ts';
+import { type Steps, type Work, afterWait, isSteps } from '../steps.ts';
+import { APPLIED_READS, rangeOf } from '../txn-parts.ts';
 import { type TxnPath, type TxnView, forEachOp, revisionHeader } from '../txn.ts';
 
-const TXN_TOO_LARGE = 'the transaction was applied; read less data in it';
-const NO_PATH: TxnPath = { succeeded: true, ops: [], nested: [] };
+export const TXN_TOO_LARGE = 'the transaction was applied; read less data in it';
 /** The placeholder for a range whose result will not be sent. */
 const SKIPPED_RANGE = pb.RangeResponse.create();
-/** The limit on a command's reads while it is applied. Each key adds 256 bytes of overhead, so it allows about 500 keys. */
-const MAX_READ_BYTES = 128 << 10;
-/** Up to this size, the remainder knows how much it reads. It covers the largest value at the default limits. */
-const MAX_MEASURED_BYTES = 2 << 20;
-/** A step passes a few hundred deleted keys. */
-const MAX_MEASURING_STEPS = 2;
-
-export interface WriteTxnOptions {
-  /** The operations, if there are several. */
-  readonly path?: TxnPath;
-  /** The keys that the command writes after them. */
-  readonly moreKeys?: readonly { readonly key: Uint8Array }[] | undefined;
-  /** The advice in the error for a response that is too large. */
-  readonly advice?: string;
-}
+/** The ranges of a transaction read about 500 keys while it is applied. */
+const MAX_READ_STEPS = 2;
+const MAX_READ_BYTES = 1 << 20;
 
 export class WriteTxn implements TxnView {
-  /** Exceeding this limit must not abort a command halfway. Further reads are skipped, and `end` reports the error. */
-  readonly #sizeLimit: ResponseSizeLimit;
+  /**
+   * Exceeding this limit must not abort a transaction halfway. Further reads are skipped, and the store reports the
+   * error after the last operation.
+   */
+  readonly sizeLimit: ResponseSizeLimit;
   readonly #context: ApplyContext;
   readonly #options: ApplyOptions;
-  readonly #parts: WriteTxnOptions;
+  readonly #path: TxnPath;
+  readonly #moreKeys: readonly { readonly key: Uint8Array }[];
   #writeCount = 0;
-  #measuredBytes = 0;
-  #measuringSteps = 0;
-  #hasPostponed = false;
+  #readCount = 0;
+  #readSteps = 0;
   /** The keys of all writes of the command, in order. */
   #written: KeyRange[] | undefined;
 
-  constructor(context: ApplyContext, options: ApplyOptions, parts: WriteTxnOptions = {}) {
-    this.#sizeLimit = context.reads.newRoom();
+  /** The command writes `moreKeys` after the operations of `path`. */
+  constructor(context: ApplyContext, options: ApplyOptions, path: TxnPath, moreKeys: readonly { readonly key: Uint8Array }[]) {
+    this.sizeLimit = context.reads.newRoom();
     this.#context = context;
     this.#options = options;
-    this.#parts = parts;
+    this.#path = path;
+    this.#moreKeys = moreKeys;
   }
 
   get #buildsResponse(): boolean {
-    return this.#options.isAwaited && !this.#sizeLimit.isOver;
+    return this.#options.isAwaited && !this.sizeLimit.isOver;
+  }
+
+  get #isLarge(): boolean {
+    return this.#readCount > APPLIED_READS && this.sizeLimit.bytes >= MAX_READ_BYTES;
   }
 
   range(request: pb.RangeRequest): Work<pb.RangeResponse> {
     if (!this.#buildsResponse) return SKIPPED_RANGE;
-    if (!this.#isSmallGet(request)) return unlessTooLarge(this.#rangeInSteps(request));
+    this.#readCount++;
+    if (request.rangeEnd.length > 0 || this.#context.writes.deletion !== undefined || this.#isLarge)
+      return unlessTooLarge(this.#rangeInSteps(request));
     try {
       const response = this.#read(request);
       return isSteps(response) ? unlessTooLarge(response) : response;
@@ -68,57 +64,47 @@ export class WriteTxn implements TxnView {
     }
   }
 
-  /** Measures a get without steps if its key's header is in memory, and counts it if it may be read now. */
-  #isSmallGet({ key, rangeEnd, revision: requested }: pb.RangeRequest): boolean {
-    const { writes } = this.#context;
-    const head = rangeEnd.length === 0 && requested <= 0 && writes.deletion === undefined ? writes.headOf(key) : undefined;
-    const bytes = this.#measuredBytes + key.length + (head?.valueBytes ?? Infinity);
-    if (bytes > MAX_READ_BYTES || isYieldForced('slice')) return false;
-    this.#measuredBytes = bytes;
-    return true;
-  }
-
   #read(request: pb.RangeRequest): Work<pb.RangeResponse> {
     const { reads, writes } = this.#context;
-    return reads.rangeToApply(request, writes.visibleRevision, this.#options.patient, this.#sizeLimit);
+    return reads.rangeToApply(request, writes.visibleRevision, this.#options.patient, this.sizeLimit);
   }
 
   *#rangeInSteps(request: pb.RangeRequest): Steps<pb.RangeResponse> {
-    const { deletions, writes } = this.#context;
-    const { deletion } = writes;
+    const { deletion } = this.#context.writes;
     const isBeingDeleted = deletion !== undefined && overlaps(deletion.range, keyRange(request.key, request.rangeEnd));
-    if (this.#options.patient && deletions.hasRunner) {
-      const bytes = isBeingDeleted ? Infinity : yield* this.#measure(request);
-      const at = (this.#measuredBytes += bytes) > MAX_READ_BYTES || isYieldForced('slice') ? this.#revisionFor(request) : undefined;
-      if (at !== undefined) return this.#postpone(request, at, bytes);
-    }
+    const early = isBeingDeleted || this.#isLarge || this.#readSteps >= MAX_READ_STEPS ? this.#postpone(request) : undefined;
+    if (early !== undefined) return early;
     if (isBeingDeleted) yield* deletion.run();
-    return yield* asSteps(this.#read(request));
-  }
-
-  /** Returns the memory that the range takes, or `Infinity` if that is much, or if finding out takes long. */
-  *#measure(request: pb.RangeRequest): Steps<number> {
-    const { reads, writes } = this.#context;
-    if (this.#measuredBytes === Infinity) return Infinity;
-    const steps = reads.measure([request], MAX_MEASURED_BYTES - this.#measuredBytes, writes.visibleRevision);
-    for (let step = steps.next(); ; step = steps.next()) {
+    const { bytes, count } = this.sizeLimit;
+    const read = this.#read(request);
+    if (!isSteps(read)) return read;
+    for (let step = read.next(), mayPostpone = true; ; step = read.next()) {
       if (step.done === true) return step.value;
-      if (step.value === undefined && ++this.#measuringSteps >= MAX_MEASURING_STEPS) return steps.return(Infinity).value as number;
+      if (step.value === undefined && mayPostpone && (++this.#readSteps >= MAX_READ_STEPS || isYieldForced('slice'))) {
+        const postponed = this.#postpone(request);
+        mayPostpone = false;
+        if (postponed !== undefined) {
+          read.return(SKIPPED_RANGE);
+          this.sizeLimit.goBack(bytes, count);
+          return postponed;
+        }
+      }
       yield step.value;
     }
   }
 
-  /** Returns a response that the command's remainder fills in. */
-  #postpone(request: pb.RangeRequest, at: Revision, bytes: number): pb.RangeResponse {
-    const { reads, writes } = this.#context;
-    this.#hasPostponed = true;
+  /** Returns a response that the command's remainder fills in, or undefined if the range must be read now. */
+  #postpone(request: pb.RangeRequest): pb.RangeResponse | undefined {
+    const { deletions, reads, writes } = this.#context;
+    const at = this.#options.patient && deletions.hasRunner ? this.#revisionFor(request) : undefined;
+    if (at === undefined) return undefined;
     const response = pb.RangeResponse.create({ header: revisionHeader(writes.visibleRevision) });
-    const [sizeLimit, checkSize] = [this.#sizeLimit, (): void => this.#checkSize()];
+    const { sizeLimit } = this;
     this.#context.addToRemainder(function* (hasRoom) {
       const { kvs, more, count } = yield* unlessTooLarge(reads.rangeAfterCommand(request, at, sizeLimit, hasRoom));
-      checkSize();
+      if (sizeLimit.isOver) throw responseTooLarge(sizeLimit.mostBytes, TXN_TOO_LARGE);
       Object.assign(response, { kvs, more, count });
-    }, bytes);
+    });
     return response;
   }
 
@@ -135,9 +121,8 @@ export class WriteTxn implements TxnView {
 
   #listWrites(): KeyRange[] {
     const ranges: KeyRange[] = [];
-    const { path = NO_PATH, moreKeys = [] } = this.#parts;
-    forEachOp(path, (op) => void (op.case !== 'requestRange' && ranges.push(rangeOf(op))));
-    return [...ranges, ...moreKeys.map(({ key }) => ({ single: true, from: key, to: undefined }))];
+    forEachOp(this.#path, (op) => void (op.case !== 'requestRange' && ranges.push(rangeOf(op))));
+    return [...ranges, ...this.#moreKeys.map(({ key }) => ({ single: true, from: key, to: undefined }))];
   }
 
   /**
@@ -145,67 +130,24 @@ export class WriteTxn implements TxnView {
    * put therefore lets the engine spill first.
    */
   put(request: pb.PutRequest): Work<pb.PutResponse> {
-    if (!request.prevKv || !this.#buildsResponse) return this.#put(request);
-    return this.#withPrevious(
-      request.key,
-      EMPTY,
-      () => this.#put(request),
-      ([prevKv]) => ({ prevKv }),
-    );
+    this.#writeCount++;
+    return afterWait(this.#context.writes.spill(this.#options.patient), () => this.#put(request));
   }
 
-  #put(request: pb.PutRequest): Work<pb.PutResponse> {
-    const { writes } = this.#context;
-    this.#writeCount++;
-    return afterWait(writes.spill(this.#options.patient), () => writes.put(request));
+  #put(request: pb.PutRequest): pb.PutResponse {
+    const response = this.#context.writes.put(this.#buildsResponse ? request : withoutPrevKv(request));
+    if (response.prevKv) this.sizeLimit.add(keyValueBytes(response.prevKv));
+    return response;
   }
 
   deleteRange(request: pb.DeleteRangeRequest): Work<pb.DeleteRangeResponse> {
-    if (!request.prevKv || !this.#buildsResponse) return this.#delete(request);
-    return this.#withPrevious(
-      request.key,
-      request.rangeEnd,
-      () => this.#delete(request),
-      (prevKvs) => ({ prevKvs }),
-    );
-  }
-
-  #delete(request: pb.DeleteRangeRequest): Work<pb.DeleteRangeResponse> {
     this.#writeCount++;
-    return this.#context.deletes.range(request, this.#options.patient);
+    return this.#context.deletes.range(this.#buildsResponse ? request : withoutPrevKv(request), this.#options.patient, this.sizeLimit);
   }
+}
 
-  #withPrevious<Response extends object>(
-    key: Uint8Array,
-    rangeEnd: Uint8Array,
-    write: () => Work<Response>,
-    fieldsOf: (kvs: readonly mvccpb.KeyValue[]) => Partial<Response>,
-  ): Work<Response> {
-    return after(this.range(pb.RangeRequest.create({ key, rangeEnd })), (previous) =>
-      after(write(), (response) => {
-        const fill = (): Response => Object.assign(response, fieldsOf(previous.kvs));
-        if (this.#hasPostponed) this.#context.addToRemainder(() => asSteps(void fill()), 0);
-        return fill();
-      }),
-    );
-  }
-
-  /** Ends the revision. Throws `StoreLimitError`, now or from the remainder, if the response is too large. */
-  end(): void {
-    const { deletion } = this.#context.writes;
-    this.#context.endRevision();
-    this.#checkSize();
-    if (deletion === undefined || !this.#options.isAwaited) return;
-    // Reads that wait for it take long, whatever their size.
-    const bytes = this.#hasPostponed ? Infinity : 0;
-    this.#context.addToRemainder(function* () {
-      yield deletion.ended;
-    }, bytes);
-  }
-
-  #checkSize(): void {
-    if (this.#sizeLimit.isOver) throw responseTooLarge(this.#sizeLimit.mostBytes, this.#parts.advice ?? TXN_TOO_LARGE);
-  }
+export function withoutPrevKv<T extends { readonly prevKv: boolean }>(request: T): T {
+  return request.prevKv ? { ...request, prevKv: false } : request;
 }
 
 function* unlessTooLarge(range: Steps<pb.RangeResponse>): Steps<pb.RangeResponse> {

@@ -214,15 +214,16 @@ function put(context: ApplyContext, key: Uint8Array, value: Uint8Array | undefin
 
 /** Deletes, in one revision, the listed keys whose deadline has not changed since the command was proposed. */
 function* expire(context: ApplyContext, { fromMs, toMs, keys }: keyspb.ExpireCommand): Steps<undefined> {
-  const { authors, counts, deletes, expiries, writes } = context;
+  const { authors, counts, deletes, expiries, reads, writes } = context;
   expiries.tick(fromMs, toMs);
   const work = new StepWork(4);
+  const sizeLimit = reads.newRoom();
   const removal = deletes.onRemoval && new Removal(undefined);
   for (const { key, wallClock, atMs } of keys) {
     const current = expiries.get(key);
     if (current?.atMs === atMs && current.wallClock === wallClock) {
       counts.deletes++;
-      writes.deleteKey(key);
+      writes.deleteKey({ key, rangeEnd: EMPTY, prevKv: false }, sizeLimit);
       removal?.add(key);
     }
     if (work.add(key.length)) yield;

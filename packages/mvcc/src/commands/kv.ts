@@ -3,7 +3,7 @@
 import { EMPTY, concatBytes } from '@distrokv/base';
 import { type MessageType, deleteSummary, etcdserverpb as pb, putSummary, txnSummary } from '@distrokv/proto';
 import { ApiError } from '../api-errors.ts';
-import { WriteTxn } from '../apply/write-txn.ts';
+import { TXN_TOO_LARGE, WriteTxn, withoutPrevKv } from '../apply/write-txn.ts';
 import { leasesOf } from '../auth/check-caller.ts';
 import { BorrowedTxn } from '../fast-path/compare-and-swap.ts';
 import { putBytes } from '../fast-path/put.ts';
@@ -11,6 +11,7 @@ import { decodeScans, encodeScans } from '../compare.ts';
 import { keyRange } from '../key-range.ts';
 import { rangesOfTxn } from '../txn-parts.ts';
 import { LEVEL } from '../feature-levels.ts';
+import { type ResponseSizeLimit, responseTooLarge } from '../response-size-limit.ts';
 import { type Work, after } from '../steps.ts';
 import { type TxnPath, forEachOp, revisionHeader, runPath } from '../txn.ts';
 import { type ApplyOptions, type ApplyContext, type CommandDefinition, everything } from './definition.ts';
@@ -101,9 +102,9 @@ export function withScans<T>(
   };
 }
 
-function put(context: ApplyContext, request: pb.PutRequest, options: ApplyOptions): Work<pb.PutResponse> {
+function put(context: ApplyContext, request: pb.PutRequest, { isAwaited }: ApplyOptions): pb.PutResponse {
   checkPut(context, request);
-  return request.prevKv ? new WriteTxn(context, options).put(request) : context.writes.put(request);
+  return context.writes.put(isAwaited ? request : withoutPrevKv(request));
 }
 
 function checkPut({ leases, spaces }: ApplyContext, request: pb.PutRequest): void {
@@ -112,16 +113,33 @@ function checkPut({ leases, spaces }: ApplyContext, request: pb.PutRequest): voi
 }
 
 function deleteRange(context: ApplyContext, request: pb.DeleteRangeRequest, options: ApplyOptions): Work<pb.DeleteRangeResponse> {
-  const view = new WriteTxn(context, options, { advice: 'the keys were deleted; delete fewer keys at a time, or omit prev_kv' });
-  return after(view.deleteRange(request), (response) => (view.end(), response));
+  const sizeLimit = context.reads.newRoom();
+  return after(context.deletes.range(options.isAwaited ? request : withoutPrevKv(request), options.patient, sizeLimit), (response) => {
+    endWithin(context, options, sizeLimit, 'the keys were deleted; delete fewer keys at a time, or omit prev_kv');
+    return response;
+  });
+}
+
+/** Ends the revision. Throws `StoreLimitError`, now or from the remainder, if the response is too large. */
+function endWithin(context: ApplyContext, { isAwaited }: ApplyOptions, sizeLimit: ResponseSizeLimit, advice: string): void {
+  const { deletion } = context.writes;
+  const check = (): void => {
+    if (sizeLimit.isOver) throw responseTooLarge(sizeLimit.mostBytes, advice);
+  };
+  context.endRevision();
+  check();
+  if (deletion === undefined || !isAwaited) return;
+  context.addToRemainder(function* () {
+    yield deletion.ended;
+    check();
+  });
 }
 
 function txn(context: ApplyContext, request: pb.TxnRequest, options: ApplyOptions): Work<pb.TxnResponse> {
   context.counts.txns++;
   // A compare-and-swap whose compare holds is just a put.
   if (request instanceof BorrowedTxn && context.writes.holds(request) === true) {
-    checkPut(context, request.put);
-    const value = context.writes.put(request.put);
+    const value = put(context, request.put, options);
     return { header: value.header, succeeded: true, responses: [{ response: { case: 'responsePut', value } }] };
   }
   return after(prepareTxn(context, request, options), (path) =>
@@ -147,9 +165,9 @@ interface MoreWrites {
 
 /** Executes a prepared and planned path, and then `more`, in one revision. */
 export function runTxn(context: ApplyContext, path: TxnPath, options: ApplyOptions, more?: MoreWrites): Work<pb.TxnResponse> {
-  const view = new WriteTxn(context, options, { path, moreKeys: more?.changes });
+  const view = new WriteTxn(context, options, path, more?.changes ?? []);
   const finish = (responses: readonly pb.ResponseOp[]): pb.TxnResponse => {
-    view.end();
+    endWithin(context, options, view.sizeLimit, TXN_TOO_LARGE);
     return { header: revisionHeader(context.state.revision), succeeded: path.succeeded, responses };
   };
   return after(runPath(path, view), more === undefined ? finish : (responses) => after(more.work, () => finish(responses)));

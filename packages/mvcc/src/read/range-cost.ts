@@ -1,7 +1,7 @@
 // Estimates the cost of deleting or reading ranges before that starts.
 import type { Revision } from '@distrokv/base';
 import type { Keyspace } from '@distrokv/lsm';
-import { isEmptyRange, keyRange } from '../key-range.ts';
+import { type KeyRange, isEmptyRange, keyRange } from '../key-range.ts';
 import type { Steps } from '../steps.ts';
 import type { Gaps } from './gaps.ts';
 import { KeyScan } from './key-scan.ts';
@@ -10,10 +10,6 @@ import { KeyScan } from './key-scan.ts';
 export const LARGE_DELETE_KEYS = 512;
 /** A step that only passes deleted keys counts as this many keys. */
 const EMPTY_STEP_KEYS = 32;
-/** The same for each range or key that is looked up. */
-const SEEK_KEYS = 2;
-/** The heap of a key-value pair, apart from its key and value. */
-const PAIR_BYTES = 256;
 
 export interface CountedRange {
   readonly key: Uint8Array;
@@ -47,41 +43,17 @@ export function countKeys(kv: Keyspace, ranges: readonly CountedRange[], at: Rev
   return count;
 }
 
-/**
- * Returns the heap that reading the ranges takes, or `Infinity` if that is `maxBytes` or more, or if they have as many keys
- * as a large delete. Unlike `countKeys`, it waits for the disk.
- */
-export function* measureRanges(
-  kv: Keyspace,
-  ranges: readonly (CountedRange & { readonly at: Revision })[],
-  maxBytes: number,
-  gaps: Gaps,
-): Steps<number> {
-  let [count, bytes] = [ranges.length * SEEK_KEYS, 0];
-  const isOver = (key: Uint8Array, valueBytes: number): boolean =>
-    ++count >= LARGE_DELETE_KEYS || (bytes += PAIR_BYTES + key.length + valueBytes) >= maxBytes;
-  if (count >= LARGE_DELETE_KEYS) return Infinity;
-  for (const { key, rangeEnd, withValues, at } of ranges) {
-    const range = keyRange(key, rangeEnd);
-    if (range.single) {
-      // Unlike a scan, a lookup skips the tables that their Bloom filters rule out.
-      let found = kv.prefixes.peek(key, at);
-      if (found === 'unread') {
-        yield Promise.resolve(kv.prefixes.getEntry(key, at));
-        found = kv.prefixes.peek(key, at);
-      }
-      if (found === 'unread' || isOver(key, withValues ? (found?.valueLength ?? 0) : 0)) return Infinity;
+/** Returns whether `countKeys` would count a range with its values as small if all of it were in memory. It waits for the disk. */
+export function* hasFewKeys(kv: Keyspace, range: KeyRange, at: Revision, gaps: Gaps): Steps<boolean> {
+  if (range.single || isEmptyRange(range)) return true;
+  const keys = new KeyScan(kv, range, { at, nonBlocking: true, gaps });
+  try {
+    for (let has = keys.advance(), count = 0; has !== false; has = keys.advance()) {
+      if (has !== true) yield* has;
+      else if ((count += 1 + (keys.valueBytes >>> 12)) >= LARGE_DELETE_KEYS) return false;
     }
-    if (range.single || isEmptyRange(range)) continue;
-    const keys = new KeyScan(kv, range, { at, nonBlocking: true, gaps });
-    try {
-      for (let has = keys.advance(); has !== false; has = keys.advance()) {
-        if (has !== true) yield* has;
-        else if (isOver(keys.key, withValues ? keys.valueBytes : 0)) return Infinity;
-      }
-    } finally {
-      keys.close();
-    }
+    return true;
+  } finally {
+    keys.close();
   }
-  return bytes;
 }

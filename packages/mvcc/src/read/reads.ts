@@ -13,11 +13,11 @@ import type { Deletions } from '../apply/deletions.ts';
 import type { Span } from '../auth/allowed-keys.ts';
 import { type CompareContext, scanCompares } from '../compare.ts';
 import { keyRange } from '../key-range.ts';
-import { partsOf, rangesOfTxn } from '../txn-parts.ts';
+import { rangesOfTxn } from '../txn-parts.ts';
 import { type StoreHash, hashStore } from '../hash/store-hash.ts';
 import type { Change, History } from '../storage/history.ts';
 import type { StoreCounts } from '../store-counts.ts';
-import { countKeys, measureRanges } from './range-cost.ts';
+import { countKeys, hasFewKeys } from './range-cost.ts';
 import { RangeSummaries } from './range-summaries.ts';
 import { SegmentCounts } from './segment-counts.ts';
 import {
@@ -37,7 +37,7 @@ import { type UsageByFolder, type UsageQuery, usageSteps } from './prefix-usage.
 import { RecordHead } from '../storage/record.ts';
 import type { Retention } from './retention.ts';
 import type { StoreState } from '../storage/state.ts';
-import { type Steps, type Work, after, afterWait, asSteps, isSteps } from '../steps.ts';
+import { type Steps, type Work, after, afterWait, isSteps } from '../steps.ts';
 import { type TxnPath, choosePath, forEachOp, onlyReads, revisionHeader, runPath } from '../txn.ts';
 import { Gaps } from './gaps.ts';
 import type { Turnover } from './turnover.ts';
@@ -151,28 +151,17 @@ export class Reads {
     return countKeys(this.#kv, ranges, this.#state.revision, this.#caches.gaps);
   }
 
-  /** Estimates the heap that reading the ranges takes. See `measureRanges`. */
-  *measure(requests: readonly (pb.RangeRequest | pb.Compare)[], maxBytes: number, now: Revision = this.#state.revision): Steps<number> {
+  /** Returns true if a range costs no more than a get of a large value. */
+  *isShort({ key, rangeEnd, revision: requested }: pb.RangeRequest): Steps<boolean> {
+    this.checkRevision(requested);
     using _ = this.#retention.hold();
-    const ranges = requests.map((request) => {
-      const isCompare = 'target' in request;
-      const requested = isCompare ? 0 : request.revision;
-      this.checkRevision(requested);
-      const withValues = isCompare ? request.target === pb.CompareTarget.VALUE : !request.keysOnly && !request.countOnly;
-      return { key: request.key, rangeEnd: request.rangeEnd, withValues, at: requested > 0 ? revision(requested) : now };
-    });
-    return yield* measureRanges(this.#kv, ranges, maxBytes, this.#caches.gaps);
-  }
-
-  /** Like `measure`, for the compares of a transaction and the ranges of all its branches. */
-  *measureTxn(request: pb.TxnRequest, maxBytes: number): Steps<number> {
-    const reads = partsOf(request).flatMap((part) => (part.case === 'compare' || part.case === 'requestRange' ? part.value : []));
-    return yield* this.measure(reads, maxBytes);
+    const at = requested > 0 ? revision(requested) : this.#state.revision;
+    return yield* hasFewKeys(this.#kv, keyRange(key, rangeEnd), at, this.#caches.gaps);
   }
 
   /** Returns a size limit for one response. */
-  newRoom(maxBytes: number = this.#options.answerBytes): ResponseSizeLimit {
-    return new ResponseSizeLimit(maxBytes);
+  newRoom(): ResponseSizeLimit {
+    return new ResponseSizeLimit(this.#options.answerBytes);
   }
 
   /**
@@ -429,10 +418,10 @@ export class Reads {
   /** Like `rangeToApply`, once the command has ended. The caller must have kept revision `at` readable. */
   *rangeAfterCommand(request: pb.RangeRequest, at: Revision, sizeLimit: ResponseSizeLimit, hasRoom?: RoomCheck): Steps<pb.RangeResponse> {
     yield this.waitForRange(request, at);
-    const response = yield* asSteps(this.#rangeResponse(request, at, NON_BLOCKING, sizeLimit, hasRoom));
     const room = waitForRoom(hasRoom, sizeLimit);
     if (room !== undefined) yield room;
-    return response;
+    const work = this.#rangeResponse(request, at, NON_BLOCKING, sizeLimit, hasRoom);
+    return isSteps(work) ? yield* work : work;
   }
 
   #rangeResponse(

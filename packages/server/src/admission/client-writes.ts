@@ -22,7 +22,7 @@ import type { Replica } from '../consensus/replica/replica.ts';
 import type { HistoryShares } from './history-shares.ts';
 import { asTxn, namesReservedLease, proposePutBack } from './put-back.ts';
 import type { Sender } from './sender.ts';
-import type { Quota } from './storage-quota.ts';
+import type { Quota } from '../data-dir/storage/storage-quota.ts';
 import type { WriteGate } from './write-gate.ts';
 
 /** The call that a command comes from. The chain sets `writeId` if the client has numbered it. */

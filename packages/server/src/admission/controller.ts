@@ -34,10 +34,10 @@ import { Budget } from './budget.ts';
 import { ClientWrites } from './client-writes.ts';
 import { assignConnection } from './connections.ts';
 import { HistoryShares } from './history-shares.ts';
-import { type Measure, type Read, type ReadMemory, ReadQueue, growIn } from './read-queue.ts';
+import { type Read, type ReadMemory, ReadQueue, growIn } from './read-queue.ts';
 import type { Sender, SenderBudgets } from './sender.ts';
 import { Senders, type SendersHost } from './senders.ts';
-import { Quota, type QuotaSources } from './storage-quota.ts';
+import { Quota, type QuotaSources } from '../data-dir/storage/storage-quota.ts';
 import { UnsentEvents } from './unsent-events.ts';
 import { WriteGate } from './write-gate.ts';
 import { WriteQueues } from './write-queues.ts';
@@ -87,12 +87,7 @@ export class AdmissionController {
     this.#scheduler = schedulerOf(env);
     this.senders = senders;
     this.unsentEvents = new UnsentEvents(env.timers);
-    this.reads = new ReadQueue({
-      timers: env.timers,
-      budgetBytes: budget.readBytes,
-      senderOf: (call) => senders.of(call),
-      run: (steps, call) => this.runAsync(steps, call),
-    });
+    this.reads = new ReadQueue(env.timers, budget.readBytes, (call) => senders.of(call));
     this.quota = new Quota(context);
     this.shares = new HistoryShares(store, senders, () => this.quota.freeBytes);
     const queues = (this.queues = new WriteQueues({
@@ -176,15 +171,8 @@ export class AdmissionController {
 
   async #finish({ result, remainder }: Unfinished<CommandResult>, call: ServerCall): Promise<CommandResult> {
     using _ = remainder;
-    const { bytes } = remainder;
-    // A few values are read as by a get, which counts as running until the event loop can afford to encode it.
-    const get: Read<undefined, void> = async (_request, _call, memory) => {
-      memory.reserve(bytes);
-      await this.admitResponse(await this.run(remainder.steps(), call), bytes, call);
-    };
-    const scan: Read<undefined, void> = (_request, _call, memory) => this.run(remainder.steps(growIn(memory)), call);
-    const [kind, read] = bytes < Infinity ? (['write-point', get] as const) : (['write-scan', scan] as const);
-    await (bytes === 0 ? this.run(remainder.steps(), call) : this.reads.admit(kind, undefined, call, { now: read, later: read }));
+    const read: Read<undefined, void> = (_request, _call, memory) => this.run(remainder.steps(growIn(memory)), call);
+    await this.reads.admit('write', undefined, call, read, read);
     return result;
   }
 
@@ -199,14 +187,9 @@ export class AdmissionController {
    * Runs a read with a large response in its turn. `stepsOf` must authorize it again, because it may have waited. See
    * `ReadQueue.admit` for `deleted`.
    */
-  async scan<T>(
-    call: ServerCall,
-    stepsOf: (memory: ReadMemory) => Steps<T>,
-    deleted?: Promise<unknown>,
-    measure?: Measure<undefined>,
-  ): Promise<T> {
+  async scan<T>(call: ServerCall, stepsOf: (memory: ReadMemory) => Steps<T>, deleted?: Promise<unknown>): Promise<T> {
     const read: Read<undefined, T> = (_request, _call, memory) => this.run(stepsOf(memory), call);
-    return this.reads.admit('scan', undefined, call, { now: read, later: read, measure }, deleted);
+    return this.reads.admit('scan', undefined, call, read, read, deleted);
   }
 
   /** Like `run`, but always returns a promise. */

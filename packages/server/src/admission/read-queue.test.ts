@@ -21,12 +21,10 @@ interface Reader {
 
 class Fixture {
   readonly time = new SimulatedTime();
-  readonly queue = new ReadQueue({
-    timers: this.time.timers,
-    budgetBytes: BUDGET_BYTES,
-    senderOf: ({ peer }) => ({ flow: peer.split(':')[0] as string, isTenant: peer.startsWith('tenant') }),
-    run: () => assert.fail('these reads have no measure'),
-  });
+  readonly queue = new ReadQueue(this.time.timers, BUDGET_BYTES, ({ peer }) => ({
+    flow: peer.split(':')[0] as string,
+    isTenant: peer.startsWith('tenant'),
+  }));
   /** The most that all reads and unread responses have held at once. */
   peakBytes = 0;
   readonly #holders = new Set<Reader>();
@@ -68,7 +66,7 @@ class Fixture {
       }
       reader.isDone = true;
     };
-    Promise.resolve(this.queue.admit(kind, undefined, call, { now: read, later: read })).catch(() => {});
+    Promise.resolve(this.queue.admit(kind, undefined, call, read, read)).catch(() => {});
     return reader;
   }
 
@@ -172,7 +170,7 @@ test('a client can read several streams in step, whatever they hold', async () =
 test('a response that is read from memory counts until it has been sent', () => {
   const { queue } = new Fixture();
   const read: Read<number, void> = (bytes, _call, memory) => memory.reserve(bytes);
-  for (const bytes of [100, MIB]) void queue.admit('point', bytes, { ...anonymousCall, onRelease: () => {} }, { now: read, later: read });
+  for (const bytes of [100, MIB]) void queue.admit('point', bytes, { ...anonymousCall, onRelease: () => {} }, read, read);
   assert.equal(queue.budget.usedBytes, 100 + MIB);
 });
 
@@ -198,15 +196,18 @@ for (const kind of ['point', 'scan', 'txn', 'stream'] as const) {
     });
 }
 
-for (const kind of ['write-point', 'write-scan'] as const)
-  test(`an unread ${kind} that keeps other connections waiting is reset only after a minute`, async () => {
-    const f = new Fixture();
-    const readers = times(100, (i) => f.read(kind, `tenant:${i}`, 1));
-    await f.time.advance(59_000);
-    assert.deepEqual([readers.some(({ isReset }) => isReset), readers.every(({ isDone }) => isDone)], [false, false]);
-    await f.time.advance(3000);
-    assert.ok(readers.some(({ isReset }) => isReset));
-  });
+test('the responses of writes are built a few at a time, and then neither wait for their client nor are reset', async () => {
+  const f = new Fixture();
+  times(30, () => f.read('txn', 'tenant:0', 40));
+  const writes = times(100, (i) => f.read('write', `tenant:${i % 2}`, 10));
+  for (let ms = 0; ms < 10_000 && !writes.every(({ isDone }) => isDone); ms++) {
+    await f.time.advance(1);
+    const buildingBytes = writes.reduce((sum, { isDone, bytes }) => sum + (isDone ? 0 : bytes), 0);
+    assert.ok(buildingBytes < BUDGET_BYTES / 2, `${buildingBytes} bytes are being built`);
+  }
+  await f.time.advance(300_000);
+  assert.ok(writes.every(({ isDone, isReset }) => isDone && !isReset));
+});
 
 test('unread responses of users without a rate limit are reset while they fill the budget', async () => {
   const f = new Fixture();
@@ -225,6 +226,6 @@ test('a read that fails holds nothing, even if its call continues', async () => 
     throw new Error('not ready');
   };
   for (const read of [fail, async (...args: Parameters<typeof fail>) => fail(...args)])
-    await assert.rejects(async () => queue.admit('scan', undefined, { ...anonymousCall, onRelease: () => {} }, { now: read, later: read }));
+    await assert.rejects(async () => queue.admit('scan', undefined, { ...anonymousCall, onRelease: () => {} }, read, read));
   assert.equal(queue.budget.usedBytes, 0);
 });

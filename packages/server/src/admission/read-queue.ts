@@ -8,7 +8,6 @@
 //   A connection that holds nothing may start a read even in a full lane, so that one client that has stopped reading
 //   does not block the other clients of its user. For streams, and beyond a tenant's first few connections, that ends at
 //   twice the share. No connection starts its first stream while the whole budget is used.
-// - A read that has to wait is measured meanwhile. If it is small, it moves to a lane of small reads.
 // - A call whose client has stopped reading is reset if another connection waits for its memory. So is a unary one
 //   while the whole budget is used.
 // - The size of a response is unknown in advance, so a read reports it as it grows. Beyond the lane's share, the read
@@ -16,22 +15,18 @@
 //
 // Invariants:
 // 1. No read is refused. A read waits only for running reads, for responses that are being read, for those of its
-//    own connection, and for a bounded time per unread response of another.
+//    own connection, and for about `MAX_UNREAD_MS` per unread response of another.
 // 2. At most one overdrawn read is running, and a lane has at most one overdrawn response.
+// 3. The response of a write counts only while it is built. It is never reset, and never waits for its own client.
 import { assert, isYieldForced } from '@distrokv/base';
 import type { Timer, Timers } from '@distrokv/env';
 import { GrpcError, type ServerCall } from '@distrokv/grpc';
-import type { RoomCheck, Steps } from '@distrokv/mvcc';
+import type { RoomCheck } from '@distrokv/mvcc';
 import { Account, Budget } from './budget.ts';
 import type { Sender } from './sender.ts';
 
-/**
- * A get, any other range, a transaction that may turn out to only read, a RangeStream, or any read that was measured as
- * small. What a write has left to read for its response is either a few values or a long range.
- */
-export type ReadKind = 'point' | 'scan' | 'txn' | 'stream' | 'small' | 'write-point' | 'write-scan';
-
-const isPoint = (kind: ReadKind): boolean => kind === 'point' || kind === 'write-point';
+/** A get of one key or of a few, any other range, a transaction that may only read, a RangeStream, or a write's long ranges. */
+export type ReadKind = 'point' | 'scan' | 'txn' | 'stream' | 'write';
 
 /** A running read's part of the budget. */
 export interface ReadMemory {
@@ -44,17 +39,6 @@ export interface ReadMemory {
 }
 
 export type Read<Request, Reply> = (request: Request, call: ServerCall, memory: ReadMemory) => Reply | Promise<Reply>;
-
-/** Estimates the heap that a read takes. From `maxBytes` on, and for many keys, it may throw or return `Infinity`. */
-export type Measure<Request> = (request: Request, maxBytes: number) => Steps<number>;
-
-/** The ways to run one kind of read. */
-export interface Reads<Request, Reply> {
-  readonly now: Read<Request, Reply>;
-  /** Runs in its place after a wait, during which permissions may have changed. */
-  readonly later: Read<Request, Reply>;
-  readonly measure?: Measure<Request> | undefined;
-}
 
 /** The heap that a key-value pair occupies beyond what the response size limit counts. */
 const PAIR_OBJECT_BYTES = 256;
@@ -74,10 +58,6 @@ const VALUE_BYTES = 2 << 20;
 /** What a scan may read before it first reports its size. */
 const FIRST_SCAN_BYTES = 256 << 10;
 const MAX_RUNNING_SCANS = 128;
-/** Larger reads would fill a second lane, and the two together exceed what a connection may leave unsent. */
-const SMALL_BYTES = 64 << 10;
-/** A lane measures this many reads at once. */
-const MAX_MEASURING = 32;
 /** The oldest connection of a lane may have this many streams even if the lane is full, because a client may read several in step. */
 const MIN_STREAMS = 16;
 /** This many connections of a tenant may have a read even if the lane is full. */
@@ -86,8 +66,6 @@ const MIN_CONNECTIONS = 8;
 const MIN_SHARE = 1 / 128;
 /** How long an unread response keeps other reads waiting, and an unread overdrawn response others from overdrawing. */
 const MAX_UNREAD_MS = 5000;
-/** The response of a write cannot be requested again, so it is kept for longer while the budget has room. */
-const MAX_UNREAD_WRITE_MS = 60_000;
 const UNREAD_CHECK_MS = 1000;
 const TENANT_FRACTION = 1 / 5;
 
@@ -96,13 +74,7 @@ const CANCELLED = new GrpcError('cancelled', 'context canceled', { isAnswer: tru
 /** The memory of a caller in this process, which holds the whole response itself. */
 const UNLIMITED: ReadMemory = { reserve: () => {}, tryReserve: () => true, grow: () => true };
 
-export interface ReadQueueOptions {
-  readonly timers: Timers;
-  readonly budgetBytes: number;
-  readonly senderOf: (call: ServerCall) => Pick<Sender, 'flow' | 'isTenant'>;
-  /** Runs steps in the time slices of the call's sender. */
-  readonly run: <T>(steps: Steps<T>, call: ServerCall) => Promise<T>;
-}
+type Reader = Pick<Sender, 'flow' | 'isTenant'>;
 
 interface Lane {
   readonly name: string;
@@ -115,9 +87,6 @@ interface Lane {
   running: number;
   /** The connections that have started reads. */
   holders: number;
-  /** The queued reads that have yet to be measured. */
-  readonly unmeasured: Map<Ticket, Steps<number>>;
-  measuring: number;
 }
 
 /** The reads of one lane on one connection. */
@@ -141,8 +110,6 @@ class Ticket implements ReadMemory {
   unreadMs = 0;
   /** How long its overdrawn response has kept others from overdrawing. */
   sendingMs = 0;
-  /** Whether it has left its queue for the lane of small reads. */
-  isSmall = false;
   /** Continues a read that is queued or paused. */
   resume: (() => void) | undefined = undefined;
   readonly #queue: ReadQueue;
@@ -170,7 +137,7 @@ export class ReadQueue {
   /** All reads and unsent responses, except for those that have overdrawn it. */
   readonly budget: Budget;
   readonly #timers: Timers;
-  readonly #options: ReadQueueOptions;
+  readonly #readerOf: (call: ServerCall) => Reader;
   /** A lane may run this many gets, and all lanes together twice as many. */
   readonly #maxPointsPerLane: number;
   readonly #lanes = new Map<string, Lane>();
@@ -184,26 +151,43 @@ export class ReadQueue {
   #unreadTimer: Timer | undefined;
   #isScheduled = false;
 
-  constructor(options: ReadQueueOptions) {
-    this.#options = options;
-    this.#timers = options.timers;
-    this.budget = new Budget(options.budgetBytes);
-    this.#maxPointsPerLane = Math.max(2, Math.floor(options.budgetBytes / VALUE_BYTES / 2));
+  constructor(timers: Timers, budgetBytes: number, readerOf: (call: ServerCall) => Reader) {
+    this.#timers = timers;
+    this.budget = new Budget(budgetBytes);
+    this.#readerOf = readerOf;
+    this.#maxPointsPerLane = Math.max(2, Math.floor(budgetBytes / VALUE_BYTES / 2));
+  }
+
+  /** Returns whether a scan would wait for large ones of its own flow. */
+  isBehindLargeScans(call: ServerCall): boolean {
+    const lane = this.#fullLane('scan', call);
+    return lane !== undefined && bytesOf(lane) > lane.running * FIRST_SCAN_BYTES;
+  }
+
+  /** Returns whether a transaction would wait for others of its own flow. */
+  isBehindTransactions(call: ServerCall): boolean {
+    return this.#fullLane('txn', call) !== undefined;
+  }
+
+  #fullLane(kind: ReadKind, call: ServerCall): Lane | undefined {
+    const lane = this.#lanes.size === 0 ? undefined : this.#lanes.get(`${kind} ${this.#readerOf(call).flow}`);
+    return lane === undefined || (this.#hasSlot(lane) && this.#hasRoom(lane)) ? undefined : lane;
   }
 
   /**
-   * Runs a read now if the limits allow it, and otherwise when its turn has come. A read whose keys are being deleted
-   * awaits `deleted` first, so that it keeps no other read from running.
+   * Calls `read` now if the limits allow it, and otherwise `readLater` when the read's turn has come. A read whose keys are
+   * being deleted awaits `deleted` first, so that it keeps no other read from running.
    */
   admit<Request, Reply>(
     kind: ReadKind,
     request: Request,
     call: ServerCall,
-    { now, later, measure }: Reads<Request, Reply>,
+    read: Read<Request, Reply>,
+    readLater: Read<Request, Reply>,
     deleted?: Promise<unknown>,
   ): Reply | Promise<Reply> {
-    if (deleted !== undefined) return deleted.then(() => this.admit(kind, request, call, { now: later, later, measure }));
-    if (call.isOwnProcess === true && call.isOnConnection !== true) return now(request, call, UNLIMITED);
+    if (deleted !== undefined) return deleted.then(() => this.admit(kind, request, call, readLater, readLater));
+    if (call.isOwnProcess === true && call.isOnConnection !== true) return read(request, call, UNLIMITED);
     const connection = this.#connectionOf(kind, call);
     const ticket = new Ticket(this, connection, call);
     // While a turn is due, the other connections of the lane have precedence.
@@ -212,15 +196,11 @@ export class ReadQueue {
     if (isNext && !isYieldForced('admission') && this.#mayStart(connection)) this.#start(ticket);
     else {
       connection.queue.add(ticket);
-      if (measure !== undefined) connection.lane.unmeasured.set(ticket, measure(request, SMALL_BYTES));
       this.#waiting.add(connection);
       turn = this.#suspend(ticket);
     }
     call.onRelease?.(() => this.#onRelease(ticket));
-    if (turn === undefined) return this.#run(ticket, request, now);
-    return turn.then(() =>
-      !ticket.isSmall || ticket.isReleased ? this.#run(ticket, request, later) : this.admit('small', request, call, { now: later, later }),
-    );
+    return turn === undefined ? this.#run(ticket, request, read) : turn.then(() => this.#run(ticket, request, readLater));
   }
 
   /** See `ReadMemory.reserve`. */
@@ -251,7 +231,7 @@ export class ReadQueue {
     try {
       if (ticket.isReleased) throw CANCELLED;
       const reply = read(request, ticket.call, ticket);
-      const finish = (): void => this.#finish(ticket, ticket.bytes);
+      const finish = (): void => this.#finish(ticket, ticket.connection.lane.kind === 'write' ? 0 : ticket.bytes);
       if (reply instanceof Promise) reply.then(finish, () => this.#finish(ticket, 0));
       else finish();
       return reply;
@@ -262,14 +242,15 @@ export class ReadQueue {
   }
 
   #connectionOf(kind: ReadKind, call: ServerCall): Connection {
-    const { flow, isTenant } = this.#options.senderOf(call);
+    const { flow, isTenant } = this.#readerOf(call);
     const name = `${kind} ${flow}`;
     let lane = this.#lanes.get(name);
     if (lane === undefined) {
       const memory = new Account(this.budget, isTenant ? TENANT_FRACTION : 1);
-      const [connections, unmeasured] = [new Map<string, Connection>(), new Map<Ticket, Steps<number>>()];
-      lane = { name, kind, isTenant, memory, connections, overdrawn: undefined, running: 0, holders: 0, unmeasured, measuring: 0 };
-      this.#lanes.set(name, lane);
+      this.#lanes.set(
+        name,
+        (lane = { name, kind, isTenant, memory, connections: new Map(), overdrawn: undefined, running: 0, holders: 0 }),
+      );
     }
     let connection = lane.connections.get(call.peer);
     if (connection === undefined) lane.connections.set(call.peer, (connection = { lane, queue: new Set(), started: 0 }));
@@ -283,7 +264,7 @@ export class ReadQueue {
 
   #hasSlot({ isTenant, kind, running }: Lane): boolean {
     const fraction = isTenant ? TENANT_FRACTION : 1;
-    if (!isPoint(kind)) return running < fraction * MAX_RUNNING_SCANS;
+    if (kind !== 'point') return running < fraction * MAX_RUNNING_SCANS;
     return running < fraction * this.#maxPointsPerLane && this.#runningPoints < 2 * this.#maxPointsPerLane;
   }
 
@@ -299,7 +280,7 @@ export class ReadQueue {
   #start(ticket: Ticket): void {
     const { connection } = ticket;
     ticket.state = 'running';
-    ticket.bytes = isPoint(connection.lane.kind) || connection.lane.kind === 'small' ? 0 : FIRST_SCAN_BYTES;
+    ticket.bytes = connection.lane.kind === 'point' ? 0 : FIRST_SCAN_BYTES;
     connection.lane.memory.add(ticket.bytes);
     if (connection.started++ === 0) connection.lane.holders++;
     this.#countRunning(connection.lane, 1);
@@ -307,7 +288,7 @@ export class ReadQueue {
 
   #countRunning(lane: Lane, sign: 1 | -1): void {
     lane.running += sign;
-    if (isPoint(lane.kind)) this.#runningPoints += sign;
+    if (lane.kind === 'point') this.#runningPoints += sign;
   }
 
   /** A read that has failed keeps no bytes, because its call may be attempted again, and then releases only the new ticket. */
@@ -331,7 +312,6 @@ export class ReadQueue {
   #dequeue(ticket: Ticket): void {
     const { connection } = ticket;
     connection.queue.delete(ticket);
-    connection.lane.unmeasured.delete(ticket);
     this.#waiting.delete(connection);
     if (connection.queue.size > 0) this.#waiting.add(connection);
     ticket.resume?.();
@@ -374,27 +354,8 @@ export class ReadQueue {
         this.#dequeue(ticket);
         this.#start(ticket);
       }
-      for (const { lane } of this.#waiting) this.#measureSome(lane);
       if (this.#unreadTimer === undefined) this.#resetUnread();
     });
-  }
-
-  #measureSome(lane: Lane): void {
-    for (const [ticket, steps] of lane.unmeasured) {
-      if (lane.measuring === MAX_MEASURING) return;
-      lane.unmeasured.delete(ticket);
-      lane.measuring++;
-      const end = (bytes: number): void => {
-        lane.measuring--;
-        this.#wake();
-        if (ticket.state !== 'queued' || bytes >= SMALL_BYTES) return;
-        ticket.isSmall = true;
-        this.#dequeue(ticket);
-        this.#leave(ticket);
-      };
-      // If the store has failed, the read itself reports that.
-      this.#options.run(steps, ticket.call).then(end, () => end(Infinity));
-    }
   }
 
   #overdraw(ticket: Ticket): boolean {
@@ -418,14 +379,13 @@ export class ReadQueue {
       this.#overdraft = undefined;
       this.#wake();
     }
-    const unread = [...this.#sending].filter((ticket) => ticket.unreadMs >= MAX_UNREAD_MS && this.#isInTheWay(ticket));
+    const unread = [...this.#sending].filter((ticket) => ticket.unreadMs >= MAX_UNREAD_MS && this.#isInTheWay(ticket.connection));
     for (const { call } of unread) call.reset?.();
   }
 
-  #isInTheWay({ connection: own, unreadMs }: Ticket): boolean {
+  #isInTheWay(own: Connection): boolean {
     const isFull = this.budget.freeBytes <= 0;
     if (isFull && own.lane.kind !== 'stream') return true;
-    if (own.lane.kind.startsWith('write') && unreadMs < MAX_UNREAD_WRITE_MS) return false;
     for (const { connection } of this.#paused) if (connection !== own && connection.lane === own.lane) return true;
     const waitsForOwn = ({ lane }: Connection): boolean =>
       lane === own.lane ? isFull || !this.#hasRoom(lane) : isFull && lane.kind === 'stream';

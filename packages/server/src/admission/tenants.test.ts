@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { deferred, fromUtf8, utf8 } from '@distrokv/base';
 import type { Channel } from '@distrokv/grpc';
-import { type Steps } from '@distrokv/mvcc';
+import { type Steps, hasRange } from '@distrokv/mvcc';
 import { type Method, authpb, browse, keyspb, etcdserverpb as pb, quotapb, usage } from '@distrokv/proto';
 // Loaded now, because simulated time does not wait for an import.
 import '../api/auth/bcrypt.ts';
@@ -231,79 +231,59 @@ test("a tenant's reads and watches advance while its writes are throttled", asyn
   await members.waitFor(written);
 });
 
-for (const user of ['a', 'root'] as const)
-  test(`no kind of short read waits for its sender's long reads of all kinds, as ${user}`, async (t) => {
-    const fixture = await Fixture.start(t, 100_000);
-    const { members } = fixture;
-    const [large, small] = [utf8('a/data/0'), utf8('a/few/1')];
-    const { id } = await fixture.call(user, leaseGrant, { ttl: 600 });
-    const revision = (await fixture.call(user, put, { key: small, lease: id })).header?.revision ?? 0;
-    for (let i = 0; i < 3; i++) await fixture.call(user, put, { key: utf8(`a/data/${i}`), value: new Uint8Array(1 << 20) });
-    await fixture.call(user, put, { key: utf8('a/swapped'), value: new Uint8Array(200_000) });
-    const changes = Array.from({ length: 2000 }, (_, i) => keyspb.KeyChange.create({ key: utf8(`a/many/${1000 + i}`) }));
-    await fixture.call(user, keyspb.Keys.methods.write, { changes });
-    const channel = fixture.connect();
-    // A long read stops before it returns its result.
-    const end = deferred<void>();
-    const admit = Reflect.get(ReadQueue.prototype, 'admit');
-    const mock = t.mock.method(ReadQueue.prototype, 'admit', function (this: ReadQueue, ...args: Parameters<typeof admit>) {
-      const [kind, request, call, reads, deleted] = args;
-      const held: typeof reads.now = (...rest) => Promise.resolve(reads.later(...rest)).then((reply) => end.promise.then(() => reply));
-      const isLong = call.metadata.get('long') !== undefined;
-      return admit.call(this, kind, request, call, isLong ? { ...reads, now: held, later: held } : reads, deleted);
-    });
-    const listOp = (fields: Partial<pb.RangeRequest>): pb.RequestOp => ({
-      request: { case: 'requestRange', value: pb.RangeRequest.create(fields) },
-    });
-    const stream = async (fields: Partial<pb.RangeRequest>, options = fixture.as(user)): Promise<void> => {
-      const call = channel.stream(rangeStream, options);
-      call.send(pb.RangeRequest.create(fields));
-      call.finish();
-      for await (const _ of call.responses);
-    };
-    const asLong = { metadata: { ...fixture.as(user).metadata, long: 'yes' } };
-    const long = Array.from({ length: 140 }, () => [
-      channel.unary(range, pb.RangeRequest.create({ key: large }), asLong),
-      channel.unary(range, pb.RangeRequest.create(DATA), asLong),
-      channel.unary(txn, pb.TxnRequest.create({ success: [listOp(DATA)] }), asLong),
-      stream(DATA, asLong),
-    ]).flat();
-    for (const call of long) call.catch(() => {});
-    await members.time.advance(500);
-
-    const few = { key: utf8('a/few/'), rangeEnd: utf8('a/few0') };
-    const isAbsent = pb.Compare.create({ key: small, target: pb.CompareTarget.VERSION, targetUnion: { case: 'version', value: 0 } });
-    const send = <Q, R>(method: Method<Q, R, 'unary'>, fields: Partial<Q>): Promise<R> => fixture.send(user, method, fields, channel);
-    const short = {
-      get: send(range, { key: small }),
-      'get of a missing key': send(range, { key: utf8('a/absent') }),
-      'get of a large key without its value': send(range, { key: large, keysOnly: true }),
-      list: send(range, few),
-      'list at a revision': send(range, { ...few, revision }),
-      'count of a few large keys': send(range, { ...DATA, countOnly: true }),
-      stream: stream(few),
-      'transaction that gets': send(txn, { success: [listOp({ key: small })] }),
-      'transaction of 100 gets': send(txn, { success: Array.from({ length: 100 }, () => listOp({ key: small })) }),
-      'transaction that lists': send(txn, { success: [listOp(few)] }),
-      'transaction that puts and lists': send(txn, { success: [putOp('a/other'), listOp(few)] }),
-      'failed compare-and-swap': send(txn, { compare: [isAbsent], success: [putOp('a/few/1')], failure: [rangeOp('a/few/1')] }),
-      'put that returns a large value': send(put, { key: utf8('a/swapped'), prevKv: true }),
-      'delete that returns many keys': send(deleteRange, { key: utf8('a/many/1'), rangeEnd: utf8('a/many/16'), prevKv: true }),
-      'large delete': send(deleteRange, { key: utf8('a/many/2'), rangeEnd: utf8('a/many/3') }),
-      'keys of a lease': send(leaseTimeToLive, { id, keys: true }),
-      'list of leases': send(leaseLeases, {}),
-    };
-    const waiting = new Set(Object.keys(short));
-    for (const [name, call] of Object.entries(short)) call.then(() => waiting.delete(name)).catch(() => {});
-    await members.time.advance(200);
-    const stuck = [...waiting];
-    mock.mock.restore();
-    await members.waitFor(Promise.resolve(channel.close()));
-    end.resolve();
-    assert.deepEqual(stuck, []);
+test("a tenant's list of a few keys does not wait for its large lists", async (t) => {
+  const fixture = await Fixture.start(t, 1000);
+  const { members } = fixture;
+  const { reads } = members.machine('n1').store;
+  const revision = (await fixture.call('a', put, { key: utf8('a/few/1') })).header?.revision ?? 0;
+  for (let i = 0; i < 3; i++) await fixture.call('a', put, { key: utf8(`a/data/${i}`), value: new Uint8Array(1 << 20) });
+  // Each large list stops before it returns its result.
+  const end = deferred<void>();
+  const rangeSteps = reads.rangeSteps.bind(reads);
+  t.mock.method(reads, 'rangeSteps', (...args: Parameters<typeof rangeSteps>) => {
+    const { steps, toResponse } = rangeSteps(...args);
+    function* held(): typeof steps {
+      try {
+        return yield* steps;
+      } finally {
+        if (fromUtf8(args[0].key) === 'a/data/') yield end.promise;
+      }
+    }
+    return { steps: held(), toResponse };
   });
+  const lists = Array.from({ length: 4 }, () => fixture.send('a', range, DATA));
+  await members.time.advance(200);
+  for (const at of [0, revision])
+    assert.equal((await fixture.call('a', range, { key: utf8('a/few/'), rangeEnd: utf8('a/few0'), revision: at })).count, 1);
+  end.resolve();
+  await members.waitFor(Promise.all(lists));
+});
 
-test('the reads of a transaction that writes draw on the memory of reads', async (t) => {
+test("a transaction on single keys does not wait for its sender's transactions that list", async (t) => {
+  const fixture = await Fixture.start(t, 1000);
+  const { members } = fixture;
+  const { reads } = members.machine('n1').store;
+  const end = deferred<void>();
+  const readOnlyTxn = reads.readOnlyTxn.bind(reads);
+  const get = (request: Partial<pb.RangeRequest>): pb.RequestOp => ({
+    request: { case: 'requestRange', value: pb.RangeRequest.create(request) },
+  });
+  t.mock.method(reads, 'readOnlyTxn', function* (...args: Parameters<typeof readOnlyTxn>): Steps<pb.TxnResponse> {
+    if (hasRange(args[0])) yield end.promise;
+    return yield* readOnlyTxn(...args);
+  });
+  const lists = Array.from({ length: 200 }, () => fixture.send('a', txn, { success: [get(DATA)] }));
+  await members.time.advance(200);
+  const key = utf8('a/absent');
+  const compare = [pb.Compare.create({ key, result: pb.CompareResult.GREATER, targetUnion: { case: 'version', value: 0 } })];
+  const write: pb.RequestOp = { request: { case: 'requestPut', value: pb.PutRequest.create({ key: utf8('a/other') }) } };
+  assert.equal((await fixture.call('a', txn, { success: [get({ key })] })).succeeded, true);
+  assert.equal((await fixture.call('a', txn, { compare, success: [write], failure: [get({ key })] })).succeeded, false);
+  end.resolve();
+  await members.waitFor(Promise.all(lists));
+});
+
+test('the reads of a transaction that writes draw on the memory of reads while they run', async (t) => {
   const fixture = await Fixture.start(t, 1000);
   const value = new Uint8Array(256 << 10).fill(1);
   await fixture.call('a', put, { key: utf8('a/large'), value });

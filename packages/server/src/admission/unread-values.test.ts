@@ -1,4 +1,5 @@
-// Tests that the values in other responses are bounded in memory as those of gets are, on a complete member in simulated time.
+// Tests responses that their client reads late, on a complete member in simulated time. Those of writes are kept outside the
+// memory of reads. Those of the legacy API's gets are bounded in memory.
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { EMPTY, fromUtf8, utf8 } from '@distrokv/base';
@@ -9,7 +10,6 @@ import { Members } from '../test-support/members.ts';
 const { compact, deleteRange, put, txn } = pb.KV.methods;
 /** It exceeds a client's flow-control window, so that most of an unread response stays in the member. */
 const VALUE_BYTES = 1 << 20;
-const KEYS = 24;
 
 type Operation = NonNullable<pb.RequestOp['request']>;
 type Response = pb.PutResponse | pb.DeleteRangeResponse | pb.RangeResponse | pb.TxnResponse;
@@ -24,12 +24,15 @@ const OPERATIONS: Record<string, (key: Uint8Array) => Operation> = {
   list: (key) => ({ case: 'requestRange', value: pb.RangeRequest.create(rangeOf(key)) }),
 };
 const OTHER_PUT: Operation = { case: 'requestPut', value: pb.PutRequest.create({ key: utf8('other') }) };
+const FILLER = utf8('filler');
+const FILLER_GET: Operation = { case: 'requestRange', value: pb.RangeRequest.create({ key: FILLER }) };
 const txnOf = (...operations: Operation[]) => pb.TxnRequest.create({ success: operations.map((request) => ({ request })) });
 
 /** The ways to send one in a write. */
 const FORMS: Record<string, (operation: Operation) => Request | undefined> = {
   'by itself': ({ case: kind, value }) => (kind === 'requestRange' ? undefined : [kind === 'requestPut' ? put : deleteRange, value]),
   'before a put': (operation) => [txn, txnOf(operation, OTHER_PUT)],
+  'after large gets': (operation) => [txn, txnOf(...Array.from({ length: 5 }, () => FILLER_GET), operation, OTHER_PUT)],
   'nested after a put': (operation) => [txn, txnOf(OTHER_PUT, { case: 'requestTxn', value: txnOf(operation) })],
 };
 
@@ -41,7 +44,7 @@ function pairsIn(response: Response): readonly mvccpb.KeyValue[] {
 
 type Request = [method: unknown, request: unknown];
 
-/** Makes a call for each of `KEYS` large values, and reads the responses late. After writes, the keys are compacted away by then. */
+/** Makes a call for each of several large values, and reads the responses late. After writes, the keys are compacted away by then. */
 async function readLate<R>(
   t: TestContext,
   requestFor: (key: Uint8Array) => Request,
@@ -57,9 +60,10 @@ async function readLate<R>(
   t.after(() => channel.close());
   const call = <Q, R>(method: Method<Q, R, 'unary'>, fields: Partial<Q>): Promise<R> =>
     members.waitFor(channel.unary(method, method.request.create(fields)));
-  const keys = Array.from({ length: KEYS }, (_, i) => utf8(`large/${i}`));
+  const keys = Array.from({ length: isWrite ? 12 : 24 }, (_, i) => utf8(`large/${i}`));
   const valueOf = (i: number): Uint8Array => new Uint8Array(VALUE_BYTES).fill(i);
   for (const [i, key] of keys.entries()) await call(put, { key, value: valueOf(i) });
+  await call(put, { key: FILLER, value: new Uint8Array(VALUE_BYTES / 4) });
 
   // A call that is made as a stream grants credit only when it is read.
   const streams = keys.map((key) => {
@@ -72,13 +76,14 @@ async function readLate<R>(
   await members.time.advance(1000);
   if (isWrite) {
     const { header } = await call(deleteRange, { key: utf8('large/'), rangeEnd: utf8('large0') });
-    assert.ok((header?.revision ?? 0) >= 1 + 2 * KEYS, 'the writes have not waited');
+    assert.ok((header?.revision ?? 0) >= 2 + 2 * keys.length, 'the writes have not waited');
     await call(compact, { revision: header?.revision ?? 0 });
     await members.time.advance(1000);
   }
   const { parts } = await call(usage.Usage.methods.memory, {});
-  const unsentBytes = parts.find((part) => part.name === 'answers')?.bytes ?? NaN;
-  assert.ok(unsentBytes > 0 && unsentBytes < budgetOf(memoryLimitBytes).readBytes, `${unsentBytes} bytes are unsent`);
+  const bytesOf = (name: string): number => parts.find((part) => part.name === name)?.bytes ?? NaN;
+  assert.ok(bytesOf('answers') > 0 && bytesOf('answers') < budgetOf(memoryLimitBytes).readBytes, `${bytesOf('answers')} bytes are unsent`);
+  assert.equal(bytesOf('lists') === 0, isWrite, `${bytesOf('lists')} bytes count toward reads`);
 
   const read = streams.map(async (stream, i) => {
     const values: Uint8Array[] = [];
@@ -91,11 +96,11 @@ async function readLate<R>(
 for (const [name, operationOn] of Object.entries(OPERATIONS))
   for (const [form, callOf] of Object.entries(FORMS)) {
     if (callOf(operationOn(EMPTY)) === undefined) continue;
-    test(`the large values that a ${name} returns ${form} are read when the client is ready for them`, (t) =>
+    test(`the large values that a ${name} returns ${form} are built at once, and count toward no share`, (t) =>
       readLate(
         t,
         (key) => callOf(operationOn(key)) as Request,
-        (response: Response) => pairsIn(response).map(({ value }) => value),
+        (response: Response) => pairsIn(response).flatMap(({ key, value }) => (Buffer.compare(key, FILLER) === 0 ? [] : [value])),
         true,
       ));
   }

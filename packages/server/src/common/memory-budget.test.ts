@@ -25,7 +25,7 @@ test('the default budget gives the storage engine 256 MiB', () => {
     proposalQueueBytes: 64 * MIB,
     fleetWriteBytes: 256 * MIB,
     peerQueueBytes: 32 * MIB,
-    responseQueueBytes: 128 * MIB,
+    responseQueueBytes: 2048 * MIB,
     uploadBytes: 48 * MIB,
     inFlightBytes: 64 * MIB,
     partialRequestBytes: Infinity,

@@ -18,6 +18,8 @@ const MAX_ENTRY_CACHE_BYTES = 8 << 20;
 const MAX_PROPOSAL_QUEUE_BYTES = 64 << 20;
 /** Less than a flow's share of the proposals, so that large writes do not get their connection paused. */
 const MAX_UPLOAD_BYTES = 48 << 20;
+/** The responses of writes may exceed the memory limit, as on etcd. This only stops a client that keeps sending and never reads. */
+const RESPONSE_QUEUE_BYTES = 2 ** 31;
 const MAX_PEER_QUEUE_BYTES = 32 << 20;
 const MAX_SNAPSHOT_SORT_BYTES = 32 << 20;
 /** The memory limit (608 MiB) that the budgets are derived from if `ServerConfig.memoryLimitBytes` is not set. */
@@ -45,7 +47,7 @@ export interface MemoryBudget {
   readonly uploadBytes: number;
   /** Messages queued for one slow peer. Further messages are dropped. */
   readonly peerQueueBytes: number;
-  /** Responses queued on one slow connection, which is more than its share of `readBytes`. Beyond this, its new calls are rejected. */
+  /** Responses queued on one connection. Beyond this, its new calls are rejected. */
   readonly responseQueueBytes: number;
   /** A single response that cannot be streamed. A larger one is rejected. */
   readonly maxResponseBytes: number;
@@ -64,7 +66,6 @@ export function budgetOf(limitBytes: number = DEFAULT_MEMORY_BYTES): MemoryBudge
   // Unless the limit was lowered, the budget must not reject anything that a member without a limit accepts.
   const isLowered = limitBytes < DEFAULT_MEMORY_BYTES;
   const proposalQueueBytes = Math.min(MAX_PROPOSAL_QUEUE_BYTES, Math.floor(available / 2));
-  const readBytes = Math.floor(available / 4);
   return {
     engineBytes: Math.floor(available / 2),
     metadataCacheBytes: Math.min(MAX_METADATA_CACHE_BYTES, 2 ** Math.floor(Math.log2(available / 16))),
@@ -75,9 +76,9 @@ export function budgetOf(limitBytes: number = DEFAULT_MEMORY_BYTES): MemoryBudge
     partialRequestBytes: isLowered ? Math.floor(available / 4) : Infinity,
     uploadBytes: Math.min(MAX_UPLOAD_BYTES, Math.floor(available / 8)),
     peerQueueBytes: Math.min(MAX_PEER_QUEUE_BYTES, proposalQueueBytes),
-    responseQueueBytes: Math.max(proposalQueueBytes, readBytes),
+    responseQueueBytes: RESPONSE_QUEUE_BYTES,
     maxResponseBytes: isLowered ? Math.floor(available / 3) : MAX_RANGE_BYTES,
-    readBytes,
+    readBytes: Math.floor(available / 4),
     callBytes: Math.floor(available / 4),
     eventBytes: Math.floor(available / 8),
     snapshotSortBytes: Math.min(MAX_SNAPSHOT_SORT_BYTES, Math.floor(available / 8)),

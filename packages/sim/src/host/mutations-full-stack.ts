@@ -139,7 +139,7 @@ const mutations: readonly Mutation[] = [
   },
   {
     name: 'low space: history is compacted without a warning',
-    file: 'server/dist/admission/storage-quota.js',
+    file: 'server/dist/data-dir/storage/storage-quota.js',
     find: 'WARNING_FRACTION = 0.7',
     replace: 'WARNING_FRACTION = 2',
     scenario: 'low-space',

@@ -87,6 +87,8 @@ async function checkMemory({ operator }: World, machine: Machine, load: Load, ex
 function allowedBytes(part: string, limitBytes: number): number {
   // One tenant gets half of the memory for calls. The quiet one needs less than one large request.
   if (part === 'calls') return limitBytes / 2 + SIZE.valueBytes;
+  // No load leaves the responses of writes unread, and those of reads stay within their budget.
+  if (part === 'answers') return 16 << 20;
   return limitBytes + (part === 'events' ? SIZE.calls * SMALL_BATCH_BYTES : 0);
 }
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { ServiceContext } from './context.ts';
-import { quotaOf, usedFraction } from '../../admission/storage-quota.ts';
+import { quotaOf, usedFraction } from '../../data-dir/storage/storage-quota.ts';
 
 const GIB = 2 ** 30;
 

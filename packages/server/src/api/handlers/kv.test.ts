@@ -110,14 +110,10 @@ test('RangeStream: under a memory limit, few streams read at once, and those tha
     yield disk.promise;
     yield [mvccpb.KeyValue.create({ key: utf8('k') })];
   }
-  function* measure(): Generator {
-    yield;
-    return Infinity;
-  }
   const store = {
     auth: member.store.auth,
     rateLimits: member.store.rateLimits,
-    reads: { measure, waitForRange: () => undefined, rangeChunks: () => ({ chunks: chunks() }) },
+    reads: { waitForRange: () => undefined, rangeChunks: () => ({ chunks: chunks() }) },
   };
   const { rangeStream } = servedKv(
     serviceContext({ ...member, store, auth: stubAuth(member), config: { memoryLimitBytes: 128 << 20 } }),

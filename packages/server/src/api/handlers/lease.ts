@@ -63,20 +63,9 @@ export class LeaseService {
       leaseTimeToLive: (request, call) =>
         // The index of a lease that has ended is a run of tombstones.
         request.keys && this.#context.store.leases.get(request.id) !== undefined
-          ? admission.scan(
-              call,
-              (memory) => this.#describeWithKeys(request, call, memory),
-              this.#deleteOf(request.id),
-              (_, maxBytes) => this.#measureKeys(request.id, maxBytes),
-            )
+          ? admission.scan(call, (memory) => this.#describeWithKeys(request, call, memory), this.#deleteOf(request.id))
           : this.#describe(request.id),
-      leaseLeases: (request, call) =>
-        admission.scan(
-          call,
-          (memory) => this.#list(request, call, memory),
-          undefined,
-          () => this.#measureList(),
-        ),
+      leaseLeases: (request, call) => admission.scan(call, (memory) => this.#list(request, call, memory)),
     };
   }
 
@@ -181,19 +170,6 @@ export class LeaseService {
   #deleteOf(id: bigint): Promise<unknown> | undefined {
     const { deletions, leases, state } = this.#context.store;
     return deletions.pending.length === 0 ? undefined : deletions.waitFor([leases.rangeOf(id) ?? []].flat(), state.revision);
-  }
-
-  /** Throws if the keys take more than `maxBytes`. */
-  *#measureKeys(id: bigint, maxBytes: number): Steps<number> {
-    const { leases, reads } = this.#context.store;
-    const size = reads.newRoom(maxBytes);
-    yield* leases.keysOf(id, true, size);
-    return size.bytes;
-  }
-
-  *#measureList(): Steps<number> {
-    yield;
-    return LISTED_LEASE_BYTES * this.#context.store.leases.size;
   }
 
   /** The lease and its keys are read in one state, and permission is checked on the very keys that are returned. */

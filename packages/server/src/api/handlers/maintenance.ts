@@ -11,7 +11,7 @@ import { activeAlarms, alarmName } from './alarms.ts';
 import { dataPath } from '../../common/data-files.ts';
 import { budgetOf } from '../../common/memory-budget.ts';
 import { type ServiceContext, header, withHeader } from './context.ts';
-import { capacityWarning, quotaOf } from '../../admission/storage-quota.ts';
+import { capacityWarning, quotaOf } from '../../data-dir/storage/storage-quota.ts';
 import { advanceWarnings } from '../tasks/advance-warnings.ts';
 import type { Compactor } from '../tasks/compactor.ts';
 import { downgrade } from './downgrade.ts';

@@ -1,6 +1,6 @@
 // distrokv.Quotas: sets and lists quotas per prefix and rate limits per user. Changes go through the Raft log. The store
 // enforces quotas (`mvcc/src/quotas/`), and `admission/sender.ts` enforces rate limits. For the quota on the whole
-// store, see `admission/storage-quota.ts`.
+// store, see `data-dir/storage/storage-quota.ts`.
 import { prefixEnd } from '@distrokv/base';
 import type { ServerCall } from '@distrokv/grpc';
 import { type Span, type Steps, checkQuotaChange } from '@distrokv/mvcc';

@@ -3,7 +3,7 @@
 import { hexId, memberId } from '@distrokv/base';
 import { type Problem, problemOf } from '@distrokv/pictures';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import { isAtQuota } from '../../admission/storage-quota.ts';
+import { isAtQuota } from '../../data-dir/storage/storage-quota.ts';
 import { activeAlarms } from './alarms.ts';
 import type { ServiceContext } from './context.ts';
 

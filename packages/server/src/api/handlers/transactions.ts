@@ -5,10 +5,10 @@
 // compare-and-swap. The member predicts the branch from its local state. If the prediction is a read, it evaluates the
 // compares again after a read barrier. A wrong prediction therefore costs time but never changes the result.
 import type { ServerCall } from '@distrokv/grpc';
-import { BorrowedTxn, type Steps, isReadOnlyTxn, isSteps, leasesOf, owned } from '@distrokv/mvcc';
+import { BorrowedTxn, hasRange, isReadOnlyTxn, isSteps, leasesOf, owned } from '@distrokv/mvcc';
 import type { etcdserverpb as pb } from '@distrokv/proto';
 import type { Principal } from '../auth/principal.ts';
-import { type Measure, type Read, type ReadMemory, type Reads, growIn } from '../../admission/read-queue.ts';
+import { type Read, type ReadKind, type ReadMemory, growIn } from '../../admission/read-queue.ts';
 import type { ServiceContext } from './context.ts';
 import { kvRows } from '../pipeline/methods.ts';
 import { isPatient } from '../../common/clients.ts';
@@ -17,6 +17,8 @@ import { txnEncodingCost } from './read/encode.ts';
 
 /** The store's response, whose header has only the revision. */
 type TxnResult = pb.TxnResponse | Promise<pb.TxnResponse>;
+
+const MAX_SHORT_OPS = 4;
 
 interface PendingTxn {
   readonly request: pb.TxnRequest;
@@ -34,7 +36,15 @@ export class Transactions {
   /** `request` may be borrowed. If it is read-only, the chain has passed the read barrier. */
   run(request: pb.TxnRequest, call: ServerCall, principal: Principal | undefined): TxnResult {
     const { admission, store } = this.#context;
-    if (isReadOnlyTxn(request)) return admission.reads.admit('txn', request, call, this.#readOnly, store.reads.waitForTxn(request));
+    if (isReadOnlyTxn(request))
+      return admission.reads.admit(
+        this.#kindOf(request, call),
+        request,
+        call,
+        this.#read,
+        this.#readLater,
+        store.reads.waitForTxn(request),
+      );
     const txn = { request, call, principal };
     if (!this.#mayUseLeases(request, principal)) return this.#propose(txn);
     return request instanceof BorrowedTxn ? this.#compareAndSwap(txn, request) : this.#predictBranch(txn);
@@ -50,8 +60,10 @@ export class Transactions {
     return this.#read(request, call, memory);
   };
 
-  readonly #measure: Measure<pb.TxnRequest> = (request, maxBytes) => this.#context.store.reads.measureTxn(request, maxBytes);
-  readonly #readOnly: Reads<pb.TxnRequest, pb.TxnResponse> = { now: this.#read, later: this.#readLater, measure: this.#measure };
+  /** A transaction on a few single keys joins the gets, if it would otherwise wait for its sender's long transactions. */
+  #kindOf(request: pb.TxnRequest, call: ServerCall): ReadKind {
+    return this.#context.admission.reads.isBehindTransactions(call) && isShort(request) ? 'point' : 'txn';
+  }
 
   /** Permission to use a lease is required even if the selected branch does not use it. If in doubt, the log decides. */
   #mayUseLeases(request: pb.TxnRequest, principal: Principal | undefined): boolean {
@@ -69,7 +81,7 @@ export class Transactions {
       return held(isSteps(read) ? admission.run(read, call) : read, memory);
     };
     // If the read has to wait for its turn, the compare may hold by then.
-    const reply = admission.reads.admit('point', swap, txn.call, { now: readNow, later: () => undefined, measure: noBytes });
+    const reply = admission.reads.admit('point', swap, txn.call, readNow, () => undefined);
     if (!(reply instanceof Promise)) return reply as pb.TxnResponse;
     const kept = { ...txn, request: owned(txn.request) };
     return reply.then((response) => response ?? this.#predictBranch(kept));
@@ -95,8 +107,14 @@ export class Transactions {
   /** The caller must have established that the local state is current. */
   #readOrPropose(txn: PendingTxn): TxnResult {
     const { admission, store } = this.#context;
-    const reads = { now: this.#tryRead, later: this.#tryRead, measure: this.#measure };
-    const read = admission.reads.admit('txn', txn.request, txn.call, reads, store.reads.waitForTxn(txn.request));
+    const read = admission.reads.admit(
+      this.#kindOf(txn.request, txn.call),
+      txn.request,
+      txn.call,
+      this.#tryRead,
+      this.#tryRead,
+      store.reads.waitForTxn(txn.request),
+    );
     return read instanceof Promise ? read.then((response) => response ?? this.#propose(txn)) : (read ?? this.#propose(txn));
   }
 
@@ -112,10 +130,10 @@ export class Transactions {
   }
 }
 
-/** The measure of a read that does nothing after a wait. */
-function* noBytes(): Steps<number> {
-  yield;
-  return 0;
+function isShort(request: pb.TxnRequest): boolean {
+  const areFew = (ops: readonly pb.RequestOp[]): boolean =>
+    ops.length <= MAX_SHORT_OPS && ops.every((op) => op.request?.case !== 'requestTxn');
+  return areFew(request.success) && areFew(request.failure) && !hasRange(request);
 }
 
 /** Reports the final size of a response. One with too many pairs to have a cost has reported it while it was read. */

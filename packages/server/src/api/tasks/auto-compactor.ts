@@ -12,7 +12,7 @@ import type { Timer } from '@distrokv/env';
 import { ApiError } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { ServiceContext } from '../handlers/context.ts';
-import { usedFraction } from '../../admission/storage-quota.ts';
+import { usedFraction } from '../../data-dir/storage/storage-quota.ts';
 import { RevisionTimes } from './revision-times.ts';
 
 const REVISION_PERIOD_MS = 5 * 60_000;

@@ -9,7 +9,7 @@ import { Histogram, exponentialBounds } from '@distrokv/base';
 import type { Timer } from '@distrokv/env';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { ServiceContext } from '../handlers/context.ts';
-import { quotaOf } from '../../admission/storage-quota.ts';
+import { quotaOf } from '../../data-dir/storage/storage-quota.ts';
 
 const CHECK_MS = 1000;
 /** A full compaction waits this long, plus the time that keeps its average cost at `REWRITE_BYTES_PER_MS`. */

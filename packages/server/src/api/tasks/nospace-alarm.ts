@@ -11,7 +11,7 @@ import { etcdserverpb as pb } from '@distrokv/proto';
 import type { DataFile } from '../../common/data-files.ts';
 import { removeIfExists, writeFileAtomically } from '../../common/files.ts';
 import type { ServiceContext } from '../handlers/context.ts';
-import { capacityWarning, isAtQuota, quotaOf } from '../../admission/storage-quota.ts';
+import { capacityWarning, isAtQuota, quotaOf } from '../../data-dir/storage/storage-quota.ts';
 
 const PERIOD_MS = 1000;
 const WARNING_INTERVAL_MS = 60 * 60_000;

@@ -1,7 +1,7 @@
 // Builds the report on this member's disk and memory usage for the dashboard's Storage page.
 import type { StorageTable, StorageReport } from '@distrokv/pictures';
 import type { ServiceContext } from '../../api/handlers/context.ts';
-import { capacityWarning, quotaOf } from '../../admission/storage-quota.ts';
+import { capacityWarning, quotaOf } from '../../data-dir/storage/storage-quota.ts';
 import { storageUsage } from '../../api/handlers/usage/store-usage.ts';
 
 /** With more tables, the bars would be thinner than a pixel. */

@@ -14,7 +14,7 @@ import { type RoomCheck, StoreLimitError, isInKeyOrder } from '@distrokv/mvcc';
 import type { etcdserverpb as pb } from '@distrokv/proto';
 import { type ServiceContext, header } from '../context.ts';
 import type { AdmissionController } from '../../../admission/controller.ts';
-import { type Read, type ReadMemory, type Reads, growIn, heapBytesOf } from '../../../admission/read-queue.ts';
+import { type Read, type ReadKind, type ReadMemory, growIn, heapBytesOf } from '../../../admission/read-queue.ts';
 import { chunkedRange, chunkedResult } from './chunked-range.ts';
 import { encodeRange, encodedRangeLength } from './encode-range.ts';
 import { encodingCost, isSmall } from './encode.ts';
@@ -49,8 +49,21 @@ export class RangePipeline {
   }
 
   serve(request: pb.RangeRequest, call: ServerCall): RangeReply | Promise<RangeReply> {
-    const kind = request.rangeEnd.length === 0 ? 'point' : 'scan';
-    return this.#admission.reads.admit(kind, request, call, this.#reads, this.#context.store.reads.waitForRange(request));
+    if (request.rangeEnd.length === 0) return this.#admit('point', request, call, this.#readAndEncode);
+    if (!this.#admission.reads.isBehindLargeScans(call)) return this.#admit('scan', request, call, this.#readAndEncode);
+    // A short list joins the gets.
+    return this.#admission
+      .runAsync(this.#context.store.reads.isShort(request), call)
+      .then((isShort) => this.#admit(isShort ? 'point' : 'scan', request, call, this.#readLater));
+  }
+
+  #admit(
+    kind: ReadKind,
+    request: pb.RangeRequest,
+    call: ServerCall,
+    read: Read<pb.RangeRequest, RangeReply>,
+  ): RangeReply | Promise<RangeReply> {
+    return this.#admission.reads.admit(kind, request, call, read, this.#readLater, this.#context.store.reads.waitForRange(request));
   }
 
   readonly #readAndEncode: Read<pb.RangeRequest, RangeReply> = (request, call, memory) => {
@@ -68,12 +81,6 @@ export class RangePipeline {
   readonly #readLater: Read<pb.RangeRequest, RangeReply> = (request, call, memory) => {
     authorize(this.#context, kvRows.range, request, call);
     return this.#readAndEncode(request, call, memory);
-  };
-
-  readonly #reads: Reads<pb.RangeRequest, RangeReply> = {
-    now: this.#readAndEncode,
-    later: this.#readLater,
-    measure: (request, maxBytes) => this.#context.store.reads.measure([request], maxBytes),
   };
 
   async #bufferOrStream(request: pb.RangeRequest, call: ServerCall, memory: ReadMemory, arena: ValueArena): Promise<RangeReply> {

@@ -33,15 +33,8 @@ export async function streamRange(context: ServiceContext, request: pb.RangeRequ
   const readNext = (memory: ReadMemory): Message | Promise<Message> =>
     admission.run(nextMessage(context, (chunks ??= readChunks(context, request, call, memory, arena)), call, arena), call);
   const start = async (_request: unknown, _call: unknown, memory: ReadMemory) => ({ memory, first: await readNext(memory) });
-  const measure = (_request: unknown, maxBytes: number): Steps<number> => store.reads.measure([request], maxBytes);
   try {
-    const { memory, first } = await admission.reads.admit(
-      'stream',
-      request,
-      call,
-      { now: start, later: start, measure },
-      store.reads.waitForRange(request),
-    );
+    const { memory, first } = await admission.reads.admit('stream', request, call, start, start, store.reads.waitForRange(request));
     for (let message = first; ; message = await readNext(memory)) {
       const isWritable = call.send(message.encoded);
       if (message.isLast) return;

@@ -5,7 +5,7 @@ import type { usage as pb } from '@distrokv/proto';
 import { budgetOf, engineMemoryUsage } from '../../../common/memory-budget.ts';
 import { timelineIdOf } from '../../../data-dir/timeline-record.ts';
 import { type ServiceContext, header } from '../context.ts';
-import { quotaOf } from '../../../admission/storage-quota.ts';
+import { quotaOf } from '../../../data-dir/storage/storage-quota.ts';
 import { storageUsage } from './store-usage.ts';
 import type { ServiceHandlers } from '../../pipeline/chain.ts';
 

@@ -10,7 +10,7 @@ import { activeAlarms, alarmName } from '../../../api/handlers/alarms.ts';
 import type { MembershipStatus } from '../../../consensus/membership/manager.ts';
 import type { ServiceContext } from '../../../api/handlers/context.ts';
 import { problemsOf } from '../../../api/handlers/problems.ts';
-import { quotaOf } from '../../../admission/storage-quota.ts';
+import { quotaOf } from '../../../data-dir/storage/storage-quota.ts';
 import { ETCD_API_VERSION, STORAGE_VERSION } from '../../../api/handlers/maintenance.ts';
 import { type Metric, type Sample, counter, gauge, histogram } from '../../../common/metrics-format.ts';
 
