@@ -8,7 +8,7 @@ import type { Command } from '../commands/table.ts';
 import { keyRange } from '../key-range.ts';
 import type { StoreMemory } from '../store.ts';
 import { StoreFixture } from '../test-support/fixture.ts';
-import { del, put } from '../test-support/requests.ts';
+import { del, put, txn } from '../test-support/requests.ts';
 import { RecordingSink, showEvent, watch } from '../test-support/watching.ts';
 import { type EventBatch, eventBytes } from './event-batch.ts';
 import type { StreamableRevision, Watcher } from './watcher.ts';
@@ -151,22 +151,28 @@ test('a streamed revision outlasts history compactions, and its changes go with 
 });
 
 for (const Sink of [RecordingSink, StreamingSink])
-  for (const stepsBefore of ['the same entry', 0, 1, 3] as const)
-    test(`a current watcher of a ${Sink.name} gets a large delete that is compacted after ${stepsBefore} steps`, async () => {
+  for (const stepsBefore of [undefined, 0, 1, 3] as const)
+    test(`a current watcher of a ${Sink.name} gets a large revision that is compacted after ${stepsBefore ?? 'no'} steps`, async () => {
       const f = await filled();
       const { watches, keys } = f.store;
       const [sink, blocked, late] = [new Sink(watches), new Sink(watches), new Sink(watches)];
       blocked.hasRoom = false;
       for (const each of [sink, blocked]) watches.create(watch(all, { prevKv: true }), each);
       const revision = f.store.state.revision + 1;
-      const deletion: Command = { kind: 'delete-range', request: del('k', { end: 'l' }) };
+      const rewrite: Command = {
+        kind: 'txn',
+        request: txn(
+          [],
+          KEYS.map((key) => put(key, LARGE)),
+        ),
+      };
       const compaction = (at: number): Command[] => [
         { kind: 'put', request: put('elsewhere') },
         { kind: 'compact', request: { revision: at, physical: false } },
       ];
-      if (stepsBefore === 'the same entry') await f.apply(deletion, ...compaction(revision + 1));
+      if (stepsBefore === undefined) await f.apply(rewrite, ...compaction(revision + 1));
       else {
-        await f.apply(deletion);
+        await f.apply(rewrite);
         for (let i = 0; i < stepsBefore; i++) watches.step();
         await f.apply(...compaction(revision + 1));
       }
@@ -179,12 +185,15 @@ for (const Sink of [RecordingSink, StreamingSink])
       const streamed = sink instanceof StreamingSink ? sink.streamed : [];
       assert.deepEqual(
         [...sink.all, ...streamed.flatMap(eventsOf)].map(shape),
-        KEYS.map((key) => [1, revision, key.charCodeAt(1), 0, LARGE.length]),
+        KEYS.map((key) => [0, revision, key.charCodeAt(1), LARGE.length, LARGE.length]),
       );
-      assert.equal(sink.compactedAt, undefined);
+      // From the start of a stream on, a watcher waits for its client, and nothing later is kept for it.
+      assert.equal(sink.compactedAt, streamed.length === 0 ? undefined : revision + 2);
       for (const other of [blocked, late]) assert.deepEqual([other.compactedAt, other.all], [revision + 2, []]);
       for (const large of streamed) large.release();
-      await f.apply(...compaction(revision + 3));
+      await f.del(del('k', { end: 'l' }));
+      while (watches.step());
+      await f.apply(...compaction(revision + 4));
       await f.store.reclaim();
       assert.deepEqual([...keys.history.between(0, revision)], []);
       assert.ok(f.store.sizeBytes < LARGE.length, `${f.store.sizeBytes} bytes are kept`);

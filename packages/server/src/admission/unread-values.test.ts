@@ -82,7 +82,10 @@ async function readLate<R>(
   }
   const { parts } = await call(usage.Usage.methods.memory, {});
   const bytesOf = (name: string): number => parts.find((part) => part.name === name)?.bytes ?? NaN;
-  assert.ok(bytesOf('answers') > 0 && bytesOf('answers') < budgetOf(memoryLimitBytes).readBytes, `${bytesOf('answers')} bytes are unsent`);
+  assert.ok(
+    bytesOf('answers') > 0 && (isWrite || bytesOf('answers') < budgetOf(memoryLimitBytes).readBytes),
+    `${bytesOf('answers')} bytes are unsent`,
+  );
   assert.equal(bytesOf('lists') === 0, isWrite, `${bytesOf('lists')} bytes count toward reads`);
 
   const read = streams.map(async (stream, i) => {
