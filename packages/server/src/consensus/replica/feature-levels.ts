@@ -11,6 +11,7 @@ import type { Logger } from '@distrokv/env';
 import { OWN_LEVEL, type Store } from '@distrokv/mvcc';
 import type { Configuration } from '@distrokv/raft';
 import { MemberNotConnected, featureLevelHeld, olderMember } from './errors.ts';
+import type { ReplicaOptions } from './options.ts';
 
 /** Only versions of this level or above give a new cluster a UUID. */
 const UUID_LEVEL = 2;
@@ -22,9 +23,7 @@ export interface FeatureLevelsOptions {
   /** `--hold-feature-level`: this member proposes nothing that would end the possibility of a rollback. */
   readonly isHeld: boolean;
   readonly configuration: () => Configuration;
-  /** Returns the feature level that a peer reported on its current connection, or undefined if it is not connected. */
-  readonly levelOf: (peer: MemberId) => number | undefined;
-  readonly releaseOf: (peer: MemberId) => string | undefined;
+  readonly peers: Pick<ReplicaOptions['peers'], 'levelOf' | 'releaseOf'>;
 }
 
 export class FeatureLevels {
@@ -56,7 +55,7 @@ export class FeatureLevels {
   /** The names of the connected members that run an older version than this one. Two releases can have one level. */
   get olderMembers(): string[] {
     const older = this.#members().filter(
-      ({ id, level = OWN_LEVEL }) => level < OWN_LEVEL || isEarlierRelease(this.#options.releaseOf(id) ?? RELEASE, RELEASE),
+      ({ id, level = OWN_LEVEL }) => level < OWN_LEVEL || isEarlierRelease(this.#options.peers.releaseOf?.(id) ?? RELEASE, RELEASE),
     );
     return older.map(({ id }) => this.#nameOf(id));
   }
@@ -90,10 +89,10 @@ export class FeatureLevels {
   }
 
   #members(): { readonly id: MemberId; readonly level: number | undefined }[] {
-    const { id: localId, configuration, levelOf: levelOfPeer } = this.#options;
+    const { id: localId, configuration, peers } = this.#options;
     const ids = [...configuration().addresses.keys()];
     if (ids.length === 0) return [{ id: localId, level: undefined }]; // Still joining: the members are not known yet.
-    return ids.map((id) => ({ id, level: id === localId ? OWN_LEVEL : levelOfPeer(id) }));
+    return ids.map((id) => ({ id, level: id === localId ? OWN_LEVEL : peers.levelOf?.(id) }));
   }
 
   #nameOf(id: MemberId): string {

@@ -166,8 +166,7 @@ export class Replica {
       store,
       isHeld: options.holdsFeatureLevel === true,
       configuration: () => this.#raft.status().configuration,
-      levelOf: (peer) => options.peers.levelOf?.(peer),
-      releaseOf: (peer) => options.peers.releaseOf?.(peer),
+      peers: options.peers,
     });
     this.proposer = new Proposer({ ...options, levels: this.#levels, submit: (command) => this.#submit(command) });
     this.#applier = new Applier({
