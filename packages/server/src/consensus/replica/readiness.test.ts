@@ -233,7 +233,8 @@ async function accepts(cluster: Cluster, name: string, ms: number): Promise<bool
 test('connections are held for as long as a member catches up under a leader, whose status says so', async (t) => {
   const cluster = await restartFarBehind(t);
   const { members } = cluster;
-  assert.equal(await accepts(cluster, 'n3', 2000), true, 'without a leader');
+  assert.equal(await accepts(cluster, 'n3', 1500), false, 'while it may still be connecting');
+  assert.equal(await accepts(cluster, 'n3', 1000), true, 'without a leader');
   cluster.isolate('n3', false);
   await members.time.advance(5000);
   assert.equal(await accepts(cluster, 'n3', 3000), false);

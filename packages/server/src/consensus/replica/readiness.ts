@@ -25,6 +25,11 @@ import { ProposalReader } from './proposal-codec.ts';
 /** How much of the log one tick searches for auth changes. */
 const SCAN_BYTES = 1 << 20;
 
+/** A leader that exists makes contact within one election timeout, but a member that has just started must connect first. */
+const HOLD_ELECTIONS = 2;
+/** However long the election timeout is, a member that has found no leader by then can be asked why. */
+const MAX_STARTING_HOLD_MS = 5000;
+
 type State = 'starting' | 'stale' | 'catching-up' | 'caught-up';
 
 export class Readiness {
@@ -57,9 +62,9 @@ export class Readiness {
     this.#onWelcomeChange = listener;
   }
 
-  /** A leader that exists makes contact within an election timeout. */
   tick(leaderSilentMs: number, electionMs: number): void {
-    this.#welcome(this.isReady || leaderSilentMs >= electionMs);
+    const holdMs = Math.min(HOLD_ELECTIONS * electionMs, this.#state === 'starting' ? MAX_STARTING_HOLD_MS : Infinity);
+    this.#welcome(this.isReady || leaderSilentMs >= holdMs);
   }
 
   #welcome(isWelcoming: boolean): void {
