@@ -1,8 +1,9 @@
-// Recognizes objects that a codec would store as `{}`, although they have data. It calls none of their getters.
+// Recognizes objects that a codec would store without their data. It calls none of their getters.
 
-/** Returns a description of `value`, such as `Map`, if it has no enumerable property and keeps its data elsewhere. */
+/** Returns a description of `value`, such as `Map`, if its enumerable properties hold none of its contents. */
 export function describeIfOpaque(value: object): string | undefined {
-  if (Object.getPrototypeOf(value) === Object.prototype || Object.keys(value).length > 0) return undefined;
+  if (Object.getPrototypeOf(value) === Object.prototype) return undefined;
+  if (Object.keys(value).length > 0 && !(value instanceof Map || value instanceof Set)) return undefined;
   const tag = Object.prototype.toString.call(value).slice(8, -1);
   if (tag !== 'Object') return tag;
   // Only the source of a class shows that it has private fields.
