@@ -36,7 +36,7 @@ export function encodeCounter(value: number): Uint8Array {
  * Returns an error if `codec` would not read `count` back. The server knows no codec, and reading every counter first would
  * double the cost of an increment. Callers therefore check the amount, and read the counter only if the codec rejects that.
  */
-export function misreading(codec: Codec<unknown>, count: number): TypeError | undefined {
+export function misreading<V>(codec: Codec<V>, count: number): TypeError | undefined {
   try {
     const stored = encodeCounter(count);
     const read = decodeBorrowed(codec, stored);

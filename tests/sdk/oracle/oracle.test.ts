@@ -25,11 +25,11 @@ async function start(t: TestContext, version: Version | 'today'): Promise<Build>
   return build;
 }
 
-function differences(then: Seen, now: Seen): Aspect[] {
-  const [before, after] = [then.write.split(','), now.write.split(',')];
+function differences(old: Seen, now: Seen): Aspect[] {
+  const [before, after] = [old.write.split(','), now.write.split(',')];
   const first = after.findIndex((outcome, i) => outcome !== before[i]);
   if (first >= 0) return [after[first] === 'accepted' ? 'accepts' : 'rejects'];
-  return (['read', 'result', 'isStable', 'storesUndeclared'] as const).filter((aspect) => then[aspect] !== now[aspect]);
+  return (['read', 'result', 'isStable', 'storesUndeclared'] as const).filter((aspect) => old[aspect] !== now[aspect]);
 }
 
 interface Findings {
@@ -57,12 +57,10 @@ async function compare(subject: Build, oracles: ReadonlyMap<Version, Build>, sam
         if (rows.length === 0) report(`${kind} ${version}`, details);
         for (const row of rows) findings.intended.add(row);
       };
-      const then = await run(oracle, each);
-      for (const aspect of differences(then.seen, now.seen))
-        explain(aspect, `"${aspect}" differs from`, { then: then.seen, now: now.seen });
-      const upgraded = then.stored && (await readStored(subject, each, then.stored));
-      if (upgraded !== undefined && upgraded !== then.seen.read)
-        explain('read', 'misreads the data of', { then: then.seen.read, upgraded });
+      const old = await run(oracle, each);
+      for (const aspect of differences(old.seen, now.seen)) explain(aspect, `"${aspect}" differs from`, { old: old.seen, now: now.seen });
+      const upgraded = old.stored && (await readStored(subject, each, old.stored));
+      if (upgraded !== undefined && upgraded !== old.seen.read) explain('read', 'misreads the data of', { old: old.seen.read, upgraded });
       const rolledBack = now.stored && (await readStored(oracle, each, now.stored));
       if (rolledBack !== undefined && rolledBack !== now.seen.read) explain('read', 'is misread by', { now: now.seen.read, rolledBack });
     }

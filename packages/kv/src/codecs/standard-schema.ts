@@ -1,6 +1,7 @@
 // The subset of Standard Schema v1 (https://standardschema.dev) that codecs need to call any validation
 // library, and the encoder that applies a schema to what is written.
 import { equalBytes } from '@distrokv/base';
+import { dateAt } from '../date.ts';
 import { synchronous } from '../promises.ts';
 import { markNormalizing } from './codec.ts';
 
@@ -81,6 +82,7 @@ function unlessThrown<A>(run: () => A): A | undefined {
   }
 }
 
+const DATE_PROTOTYPE: unknown = Object.getPrototypeOf(dateAt(0));
 const isObject = (value: unknown): value is object => (typeof value === 'object' && value !== null) || typeof value === 'function';
 const isPlain = (value: object): boolean => [Object.prototype, null].includes(Object.getPrototypeOf(value) as object | null);
 
@@ -103,7 +105,7 @@ function withFieldsOf(output: unknown, input: unknown, fields: Fields): unknown 
 function partsOf(value: object): readonly unknown[] | undefined {
   const prototype: unknown = Object.getPrototypeOf(value);
   if (prototype === Array.prototype || prototype === Set.prototype || prototype === Map.prototype) return [...(value as unknown[])];
-  if (prototype === Date.prototype) return [(value as Date).getTime()];
+  if (prototype === DATE_PROTOTYPE) return [(value as Date).getTime()];
   if (prototype === URL.prototype || prototype === RegExp.prototype) return [(value as URL | RegExp).toString()];
   if (ArrayBuffer.isView(value)) return [Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('latin1')];
   if (!isPlain(value)) return undefined;
