@@ -69,6 +69,12 @@ export class Leadership {
     return this.#options.leader() !== undefined || this.#wasLastLeader;
   }
 
+  /** The time since the leader was last heard. A member that cannot campaign never forgets its leader. */
+  get silentMs(): number {
+    const { role, ticksSinceLeader } = this.#options.raft.status();
+    return role === 'leader' ? 0 : ticksSinceLeader * this.#options.heartbeatMs;
+  }
+
   /** Called after every tick. */
   handOverIfDue(): void {
     const { raft, logger, transfer } = this.#options;

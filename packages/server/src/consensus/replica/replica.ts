@@ -492,17 +492,11 @@ export class Replica {
     this.#proposals.flush(); // Even if the disk hangs, batched commands must get a deadline.
     this.#proposals.expire();
     this.#readBarrier.tick();
-    this.#readiness.tick(Math.min(sinceStartMs, this.#leaderSilentMs), this.#options.electionMs);
+    this.#readiness.tick(Math.min(sinceStartMs, this.leaderless.currentMs ?? this.leadership.silentMs), this.#options.electionMs);
     this.#levels.poll();
     this.leadership.handOverIfDue();
     this.#processReady();
     this.#checkFitness(sinceStartMs);
-  }
-
-  /** A member that cannot campaign never forgets its leader, so knowing one is not enough. */
-  get #leaderSilentMs(): number {
-    if (this.#softState.role === 'leader') return 0;
-    return this.leaderless.currentMs ?? this.#raft.status().ticksSinceLeader * this.#options.heartbeatMs;
   }
 
   #checkFitness(sinceStartMs: number): void {
