@@ -233,12 +233,12 @@ test('a lock is held for as long as anything that it has handed out may be in us
   const own = await connect(cluster.endpoints);
   t.after(() => own.close({ timeout: '1ms' }));
   const parts = await Promise.all([
-    own.lock('kept/release').then(({ release }) => release),
-    own.lock('kept/dispose').then((lock) => lock[Symbol.asyncDispose]),
+    own.lock('kept/release').then((lock) => Reflect.get(lock, 'release')),
+    own.lock('kept/dispose').then((lock) => Reflect.get(lock, Symbol.asyncDispose)),
     own.lock('kept/signal').then(({ signal }) => signal),
     own.lock('kept/listener').then(({ signal }) => signal.addEventListener('abort', () => undefined)),
-    own.elect('kept/proclaim', 'me').then(({ proclaim }) => proclaim),
-    own.semaphore('kept/slot', 1).then(({ release }) => release),
+    own.elect('kept/proclaim', 'me').then((lead) => Reflect.get(lead, 'proclaim')),
+    own.semaphore('kept/slot', 1).then((lock) => Reflect.get(lock, 'release')),
   ]);
   const held = await kv.count({ prefix: 'kept/' });
   await kv.lock('locks/dropped').then((holding) => kv.set('fenced', '', { holding }));
@@ -266,7 +266,7 @@ test('a watch goes on while its consumer keeps only `next`', async () => {
   const next = await (async () => {
     const watch = kv.watch({ key: 'kept-watch' });
     await watch.ready;
-    return Reflect.get(watch[Symbol.asyncIterator](), 'next') as () => Promise<IteratorResult<unknown>>;
+    return Reflect.get(watch[Symbol.asyncIterator](), 'next');
   })();
   for (let i = 0; i < 5; i++) await kv.get('kept-watch').then(() => gc());
   await kv.set('kept-watch', '');

@@ -27,16 +27,17 @@ export function interruptible<T>(owner: object, start: (ended: AbortSignal) => S
     forget();
     ended.abort();
   };
+  const next: Stream<T>['next'] = () => {
+    const result = generator.next();
+    result.then(({ done }) => done === true && forget(), forget);
+    return result;
+  };
   const methods: Pick<Stream<T>, 'next' | 'return' | 'throw'> = {
-    next() {
-      const result = generator.next();
-      result.then(({ done }) => done === true && forget(), forget);
-      return result;
-    },
+    next,
     return: (value) => (interrupt(), generator.return(value)),
     throw: (error: unknown) => (interrupt(), generator.throw(error)),
   };
-  registry.register(methods.next, source, source);
+  registry.register(next, source, source);
   return Object.assign(Object.create(generator) as Stream<T>, methods);
 }
 
