@@ -15,7 +15,7 @@ import { TlsFiles } from './common/tls-files.ts';
 import { Tracer } from './http/observability/tracing/tracer.ts';
 import type { ClientTransport } from './consensus/peers/transport.ts';
 
-export function clientPorts({ config, env, logger }: ListenerOptions): ClientTransport {
+export function clientPorts({ config, env, logger, http2 }: ListenerOptions): ClientTransport {
   const { listenClientUrls, listenClientHttpUrls = [], listenMetricsUrls = [] } = config;
   const [http, monitoring] = [new HttpServer(env.timers, logger, createAccessControl(config, logger)), new HttpServer(env.timers, logger)];
   const hasHttpPorts = listenClientHttpUrls.length > 0;
@@ -36,7 +36,7 @@ export function clientPorts({ config, env, logger }: ListenerOptions): ClientTra
             tracer.record(call);
           },
     ...(!hasHttpPorts && forwardHttpTo(http)),
-    http2: { ...connectionOptionsOf(config), connectionQueueBytes: budgetOf(config.memoryLimitBytes).responseQueueBytes },
+    http2: { ...connectionOptionsOf(config), connectionQueueBytes: budgetOf(config.memoryLimitBytes).responseQueueBytes, ...http2 },
   });
   addReflection(server);
   const { name, grpcGateway: hasGateway = true } = config;

@@ -227,7 +227,7 @@ class ServerLifecycle {
       (await import('./consensus/membership/join.ts')).joinCluster({ ...options, config });
     const { storage, transport } = await awaitStorageAndTransport(
       openStorageWithRecovery({ ...options, join, borrow, onFatal }),
-      this.#harness.transport(() => grpcTransport(options)),
+      this.#harness.transport((http2) => grpcTransport({ ...options, http2 })),
     );
     let member: Member | undefined;
     try {

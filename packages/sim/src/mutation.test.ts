@@ -42,6 +42,9 @@ test('the simulator detects rarely triggered mutations, starting from seeds know
     { namePrefix: 'watch events are dropped under backpressure', from: 39, checker: 'watch' },
     { namePrefix: 'a guarded write does not check its fencing token', from: 1, checker: 'held' },
     { namePrefix: 'quota: a transaction gets no credit', from: 1, checker: 'order' },
+    { namePrefix: 'thresholds: a pipelined write', from: 1, checker: 'order' },
+    { namePrefix: 'thresholds: renewals wait', from: 17, checker: 'lease' },
+    { namePrefix: 'thresholds: a step of automatic membership', from: 3, checker: 'fail-stop' },
   ];
   for (const { namePrefix, from, checker } of rare) {
     const selected = mutations.filter(({ name }) => name.startsWith(namePrefix));

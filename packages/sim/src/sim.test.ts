@@ -25,7 +25,7 @@ test('the same seed produces the same run', async () => {
 });
 
 test('the same seed produces the same full-stack run', async () => {
-  for (const seed of isFullRun ? [3, 7, 20, 40] : [3]) {
+  for (const seed of isFullRun ? [3, 7, 17, 20, 40] : [3]) {
     const run = (): Promise<ScenarioReport> => runScenario(scenarioOf(seed) ?? assert.fail(), seed);
     assert.equal((await run()).hash, (await run()).hash, `seed ${seed}`);
   }

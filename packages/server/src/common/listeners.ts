@@ -14,6 +14,8 @@ export interface ListenerOptions {
   readonly config: ServerConfig;
   readonly env: Env;
   readonly logger: Logger;
+  /** Overrides the HTTP/2 limits of the client and peer ports. See `Harness`. */
+  readonly http2?: ServerOptions['http2'];
 }
 
 export interface ServerUrls {

@@ -18,6 +18,7 @@ import { coordinationMutations } from './mutations-coordination.ts';
 import { settleMutations } from './mutations-settle.ts';
 import { featureMutations } from './mutations-features.ts';
 import { tenantMutations } from './mutations-tenants.ts';
+import { thresholdMutations } from './mutations-thresholds.ts';
 import { yieldMutations } from './mutations-yield.ts';
 
 const LOG_SYNC = 'await this.#writer.sync();\n            const tookMs';
@@ -327,4 +328,5 @@ export const mutations: readonly Mutation[] = [
   ...settleMutations,
   ...featureMutations,
   ...tenantMutations,
+  ...thresholdMutations,
 ];

@@ -19,6 +19,7 @@
 // - membership.ts: automatic membership loses no write, never forms a second cluster, and converges.
 // - honest.ts: no burst of an honest client fails or stalls.
 // - tenants.ts: a careless tenant neither fails nor delays a quiet one, and a revoked watch ends.
+// - thresholds.ts: writes keep their order and leases live, whichever paths the drawn sizes and times select.
 //
 // The world checks Raft's invariants and every fail-stop, a witness checks linearizability, and at the end each member's derived state is checked.
 import { seededRandom } from '@distrokv/base';
@@ -44,6 +45,7 @@ import { recordsScenario } from './records.ts';
 import { repairScenario } from './repair.ts';
 import { sweepScenario } from './sweep.ts';
 import { tenantsScenario } from './tenants.ts';
+import { thresholdsScenario } from './thresholds.ts';
 import { burstAfterStallScenario, largeRequestsScenario, silentConnectionsScenario, slowDiskLeasesScenario } from './stress.ts';
 import { wideAreaScenario } from './wide-area.ts';
 
@@ -73,6 +75,7 @@ export type ScenarioName =
   | 'sweep'
   | 'honest'
   | 'tenants'
+  | 'thresholds'
   | 'wide-area';
 
 const SCENARIOS: Readonly<Record<ScenarioName, (cluster: World, seed: number) => Promise<void>>> = {
@@ -101,13 +104,22 @@ const SCENARIOS: Readonly<Record<ScenarioName, (cluster: World, seed: number) =>
   sweep: sweepScenario,
   honest: honestScenario,
   tenants: tenantsScenario,
+  thresholds: thresholdsScenario,
   'wide-area': wideAreaScenario,
 };
 
 /** The witness stops after this long, so that it does not dominate a scenario that spans hours. */
 const WITNESS_MS = 60_000;
-/** The gray scenario has witnesses of its own. The others restore older data on purpose, and check what remains. */
-const UNWITNESSED: readonly ScenarioName[] = ['auto-recovery', 'gray', 'backup-faults', 'backup-clones', 'backup-weeks', 'standby'];
+/** `gray` and `thresholds` have witnesses of their own. The others restore older data on purpose, and check what remains. */
+const UNWITNESSED: readonly ScenarioName[] = [
+  'auto-recovery',
+  'gray',
+  'thresholds',
+  'backup-faults',
+  'backup-clones',
+  'backup-weeks',
+  'standby',
+];
 
 export const SCENARIO_NAMES = Object.keys(SCENARIOS) as readonly ScenarioName[];
 
@@ -139,6 +151,7 @@ export function scenarioOf(seed: number): ScenarioName | undefined {
   if (seed % 100 === 46) return 'standby';
   if (seed % 100 === 51) return 'membership';
   if (seed % 200 === 72) return 'tenants';
+  if (seed % 50 === 17) return 'thresholds';
   if (seed % 50 === 13) return 'sweep';
   if (seed % 80 === 26) return 'honest';
   if (seed % 200 === 82) return 'low-space';
@@ -166,7 +179,7 @@ export async function runScenario(name: ScenarioName, seed: number, keepsLines =
     usesGrpc: true,
     yields,
     keepsLines,
-    socketDelayMs: ['large-requests', 'sweep', 'honest', 'tenants', 'wide-area'].includes(name) ? 0.01 : 1,
+    socketDelayMs: ['large-requests', 'sweep', 'honest', 'tenants', 'thresholds', 'wide-area'].includes(name) ? 0.01 : 1,
   });
   await world.run(async () => {
     let isOver = false;

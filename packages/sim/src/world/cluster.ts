@@ -124,8 +124,8 @@ export class Cluster<Time extends TimeSource = TimeSource> implements ProcessHos
 
   // --- The services for processes; see `ProcessHost`. ---
 
-  transportOf(_process: MemberProcess): Omit<Harness, 'onStarted'> {
-    return { transport: (grpc) => grpc() };
+  transportOf(process: MemberProcess): Omit<Harness, 'onStarted'> {
+    return { transport: (grpc) => grpc(this.hostOf(process).http2) };
   }
 
   processOf(member: MemberId): MemberProcess | undefined {

@@ -10,7 +10,7 @@ import {
   type Timer,
   createMemoryEnv,
 } from '@distrokv/env';
-import { type Channel, createChannel } from '@distrokv/grpc';
+import { type Channel, type ChannelOptions, createChannel } from '@distrokv/grpc';
 import {
   type BackupSettings,
   type OwnServer,
@@ -80,6 +80,10 @@ export class Machine {
   backup: (Omit<BackupSettings, 'place'> & { readonly store: ObjectStore }) | undefined;
   /** Configuration files by path. They are not on the data disk, and survive its loss. */
   readonly files: Map<string, string> = new Map();
+  /** How long it takes to read one of `files`, as on a busy machine. */
+  fileReadMs = 0;
+  /** The HTTP/2 limits of the member's ports and of the channels to it. They take effect at the next start. */
+  http2: NonNullable<ChannelOptions['http2']> = {};
   readonly duplicates: Map<MemberProcess, Duplicate> = new Map();
   /** Whether the machine waits to be added to the cluster. It does not start until then. */
   isSpare = false;
@@ -159,7 +163,7 @@ export class Machine {
     const target = `${this.name}:2379`;
     if (!usesGrpc) return new DirectChannel(target, time.timers, () => this.#process);
     const env = { ...createMemoryEnv({ seed: random.uint32(), network: sockets, host: 'client' }), clock: time, timers: time.timers };
-    return createChannel(target, { ...options, env });
+    return createChannel(target, { ...options, env, http2: this.http2 });
   }
 
   /** Closes the channel, which cancels its calls. */
@@ -306,7 +310,8 @@ export class Machine {
     const timers = processTimers(time, this.clock, gate, () => clock.leadMs(), iterationMs);
     const onListen = (): Promise<void> => (usesGrpc && !isIdeal ? timers.sleep(LISTEN_MS * random.float()) : Promise.resolve());
     const net = new ProcessNetwork(sockets.at(this.name), gate, { canDial, onListen });
-    const fs = this.files.size > 0 ? withFiles(this.disk.fs, this.files) : this.disk.fs;
+    const onRead = (): Promise<void> | undefined => (this.fileReadMs > 0 ? timers.sleep(this.fileReadMs) : undefined);
+    const fs = this.files.size > 0 ? withFiles(this.disk.fs, this.files, onRead) : this.disk.fs;
     const env = { random: seededRandom(random.uint32()), fs, clock, timers, net };
     const note = (message: string): void => void (gate.isDead || this.#note(`“${message}”`));
     const logger: Logger = application?.logger ?? { debug: () => {}, info: note, warn: note, error: note, fatal: note };
@@ -353,11 +358,12 @@ export class Machine {
   }
 }
 
-/** Returns a file system that serves `files` in addition to the contents of `disk`. */
-function withFiles(disk: FileSystem, files: ReadonlyMap<string, string>): FileSystem {
+/** Returns a file system that serves `files` in addition to the contents of `disk`. `onRead` may delay a read of one. */
+function withFiles(disk: FileSystem, files: ReadonlyMap<string, string>, onRead: () => Promise<void> | undefined): FileSystem {
   const readFile: FileSystem['readFile'] = (path, maxBytes) => {
     const text = files.get(path);
-    return text === undefined ? disk.readFile(path, maxBytes) : Promise.resolve(utf8(text));
+    if (text === undefined) return disk.readFile(path, maxBytes);
+    return onRead()?.then(() => utf8(text)) ?? Promise.resolve(utf8(text));
   };
   return new Proxy(disk, {
     get(target, property) {

@@ -15,7 +15,7 @@ const PEER_BATCH_BYTES = 16 << 20;
  */
 const maxReceiveBytes = PEER_BATCH_BYTES + budgetOf(Infinity).proposalQueueBytes;
 
-export function grpcPeerTransport(options: PeerOptions, { config, env, logger }: ListenerOptions): PeerTransport {
+export function grpcPeerTransport(options: PeerOptions, { config, env, logger, http2 }: ListenerOptions): PeerTransport {
   let tls: TlsFiles | undefined;
   const maxQueuedBytes = budgetOf(config.memoryLimitBytes).peerQueueBytes;
   const peers = new Peers({
@@ -32,7 +32,7 @@ export function grpcPeerTransport(options: PeerOptions, { config, env, logger }:
     keepaliveMs: peerTimeoutMs('keepalive', config.electionMs),
     keepaliveTimeoutMs: peerTimeoutMs('ping', config.electionMs),
   };
-  const server = createGrpcServer({ env, logger }, 'peers', { maxReceiveBytes, http2: { ...SNAPSHOT_WINDOW, ...keepalive } });
+  const server = createGrpcServer({ env, logger }, 'peers', { maxReceiveBytes, http2: { ...SNAPSHOT_WINDOW, ...keepalive, ...http2 } });
   peers.serve(server);
   return {
     send: (messages) => peers.send(messages),
