@@ -71,9 +71,23 @@ export function json<T>(schema?: StandardSchemaV1<unknown, T>): Codec<T> {
 }
 
 function stringify(value: unknown): string {
-  const text = JSON.stringify(value, rejectLostValue) as string | undefined;
+  // A replacer more than doubles the cost, and most values need none.
+  const text = JSON.stringify(value, isPlainJson(value, MAX_PLAIN_DEPTH) ? undefined : rejectLostValue) as string | undefined;
   if (text === undefined) throw new TypeError(`JSON cannot represent ${typeof value}`);
   return text;
+}
+
+/** This ends the walk of a cycle. */
+const MAX_PLAIN_DEPTH = 32;
+
+/** Returns whether a value consists only of JSON's own types. A property with a getter counts as undefined, and is not read. */
+function isPlainJson(value: unknown, depth: number): boolean {
+  if (typeof value !== 'object') return typeof value === 'string' || typeof value === 'boolean' || Number.isFinite(value);
+  if (value === null) return true;
+  const prototype: unknown = Object.getPrototypeOf(value);
+  if (depth === 0 || (prototype !== Array.prototype && prototype !== Object.prototype) || 'toJSON' in value) return false;
+  if (Array.isArray(value)) return value.findIndex((item) => !isPlainJson(item, depth - 1)) < 0;
+  return Object.keys(value).every((name) => isPlainJson(Object.getOwnPropertyDescriptor(value, name)?.value, depth - 1));
 }
 
 /** Throws for what JSON silently turns into null or `{}`. Unlike a second pass, a replacer calls no getter or `toJSON` again. */
