@@ -183,7 +183,7 @@ test('verify asks for a login if the cluster needs one', async (t) => {
   const secured = await startRealServer();
   t.after(() => secured.close());
   for (const words of ['user add root:secret', 'auth enable']) await run('--endpoints', secured.endpoint, ...words.split(' '));
-  const { code, err } = await run('--endpoints', secured.endpoint, 'backup', 'verify', join(root, 'backup'), '--revision', '5');
+  const { code, err } = await run('--endpoints', secured.endpoint, 'backup', 'verify', join(root, 'backup'));
   assert.equal(code, 1);
   assert.match(err, /log in with --user NAME\n$/);
 });
