@@ -37,6 +37,7 @@ import type { Env, Logger } from '@distrokv/env';
 import type { LogWriter } from '@distrokv/log-file';
 import type { Entry, HardState, LogStorage } from '@distrokv/raft';
 import { type BatchRecord, type LogIdentity, type SegmentHeader, encodeBatch } from './codec.ts';
+import { type LogWrite, joinWrites } from './join-writes.ts';
 import { LogState } from './log-state.ts';
 import { type SpareFile, type UnneededUpTo, createSegment, hasSegment, recoverSegments } from './recovery.ts';
 import { Preallocator, isDiskFull } from './preallocation.ts';
@@ -44,15 +45,6 @@ import type { RecordLocation } from './segment.ts';
 import { SpareSegments } from './spare-segments.ts';
 import { splitWrite } from './split-write.ts';
 import { SyncLatency } from './sync-latency.ts';
-
-export interface LogWrite {
-  readonly hardState: HardState | undefined;
-  readonly entries: readonly Entry[];
-  /** Syncs even if the write is empty. Such a sync has nothing to write, so it does not count in the statistics. */
-  readonly probesDisk?: boolean;
-  /** Called once the write is durable. */
-  readonly onDurable: () => void;
-}
 
 /** A request to end the current segment, which is queued in order with the writes. */
 interface SegmentEnd {
@@ -89,6 +81,8 @@ export interface RaftLogOptions {
 }
 
 const DEFAULT_SEGMENT_BYTES = 64 << 20;
+/** Writes are joined up to this part of a segment, which by default is the size at which a write is split. */
+const JOINED_FRACTION = 1 / 64;
 /**
  * About half a second of puts at full load. Followers that lag further are served from the files. With a larger cache,
  * new entries would be allocated in fresh memory instead of reusing that of evicted ones.
@@ -342,7 +336,7 @@ export class RaftLog implements LogStorage {
       this.#groupStartMs = this.#env.clock.monotonicMs();
       if (this.#toppingUp !== undefined) await this.#toppingUp;
       while (this.#queue.length > 0) {
-        const group = this.#queue;
+        const group = joinWrites(this.#queue, this.#segmentBytes * JOINED_FRACTION);
         this.#queue = [];
         const appended: AppendedWrite[] = [];
         for (const write of group) await ('onEnded' in write ? this.#endSegment(write, appended) : this.#append(write, appended));
