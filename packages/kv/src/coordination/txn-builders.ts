@@ -18,12 +18,6 @@ export function nestedTxn(request: Partial<etcdserverpb.TxnRequest>): etcdserver
   return { request: { case: 'requestTxn', value: pb.TxnRequest.create(request) } };
 }
 
-/** Returns the responses of a transaction's last operation, if that is a nested transaction. */
-export function lastNestedResponses({ responses }: etcdserverpb.TxnResponse): readonly etcdserverpb.ResponseOp[] {
-  const response = responses.at(-1)?.response;
-  return response?.case === 'responseTxn' ? response.value.responses : [];
-}
-
 /**
  * Resolves at the first batch of events that `isRelevant` accepts. Also resolves when the signal aborts, or when unseen
  * events have been compacted, so the caller must reread the state.
