@@ -17,7 +17,8 @@ const version = versionOf(repository);
 const output = (cwd: string, command: string, ...args: string[]): string => execFileSync(command, args, { cwd, encoding: 'utf8' });
 
 /** These files tell what each release did, or have the versions of other projects. */
-const HISTORY = /^(CHANGELOG\.md|RELEASING\.md|docs\/operations\/upgrades\.md|tests\/released\/|bench\/|\.ci\/)|lock\.json$/;
+const HISTORY =
+  /^(CHANGELOG\.md|RELEASING\.md|docs\/operations\/upgrades\.md|tests\/released\/|tests\/sdk\/oracle\/|bench\/|\.ci\/)|lock\.json$/;
 
 test('all files agree on the version', () => {
   assert.deepEqual([...withVersion(repository, version).keys()], []);
