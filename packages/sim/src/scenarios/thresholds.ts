@@ -121,9 +121,9 @@ function addMachines(world: World, drawn: Thresholds): void {
 async function untilVoters(world: World): Promise<void> {
   const isVoter = ({ process }: Machine): boolean => process?.running?.member.raft.configuration.voters.length === MEMBERS;
   await world.until(PATIENCE_MS, () => world.machines.every(isVoter), 'the cluster did not form');
+  await world.sleep(2000); // The followers learn each other's feature level.
   if (world.machines.some(({ config }) => config.autoMembership)) await world.suspend(CHECKPOINT_MS);
   await untilHealthy(world);
-  await world.sleep(2000); // The followers learn each other's feature level.
 }
 
 /** The application lists all members, and prefers `first`. */
