@@ -6,7 +6,7 @@ export const yieldMutations: readonly Mutation[] = [
   {
     name: 'a watcher is checked for compaction one step before it reads history',
     file: 'mvcc/dist/watch/watch-hub.js',
-    find: "assert(from >= this.#options.compactRevision(), 'history must not be read before the compaction revision');",
+    find: "assert(from >= this.#compactRevisionOf(first), 'history must not be read before the compaction revision');",
     replace: 'yield;',
   },
 ];
