@@ -50,6 +50,18 @@ test('writes keep their order when they take several frames, or fill a flow-cont
   }
 });
 
+test('a set that keeps its TTL waits for the response to its predecessor', async (t) => {
+  let [inFlight, most] = [0, 0];
+  const { kv } = await setUp(t, (_path, send) => {
+    most = Math.max(most, ++inFlight);
+    return send().finally(() => inFlight--);
+  });
+  await kv.set('a', '0');
+  most = 0;
+  const revisions = await Promise.all(['1', '2', '3', '4'].map((value) => kv.set('a', value, { ttl: 'keep' })));
+  assert.deepEqual([most, revisions], [1, [3, 4, 5, 6]]);
+});
+
 test('a write that is held up in the client is not overtaken', async (t) => {
   let puts = 0;
   const { kv } = await setUp(t, (path, send) => (path.endsWith('/Put') && ++puts === 2 ? Promise.resolve().then(() => send()) : send()));

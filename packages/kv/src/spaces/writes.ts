@@ -52,7 +52,9 @@ function sendPut(session: Session, conditions: readonly Condition[], write: Put,
 }
 
 /** Writes of one kind take the same path through the server, so they stay in order when they are pipelined. */
-export function kindOf(method: 'set' | 'delete' | 'touch', expiry: Put['expiry'], ifRevision?: number): string {
+export function kindOf(method: 'set' | 'delete' | 'touch', expiry: Put['expiry'], ifRevision?: number): string | undefined {
+  // The server first reads the stored value, and a later write can pass while it reads a large one.
+  if (expiry === 'keep') return undefined;
   if (method !== 'touch' && expiry === undefined && ifRevision === undefined) return 'plain';
   return `${method} ${ifRevision} ${typeof expiry}`;
 }
