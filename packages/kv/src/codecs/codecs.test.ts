@@ -136,6 +136,29 @@ test('an instance that a schema makes is not serialized, and no field that it ma
   }
 });
 
+test('a generated default is stored once and a masked field stays masked, whatever else the output has', () => {
+  class Model {
+    constructor(fields: object) {
+      Object.assign(this, fields);
+    }
+  }
+  const shapes: Record<string, (fields: object) => object> = {
+    'an undefined field': (fields) => ({ ...fields, nickname: undefined }),
+    'an instance': (fields) => ({ ...fields, nickname: new Model({}) }),
+    'a getter': (fields) => Object.defineProperty(fields, 'label', { get: () => assert.fail('a getter was called') }),
+    'a class': (fields) => new Model(fields),
+  };
+  let lastId = 0;
+  for (const make of [json, cbor] as ((schema?: unknown) => Codec<{ id?: number; card: string; nickname: null }>)[])
+    for (const [name, shape] of Object.entries(shapes)) {
+      const validate = ({ id = ++lastId, card }: { id?: number; card: string }) => ({ value: shape({ id, card: card.slice(-4) }) });
+      const codec = make({ '~standard': { version: 1, vendor: 'test', validate } });
+      const encoded = codec.encode({ card: '41111234', nickname: null });
+      assert.equal(codec.decode(encoded).id, codec.decode(encoded).id, name);
+      if (name.startsWith('an ')) assert.equal(make().decode(encoded).card, '1234', name);
+    }
+});
+
 const part = fc.oneof(
   fc.string({ unit: 'binary', maxLength: 4 }),
   fc.double({ noNaN: true }).map((value) => (value === 0 ? 0 : value)),

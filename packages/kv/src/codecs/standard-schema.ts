@@ -39,14 +39,14 @@ export function validatorOf<T>(name: string, schema: StandardSchemaV1<unknown, T
 /**
  * Returns an encoder that applies a schema. A read applies it again, and must return the output that the write computed.
  *
- * | The output                          | What is stored                                               |
- * | ----------------------------------- | ------------------------------------------------------------ |
- * | Is data that a read would keep      | The output                                                   |
- * | Is data that a read would change    | The input, with the defaults and without the stripped fields |
- * | Contains an instance of a class     | The whole input, with the defaults                           |
+ * | The output                       | What is stored                                               |
+ * | -------------------------------- | ------------------------------------------------------------ |
+ * | Data that a read would keep      | The output                                                   |
+ * | Data that a read would change    | The input, with the defaults and without the stripped fields |
+ * | An instance of a class within it | The input of that part, and the stripped fields around it    |
  *
- * An instance may hide any field of the input from `toJSON` or in a private field, so it is never serialized, and no field
- * counts as stripped. If the result would not read back as the output, the input is stored as it is.
+ * An instance may hide any field of its input from `toJSON` or in a private field, so it is never serialized. If the result
+ * would not read back as the output, the input is stored as it is.
  */
 export function schemaEncoder<T>(
   checked: (value: unknown) => T,
@@ -62,12 +62,11 @@ export function schemaEncoder<T>(
   const normalizing = (value: T): Uint8Array => {
     const input = write(value);
     const output = checked(parse(input));
-    const reshaped = (fields: Fields) => (): unknown => withFieldsOf(output, parse(input), fields);
-    const candidates = unlessThrown(() => isData(output)) ? [() => output, reshaped('same'), reshaped('fewer')] : [reshaped('more')];
-    for (const candidate of candidates) {
-      const stored = unlessThrown(() => write(candidate()));
+    for (const form of FORMS) {
+      const stored = unlessThrown(() => write(form === 'output' && isData(output) ? output : reshape(output, parse(input), form)));
       if (stored === undefined) continue;
-      if (equalBytes(stored, input) || unlessThrown(() => isAlike(checked(parse(stored)), output))) return stored;
+      const isUnchanged = equalBytes(stored, input) && unlessThrown(() => isData(output));
+      if (isUnchanged || unlessThrown(() => isAlike(checked(parse(stored)), output))) return stored;
     }
     return input;
   };
@@ -86,19 +85,31 @@ const DATE_PROTOTYPE: unknown = Object.getPrototypeOf(dateAt(0));
 const isObject = (value: unknown): value is object => (typeof value === 'object' && value !== null) || typeof value === 'function';
 const isPlain = (value: object): boolean => [Object.prototype, null].includes(Object.getPrototypeOf(value) as object | null);
 
-/** Whether the input gains the fields that the output adds, loses those that it lacks, or both. */
-type Fields = 'more' | 'fewer' | 'same';
+/** The forms in which a value may be stored. The first that reads back as the output is used. */
+const FORMS = ['output', 'input with defaults', 'input without defaults', 'input with the defaults of instances'] as const;
 
 /** `input` must have just been parsed. */
-function withFieldsOf(output: unknown, input: unknown, fields: Fields): unknown {
-  if (!isObject(input) || !isObject(output) || partsOf(output) === undefined) return input;
-  if (Array.isArray(input)) return input.map((item, i) => withFieldsOf(Reflect.get(output, i), item, fields));
-  if (input instanceof Map && output instanceof Map)
-    return new Map(Array.from(input, ([key, item]) => [key, withFieldsOf(output.get(key), item, fields)]));
-  if (!isPlain(input) || !isPlain(output)) return input;
-  const kept = Object.entries(input).filter(([name]) => fields === 'more' || Object.hasOwn(output, name));
-  const added = Object.entries(output).filter(([name, item]) => fields !== 'fewer' && !Object.hasOwn(input, name) && isData(item));
-  return Object.fromEntries([...kept.map(([name, item]) => [name, withFieldsOf(Reflect.get(output, name), item, fields)]), ...added]);
+function reshape(output: unknown, input: unknown, form: (typeof FORMS)[number]): unknown {
+  if (form === 'output' && isData(output)) return output;
+  if (!isObject(input) || !isObject(output)) return input;
+  if (Array.isArray(input) && Array.isArray(output)) return input.map((item, i) => reshape(output[i], item, form));
+  if (input instanceof Map && Object.getPrototypeOf(output) === Map.prototype)
+    return new Map(Array.from(input, ([key, item]) => [key, reshape((output as typeof input).get(key), item, form)]));
+  if (!isPlain(input)) return input;
+  const defaults = Object.fromEntries(dataPropertiesOf(output).filter(([name]) => !Object.hasOwn(input, name)));
+  if (!isPlain(output) || partsOf(output) === undefined)
+    return form === 'input with the defaults of instances' ? { ...input, ...defaults } : input;
+  // An instance may have been made of any field that the output lacks, as an amount of money is of its currency.
+  const keepsAll = !isData(output);
+  const kept = Object.entries(input).filter(([name]) => keepsAll || Object.hasOwn(output, name));
+  const fields = kept.map(([name, item]) => [name, Object.hasOwn(output, name) ? reshape(Reflect.get(output, name), item, form) : item]);
+  return { ...Object.fromEntries(fields), ...(form !== 'input without defaults' && defaults) };
+}
+
+/** Returns the enumerable properties that hold data, without calling a getter. */
+function dataPropertiesOf(value: object): (readonly [string, unknown])[] {
+  const properties = Object.keys(value).map((name) => [name, Object.getOwnPropertyDescriptor(value, name)?.value as unknown] as const);
+  return properties.filter(([, item]) => item !== undefined && isData(item));
 }
 
 /** Returns all that an object contains, or undefined if it may hide something. It runs none of the application's code. */
@@ -113,7 +124,7 @@ function partsOf(value: object): readonly unknown[] | undefined {
   for (const name of Reflect.ownKeys(value)) {
     const property = Object.getOwnPropertyDescriptor(value, name);
     if (property?.enumerable !== true || !('value' in property)) return undefined;
-    parts.push(name, property.value);
+    if (property.value !== undefined) parts.push(name, property.value);
   }
   return parts;
 }
@@ -122,11 +133,12 @@ function isData(value: unknown): boolean {
   return !isObject(value) || partsOf(value)?.every(isData) === true;
 }
 
-/** Compares data by its contents, and instances only by their class. */
+/** Compares data by its contents, and instances by their class and the data in their properties. */
 function isAlike(a: unknown, b: unknown): boolean {
-  if (!isObject(a) || !isObject(b)) return Object.is(a, b);
-  const [x = [], y = []] = [partsOf(a), partsOf(b)];
-  return Object.getPrototypeOf(a) === Object.getPrototypeOf(b) && x.length === y.length && x.every((part, i) => isAlike(part, y[i]));
+  if (!isObject(a) || !isObject(b)) return a === b || Object.is(a, b);
+  const [x = [], y = []] = [a, b].map((each) => partsOf(each) ?? dataPropertiesOf(each));
+  const haveSameType = Object.getPrototypeOf(a) === Object.getPrototypeOf(b) || (a instanceof Uint8Array && b instanceof Uint8Array);
+  return haveSameType && x.length === y.length && x.every((part, i) => isAlike(part, y[i]));
 }
 
 function validated<T>(schema: StandardSchemaV1<unknown, T>, value: unknown, notSynchronous: string): T {
