@@ -92,7 +92,9 @@ export function lockDataDirectory(fs: FileSystem, path: string, options: LockOpt
   const onTakeover = async (): Promise<void> => {
     // Without its source, a rename that is still waiting fails.
     for (const name of dataFilesWhere(({ kind }) => kind === 'marker')) await removeIfExists(fs, `${dataPath(path, name)}.tmp`);
-    await fenceSegments(fs, dataPath(path, 'raft'));
+    // A linked log is fenced under its own lock, because this directory may be a copy of one whose owner is running.
+    const raft = dataPath(path, 'raft');
+    if ((await fs.linkedDirectory?.(raft)) === undefined) await fenceSegments(fs, raft);
     await fenceStore(fs, dataPath(path, 'db'));
   };
   return fs.lock(dataPath(path, 'LOCK'), { ...options, onTakeover });

@@ -1,7 +1,7 @@
 // Tests `--wal-dir`, on a second file system if this machine has one.
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
-import { mkdtemp, readdir, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -37,6 +37,27 @@ test('the log stays in the WAL directory of the first start, which no other memb
   await again.release();
   await removeTree(fs, `${wal}/raft`);
   await assert.rejects(openDataDirectory(fs, data), { code: 'corrupt', message: /mount its disk/ });
+});
+
+test('the log is fenced only after a takeover of its own lock, and not by a copy of the data directory', async (t) => {
+  const { data, wal } = await directories(t);
+  const owner = await openDataDirectory(fs, data, { walDirectory: wal });
+  await writeFileAtomically(fs, owner.raft, '0000000000000001.raftlog', 'log');
+  await owner.markLevel(1);
+  const inodeOfSegment = async (): Promise<number> => (await stat(`${wal}/raft/0000000000000001.raftlog`)).ino;
+  const inode = await inodeOfSegment();
+
+  // The claim in a copy has no heartbeat, so it is evicted.
+  const copy = `${data}-copy`;
+  await mkdir(`${copy}/LOCK`, { recursive: true });
+  await Promise.all([writeFile(`${copy}/LOCK/evicted`, ''), symlink(`${wal}/raft`, `${copy}/raft`, 'junction')]);
+  await assert.rejects(openDataDirectory(fs, copy), { code: 'data-locked' });
+  assert.equal(await inodeOfSegment(), inode);
+
+  await owner.release();
+  await writeFile(`${wal}/LOCK/evicted`, '');
+  await (await openDataDirectory(fs, data)).release();
+  assert.notEqual(await inodeOfSegment(), inode);
 });
 
 test('installing a snapshot replaces the log in the WAL directory', async (t) => {

@@ -5,6 +5,7 @@ import type { FileLock, FileSystem, LockOptions } from '@distrokv/env';
 import { dataPath } from '../common/data-files.ts';
 import { ServerError } from '../common/errors.ts';
 import { isDirectory, listDirectory } from '../common/files.ts';
+import { fenceSegments } from '../consensus/raft-log/recovery.ts';
 import { listContents } from './foreign-files.ts';
 
 export interface WalDirectory {
@@ -30,7 +31,7 @@ export async function openWalDirectory(
   const path = log === undefined ? requested : log.replace(/[/\\]raft$/, '');
   if (path === undefined || (log === undefined && (await isDirectory(fs, raft)))) return undefined;
   await fs.makeDirectory(path);
-  const lock = await fs.lock(`${path}/LOCK`, options);
+  const lock = await fs.lock(`${path}/LOCK`, { ...options, onTakeover: () => fenceSegments(fs, raft) });
   try {
     if (log === undefined) await linkLogDirectory(fs, path, raft);
     return { path, lock };
