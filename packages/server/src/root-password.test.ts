@@ -116,6 +116,9 @@ test('a byte order mark and a lone CR are not part of the password, unless it wa
   servers = await startAll(members);
   await members.time.advance(15_000);
   await logIn(members, change.password);
+  await writePassword(members, 'first');
+  await members.time.advance(15_000);
+  await logIn(members, 'first');
   await members.stop(...servers);
 });
 

@@ -38,7 +38,7 @@ interface PasswordFile {
 export class RootPassword {
   readonly #options: RootPasswordOptions;
   /** The password and the stored hash that last matched, so that a poll runs bcrypt only after a change. */
-  #matched: { readonly password: string; readonly hash: string } | undefined;
+  #matched: { readonly verbatim: string; readonly hash: string } | undefined;
   #applying: Promise<void> | undefined;
   #timer: Timer | undefined;
   #lastWarning = '';
@@ -86,9 +86,9 @@ export class RootPassword {
       // Such a user authenticates only with a certificate, and cannot be given a password.
       if (root.options?.noPassword === true) return;
       const hash = fromUtf8(root.password);
-      if (this.#matched?.password === password && this.#matched.hash === hash) return;
+      if (this.#matched?.verbatim === verbatim && this.#matched.hash === hash) return;
       for (const form of new Set([password, verbatim]))
-        if (await passwords.matches(form, root.password)) return void (this.#matched = { password, hash });
+        if (await passwords.matches(form, root.password)) return void (this.#matched = { verbatim, hash });
     }
     const hash = await passwords.hash(password);
     const fields = { name: ROOT, hashedPassword: Buffer.from(hash).toString('base64') };
@@ -97,7 +97,7 @@ export class RootPassword {
       await this.#propose({ method: 'userChangePassword', request: pb.AuthUserChangePasswordRequest.create(fields) });
       logger.info('changed the password of root to the one in --root-password-file');
     }
-    this.#matched = { password, hash: fromUtf8(hash) };
+    this.#matched = { verbatim, hash: fromUtf8(hash) };
   }
 
   async #propose(request: AuthChange): Promise<void> {
