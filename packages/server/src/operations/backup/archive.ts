@@ -191,7 +191,10 @@ export class Archive implements BackupPlace {
         reject(reason);
       };
       const onAbort = (): void => fail(signal?.reason as Error);
-      const timer = env?.timers.after(timeoutMs, () => fail(new Error(`${this.title} did not respond within ${timeoutMs / 1000} s`)));
+      const advice = target.folder === undefined ? '' : '; if it has been mounted again since it hung, restart this process';
+      const timer = env?.timers.after(timeoutMs, () =>
+        fail(new Error(`${this.title} did not respond within ${timeoutMs / 1000} s${advice}`)),
+      );
       signal?.addEventListener('abort', onAbort);
       running.finally(finish).then(resolve, reject);
     });
