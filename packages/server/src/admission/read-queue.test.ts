@@ -196,17 +196,19 @@ for (const kind of ['point', 'scan', 'txn', 'stream'] as const) {
     });
 }
 
-test('the responses of writes are built a few at a time, and then neither wait for their client nor are reset', async () => {
+test('the responses of writes are built a few at a time, and then neither wait for any client nor are reset', async () => {
   const f = new Fixture();
   times(30, () => f.read('txn', 'tenant:0', 40));
+  times(30, (i) => f.read('scan', `frozen${i}:0`, 40));
   const writes = times(100, (i) => f.read('write', `tenant:${i % 2}`, 10));
-  for (let ms = 0; ms < 10_000 && !writes.every(({ isDone }) => isDone); ms++) {
+  for (let ms = 0; ms < 3000 && !writes.every(({ isDone }) => isDone); ms++) {
     await f.time.advance(1);
     const buildingBytes = writes.reduce((sum, { isDone, bytes }) => sum + (isDone ? 0 : bytes), 0);
     assert.ok(buildingBytes < BUDGET_BYTES / 2, `${buildingBytes} bytes are being built`);
   }
+  assert.ok(writes.every(({ isDone }) => isDone));
   await f.time.advance(300_000);
-  assert.ok(writes.every(({ isDone, isReset }) => isDone && !isReset));
+  assert.ok(!writes.some(({ isReset }) => isReset));
 });
 
 test('unread responses of users without a rate limit are reset while they fill the budget', async () => {

@@ -16,8 +16,8 @@
 // Invariants:
 // 1. No read is refused. A read waits only for running reads, for responses that are being read, for those of its
 //    own connection, and for about `MAX_UNREAD_MS` per unread response of another.
-// 2. At most one overdrawn read is running, and a lane has at most one overdrawn response.
-// 3. The response of a write counts only while it is built. It is never reset, and never waits for its own client.
+// 2. A lane has at most one overdrawn response. Apart from writes, at most one overdrawn read is running.
+// 3. The response of a write counts only while it is built. It is never reset, and waits for no client to read.
 import { assert, isYieldForced } from '@distrokv/base';
 import type { Timer, Timers } from '@distrokv/env';
 import { GrpcError, type ServerCall } from '@distrokv/grpc';
@@ -360,9 +360,9 @@ export class ReadQueue {
 
   #overdraw(ticket: Ticket): boolean {
     const { lane } = ticket.connection;
-    if (this.#overdraft !== undefined || lane.overdrawn !== undefined) return false;
+    if (lane.overdrawn !== undefined || (lane.kind !== 'write' && (this.#overdraft ??= ticket) !== ticket)) return false;
     lane.memory.add(-ticket.bytes);
-    this.#overdraft = lane.overdrawn = ticket;
+    lane.overdrawn = ticket;
     return true;
   }
 
