@@ -300,7 +300,7 @@ test('leases are renewed, on old and new streams, while their member catches up 
   assert.equal(await members.httpStatus(name, 'GET /readyz'), 503);
 });
 
-test('a stream of renewals with `hasleader` ends at the installation, so that its client goes to another member', async (t) => {
+test('a stream of renewals with `hasleader` outlasts the installation, because its client may have no other member', async (t) => {
   const { tenants, members, name, root, isReceiving, cut, lag, catchUp } = await startCluster(t, false);
   await root.call(auth.authDisable, {});
   await lag(async () => {});
@@ -311,7 +311,7 @@ test('a stream of renewals with `hasleader` ends at the installation, so that it
   t.after(() => channel.close());
   const seen = collect(channel.stream(pb.Lease.methods.leaseKeepAlive, { metadata: { hasleader: 'true' } }));
   await catchUp();
-  assert.match(String(seen.end), /server stopped/);
+  assert.equal(seen.end, undefined);
 });
 
 test('a connection that a starting member holds is answered once the one that replaces it has caught up', async (t) => {

@@ -16,7 +16,6 @@ export const thresholdMutations: readonly Mutation[] = [
     file: LEASE,
     find: 'this.#isTakingOver ? undefined : auth',
     replace: 'auth',
-    also: [{ file: LEASE, find: ' && !resumesStream(call)', replace: '' }],
     scenario: 'thresholds',
   },
   {

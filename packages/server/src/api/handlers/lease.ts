@@ -26,7 +26,7 @@ import type { LeaseForwarding } from './lease-forwarding.ts';
 import { type KeepAliveCall, RenewalBudget, RenewalPipeline } from './lease-renewals.ts';
 import type { ServiceHandlers } from '../pipeline/chain.ts';
 import { Requests } from './requests.ts';
-import { isPatient, resumesStream } from '../../common/clients.ts';
+import { isPatient } from '../../common/clients.ts';
 import { leaseRows } from '../pipeline/methods.ts';
 import { authorize, loggedIn } from '../pipeline/policy.ts';
 
@@ -131,8 +131,7 @@ export class LeaseService {
     });
     const stop = (): void => {
       interruptedStreams.set(call, { requests, unanswered: pipeline.unanswered });
-      // No member renews anything during the installation, so a client that can go to another is sent there.
-      pipeline.fail(isReplaced(this.#context) && !resumesStream(call) ? new Interrupted() : serverStopped());
+      pipeline.fail(isReplaced(this.#context) ? new Interrupted() : serverStopped());
     };
     this.#streams.add(stop);
     try {
