@@ -32,7 +32,6 @@ export const INTENDED_DIFFERENCES: readonly Difference[] = [
   ['0.4.0', ['accepts'], ['cbor', ['ArrayBuffer', 'DataView', 'Map of a class', 'toJSON']], 'cbor stores their contents.'],
   ['0.4.0', ['read', 'result'], ['json', 'made a secret'], "The result of toJSON was stored instead of the input of a schema's instance."],
   ['0.4.0', ['storesUndeclared'], [['made a secret', 'made a model']], 'An instance may hold any field of the input, so none is stripped.'],
-  ['0.4.0', ['isStable'], ['generated default', 'made a secret'], 'A default is not stored if it is hidden inside an instance.'],
   ['0.4.0', ['storesUndeclared', 'isStable'], ['made a URL'], 'An output with a URL is data, even if the codec cannot write it.'],
   ['0.4.0', ['accepts'], ['json', 'counter', 'upper bound'], 'An increment whose amount the schema accepts does not read the counter.'],
 ];

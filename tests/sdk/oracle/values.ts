@@ -149,7 +149,7 @@ export class Secret {
     return never('Secret.length', 0);
   }
   toJSON(): string {
-    return never('Secret.toJSON', '[hidden]');
+    return '[hidden]';
   }
   /** Lets the comparison see the private field. */
   static {

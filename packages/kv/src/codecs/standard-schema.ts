@@ -41,12 +41,12 @@ export function validatorOf<T>(name: string, schema: StandardSchemaV1<unknown, T
  *
  * | The output                       | What is stored                                               |
  * | -------------------------------- | ------------------------------------------------------------ |
- * | Data that a read would keep      | The output                                                   |
- * | Data that a read would change    | The input, with the defaults and without the stripped fields |
- * | An instance of a class within it | The input of that part, and the stripped fields around it    |
+ * | Is data that a read would keep   | The output                                                   |
+ * | Is data that a read would change | The input, with the defaults and without the stripped fields |
+ * | Contains an instance of a class  | The whole input, with the defaults                           |
  *
- * An instance may hide any field of its input from `toJSON` or in a private field, so it is never serialized. If the result
- * would not read back as the output, the input is stored as it is.
+ * An instance may hide any field of the input from `toJSON` or in a private field. So it is never stored, and nothing of the
+ * input is removed or replaced. If the result would not read back as the output, the input is stored as it is.
  */
 export function schemaEncoder<T>(
   checked: (value: unknown) => T,
@@ -62,11 +62,14 @@ export function schemaEncoder<T>(
   const normalizing = (value: T): Uint8Array => {
     const input = write(value);
     const output = checked(parse(input));
-    for (const form of FORMS) {
-      const stored = unlessThrown(() => write(form === 'output' && isData(output) ? output : reshape(output, parse(input), form)));
-      if (stored === undefined) continue;
-      const isUnchanged = equalBytes(stored, input) && unlessThrown(() => isData(output));
-      if (isUnchanged || unlessThrown(() => isAlike(checked(parse(stored)), output))) return stored;
+    const hasOnlyData = unlessThrown(() => isData(output)) === true;
+    const reshaped = (fields: Fields) => (): unknown => withFieldsOf(output, parse(input), fields);
+    const candidates = hasOnlyData ? [() => output, reshaped('same'), reshaped('fewer')] : [reshaped('all'), reshaped('more')];
+    // Only its encoding can show a change to the private fields of an instance.
+    const isOutput = (read: T): boolean => isAlike(read, output) && (hasOnlyData || equalBytes(write(read), write(output)));
+    for (const candidate of candidates) {
+      const stored = unlessThrown(() => write(candidate()));
+      if (stored !== undefined && (equalBytes(stored, input) || unlessThrown(() => isOutput(checked(parse(stored)))))) return stored;
     }
     return input;
   };
@@ -85,31 +88,26 @@ const DATE_PROTOTYPE: unknown = Object.getPrototypeOf(dateAt(0));
 const isObject = (value: unknown): value is object => (typeof value === 'object' && value !== null) || typeof value === 'function';
 const isPlain = (value: object): boolean => [Object.prototype, null].includes(Object.getPrototypeOf(value) as object | null);
 
-/** The forms in which a value may be stored. The first that reads back as the output is used. */
-const FORMS = ['output', 'input with defaults', 'input without defaults', 'input with the defaults of instances'] as const;
+/** Whether the input gains the fields that the output adds, loses those that it lacks, or both. `all` also adds those of instances. */
+type Fields = 'all' | 'more' | 'fewer' | 'same';
 
 /** `input` must have just been parsed. */
-function reshape(output: unknown, input: unknown, form: (typeof FORMS)[number]): unknown {
-  if (form === 'output' && isData(output)) return output;
-  if (!isObject(input) || !isObject(output)) return input;
-  if (Array.isArray(input) && Array.isArray(output)) return input.map((item, i) => reshape(output[i], item, form));
+function withFieldsOf(output: unknown, input: unknown, fields: Fields): unknown {
+  if (!isObject(input) || !isObject(output) || (fields !== 'all' && partsOf(output) === undefined)) return input;
   if (input instanceof Map && Object.getPrototypeOf(output) === Map.prototype)
-    return new Map(Array.from(input, ([key, item]) => [key, reshape((output as typeof input).get(key), item, form)]));
-  if (!isPlain(input)) return input;
-  const defaults = Object.fromEntries(dataPropertiesOf(output).filter(([name]) => !Object.hasOwn(input, name)));
-  if (!isPlain(output) || partsOf(output) === undefined)
-    return form === 'input with the defaults of instances' ? { ...input, ...defaults } : input;
-  // An instance may have been made of any field that the output lacks, as an amount of money is of its currency.
-  const keepsAll = !isData(output);
-  const kept = Object.entries(input).filter(([name]) => keepsAll || Object.hasOwn(output, name));
-  const fields = kept.map(([name, item]) => [name, Object.hasOwn(output, name) ? reshape(Reflect.get(output, name), item, form) : item]);
-  return { ...Object.fromEntries(fields), ...(form !== 'input without defaults' && defaults) };
+    return new Map(Array.from(input, ([key, item]) => [key, withFieldsOf((output as typeof input).get(key), item, fields)]));
+  const own = new Map(propertiesOf(output));
+  if (Array.isArray(input)) return input.map((item, i) => withFieldsOf(own.get(String(i)), item, fields));
+  if (!isPlain(input) || Array.isArray(output)) return input;
+  const kept = Object.entries(input).filter(([name]) => fields === 'all' || fields === 'more' || Object.hasOwn(output, name));
+  const added = [...own].filter(([name, item]) => fields !== 'fewer' && !Object.hasOwn(input, name) && isData(item));
+  return Object.fromEntries([...kept.map(([name, item]) => [name, withFieldsOf(own.get(name), item, fields)]), ...added]);
 }
 
-/** Returns the enumerable properties that hold data, without calling a getter. */
-function dataPropertiesOf(value: object): (readonly [string, unknown])[] {
+/** Returns the enumerable properties that are defined, without those that have a getter. */
+function propertiesOf(value: object): (readonly [string, unknown])[] {
   const properties = Object.keys(value).map((name) => [name, Object.getOwnPropertyDescriptor(value, name)?.value as unknown] as const);
-  return properties.filter(([, item]) => item !== undefined && isData(item));
+  return properties.filter(([, item]) => item !== undefined);
 }
 
 /** Returns all that an object contains, or undefined if it may hide something. It runs none of the application's code. */
@@ -121,7 +119,8 @@ function partsOf(value: object): readonly unknown[] | undefined {
   if (ArrayBuffer.isView(value)) return [Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('latin1')];
   if (!isPlain(value)) return undefined;
   const parts: unknown[] = [];
-  for (const name of Reflect.ownKeys(value)) {
+  // A default moves to its declared position once it is stored, so the order of properties must not count.
+  for (const name of [...Object.getOwnPropertyNames(value).sort(), ...Object.getOwnPropertySymbols(value)]) {
     const property = Object.getOwnPropertyDescriptor(value, name);
     if (property?.enumerable !== true || !('value' in property)) return undefined;
     if (property.value !== undefined) parts.push(name, property.value);
@@ -133,10 +132,10 @@ function isData(value: unknown): boolean {
   return !isObject(value) || partsOf(value)?.every(isData) === true;
 }
 
-/** Compares data by its contents, and instances by their class and the data in their properties. */
+/** Compares data by its contents, and instances by their class and their properties. */
 function isAlike(a: unknown, b: unknown): boolean {
   if (!isObject(a) || !isObject(b)) return a === b || Object.is(a, b);
-  const [x = [], y = []] = [a, b].map((each) => partsOf(each) ?? dataPropertiesOf(each));
+  const [x = [], y = []] = [a, b].map((each) => partsOf(each) ?? [Object.fromEntries(propertiesOf(each))]);
   const haveSameType = Object.getPrototypeOf(a) === Object.getPrototypeOf(b) || (a instanceof Uint8Array && b instanceof Uint8Array);
   return haveSameType && x.length === y.length && x.every((part, i) => isAlike(part, y[i]));
 }
