@@ -147,10 +147,15 @@ test('a generated default is stored once, whatever else the output has', () => {
     'an instance': (fields) => ({ ...fields, nickname: new Model({}) }),
     'a getter': (fields) => Object.defineProperty(fields, 'label', { get: () => assert.fail('a getter was called') }),
     'a class': (fields) => new Model(fields),
+    'a cycle that toJSON hides': (fields) => {
+      const part = new Model({ toJSON: () => 'part' });
+      return { ...fields, nickname: Object.assign(part, { self: part }) };
+    },
   };
   let lastId = 0;
   for (const make of [json, cbor] as ((schema?: unknown) => Codec<{ id?: number; card: string; nickname: null }>)[])
     for (const [name, shape] of Object.entries(shapes)) {
+      if (make === cbor && name.includes('toJSON')) continue;
       const validate = ({ id = ++lastId, card }: { id?: number; card: string }) => ({ value: shape({ id, card: card.slice(-4) }) });
       const codec = make({ '~standard': { version: 1, vendor: 'test', validate } });
       const encoded = codec.encode({ card: '41111234', nickname: null });
@@ -164,6 +169,24 @@ test('a default that a transformation appends is stored, although a read finds i
   const validate = ({ id, name }: { id?: number; name: string }) => ({ value: id === undefined ? { name, id: ++lastId } : { id, name } });
   const codec = (json as (schema: unknown) => Codec<unknown>)({ '~standard': { version: 1, vendor: 'test', validate } });
   assert.deepEqual(codec.decode(codec.encode({ name: 'Ada' })), { id: 1, name: 'Ada' });
+});
+
+test('the properties of an instance with private fields and no toJSON are not added to the input', () => {
+  class Duration {
+    readonly unit = 'ms';
+    readonly #ms: number;
+    constructor(ms: number) {
+      this.#ms = ms;
+    }
+    valueOf(): number {
+      return this.#ms;
+    }
+  }
+  const validate = ({ time, unit }: { time: number; unit?: string }) => ({ value: new Duration(unit === 'ms' ? time : 1000 * time) });
+  for (const make of [json, cbor] as ((schema?: unknown) => Codec<unknown>)[]) {
+    const codec = make({ '~standard': { version: 1, vendor: 'test', validate } });
+    assert.equal(Number(codec.decode(codec.encode({ time: 5 }))), 5000);
+  }
 });
 
 test('a schema that moves or converts what it hides in an instance reads back unchanged', () => {

@@ -6,8 +6,12 @@ export function describeIfOpaque(value: object): string | undefined {
   if (Object.keys(value).length > 0 && !(value instanceof Map || value instanceof Set)) return undefined;
   const tag = Object.prototype.toString.call(value).slice(8, -1);
   if (tag !== 'Object') return tag;
-  // Only the source of a class shows that it has private fields.
+  return hasPrivateFields(value) ? `${value.constructor.name} with only private fields` : undefined;
+}
+
+/** Only the source of a class shows that it has private fields. */
+export function hasPrivateFields(value: object): boolean {
   for (let type: unknown = value.constructor; typeof type === 'function'; type = Object.getPrototypeOf(type))
-    if (Function.prototype.toString.call(type).includes('this.#')) return `${value.constructor.name} with only private fields`;
-  return undefined;
+    if (Function.prototype.toString.call(type).includes('this.#')) return true;
+  return false;
 }

@@ -4,6 +4,7 @@ import { equalBytes } from '@distrokv/base';
 import { dateAt } from '../date.ts';
 import { synchronous } from '../promises.ts';
 import { markNormalizing } from './codec.ts';
+import { hasPrivateFields } from './hidden-state.ts';
 
 /**
  * A validation schema that implements [Standard Schema](https://standardschema.dev), as those of Zod, Valibot and
@@ -96,11 +97,15 @@ function withFieldsOf(output: unknown, input: unknown, fields: Fields): unknown 
   if (!isObject(input) || !isObject(output) || (fields !== 'all' && partsOf(output) === undefined)) return input;
   if (input instanceof Map && Object.getPrototypeOf(output) === Map.prototype)
     return new Map(Array.from(input, ([key, item]) => [key, withFieldsOf((output as typeof input).get(key), item, fields)]));
+  // Nothing would show whether an added field has changed its private ones.
+  if (fields === 'all' && !('toJSON' in output) && hasPrivateFields(output)) return input;
   const own = new Map(propertiesOf(output));
   if (Array.isArray(input)) return input.map((item, i) => withFieldsOf(own.get(String(i)), item, fields));
   if (!isPlain(input) || Array.isArray(output)) return input;
   const kept = Object.entries(input).filter(([name]) => fields === 'all' || fields === 'more' || Object.hasOwn(output, name));
-  const added = [...own].filter(([name, item]) => fields !== 'fewer' && !Object.hasOwn(input, name) && isData(item));
+  const added = [...own].filter(
+    ([name, item]) => fields !== 'fewer' && Object.getOwnPropertyDescriptor(input, name)?.value === undefined && isData(item),
+  );
   return Object.fromEntries([...kept.map(([name, item]) => [name, withFieldsOf(own.get(name), item, fields)]), ...added]);
 }
 
@@ -133,11 +138,14 @@ function isData(value: unknown): boolean {
 }
 
 /** Compares data by its contents, and instances by their class and their properties. */
-function isAlike(a: unknown, b: unknown): boolean {
+function isAlike(a: unknown, b: unknown, compared = new Map<object, object>()): boolean {
   if (!isObject(a) || !isObject(b)) return a === b || Object.is(a, b);
+  // Instances may share their class's tables, or refer back to their owner.
+  if (a === b || compared.get(a) === b) return true;
+  compared.set(a, b);
   const [x = [], y = []] = [a, b].map((each) => partsOf(each) ?? [Object.fromEntries(propertiesOf(each))]);
   const haveSameType = Object.getPrototypeOf(a) === Object.getPrototypeOf(b) || (a instanceof Uint8Array && b instanceof Uint8Array);
-  return haveSameType && x.length === y.length && x.every((part, i) => isAlike(part, y[i]));
+  return haveSameType && x.length === y.length && x.every((part, i) => isAlike(part, y[i], compared));
 }
 
 function validated<T>(schema: StandardSchemaV1<unknown, T>, value: unknown, notSynchronous: string): T {
