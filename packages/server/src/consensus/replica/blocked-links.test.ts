@@ -68,7 +68,7 @@ const slowdowns: Record<string, (cluster: Cluster) => void> = {
     }
   },
   'the disks of its followers are slow'({ members, followers }) {
-    for (const follower of followers) members.machine(follower).disk.callMs = 3000;
+    for (const follower of followers) members.machine(follower).disk.syncMs = [3000, 3000];
   },
   'only one of its links drops large packets': ({ followers, dropLargePackets }) => dropLargePackets(defined(followers[0], 'a follower')),
 };
