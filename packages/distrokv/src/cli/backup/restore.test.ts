@@ -58,6 +58,8 @@ test('get and put recover a key and a prefix from a backup', async () => {
 
 test('a dry run says which bump keeps revisions from going backward', async () => {
   const dryRun = (...flags: string[]) => run('restore', join(root, 'backup'), '--dry-run', '--revision', '5', ...flags);
+  // The warning needs a later revision in the backup.
+  while ((await run('restore', join(root, 'backup'), '--dry-run', '--revision', '6')).code !== 0) await sleep(200);
   const advice = /^Warning: .* (--bump-revision \d+ --mark-compacted)$/m.exec((await dryRun()).err)?.[1] ?? assert.fail('no warning');
   assert.equal(advice, '--bump-revision 1000000000 --mark-compacted');
   assert.equal((await dryRun(...advice.split(' '))).err, '');
