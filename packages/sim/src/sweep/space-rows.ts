@@ -40,6 +40,8 @@ function transaction(
   return write((scene, i) => scene.kv.transaction((tx) => run(tx, i, scene), scene.call), { effects, errors: ['conflict'], timeouts: 2 });
 }
 
+/** The client checks that such a codec reads the amount. */
+const CHECKED = { encode: (value: string) => text.encode(value), decode: (stored: Uint8Array) => text.decode(stored) };
 const IN_ORDER = { effects: marksUnder('key'), isOrdered: true } as const;
 /** After a timeout, a listing tries once more with a small page. */
 const LISTING = { isBulk: true, timeouts: 2 } as const;
@@ -77,7 +79,13 @@ export const SPACE_ROWS: RowsOf<Space<string>, 'space'> = {
     },
   ],
   setMany: [write(({ kv, call }, i) => kv.setMany([[KEY, mark(i)], [`${APP}other/${i}`, '']], call), IN_ORDER)], // prettier-ignore
-  increment: [write(({ kv, call }) => kv.increment(KEY, 1, { ttl: '1h', ...call }), { effects: counterAt('key') })],
+  increment: [
+    write(({ kv, call }) => kv.increment(KEY, 1, { ttl: '1h', ...call }), { effects: counterAt('key') }),
+    write(({ kv, call }) => kv.space(APP, CHECKED).increment('key', 1, { ttl: '1h', ...call }), {
+      variant: 'with a custom codec',
+      effects: counterAt('key'),
+    }),
+  ],
   update: [write(({ kv, call }, i) => kv.update(KEY, (old = '') => old + mark(i), call), IN_ORDER)],
   delete: [write(({ kv, call }) => kv.delete(KEY, call), { initial: '' })],
   clear: [write(({ kv, call }) => kv.clear({ prefix: KEY }, call), { initial: '' })],
