@@ -110,6 +110,8 @@ export class Machine {
   /** The disk's fault count when the current process started. */
   #diskFaultsAtStart = 0;
   #fillsEndedAtStart = 0;
+  /** The process that was started by the latest takeover. */
+  #successor: object | undefined;
 
   constructor(options: MachineOptions) {
     const { index, time, random, clockRate = 1, syncMs = [0.5, 2], isIdeal = false, config } = options;
@@ -179,14 +181,15 @@ export class Machine {
 
   /**
    * Whether the disk justifies a fail-stop: an operation failed under the current process, data is corrupt, or there is
-   * no space to initialize a new member.
+   * no space to initialize a new member or to copy the logs after a takeover.
    */
   get hasDiskFault(): boolean {
     const mayBeNew = this.joins !== 'no' || this.hasLostState;
     const isInitializing = (mayBeNew && this.#process?.isEmpty === true) || this.config.autoMembership !== undefined;
     // A process may report a failed write only after the space is back.
     const wasFull = this.disk.fills > this.#fillsEndedAtStart;
-    return (isInitializing && wasFull) || this.disk.isCorrupt || this.disk.faults > this.#diskFaultsAtStart;
+    const isFencing = this.#process !== undefined && this.#process === this.#successor && this.#process.running === undefined;
+    return ((isInitializing || isFencing) && wasFull) || this.disk.isCorrupt || this.disk.faults > this.#diskFaultsAtStart;
   }
 
   /** Whether a graceful shutdown is in progress. */
@@ -248,6 +251,7 @@ export class Machine {
     this.#killLocalDuplicates();
     this.duplicates.set(former, { friends, isElsewhere: true });
     this.start();
+    this.#successor = this.#process;
     return renew;
   }
 
