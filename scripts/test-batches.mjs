@@ -1,11 +1,13 @@
-// Runs the unit tests of a package in a few processes instead of one per file. A new process spends about a second of
-// CPU time on loading and optimizing the same modules again, which is more than most test files need for their tests.
+// Divides test files among processes, and orders the processes so that the longest start first.
 //
-// A batch is a generated module that imports its test files, whose tests then run one after another. A file keeps its
-// own process if it could affect other files, or be affected by them.
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { join, posix } from 'node:path';
+// A batch is a generated module that imports its test files, whose tests then run one after another. The unit tests of a
+// package share a few batches, because a new process spends about a second of CPU time on loading and optimizing the
+// same modules again. A file gets a batch of its own if it is expensive, could affect other files, or be affected by them.
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join, relative } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { compiledPath } from './test-files.mjs';
+import { parseMeterLog } from './test-times.mjs';
 
 const FILES_PER_BATCH = 16;
 
@@ -22,33 +24,53 @@ const processWide = [
 /** The simulator's few files are long, and run faster side by side. */
 const batchedPackage = /^packages\/(?!sim\/)[^/]+/;
 
-/** Calls `use` with the compiled files that run the tests in `sources`, and deletes the batches afterward. */
-export async function withBatches(root, sources, use) {
-  const files = [];
+/** Returns the sources of each batch, in the order in which the batches should start. */
+export function planBatches(root, sources, budgets) {
+  const batches = [];
   const shared = new Map();
   for (const source of sources) {
     const [folder] = batchedPackage.exec(source) ?? [];
     const text = readFileSync(join(root, source), 'utf8');
-    if (folder === undefined || processWide.some((pattern) => pattern.test(text))) files.push(compiledPath(source));
-    else shared.set(folder, [...(shared.get(folder) ?? []), compiledPath(source)]);
+    if (folder === undefined || budgets.has(source) || processWide.some((pattern) => pattern.test(text))) batches.push([source]);
+    else shared.set(folder, [...(shared.get(folder) ?? []), source]);
   }
-  const batches = [];
-  for (const [folder, tests] of shared) {
+  for (const tests of shared.values()) {
     const count = Math.ceil(tests.length / FILES_PER_BATCH);
-    for (let i = 0; i < count; i++) {
-      const members = tests.slice(Math.floor((i * tests.length) / count), Math.floor(((i + 1) * tests.length) / count));
-      if (members.length === 1) files.push(...members);
-      else batches.push(writeBatch(root, `${folder}/dist/batch-${process.pid}-${i + 1}.test.js`, members));
-    }
+    const startOf = (i) => Math.floor((i * tests.length) / count);
+    for (let i = 0; i < count; i++) batches.push(tests.slice(startOf(i), startOf(i + 1)));
   }
+  const expectedSeconds = (batch) => batch.reduce((sum, source) => sum + (budgets.get(source)?.wall ?? 0.5), 0);
+  return batches.sort((a, b) => expectedSeconds(b) - expectedSeconds(a));
+}
+
+/**
+ * Writes the batches, calls `use` with their paths, and deletes them afterward. Resolves to the result of `use`, with the
+ * time of each file as `times`.
+ */
+export async function withBatches(root, batches, use) {
+  mkdirSync(join(root, '.cache'), { recursive: true });
+  const directory = mkdtempSync(join(root, '.cache', 'batches-'));
+  const log = join(directory, 'times');
   try {
-    return await use([...files, ...batches].sort());
+    const paths = batches.map((sources, i) => {
+      // `node --test` starts its files in the order of their names.
+      const name = `${String(i).padStart(3, '0')}.${sources[0].replaceAll('/', '.')}${sources.length > 1 ? '.and-others' : ''}.mjs`;
+      writeFileSync(join(directory, name), batchModule(root, sources, log));
+      return relative(root, join(directory, name)).replaceAll('\\', '/');
+    });
+    const result = await use(paths);
+    return { ...result, times: parseMeterLog(readFileSync(log, { encoding: 'utf8', flag: 'a+' })) };
   } finally {
-    for (const batch of batches) rmSync(join(root, batch), { force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 }
 
-function writeBatch(root, batch, members) {
-  writeFileSync(join(root, batch), members.map((file) => `import './${posix.relative(posix.dirname(batch), file)}';\n`).join(''));
-  return batch;
+function batchModule(root, sources, log) {
+  return sources
+    .flatMap((file) => [
+      pathToFileURL(join(root, compiledPath(file))).href,
+      `${import.meta.resolve('./test-meter.mjs')}?${new URLSearchParams({ file, log, isLast: `${file === sources.at(-1)}` }).toString()}`,
+    ])
+    .map((url) => `import ${JSON.stringify(url)};\n`)
+    .join('');
 }

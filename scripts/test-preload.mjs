@@ -6,9 +6,10 @@
 // tests before its first `await`. Tests in tests/ keep the tracking, because they have to stop their processes when
 // they fail. Node versions without the `trackPromises` option ignore it.
 import asyncHooks from 'node:async_hooks';
-import { fileURLToPath } from 'node:url';
+import { basename } from 'node:path';
 
-if (process.argv[1]?.startsWith(fileURLToPath(new URL('../packages/', import.meta.url)))) {
+// A batch is named after its first file (test-batches.mjs).
+if (/^\d+\.packages\./.test(basename(process.argv[1] ?? ''))) {
   const { createHook } = asyncHooks;
   asyncHooks.createHook = (callbacks) => {
     asyncHooks.createHook = createHook;

@@ -2,7 +2,7 @@
 //
 // A run of a tier (test-tiers.mjs) lints, runs the portable packages on the system's own Node (users have that one, not
 // the pinned one), and then runs the other tests on the pinned Node. Meanwhile, the simulator's tests use whatever CPU
-// time is left. The run ends with Node's summary, the simulator's result, the skipped tests and the elapsed time.
+// time is left. The run ends with Node's summary, the simulator's result, the most expensive files and the skipped tests.
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { availableParallelism, devNull, tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,13 +10,13 @@ import { lint } from './lint.mjs';
 import { Failure, run, log } from './processes.mjs';
 import { systemNode } from './runtime.mjs';
 import { summarizeSkips, unexpectedSkips } from './skip-report.mjs';
-import { withBatches } from './test-batches.mjs';
-import { measureCpu } from './test-cpu.mjs';
+import { planBatches, withBatches } from './test-batches.mjs';
 import { matches, testSources } from './test-files.mjs';
 import { isQuick, quickPackages, tiers } from './test-tiers.mjs';
+import { budgetWarnings, formatTimes, readBudgets, saveTimes, updateBudgets } from './test-times.mjs';
 
 /** The runner's own flags. Every other option goes to `node --test`. */
-const FLAGS = ['--quick', '--all', '--no-skips', '--cpu'];
+const FLAGS = ['--quick', '--all', '--soak', '--no-skips', '--cpu', '--update-budgets'];
 const PRELOADS = ['./test-preload.mjs', '../packages/env/dist/test-support/portable-disk.js'].map(
   (file) => `--import=${import.meta.resolve(file)}`,
 );
@@ -26,9 +26,11 @@ const TIMEOUT_MS = 3_600_000;
 const HELP = `npm test                lint, then run the tests of every package with few seeds, and a real cluster
 npm test -- --quick     lint, then run the unit tests of ${quickPackages.join(', ')}
 npm test -- NAME…       run the test files whose path contains NAME, such as raft/src/paper
-npm test -- --all       lint, then run every test at full length
+npm test -- --all       lint, then run every test as CI does
+npm test -- --soak NAME…  run the named files with the further cases of \`npm run soak\`
 npm test -- --no-skips  fail if a test is skipped unexpectedly, such as for a missing program
-npm test -- --cpu       run each selected file in its own process, and print its CPU time
+npm test -- --cpu       print the time of every file, instead of the ten most expensive
+npm test -- --update-budgets  make the times of this run the budgets in scripts/test-budgets.json
 npm test -- --OPTION…   pass an option to \`node --test\`, such as --test-name-pattern='torn tail' or --test-reporter=tap
 `;
 
@@ -42,10 +44,10 @@ export async function runTests({ root, node }, args) {
   const { tier, names, options, files: selected } = parseArguments(root, args);
   exportTier(tier);
   if (names.length === 0) shareCompileCache();
-  if (args.includes('--cpu')) return measureCpu({ root, node }, [...PRELOADS, ...options], selected);
   let files = selected;
   const failed = [];
-  let skips = '';
+  /** The results of the runs of `node --test`. */
+  const results = [];
   let simulator;
   // Other options select tests or name a report, which requires a single run.
   if (names.length === 0 && tier !== 'quick' && options.every((option) => option.startsWith('--test-timeout='))) {
@@ -58,27 +60,43 @@ export async function runTests({ root, node }, args) {
     if (system === undefined) log('found no second Node ≥ 20.19, so all tests run on one version');
     else {
       const result = await runOnSystemNode(system, root, files.filter(isQuick));
-      if (result.code === 0) [files, skips] = [files.filter((file) => !isQuick(file)), result.skips];
-      else failed.push("tests on the system's Node");
+      if (result.code === 0) {
+        files = files.filter((file) => !isQuick(file));
+        results.push(result);
+      } else failed.push("tests on the system's Node");
     }
   }
   const result = await runFiles(node, options, files, { cwd: root });
   if (result.code !== 0) failed.push('tests');
+  results.push(result);
   if (simulator !== undefined) {
-    const { code, text, skips: simulatorSkips } = await simulator;
+    const { code, text } = await simulator;
     if (code !== 0) process.stdout.write(text);
     log(`the simulator's tests: ${code === 0 ? 'passed' : 'FAILED'}`);
     if (code !== 0) failed.push("the simulator's tests");
-    skips += simulatorSkips;
+    results.push(await simulator);
   }
-  skips += result.skips;
+  reportTimes(
+    root,
+    args,
+    results.flatMap(({ times }) => times),
+  );
+  const skips = results.map((each) => each.skips).join('');
   for (const line of summarizeSkips(skips)) log(line);
   const unexpected = args.includes('--no-skips') ? unexpectedSkips(skips) : [];
   for (const line of unexpected) log(`unexpected skip: ${line}`);
   if (unexpected.length > 0) failed.push('tests were skipped despite --no-skips');
   const seconds = ((performance.now() - started) / 1_000).toFixed(0);
   if (failed.length > 0) throw new Failure(`failed after ${seconds} s: ${failed.join('; ')}`);
-  log(`${selected.length} test files passed in ${seconds} s${tier === 'all' ? '' : '; `npm test -- --all` runs every test'}`);
+  log(`${selected.length} test files passed in ${seconds} s${isSampled(tier) ? '; `npm test -- --all` runs every test' : ''}`);
+}
+
+function reportTimes(root, args, times) {
+  const tier = process.env.DISTROKV_TEST_TIER;
+  for (const line of formatTimes(times, args.includes('--cpu') ? Infinity : 10)) log(line);
+  log(`${saveTimes(root, tier, times)} has the time of every file`);
+  if (args.includes('--update-budgets')) updateBudgets(root, tier, times);
+  else if (tier !== 'soak') for (const line of budgetWarnings(times, readBudgets(root, tier))) log(line);
 }
 
 /** Selects tests as `runTests` does, prints the coverage of each source file, and writes coverage/lcov.info. */
@@ -105,16 +123,19 @@ export function parseArguments(root, args) {
   const names = args.filter((arg) => !arg.startsWith('-'));
   let tier = names.length > 0 || args.includes('--all') ? 'all' : 'default';
   if (args.includes('--quick')) tier = 'quick';
+  if (args.includes('--soak')) tier = 'soak';
   const files = testSources(root)
     .filter((file) => names.length === 0 || names.some((name) => matches(file, name)))
-    .filter(tiers[tier]);
+    .filter(tiers[tier] ?? tiers.all);
   if (files.length === 0) throw new Failure(`no test file has ${names.join(' or ')} in its path`);
   return { tier, names, options, files };
 }
 
-/** Tells the tests how long to run. With `default`, randomized and exhaustive tests run a sample of their cases. */
+const isSampled = (tier) => tier === 'quick' || tier === 'default';
+
+/** Tells the tests how long to run. Randomized and exhaustive tests run few cases with `default`, and the most with `soak`. */
 function exportTier(tier) {
-  process.env.DISTROKV_TEST_TIER = tier === 'all' ? 'all' : 'default';
+  process.env.DISTROKV_TEST_TIER = isSampled(tier) ? 'default' : tier;
 }
 
 /**
@@ -137,7 +158,7 @@ function shareCompileCache() {
   process.on('exit', () => rmSync(directory, { recursive: true, force: true, maxRetries: 3 }));
 }
 
-/** Resolves to the result of `run`, with the output of the reporter in skip-report.mjs as `skips`. */
+/** Resolves to the result of `run`, with the output of the reporter in skip-report.mjs as `skips`, and with `times`. */
 async function runFiles(node, options, files, runOptions) {
   const directory = mkdtempSync(join(tmpdir(), 'distrokv-skips-'));
   const report = join(directory, 'skips');
@@ -149,9 +170,9 @@ async function runFiles(node, options, files, runOptions) {
     ...(has('--test-reporter-destination') ? [] : ['--test-reporter-destination=stdout']),
   ];
   try {
-    const result = await withBatches(runOptions.cwd, files, (compiled) =>
-      run(node, testArguments([...reporters, ...options], compiled), runOptions),
-    );
+    const root = runOptions.cwd;
+    const batches = planBatches(root, files, readBudgets(root, process.env.DISTROKV_TEST_TIER));
+    const result = await withBatches(root, batches, (paths) => run(node, testArguments([...reporters, ...options], paths), runOptions));
     return { ...result, skips: readFileSync(report, { encoding: 'utf8', flag: 'a+' }) };
   } finally {
     rmSync(directory, { recursive: true });
@@ -177,8 +198,9 @@ function runInBackground(node, root, files) {
 }
 
 async function runOnSystemNode(system, root, files) {
-  const { code, text, skips } = await runFiles(system.path, [], files, { cwd: root, capture: true });
+  const result = await runFiles(system.path, [], files, { cwd: root, capture: true });
+  const { code, text } = result;
   if (code !== 0) process.stdout.write(text);
   log(`${quickPackages.join(', ')} on the system's Node ${system.version}: ${code === 0 ? 'passed' : 'FAILED'}`);
-  return { code, skips };
+  return result;
 }
