@@ -51,10 +51,11 @@ export async function alternateServers(settings, measure) {
   return Object.fromEntries(settings.servers.map((server) => [server, rounds.map((round) => round[server])]));
 }
 
-/** Creates one self-signed certificate in `directory`, which serves as CA, server, peer and client, whose user is `commonName`. */
-export function createMutualTls(directory, commonName = 'bench') {
+/** Creates one self-signed certificate in `directory`, which serves as CA, server, peer and client. */
+export function createMutualTls(directory) {
   const [certFile, keyFile] = [join(directory, 'cert.pem'), join(directory, 'key.pem')];
-  const request = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=${commonName} -days 1 -addext subjectAltName=IP:127.0.0.1`;
+  const request =
+    'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=bench -days 1 -addext subjectAltName=IP:127.0.0.1';
   execFileSync('openssl', [...request.split(' '), '-keyout', keyFile, '-out', certFile], { stdio: 'pipe' });
   const flags = Object.entries({ 'cert-file': certFile, 'key-file': keyFile, 'trusted-ca-file': certFile, 'client-cert-auth': true });
   const [cert, key] = [certFile, keyFile].map((file) => fs.readFileSync(file));
@@ -126,7 +127,6 @@ export async function startCluster(serverCommand, { size = 1, addresses, directo
   await using cleanup = new AsyncDisposableStack();
   directory ??= cleanup.use(temporaryDirectory(parent)).path;
   const peers = addresses ?? (await allocateAddresses(size));
-  const startMs = performance.now();
   const flagsOf = typeof flags === 'function' ? flags : () => flags;
   const start = (address) => startMember(serverCommand, { directory, address, peers, flags: flagsOf(address), tls });
   const members = peers.map((address) => cleanup.use(start(address)));
@@ -137,7 +137,6 @@ export async function startCluster(serverCommand, { size = 1, addresses, directo
     members,
     directory,
     endpoints: members.map(({ endpoint }) => endpoint),
-    startupMs: performance.now() - startMs,
     /** The memory of all members together. `kind` is `rss` or `anonymous`. */
     memoryMiB: (kind = 'rss') => sum(members.map(({ pid }) => memoryMiB(pid)[kind])),
     /** Returns the first member whose role is `leader` or `follower`. */

@@ -18,7 +18,6 @@ export async function startTcpProxy(port, forward) {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   return {
     url: loopbackUrl(server.address().port),
-    sockets,
     [Symbol.dispose]() {
       server.close();
       for (const socket of sockets) socket.destroy();

@@ -42,17 +42,11 @@ export function resetPeakMemory(pid) {
   fs.writeFileSync(`/proc/${pid}/clear_refs`, '5');
 }
 
-function readStat(file) {
-  const stat = fs.readFileSync(file, 'utf8');
-  const name = stat.slice(stat.indexOf('(') + 1, stat.lastIndexOf(')'));
+/** Returns the user and system time that a process has used so far. */
+function cpuUsOf(pid) {
+  const stat = fs.readFileSync(`/proc/${pid}/stat`, 'utf8');
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  const [userUs, kernelUs] = [fields[11], fields[12]].map((ticks) => (Number(ticks) * 1e6) / TICKS_PER_SECOND);
-  return { name, userUs, kernelUs };
-}
-
-/** Returns the name of each thread of a process and the CPU time that it has used so far. */
-export function threadCpuTimes(pid) {
-  return fs.readdirSync(`/proc/${pid}/task`).map((id) => ({ ...readStat(`/proc/${pid}/task/${id}/stat`), isMain: id === String(pid) }));
+  return ((Number(fields[11]) + Number(fields[12])) * 1e6) / TICKS_PER_SECOND;
 }
 
 /**
@@ -60,9 +54,8 @@ export function threadCpuTimes(pid) {
  * written to its disks. The count of a process would not do: it includes the whole of a large folio for any write to it.
  */
 export function serverTotals({ members }) {
-  const times = members.map(({ pid }) => readStat(`/proc/${pid}/stat`));
   const [, writtenKiB] = /^pgpgout (\d+)$/m.exec(fs.readFileSync('/proc/vmstat', 'utf8'));
-  return { cpuUs: sum(times.map(({ userUs, kernelUs }) => userUs + kernelUs)), writtenBytes: 1024 * Number(writtenKiB) };
+  return { cpuUs: sum(members.map(({ pid }) => cpuUsOf(pid))), writtenBytes: 1024 * Number(writtenKiB) };
 }
 
 /** Whether this process, and not an unrelated one that took the port first, listens on `127.0.0.1:port`. */

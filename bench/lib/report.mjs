@@ -62,20 +62,6 @@ export function printComparison(results, labels) {
   printTable(['metric', ...servers, ...(hasRatio ? [servers.join(' / ')] : [])], rows);
 }
 
-/**
- * Prints one row per case and one column per metric. A cell has each server's median, and their ratio if both ran.
- *
- * @param results Maps the name of a case to the `results` of `printComparison`.
- * @param labels Maps a property of the results to the label of its column.
- */
-export function printSideBySide(caseLabel, results, labels) {
-  const servers = Object.keys(Object.values(results)[0]).sort();
-  const cell = (ofCase, metric) => formatPair(servers.map((server) => median(ofCase[server].map((result) => result[metric]))));
-  const rows = Object.entries(results).map(([name, ofCase]) => [name, ...Object.keys(labels).map((metric) => cell(ofCase, metric))]);
-  console.log(`${servers.join(' / ')}\n`);
-  printTable([caseLabel, ...Object.values(labels)], rows);
-}
-
 /** Runs one part of a long benchmark. A failure is logged and sets the exit code, so that the other parts still run. */
 export async function continueOnFailure(label, part) {
   await part().catch((error) => {

@@ -1,8 +1,8 @@
-// Collects the results of a run and, with `--save`, keeps them in bench/results/NAME.json.
+// Collects the results of a run and, with `--save`, keeps them in bench/results/NAME.jsonl.
 //
-// A file maps the name of each row to `{ run, rounds }`. `run` says how the row was measured, and `rounds` has the raw
-// figures of each round. The first round of a run replaces the row, and other rows stay as they are. The file is
-// written after every round, so an interrupted run keeps the rounds that it has completed.
+// Each line of a file is one round, as `{ row, figures, run }`. `run` says how the row was measured. The first round of
+// a run replaces the row, and other rows stay as they are. The file is written after every round, so an interrupted run
+// keeps the rounds that it has completed.
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
@@ -17,11 +17,18 @@ const CHECKOUT = fileURLToPath(new URL('../..', import.meta.url));
 
 export const saveOption = flag('record the results in bench/results/, from which "report" updates the docs');
 
-const fileOf = (name) => fileURLToPath(new URL(`../results/${name}.json`, import.meta.url));
+const fileOf = (name) => fileURLToPath(new URL(`../results/${name}.jsonl`, import.meta.url));
 
-/** Returns the saved rows of a benchmark, or no rows if it has no file. */
+/** Maps the name of each saved row of a benchmark to `{ run, rounds }`. A benchmark without a file has no rows. */
 export function readResults(name) {
-  return fs.existsSync(fileOf(name)) ? JSON.parse(fs.readFileSync(fileOf(name), 'utf8')) : {};
+  const rows = {};
+  if (!fs.existsSync(fileOf(name))) return rows;
+  for (const line of fs.readFileSync(fileOf(name), 'utf8').trimEnd().split('\n')) {
+    const { row, figures, run } = JSON.parse(line);
+    rows[row] ??= { run, rounds: [] };
+    rows[row].rounds.push(figures);
+  }
+  return rows;
 }
 
 /** Maps the name of each row to its rounds, which is what a benchmark's `format` takes. */
@@ -100,8 +107,9 @@ const withoutLocalPaths = (word) => word.replace(/(?<=^|[\s=])(?:~|\.\.)?\/\S*/g
 
 const quote = (word) => (/\s/.test(word) ? `'${word}'` : word);
 
-/** Rounds fractions to five digits, and keeps each list of numbers on one line. */
+/** Rounds fractions to five digits, and writes one line per round. */
 function serialize(rows) {
   const round = (_, value) => (typeof value === 'number' && !Number.isInteger(value) ? Number(value.toPrecision(5)) : value);
-  return `${JSON.stringify(rows, round, 2).replace(/\[\n[-+\d\s.,enul]*\]/g, (list) => list.replace(/\s+/g, ''))}\n`;
+  const lines = Object.entries(rows).flatMap(([row, { run, rounds }]) => rounds.map((figures) => ({ row, figures, run })));
+  return lines.map((line) => `${JSON.stringify(line, round)}\n`).join('');
 }
