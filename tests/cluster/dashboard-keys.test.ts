@@ -176,13 +176,13 @@ test('the Keys page browses, searches and edits keys, shows their history, and d
   await page.waitForText(/To delete 101 keys, type old\//);
   await saveScreenshot(page, 'keys-folder');
   await kv.set('old/7', 'new');
-  assert.equal(await page.evaluate(`document.querySelector('.folder-menu .harm').disabled`), true);
+  assert.equal(await page.evaluate(`document.querySelector('.folder-menu .danger').disabled`), true);
   await page.evaluate(`{
     const name = document.querySelector('.folder-menu input');
     name.value = 'old/';
     name.dispatchEvent(new Event('input', { bubbles: true }));
   }`);
-  await page.waitFor(`!document.querySelector('.folder-menu .harm').disabled`);
+  await page.waitFor(`!document.querySelector('.folder-menu .danger').disabled`);
   await clickButton(page, 'Delete 101 keys');
   await page.waitForText(/Deleted 100 of 101 keys\. Kept 1 key that was created or modified after the count\./);
   assert.equal(await kv.get('old/7'), 'new');

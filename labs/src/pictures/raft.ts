@@ -53,7 +53,7 @@ export function upToDate(): Drawing {
     [1, 1, 3],
   ];
   const rows = new RaftRun({ size: 3, logs })
-    .logs((term, index) => (logs[1]?.[index - 1] === term ? 'calm' : 'harm'))
+    .logs((term, index) => (logs[1]?.[index - 1] === term ? 'calm' : 'danger'))
     .map((row, i) => {
       const run = new RaftRun({ size: 3, logs });
       const { running } = run.node(i + 1);
@@ -66,7 +66,7 @@ export function upToDate(): Drawing {
     });
   const legend = [
     ['calm', 'on a majority'],
-    ['harm', 'only on n1'],
+    ['danger', 'only on n1'],
   ] as const;
   return drawRows([{ title: 'Each cell is an entry, and shows its term', axis: indexAxis(1, 4), rows }], { unit: 56, legend });
 }
@@ -80,13 +80,13 @@ function diverged(): RaftRun {
 
 export function divergedLogs(): Drawing {
   const run = diverged();
-  const toneOf = (term: number, index: number): Tone => (run.node(2).disk.log[index - 1]?.term === term ? 'calm' : 'harm');
+  const toneOf = (term: number, index: number): Tone => (run.node(2).disk.log[index - 1]?.term === term ? 'calm' : 'danger');
   const before = { title: 'When n2 is elected', axis: indexAxis(1, 4), rows: run.logs(toneOf) };
   run.run();
   const after = { title: 'After replication', axis: indexAxis(1, 4), rows: run.logs(toneOf) };
   const legend = [
     ['calm', 'an entry, with its term'],
-    ['harm', 'differs from the leader’s entry'],
+    ['danger', 'differs from the leader’s entry'],
   ] as const;
   return drawRows([before, after], { unit: 44, columns: 2, legend });
 }
@@ -200,7 +200,7 @@ export function deposedLeader(): Drawing {
   run.run();
   run.note(1, 'the client gets x');
   assert(n1.running.status().role === 'leader', 'n1 must still believe that it leads');
-  run.note(1, `still leads, and has ${valueAt(1)}`, 'harm');
+  run.note(1, `still leads, and has ${valueAt(1)}`, 'danger');
   return run.sequence(THREE);
 }
 

@@ -22,7 +22,7 @@ function history(first: number, second: number): Panel {
     { op: { kind: 'get', value: second }, start: 7, end: 11 },
   ] as const;
   const verdict = checkLinearizable(REGISTER, operations);
-  const readTone = verdict === 'linearizable' ? 'calm' : 'harm';
+  const readTone = verdict === 'linearizable' ? 'calm' : 'danger';
   return {
     title: `This history is ${verdict}`,
     rows: operations.map(({ op: { kind, value }, start, end }, client) => ({

@@ -55,14 +55,14 @@ export async function tornOrCorrupt(): Promise<Drawing> {
     const cells = present.map(({ name, at }): Cell => ({
       label: `${name} at ${at}`,
       detail: `synced = ${readUint32(bytes, at + 12)}`,
-      tone: at === end ? 'harm' : at === proof ? 'strong' : 'calm',
+      tone: at === end ? 'danger' : at === proof ? 'strong' : 'calm',
     }));
     const title = `The file ends with ${present.at(-1)?.name}`;
     return { title, rows: [{ name: '', cells, note: proof === undefined ? `torn: cut the file at ${end}` : 'corrupt: refuse to open' }] };
   };
   const legend = [
     ['calm', 'intact'],
-    ['harm', 'fails its checksum'],
+    ['danger', 'fails its checksum'],
     ['strong', 'proves that B was once durable'],
   ] as const;
   return drawRows([recover(3), recover(4)], { unit: 128, legend });

@@ -34,8 +34,14 @@ export function interruptible<T>(owner: object, start: (ended: AbortSignal) => S
   };
   const methods: Pick<Stream<T>, 'next' | 'return' | 'throw'> = {
     next,
-    return: (value) => (interrupt(), generator.return(value)),
-    throw: (error: unknown) => (interrupt(), generator.throw(error)),
+    return: (value) => {
+      interrupt();
+      return generator.return(value);
+    },
+    throw: (error: unknown) => {
+      interrupt();
+      return generator.throw(error);
+    },
   };
   registry.register(next, source, source);
   return Object.assign(Object.create(generator) as Stream<T>, methods);

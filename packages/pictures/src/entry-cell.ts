@@ -27,7 +27,7 @@ export interface EntryCell {
 
 export function entryCell({ x, y, state, isCrossedOut = false, text }: EntryCell): Shape {
   const cross = isCrossedOut
-    ? shape('path', { d: `M${x} ${y + CELL_HEIGHT}l${CELL_WIDTH} ${-CELL_HEIGHT}`, stroke: 'var(--harm)', 'stroke-width': 2 })
+    ? shape('path', { d: `M${x} ${y + CELL_HEIGHT}l${CELL_WIDTH} ${-CELL_HEIGHT}`, stroke: 'var(--danger)', 'stroke-width': 2 })
     : undefined;
   return shape('g', {}, ...filling(x, y, state), text === undefined ? undefined : caption(x, y, state, text), cross);
 }

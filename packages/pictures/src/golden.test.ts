@@ -79,7 +79,7 @@ const pictures: Readonly<Record<string, Shape>> = {
       bars: [{ row: 0, fromMs: 140, toMs: undefined, text: 'put <a> → n2', outcome: undefined }],
       cuts: [
         { atMs: 150, text: 'term 2: n2 leads' },
-        { atMs: 151, text: 'kill n3', isHarm: true },
+        { atMs: 151, text: 'kill n3', isFault: true },
       ],
     },
     880,

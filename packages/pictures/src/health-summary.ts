@@ -32,12 +32,12 @@ export interface ClusterCondition {
 }
 
 /**
- * A run of styled text. The tone `care` is a warning, `harm` means that requests are blocked or data is at risk, and
- * `code` is a command or an address.
+ * A run of styled text. The tone `danger` means that requests are blocked or data is at risk, and `code` is a command
+ * or an address.
  */
 export interface Span {
   readonly text: string;
-  readonly tone?: 'care' | 'harm' | 'code';
+  readonly tone?: 'warning' | 'danger' | 'code';
 }
 
 export interface HealthSummary {
@@ -54,15 +54,15 @@ export function summarizeCluster(cluster: ClusterCondition): HealthSummary {
   const health = summarizeHealth(cluster);
   const { membership, goneMs } = cluster;
   if (membership === undefined || goneMs !== undefined) return health;
-  const progress = membership.progress.length === 0 ? [] : [plain(' '), care(`Membership: ${membership.progress.join('; ')}.`)];
-  const warnings = membership.warnings.map((warning) => [harm(`Warning: ${warning}.`)]);
+  const progress = membership.progress.length === 0 ? [] : [plain(' '), warning(`Membership: ${membership.progress.join('; ')}.`)];
+  const warnings = membership.warnings.map((text) => [danger(`Warning: ${text}.`)]);
   return { ...health, detail: [...health.detail, ...progress], steps: [...warnings, ...health.steps] };
 }
 
 function summarizeHealth(cluster: ClusterCondition): HealthSummary {
   const { seenFrom, goneMs, members, leaderlessMs } = cluster;
   if (goneMs !== undefined)
-    return summary([harm(`${seenFrom} is unreachable.`)], `This status is ${measureText(formatDuration(goneMs))} old.`);
+    return summary([danger(`${seenFrom} is unreachable.`)], `This status is ${measureText(formatDuration(goneMs))} old.`);
   const problems = distinct(cluster.problems ?? []);
   const remedies = problems.map(remedyStep);
   const leader = members.find(({ role }) => role === 'leader');
@@ -84,7 +84,7 @@ function summarizeHealth(cluster: ClusterCondition): HealthSummary {
     ...(silent.length === 0
       ? []
       : [
-          harm(
+          danger(
             `${subject(
               silent.map(({ name }) => name),
               'is unreachable',
@@ -92,11 +92,11 @@ function summarizeHealth(cluster: ClusterCondition): HealthSummary {
           ),
         ]),
     ...problemHeadlines(problems),
-    ...links.slice(0, 1).map(({ name, peers }) => care(`${name} cannot reach ${formatList(peers)}.`)),
+    ...links.slice(0, 1).map(({ name, peers }) => warning(`${name} cannot reach ${formatList(peers)}.`)),
   ];
   return {
     headline: [
-      isBlocked ? harm('Writes are blocked.') : plain(`${leader.name} is the leader.`),
+      isBlocked ? danger('Writes are blocked.') : plain(`${leader.name} is the leader.`),
       ...faults.flatMap((fault) => [plain(' '), fault]),
     ],
     detail: [plain(isBlocked ? describeBlock(leader, problems) : describeImpact(members, problems)), ...notes],
@@ -119,8 +119,8 @@ export function quorumSize(members: readonly Pick<MemberCondition, 'isVoter'>[])
 }
 
 const plain = (text: string): Span => ({ text });
-const harm = (text: string): Span => ({ text, tone: 'harm' });
-const care = (text: string): Span => ({ text, tone: 'care' });
+const danger = (text: string): Span => ({ text, tone: 'danger' });
+const warning = (text: string): Span => ({ text, tone: 'warning' });
 const code = (text: string): Span => ({ text, tone: 'code' });
 
 function summary(headline: readonly Span[], detail: string): HealthSummary {
@@ -132,12 +132,12 @@ function leaderless(members: readonly MemberCondition[], forMs: number, seenFrom
   const voters = members.filter(({ isVoter }) => isVoter);
   const silent = voters.filter(({ role }) => role === 'silent').map(({ name }) => name);
   const [needed, reachable] = [quorumSize(members), voters.length - silent.length];
-  const headline = [harm('No leader. Writes are blocked.')];
+  const headline = [danger('No leader. Writes are blocked.')];
   const quorumNote = `Quorum requires ${needed} of ${voters.length} members, and ${reachable} ${reachable === 1 ? 'is' : 'are'} reachable.`;
   // A member cannot tell a lost quorum from its own isolation.
   if (reachable < needed)
     return summary(
-      [harm(`${seenFrom} cannot reach a leader. Its writes are blocked.`)],
+      [danger(`${seenFrom} cannot reach a leader. Its writes are blocked.`)],
       `${quorumNote} Start ${formatList(silent, 'or')}. If they are running, they may have a leader: check the network.`,
     );
   return summary(headline, `${quorumNote} Check connectivity between ${formatList(voters.map(({ peerAddress }) => peerAddress))}.`);
@@ -151,12 +151,12 @@ function distinct(problems: readonly Problem[]): Problem[] {
   return [...byText.values()].filter(({ kind, member }) => kind !== 'nospace-alarm' || !hasCause(member));
 }
 
-/** Returns one sentence for each kind of problem. That no write commits opens the headline instead. */
+/** Returns one sentence for each kind of problem. A stalled quorum gets none, because the headline begins with it. */
 function problemHeadlines(problems: readonly Problem[]): Span[] {
   const causes = problems.filter(({ kind }) => kind !== 'stalled-quorum');
   return [...new Set(causes.map(problemRow))].map((row) => {
     const names = new Set(causes.filter((problem) => problemRow(problem) === row).map(({ member }) => member));
-    return harm(`${subject([...names], row.says)}.`);
+    return danger(`${subject([...names], row.says)}.`);
   });
 }
 
@@ -258,7 +258,7 @@ function slowDiskNote(members: readonly MemberCondition[]): Span[] {
   const fastVoters = members.filter(({ isVoter, isDiskSlow, role }) => isVoter && !isDiskSlow && role !== 'silent').length;
   const waits = fastVoters < quorumSize(members);
   const disks = slow.length === 1 ? 'it' : 'them';
-  return [plain(' '), care(text), plain(`; ${waits ? 'every write waits' : 'writes do not wait'} for ${disks}.`)];
+  return [plain(' '), warning(text), plain(`; ${waits ? 'every write waits' : 'writes do not wait'} for ${disks}.`)];
 }
 
 function unstartedNote(members: readonly MemberCondition[]): Span[] {
@@ -266,7 +266,7 @@ function unstartedNote(members: readonly MemberCondition[]): Span[] {
   if (names.length === 0) return [];
   return [
     plain(' '),
-    { text: `${formatList(names)} ${names.length === 1 ? 'has' : 'have'} been added but not started yet`, tone: 'care' },
+    { text: `${formatList(names)} ${names.length === 1 ? 'has' : 'have'} been added but not started yet`, tone: 'warning' },
     plain('.'),
   ];
 }

@@ -97,7 +97,7 @@ function missing(x: number, y: number): Shape {
 }
 
 function farBehind(entries: number): Shape {
-  const arrow = shape('path', { d: 'M8 25l-6 5 6 5', fill: 'none', stroke: 'var(--harm)', 'stroke-width': 2 });
+  const arrow = shape('path', { d: 'M8 25l-6 5 6 5', fill: 'none', stroke: 'var(--danger)', 'stroke-width': 2 });
   const text = `log is ${formatNumber(entries)} entries behind`;
   return shape('g', {}, arrow, shape('text', { x: 18, y: 34, fill: 'var(--ink)', 'font-size': 12 }, text));
 }

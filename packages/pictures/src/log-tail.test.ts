@@ -22,5 +22,5 @@ test('each cell has its index, and long indexes leave room for each other', () =
 test('a member that is far behind still shows its last entries, and those that will be overwritten', () => {
   const svg = draw(logOf(9, [[1, 1]]), 40);
   assert.equal(captionsOf(svg), '7, 8, 9, 31 entries behind');
-  assert.equal(svg.match(/--harm/g)?.length, 2);
+  assert.equal(svg.match(/--danger/g)?.length, 2);
 });

@@ -10,10 +10,10 @@ const light = {
   ink: '#12242b', // primary text
   quiet: '#4f646d', // secondary text
   sea: '#00687d', // data, and replication in progress
-  care: '#8a5300', // warning: needs attention
-  harm: '#b3133d', // error: requests are blocked or data is at risk
+  warning: '#8a5300', // needs attention
+  danger: '#b3133d', // requests are blocked or data is at risk
 };
-const dark: typeof light = { paper: '#0e181c', ink: '#e4edee', quiet: '#97abb2', sea: '#58c3d9', care: '#efb454', harm: '#ff8ba3' };
+const dark: typeof light = { paper: '#0e181c', ink: '#e4edee', quiet: '#97abb2', sea: '#58c3d9', warning: '#efb454', danger: '#ff8ba3' };
 
 function declarations(colors: typeof light, scheme: 'light' | 'dark'): string {
   const named = Object.entries(colors).map(([name, value]) => `--${name}:${value}`);

@@ -28,9 +28,9 @@ export function roleMark(role: Role, votes = 0): Shape {
     case 'learner':
       return shape('rect', { x: 3, y: 3, width: 12, height: 12, rx: 1, ...line });
     case 'silent': {
-      const harm = { fill: 'none', stroke: 'var(--harm)', 'stroke-width': 2 };
-      const ring = shape('circle', { cx: 9, cy: 9, r: 7, ...harm, 'stroke-dasharray': '3 2.5' });
-      return shape('g', {}, ring, shape('path', { d: 'M6 6l6 6M12 6l-6 6', ...harm }));
+      const danger = { fill: 'none', stroke: 'var(--danger)', 'stroke-width': 2 };
+      const ring = shape('circle', { cx: 9, cy: 9, r: 7, ...danger, 'stroke-dasharray': '3 2.5' });
+      return shape('g', {}, ring, shape('path', { d: 'M6 6l6 6M12 6l-6 6', ...danger }));
     }
   }
 }

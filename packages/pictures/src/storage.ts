@@ -62,7 +62,7 @@ export function summarizeStorage(
   };
   if (trouble !== undefined)
     return {
-      headline: [{ text: `The disk on ${from} is full.`, tone: 'harm' }],
+      headline: [{ text: `The disk on ${from} is full.`, tone: 'danger' }],
       detail: [{ text: sentence(trouble) }],
       steps: [],
     };
@@ -73,9 +73,9 @@ export function summarizeStorage(
   const days = daysLeft(leftBytes, growth);
   headline.push({ text: days === undefined ? '.' : `: full in ${days.join(' ')} at the current rate.` });
   const lag: Span[] = isLagging
-    ? [{ text: ' ' }, { text: 'Compaction is falling behind', tone: 'care' }, { text: ', causing write stalls.' }]
+    ? [{ text: ' ' }, { text: 'Compaction is falling behind', tone: 'warning' }, { text: ', causing write stalls.' }]
     : [];
-  const nearlyFull: Span[] = warning === undefined ? [] : [{ text: ' ' }, { text: sentence(warning), tone: 'care' }];
+  const nearlyFull: Span[] = warning === undefined ? [] : [{ text: ' ' }, { text: sentence(warning), tone: 'warning' }];
   return { headline, detail: [usage, ...nearlyFull, ...lag], steps: [] };
 }
 

@@ -49,7 +49,7 @@ export interface Timeline {
   readonly strokes: readonly Stroke[];
   readonly bars: readonly Bar[];
   /** Vertical markers for events such as a new term or a fault. */
-  readonly cuts: readonly { readonly atMs: number; readonly text: string; readonly isHarm?: boolean }[];
+  readonly cuts: readonly { readonly atMs: number; readonly text: string; readonly isFault?: boolean }[];
 }
 
 const TIMELINE_ROW = 72;
@@ -113,17 +113,17 @@ function cutsOf(cuts: Timeline['cuts'], x: (ms: number) => number, height: numbe
   const freeFrom = [0, 0];
   return cuts
     .toSorted((a, b) => a.atMs - b.atMs)
-    .map(({ atMs, text, isHarm }) => {
+    .map(({ atMs, text, isFault }) => {
       const at = x(atMs);
       const line = freeFrom.findIndex((free) => at >= free);
-      if (line < 0) return cut(at, height, '', 0, isHarm === true);
+      if (line < 0) return cut(at, height, '', 0, isFault === true);
       freeFrom[line] = at + (text.length + 1) * CHAR_WIDTH;
-      return cut(at, height, text, line, isHarm === true);
+      return cut(at, height, text, line, isFault === true);
     });
 }
 
-function cut(x: number, height: number, text: string, line: number, isHarm: boolean): Shape {
-  const color = isHarm ? 'var(--harm)' : 'var(--quiet)';
+function cut(x: number, height: number, text: string, line: number, isFault: boolean): Shape {
+  const color = isFault ? 'var(--danger)' : 'var(--quiet)';
   return shape(
     'g',
     {},
@@ -137,8 +137,8 @@ const LINES: Readonly<Record<StateInterval['state'], Readonly<Record<string, str
   follower: { stroke: 'var(--ink)', 'stroke-width': 1.5 },
   candidate: { stroke: 'var(--ink)', 'stroke-width': 4, 'stroke-dasharray': '7 4' },
   learner: { stroke: 'var(--quiet)', 'stroke-width': 1.5 },
-  paused: { stroke: 'var(--care)', 'stroke-width': 2, 'stroke-dasharray': '1 5' },
-  none: { stroke: 'var(--harm)', 'stroke-width': 1, 'stroke-dasharray': '1 9' },
+  paused: { stroke: 'var(--warning)', 'stroke-width': 2, 'stroke-dasharray': '1 5' },
+  none: { stroke: 'var(--danger)', 'stroke-width': 1, 'stroke-dasharray': '1 9' },
 };
 
 function rowLine({ fromMs, toMs, state }: StateInterval, x: (ms: number) => number, y: number, width: number): Shape {
@@ -185,11 +185,11 @@ function strokesOf(strokes: readonly Stroke[], nowMs: number, x: (ms: number) =>
     return d === undefined ? [] : [shape('path', { d: d.join(''), fill: 'none', ...attributes })];
   };
   return [
-    ...drawn('chosen', { stroke: 'var(--care)', 'stroke-width': 9, opacity: 0.35 }),
+    ...drawn('chosen', { stroke: 'var(--warning)', 'stroke-width': 9, opacity: 0.35 }),
     ...STROKES.flatMap(([kind, attributes]) => drawn(kind, attributes)),
     ...drawn('arrived', { stroke: 'var(--ink)', 'stroke-width': 7, 'stroke-linecap': 'round' }),
-    ...drawn('lost-heartbeat', { stroke: 'var(--harm)', 'stroke-width': 1, opacity: 0.35 }),
-    ...drawn('lost', { stroke: 'var(--harm)', 'stroke-width': 2 }),
+    ...drawn('lost-heartbeat', { stroke: 'var(--danger)', 'stroke-width': 1, opacity: 0.35 }),
+    ...drawn('lost', { stroke: 'var(--danger)', 'stroke-width': 2 }),
   ];
 }
 
@@ -197,7 +197,7 @@ function clientBar({ fromMs, toMs, text, outcome }: Bar, x: (ms: number) => numb
   const from = Math.max(0, x(fromMs));
   const to = Math.min(width, toMs === undefined ? width : x(toMs));
   const barWidth = Math.max(2, to - from);
-  const color = outcome === 'unknown' ? 'var(--care)' : outcome === 'refused' ? 'var(--harm)' : 'var(--sea)';
+  const color = outcome === 'unknown' ? 'var(--warning)' : outcome === 'refused' ? 'var(--danger)' : 'var(--sea)';
   const fill = outcome === 'answered' ? 'var(--calm)' : 'none';
   const maxChars = Math.floor((barWidth - 8) / CHAR_WIDTH);
   const caption = maxChars < 4 ? undefined : text.length > maxChars ? `${text.slice(0, maxChars - 1)}…` : text;

@@ -124,8 +124,8 @@ export class Member {
       takesPart: () => this.#bootstrapCheck.isParticipating,
       greeting: () => this.#bootstrapCheck.greeting(),
       onGreeting: (from, greeting) => this.#bootstrapCheck.onGreeting(from, greeting),
-      onDisowned: (peer, disowned) => this.#bootstrapCheck.onRejected(peer, disowned),
-      onMeet: (cluster, requester) => this.#bootstrapCheck.standingOf(cluster, requester),
+      onRejectedByPeer: (peer, disowned) => this.#bootstrapCheck.onRejected(peer, disowned),
+      onBootstrapCheck: (cluster, requester) => this.#bootstrapCheck.standingOf(cluster, requester),
       onMessages: (messages) => this.#replica.receive(messages),
       onUnsent: (messages) => this.#replica.unsent(messages),
       onDown: (peer) => this.#replica.peerDown(peer),
@@ -267,7 +267,7 @@ export class Member {
       membership: manager,
       onFatal,
       integrity: this.#integrity,
-      tenure: clients.handover.attach(this.#replica),
+      handover: clients.handover.attach(this.#replica),
     };
     this.#services = new Services({ ...context, replica: this.#replica, peers: this.#peers });
     this.#services.serve(this.#clients);

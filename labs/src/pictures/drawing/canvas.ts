@@ -11,8 +11,8 @@ export interface Drawing {
 }
 
 /** The names of the palette's colors. */
-export type Color = 'ink' | 'quiet' | 'sea' | 'care' | 'harm' | 'paper' | 'calm' | 'rule';
-export type Tone = 'plain' | 'calm' | 'strong' | 'harm' | 'absent';
+export type Color = 'ink' | 'quiet' | 'sea' | 'warning' | 'danger' | 'paper' | 'calm' | 'rule';
+export type Tone = 'plain' | 'calm' | 'strong' | 'danger' | 'absent';
 export type Point = readonly [x: number, y: number];
 
 export interface TextStyle {
@@ -38,7 +38,7 @@ const TONES: Readonly<Record<Tone, Readonly<Record<'fill' | 'stroke' | 'color', 
   plain: { fill: 'paper', stroke: 'quiet', color: 'ink' },
   calm: { fill: 'calm', stroke: 'sea', color: 'ink' },
   strong: { fill: 'sea', stroke: 'sea', color: 'paper' },
-  harm: { fill: 'harm', stroke: 'harm', color: 'paper' },
+  danger: { fill: 'danger', stroke: 'danger', color: 'paper' },
   absent: { fill: 'paper', stroke: 'quiet', color: 'quiet' },
 };
 

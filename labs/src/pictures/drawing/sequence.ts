@@ -37,7 +37,7 @@ export function drawSequence(lanes: readonly string[], events: readonly Sequence
   for (const [row, event] of events.entries()) {
     const y = yOf(row);
     if (event.kind === 'note') notes.push(...centered([xOf(event.lane), y], event.label, event.tone));
-    else if (event.kind === 'divider') notes.push(horizontal(y, 'care'), ...centered([WIDTH / 2, y], event.label, 'absent'));
+    else if (event.kind === 'divider') notes.push(horizontal(y, 'warning'), ...centered([WIDTH / 2, y], event.label, 'absent'));
     else {
       const { from, to, label, sentAt = row } = event;
       // The label stands in the gap between the receiver and its neighbor, where it crosses no line.
@@ -47,7 +47,7 @@ export function drawSequence(lanes: readonly string[], events: readonly Sequence
         [xOf(to), y + 6],
       ];
       const bend: Point[] = sentAt === row ? [] : [[xOf(from + Math.sign(to - from) / 3), y + 6]];
-      const color = sentAt === row ? 'ink' : 'care';
+      const color = sentAt === row ? 'ink' : 'warning';
       messages.push(...arrow([start, ...bend, end], color));
       messages.push(text([middle + (bend.length * (xOf(to) - middle)) / 3, y - 5], label, { color, anchor: 'middle', isSmall: true }));
     }

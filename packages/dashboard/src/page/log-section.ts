@@ -59,7 +59,7 @@ function MemberRow({ row: { name, role, log, lag, description, disk }, scale }: 
     { class: 'row member' },
     h('div', { class: 'member-name' }, icon(roleMark(role), 18, 18), h('strong', {}, name), h('small', {}, roleLabel)),
     h(ResponsiveSvg, { draw: (width) => ribbon(log, scale(width), [name, roleLabel, description].join(', ')) }),
-    h('div', {}, h(Figure, { measure: lag, tone: role === 'silent' ? 'harm' : undefined }), h('small', {}, disk)),
+    h('div', {}, h(Figure, { measure: lag, tone: role === 'silent' ? 'danger' : undefined }), h('small', {}, disk)),
   );
 }
 

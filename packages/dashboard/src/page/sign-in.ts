@@ -26,7 +26,7 @@ export function SignIn({ connection, reason }: { readonly connection: Connection
       field('name', 'User', 'text', 'username', takeFocus),
       field('password', 'Password', 'password', 'current-password'),
       h('button', { type: 'submit' }, 'Sign in'),
-      h('p', { class: 'harm', role: 'alert' }, errorText),
+      h('p', { class: 'danger', role: 'alert' }, errorText),
     ),
   );
 }

@@ -23,7 +23,14 @@ export async function profile(kind: ProfileKind, ms: number, signal: AbortSignal
     await post(`${domain}.${start}`);
     await new Promise<void>((resolve) => {
       const timer = setTimeout(resolve, ms);
-      signal.addEventListener('abort', () => (clearTimeout(timer), resolve()), { once: true });
+      signal.addEventListener(
+        'abort',
+        () => {
+          clearTimeout(timer);
+          resolve();
+        },
+        { once: true },
+      );
     });
     const { profile: found } = (await post(`${domain}.${stop}`)) as { profile: unknown };
     return JSON.stringify(found);

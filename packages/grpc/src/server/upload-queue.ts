@@ -13,9 +13,12 @@ import type { Stream } from '@distrokv/http2';
 
 /** A smaller request fits in the initial window, so it cannot be held back. */
 export const LARGE_UPLOAD_BYTES: number = 256 << 10;
-/** A request joins when this much has arrived, which shows its speed. Its first credit is not due yet. */
+/**
+ * A large request joins the queue once this many of its bytes have arrived. The time that they took is the estimate of its
+ * client's speed. They are too few for the stream to have sent a WINDOW_UPDATE, so the queue can still withhold the first.
+ */
 export const UPLOAD_SAMPLE_BYTES: number = 96 << 10;
-/** How long a request counts while it arrives, and how long while it is handled. A slow one then makes way for the next. */
+/** A request occupies the queue's capacity for at most this long while it arrives, and while it is handled. Then the next one starts. */
 const UPLOAD_MS = 1000;
 const HANDLER_MS = 3000;
 
@@ -67,14 +70,29 @@ export class UploadQueue {
       this.#startWaiting();
     };
     const returnCredit = stream.withholdCredit?.();
-    const waiter: Waiter = { sampleMs, start: () => (countFor(UPLOAD_MS), returnCredit?.()) };
+    const waiter: Waiter = {
+      sampleMs,
+      start: () => {
+        countFor(UPLOAD_MS);
+        returnCredit?.();
+      },
+    };
     const leave = (): void => {
       const queue = this.#waiting.get(connection);
       if (queue?.delete(waiter) === true && queue.size === 0) this.#waiting.delete(connection);
     };
     this.#waiting.set(connection, (this.#waiting.get(connection) ?? new Set<Waiter>()).add(waiter));
     this.#startWaiting();
-    return { arrived: () => (leave(), countFor(HANDLER_MS)), end: () => (leave(), stopCounting()) };
+    return {
+      arrived: () => {
+        leave();
+        countFor(HANDLER_MS);
+      },
+      end: () => {
+        leave();
+        stopCounting();
+      },
+    };
   }
 
   #startWaiting(): void {

@@ -53,6 +53,11 @@ const UNCOPIED_REQUEST_BYTES = 1 << 10;
 const UNCOPIED_RESPONSE_BYTES = 64 << 10;
 /** A message up to this size is assembled in one allocation if its first chunk is a full DATA frame. */
 const FIRST_ALLOCATION_BYTES = 256 << 10;
+/**
+ * A buffer is never more than this many times as large as what has arrived, so that a false length costs little memory.
+ * A DATA frame of 16 KiB, less the message's prefix, is just under a sixteenth of `FIRST_ALLOCATION_BYTES`.
+ */
+const MAX_ALLOCATION_FACTOR = 17;
 
 /**
  * Reassembles messages from the chunks of a stream. A message that spans chunks is copied straight into a buffer of its
@@ -174,7 +179,8 @@ export class MessageBuffer {
     const received = before + part;
     let assembly = this.#assembly;
     if (assembly === undefined || received > assembly.length) {
-      assembly = new Uint8Array(Math.min(this.#length, Math.max(4 * received, Math.min(17 * received, FIRST_ALLOCATION_BYTES))));
+      const capacity = Math.max(4 * received, Math.min(MAX_ALLOCATION_FACTOR * received, FIRST_ALLOCATION_BYTES));
+      assembly = new Uint8Array(Math.min(this.#length, capacity));
       if (this.#assembly === undefined) this.#copyTo(assembly, before);
       else assembly.set(this.#assembly.subarray(0, before));
       this.#assembly = assembly;

@@ -134,7 +134,11 @@ class BlockReader {
           let left = stretch.entriesPerBlock;
           scanner.seek(stretch.key, stretch.version);
           const weight = choice === 'all' ? 1 : choice.positions.length / choice.expected;
-          yield* this.#readEntries(scanner, weight, () => --left > 0 && (scanner.next(), true));
+          yield* this.#readEntries(scanner, weight, () => {
+            if (--left <= 0) return false;
+            scanner.next();
+            return true;
+          });
         }
       }
     } finally {
@@ -152,7 +156,10 @@ class BlockReader {
         const block = yield* blocks.retrying(() => blocks.block(table, index, first + offset));
         try {
           cursor.firstInBlock(block);
-          yield* this.#readEntries(cursor, choice === 'all' ? 1 : count / choice.expected, () => (cursor.nextInBlock(), cursor.valid));
+          yield* this.#readEntries(cursor, choice === 'all' ? 1 : count / choice.expected, () => {
+            cursor.nextInBlock();
+            return cursor.valid;
+          });
         } finally {
           block.release();
         }

@@ -26,7 +26,7 @@ export class LogCommand {
    * Whether the proposer keeps waiting through an outage until the command's deadline: `never`, only `if-submitted`, when
    * an early error would leave its outcome unknown, or `always`. It is not part of the encoding.
    */
-  patience: 'never' | 'if-submitted' | 'always' = 'never';
+  outageWait: 'never' | 'if-submitted' | 'always' = 'never';
   readonly #caller: Uint8Array;
   readonly #writeId: keyspb.WriteId | undefined;
   readonly #tag: number;

@@ -156,8 +156,8 @@ function describeSpeed(speed: number): string {
 function CheckerStatus({ player }: AppProps): ComponentChild {
   const { violation, writes, reads } = player.checkResult;
   if (player.error !== undefined)
-    return h('p', { class: 'checker harm', role: 'alert' }, `The simulation stopped with an error: ${player.error}`);
-  if (violation !== undefined) return h('p', { class: 'checker harm', role: 'alert' }, `Violation found: ${violation}`);
+    return h('p', { class: 'checker danger', role: 'alert' }, `The simulation stopped with an error: ${player.error}`);
+  if (violation !== undefined) return h('p', { class: 'checker danger', role: 'alert' }, `Violation found: ${violation}`);
   if (player.scene === undefined && !player.isComplete)
     return h('p', { class: 'checker' }, 'The checkers run when the replay has finished. After that, you can inject faults.');
   if (player.scene === undefined) return h('p', { class: 'checker' }, `No violations: ${count(writes + reads, 'response')} checked.`);
@@ -231,7 +231,12 @@ function EventLog({ player }: AppProps): ComponentChild {
     ...notes.map(({ atMs, value: note }) =>
       h(
         'button',
-        { onClick: () => (player.play(false), player.goTo(atMs)) },
+        {
+          onClick: () => {
+            player.play(false);
+            player.goTo(atMs);
+          },
+        },
         h('small', {}, `${(atMs / 1000).toFixed(3)} s`),
         h('strong', {}, note.source),
         note.text,

@@ -148,7 +148,7 @@ function timelineAt({ recording, atMs, windowMs, selectedMessage, isNarrow }: Cl
         .map(({ atMs: ms, value }) => ({
           atMs: ms,
           text: value.text.replace(' for the rest of the run', ''),
-          isHarm: value.source === 'fault',
+          isFault: value.source === 'fault',
         })),
     ],
   };

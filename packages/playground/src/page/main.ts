@@ -153,8 +153,14 @@ function draw(): void {
   const handlers = {
     onLesson: (name: string): void => void (location.hash = name),
     onRestart: (): void => player.goTo(lesson?.fromMs ?? 0),
-    onMember: (member: number): void => ((selectedMember = member), invalidate()),
-    onMessage: (message: RecordedMessage | undefined): void => ((selectedMessage = message), invalidate()),
+    onMember: (member: number): void => {
+      selectedMember = member;
+      invalidate();
+    },
+    onMessage: (message: RecordedMessage | undefined): void => {
+      selectedMessage = message;
+      invalidate();
+    },
     onCopy: (): void => void copy(),
     onTheme: switchTheme,
   };

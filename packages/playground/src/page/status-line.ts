@@ -11,7 +11,7 @@ export function statusLine(player: Player): ComponentChild[] {
     return [h('strong', {}, 'Simulating…'), ` ${(worldMs / 1000).toFixed(1)} of ${(atMs / 1000).toFixed(1)} s`];
   // The members of a run that breaks a guarantee often look healthy.
   if (player.checkResult.violation !== undefined)
-    return [h('strong', { class: 'harm' }, 'This run violates a guarantee.'), ' The checker’s report is below the timeline.'];
+    return [h('strong', { class: 'danger' }, 'This run violates a guarantee.'), ' The checker’s report is below the timeline.'];
   const { headline, detail } = healthAt(player);
   return [h('strong', {}, ...headline.map(span)), ' ', plainText(detail)];
 }

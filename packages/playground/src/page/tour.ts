@@ -165,7 +165,7 @@ function source(tour: TourState, { name }: Step): ComponentChild {
       ...links.map(([, each], i) => h('button', { 'aria-pressed': i === tour.source, onClick: () => tour.selectSource(i) }, each)),
     ),
     excerpt === undefined
-      ? h('p', { class: 'care' }, `${declaration} was not found in ${path}.`)
+      ? h('p', { class: 'warning' }, `${declaration} was not found in ${path}.`)
       : [h('a', { href: excerpt.href, target: '_blank' }, `${path}:${excerpt.firstLine}`), listing(excerpt)],
   );
 }

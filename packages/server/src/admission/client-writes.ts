@@ -17,10 +17,10 @@ import {
   owned,
 } from '@distrokv/mvcc';
 import { keyspb, etcdserverpb as pb } from '@distrokv/proto';
-import { isPatient, patienceOfWrite } from '../common/clients.ts';
+import { waitsOutOutage, outageWaitOfWrite } from '../common/clients.ts';
 import type { Replica } from '../consensus/replica/replica.ts';
 import type { HistoryShares } from './history-shares.ts';
-import { asTxn, namesReservedLease, proposePutBack } from './put-back.ts';
+import { asTxn, namesReservedLease, proposeWithReservedLease } from './reserved-lease.ts';
 import type { Sender } from './sender.ts';
 import type { Quota } from '../data-dir/storage/storage-quota.ts';
 import type { WriteGate } from './write-gate.ts';
@@ -49,7 +49,7 @@ export class ClientWrites {
   propose(command: Unguarded, author: Caller | undefined, call: Call, sender: Sender): Promise<CommandResult> {
     // A rewritten command would leave an outcome that does not fit the client's request.
     return call.writeId === undefined && namesReservedLease(command)
-      ? proposePutBack(command, (rewritten) => this.#admit(rewritten, author, call, sender))
+      ? proposeWithReservedLease(command, (rewritten) => this.#admit(rewritten, author, call, sender))
       : this.#admit(command, author, call, sender);
   }
 
@@ -73,7 +73,7 @@ export class ClientWrites {
     if (!fits) return Promise.reject(new ApiError('no-space'));
     // An alarm in the local store may already have been disarmed in the cluster.
     const kept = { kind: command.kind, request: owned(command.request) } as Unguarded;
-    return replica.linearize(isPatient(call)).then(() => {
+    return replica.linearize(waitsOutOutage(call)).then(() => {
       if (store.alarms.has(pb.AlarmType.NOSPACE)) throw new ApiError('no-space');
       return this.#enqueueWithinShare(kept, bytes, author, call, sender);
     });
@@ -93,7 +93,7 @@ export class ClientWrites {
     if (call.writeId !== undefined) command = { kind: command.kind, request: command.request, writeId: call.writeId } as Unguarded;
     const logged: LogCommand | ApiError = replica.proposer.encode(command, author);
     if (logged instanceof ApiError) return Promise.reject(logged);
-    logged.patience = patienceOfWrite(call);
+    logged.outageWait = outageWaitOfWrite(call);
     const complete = (result: unknown): CommandResult | Promise<CommandResult> =>
       result instanceof Unfinished ? finish(result as Unfinished<CommandResult>, call) : (result as CommandResult);
     return gate.submit(sender, logged, call).then(complete);

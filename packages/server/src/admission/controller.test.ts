@@ -72,7 +72,7 @@ for (const flooded of ['leader', 'follower'] as const)
     assert.deepEqual(replicas.failures, []);
   });
 
-test('queued writes of an impatient client fail with "no leader" when the member is cut off, and are never applied', async () => {
+test('queued writes of a client that does not wait out outages fail with "no leader" when the member is cut off, and are never applied', async () => {
   const { replicas, put, leader, follower } = await startCluster(2);
   replicas.isolated.add(follower);
   const outcomes = Array.from({ length: FLOOD }, () =>

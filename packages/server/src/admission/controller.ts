@@ -93,7 +93,7 @@ export class AdmissionController {
     const queues = (this.queues = new WriteQueues({
       env,
       capacityBytes: budget.proposalQueueBytes,
-      fleetBytes: budget.fleetWriteBytes,
+      maxQueuedBytes: budget.maxQueuedWriteBytes,
       timeoutMs: replica.timeoutMs,
       submit: replica.proposer.submit,
     }));
@@ -104,7 +104,7 @@ export class AdmissionController {
     });
     const finish = (unfinished: Unfinished<CommandResult>, call: ServerCall): Promise<CommandResult> => this.#finish(unfinished, call);
     this.#writes = new ClientWrites({ store, replica, quota: this.quota, shares: this.shares, gate, finish });
-    replica.outages.onLeaderless(() => queues.rejectWaiting(noLeader(), ({ patience }) => patience !== 'always'));
+    replica.outages.onLeaderless(() => queues.rejectWaiting(noLeader(), ({ outageWait }) => outageWait !== 'always'));
     replica.onDiskFull(() => queues.rejectWaiting(new ApiError('no-space'), ({ command }) => command === undefined || addsData(command)));
     replica.meterWith({
       isOn: (nowMs) => store.rateLimits.size > 0 && senders.isContended(nowMs),

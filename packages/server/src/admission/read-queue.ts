@@ -5,9 +5,10 @@
 // is collected.
 //
 // - A read starts unless its lane has too many running, or is over its share. Then it waits, round-robin by connection.
-//   A connection that holds nothing may start a read even in a full lane, so that one client that has stopped reading
-//   does not block the other clients of its user. For streams, and beyond a tenant's first few connections, that ends at
-//   twice the share. No connection starts its first stream while the whole budget is used.
+// - A client that has stopped reading can fill its user's lane. So that it does not block the user's other clients, a
+//   connection that holds no memory may start one read even in a full lane. This exception has two limits. Once the
+//   lane holds twice its share, the exception no longer applies to streams, or to a tenant's connections beyond the
+//   first few. And while the member's whole budget is used, no connection starts its first stream.
 // - A call whose client has stopped reading is reset if another connection waits for its memory. So is a unary one
 //   while the whole budget is used.
 // - The size of a response is unknown in advance, so a read reports it as it grows. Beyond the lane's share, the read

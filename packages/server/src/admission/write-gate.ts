@@ -64,10 +64,20 @@ export class WriteGate {
     if (!needsScan && this.#blockerOf(sender, logged, Infinity) === undefined) return this.#queue(sender, logged, call);
     return new Promise((resolve, reject) => {
       const [left, refusal] = [deferred<void>(), new AbortController()];
-      const leave = (): void => (write.leave(), left.resolve());
-      const refuse = (error: Error): void => (leave(), refusal.abort(error), reject(error));
+      const leave = (): void => {
+        write.leave();
+        left.resolve();
+      };
+      const refuse = (error: Error): void => {
+        leave();
+        refusal.abort(error);
+        reject(error);
+      };
       const write = this.#options.queues.wait(sender, logged, call, refuse);
-      const queue = (passed: LogCommand): void => (leave(), resolve(this.#queue(sender, passed, call)));
+      const queue = (passed: LogCommand): void => {
+        leave();
+        resolve(this.#queue(sender, passed, call));
+      };
       this.#pass(sender, write, needsScan, refusal.signal, queue).catch(refuse);
       const scope = scopeOf(unguarded(logged.decode()));
       // Whatever a write of one key waits for also stops the later writes of that key.
@@ -102,7 +112,7 @@ export class WriteGate {
     const scanned = await run(store.reads.scanCompares(txn), sender, signal);
     return scanned === txn
       ? write.logged
-      : Object.assign(new LogCommand(replaceTxn(command, scanned)), { patience: write.logged.patience });
+      : Object.assign(new LogCommand(replaceTxn(command, scanned)), { outageWait: write.logged.outageWait });
   }
 
   #queue(sender: Sender, logged: LogCommand, call: WriteCall): Promise<CommandResult> {

@@ -24,7 +24,7 @@ class Pipeline {
   #batch: (() => void)[] = [];
   #isBusy = false;
 
-  constructor(latencyMs: number, msPerWrite: number, capacityBytes = 64 << 20, fleetBytes = 0) {
+  constructor(latencyMs: number, msPerWrite: number, capacityBytes = 64 << 20, maxQueuedBytes = 0) {
     this.latencyMs = latencyMs;
     this.#msPerWrite = msPerWrite;
     const propose = (logged: LogCommand): Promise<undefined> => {
@@ -36,7 +36,7 @@ class Pipeline {
     this.queues = new WriteQueues({
       env: { clock: this.time, timers: this.time.timers },
       capacityBytes,
-      fleetBytes,
+      maxQueuedBytes,
       timeoutMs: 7000,
       submit: propose,
     });

@@ -27,7 +27,7 @@ import { KEY_COST, WriteWindow, costOf } from './write-window.ts';
 const SHARE_FACTOR = 15;
 /** A flow may always hold this part of the memory. */
 const MIN_SHARE = 1 / 256;
-/** Connections are paused only after a write has arrived, so the total may exceed the capacity by this factor, or up to `fleetBytes`. */
+/** Connections are paused only after a write has arrived, so the total may exceed the capacity by this factor, or up to `maxQueuedBytes`. */
 const OVERDRAFT = 1.25;
 /** A pause ends when the flow is this far behind `MIN_BYTES_PER_MS`. A ping then waits about a second, behind the TCP buffers. */
 const MAX_PAUSE_DEBT_MS = 400;
@@ -44,8 +44,8 @@ export interface WriteQueuesOptions {
   readonly env: Pick<Env, 'clock' | 'timers'>;
   /** The memory for all writes that wait or are in flight. The replica has the same capacity. */
   readonly capacityBytes: number;
-  /** How far connections that are not paused may overdraw it, as when a whole fleet sends one write each. */
-  readonly fleetBytes?: number;
+  /** The limit on the total for connections that are not paused yet, as when thousands of clients send one write each. */
+  readonly maxQueuedBytes?: number;
   readonly timeoutMs: number;
   readonly submit: (logged: LogCommand) => Promise<CommandResult>;
 }
@@ -116,12 +116,16 @@ export class WriteQueues {
 
   /** Counts a write that waits, in a queue or at the gate, and rejects it if that takes too long. */
   wait(sender: Sender, logged: LogCommand, call: WriteCall, reject: (error: Error) => void): WaitingWrite {
-    const { capacityBytes, env, fleetBytes = 0 } = this.#options;
+    const { capacityBytes, env, maxQueuedBytes = 0 } = this.#options;
     const { clock, timers } = env;
     const flow = this.#flowOf(sender);
-    const count = (bytes: number): true => (flow.memory.add(bytes), (this.queuedBytes += bytes), true);
+    const count = (bytes: number): true => {
+      flow.memory.add(bytes);
+      this.queuedBytes += bytes;
+      return true;
+    };
     this.#timer ??= timers.every(CHECK_MS, () => this.#check());
-    const maxBytes = Math.max(OVERDRAFT * capacityBytes, flow.paused?.has(call.peer ?? '') === true ? 0 : fleetBytes);
+    const maxBytes = Math.max(OVERDRAFT * capacityBytes, flow.paused?.has(call.peer ?? '') === true ? 0 : maxQueuedBytes);
     if (this.#budget.usedBytes + logged.byteLength > maxBytes) throw this.#refusal();
     if (!this.#hasRoom(flow)) this.#pause(flow, call);
     const nowMs = clock.monotonicMs();
@@ -227,7 +231,10 @@ export class WriteQueues {
     const isShallow = [...this.#flows.values()].every(({ inFlight }) => inFlight.count <= 1);
     this.#isTiming = true;
     const end = (): void => void (this.#isTiming = false);
-    result.then(() => (end(), this.#window.endRound(clock.monotonicMs() - startedMs, isShallow)), end);
+    result.then(() => {
+      end();
+      this.#window.endRound(clock.monotonicMs() - startedMs, isShallow);
+    }, end);
   }
 
   #check(): void {

@@ -30,12 +30,12 @@ export function resumesStream(call: Call): boolean {
  * Whether the call should wait out an outage for the whole request timeout, as it would on etcd. An early error helps
  * only a client that goes on to another member. For any other, it fails a call that could have succeeded.
  */
-export function isPatient(call: Call): boolean {
+export function waitsOutOutage(call: Call): boolean {
   return !isOwnClient(call) && !requiresLeader(call);
 }
 
 /** An early unknown outcome helps DistroKV's client only with a numbered write, whose outcome another member can tell. */
-export function patienceOfWrite(call: Call & { readonly writeId?: unknown }): LogCommand['patience'] {
+export function outageWaitOfWrite(call: Call & { readonly writeId?: unknown }): LogCommand['outageWait'] {
   if (requiresLeader(call)) return 'never';
   if (!isOwnClient(call)) return 'always';
   return call.writeId === undefined ? 'if-submitted' : 'never';

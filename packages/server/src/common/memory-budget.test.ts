@@ -23,7 +23,7 @@ test('the default budget gives the storage engine 256 MiB', () => {
     metadataCacheBytes: 8 * MIB,
     entryCacheBytes: 8 * MIB,
     proposalQueueBytes: 64 * MIB,
-    fleetWriteBytes: 256 * MIB,
+    maxQueuedWriteBytes: 256 * MIB,
     peerQueueBytes: 32 * MIB,
     responseQueueBytes: 2048 * MIB,
     uploadBytes: 48 * MIB,

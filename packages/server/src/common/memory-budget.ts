@@ -34,8 +34,11 @@ export interface MemoryBudget {
   readonly entryCacheBytes: number;
   /** Commands that wait to be proposed. The connections that send more are paused. */
   readonly proposalQueueBytes: number;
-  /** The same, with the commands that have arrived before their connections could be paused. Further commands are rejected. */
-  readonly fleetWriteBytes: number;
+  /**
+   * The hard limit on commands that wait to be proposed. Further ones are rejected. It is above `proposalQueueBytes`,
+   * because a connection can be paused only after its write has arrived, and many connections may send one each.
+   */
+  readonly maxQueuedWriteBytes: number;
   /**
    * The entries in flight to one follower, and separately this member's proposals in flight to the log. Further ones
    * wait.
@@ -71,7 +74,7 @@ export function budgetOf(limitBytes: number = DEFAULT_MEMORY_BYTES): MemoryBudge
     metadataCacheBytes: Math.min(MAX_METADATA_CACHE_BYTES, 2 ** Math.floor(Math.log2(available / 16))),
     entryCacheBytes: Math.min(MAX_ENTRY_CACHE_BYTES, Math.floor(available / 16)),
     proposalQueueBytes,
-    fleetWriteBytes: isLowered ? proposalQueueBytes : Math.floor(available / 2),
+    maxQueuedWriteBytes: isLowered ? proposalQueueBytes : Math.floor(available / 2),
     inFlightBytes: Math.floor(available / 8),
     partialRequestBytes: isLowered ? Math.floor(available / 4) : Infinity,
     uploadBytes: Math.min(MAX_UPLOAD_BYTES, Math.floor(available / 8)),

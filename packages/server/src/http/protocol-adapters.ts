@@ -104,7 +104,10 @@ export async function sendHttp1Response(outgoing: ServerResponse, response: Http
 function write(outgoing: ServerResponse, data: string | Uint8Array): Promise<void> | undefined {
   if (outgoing.destroyed || outgoing.write(data)) return undefined;
   return new Promise((resolve) => {
-    const resume = (): void => (outgoing.off('drain', resume).off('close', resume), resolve());
+    const resume = (): void => {
+      outgoing.off('drain', resume).off('close', resume);
+      resolve();
+    };
     outgoing.on('drain', resume).on('close', resume);
   });
 }

@@ -4,16 +4,25 @@ import type { PeerOptions } from '../consensus/peers/transport.ts';
 
 export const anonymousPeerOptions: Pick<
   PeerOptions,
-  'directory' | 'wasForced' | 'takesPart' | 'greeting' | 'onGreeting' | 'onDisowned' | 'onMeet' | 'onUnsent' | 'onBorrow' | 'onCompare'
+  | 'directory'
+  | 'wasForced'
+  | 'takesPart'
+  | 'greeting'
+  | 'onGreeting'
+  | 'onRejectedByPeer'
+  | 'onBootstrapCheck'
+  | 'onUnsent'
+  | 'onBorrow'
+  | 'onCompare'
 > = {
   directory: { addressOf: () => undefined, allowsMoveTo: () => true },
   wasForced: () => false,
   takesPart: () => true,
   greeting: () => ANONYMOUS_GREETING,
   onGreeting: () => Promise.resolve(undefined),
-  onDisowned: () => {},
+  onRejectedByPeer: () => {},
   onUnsent: () => {},
   onBorrow: () => Promise.reject(new Error('this test peer does not serve snapshots')),
   onCompare: () => Promise.reject(new Error('this test peer does not serve consistency checks')),
-  onMeet: () => Promise.resolve('empty'),
+  onBootstrapCheck: () => Promise.resolve('empty'),
 };

@@ -65,7 +65,7 @@ export const apiMutations: readonly Mutation[] = [
   {
     name: 'a read-only transaction skips the read barrier',
     file: 'server/dist/api/handlers/transactions.js',
-    find: 'this.#context.replica.linearize(isPatient(txn.call)).then(() => this.#readOrPropose(txn))',
+    find: 'this.#context.replica.linearize(waitsOutOutage(txn.call)).then(() => this.#readOrPropose(txn))',
     replace: 'this.#readOrPropose(txn)',
   },
   {

@@ -235,7 +235,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'reads skip the read barrier',
     file: 'server/dist/consensus/replica/replica.js',
-    find: 'const ready = this.#readBarrier.wait(isPatient);',
+    find: 'const ready = this.#readBarrier.wait(waitsOutOutage);',
     replace: 'const ready = Promise.resolve();',
   },
   {

@@ -87,7 +87,7 @@ export class DirectTransport {
       update: (peers) => void (this.#connectionsOf(process).addresses = new Map(peers.map(({ id, targets }) => [id, targets]))),
       // No second cluster shares this transport.
       part: () => {},
-      meet: ({ targets }) => this.#request(process, this.#machineAt(targets), (peer) => peer.onMeet(clusterId, memberId)),
+      meet: ({ targets }) => this.#request(process, this.#machineAt(targets), (peer) => peer.onBootstrapCheck(clusterId, memberId)),
       connectedSinceMs: (peer) => this.#connectedSinceMs(process, peer),
       levelOf: (peer) => (this.#connectedSinceMs(process, peer) === undefined ? undefined : OWN_LEVEL),
       sendSnapshot: (to, source) => this.#snapshot(process, host.machineOf(to), source),
@@ -143,10 +143,10 @@ export class DirectTransport {
     if (!local || !other || sender.gate.isDead) return;
     try {
       const rejection = await local.onGreeting(other.memberId, other.greeting());
-      if (rejection) return sender.gate.enter(() => other.onDisowned(local.memberId, rejection));
+      if (rejection) return sender.gate.enter(() => other.onRejectedByPeer(local.memberId, rejection));
       const remoteRejection = await other.onGreeting(local.memberId, local.greeting());
       // A real member would receive this rejection on its own outgoing stream, even with nothing to send.
-      if (remoteRejection) receiver.gate.enter(() => local.onDisowned(other.memberId, remoteRejection));
+      if (remoteRejection) receiver.gate.enter(() => local.onRejectedByPeer(other.memberId, remoteRejection));
       else this.#connectionsOf(receiver).handshaken.add(sender);
     } catch {
       // A disk failure stops the process, and the handshake does not complete.

@@ -103,7 +103,7 @@ function ConfirmDelete({ name, count, remove }: ConfirmProps): JSX.Element {
           onInput: (event: InputEvent) => setTyped((event.target as HTMLInputElement).value),
         }),
       ),
-    h('button', { class: 'harm', disabled: !isConfirmed }, `Delete ${formatKeyCount(count)}`),
+    h('button', { class: 'danger', disabled: !isConfirmed }, `Delete ${formatKeyCount(count)}`),
   );
 }
 

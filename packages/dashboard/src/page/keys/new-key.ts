@@ -41,6 +41,6 @@ export function NewKey({ store, folder, onSaved }: NewKeyProps): JSX.Element {
     h('textarea', { name: 'value', 'aria-label': 'Value', placeholder: 'Value', rows: 4 }),
     h('button', { type: 'submit' }, 'Save'),
     h('button', { type: 'button', onClick: () => setOpen(false) }, 'Cancel'),
-    h('p', { role: 'alert', class: 'care' }, message),
+    h('p', { role: 'alert', class: 'warning' }, message),
   );
 }

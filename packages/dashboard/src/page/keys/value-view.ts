@@ -58,7 +58,7 @@ export function ValueView({ store, state, id, canWrite, onDeleted, close }: Valu
     h('button', { type: 'button', class: 'back', onClick: close }, '‹ Back'),
     h('h1', { tabIndex: -1, ref: takeFocus }, displayText(id)),
   );
-  const alert = h('p', { role: 'alert', class: 'care' }, message);
+  const alert = h('p', { role: 'alert', class: 'warning' }, message);
   if (pair === undefined)
     return h('section', { class: 'value' }, head, alert, message !== '' && h('button', { type: 'button', onClick: read }, 'Try again'));
   if (pair === 'gone') return h('section', { class: 'value' }, head, h('p', {}, 'This key does not exist.'), alert);
@@ -124,7 +124,7 @@ function backToList({ key }: KeyboardEvent): void {
 function DeleteButton({ name, remove }: { readonly name: string; readonly remove: () => void }): JSX.Element {
   const [isConfirmed, setConfirmed] = useState(false);
   const deleteButton = h('button', { type: 'button', onClick: () => setConfirmed(true) }, 'Delete');
-  return isConfirmed ? h('button', { type: 'button', class: 'harm', onClick: remove }, `Delete ${name}`) : deleteButton;
+  return isConfirmed ? h('button', { type: 'button', class: 'danger', onClick: remove }, `Delete ${name}`) : deleteButton;
 }
 
 interface EditorProps {

@@ -55,7 +55,7 @@ export function QueueDetails({ name, connection, canWrite }: QueueDetailsProps):
         h('a', { href: '#queues' }, 'All queues'),
         canWrite && counts && h('button', { type: 'button', onClick: togglePause }, counts.paused ? 'Resume' : 'Pause'),
       ),
-      actionError !== '' && h('p', { role: 'alert', class: 'harm' }, actionError),
+      actionError !== '' && h('p', { role: 'alert', class: 'danger' }, actionError),
     ),
     h(
       'div',

@@ -64,10 +64,10 @@ function QueueRow({ name, connection }: { readonly name: string; readonly connec
   const queue = useMemo(() => new QueueClient(connection, name), [connection, name]);
   const counts = usePolling(() => queue.counts(), [queue]);
   const cells = (Object.keys(COUNT_LABELS) as (keyof typeof COUNT_LABELS)[]).map((state) =>
-    h('td', { class: state === 'dead' && (counts?.dead ?? 0) > 0 ? 'harm' : undefined }, counts ? formatNumber(counts[state]) : '–'),
+    h('td', { class: state === 'dead' && (counts?.dead ?? 0) > 0 ? 'danger' : undefined }, counts ? formatNumber(counts[state]) : '–'),
   );
   const link = h('a', { href: fragmentOf(name) }, displayText(btoa(name)));
-  return h('tr', {}, h('th', { scope: 'row' }, link, counts?.paused === true && h('small', { class: 'care' }, ' paused')), cells);
+  return h('tr', {}, h('th', { scope: 'row' }, link, counts?.paused === true && h('small', { class: 'warning' }, ' paused')), cells);
 }
 
 function fragmentOf(name: string): string {

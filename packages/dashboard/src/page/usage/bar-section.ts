@@ -13,7 +13,7 @@ export interface BarRow {
   /** The text under the bar, which is also its accessible name. */
   readonly detail: string;
   readonly figure: Measure;
-  readonly tone?: 'care' | 'harm' | undefined;
+  readonly tone?: 'warning' | 'danger' | undefined;
 }
 
 export interface BarSectionProps {

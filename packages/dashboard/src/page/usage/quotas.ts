@@ -97,6 +97,6 @@ function quotaRow({ prefix = '', counting, ...quota }: Quota): BarRow {
     limit: 1,
     detail: [...parts, ...(counting === true ? ['still counting'] : [])].join(', '),
     figure: [formatNumber(Math.floor(100 * share)), '%'],
-    tone: share >= 1 ? 'harm' : share >= NEARLY_FULL ? 'care' : undefined,
+    tone: share >= 1 ? 'danger' : share >= NEARLY_FULL ? 'warning' : undefined,
   };
 }

@@ -42,6 +42,6 @@ export function WriteButton({ connection, recording, show }: WriteButtonProps): 
     h('button', { type: 'button', class: 'next', onClick: write }, 'Send test write'),
     // Shown until the recording arrives.
     h('small', { role: 'status' }, written && ` acknowledged in ${measureText(formatDuration(written.ms))}`),
-    h('span', { class: 'harm', role: 'alert' }, errorText),
+    h('span', { class: 'danger', role: 'alert' }, errorText),
   );
 }

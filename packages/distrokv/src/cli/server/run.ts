@@ -89,8 +89,14 @@ function announcerFor(host: Host, format: LogFormat, log: LogOutputs, loggerTo: 
 
 function both(first: Announcer, second: Announcer): Announcer {
   return {
-    started: (config, running) => (first.started(config, running), second.started(config, running)),
-    ready: (config, running) => (first.ready(config, running), second.ready(config, running)),
+    started: (config, running) => {
+      first.started(config, running);
+      second.started(config, running);
+    },
+    ready: (config, running) => {
+      first.ready(config, running);
+      second.ready(config, running);
+    },
   };
 }
 

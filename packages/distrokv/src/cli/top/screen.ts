@@ -69,8 +69,8 @@ function renderSpans(spans: readonly Span[], colors: Colors, columns: number): s
   let at = 0;
   const parts = texts.map(({ length }, i) => {
     const text = whole.slice(at, (at += length));
-    if (spans[i]?.tone === 'harm') return colors.red(text);
-    return spans[i]?.tone === 'care' ? colors.yellow(text) : text;
+    if (spans[i]?.tone === 'danger') return colors.red(text);
+    return spans[i]?.tone === 'warning' ? colors.yellow(text) : text;
   });
   return parts.join('').split('\n');
 }

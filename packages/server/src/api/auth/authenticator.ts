@@ -3,7 +3,7 @@ import { ApiError, type Auth } from '@distrokv/mvcc';
 import type { Replica } from '../../consensus/replica/replica.ts';
 import type { TokenOwner, Tokens } from './tokens.ts';
 import type { Credentials } from '../../common/credentials.ts';
-import { isPatient } from '../../common/clients.ts';
+import { waitsOutOutage } from '../../common/clients.ts';
 import { Principal } from './principal.ts';
 
 export interface AuthenticatorOptions {
@@ -68,7 +68,7 @@ export class Authenticator {
       const owner = token === undefined ? undefined : tokens.ownerOf(token);
       if (owner) owner.isHeard = true;
     };
-    return replica.linearize(isPatient(call)).then(markCaughtUp, (error: unknown) => {
+    return replica.linearize(waitsOutOutage(call)).then(markCaughtUp, (error: unknown) => {
       // A member that is still not ready rejects the call in `principalOf`. A token that is ahead of the store must not
       // be reported as invalid.
       if (isTokenAhead && replica.isReady) throw error;

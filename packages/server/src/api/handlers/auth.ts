@@ -4,7 +4,7 @@ import { EMPTY, equalBytes, fromUtf8 } from '@distrokv/base';
 import { GrpcError, type ServerCall } from '@distrokv/grpc';
 import { ApiError, type AuthChange } from '@distrokv/mvcc';
 import { authpb, type etcdserverpb as pb } from '@distrokv/proto';
-import { isPatient } from '../../common/clients.ts';
+import { waitsOutOutage } from '../../common/clients.ts';
 import { AuthRounds } from './auth-rounds.ts';
 import { type ServiceContext, header, withHeader } from './context.ts';
 import { checkPassword } from './login.ts';
@@ -32,7 +32,7 @@ export function authHandlers(context: ServiceContext): ServiceHandlers<typeof pb
     pendingBytes += addedBytes;
     try {
       const propose = async (): Promise<pb.AuthUserAddResponse> =>
-        replica.propose({ kind: 'auth', request: toPropose }, principal, isPatient(call));
+        replica.propose({ kind: 'auth', request: toPropose }, principal, waitsOutOutage(call));
       // Writes depend on the auth revision only while authentication is enabled.
       return withHeader(context, await (store.auth.isOn ? rounds.run(propose) : propose()));
     } finally {

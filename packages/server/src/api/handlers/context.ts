@@ -21,7 +21,7 @@ import type { MembershipManager } from '../../consensus/membership/manager.ts';
 import type { Replica } from '../../consensus/replica/replica.ts';
 import type { PeerTransport } from '../../consensus/peers/transport.ts';
 import type { AdmissionController, ClientTraffic } from '../../admission/controller.ts';
-import type { Tenure } from '../pipeline/handover.ts';
+import type { MemberHandover } from '../pipeline/handover.ts';
 import type { Redirector } from '../pipeline/redirector.ts';
 
 /** The parts of a member that its services use. */
@@ -45,7 +45,7 @@ export interface ServiceContext {
   readonly admission: AdmissionController;
   readonly redirector: Redirector;
   /** Undefined in tests of a single service. */
-  readonly tenure?: Tenure;
+  readonly handover?: MemberHandover;
   readonly certificates: () => readonly ExpiringFile[];
   /** Returns undefined if backups are not configured. */
   readonly backups: () => Pick<ContinuousBackup, 'ages' | 'failures' | 'losses'> | undefined;
@@ -68,8 +68,8 @@ export function header(context: ServiceContext, revision: number): pb.ResponseHe
 }
 
 /** Whether the member has stopped, or is stopping, to pass its calls to another. */
-export function isReplaced({ tenure }: Pick<ServiceContext, 'tenure'>): boolean {
-  return tenure?.state === 'replaced';
+export function isReplaced({ handover }: Pick<ServiceContext, 'handover'>): boolean {
+  return handover?.state === 'replaced';
 }
 
 /** Completes the header of a response from the store, which sets only the revision. */

@@ -2,7 +2,7 @@
 // handler either reads the local store or proposes a command, and then completes the response.
 import type { Encoded, ServerCall } from '@distrokv/grpc';
 import type { etcdserverpb as pb } from '@distrokv/proto';
-import { isPatient } from '../../common/clients.ts';
+import { waitsOutOutage } from '../../common/clients.ts';
 import { encodedFrom } from '../audit/outcome.ts';
 import { type ServiceContext, header, withHeader } from './context.ts';
 import type { ServiceHandlers } from '../pipeline/chain.ts';
@@ -35,7 +35,7 @@ export function kvHandlers(context: ServiceContext, ranges: RangePipeline, compa
     },
 
     async compact(request, call) {
-      const applied = await replica.propose({ kind: 'compact', request }, undefined, isPatient(call));
+      const applied = await replica.propose({ kind: 'compact', request }, undefined, waitsOutOutage(call));
       if (request.physical) await compactor.finish();
       return withHeader(context, applied);
     },

@@ -32,12 +32,12 @@ export class LeaseForwarding {
   }
 
   /** Resolves once the renewal is committed. A leader of an older version cannot be asked, so the log is the fallback. */
-  renew(id: bigint, caller: Caller | undefined, isPatient: boolean): Promise<Response> {
+  renew(id: bigint, caller: Caller | undefined, waitsOutOutage: boolean): Promise<Response> {
     const propose = (): Promise<Response> =>
       new Promise((resolve, reject) => {
         const forward = (): void => void this.#forward(id, caller).then(resolve, () => undefined);
         this.#inFlight.add(forward);
-        const applied = this.#context.replica.propose({ kind: 'lease-renew', request: { id } }, caller, isPatient);
+        const applied = this.#context.replica.propose({ kind: 'lease-renew', request: { id } }, caller, waitsOutOutage);
         void applied.then(resolve, reject).then(() => this.#inFlight.delete(forward));
       });
     return this.#lags ? this.#forward(id, caller).catch(propose) : propose();

@@ -16,13 +16,13 @@ import { type Deferred, deferred, defined } from '@distrokv/base';
 import { type Env, TimeSlice } from '@distrokv/env';
 import { GrpcError, type ServerStream } from '@distrokv/grpc';
 import type { etcdserverpb as pb } from '@distrokv/proto';
+import { SLICE_MS } from '../../common/time-slices.ts';
 import type { Requests } from './requests.ts';
 
 /** Every stream may have this many renewals in flight, whatever the other streams do. */
 const GUARANTEED_RENEWALS = 256;
 /** A generous estimate of the heap that a renewal in flight takes: its command, its promise and its response. */
 const RENEWAL_BYTES = 1024;
-const SLICE_MS = 5;
 
 export type KeepAliveCall = ServerStream<pb.LeaseKeepAliveRequest, pb.LeaseKeepAliveResponse>;
 

@@ -26,7 +26,7 @@ import type { LeaseForwarding } from './lease-forwarding.ts';
 import { type KeepAliveCall, RenewalBudget, RenewalPipeline } from './lease-renewals.ts';
 import type { ServiceHandlers } from '../pipeline/chain.ts';
 import { Requests } from './requests.ts';
-import { isPatient } from '../../common/clients.ts';
+import { waitsOutOutage } from '../../common/clients.ts';
 import { leaseRows } from '../pipeline/methods.ts';
 import { authorize, loggedIn } from '../pipeline/policy.ts';
 
@@ -93,7 +93,7 @@ export class LeaseService {
   async #revoke(request: pb.LeaseRevokeRequest, call: ServerCall, principal: Principal | undefined): Promise<pb.LeaseRevokeResponse> {
     const { admission, replica, store } = this.#context;
     const sender = admission.senders.of(call, principal);
-    if (sender.isTenant && store.leases.get(request.id) === undefined) await replica.linearize(isPatient(call));
+    if (sender.isTenant && store.leases.get(request.id) === undefined) await replica.linearize(waitsOutOutage(call));
     if (isOfAnother(store.leases.get(request.id), sender)) throw new ApiError('permission-denied');
     return withHeader(this.#context, await admission.propose({ kind: 'lease-revoke', request }, principal, call));
   }
@@ -107,7 +107,7 @@ export class LeaseService {
   async #keepAlive(call: KeepAliveCall): Promise<void> {
     const { admission, auth, env, replica } = this.#context;
     try {
-      if (replica.isStale) await replica.linearize(isPatient(call));
+      if (replica.isStale) await replica.linearize(waitsOutOutage(call));
       const caughtUp = this.#isTakingOver ? undefined : auth.authenticator.catchUp(call);
       if (caughtUp !== undefined) await caughtUp;
       if (this.#isStopped) throw serverStopped();
@@ -126,7 +126,7 @@ export class LeaseService {
       unanswered,
       budget: this.#renewals,
       waitMs: (id) => sender.paceRenewal(id),
-      renew: (id) => this.#forwarding.renew(id, this.#renewerOf(id, call), isPatient(call)),
+      renew: (id) => this.#forwarding.renew(id, this.#renewerOf(id, call), waitsOutOutage(call)),
       withHeader: (response) => withHeader(this.#context, response),
     });
     const stop = (): void => {
@@ -143,7 +143,7 @@ export class LeaseService {
 
   /** Whether this member is catching up after a Raft snapshot, with the clients of its predecessor. Leases cannot wait for that. */
   get #isTakingOver(): boolean {
-    return !this.#context.replica.isReady && this.#context.tenure?.followsReadyMember === true;
+    return !this.#context.replica.isReady && this.#context.handover?.followsReadyMember === true;
   }
 
   #renewerOf(id: bigint, call: KeepAliveCall): Principal | undefined {

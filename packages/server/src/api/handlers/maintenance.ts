@@ -4,7 +4,7 @@ import { type Env, Pacer, withDiskRemedy } from '@distrokv/env';
 import { GrpcError, type ServerCall, type ServerStream } from '@distrokv/grpc';
 import { describeBrokenLink } from '@distrokv/pictures';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import { isPatient } from '../../common/clients.ts';
+import { waitsOutOutage } from '../../common/clients.ts';
 import type { EtcdSnapshotCreator } from '../../operations/etcd-snapshot/creator.ts';
 import type { MaintenanceMetrics } from './maintenance-metrics.ts';
 import { activeAlarms, alarmName } from './alarms.ts';
@@ -55,7 +55,7 @@ export function maintenanceHandlers(
       return pb.MoveLeaderResponse.create({}); // The response has no header, as in etcd.
     },
     downgrade: (request) => ({ header: header(context, store.state.revision), version: downgrade(request, ETCD_API_VERSION) }),
-    alarm: (request, call) => alarm(context, request, isPatient(call)),
+    alarm: (request, call) => alarm(context, request, waitsOutOutage(call)),
     defragment: () => defragment(compactor),
     hash: (_request, call) => metrics.timed(metrics.hashDuration, () => hash(context, call)),
     hashKV: (request, call) => metrics.timed(metrics.hashKvDuration, () => hashKv(context, request, call)),

@@ -11,7 +11,7 @@ import type { Principal } from '../auth/principal.ts';
 import { type Read, type ReadKind, type ReadMemory, growIn } from '../../admission/read-queue.ts';
 import type { ServiceContext } from './context.ts';
 import { kvRows } from '../pipeline/methods.ts';
-import { isPatient } from '../../common/clients.ts';
+import { waitsOutOutage } from '../../common/clients.ts';
 import { authorize } from '../pipeline/policy.ts';
 import { txnEncodingCost } from './read/encode.ts';
 
@@ -101,7 +101,7 @@ export class Transactions {
   }
 
   #dispatch(txn: PendingTxn, onlyReads: boolean): TxnResult {
-    return onlyReads ? this.#context.replica.linearize(isPatient(txn.call)).then(() => this.#readOrPropose(txn)) : this.#propose(txn);
+    return onlyReads ? this.#context.replica.linearize(waitsOutOutage(txn.call)).then(() => this.#readOrPropose(txn)) : this.#propose(txn);
   }
 
   /** The caller must have established that the local state is current. */

@@ -205,7 +205,16 @@ export class WatchOutput implements Output, Waiter {
     while (!revision.isDone) {
       // A socket that has room takes the last chunk at the end of this event.
       if (!maySend()) yield timers.yield();
-      if (!maySend()) yield new Promise<void>((resolve) => unsent.wait({ resume: () => maySend() && (resolve(), true) }));
+      if (!maySend())
+        yield new Promise<void>((resolve) =>
+          unsent.wait({
+            resume: () => {
+              if (!maySend()) return false;
+              resolve();
+              return true;
+            },
+          }),
+        );
       if (this.#isClosed) return;
       yield this.#sendChunk(revision) ? undefined : call.writable();
     }

@@ -20,7 +20,7 @@ import { Interrupted, NotReady, afterEffect, noLeader, notSupportedForLearner } 
 import { type ServiceContext, isReplaced, statusOf } from '../handlers/context.ts';
 import { logInForCall } from '../handlers/login.ts';
 import type { ExpiryTask } from '../tasks/expiry.ts';
-import { isPatient, requiresLeader } from '../../common/clients.ts';
+import { waitsOutOutage, requiresLeader } from '../../common/clients.ts';
 import { type Serve, isUnderWay } from './handover.ts';
 import { ForwardedRead, InternalCall, type OuterCall } from './internal-call.ts';
 import { lasting } from './lasting-calls.ts';
@@ -104,13 +104,13 @@ export class Chain {
 
   /** An interrupted call must leave this member's auditor behind before it goes on. Without one, `#attempt` passes it on. */
   #routed(endpoint: Endpoint): Serve {
-    const { audit, tenure } = this.#context;
+    const { audit, handover } = this.#context;
     const audited = this.#audited(endpoint, (request, call) => this.#attempt(endpoint, request, call, false, true));
-    if (tenure === undefined) return audited;
-    if (audit === undefined) return tenure.route(endpoint.path, audited);
-    return tenure.route(endpoint.path, (request, call) =>
+    if (handover === undefined) return audited;
+    if (audit === undefined) return handover.route(endpoint.path, audited);
+    return handover.route(endpoint.path, (request, call) =>
       (audited(request, call) as Promise<unknown>).catch((error: unknown) => {
-        if (error instanceof Interrupted) return tenure.resume(endpoint.path, error.request, call);
+        if (error instanceof Interrupted) return handover.resume(endpoint.path, error.request, call);
         throw error;
       }),
     );
@@ -131,7 +131,7 @@ export class Chain {
     try {
       if (context.redirector.isActive && !endpoint.isInternal)
         context.redirector.intercept(call, valueOf(endpoint.dependsOn, request) === 'cluster', admission.senders.of(call).isTenant);
-      if (context.tenure !== undefined && context.tenure.state !== 'serving' && this.#isForNextMember(endpoint, request))
+      if (context.handover !== undefined && context.handover.state !== 'serving' && this.#isForNextMember(endpoint, request))
         throw new Interrupted();
       if (mayCatchUp) this.#checkMember(endpoint, request, call);
       endpoint.validate?.(request, config.maxTxnOps);
@@ -143,7 +143,8 @@ export class Chain {
         if (sender.isTenant && !endpoint.isUrgent) release = sender.reserve(memoryOfCall(call));
       }
       // The expiry barrier includes the read barrier.
-      const wait = this.#expiryBarrier(endpoint, request, call) ?? (barrier === 'none' ? undefined : replica.linearize(isPatient(call)));
+      const wait =
+        this.#expiryBarrier(endpoint, request, call) ?? (barrier === 'none' ? undefined : replica.linearize(waitsOutOutage(call)));
       if (wait === undefined) result = endpoint.handler(request, call, principal);
       else {
         request = owned(request);
@@ -190,17 +191,17 @@ export class Chain {
   }
 
   #passOn({ path }: Endpoint, request: unknown, call: ServerCall): Promise<unknown> {
-    const { audit, tenure } = this.#context;
-    if (tenure === undefined || audit !== undefined) throw new Interrupted(request);
-    return tenure.resume(path, request, call);
+    const { audit, handover } = this.#context;
+    if (handover === undefined || audit !== undefined) throw new Interrupted(request);
+    return handover.resume(path, request, call);
   }
 
-  /** A stale member proposes nothing, so a patient write waits at the read barrier until the member has caught up. */
+  /** A stale member proposes nothing. A write that waits out outages stays at the read barrier until the member has caught up. */
   #barrierOf(endpoint: Endpoint, request: unknown, call: ServerCall): 'none' | 'read' | 'recheck' {
     const barrier = valueOf(endpoint.barrier, request);
     const isStream = request === call;
     if (barrier !== 'none' || !this.#context.replica.isStale || isStream) return barrier;
-    return isPatient(call) && valueOf(endpoint.dependsOn, request) === 'cluster' ? 'recheck' : 'none';
+    return waitsOutOutage(call) && valueOf(endpoint.dependsOn, request) === 'cluster' ? 'recheck' : 'none';
   }
 
   #checkMember({ isUnary, servedBy }: Endpoint, request: unknown, call: ServerCall): void {
@@ -217,7 +218,7 @@ export class Chain {
     if (expiry === 'none' || !this.#expiry.isBehind() || !this.#expiry.isBehind(expiry(request, undefined))) return undefined;
     const context = this.#context;
     const kept = owned(request);
-    return context.replica.linearize(isPatient(call)).then(() => {
+    return context.replica.linearize(waitsOutOutage(call)).then(() => {
       const ranges = expiry(kept, authorize(context, endpoint, kept, call));
       return this.#expiry.catchUp(ranges, call, context.admission.flowOf(call));
     });

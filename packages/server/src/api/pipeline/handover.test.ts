@@ -11,18 +11,18 @@ test('a call that arrives in a new term does not overtake those that wait for th
     isReady: true,
     isStale: false,
     timeoutMs: 7000,
-    onWelcomeChange() {},
+    onAcceptingChange() {},
     onLeaderChange() {},
     onReadinessChange() {},
     outages: { onLeaderless() {} },
   };
   const handover = new Handover(new SimulatedTime().timers);
-  const tenure = handover.attach(replica as unknown as ServingReplica);
+  const member = handover.attach(replica as unknown as ServingReplica);
   const served: unknown[] = [];
-  const serve = tenure.route('/put', (request) => served.push(request));
+  const serve = member.route('/put', (request) => served.push(request));
   const call = () => ({ signal: new AbortController().signal }) as ServerCall;
   handover.expect(true);
-  void tenure.resume('/put', 'first', call());
+  void member.resume('/put', 'first', call());
   assert.deepEqual(served, []);
   replica.term++;
   serve('second', call());

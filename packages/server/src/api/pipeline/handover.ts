@@ -51,12 +51,12 @@ export class Progress<T> {
 }
 
 /** One member's part in the handover. */
-export interface Tenure {
+export interface MemberHandover {
   readonly state: 'serving' | 'behind' | 'replaced';
   /** Whether an earlier member had caught up. This one's store is then newer than one that has authorized calls. */
   readonly followsReadyMember: boolean;
   /** Returns a promise while new connections must wait (`readiness.ts`). A later member may be the one to resolve it. */
-  untilWelcome(): Promise<void> | undefined;
+  untilAccepting(): Promise<void> | undefined;
   /** Returns a function that stays valid for later members, and serves `path` with `serve` until one of them calls this. */
   route(path: string, serve: Serve): Serve;
   /** Serves an interrupted call again. `request` must not be borrowed. */
@@ -65,10 +65,10 @@ export interface Tenure {
 
 export type ServingReplica = Pick<
   Replica,
-  'isReady' | 'isStale' | 'onLeaderChange' | 'onReadinessChange' | 'onWelcomeChange' | 'outages' | 'term' | 'timeoutMs'
+  'isReady' | 'isStale' | 'onLeaderChange' | 'onReadinessChange' | 'onAcceptingChange' | 'outages' | 'term' | 'timeoutMs'
 >;
 
-interface Current extends Tenure {
+interface Current extends MemberHandover {
   readonly replica: ServingReplica;
   isReplaced: boolean;
   isCatchingUp: boolean;
@@ -92,10 +92,10 @@ export class Handover {
   readonly #routes = new Map<string, Route>();
   readonly #held = new Set<HeldCall>();
   #current: Current | undefined;
-  /** From the end of a member until the next one knows a leader or welcomes clients. */
+  /** From the end of a member until the next one knows a leader or accepts new connections. */
   #isBetween = false;
   #wasReady = false;
-  #welcome: Deferred<void> | undefined = deferred();
+  #accepting: Deferred<void> | undefined = deferred();
   #isClosed = false;
 
   constructor(timers: Pick<Timers, 'after' | 'defer'>) {
@@ -103,7 +103,7 @@ export class Handover {
   }
 
   /** Makes the member of `replica` the current one. It must route all methods before it starts. */
-  attach(replica: ServingReplica): Tenure {
+  attach(replica: ServingReplica): MemberHandover {
     const current: Current = {
       replica,
       followsReadyMember: this.#wasReady,
@@ -114,12 +114,12 @@ export class Handover {
         if (this.isReplaced) return 'replaced';
         return this.isCatchingUp || this.snapshotTerm === replica.term ? 'behind' : 'serving';
       },
-      untilWelcome: () => this.#welcome?.promise,
+      untilAccepting: () => this.#accepting?.promise,
       route: (path, serve) => this.#route(path, serve),
       resume: (path, request, call) => this.#hold(this.#routes.get(path) as Route, request, call),
     };
     this.#current = current;
-    replica.onWelcomeChange((isWelcoming) => this.#timers.defer(() => this.#setWelcoming(current, isWelcoming)));
+    replica.onAcceptingChange((isAccepting) => this.#timers.defer(() => this.#setAccepting(current, isAccepting)));
     replica.onLeaderChange(() => this.#timers.defer(() => this.#takeOver(current)));
     replica.onReadinessChange(() => this.#releaseSoon());
     // The chain rejects a call that requires a leader while there is none, so that one need not wait.
@@ -139,7 +139,7 @@ export class Handover {
     current.isReplaced = true;
     this.#wasReady ||= current.replica.isReady && !current.replica.isStale;
     this.#isBetween = true;
-    this.#welcome ??= deferred();
+    this.#accepting ??= deferred();
   }
 
   /** Fails the held calls, because no member will follow. */
@@ -148,11 +148,11 @@ export class Handover {
     for (const held of this.#held) held.fail(serverStopped());
   }
 
-  #setWelcoming(current: Current, isWelcoming: boolean): void {
+  #setAccepting(current: Current, isAccepting: boolean): void {
     if (current.isReplaced) return;
-    if (!isWelcoming) return void (this.#welcome ??= deferred());
-    this.#welcome?.resolve();
-    this.#welcome = undefined;
+    if (!isAccepting) return void (this.#accepting ??= deferred());
+    this.#accepting?.resolve();
+    this.#accepting = undefined;
     current.isCatchingUp = false;
     this.#takeOver(current);
   }

@@ -21,9 +21,9 @@ import type { Env } from '@distrokv/env';
 import type { CallConnection, ConnectionHold, GrpcError, ServerCall } from '@distrokv/grpc';
 import { steppedAside, timedOut } from '../../consensus/replica/errors.ts';
 import type { Replica } from '../../consensus/replica/replica.ts';
-import { isOwnClient, isPatient, isProxied, isSteerable, resumesStream, sendsRemainingTimeout } from '../../common/clients.ts';
+import { isOwnClient, waitsOutOutage, isProxied, isSteerable, resumesStream, sendsRemainingTimeout } from '../../common/clients.ts';
 import { ConnectionHolds, type Drain } from './connection-holds.ts';
-import type { Tenure } from './handover.ts';
+import type { MemberHandover } from './handover.ts';
 
 /** A client that uses one endpoint at a time dials the next after 250 ms (RFC 8305), so a shorter hold is useless. */
 const MIN_HOLD_MS = 300;
@@ -46,7 +46,7 @@ export interface RedirectorOptions {
   readonly config: { readonly steersClients?: boolean | undefined };
   readonly stalls: { readonly starvedMs: number } | undefined;
   readonly replica: Pick<Replica, 'fitness' | 'leadership' | 'outages' | 'timeoutMs'>;
-  readonly tenure?: Pick<Tenure, 'untilWelcome'>;
+  readonly handover?: Pick<MemberHandover, 'untilAccepting'>;
 }
 
 interface ConnectionState {
@@ -92,14 +92,14 @@ export class Redirector {
 
   /** See `Server.holdConnections`. */
   hold(peer: string): ConnectionHold | undefined {
-    const { config, replica, tenure } = this.#context;
-    const welcome = config.steersClients === false ? undefined : tenure?.untilWelcome();
-    if (welcome !== undefined || !this.isActive) return welcome;
+    const { config, replica, handover } = this.#context;
+    const accepting = config.steersClients === false ? undefined : handover?.untilAccepting();
+    if (accepting !== undefined || !this.isActive) return accepting;
     const predecessors = this.#holds.takePredecessors(peer);
     if (predecessors.length === 0 && replica.fitness.canServe) return undefined;
     const holdMs = predecessors.length === 0 ? BLIND_HOLD_MS : Math.min(...predecessors.map((drain) => drain.holdMs));
     // The member may have found a leader, or have been replaced, by the end of the hold.
-    const released = this.#holds.hold(holdMs).then(() => tenure?.untilWelcome());
+    const released = this.#holds.hold(holdMs).then(() => handover?.untilAccepting());
     return released.then(() => (connection) => this.#opened(connection, predecessors));
   }
 
@@ -144,9 +144,9 @@ export class Redirector {
     return this.#track(call, resumesStream(call) && !wasHeld, () => end(steppedAside(this.#context.replica.fitness.problem ?? '', false)));
   }
 
-  /** Registers a call that has had an effect and waits for other clients. Unless it is patient, it fails likewise. */
+  /** Registers a call that has had an effect and waits for other clients. It fails likewise, unless it waits out outages. */
   trackWait(call: ServerCall): Disposable {
-    return this.#track(call, !isPatient(call), () => {
+    return this.#track(call, !waitsOutOutage(call), () => {
       this.#abandoned.add(call);
       call.abort(timedOut());
     });

@@ -73,7 +73,7 @@ test('a member that rejects a stale peer does not conclude that it was rejected 
   const rejectionsOfSelf: unknown[] = [];
   const { reasons, end } = await connectToOlder(1, {
     onGreeting: () => Promise.resolve({ kind: 'lost-memory', why: 'its start number went back' }),
-    onDisowned: (_, rejection) => void rejectionsOfSelf.push(rejection),
+    onRejectedByPeer: (_, rejection) => void rejectionsOfSelf.push(rejection),
   });
   assert.match(reasons.join(), /its start number went back/);
   assert.deepEqual(rejectionsOfSelf, []);

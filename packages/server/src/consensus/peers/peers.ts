@@ -136,7 +136,7 @@ export class Peers implements PeerSender {
         return this.#options.onObserve(request);
       },
       meet: async ({ clusterId, memberId: requester }) => ({
-        standing: standingToProto[await this.#options.onMeet(clusterId, memberId(requester))],
+        standing: standingToProto[await this.#options.onBootstrapCheck(clusterId, memberId(requester))],
       }),
     });
   }
@@ -212,7 +212,7 @@ export class Peers implements PeerSender {
 
   #onLinkFailure(peer: MemberId, reason: string): void {
     const rejection = parseRejection(reason);
-    if (rejection) this.#options.onDisowned(peer, rejection);
+    if (rejection) this.#options.onRejectedByPeer(peer, rejection);
     else if (hasPeerError(reason, 'member-removed')) this.#options.onRemoved();
   }
 

@@ -186,9 +186,9 @@ export interface PeerOptions {
    */
   readonly onGreeting: (from: MemberId, greeting: Greeting) => Promise<PeerRejection | undefined>;
   /** Called when a peer has rejected this member's greeting. */
-  readonly onDisowned: (by: MemberId, disowned: PeerRejection) => void;
+  readonly onRejectedByPeer: (by: MemberId, disowned: PeerRejection) => void;
   /** Handles the bootstrap check of a member whose data directory is empty. Rejects with GrpcError. */
-  readonly onMeet: (clusterId: bigint, requester: MemberId) => Promise<Standing>;
+  readonly onBootstrapCheck: (clusterId: bigint, requester: MemberId) => Promise<Standing>;
   /** Whether `member` was removed from the cluster. Its streams are then rejected with that reason. */
   readonly isRemoved: (member: MemberId) => boolean;
   /** Whether this member's cluster was forced, and so supersedes the one that its removed members belong to. */

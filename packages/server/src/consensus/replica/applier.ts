@@ -4,13 +4,11 @@ import { Histogram, type LogIndex, type MemberId, type Term, defined, exponentia
 import { type Env, TimeSlice } from '@distrokv/env';
 import { ApiError, type CommandResult, type Steps, type Store, StoreLimitError, Unfinished, isSteps } from '@distrokv/mvcc';
 import type { Entry } from '@distrokv/raft';
-import { runInSlices } from '../../common/time-slices.ts';
+import { SLICE_MS, runInSlices } from '../../common/time-slices.ts';
 import { applyConfiguration } from './membership.ts';
 import { ProposalReader } from './proposal-codec.ts';
 import type { Proposals } from './proposals.ts';
 
-/** How long a time slice may block the event loop. */
-const SLICE_MS = 5;
 /** The number of fast-path puts between two reads of the clock. */
 const PUTS_PER_CLOCK_CHECK = 8;
 

@@ -13,13 +13,13 @@ export const LOW_DISK_WINDOW_BYTES: number = 1 << 20;
 /** The default request timeout is this plus two election timeouts, as in etcd. */
 export const REQUEST_TIMEOUT_MS = 5000;
 /**
- * Impatient requests fail with "no leader" after this many election timeouts without one. A connected majority elects a leader
- * within that time.
+ * Requests that do not wait out outages fail with "no leader" after this many election timeouts without one. A connected
+ * majority elects a leader within that time.
  */
 export const LEADERLESS_ELECTIONS = 3;
 /**
  * A member that has been isolated, or has lagged without applying anything, for this many election timeouts gives up on
- * the impatient requests whose outcome it cannot learn. A shorter interruption goes unnoticed.
+ * the requests whose outcome it cannot learn, unless they wait out outages. A shorter interruption goes unnoticed.
  */
 export const STRANDED_ELECTIONS = 1.5;
 /** Commands are rejected while more than this many entries are committed but not applied, as in etcd. */

@@ -23,7 +23,7 @@ export const MAX_WAITING_BYTES: number = 64 << 20;
 interface Waiter {
   readonly resolve: (result: CommandResult) => void;
   readonly reject: (error: unknown) => void;
-  readonly patience: LogCommand['patience'];
+  readonly outageWait: LogCommand['outageWait'];
 }
 
 /** The commands of a future proposal. `commands` and `waiters` are parallel arrays. */
@@ -125,7 +125,7 @@ export class Proposals {
     if (command.byteLength > maxWaitingBytes)
       return Promise.reject(requestTooLarge(`this member proposes at most ${maxWaitingBytes} bytes in one request`));
     if (this.#waitingBytes + command.byteLength > maxWaitingBytes) return Promise.reject(tooManyRequests());
-    return new Promise((resolve, reject) => this.#addToBatch(command, { resolve, reject, patience: command.patience }));
+    return new Promise((resolve, reject) => this.#addToBatch(command, { resolve, reject, outageWait: command.outageWait }));
   }
 
   #currentBatch(): Batch {
@@ -291,24 +291,25 @@ export class Proposals {
   }
 
   /**
-   * Fails the impatient unsubmitted proposals, which are certain to have had no effect. Called when no leader is expected soon.
+   * Fails the unsubmitted proposals that do not wait out outages. They have had no effect. Called when no leader is expected soon.
    */
   failUnsubmitted(error: Error): void {
     for (const [sequence, pending] of [...this.#pending]) if (pending.term === undefined) this.#giveUp(sequence, pending, error);
   }
 
-  /** Fails the impatient proposals that were submitted at least `ageMs` ago. They may still be applied. */
+  /** Fails the proposals that were submitted at least `ageMs` ago, unless they wait out outages. They may still be applied. */
   abandonSubmitted(ageMs: number): void {
     const { now, timeoutMs } = this.#options;
     for (const [sequence, pending] of this.#pending)
       if (pending.term !== undefined && pending.expiresMs - timeoutMs + ageMs <= now()) this.#giveUp(sequence, pending, timedOut());
   }
 
-  /** A proposal with a patient command stays until its deadline, so the outcome of its other commands is unknown. */
+  /** If one command waits out the outage, the proposal stays until its deadline. The outcome of its other commands is then unknown. */
   #giveUp(sequence: number, pending: Pending, error: Error): void {
-    const waits = ({ patience }: Waiter): boolean => patience === 'always' || (patience === 'if-submitted' && pending.term !== undefined);
+    const waits = ({ outageWait }: Waiter): boolean =>
+      outageWait === 'always' || (outageWait === 'if-submitted' && pending.term !== undefined);
     if (!pending.waiters.some(waits)) this.#reject(sequence, error);
-    else for (const waiter of pending.waiters) if (waiter.patience === 'never') waiter.reject(timedOut());
+    else for (const waiter of pending.waiters) if (waiter.outageWait === 'never') waiter.reject(timedOut());
   }
 
   /** Fails the proposals that have passed their deadline. They may still be applied. */

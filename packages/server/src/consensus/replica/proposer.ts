@@ -35,7 +35,7 @@ export class Proposer {
   }
 
   /** See `Replica.propose`. */
-  async propose(command: Unguarded, author: Caller | undefined, isPatient: boolean): Promise<CommandResult> {
+  async propose(command: Unguarded, author: Caller | undefined, waitsOutOutage: boolean): Promise<CommandResult> {
     const { env, store } = this.#options;
     const { level, lane, scope } = definitionOf(command.kind);
     // Scripts add users and set quotas as soon as a cluster starts, before its members have connected to each other.
@@ -46,7 +46,7 @@ export class Proposer {
     }
     const logged = this.encode(command, author);
     if (logged instanceof ApiError) throw logged;
-    if (isPatient) logged.patience = 'always';
+    if (waitsOutOutage) logged.outageWait = 'always';
     // Waiting here is better than waiting in the log.
     const deletions = store.deletions.pending.length === 0 ? [] : store.deletions.affecting(scope(command.request), 0);
     if (deletions.length > 0) {

@@ -22,7 +22,7 @@ const OVERLAP_AFTER_MS = 5;
 
 /** The reads that arrived in one event-loop iteration. They share a promise and a deadline. */
 interface ReaderGroup extends Deferred<void> {
-  readonly isPatient: boolean;
+  readonly waitsOutOutage: boolean;
   readonly expiresMs: number;
   count: number;
 }
@@ -74,15 +74,15 @@ export class ReadBarrier {
    * Resolves once a read of the local store is linearizable as of this call. The caller must schedule a `flush` in this
    * event-loop iteration.
    */
-  wait(isPatient = false): Promise<void> {
-    if (this.#openGroup?.isPatient !== isPatient) this.#openGroup = this.#newGroup(isPatient);
+  wait(waitsOutOutage = false): Promise<void> {
+    if (this.#openGroup?.waitsOutOutage !== waitsOutOutage) this.#openGroup = this.#newGroup(waitsOutOutage);
     this.#openGroup.count++;
     return this.#openGroup.promise;
   }
 
-  #newGroup(isPatient: boolean): ReaderGroup {
+  #newGroup(waitsOutOutage: boolean): ReaderGroup {
     const { now, timeoutMs } = this.#options;
-    const readers: ReaderGroup = Object.assign(deferred<void>(), { isPatient, expiresMs: now() + timeoutMs, count: 0 });
+    const readers: ReaderGroup = Object.assign(deferred<void>(), { waitsOutOutage, expiresMs: now() + timeoutMs, count: 0 });
     this.#queued.push(readers);
     return readers;
   }
@@ -157,11 +157,11 @@ export class ReadBarrier {
   }
 
   /**
-   * Fails the impatient reads that have no read index yet, when no leader is expected soon. Reads that only wait for their
-   * index to be applied keep waiting.
+   * Fails the reads that have no read index yet and do not wait out outages. Called when no leader is expected soon. Reads
+   * that only wait for their index to be applied keep waiting.
    */
   failUnconfirmed(error: Error): void {
-    this.#failUnconfirmed(error, ({ isPatient }) => !isPatient);
+    this.#failUnconfirmed(error, ({ waitsOutOutage }) => !waitsOutOutage);
   }
 
   #failUnconfirmed(error: Error, fails: (readers: ReaderGroup) => boolean): void {

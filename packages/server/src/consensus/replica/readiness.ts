@@ -40,8 +40,8 @@ export class Readiness {
   /** The unapplied entries up to this index contain no auth change. */
   #scannedIndex: LogIndex = logIndex(0);
   #authSum: number;
-  #isWelcoming = false;
-  #onWelcomeChange: (isWelcoming: boolean) => void = () => {};
+  #isAccepting = false;
+  #onAcceptingChange: (isAccepting: boolean) => void = () => {};
 
   constructor(store: Pick<Store, 'auth' | 'members'>, log: Pick<RaftLog, 'entries'>) {
     this.#store = store;
@@ -57,18 +57,18 @@ export class Readiness {
     return this.#state === 'stale';
   }
 
-  /** A member welcomes new connections while it is ready or has no leader. It does not at first. */
-  onWelcomeChange(listener: (isWelcoming: boolean) => void): void {
-    this.#onWelcomeChange = listener;
+  /** A member accepts new connections while it is ready or has no leader. It does not at first. */
+  onAcceptingChange(listener: (isAccepting: boolean) => void): void {
+    this.#onAcceptingChange = listener;
   }
 
   tick(leaderSilentMs: number, electionMs: number): void {
     const holdMs = Math.min(HOLD_ELECTIONS * electionMs, this.#state === 'starting' ? MAX_STARTING_HOLD_MS : Infinity);
-    this.#welcome(this.isReady || leaderSilentMs >= holdMs);
+    this.#setAccepting(this.isReady || leaderSilentMs >= holdMs);
   }
 
-  #welcome(isWelcoming: boolean): void {
-    if (isWelcoming !== this.#isWelcoming) this.#onWelcomeChange((this.#isWelcoming = isWelcoming));
+  #setAccepting(isAccepting: boolean): void {
+    if (isAccepting !== this.#isAccepting) this.#onAcceptingChange((this.#isAccepting = isAccepting));
   }
 
   onChange(listener: (isReady: boolean) => void): void {
@@ -115,7 +115,7 @@ export class Readiness {
   #enter(state: State): void {
     const wasReady = this.isReady;
     this.#state = state;
-    if (this.isReady) this.#welcome(true);
+    if (this.isReady) this.#setAccepting(true);
     if (this.isReady !== wasReady) for (const listener of this.#listeners) listener(this.isReady);
   }
 }

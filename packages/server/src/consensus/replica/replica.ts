@@ -223,14 +223,14 @@ export class Replica {
 
   /**
    * Proposes a command (see `proposer.ts`), and resolves with the store's result once it is committed and applied
-   * locally. Rejects with ApiError or GrpcError. The request may be borrowed. For `isPatient`, see `linearize`.
+   * locally. Rejects with ApiError or GrpcError. The request may be borrowed. For `waitsOutOutage`, see `linearize`.
    */
   propose<K extends Unguarded['kind']>(
     command: Extract<Unguarded, { kind: K }>,
     author?: Caller,
-    isPatient = false,
+    waitsOutOutage = false,
   ): Promise<CommandResults[K]> {
-    return this.proposer.propose(command, author, isPatient) as Promise<CommandResults[K]>;
+    return this.proposer.propose(command, author, waitsOutOutage) as Promise<CommandResults[K]>;
   }
 
   meterWith(meter: ApplyMeter): void {
@@ -269,9 +269,9 @@ export class Replica {
     return this.#readiness.isStale;
   }
 
-  /** See `Readiness.onWelcomeChange`. */
-  onWelcomeChange(listener: (isWelcoming: boolean) => void): void {
-    this.#readiness.onWelcomeChange(listener);
+  /** See `Readiness.onAcceptingChange`. */
+  onAcceptingChange(listener: (isAccepting: boolean) => void): void {
+    this.#readiness.onAcceptingChange(listener);
   }
 
   onReadinessChange(listener: (isReady: boolean) => void): void {
@@ -286,13 +286,13 @@ export class Replica {
   }
 
   /**
-   * Resolves once a read of the local store is linearizable. See `read-barrier.ts`. Unless the reader `isPatient`, it
+   * Resolves once a read of the local store is linearizable. See `read-barrier.ts`. Unless the reader `waitsOutOutage`, it
    * fails early while no leader is expected.
    */
-  linearize(isPatient = false): Promise<void> {
+  linearize(waitsOutOutage = false): Promise<void> {
     if (this.#stopped) return Promise.reject(serverStopped());
     if (this.isCurrent) return RESOLVED;
-    const ready = this.#readBarrier.wait(isPatient);
+    const ready = this.#readBarrier.wait(waitsOutOutage);
     this.#scheduleFlush();
     return ready;
   }

@@ -6,12 +6,11 @@ import { type Env, type File, type Logger, TimeSlice, withDiskRemedy } from '@di
 import { GrpcError } from '@distrokv/grpc';
 import type { Store } from '@distrokv/mvcc';
 import { discardCheckpoint, removeGradually } from '../../common/files.ts';
+import { SLICE_MS } from '../../common/time-slices.ts';
 import { type SnapshotJob, writeOnThread } from './write-thread.ts';
 import { createFreeSpaceGuard } from './free-space-guard.ts';
 import { writeEtcdSnapshot } from './write.ts';
 
-/** The time slice for writing a snapshot on the main thread. */
-const SLICE_MS = 5;
 /** A smaller store is converted faster than a worker thread starts. */
 const MIN_THREAD_BYTES = 256 << 10;
 

@@ -11,11 +11,11 @@ import { OWN_LEVEL, type Steps, type Store } from '@distrokv/mvcc';
 import { DamageError } from '../../common/errors.ts';
 import type { Replica } from '../../consensus/replica/replica.ts';
 import type { Comparison, PeerTransport, StateHash } from '../../consensus/peers/transport.ts';
+import { SLICE_MS } from '../../common/time-slices.ts';
 import { damagedPart } from '../../common/corruption.ts';
 import { unversionedHashDiffers, findMajority, findUnversionedMajority } from './hash-majority.ts';
 
 /** Hashing is throttled: each time slice of work is followed by a pause. */
-const SLICE_MS = 5;
 const SLICE_PAUSE_MS = 20;
 /** The check is abandoned if hashing takes longer, for example because the store is huge or is compacted repeatedly. */
 const HASH_TIMEOUT_MS = 600_000;

@@ -12,7 +12,10 @@ export function namesReservedLease(command: Unguarded): boolean {
 }
 
 /** Proposes the rewritten command, and returns the result that the original would have. */
-export async function proposePutBack(command: Unguarded, propose: (command: Unguarded) => Promise<CommandResult>): Promise<CommandResult> {
+export async function proposeWithReservedLease(
+  command: Unguarded,
+  propose: (command: Unguarded) => Promise<CommandResult>,
+): Promise<CommandResult> {
   const original = asTxn(command) as pb.TxnRequest;
   const txn = rewrite(original);
   const rewritten: Unguarded =
