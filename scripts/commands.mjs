@@ -11,7 +11,7 @@ import { prepack, prepare } from './package/lifecycle.mjs';
 import { Failure, propagateExit, run } from './processes.mjs';
 import { chooseNode } from './runtime.mjs';
 import { withSetupLock } from './setup-lock.mjs';
-import { runSoak } from './test-soak.mjs';
+import { runSoak } from './soak/main.mjs';
 import { runCoverage, runTests } from './test.mjs';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
@@ -31,7 +31,7 @@ const commands = {
     action: runTests,
   },
   soak: {
-    description: 'run the simulator and the randomized tests from a fresh seed, every mutation, and the matrix of clients',
+    description: 'run the long tests from a fresh seed, in parts that can resume; a release needs them',
     action: runSoak,
   },
   dev: { description: 'rebuild and rerun tests when a source file changes', action: dev },

@@ -24,7 +24,8 @@ jobs:
       - uses: azure/setup-helm@v4
         with:
           version: v4.2.0
-      - run: npm run release -- "${GITHUB_REF_NAME#v}"
+      # The soak has run on the machine where the version was set.
+      - run: npm run release -- "${GITHUB_REF_NAME#v}" --skip-soak
       - name: Check that the tagged commit had this version
         run: git diff --exit-code
       - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "DistroKV ${GITHUB_REF_NAME#v}" --notes 'See CHANGELOG.md.' "release/${GITHUB_REF_NAME#v}"/*

@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { build } from '../build.mjs';
 import { Failure, log } from '../processes.mjs';
+import { requireSoak } from '../soak/record.mjs';
 import { mustRun, writeArtifacts } from './artifacts.mjs';
 import { setVersion, versionOf, withVersion } from './version.mjs';
 
@@ -9,8 +10,8 @@ import { setVersion, versionOf, withVersion } from './version.mjs';
 const numberOf = (version) => version.split('-')[0];
 
 export async function release({ root }, args) {
-  const [version] = args;
-  if (args.length !== 1) throw new Failure('usage: npm run release -- VERSION');
+  const [version, ...others] = args.filter((arg) => arg !== '--skip-soak');
+  if (version === undefined || others.length > 0) throw new Failure('usage: npm run release -- VERSION [--skip-soak]');
   // Whatever can be checked is checked before a file changes.
   withVersion(root, version);
   const current = versionOf(root);
@@ -22,6 +23,7 @@ export async function release({ root }, args) {
   await mustRun('helm', ['version'], root).catch(() => {
     throw new Failure('the chart needs Helm: put `helm` on the PATH, for example with `source .ci/env`');
   });
+  if (!args.includes('--skip-soak')) requireSoak(root);
 
   const changed = setVersion(root, version);
   log(changed.length === 0 ? `the version is ${version} already` : `set the version to ${version} in ${changed.length} files`);
