@@ -4,9 +4,10 @@ import { getEventListeners } from 'node:events';
 import { test } from 'node:test';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { type Deferred, deferred } from '@distrokv/base';
 import { type IndexDefinition, type MigrateProgress, type Space, indexed, json } from '@distrokv/kv';
 import { CLEAN, INDEXES, type User, ids, setUpUsers, user } from './test-support/indexed-users.ts';
-import { setUp } from './test-support/store-fixture.ts';
+import { setUp, track } from './test-support/store-fixture.ts';
 
 const RANKED = { ...INDEXES, rank: { key: ({ rank }: User): number => rank, unique: true } };
 
@@ -35,13 +36,6 @@ test('an interrupted backfill resumes, and its index is kept but not read meanwh
   const stop = new AbortController();
   await assert.rejects(next.migrate({ signal: stop.signal, onProgress: () => stop.abort() }), { code: 'cancelled', maybeApplied: true });
   await assert.rejects(next.by.rank.find(0), { kind: 'incomplete', index: 'rank' });
-  await assert.rejects(users.set('1', user('old')), { code: 'refused', kind: 'outdated', index: 'rank' });
-  await assert.rejects(
-    users.transaction(async (tx) => tx.delete('0')),
-    { kind: 'outdated' },
-  );
-  await assert.rejects(users.migrate(), { kind: 'outdated' });
-  await assert.rejects(users.verify({ repair: true }), { kind: 'outdated' });
   assert.equal((await users.by.email.find('early'))?.[0], '0');
   await next.set('1', user('behind', { rank: -2 }));
   const progress: MigrateProgress[] = [];
@@ -55,13 +49,14 @@ test('an interrupted backfill resumes, and its index is kept but not read meanwh
 });
 
 test('a duplicate or an unreadable record stops a migration until it is corrected or skipped', async (t) => {
-  const { kv, users, plain } = await setUpUsers(t);
+  const { kv, users, plain, count } = await setUpUsers(t);
   await users.setMany([['1', user('a')], ['2', user('b')]]); // prettier-ignore
+  const before = [await kv.get('users.index/state'), await count('users.index/')];
   const next = indexed(plain, { version: 2, indexes: RANKED });
   await assert.rejects(next.migrate(), { kind: 'duplicate', index: 'rank', message: /"users\/2" .* "users\/1"/ });
-  // The entry for the rank that this gives up belongs to the other record.
-  await next.set('2', user('b', { rank: 2 }));
-  await assert.rejects(next.set('3', user('c')), { kind: 'duplicate' });
+  // A library that cannot undo a migration can work with this definition too.
+  assert.deepEqual([await kv.get('users.index/state'), await count('users.index/')], before);
+  await users.set('2', user('b', { rank: 2 }));
   await kv.set('users/3', 'not JSON');
   await kv.set('users/4', 'null');
   await assert.rejects(next.migrate(), { code: 'unreadable', message: /"users\/3"/ });
@@ -98,7 +93,6 @@ test('a rewrite keeps indexes and TTLs, writes only what changes, and fences the
   await advance(5000);
   const broken = indexed(plain, { version: 2, indexes: INDEXES, rewrite: () => undefined as never });
   await assert.rejects(broken.migrate(), { code: 'unreadable', message: /"users\/1": rewrite: / });
-  await assert.rejects(indexed(plain, { version: 3, indexes: INDEXES }).migrate(), /rewrite of version 2 is unfinished/);
   const next = indexed(plain, { version: 3, indexes: INDEXES, rewrite: (old) => ({ ...old, email: old.email.toUpperCase() }) });
   await next.migrate();
   await assert.rejects(users.set('4', user('d')), { kind: 'outdated', index: undefined });
@@ -178,10 +172,140 @@ test('a record that is moved behind a running rewrite gets the new shape too', a
   const next = indexed(plain, { version: 2, indexes: INDEXES, rewrite: (old) => ({ ...old, team: 'new' }) });
   const stop = new AbortController();
   await assert.rejects(next.migrate({ signal: stop.signal, onProgress: () => stop.abort() }), { code: 'cancelled' });
+  await assert.rejects(indexed(plain, { version: 3, indexes: INDEXES }).migrate(), /rewrite of version 2 is unfinished/);
   await next.transaction(async (tx) => {
     tx.set('0', (await tx.get('1149')) as User);
     tx.delete('1149');
   });
   await next.migrate();
   assert.equal((await next.by.team.list({ prefix: ['new'] }).toArray()).length, 150);
+});
+
+test('a record does not delete the entry of its duplicate in an index that is being built', async (t) => {
+  const { users, plain } = await setUpUsers(t);
+  await fill(users, 150);
+  await users.set('2', user('late'));
+  const next = indexed(plain, { version: 2, indexes: RANKED });
+  const stop = new AbortController();
+  await assert.rejects(next.migrate({ signal: stop.signal, onProgress: () => stop.abort() }), { code: 'cancelled' });
+  await next.set('2', user('late', { rank: -1 }));
+  await assert.rejects(next.set('3', user('c')), { kind: 'duplicate', index: 'rank' });
+});
+
+test('a dry run names every record at fault, and neither it nor a rewrite that must fail changes anything', async (t) => {
+  const { kv, users, plain, admin } = await setUpUsers(t);
+  await fill(users, 150);
+  await users.setMany([['2', user('x', { rank: 1 })], ['3', user('y', { rank: 149 })]]); // prettier-ignore
+  await kv.set('users/4', 'not JSON');
+  const revision = async (): Promise<unknown> => (await admin.get('users/')).header?.revision;
+  const before = await revision();
+  const next = indexed(plain, { version: 2, indexes: RANKED });
+  const named = ({ errors }: { errors: readonly Error[] }): unknown => errors.map(({ message }) => message.match(/(?<=users\/)\d+/g));
+  assert.deepEqual(named(await next.migrate({ dryRun: true })), [['2', '1001'], ['3', '1149'], ['4']]);
+  assert.equal((await next.migrate({ dryRun: true, onUnreadable() {} })).errors.length, 2);
+  const rewriting = indexed(plain, { version: 2, indexes: RANKED, rewrite: (old) => ({ ...old, team: 'new' }) });
+  await assert.rejects(rewriting.migrate(), { kind: 'duplicate' });
+  assert.equal(await revision(), before);
+});
+
+test('the previous version waits for a running migration, and neither its writes nor its start undo it', async (t) => {
+  let gate: Deferred<void> | undefined;
+  let isHolding = false;
+  const { users, plain, until, count } = await setUpUsers(t, async (path, send) => {
+    // This holds up the migration's second scan.
+    if (path.endsWith('/Range') && gate !== undefined && !isHolding) {
+      isHolding = true;
+      await gate.promise;
+    }
+    return send();
+  });
+  await fill(users, 150);
+  const next = indexed(plain, { version: 2, indexes: RANKED });
+  const migration = track(next.migrate({ onProgress: () => void (gate ??= deferred()) }));
+  await until(() => isHolding);
+  const calls = [users.set('1', user('old')), users.migrate(), users.transaction(async (tx) => tx.delete('1000'))];
+  const tracked = calls.map(track);
+  await until(() => tracked.every(({ state }) => state !== 'pending'));
+  for (const call of calls) await assert.rejects(call, { kind: 'outdated', message: /is being migrated to version 2/ });
+  gate?.resolve();
+  await until(() => migration.state === 'resolved');
+  assert.deepEqual([await next.verify(), await count('users.index/running/')], [{ ...CLEAN, records: 150 }, 0]);
+});
+
+test('a write of the previous version succeeds if the migration for which it waits fails', async (t) => {
+  const { users, plain, until } = await setUpUsers(t);
+  await fill(users, 150);
+  await users.set('2', user('duplicate'));
+  let write: { state: string } | undefined;
+  const onProgress = (): void => void (write ??= track(users.delete('2')));
+  await assert.rejects(indexed(plain, { version: 2, indexes: RANKED }).migrate({ onProgress }), { kind: 'duplicate' });
+  await until(() => write?.state !== 'pending');
+  assert.equal(write?.state, 'resolved');
+});
+
+test('concurrent migrators rewrite each record once', async (t) => {
+  const { users, plain } = await setUpUsers(t);
+  await fill(users, 250);
+  const rewrite = (old: User): User => ({ ...old, rank: 100 * old.rank });
+  await Promise.all([1, 2, 3].map(() => indexed(plain, { version: 2, indexes: RANKED, rewrite }).migrate()));
+  assert.deepEqual(
+    (await plain.list().toArray()).map(([, { rank }]) => rank),
+    Array.from({ length: 250 }, (_, i) => 100 * i),
+  );
+});
+
+test('a changed function is rejected: on any record if the version is raised, and otherwise on a sample', async (t) => {
+  const { users, plain } = await setUpUsers(t);
+  await fill(users, 150);
+  const changed = (version: number, key: (value: User) => string): Promise<void> =>
+    indexed(plain, { version, indexes: { ...INDEXES, email: { key, unique: true } } }).migrate();
+  await users.update('1050', (old) => ({ ...(old as User), rank: -1 }));
+  const rejection = { kind: 'incomplete', index: 'email', message: /new name/ };
+  await assert.rejects(
+    changed(2, ({ email }) => email.replace(/^50@/, 'x')),
+    rejection,
+  );
+  await assert.rejects(
+    changed(1, ({ email }) => `${email}x`),
+    rejection,
+  );
+  await changed(2, (value) => value['email']);
+});
+
+test('an index on a computed default is rejected until a rewrite stores the default', async (t) => {
+  const { kv } = await setUp(t);
+  await kv.set('posts/a', '{}');
+  let clock = 0;
+  const plain = json<{ at?: number }>();
+  const posts = kv.space('posts/', {
+    encode: (post: { at?: number }) => plain.encode(post),
+    decode: (bytes: Uint8Array) => ({ at: clock++, ...plain.decode(bytes) }),
+  });
+  const indexes = { at: { key: ({ at }: { at?: number }) => at } };
+  await assert.rejects(indexed(posts, { version: 1, indexes }).migrate(), { name: 'TypeError', message: /"posts\/a" another key/ });
+  const stored = indexed(posts, { version: 1, indexes, rewrite: (value) => value });
+  await stored.migrate();
+  assert.equal((await stored.by.at.list().toArray()).length, 1);
+});
+
+test('a start repairs the indexes after an import, but not again for a duplicate that it cannot repair', async (t) => {
+  const { users, plain, warnings } = await setUpUsers(t);
+  await fill(plain, 150);
+  await plain.set('2', user('149@'));
+  await users.migrate();
+  assert.equal((await users.by.email.find('75@'))?.[0], '1075');
+  await users.migrate();
+  assert.equal(warnings.length, 1);
+  assert.match(warnings[0] as string, /lacked entries, .* could not add all: .*"users\/2"/);
+});
+
+test('concurrent writes and a reused key raise no alarm', async (t) => {
+  const { users, plain, advance, warnings } = await setUpUsers(t);
+  await users.set('1', user('expired'), { ttl: '10s' });
+  await advance(10_000);
+  await users.set('1', user('reused'));
+  assert.deepEqual(await users.verify(), { ...CLEAN, records: 1 });
+  const starts = track(users.migrate().then(() => indexed(plain, { version: 2, indexes: INDEXES }).migrate()));
+  for (let i = 0; starts.state === 'pending'; i++) await users.set('1', user(`${i}`));
+  assert.deepEqual([starts.state, warnings], ['resolved', []]);
 });

@@ -96,6 +96,7 @@ export type {
   Codec,
   ConnectOptions,
   ConnectTls,
+  DryRunResult,
   Duration,
   Entry,
   Guard,

@@ -10,7 +10,7 @@ import type { DeclaredIndex } from './declared-index.ts';
 import { migrate } from './migrate.ts';
 import { find, list } from './reads.ts';
 import { Table, rejectIncrement } from './table.ts';
-import type { Index, IndexDefinition, IndexedOptions, IndexedSpace } from './types.ts';
+import type { Index, IndexDefinition, IndexedOptions, IndexedSpace, MigrateOptions } from './types.ts';
 import { verify } from './verify.ts';
 import { clear, remove, set, setMany, touch, update } from './writes.ts';
 
@@ -54,7 +54,7 @@ export function indexed<V, K, I extends Readonly<Record<string, IndexDefinition<
     space() {
       throw new TypeError('space: an indexed space cannot contain another, whose keys would count as its records; use a separate prefix');
     },
-    migrate: (options = {}) => session.accept(() => migrate(table, options)),
+    migrate: ((options: MigrateOptions = {}) => session.accept(() => migrate(table, options))) as IndexedSpace<V, K, I>['migrate'],
     verify: (options = {}) => session.accept(() => verify(table, options)),
   };
   return registerSpace(result, table);

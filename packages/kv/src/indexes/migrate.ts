@@ -1,77 +1,147 @@
 // `IndexedSpace.migrate`. Each step is a function of the stored definition and commits only if that is unchanged, so any number
 // of processes can run them, and any can crash:
 //
-// 1. Store the new definition. From then on, writers keep the new indexes and leave the dropped ones alone.
-// 2. Delete the entries of the dropped indexes.
-// 3. Backfill the records in key order, and save the position after each chunk. Then mark the indexes as complete.
-import { hex, quote, utf8 } from '@distrokv/base';
+// 1. Check the existing indexes, and store the new definition together with the previous one. From then on, writers keep the
+//    new indexes.
+// 2. Backfill the records in key order, and save the position after each chunk. Then mark the indexes as complete, and forget the
+//    previous definition.
+// 3. Delete the entries of the indexes that only the previous definition had.
+//
+// Invariant: every write of a record keeps every index of the stored definition. A process that lacks an index never skips it.
+// It must first remove the index from the definition, which discards all that was built, and it may do so only while step 2 is
+// unfinished (`Table.loadWritable`). So an index cannot become complete with entries missing, and a library that knows nothing
+// of undoing is still fenced by `indexes` and `minVersion`.
+//
+// A migrator undoes step 1 if a record makes it fail. The previous version undoes it once no migrator is alive (migrators.ts),
+// and waits until then, so it cannot starve one.
+import { quote } from '@distrokv/base';
 import type { Call } from '../call.ts';
-import { type Range, narrow, prefixRange, singleKeyRange, successor } from '../key-range.ts';
+import { KvError, isPassing } from '../errors.ts';
+import { type Range, prefixRange, successor } from '../key-range.ts';
 import { checkOptions } from '../options.ts';
 import { warnIfRejected } from '../promises.ts';
-import { type Write, commit } from '../spaces/commit.ts';
+import { type Condition, type Write, commit } from '../spaces/commit.ts';
 import { scanRange } from '../spaces/listing.ts';
-import { readLatest } from '../spaces/reads.ts';
-import { Backfill, inSteps } from './backfill.ts';
+import { Backfill, Superseded, concernsRecord, ignoreSuperseded, inSteps } from './backfill.ts';
 import { entriesPrefix } from './declared-index.ts';
-import { type State, encodeState, nextState, parseJson } from './state.ts';
+import { faultsOf } from './dry-run.ts';
+import { Mismatches } from './mismatches.ts';
+import { Position } from './position.ts';
+import { type State, canWrite, finished, isUnfinished, started, undone, withoutRetiring } from './state.ts';
 import type { Table, View } from './table.ts';
-import type { MigrateOptions } from './types.ts';
+import type { DryRunResult, MigrateOptions } from './types.ts';
+import { verify } from './verify.ts';
 
 /** A crash repeats at most this many records. */
 const CHUNK = { mostKeys: 2000, isLatest: true } as const;
+const MAX_STARTS = 3;
 
-interface Progress {
-  /** The ID of the last finished record, in hexadecimal. */
-  readonly after: string;
-  readonly done: number;
+export async function migrate<V, K>(
+  table: Table<V, K>,
+  options: { readonly dryRun?: boolean } & MigrateOptions,
+): Promise<DryRunResult | undefined> {
+  checkOptions('migrate', options, { dryRun: true, onProgress: true, onUnreadable: true, signal: true });
+  const { dryRun = false } = options;
+  if (typeof dryRun !== 'boolean') throw new TypeError(`migrate: expected dryRun to be true or false, got ${typeof dryRun}`);
+  return inSteps((onCommit) => new Migration(table, options, onCommit).run(dryRun));
 }
 
-export async function migrate<V, K>(table: Table<V, K>, options: MigrateOptions): Promise<void> {
-  checkOptions('migrate', options, { onProgress: true, onUnreadable: true, signal: true });
-  await inSteps(async (onCommit) => {
-    for (;;) {
-      const view = await table.load(options);
-      const { state } = view;
-      const step = new Step(table, view, options, onCommit);
-      if (state === undefined || state.version < table.version) await step.advance(nextState(state, table));
-      else if (state.version > table.version) return void table.checkWritable(view);
-      else if (!isDeclared(table, view, state))
-        throw new TypeError(`migrate: ${quote(table.prefix)} has another definition under version ${state.version}; raise the version`);
-      else if (state.dropping.length > 0) await step.drop(state);
-      else if (state.rewriting || view.complete.length < view.kept.length) await step.backfill(state);
-      else return;
-    }
-  });
-}
-
-/** A rewrite may be removed from a definition once it has run. */
-function isDeclared<V, K>({ indexes, rewrite, version }: Table<V, K>, { isWritable, kept }: View<V>, state: State): boolean {
-  return isWritable && kept.length === indexes.length && (rewrite === undefined ? !state.rewriting : state.minVersion === version);
-}
-
-/** The work under one revision of the definition. It ends early if another process changes that. */
-class Step<V, K> {
+class Migration<V, K> {
   readonly #table: Table<V, K>;
-  readonly #view: View<V>;
   readonly #options: MigrateOptions;
   readonly #call: Call;
   readonly #onCommit: () => void;
+  /** Set while this call counts as a live migrator. */
+  #leave: (() => Promise<void>) | undefined;
+  #starts = 0;
 
-  constructor(table: Table<V, K>, view: View<V>, options: MigrateOptions, onCommit: () => void) {
+  constructor(table: Table<V, K>, options: MigrateOptions, onCommit: () => void) {
     this.#table = table;
-    this.#view = view;
     this.#options = options;
     this.#call = { signal: options.signal };
     this.#onCommit = onCommit;
   }
 
-  async advance(state: State): Promise<void> {
-    const { stateKey, progressKey } = this.#table;
-    await this.#commit([{ key: stateKey, value: encodeState(state) }, { deleteRange: singleKeyRange(progressKey) }]);
+  async run(isDry: boolean): Promise<DryRunResult | undefined> {
+    try {
+      for (;;) {
+        const view = await this.#table.load(this.#call);
+        const result = await (isDry ? this.#dryRun(view) : this.#step(view)).catch(ignoreSuperseded);
+        if (typeof result === 'object') return result;
+        if (result === 'done') return undefined;
+      }
+    } catch (error) {
+      // An outage or a signal must not be followed by a wait for the server.
+      if (isPassing(error) || this.#call.signal?.aborted === true) void this.#leaveNow();
+      throw error;
+    } finally {
+      await this.#leaveNow();
+    }
   }
 
-  async drop(state: State): Promise<void> {
+  async #step(view: View<V>): Promise<'done' | 'more'> {
+    const [table, { state }] = [this.#table, view];
+    if (state === undefined || state.version < table.version) {
+      await this.#start(view);
+      return 'more';
+    }
+    // If this undoes an abandoned migration, that may leave work for this version.
+    if (state.version > table.version)
+      return view.isWritable ? this.#checkSample(view).then(() => 'done') : table.loadWritable(this.#call).then(() => 'more');
+    this.#checkDeclared(view, state);
+    if (state.previous !== undefined) await this.#join();
+    if (state.dropping.length > 0) await this.#drop(view, state);
+    else if (isUnfinished(state)) await this.#backfill(view, state).catch((error: unknown) => this.#giveUp(view, state, error));
+    else return this.#checkSample(view).then(() => 'done');
+    return 'more';
+  }
+
+  async #dryRun(view: View<V>): Promise<DryRunResult> {
+    const [table, { state }] = [this.#table, view];
+    const isNew = state === undefined || state.version < table.version;
+    const next = isNew ? started(state, table) : state;
+    if (next.version > table.version) table.checkWritable(view);
+    else if (!isNew) this.#checkDeclared(view, next);
+    const mismatches = new Mismatches(table, view, this.#call);
+    const errors: KvError[] = [];
+    for await (const error of mismatches.all(next.rewriting)) errors.push(error);
+    if (next.version > table.version) return { errors };
+    await mismatches.checkDeterministic(next.rewriting);
+    for await (const error of faultsOf(table, view, next.rewriting, this.#call)) if (!this.#skips(error)) errors.push(error);
+    return { errors };
+  }
+
+  /** A rewrite may be removed from a definition once it has run. */
+  #checkDeclared({ kept }: View<V>, state: State): void {
+    const { indexes, rewrite, version, prefix } = this.#table;
+    const own = withoutRetiring(state);
+    const hasIndexes = canWrite(this.#table, own) && kept.length === indexes.length && own.indexes.length === indexes.length;
+    if (!hasIndexes || (rewrite === undefined ? state.rewriting : state.minVersion !== version))
+      throw new TypeError(`migrate: ${quote(prefix)} has another definition under version ${version}; raise the version`);
+  }
+
+  async #start(view: View<V>): Promise<void> {
+    const table = this.#table;
+    const state = started(view.state, table);
+    const mismatches = new Mismatches(table, view, this.#call);
+    for await (const error of mismatches.all(state.rewriting)) throw error;
+    await mismatches.checkDeterministic(state.rewriting);
+    // A rewritten record cannot be restored. And a migration that keeps being undone may have failed in other processes.
+    const isStarved = ++this.#starts > MAX_STARTS;
+    for await (const error of state.rewriting || isStarved ? faultsOf(table, view, state.rewriting, this.#call) : []) {
+      if (this.#skips(error)) continue;
+      // Another migrator may have rewritten the record meanwhile.
+      throw (await table.load(this.#call)).modRevision === view.modRevision ? error : new Superseded();
+    }
+    if (isStarved) {
+      const remedy = 'call migrate from a process that does not stall for seconds, or stop the processes of earlier versions';
+      throw new KvError('conflict', `other processes keep undoing the migration of ${quote(table.prefix)} as abandoned; ${remedy}`);
+    }
+    if (state.previous !== undefined) await this.#join();
+    if (!(await this.#store(view, state))) this.#starts--;
+  }
+
+  async #drop(view: View<V>, state: State): Promise<void> {
     const { session, allEntries } = this.#table;
     const ranges = state.dropping.map((name) => prefixRange(entriesPrefix(allEntries, name)));
     let [done, total] = [0, 0];
@@ -80,48 +150,87 @@ class Step<V, K> {
       for await (const { pairs } of scanRange(session, range, this.#call, { ...CHUNK, keysOnly: true })) {
         const [first, last] = [pairs[0], pairs.at(-1)];
         if (first === undefined || last === undefined) break;
-        if (!(await this.#commit([{ deleteRange: { key: first.key, rangeEnd: successor(last.key) } }]))) return;
+        await this.#commit([view.condition], { deleteRange: { key: first.key, rangeEnd: successor(last.key) } });
         done += pairs.length;
         warnIfRejected(session.env, 'onProgress', this.#options.onProgress?.({ step: 'drop', done, total: Math.max(done, total) }));
       }
     }
-    await this.advance({ ...state, dropping: [] });
+    await this.#store(view, { ...state, dropping: [] });
   }
 
-  async backfill(state: State): Promise<void> {
-    const [table, { kept, complete }, { onUnreadable, onProgress }] = [this.#table, this.#view, this.#options];
-    const backfill = new Backfill(table, {
-      fill: kept.filter((index) => !complete.includes(index)),
-      rewrites: state.rewriting,
+  async #backfill(view: View<V>, state: State): Promise<void> {
+    const [table, { onUnreadable, onProgress }] = [this.#table, this.#options];
+    const position = await Position.read(table, this.#call);
+    const backfill = new Backfill(table, view, {
+      fill: view.kept.filter((index) => !view.complete.includes(index)),
+      rewriteAt: state.rewriting ? position : undefined,
       call: this.#call,
       onCommit: this.#onCommit,
-      onRejected(error) {
-        if (error.code !== 'unreadable' || onUnreadable === undefined) throw error;
-        warnIfRejected(table.session.env, 'onUnreadable', onUnreadable(error));
+      onRejected: (error) => {
+        if (!this.#skips(error)) throw error;
+        warnIfRejected(table.session.env, 'onUnreadable', onUnreadable?.(error));
       },
     });
-    const saved = await this.#readProgress();
-    const range = narrow(table.range({}), saved && successor(table.keyOf(Buffer.from(saved.after, 'hex'))));
-    let done = saved?.done ?? 0;
-    const total = done + (await this.#count(range));
-    for await (const { pairs, more } of scanRange(table.session, range, this.#call, CHUNK)) {
+    const total = position.done + (await this.#count(position.remaining));
+    for await (const { pairs, more } of scanRange(table.session, position.remaining, this.#call, CHUNK)) {
       await backfill.run(pairs);
-      done += pairs.length;
+      const done = (position.done += pairs.length);
       const last = pairs.at(-1);
       if (more && last !== undefined) {
-        const progress: Progress = { after: hex(table.idOf(last.key)), done };
-        if (!(await this.#commit([{ key: table.progressKey, value: utf8(JSON.stringify(progress)) }]))) return;
+        // Only a rewrite is harmed by a position that moves back.
+        const { condition, write, onCommit } = position.moveAfter(last.key);
+        onCommit(await this.#commit(state.rewriting ? [view.condition, condition] : [view.condition], write));
       }
       warnIfRejected(table.session.env, 'onProgress', onProgress?.({ step: 'backfill', done, total: more ? Math.max(done, total) : done }));
     }
-    await this.advance({ ...state, rewriting: false, indexes: state.indexes.map((index) => ({ ...index, complete: true })) });
+    await this.#store(view, finished(state));
   }
 
-  /** Starting over is always safe, so a damaged position is ignored. */
-  async #readProgress(): Promise<Progress | undefined> {
-    const [pair] = await readLatest(this.#table.session, [this.#table.progressKey], this.#call);
-    const progress = (pair && parseJson(pair.value)) as Partial<Progress> | undefined;
-    return typeof progress?.after === 'string' && typeof progress.done === 'number' ? (progress as Progress) : undefined;
+  /** Undoes the migration if a record is at fault. After any other error, a later call can resume it. */
+  async #giveUp(view: View<V>, state: State, error: unknown): Promise<never> {
+    if (error instanceof KvError && concernsRecord(error)) {
+      // If this fails too, the migration is abandoned, and the record's error is still the one to report.
+      await this.#undo(view, state).catch(() => undefined);
+    }
+    throw error as Error;
+  }
+
+  async #undo(view: View<V>, state: State): Promise<void> {
+    if (!(await this.#store(view, undone(state)))) return;
+    const restored = await this.#table.load(this.#call);
+    if (restored.state !== undefined) await this.#drop(restored, restored.state);
+  }
+
+  /** Repairs the indexes if a sample lacks entries, unless their function has changed. */
+  async #checkSample(view: View<V>): Promise<void> {
+    const table = this.#table;
+    const found = await new Mismatches(table, view, this.#call).sample();
+    if (found === undefined) return;
+    if (found.isChanged) throw found.error;
+    const warn = (outcome: string): void =>
+      table.session.env.warn?.(`the index ${found.error.index} of ${quote(table.prefix)} lacked entries, as after an import; ${outcome}`);
+    try {
+      const { missing, errors } = await verify(table, { repair: true, ...this.#call });
+      warn(`migrate has found ${missing} and ${errors[0] === undefined ? 'added them' : `could not add all: ${errors[0].message}`}`);
+    } catch (error) {
+      // A process that may only read, or whose store is full, can still start.
+      if (!(error instanceof KvError && error.code === 'refused')) throw error;
+      warn(`call verify({ repair: true }), which has failed here: ${error.message}`);
+    }
+  }
+
+  #skips(error: KvError): boolean {
+    return error.code === 'unreadable' && this.#options.onUnreadable !== undefined;
+  }
+
+  async #join(): Promise<void> {
+    this.#leave ??= await this.#table.migrators.join(this.#call);
+  }
+
+  async #leaveNow(): Promise<void> {
+    const leave = this.#leave;
+    this.#leave = undefined;
+    await leave?.();
   }
 
   /** Only `onProgress` needs it. */
@@ -132,12 +241,21 @@ class Step<V, K> {
     return (await session.readInBulk(this.#call, (signal) => session.client.get(range.key, { ...request, ...signal }))).count;
   }
 
-  /** Returns false if the definition has changed. `close` ends a migration here instead of waiting for it. */
-  async #commit(writes: readonly Write[]): Promise<boolean> {
+  /** Returns false if the definition has changed. `close` ends a migration here and in `#commit`, instead of waiting for it. */
+  async #store(view: View<V>, state: State): Promise<boolean> {
+    this.#table.session.throwIfNotAccepting();
+    const isStored = await this.#table.store(view, state, this.#call);
+    if (isStored) this.#onCommit();
+    return isStored;
+  }
+
+  /** Returns the revision of the commit. */
+  async #commit(conditions: readonly Condition[], write: Write): Promise<number> {
     const { session } = this.#table;
     session.throwIfNotAccepting();
-    const { error } = await commit(session, [this.#view.condition], writes, this.#call);
-    if (error === undefined) this.#onCommit();
-    return error === undefined;
+    const outcome = await commit(session, conditions, [write], this.#call);
+    if (outcome.error) throw new Superseded();
+    this.#onCommit();
+    return outcome.response.header?.revision ?? 0;
   }
 }

@@ -35,7 +35,7 @@ export interface Plan {
   readonly duplicate?: IndexError;
 }
 
-interface Entry<V> {
+export interface Entry<V> {
   readonly index: DeclaredIndex<V>;
   readonly key: Uint8Array;
   readonly change: RecordChange;
@@ -52,6 +52,8 @@ export interface Fill<V> {
   readonly indexes: readonly DeclaredIndex<V>[];
   /** Leaves out the entries that cannot be computed. A record that is skipped needs the others, because writes assume them. */
   readonly isPartial?: boolean;
+  /** Requires the entries of unique indexes to be absent, instead of reading them. */
+  readonly assumesFree?: boolean;
 }
 
 /** Throws if a new value cannot be indexed. The changes must have distinct keys. */
@@ -84,7 +86,7 @@ export async function planChanges<V, K>(
     for (const [name, entry] of before ?? []) if (after?.has(name) !== true) removed.push(entry);
   }
   const claimed = added.filter(({ index }) => index.isUnique);
-  const duplicate = claimed.length === 0 ? undefined : await claim(table, claimed, changes, conditions, call);
+  const duplicate = claimed.length === 0 ? undefined : await claim(table, claimed, changes, conditions, call, fill?.assumesFree);
   if (duplicate !== undefined) return { conditions, writes: [], duplicate };
   // Two records may exchange their keys in a unique index.
   const passedOn = new Set(removed.length === 0 ? [] : claimed.map(({ key }) => mapKeyOf(key)));
@@ -179,6 +181,7 @@ async function claim<V, K>(
   changes: readonly RecordChange[],
   conditions: Condition[],
   call: Call,
+  assumesFree = false,
 ): Promise<IndexError | undefined> {
   const claimants = new Map<string, Entry<V>>();
   for (const entry of claimed) {
@@ -187,11 +190,7 @@ async function claim<V, K>(
     if (rival !== undefined) return duplicateOf(entry, rival.change.key);
     claimants.set(name, entry);
   }
-  const stored = await readLatest(
-    table.session,
-    claimed.map(({ key }) => key),
-    call,
-  );
+  const stored = await readLatest(table.session, assumesFree ? [] : claimed.map(({ key }) => key), call);
   const owned: { readonly entry: Entry<V>; readonly ownerKey: Uint8Array }[] = [];
   for (const [i, entry] of claimed.entries()) {
     const pair = stored[i];
@@ -224,7 +223,7 @@ function mayHave<V, K>(table: Table<V, K>, { index, key, id }: Entry<V>, value: 
   }
 }
 
-function duplicateOf<V>({ index, change }: Entry<V>, ownerKey: Uint8Array): IndexError {
+export function duplicateOf<V>({ index, change }: Entry<V>, ownerKey: Uint8Array): IndexError {
   const message = `${quote(change.key)} cannot have the same key as ${quote(ownerKey)} in the unique index ${index.name}; change one of them`;
   return new IndexError('duplicate', message, { index: index.name, key: ownerKey });
 }

@@ -11,15 +11,22 @@ export interface StoredIndex {
   readonly complete: boolean;
 }
 
-export interface State {
-  readonly format: 1;
+interface Definition {
   readonly version: number;
   /** The version of the last rewrite. Earlier ones would write the old shape. */
   readonly minVersion: number;
   readonly rewriting: boolean;
   readonly indexes: readonly StoredIndex[];
-  /** The names of indexes whose entries are still to be deleted. */
+}
+
+export interface State extends Definition {
+  readonly format: 1;
+  /** The names of indexes whose entries are still to be deleted. One that is also in `indexes` is built afterward. */
   readonly dropping: readonly string[];
+  /** While a migration is unfinished, the definition that returns if it is undone. */
+  readonly previous?: Definition | undefined;
+  /** While a migration is unfinished, the names of those `indexes` that are dropped when it finishes. */
+  readonly retiring?: readonly string[] | undefined;
 }
 
 /** What this process declares. */
@@ -35,8 +42,10 @@ export function encodeState(state: State): Uint8Array {
 
 export function decodeState(key: Uint8Array, value: Uint8Array): State {
   const state = parseJson(value) as Partial<State> | undefined;
-  if (state?.format === 1 && Number.isInteger(state.version) && Array.isArray(state.indexes) && Array.isArray(state.dropping))
-    return state as State;
+  if (state?.format === 1 && Number.isInteger(state.version) && Array.isArray(state.indexes) && Array.isArray(state.dropping)) {
+    // A library that does not know these two fields copies them when it finishes a migration.
+    return isUnfinished(state as State) ? (state as State) : { ...(state as State), previous: undefined, retiring: undefined };
+  }
   const remedy = 'upgrade this package if a later release has written it, or else delete the key and call migrate';
   throw new KvError('unreadable', `cannot decode the definition of indexes in ${quote(key)}; ${remedy}`, { key });
 }
@@ -54,8 +63,17 @@ export function declares({ version, indexes }: Declaration, stored: StoredIndex)
   return version >= stored.since && indexes.some(({ name, isUnique }) => name === stored.name && isUnique === stored.unique);
 }
 
+/** Returns whether a process with this declaration can keep everything that the state promises. */
+export function canWrite(declared: Declaration, state: State): boolean {
+  return declared.version >= state.minVersion && state.indexes.every((index) => declares(declared, index));
+}
+
+export function isUnfinished({ rewriting, indexes }: Definition): boolean {
+  return rewriting || indexes.some(({ complete }) => !complete);
+}
+
 /** Returns the state in which a migration to a higher version starts. Throws a TypeError if it would lose something. */
-export function nextState(old: State | undefined, declared: Declaration): State {
+export function started(old: State | undefined, declared: Declaration): State {
   const { version } = declared;
   const rewriting = declared.rewrite !== undefined;
   if (old?.rewriting === true && !rewriting)
@@ -66,7 +84,47 @@ export function nextState(old: State | undefined, declared: Declaration): State 
       throw new TypeError(`migrate: the index ${name} is stored with unique: ${stored.unique}; to change that, give it a new name`);
     return stored ?? { name, unique: isUnique, since: version, complete: false };
   });
-  const dropped = (old?.indexes ?? []).filter((index) => !indexes.includes(index)).map(({ name }) => name);
-  const dropping = [...new Set([...(old?.dropping ?? []), ...dropped])];
-  return { format: 1, version, minVersion: rewriting ? version : (old?.minVersion ?? 1), rewriting, indexes, dropping };
+  const next = { version, minVersion: rewriting ? version : (old?.minVersion ?? 1), rewriting, indexes };
+  if (old === undefined || !isUnfinished(next)) return replaced(old, next);
+  // A rewrite changes records, and this version cannot keep an index that it does not declare.
+  const retiring = rewriting ? [] : old.indexes.filter((index) => index.complete && !indexes.includes(index));
+  return {
+    ...replaced(old, { ...next, indexes: [...indexes, ...retiring] }),
+    previous: old.previous ?? definitionOf(old),
+    retiring: retiring.map(({ name }) => name),
+  };
+}
+
+/** Returns the state after the backfill. */
+export function finished(state: State): State {
+  const indexes = withoutRetiring(state).indexes.map((index) => ({ ...index, complete: true }));
+  return replaced(state, { ...definitionOf(state), rewriting: false, indexes });
+}
+
+/** Returns the state in which the version that is being built can write, and the previous one has lost its own indexes. */
+export function withoutRetiring(state: State): State {
+  const { retiring = [] } = state;
+  const indexes = state.indexes.filter(({ name }) => !retiring.includes(name));
+  return { ...state, indexes, dropping: [...state.dropping, ...retiring], retiring: [] };
+}
+
+/**
+ * Returns the state without the work of an unfinished migration, under the previous definition if there is one. An index that
+ * the migration has already dropped returns as incomplete.
+ */
+export function undone(state: State): State {
+  const definition = state.previous ?? state;
+  const isIntact = ({ name }: StoredIndex): boolean => state.indexes.some((index) => index.name === name && index.complete);
+  const indexes = definition.indexes.map((index) => ({ ...index, complete: isIntact(index) }));
+  return replaced(state, { ...definitionOf(definition), indexes });
+}
+
+/** Only the entries of an index that is complete in `next` are kept. Nobody knows which function has computed the others. */
+function replaced(old: State | undefined, next: Definition): State {
+  const lost = (old?.indexes ?? []).filter(({ name }) => !next.indexes.some((index) => index.name === name && index.complete));
+  return { format: 1, ...next, dropping: [...new Set([...(old?.dropping ?? []), ...lost.map(({ name }) => name)])] };
+}
+
+function definitionOf({ version, minVersion, rewriting, indexes }: Definition): Definition {
+  return { version, minVersion, rewriting, indexes };
 }

@@ -1,17 +1,23 @@
 // The namespace of an indexed space. It adds this process's definition, and the stored one as it was last seen.
 import { concatBytes, quote, utf8 } from '@distrokv/base';
 import type { Call } from '../call.ts';
+import { singleKeyRange } from '../key-range.ts';
 import { checkOptions } from '../options.ts';
-import { type Condition, unchanged } from '../spaces/commit.ts';
+import { type Condition, commit, unchanged } from '../spaces/commit.ts';
 import { Namespace } from '../spaces/namespace.ts';
 import { type Stored, readLatest } from '../spaces/reads.ts';
 import { checkUpdateResult } from '../spaces/update.ts';
 import { DeclaredIndex } from './declared-index.ts';
 import { IndexError } from './index-error.ts';
-import { type State, declares, decodeState } from './state.ts';
+import { Migrators } from './migrators.ts';
+import { type State, canWrite, declares, decodeState, encodeState, undone, withoutRetiring } from './state.ts';
 import type { IndexDefinition, IndexedOptions } from './types.ts';
 
 const SLASH = 0x2f;
+/** How long an older process waits for a migration to fail. It is more than it takes to notice a crash. */
+const MAX_WAIT_MS = 10_000;
+const FIRST_POLL_MS = 10;
+const MAX_POLL_MS = 250;
 
 /** One revision of the stored definition, as this process understands it. */
 export interface View<V> {
@@ -34,7 +40,10 @@ export class Table<V, K> extends Namespace<V, K> {
   readonly progressKey: Uint8Array;
   /** The prefix of the entries of all indexes. */
   readonly allEntries: Uint8Array;
+  readonly migrators: Migrators;
   #view: View<V> | undefined;
+  /** All calls share one deadline for each revision of the definition, so that they do not pile up behind a long migration. */
+  #waiting = { modRevision: 0, sinceMs: 0 };
 
   constructor(
     { session, prefix, values, keys }: Namespace<V, K>,
@@ -56,6 +65,7 @@ export class Table<V, K> extends Namespace<V, K> {
     this.stateKey = own('state');
     this.progressKey = own('progress');
     this.allEntries = own('by/');
+    this.migrators = new Migrators(session, own('running/'));
     this.indexes = Object.entries(indexes).map(([name, definition]) => new DeclaredIndex(name, definition, this.allEntries));
   }
 
@@ -98,7 +108,7 @@ export class Table<V, K> extends Namespace<V, K> {
       modRevision,
       kept: this.indexes.filter(({ name }) => known.some((index) => index.name === name)),
       complete: this.indexes.filter(({ name }) => known.some((index) => index.name === name && index.complete)),
-      isWritable: state !== undefined && known.length === state.indexes.length && this.version >= state.minVersion,
+      isWritable: state !== undefined && canWrite(this, state),
       condition: {
         ...isUnchanged,
         diagnose: (found) => {
@@ -113,24 +123,56 @@ export class Table<V, K> extends Namespace<V, K> {
 
   /** Returns a definition to write under, which its condition will validate. Throws an IndexError if the current one forbids that. */
   async viewForWrite(call: Call): Promise<View<V>> {
-    return this.#view?.isWritable === true ? this.#view : this.checkWritable(await this.load(call));
+    return this.#view?.isWritable === true ? this.#view : this.loadWritable(call);
+  }
+
+  /** Like `viewForWrite`, but reads the definition. If an unfinished migration is in the way, it waits for that or undoes it. */
+  async loadWritable(call: Call): Promise<View<V>> {
+    for (let pollMs = FIRST_POLL_MS; ; pollMs = Math.min(MAX_POLL_MS, 2 * pollMs)) {
+      const view = await this.load(call);
+      const { state } = view;
+      if (view.isWritable || state?.previous === undefined) return this.checkWritable(view);
+      if (canWrite(this, withoutRetiring(state))) await this.store(view, withoutRetiring(state), call);
+      else if (!canWrite(this, undone(state))) return this.checkWritable(view);
+      else if (await this.migrators.isAnyAlive(call)) await this.#pause(view, pollMs, call);
+      else if (await this.store(view, undone(state), call, [this.migrators.noneAlive]))
+        this.session.env.warn?.(`the migration of ${quote(this.prefix)} to version ${state.version} was abandoned, and has been undone`);
+    }
+  }
+
+  async #pause(view: View<V>, ms: number, { signal }: Call): Promise<void> {
+    const { session } = this;
+    const nowMs = session.env.clock.monotonicMs();
+    if (this.#waiting.modRevision !== view.modRevision) this.#waiting = { modRevision: view.modRevision, sinceMs: nowMs };
+    if (nowMs - this.#waiting.sinceMs >= MAX_WAIT_MS) throw this.#outdated(view.state as State, 'is being migrated to');
+    session.checkGrace(this.#waiting.sinceMs);
+    await session.keepProcessAlive(() => session.sleep(ms, signal));
+  }
+
+  /** Replaces the definition, and forgets the position of its backfill. Returns false if it has changed, or a condition fails. */
+  async store(view: View<V>, state: State, call: Call, conditions: readonly Condition[] = []): Promise<boolean> {
+    const writes = [{ key: this.stateKey, value: encodeState(state) }, { deleteRange: singleKeyRange(this.progressKey) }];
+    return (await commit(this.session, [view.condition, ...conditions], writes, call)).error === undefined;
   }
 
   checkWritable(view: View<V>): View<V> {
     const { state, isWritable } = view;
     if (isWritable) return view;
-    const space = quote(this.prefix);
-    if (state === undefined) throw new IndexError('incomplete', `${space} has no stored definition of its indexes; call migrate first`);
+    if (state !== undefined) throw this.#outdated(state, 'is at');
+    throw new IndexError('incomplete', `${quote(this.prefix)} has no stored definition of its indexes; call migrate first`);
+  }
+
+  #outdated(state: State, verb: string): IndexError {
     const index = state.indexes.find((each) => !declares(this, each))?.name;
     const lacks = index === undefined ? `the rewrite of version ${state.minVersion}` : `the index ${index} as it is stored`;
     const remedy =
       this.version < state.version
-        ? 'deploy the current definition'
+        ? `deploy the current definition, or roll back by calling migrate with this one as version ${state.version + 1}`
         : this.version > state.version
           ? 'call migrate'
           : 'raise the version, and call migrate';
-    const message = `${space} is at version ${state.version}, and this process's version ${this.version} lacks ${lacks}; ${remedy}`;
-    throw new IndexError('outdated', message, index === undefined ? {} : { index });
+    const message = `${quote(this.prefix)} ${verb} version ${state.version}, and this process's version ${this.version} lacks ${lacks}; ${remedy}`;
+    return new IndexError('outdated', message, index === undefined ? {} : { index });
   }
 }
 

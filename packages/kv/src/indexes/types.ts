@@ -54,12 +54,15 @@ export interface IndexedOptions<V, I> {
 export interface IndexedSpace<V, K, I> extends Space<V, K> {
   /** The indexes, by name. */
   readonly by: { readonly [N in keyof I]: Index<V, K, KeyOf<I[N]>> };
+  /** Changes nothing, and returns an error for each record that would make the migration fail. */
+  migrate(options: { readonly dryRun: true } & MigrateOptions): Promise<DryRunResult>;
   /**
    * Brings the store to this definition: drops and builds indexes, and applies `rewrite`. It is safe beside writers and other
    * calls of `migrate`, and a later call resumes an interrupted one. It does nothing if the store has a later version under
-   * which this process can still write.
+   * which this process can still write. If a record makes it fail, the previous definition stays in force.
    *
-   * @throws {@link IndexError} `duplicate` if existing records violate a new unique index, or `outdated`.
+   * @throws {@link IndexError} `duplicate` if existing records violate a new unique index, `incomplete` if an existing index does
+   * not match its function, or `outdated`.
    * @throws {@link KvError} `unreadable` if a record cannot be decoded and there is no `onUnreadable`.
    */
   migrate(options?: MigrateOptions): Promise<void>;
@@ -90,6 +93,12 @@ export interface Index<V, K, X> {
 export interface MigrateOptions extends SkipUnreadable, Call {
   /** Called after each batch. */
   readonly onProgress?: ((progress: MigrateProgress) => void) | undefined;
+}
+
+/** What a dry run of {@link IndexedSpace.migrate} has found. */
+export interface DryRunResult {
+  /** All duplicates, records that cannot be read, rewritten or indexed, and records that an existing index lacks. */
+  readonly errors: readonly KvError[];
 }
 
 /** How far {@link IndexedSpace.migrate} has come. */

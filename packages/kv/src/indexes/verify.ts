@@ -9,7 +9,7 @@ import { checkOptions } from '../options.ts';
 import { commit, unchanged } from '../spaces/commit.ts';
 import { type Chunk, scanRange } from '../spaces/listing.ts';
 import { type Stored, readExpiries, readKeys, readLatest } from '../spaces/reads.ts';
-import { Backfill, inSteps, unindexable } from './backfill.ts';
+import { Backfill, ignoreSuperseded, inSteps, unindexable } from './backfill.ts';
 import type { DeclaredIndex } from './declared-index.ts';
 import { entriesOf } from './plan.ts';
 import type { Table, View } from './table.ts';
@@ -24,14 +24,20 @@ const MAX_COMPARED_EXPIRIES = 2048;
 export async function verify<V, K>(table: Table<V, K>, options: VerifyOptions): Promise<VerifyResult> {
   const { repair = false, signal } = checkOptions('verify', options, { repair: true, signal: true });
   return inSteps(async (onCommit) => {
-    for (let view = table.checkWritable(await table.load({ signal })); ;) {
-      const result = await new Verification(table, view, { signal }, repair ? onCommit : undefined).run();
+    for (let view = await load(table, { signal }); ;) {
+      const result = await new Verification(table, view, { signal }, repair ? onCommit : undefined).run().catch(ignoreSuperseded);
       // The entries of an index that was dropped meanwhile have been counted as missing.
-      const latest = table.checkWritable(await table.load({ signal }));
-      if (view.complete.every((index) => latest.complete.includes(index))) return result;
+      const latest = await load(table, { signal });
+      if (result !== undefined && view.complete.every((index) => latest.complete.includes(index))) return result;
       view = latest;
     }
   });
+}
+
+/** A repair changes no record, so a version that `migrate` has refused can make it without declaring every stored index. */
+async function load<V, K>(table: Table<V, K>, call: Call): Promise<View<V>> {
+  const view = await table.load(call);
+  return view.isWritable || (view.state !== undefined && view.state.version <= table.version) ? view : table.loadWritable(call);
 }
 
 /** An entry that a record should have, and has. */
@@ -42,6 +48,7 @@ interface Match {
 
 class Verification<V, K> {
   readonly #table: Table<V, K>;
+  readonly #view: View<V>;
   readonly #indexes: readonly DeclaredIndex<V>[];
   readonly #call: Call;
   /** Undefined unless it repairs. */
@@ -50,6 +57,7 @@ class Verification<V, K> {
 
   constructor(table: Table<V, K>, view: View<V>, call: Call, onCommit: (() => void) | undefined) {
     this.#table = table;
+    this.#view = view;
     this.#indexes = view.complete;
     this.#call = call;
     this.#onCommit = onCommit;
@@ -60,7 +68,7 @@ class Verification<V, K> {
     for (const index of this.#indexes)
       for await (const chunk of scanRange(table.session, prefixRange(index.prefix), call, CHUNK)) await this.#checkEntries(index, chunk);
     const onRejected = (error: KvError): void => this.#report(error);
-    const backfill = onCommit && new Backfill(table, { fill: this.#indexes, rewrites: false, call, onRejected, onCommit });
+    const backfill = onCommit && new Backfill(table, this.#view, { fill: this.#indexes, call, onRejected, onCommit });
     for await (const chunk of scanRange(table.session, table.range({}), call, CHUNK)) {
       const lacking = await this.#checkRecords(chunk);
       await backfill?.run(lacking);
@@ -73,7 +81,11 @@ class Verification<V, K> {
       pairs.map(({ value }) => this.#table.keyOf(value)),
       revision,
     );
-    const stale = pairs.filter((entry, i) => this.#isStale(index, entry, records[i]));
+    const stale = pairs.filter((entry, i) => {
+      // The entry's own record has expired, and another has taken its key.
+      const isReused = entry.lease === KEY_EXPIRY_LEASE && (records[i]?.createRevision ?? 0) > entry.modRevision;
+      return !isReused && this.#isStale(index, entry, records[i]);
+    });
     this.#result.stale += stale.length;
     while (this.#onCommit !== undefined && stale.length > 0) {
       const results = await Promise.allSettled(stale.splice(0, CONCURRENT_DELETIONS).map(({ key }) => this.#deleteIfStale(index, key)));
@@ -155,7 +167,7 @@ class Verification<V, K> {
   }
 
   /** `close` ends a verification here instead of waiting for it. */
-  async #readAt(keys: readonly Uint8Array[], revision: number): Promise<(Stored | undefined)[]> {
+  async #readAt(keys: readonly Uint8Array[], revision: number): ReturnType<typeof readKeys> {
     this.#table.session.throwIfNotAccepting();
     return readKeys(this.#table.session, keys, revision, this.#call).catch((error: unknown) => {
       throw orRolledBack(error);

@@ -20,10 +20,12 @@ const VERSIONS: readonly (readonly IndexName[])[] = [
 ];
 /** More than the first chunk of a backfill. Writers use every tenth ID. */
 const INITIAL_RECORDS = 120;
-const WRITERS = 3;
+const WRITERS = 4;
 const LEAST_CALLS = 25;
 const MAX_TTL_MS = 4000;
 const MIGRATION_MS = 120_000;
+/** Long enough for the writers of the previous version to undo a migration. */
+const ABANDONED_MS = 7000;
 const END_KEY = 'people~end';
 
 type People = IndexedSpace<Person, string, typeof INDEXES>;
@@ -36,9 +38,10 @@ export async function recordsScenario(world: World): Promise<void> {
   for (const version of [2, 3]) {
     const leader = await untilLeader(world);
     let isOver = false;
-    const writing = Promise.all(range(WRITERS).map(() => run.work(version, () => isOver)));
+    const writing = Promise.all(range(WRITERS).map((i) => run.work(version - (i % 2), () => isOver)));
+    const migrating = run.abandon(version).then(() => Promise.all([run.migrate(version), run.migrate(version)]));
     const fault = world.sleep(400 * world.random.float()).then(() => injectFault(world, leader));
-    await Promise.all([writing, fault, Promise.all([run.migrate(version), run.migrate(version)]).then(() => (isOver = true))]);
+    await Promise.all([writing, fault, migrating.then(() => (isOver = true))]);
     await untilHealthy(world);
   }
   await world.sleep(3 * MAX_TTL_MS);
@@ -68,34 +71,45 @@ class Run {
     }
   }
 
+  /** In some seeds, a migrator is killed, and no other follows in time. */
+  async abandon(version: number): Promise<void> {
+    const { random } = this.#world;
+    if (!random.chance(0.3)) return;
+    await this.#migrateFor(version, 300 * random.float());
+    await this.#world.sleep(ABANDONED_MS);
+  }
+
   /** Each attempt is a process that is killed after a while, until one lives long enough. */
   async migrate(version: number): Promise<void> {
     const { time, random } = this.#world;
     const deadlineMs = time.monotonicMs() + MIGRATION_MS;
     for (let lifeMs = 20; ; lifeMs = Math.min(MIGRATION_MS, 1.5 * lifeMs)) {
       await this.#world.sleep(300 * random.float());
-      const { kv, client } = this.#connect();
-      const migrating = peopleOf(kv, version)
-        .migrate()
-        .then(() => undefined, expectKvError);
-      await Promise.race([migrating, this.#world.sleep(lifeMs)]);
-      await client.close();
-      await kv.close();
-      const error = await migrating;
+      const error = await this.#migrateFor(version, lifeMs);
       if (error === undefined) return;
       if (error instanceof IndexError || time.monotonicMs() > deadlineMs)
         throw new Violation('liveness', `the migration to version ${version} does not end: ${error.message}`);
     }
   }
 
-  /** Makes calls under the old and the new version, of which one is outdated at most times. */
+  async #migrateFor(version: number, lifeMs: number): Promise<KvError | undefined> {
+    const { kv, client } = this.#connect();
+    const migrating = peopleOf(kv, version)
+      .migrate()
+      .then(() => undefined, expectKvError);
+    await Promise.race([migrating, this.#world.sleep(lifeMs)]);
+    await client.close();
+    await kv.close();
+    return migrating;
+  }
+
+  /** Makes calls under one version, which may be outdated or have to wait for the migration. */
   async work(version: number, isOver: () => boolean): Promise<void> {
     const { random } = this.#world;
     await using kv = this.#connect().kv;
-    const handles = [version - 1, version].map((each) => ({ version: each, people: peopleOf(kv, each) }));
+    const people = peopleOf(kv, version);
     for (let calls = 0; calls < LEAST_CALLS || !isOver(); calls++) {
-      const handle = pick(random, handles);
-      await (random.chance(0.25) ? this.#read(handle.people, handle.version) : this.#write(handle.people, handle.version));
+      await (random.chance(0.25) ? this.#read(people, version) : this.#write(people, version));
       await this.#world.sleep(calls * random.float());
     }
   }

@@ -1,0 +1,162 @@
+// Notices an index that does not match its function, because that has changed or is not deterministic, or because records were
+// written past the index. It compares results and never source text, which bundlers change.
+//
+// The only evidence is a record that lacks an entry, when both are read at one revision. Invariants 1 and 2 of plan.ts rule that
+// out for a healthy index, whatever is written or expires meanwhile. An entry without its record is no evidence.
+import { equalBytes, quote } from '@distrokv/base';
+import type { Call } from '../call.ts';
+import { mapKeyOf, prefixRange, type Range } from '../key-range.ts';
+import { scanRange } from '../spaces/listing.ts';
+import { type Stored, readKeys, readLatest } from '../spaces/reads.ts';
+import { Superseded } from './backfill.ts';
+import type { DeclaredIndex } from './declared-index.ts';
+import { IndexError } from './index-error.ts';
+import { type Entry, entriesOf } from './plan.ts';
+import type { Table, View } from './table.ts';
+
+/** A sample has this many keys from each end of a range. */
+const SAMPLE_KEYS = 32;
+const CHUNK = { mostKeys: 1000, isLatest: true } as const;
+/** Long enough for `Date.now()` to change. */
+const TICK_MS = 2;
+
+export interface Mismatch {
+  readonly error: IndexError;
+  /** Whether another function has indexed the record's current value, so that a repair would not last. */
+  readonly isChanged: boolean;
+}
+
+export class Mismatches<V, K> {
+  readonly #table: Table<V, K>;
+  readonly #view: View<V>;
+  readonly #call: Call;
+
+  /** Its methods throw `Superseded` if a change of the definition could explain what they have found. */
+  constructor(table: Table<V, K>, view: View<V>, call: Call) {
+    this.#table = table;
+    this.#view = view;
+    this.#call = call;
+  }
+
+  /** Compares every record with the complete indexes, and leaves out the entries that a pending rewrite replaces. */
+  async *all(rewrites: boolean): AsyncGenerator<IndexError> {
+    const table = this.#table;
+    if (this.#view.complete.length === 0) return;
+    for await (const { pairs } of scanRange(table.session, table.range({}), this.#call, CHUNK)) {
+      table.session.throwIfNotAccepting();
+      const wanted = pairs.flatMap((record) => {
+        const entries = this.#entriesOf(record, this.#view.complete);
+        const rewritten = rewrites ? this.#rewritten(record) : record;
+        if (rewritten === record) return [...entries.values()];
+        return [...this.#entriesOf(rewritten, this.#view.complete)].flatMap(([name]) => entries.get(name) ?? []);
+      });
+      for await (const { entry } of this.#lacking(wanted)) yield this.#errorOf(entry);
+    }
+  }
+
+  /** Compares the records at both ends of the space and of each complete index. Returns the gravest mismatch. */
+  async sample(): Promise<Mismatch | undefined> {
+    const [table, { complete }] = [this.#table, this.#view];
+    if (complete.length === 0) return undefined;
+    const ends = await this.#ends(table.range({}));
+    if (ends.length === 0) return undefined;
+    const stored = (await Promise.all(complete.map(({ prefix }) => this.#ends(prefixRange(prefix))))).flat();
+    const records = new Map(ends.map((record) => [mapKeyOf(record.key), record]));
+    const named = new Map(stored.map(({ value }) => [mapKeyOf(table.keyOf(value)), table.keyOf(value)]));
+    const unread = [...named].flatMap(([name, key]) => (records.has(name) ? [] : [key]));
+    for (const record of await readLatest(table.session, unread, this.#call)) if (record) records.set(mapKeyOf(record.key), record);
+    const wanted = [...records.values()].flatMap((record) => [...this.#entriesOf(record, complete).values()]);
+    let found: Mismatch | undefined;
+    for await (const { entry, isTaken } of this.#lacking(wanted)) {
+      const [{ index, id }, record] = [entry, entry.change.old as Stored];
+      const own = this.#entriesOf(record, [index]);
+      // An entry that is not older than its record was computed from the record's current value.
+      const isChanged = stored.some(
+        ({ key, value, modRevision }) =>
+          equalBytes(value, id) &&
+          equalBytes(key.subarray(0, index.prefix.length), index.prefix) &&
+          modRevision >= record.modRevision &&
+          !own.has(mapKeyOf(key)),
+      );
+      if (isChanged) return { error: this.#errorOf(entry), isChanged };
+      // No repair can help a duplicate, so it must not cause one at each start.
+      if (!isTaken) found ??= { error: this.#errorOf(entry), isChanged };
+    }
+    return found;
+  }
+
+  /** Throws a TypeError if an index that is to be built gives a sampled record other keys a moment later. */
+  async checkDeterministic(rewrites: boolean): Promise<void> {
+    const { session, indexes } = this.#table;
+    const building = indexes.filter((index) => !this.#view.complete.includes(index));
+    const ends = building.length === 0 ? [] : await this.#ends(this.#table.range({}));
+    if (ends.length === 0) return;
+    const records = ends.map((record) => (rewrites ? this.#rewritten(record) : record));
+    const first = records.map((record) => this.#entriesOf(record, building));
+    await session.keepProcessAlive(() => session.sleep(TICK_MS, this.#call.signal));
+    for (const [i, record] of records.entries()) {
+      const [, entry] = [...this.#entriesOf(record, building)].find(([name]) => first[i]?.has(name) === false) ?? [];
+      if (entry === undefined) continue;
+      throw new TypeError(
+        `migrate: the index ${entry.index.name} gives ${quote(record.key)} another key each time; make its function depend only on ` +
+          'what is stored, or store a default that the schema computes with `rewrite: (value) => value`',
+      );
+    }
+  }
+
+  /** Yields those entries that their unchanged record lacks. `isTaken` means that the entry names another record. */
+  async *#lacking(wanted: readonly Entry<V>[]): AsyncGenerator<{ readonly entry: Entry<V>; readonly isTaken: boolean }> {
+    const { session, stateKey } = this.#table;
+    const isIn = ({ id }: Entry<V>, pair: Stored | undefined): boolean => pair !== undefined && equalBytes(pair.value, id);
+    const stored = await readLatest(
+      session,
+      wanted.map(({ key }) => key),
+      this.#call,
+    );
+    const suspects = wanted.filter((entry, i) => !isIn(entry, stored[i]));
+    while (suspects.length > 0) {
+      const some = suspects.splice(0, SAMPLE_KEYS);
+      const [state, ...pairs] = await readKeys(session, [stateKey, ...some.flatMap(({ key, change }) => [key, change.key])], 0, this.#call);
+      if (state?.modRevision !== this.#view.modRevision) throw new Superseded();
+      for (const [i, entry] of some.entries()) {
+        const [pair, record] = [pairs[2 * i], pairs[2 * i + 1]];
+        if (record?.modRevision === entry.change.old?.modRevision && !isIn(entry, pair)) yield { entry, isTaken: pair !== undefined };
+      }
+    }
+  }
+
+  async #ends(range: Range | undefined): Promise<Stored[]> {
+    const found: Stored[] = [];
+    for (const reverse of [false, true]) {
+      const options = { limit: SAMPLE_KEYS, reverse, signal: this.#call.signal };
+      for await (const { pairs } of scanRange(this.#table.session, range, options, CHUNK)) found.push(...pairs);
+      if (found.length < SAMPLE_KEYS) break;
+    }
+    return found;
+  }
+
+  /** A record that cannot be read or indexed is no evidence. */
+  #entriesOf(record: Stored, indexes: readonly DeclaredIndex<V>[]): Map<string, Entry<V>> {
+    try {
+      return entriesOf(this.#table, indexes, { key: record.key, old: record, write: undefined }, this.#table.decodeValue(record));
+    } catch {
+      return new Map();
+    }
+  }
+
+  /** The backfill reports a record on which the rewrite fails. */
+  #rewritten(record: Stored): Stored {
+    try {
+      return { ...record, value: this.#table.rewritten(record) };
+    } catch {
+      return record;
+    }
+  }
+
+  #errorOf({ index, change: { key } }: Entry<V>): IndexError {
+    const message =
+      `the index ${index.name} lacks the key that its function gives ${quote(key)}; if the function has changed, give the index a ` +
+      'new name and raise the version; if the record was written past the index, call verify({ repair: true })';
+    return new IndexError('incomplete', message, { index: index.name, key });
+  }
+}
