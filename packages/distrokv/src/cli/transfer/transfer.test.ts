@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { bytes, connect, createClient, open } from '../../index.ts';
+import { bytes, connect, createClient, indexed, open } from '../../index.ts';
 import { FakeHost } from '../../test-support/fake-host.ts';
 import { startRealServer } from '../../test-support/real-server.ts';
 import { runCommandLine } from '../program.ts';
@@ -47,6 +47,12 @@ test('an export of a prefix restores its bytes and TTLs in a store that is in us
   }
   const { out } = await run(['export', 'app/abs', '--data-dir', dataDir]);
   assert.equal(out, `{"key":"app/absolute","value":"","expires":"${expires.toISOString()}"}\n`);
+});
+
+test('an export of an indexed space warns that it leaves out the indexes', { timeout }, async () => {
+  await indexed(kv.space('indexed/', bytes), { version: 1, indexes: {} }).migrate();
+  assert.match((await run(['export', 'indexed/'])).err, /^Warning: the indexes of indexed\/ are not in the export; .* verify/m);
+  assert.equal((await run(['export', 'indexed'])).err, 'Exported 1 key\n');
 });
 
 test('a bad or oversized line stops an import before anything is written', { timeout }, async () => {
