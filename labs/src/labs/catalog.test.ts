@@ -1,6 +1,8 @@
 // Checks that the labs still fit the source and the chapters. It runs no lab, so it is cheap enough for `npm test`.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { mutantsOf } from '../mutants/mutants.ts';
+import { survivorsOf, survivorsPath } from '../mutants/survivors.ts';
 import { readSource } from '../repository.ts';
 import { handoutOf, realSources } from '../runner/handout.ts';
 import { wrongAnswersOf } from '../test-support/wrong-answers.ts';
@@ -10,6 +12,15 @@ test('every lab and every wrong answer can be derived from the source', () => {
   for (const lab of LABS) {
     assert.notDeepEqual(handoutOf(lab), realSources(lab), lab.name);
     for (const { mistake, sources } of wrongAnswersOf(lab)) assert.notDeepEqual(sources, realSources(lab), mistake);
+  }
+});
+
+test('every lab has mutants, and each one that is listed as a right answer exists', () => {
+  for (const lab of LABS) {
+    const names = new Set(mutantsOf(lab).map(({ name }) => name));
+    assert.ok(names.size > 0, `no rule of mutants.ts applies to ${lab.name}`);
+    const missing = survivorsOf(lab).flatMap(({ name }) => (names.has(name) ? [] : name));
+    assert.deepEqual(missing, [], `update or remove these in ${survivorsPath(lab)}:\n${missing.join('\n')}`);
   }
 });
 

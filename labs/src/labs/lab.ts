@@ -33,7 +33,7 @@ export interface Patch {
   readonly elsewhere?: readonly Replacement[];
 }
 
-/** The reader finds and repairs a mutation. */
+/** The reader finds and repairs a bug. */
 export interface BugLab extends Exercise {
   readonly kind: 'bug';
   /** The files to search, which belong to one package. */

@@ -1,4 +1,4 @@
-// Shows that every lab fails as it is handed out, passes with the real code, and rejects plausible wrong answers.
+// Shows that every lab fails as it is handed out, and rejects plausible wrong answers.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { NOT_WRITTEN } from '../checks/property.ts';
@@ -7,6 +7,8 @@ import { handoutOf, realSources } from '../runner/handout.ts';
 import { wrongAnswersOf } from '../test-support/wrong-answers.ts';
 import { LABS } from './catalog.ts';
 import type { Lab, Sources } from './lab.ts';
+
+const isSoak = process.env['DISTROKV_TEST_TIER'] === 'soak';
 
 async function firstFailure(lab: Lab, sources: Sources, skipsClusters = false): Promise<Verdict['failure']> {
   const result = await checkLab(lab, sources, { stopsAtFailure: true, skipsClusters });
@@ -23,10 +25,12 @@ for (const lab of LABS) {
     else assert.ok(failure.seed !== undefined && failure.steps?.length, 'a bug comes with a seed and the steps that led to it');
   });
 
-  test(`${lab.name} passes with the real code`, async () => {
-    const failure = await firstFailure(lab, realSources(lab));
-    assert.equal(failure && `${failure.given}: ${failure.problem}`, undefined);
-  });
+  // real-code.test.ts checks the same properties, but without the runner and its limits on CPU time and memory.
+  if (isSoak)
+    test(`${lab.name} passes with the real code in the runner`, async () => {
+      const failure = await firstFailure(lab, realSources(lab));
+      assert.equal(failure && `${failure.given}: ${failure.problem}`, undefined);
+    });
 
   const answers = wrongAnswersOf(lab);
   if (lab.kind === 'bug' && answers.length === 0) continue;

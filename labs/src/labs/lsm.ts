@@ -1,6 +1,5 @@
 // The labs on memtables, SSTables, Bloom filters and compaction.
 import type { Lab } from './lab.ts';
-import { mutation } from './mutation.ts';
 
 export const tableLabs: readonly Lab[] = [
   {
@@ -74,7 +73,11 @@ isNewKey. Both #bytes and #lastKey may have to grow. These helpers are imported:
     name: 'lost-flush',
     title: 'A flushed SSTable is gone after a power failure',
     files: ['packages/lsm/src/log/manifest.ts'],
-    bug: mutation('does not sync a manifest edit', 'Manifest.#append'),
+    bug: {
+      file: 'packages/lsm/src/log/manifest.ts',
+      function: 'Manifest.#append',
+      edits: [['await this.#log.sync(); this.state.apply(edit);', 'this.state.apply(edit);']],
+    },
     task: `
 flush() returns, the power fails, and after the restart the flushed writes are gone. The SSTable
 was written and synced correctly, but recovery deletes it as an orphan.`,

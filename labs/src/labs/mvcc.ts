@@ -1,6 +1,5 @@
 // The labs on revisions, transactions and watches.
 import type { Lab } from './lab.ts';
-import { mutation } from './mutation.ts';
 
 export const mvccLabs: readonly Lab[] = [
   {
@@ -42,9 +41,12 @@ is equal to any operand, and an unknown operator is always satisfied.`,
     name: 'blind-txn',
     title: 'A transaction reads outdated values',
     files: ['packages/mvcc/src/apply/write-txn.ts', 'packages/mvcc/src/apply/command-writes.ts'],
-    bug: mutation('a transaction does not see its own writes', 'CommandWrites.visibleRevision', {
+    bug: {
+      file: 'packages/mvcc/src/apply/command-writes.ts',
+      function: 'CommandWrites.visibleRevision',
+      edits: [['return this.#count > 0 ? this.nextRevision : this.#baseRevision;', 'return this.#baseRevision;']],
       elsewhere: [[" It includes the command's own changes, once there are any.", '']],
-    }),
+    },
     task: `
 Some transactions return other results than etcd would, although they leave the right data behind.
 In the steps, "r5" is the revision of a response, and "a=v1@3" a value that was written at revision 3.`,

@@ -1,6 +1,5 @@
 // The labs on Raft: election, replication, commit and reads.
 import type { Lab } from './lab.ts';
-import { mutation } from './mutation.ts';
 
 export const raftFiles = (...names: string[]): string[] => names.map((name) => `packages/raft/src/${name}.ts`);
 
@@ -50,7 +49,11 @@ sendVoteResponse(member, request.from, granted).
     name: 'two-leaders',
     title: 'Both sides of a partition accept writes',
     files: raftFiles('election', 'quorum'),
-    bug: mutation('treats half of the voters as a quorum', 'majority'),
+    bug: {
+      file: 'packages/raft/src/quorum.ts',
+      function: 'majority',
+      edits: [['return Math.floor(voters / 2) + 1;', 'return Math.ceil(voters / 2);']],
+    },
     task: `
 Clusters of three and five members work. When the network splits a cluster of four, each side has
 a leader, and the two sides commit different entries.`,
@@ -127,8 +130,11 @@ the first one on.`,
     name: 'lost-entry',
     title: 'A new leader lacks a committed entry',
     files: raftFiles('follower', 'outbox'),
-    bug: mutation('acknowledges an append before it is durable', 'requiresDurability', {
+    bug: {
+      file: 'packages/raft/src/outbox.ts',
+      function: 'requiresDurability',
       edits: [
+        ['return message.success;', 'return false;'],
         ["case 'append-entries-response': return false; case 'pre-vote':", "case 'pre-vote':"],
         ["case 'heartbeat':", "case 'append-entries-response':\n    case 'heartbeat':"],
       ],
@@ -138,7 +144,7 @@ the first one on.`,
           'If a vote request were sent early, for example, the\n * candidate could crash, campaign again in the same term with a shorter log, and collect the votes that were granted to\n * the longer one.',
         ],
       ],
-    }),
+    },
     task: `
 Both followers lose power while their leader is cut off. They restart and elect one of themselves,
 and entries that the old leader had committed are gone. It takes a slow disk to make this likely.`,
@@ -208,9 +214,14 @@ makes room for proposals, and this.#maybeLeaveJoint() continues a change of memb
     name: 'wrong-commit',
     title: 'A returning member is told to commit what it does not have',
     files: raftFiles('leader', 'follower'),
-    bug: mutation('heartbeats commit beyond the match index of the follower', 'Leader.#broadcastHeartbeat', {
-      edits: [['const [to, { match }] of this.#followers', 'const to of this.#followers.keys()']],
-    }),
+    bug: {
+      file: 'packages/raft/src/leader.ts',
+      function: 'Leader.#broadcastHeartbeat',
+      edits: [
+        ['const leaderCommit = match < log.commit ? match : log.commit;', 'const leaderCommit = log.commit;'],
+        ['const [to, { match }] of this.#followers', 'const to of this.#followers.keys()'],
+      ],
+    },
     task: `
 A member that has fallen behind hears from the leader. It then commits entries that no majority ever
 had, or it stops because it believes that it has lost data. Its disk is healthy.`,

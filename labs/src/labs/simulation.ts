@@ -1,6 +1,5 @@
 // The labs on the simulator.
 import type { Lab } from './lab.ts';
-import { mutation } from './mutation.ts';
 import { raftFiles } from './raft.ts';
 
 export const simulationLabs: readonly Lab[] = [
@@ -74,12 +73,15 @@ out. Runs are expensive: for 1,000 items of which three are needed, you may call
     name: 'mystery',
     title: 'One word is wrong, somewhere in Raft',
     files: raftFiles('election', 'entry-log', 'follower', 'leader', 'member-state', 'outbox', 'progress', 'quorum', 'unstable'),
-    bug: mutation('a leader counts its own entries before they are durable', 'Leader.#maybeCommit', {
+    bug: {
+      file: 'packages/raft/src/leader.ts',
+      function: 'Leader.#maybeCommit',
+      edits: [['? log.stableIndex :', '? log.lastIndex :']],
       elsewhere: [
         ['of the current term that is durable on a quorum. */', 'of the current term that a quorum has. */'],
         [", so the log's stable index serves as its own * match index.", '.'],
       ],
-    }),
+    },
     task: `
 The cluster loses a committed entry. You have what a maintainer has: a failing seed, its trace and
 the playground. Work out which promise was broken first, and only then read the code.`,

@@ -3,7 +3,7 @@
 //
 // Loading the modules for each mutant would take longer than checking it. All mutants of a lab are therefore compiled
 // into one file, in which each function begins by choosing among copies of its body.
-import { type ESTree, parseSync } from 'rolldown/utils';
+import type { ESTree } from 'rolldown/utils';
 import type { Lab } from '../labs/lab.ts';
 import { readSource } from '../repository.ts';
 import { type Edit, SourceFile, type Span, applyEdits } from '../source/declarations.ts';
@@ -65,7 +65,7 @@ function nodesIn(file: SourceFile, span: Span): Place[] {
       .filter((value): value is ESTree.Node => typeof value === 'object' && value !== null && 'type' in value)
       .filter(({ start, end }) => start < span.end && end > span.start)
       .flatMap((node) => [{ node, parent }, ...below(node)]);
-  return below(parseSync(file.path, file.text).program).filter(({ node }) => node.start >= span.start && node.end <= span.end);
+  return below(file.program).filter(({ node }) => node.start >= span.start && node.end <= span.end);
 }
 
 type Change = readonly [quoted: Span, description: string, replaced: Span, text: string];

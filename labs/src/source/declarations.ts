@@ -1,5 +1,5 @@
 // Finds a declaration in a TypeScript file by its name, so that excerpts and labs do not depend on line numbers.
-import { type ESTree, parseSync } from 'rolldown/utils';
+import { type ESTree, type ParseResult, parseSync } from 'rolldown/utils';
 
 /** The range `[start, end)` of a file's text. */
 export interface Span {
@@ -13,16 +13,29 @@ export interface Declaration extends Span {
   readonly body: Span | undefined;
 }
 
+/** The syntax tree of the latest text of each file. Labs and excerpts refer to the same few files many times. */
+const trees = new Map<string, { readonly text: string; readonly tree: ParseResult }>();
+
+function parse(path: string, text: string): ParseResult {
+  const known = trees.get(path);
+  if (known?.text === text) return known.tree;
+  const tree = parseSync(path, text);
+  trees.set(path, { text, tree });
+  return tree;
+}
+
 export class SourceFile {
   readonly path: string;
   readonly text: string;
+  readonly program: ESTree.Program;
   readonly #comments: readonly Span[];
   readonly #declarations = new Map<string, Declaration>();
 
   constructor(path: string, text: string) {
     this.path = path;
     this.text = text;
-    const { program, comments } = parseSync(path, text);
+    const { program, comments } = parse(path, text);
+    this.program = program;
     this.#comments = comments;
     for (const statement of program.body) {
       const node = statement.type === 'ExportNamedDeclaration' ? statement.declaration : statement;

@@ -1,0 +1,19 @@
+// Shows that the real code has the properties of every lab. Many labs share their most expensive properties, such as the
+// cluster runs, so all are checked in this process, and each only once.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { type Property, Story, casesOf } from '../checks/property.ts';
+import { LABS } from './catalog.ts';
+
+const passed = new Set<Property>();
+
+for (const lab of LABS)
+  test(`${lab.name} passes with the real code`, async () => {
+    const properties = await lab.properties();
+    assert.ok(properties.length > 0);
+    for (const property of properties.filter((each) => !passed.has(each))) {
+      for (const { given, run } of casesOf(property))
+        await assert.doesNotReject(async () => run(new Story()), `${property.claim}: ${given}`);
+      passed.add(property);
+    }
+  });
