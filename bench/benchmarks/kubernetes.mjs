@@ -1,6 +1,6 @@
 // Operates a release of the Helm chart under write load, and measures how long each operation pauses writes.
 import assert from 'node:assert/strict';
-import { eventually } from '../../tests/dist/support/kubernetes/containers.js';
+import { waitUntil } from '../../tests/dist/support/wait.js';
 import { underLoad } from '../../tests/dist/support/kubernetes/load.js';
 import { Release, productionValues, startKubernetes } from '../../tests/dist/support/kubernetes/release.js';
 import { integer, list, number } from '../lib/options.mjs';
@@ -32,10 +32,10 @@ const scenarios = {
     const keys = await countKeys(release);
     const key = `marker/${Date.now()}`;
     await release.client.put(key, 'present');
-    await eventually(async () => assert.match(await release.pod(0).exec('distrokv', 'backup', 'get', '/backups', key), /present/));
+    await waitForBackup(release, /present/, 'get', '/backups', key);
     await time('two members crash and lose their volumes', () => failNodes(release, 0, 1));
     assert.equal(await countKeys(release), keys + 1);
-    await eventually(() => release.pod(0).exec('distrokv', 'backup', 'verify', '/backups'));
+    await waitForBackup(release, /./, 'verify', '/backups');
     await time('all members crash and lose their volumes', () => failNodes(release, 0, 1, 2));
     assert.equal(await countKeys(release), keys + 1);
   },
@@ -46,7 +46,7 @@ const scenarios = {
       await release.install(productionValues);
     });
     assert.equal(await countKeys(release), keys);
-    await eventually(() => release.pod(0).exec('distrokv', 'backup', 'verify', '/backups'));
+    await waitForBackup(release, /./, 'verify', '/backups');
     await time('reinstall on new volumes, with restore: true', async () => {
       await release.uninstall();
       await release.install({ ...productionValues, restore: true });
@@ -59,9 +59,7 @@ const scenarios = {
     const snapshot = await release.saveSnapshot();
     const { header } = await release.client.put('after-snapshot', 'first');
     await release.client.put('after-snapshot', 'second');
-    await eventually(async () =>
-      assert.match(await release.pod(0).exec('distrokv', 'backup', 'get', '/backups', 'after-snapshot'), /second/),
-    );
+    await waitForBackup(release, /second/, 'get', '/backups', 'after-snapshot');
     const reinstall = async (restoreFrom) => {
       await release.uninstall();
       await release.install({ ...productionValues, restoreFrom });
@@ -124,4 +122,10 @@ async function leaderOf({ client }) {
 
 async function countKeys({ client }) {
   return (await client.get('', { prefix: true, countOnly: true })).count;
+}
+
+/** Repeats a `distrokv backup` command until it succeeds with the expected output. */
+function waitForBackup(release, expected, ...args) {
+  const hasOutput = async () => expected.test(await release.pod(0).exec('distrokv', 'backup', ...args));
+  return waitUntil(`backup ${args.join(' ')} prints ${expected}`, hasOutput, { retryOn: /./ });
 }

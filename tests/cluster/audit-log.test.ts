@@ -4,11 +4,11 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readFileSync, rmSync, statSync } from 'node:fs';
 import { test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { TestCluster, temporaryDirectory } from '../support/cluster.ts';
 import { unless } from '../support/programs.ts';
+import { HANG_MS, waitUntil } from '../support/wait.ts';
 
-test('every HTTP entry point is audited once, and a restart after kill -9 marks the gap', { timeout: 120_000 }, async (t) => {
+test('every HTTP entry point is audited once, and a restart after kill -9 marks the gap', { timeout: HANG_MS }, async (t) => {
   const directory = temporaryDirectory();
   t.after(() => rmSync(directory, { recursive: true }));
   const flags = [`--audit-log-dir=${directory}`, '--audit-log-max-size=1', '--bcrypt-cost=4', '--enable-pprof', '--dashboard=write'];
@@ -37,7 +37,7 @@ test('every HTTP entry point is audited once, and a restart after kill -9 marks 
   await send('/dashboard/v3/kv/put', put);
   await send('/dashboard/storage');
   await send('/debug/pprof/');
-  while (!(await send('/metrics')).includes('\ndistrokv_audit_buffered_bytes 0\n')) await sleep(20);
+  await waitUntil('the audit log is written', async () => (await send('/metrics')).includes('\ndistrokv_audit_buffered_bytes 0\n'));
 
   await cluster.kill(0);
   await cluster.startAll();
@@ -67,7 +67,7 @@ test('every HTTP entry point is audited once, and a restart after kill -9 marks 
 
 const skip = process.platform === 'linux' ? unless('jq') : 'the command needs sha256sum';
 
-test('the documented command tells what removed a key', { timeout: 120_000, skip }, async (t) => {
+test('the documented command tells what removed a key', { timeout: HANG_MS, skip }, async (t) => {
   const directory = temporaryDirectory();
   t.after(() => rmSync(directory, { recursive: true }));
   await using cluster = await TestCluster.start(1, [`--audit-log-dir=${directory}`]);
@@ -79,7 +79,9 @@ test('the documented command tells what removed a key', { timeout: 120_000, skip
   await send('kv/put', { key: btoa('leased'), lease: 10 });
   await send('lease/revoke', { ID: 10 });
   await send('keys/write', { changes: [{ key: btoa('sessions/secret-id'), ttl_ms: 1 }] });
-  while (!(await send('kv/range', { key: btoa('sessions/secret-id') })).match(/^\{"header":\{[^}]*\}\}/)) await sleep(20);
+  await waitUntil('the key has expired', async () =>
+    /^\{"header":\{[^}]*\}\}/.test(await send('kv/range', { key: btoa('sessions/secret-id') })),
+  );
   await cluster.kill(0, 'SIGTERM');
 
   const page = readFileSync(new URL('../../../docs/operations/audit-log.md', import.meta.url), 'utf8');

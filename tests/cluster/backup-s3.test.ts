@@ -5,13 +5,13 @@ import { randomBytes } from 'node:crypto';
 import { rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { fromUtf8, utf8 } from '@distrokv/base';
 import type { BackupPlace } from '@distrokv/server';
 import { Distrokv, freePorts, repository, temporaryDirectory } from '../support/cluster.ts';
 import { type Minio, startMinio } from '../support/minio.ts';
 import { unless } from '../support/programs.ts';
+import { waitUntil } from '../support/wait.ts';
 
 type Variables = Readonly<Record<string, string>>;
 
@@ -101,10 +101,10 @@ describe('a backup target in MinIO', { skip: unless('minio') }, () => {
       rmSync(directory, { recursive: true });
     });
     const target = open('s3://backups/server');
-    for (let attempt = 0; (await target.list('')).length === 0; attempt++) {
-      assert.ok(attempt < 1_200 && server.child.exitCode === null, server.output);
-      await sleep(100);
-    }
+    await waitUntil('the server has stored an object', async () => {
+      assert.equal(server.child.exitCode, null, server.output);
+      return (await target.list('')).length > 0;
+    });
     await server.kill();
     for (const line of server.stderr.trim().split('\n')) assert.match(line, /^\{/);
   });

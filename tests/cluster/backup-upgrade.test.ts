@@ -1,12 +1,13 @@
-// Tests that this version continues a backup that an earlier release started.
+// Tests that this version continues a backup that the previous release started. The soak covers every release.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { createClient } from '@distrokv/client';
-import { Distrokv, TestCluster, distrokv, temporaryDirectory } from '../support/cluster.ts';
-import { releasedProgram } from '../support/released.ts';
+import { Distrokv, READY, TestCluster, distrokv, temporaryDirectory } from '../support/cluster.ts';
+import { releasedProgram, releases } from '../support/released.ts';
+import { isSoak } from '../support/tier.ts';
+import { waitUntil } from '../support/wait.ts';
 
 /** Every version logs this text when a base backup completes. */
 const BASE_BACKUP_DONE = 'made a copy for the backup';
@@ -18,14 +19,9 @@ async function run(...args: string[]): Promise<string> {
 }
 
 // A cluster created by cbb3d05 has no UUID, so 53872517 backs it up to a directory that all such clusters share.
-for (const [creator, writer] of [
-  ['cbb3d05', '53872517'],
-  ['53872517', '53872517'],
-  ['ac9578ca', 'ac9578ca'],
-  ['d720c1df', 'd720c1df'],
-  ['f964c899', 'f964c899'],
-  ['949cfac7', '949cfac7'],
-] as const)
+const histories = releases.map((release) => [release, release === 'cbb3d05' ? '53872517' : release] as const);
+
+for (const [creator, writer] of isSoak ? histories : histories.slice(-1))
   test(`a cluster created by ${creator} and backed up by ${writer} keeps a readable backup across the upgrade`, async (t) => {
     const [first, last] = [releasedProgram(creator), releasedProgram(writer)];
     if ('missing' in first) return t.skip(first.missing);
@@ -42,13 +38,15 @@ for (const [creator, writer] of [
       await client.close();
       return header?.revision ?? 0;
     };
+    const waitForKey = (key: string): Promise<unknown> =>
+      waitUntil(`the backup has ${key}`, async () => (await run('backup', 'get', target, key)) === `${key}\n`);
     const before = await backUp(last.program, 'before', BASE_BACKUP_DONE);
     const [oldDirectory = ''] = fs.readdirSync(target);
-    while ((await run('backup', 'get', target, 'before')) !== 'before\n') await sleep(500);
+    await waitForKey('before');
     // A backup in the current layout continues without a new base backup, so no log line shows that it has resumed.
     const hasCurrentLayout = writer !== '53872517';
-    await backUp(distrokv, 'after', hasCurrentLayout ? 'ready to serve client requests' : BASE_BACKUP_DONE);
-    if (hasCurrentLayout) while ((await run('backup', 'get', target, 'after')) !== 'after\n') await sleep(500);
+    await backUp(distrokv, 'after', hasCurrentLayout ? READY : BASE_BACKUP_DONE);
+    if (hasCurrentLayout) await waitForKey('after');
     await cluster.kill(0, 'SIGTERM');
 
     assert.equal(await run('backup', 'get', target, '', '--prefix'), 'after\nafter\nbefore\nbefore\n');

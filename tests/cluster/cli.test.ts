@@ -5,7 +5,8 @@ import { createClient } from '@distrokv/client';
 import { createNodeEnv } from '@distrokv/env';
 import { createChannel } from '@distrokv/grpc';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import { Distrokv, TestCluster } from '../support/cluster.ts';
+import { Distrokv, STEADY_LEADER, TestCluster } from '../support/cluster.ts';
+import { waitUntil } from '../support/wait.ts';
 
 interface CommandResult {
   readonly code: number | null;
@@ -26,7 +27,7 @@ async function findMemberId(endpoint: string, isLeader: boolean): Promise<string
 }
 
 test('--cluster queries every member, and move-leader transfers leadership', async () => {
-  await using cluster = await TestCluster.start(3);
+  await using cluster = await TestCluster.start(3, STEADY_LEADER);
   const [first = ''] = cluster.endpoints;
   for (const command of ['endpoint health', 'endpoint hashkv', 'defrag']) {
     const { code, out } = await distrokv([first], ...command.split(' '), '--cluster');
@@ -54,7 +55,9 @@ test('diagnostic commands work without a quorum, and their password gives no acc
   await channel.unary(authEnable, {});
   const withPassword = { metadata: { login: new URLSearchParams({ name, password }).toString() } };
   await cluster.kill(1);
-  while (!(await channel.unary(authStatus, {}).then(() => '', String)).includes('no leader'));
+  await waitUntil('the survivor has no leader', async () =>
+    (await channel.unary(authStatus, {}).then(() => '', String)).includes('no leader'),
+  );
 
   const check = async (command: string, expectedCode: number, expected: RegExp, secret = password): Promise<void> => {
     const { code, out } = await distrokv([survivor], ...command.split(' '), `--user=${name}:${secret}`, '--command-timeout=60s');
@@ -81,9 +84,7 @@ test('make-mirror resumes after an outage of either cluster', async () => {
   await using target = await TestCluster.start(1);
   await using from = createClient({ endpoints: source.endpoints, requestTimeoutMs: 60_000 });
   await using to = createClient({ endpoints: target.endpoints, requestTimeoutMs: 60_000 });
-  const waitForKey = async (key: string): Promise<void> => {
-    while ((await to.get(key)).count === 0);
-  };
+  const waitForKey = (key: string): Promise<unknown> => waitUntil(`${key} is mirrored`, async () => (await to.get(key)).count > 0);
   await from.put('a', '1');
   const mirror = new Distrokv(['make-mirror', ...target.endpoints, `--endpoints=${source.endpoints.join()}`]);
   try {

@@ -6,7 +6,8 @@ import { test } from 'node:test';
 import { createClient } from '@distrokv/client';
 import { parse } from 'yaml';
 import { repository } from '../support/cluster.ts';
-import { Containers, eventually } from '../support/kubernetes/containers.ts';
+import { Containers } from '../support/kubernetes/containers.ts';
+import { waitUntil } from '../support/wait.ts';
 
 interface Service {
   readonly entrypoint?: readonly string[];
@@ -35,10 +36,11 @@ test('the services of the Compose file form a cluster', { skip, timeout: 400_000
   containers.setHosts(Object.fromEntries(running.map(({ name, address }) => [name, [address]])));
   for (const { name, process } of running)
     await Promise.race([
-      eventually(async () => assert.ok((await fetch(`http://${name}:2381/readyz`)).ok, process.output)),
+      waitUntil(`${name} is ready`, async () => (await fetch(`http://${name}:2381/readyz`)).ok, { retryOn: /fetch failed/ }),
       process.result(),
     ]);
   await using client = createClient({ endpoints: ['n1:2379'] });
   const advertised = async (): Promise<string[]> => (await client.memberList()).members.flatMap(({ clientURLs }) => clientURLs).sort();
-  await eventually(async () => assert.deepEqual(await advertised(), ['http://n1:2379', 'http://n2:2379', 'http://n3:2379']));
+  await waitUntil('every member has published its URL', async () => (await advertised()).length === 3, { retryOn: /./ });
+  assert.deepEqual(await advertised(), ['http://n1:2379', 'http://n2:2379', 'http://n3:2379']);
 });

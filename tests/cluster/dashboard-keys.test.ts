@@ -8,6 +8,7 @@ import { connect, type Store } from '@distrokv/kv';
 import { Browser, type Page } from '../support/browser.ts';
 import { TestCluster } from '../support/cluster.ts';
 import { clickButton, saveScreenshot } from '../support/dashboard.ts';
+import { waitUntil } from '../support/wait.ts';
 
 const unusualNames = ['__proto__', 'constructor', '<img src onerror=alert(1)>', 'line\nbreak', 'right\u202eleft'];
 const LARGE = '<b>x</b>'.repeat(1 << 17);
@@ -91,7 +92,7 @@ async function assertKeysRequirePermission(page: Page, url: string): Promise<voi
 test('the Keys page browses, searches and edits keys, shows their history, and detects conflicting writes', async (t) => {
   await using browser = Browser.start();
   if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');
-  await using cluster = await TestCluster.start(1);
+  await using cluster = await TestCluster.start(1, ['--bcrypt-cost=4']);
   await using kv = await connect(cluster.endpoints);
   await kv.set('hello', 'world');
   for (let visits = 5; visits < 8; visits++) await kv.set('users/ada', JSON.stringify({ name: 'Ada', visits }), { ttl: '5h' });
@@ -169,8 +170,7 @@ test('the Keys page browses, searches and edits keys, shows their history, and d
   await page.evaluate(`document.querySelector('.folder-menu summary').click()`);
   await clickButton(page, 'Export as CSV');
   await page.waitForText(/Exported 101 keys\./);
-  for (let i = 0; i < 100 && !existsSync(`${downloads}/old.csv`); i++)
-    await page.evaluate('new Promise((resolve) => setTimeout(resolve, 50))');
+  await waitUntil('the file is downloaded', () => existsSync(`${downloads}/old.csv`));
   assert.match(readFileSync(`${downloads}/old.csv`, 'utf8'), /^"old\/100","'=1\+1","","","",""\r$/m);
   await clickButton(page, 'Delete folder');
   await page.waitForText(/To delete 101 keys, type old\//);

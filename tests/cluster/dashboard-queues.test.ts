@@ -6,11 +6,12 @@ import { PermanentError, connect, text } from '@distrokv/kv';
 import { Browser } from '../support/browser.ts';
 import { TestCluster } from '../support/cluster.ts';
 import { clickButton, saveScreenshot } from '../support/dashboard.ts';
+import { HANG_MS } from '../support/wait.ts';
 
 const MARKUP = '<img src onerror=alert(1)>';
 const MAX_REQUEST_BYTES = 8192;
 
-test('the dashboard shows queues and retries dead jobs, opens folder chains, and samples changes', { timeout: 180_000 }, async (t) => {
+test('the dashboard shows queues and retries dead jobs, opens folder chains, and samples changes', { timeout: HANG_MS }, async (t) => {
   await using browser = Browser.start();
   if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');
   await using cluster = await TestCluster.start(1, [`--max-request-bytes=${MAX_REQUEST_BYTES}`]);

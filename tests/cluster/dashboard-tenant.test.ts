@@ -7,6 +7,7 @@ import { createAuthClient, createClient, keyspb } from '@distrokv/client';
 import { Browser, type Page } from '../support/browser.ts';
 import { Distrokv, TestCluster } from '../support/cluster.ts';
 import { clickButton, saveScreenshot } from '../support/dashboard.ts';
+import { HANG_MS } from '../support/wait.ts';
 
 const PASSWORD = 'correct horse';
 const HOUR_MS = 3_600_000;
@@ -32,7 +33,7 @@ async function exportAs(page: Page, format: string): Promise<string> {
   return page.evaluate('window.exported.text()');
 }
 
-test('a tenant lands on its keys and limits, exports TTLs, finds its locks and signs out', { timeout: 180_000 }, async (t) => {
+test('a tenant lands on its keys and limits, exports TTLs, finds its locks and signs out', { timeout: HANG_MS }, async (t) => {
   await using browser = Browser.start();
   if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');
   await using cluster = await TestCluster.start(1, ['--bcrypt-cost=4']);

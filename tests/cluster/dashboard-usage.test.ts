@@ -7,10 +7,11 @@ import { createClient } from '@distrokv/client';
 import { Browser } from '../support/browser.ts';
 import { TestCluster } from '../support/cluster.ts';
 import { saveScreenshot } from '../support/dashboard.ts';
+import { HANG_MS } from '../support/wait.ts';
 
 const MARKUP = '<img src onerror=alert(1)>\u202e';
 
-test('the Usage page shows folders, quotas and traffic as text, and narrows to a folder', { timeout: 180_000 }, async (t) => {
+test('the Usage page shows folders, quotas and traffic as text, and narrows to a folder', { timeout: HANG_MS }, async (t) => {
   await using browser = Browser.start();
   if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');
   await using cluster = await TestCluster.start(1);

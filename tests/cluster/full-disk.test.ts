@@ -3,28 +3,17 @@ import assert from 'node:assert/strict';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { Distrokv, freePorts, temporaryDirectory } from '../support/cluster.ts';
+import { Distrokv, READY, freePorts, temporaryDirectory } from '../support/cluster.ts';
+import { HANG_MS, waitUntil } from '../support/wait.ts';
 
 async function get(port: number, path: string): Promise<string> {
   const response = await fetch(`http://127.0.0.1:${port}${path}`);
   return `${response.status} ${await response.text()}`;
 }
 
-/**
- * Repeats `request` until the response matches. The member should react within a second, but a loaded machine may take
- * longer.
- */
-async function pollUntil(expected: RegExp, request: () => Promise<string>): Promise<string> {
-  for (;;) {
-    const response = await request();
-    if (expected.test(response)) return response;
-    await new Promise((resolve) => setTimeout(resolve, 100));
-  }
-}
-
 test(
   'a full disk is reported in /health, status, metrics and one log line, and /health recovers when space is freed',
-  { timeout: 120_000 },
+  { timeout: HANG_MS },
   async (t) => {
     const directory = temporaryDirectory();
     t.after(() => rmSync(directory, { recursive: true, force: true }));
@@ -42,7 +31,7 @@ test(
     const NODE_OPTIONS = `${process.env['NODE_OPTIONS'] ?? ''} --import=${new URL('../support/full-disk.js', import.meta.url).href}`;
     const member = new Distrokv(args, { env: { NODE_OPTIONS, DISTROKV_TEST_FULL: markerFile } });
     t.after(() => member.kill());
-    await member.waitForOutput('ready to serve client requests');
+    await member.waitForOutput(READY);
 
     const run = async (...commandArgs: string[]): Promise<string> => {
       const command = new Distrokv(['--endpoints', `127.0.0.1:${client}`, ...commandArgs]);
@@ -50,7 +39,9 @@ test(
       return `${code} ${command.output}`;
     };
     writeFileSync(markerFile, '');
-    await pollUntil(/^503 \{"health":"false","reason":"ALARM NOSPACE"\}/, () => get(client, '/health'));
+    await waitUntil('/health reports the alarm', async () =>
+      (await get(client, '/health')).startsWith('503 {"health":"false","reason":"ALARM NOSPACE"}'),
+    );
     for (const probe of ['/livez', '/readyz']) {
       assert.equal(await get(client, probe), '200 ok\n');
       assert.match(await get(client, `${probe}?verbose`), /^200 [^]*\[!\]alarm NOSPACE on member [0-9a-f]+: the disk of .* is full/);
@@ -62,6 +53,6 @@ test(
     assert.equal(member.output.match(/is full: puts are rejected/g)?.length, 1);
 
     rmSync(markerFile);
-    await pollUntil(/^200 /, () => get(client, '/health'));
+    await waitUntil('/health has recovered', async () => (await get(client, '/health')).startsWith('200 '));
   },
 );

@@ -9,11 +9,11 @@ import { fromUtf8, utf8 } from '@distrokv/base';
 import { createChannel, GrpcError } from '@distrokv/grpc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { Api } from '../support/api.ts';
-import { TestCluster, distrokv, freePorts, temporaryDirectory } from '../support/cluster.ts';
+import { STEADY_LEADER, TestCluster, distrokv, freePorts, temporaryDirectory } from '../support/cluster.ts';
 import { findLeader } from '../support/verify.ts';
 
 const WRITERS = 200;
-const WRITES_BEFORE_STOP = 2000;
+const WRITES_BEFORE_STOP = 3 * WRITERS;
 
 /** Runs concurrent writers on one connection until each gets an error. Returns the acknowledged keys and the errors. */
 async function writeUntilClosed(
@@ -72,7 +72,7 @@ test('a single member shuts down gracefully under load', async (t) => {
 
 for (const role of ['leader', 'follower']) {
   test(`the ${role} of a three-member cluster shuts down gracefully under load`, async (t) => {
-    await using cluster = await TestCluster.start(3);
+    await using cluster = await TestCluster.start(3, STEADY_LEADER);
     const leader = await findLeader(cluster.endpoints);
     const member = role === 'leader' ? leader : (cluster.members.find((each) => each !== leader) as number);
     const acked = await stopUnderLoad(t, cluster, member);

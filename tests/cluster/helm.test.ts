@@ -11,6 +11,7 @@ import type { StatefulSet } from '../support/kubernetes/objects.ts';
 import { type Kubernetes, Release, chart, chartOf, productionValues, startKubernetes } from '../support/kubernetes/release.ts';
 import { unless } from '../support/programs.ts';
 import { releasedProgram } from '../support/released.ts';
+import { isSoak } from '../support/tier.ts';
 
 const load = { writers: 1, restMs: 200 };
 
@@ -93,7 +94,7 @@ test('the CronJob deletes only its own older snapshots, and only after a verifie
 const skip = needsLinux || unless('helm', 'kube-apiserver', 'kube-controller-manager');
 
 describe('on a Kubernetes control plane', { skip, timeout: 800_000 }, () => {
-  const released = skip === false ? releasedProgram('53872517') : { missing: skip };
+  const released = isSoak && skip === false ? releasedProgram('53872517') : { missing: skip };
   let kubernetes: Kubernetes;
   before(async () => {
     const programOf = (image: string): string | undefined =>
@@ -141,6 +142,8 @@ describe('on a Kubernetes control plane', { skip, timeout: 800_000 }, () => {
     await assert.rejects(upgrade('members=1,podLabels.team=not valid'), /"not valid"/);
     assert.match(await release.membersFile(), /store-2=/);
   });
+
+  if (!isSoak) return;
 
   test(
     'a release of 53872517 is upgraded with its values, one pod at a time',

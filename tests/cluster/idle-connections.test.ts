@@ -1,11 +1,12 @@
-// Opens thousands of idle connections to a member, and measures their memory cost and their effect on the latency of
-// other clients. DISTROKV_TEST_SCALE=5 opens 10,000.
+// Opens thousands of idle connections to a member, and checks their memory cost and that other clients are still
+// served. DISTROKV_TEST_SCALE=5 opens 10,000.
 import assert from 'node:assert/strict';
-import { readFileSync, readdirSync, rmSync } from 'node:fs';
+import { readdirSync, rmSync } from 'node:fs';
 import { type Socket, connect } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { Api } from '../support/api.ts';
-import { Distrokv, TestCluster, freePorts, temporaryDirectory } from '../support/cluster.ts';
+import { Distrokv, READY, TestCluster, freePorts, temporaryDirectory } from '../support/cluster.ts';
+import { HANG_MS } from '../support/wait.ts';
 
 const CONNECTIONS = Math.min(10_000, 2000 * Number(process.env['DISTROKV_TEST_SCALE'] ?? 1));
 /** Limits concurrent connection attempts, so that they do not overflow the listen backlog. */
@@ -28,49 +29,36 @@ async function idleConnection(t: TestContext, port: number): Promise<Socket | un
   });
 }
 
-function rssMiB(pid: number): number | undefined {
-  if (process.platform !== 'linux') return undefined;
-  return Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024;
-}
-
-test(`${CONNECTIONS} idle connections use little memory and do not block puts`, async (t) => {
+test(`${CONNECTIONS} idle connections use little memory, and stay open while puts are served`, async (t) => {
   await using cluster = await TestCluster.start(1);
-  const [, port] = cluster.endpoint(0).split(':');
-  const { pid } = cluster.process(0).child;
+  const port = Number(cluster.endpoint(0).split(':')[1]);
   using api = new Api(cluster.endpoint(0));
-  const maxPutLatencyMs = async (calls: number): Promise<number> => {
-    let worst = 0;
-    for (let i = 0; i < calls; i++) {
-      const startMs = performance.now();
-      await api.put('k', String(i), { timeoutMs: CALL_TIMEOUT_MS });
-      worst = Math.max(worst, performance.now() - startMs);
-    }
-    return worst;
+  const put = async (calls: number): Promise<void> => {
+    for (let i = 0; i < calls; i++) await api.put('k', String(i), { timeoutMs: CALL_TIMEOUT_MS });
   };
-  await maxPutLatencyMs(500);
-  const before = rssMiB(pid as number);
-  let open = 0;
-  let worstMs = 0;
-  while (open < CONNECTIONS) {
-    const [delayMs, ...sockets] = await Promise.all([
-      maxPutLatencyMs(5),
-      ...Array.from({ length: Math.min(MAX_CONCURRENT_CONNECTS, CONNECTIONS - open) }, () => idleConnection(t, Number(port))),
-    ]);
-    const opened = sockets.filter((socket) => socket !== undefined).length;
-    open += opened;
-    worstMs = Math.max(worstMs, delayMs);
-    if (opened < sockets.length) return t.skip(`the file descriptor limit allows only ${open} connections`);
+  const rssMiB = async (): Promise<number> => {
+    const metrics = await (await fetch(`http://${cluster.endpoint(0)}/metrics`)).text();
+    return Number(/^process_resident_memory_bytes (\S+)/m.exec(metrics)?.[1]) / 2 ** 20;
+  };
+  await put(200);
+  const beforeMiB = await rssMiB();
+  const sockets: (Socket | undefined)[] = [];
+  while (sockets.length < CONNECTIONS) {
+    const length = Math.min(MAX_CONCURRENT_CONNECTS, CONNECTIONS - sockets.length);
+    const [opened] = await Promise.all([Promise.all(Array.from({ length }, () => idleConnection(t, port))), put(5)]);
+    if (opened.includes(undefined)) return t.skip(`the file descriptor limit allows only ${sockets.length} connections`);
+    sockets.push(...opened);
   }
-  worstMs = Math.max(worstMs, await maxPutLatencyMs(100));
-  const growthMiB = (rssMiB(pid as number) ?? 0) - (before ?? 0);
-  t.diagnostic(`${((growthMiB * 1024) / CONNECTIONS).toFixed(1)} KiB per connection; maximum put latency ${worstMs.toFixed(1)} ms`);
+  await put(100);
+  assert.equal(sockets.filter((socket) => socket?.readyState === 'open').length, CONNECTIONS, 'the member closed none to make room');
+  const growthMiB = (await rssMiB()) - beforeMiB;
   // Allow 48 MiB for the member's normal growth, plus 16 KiB per connection.
   assert.ok(growthMiB < 48 + CONNECTIONS / 64, `${growthMiB.toFixed()} MiB`);
 });
 
 test(
   'near its file descriptor limit, a member rejects connections, logs the remedy and keeps descriptors in reserve',
-  { skip: process.platform !== 'linux' && 'Linux only', timeout: 120_000 },
+  { skip: process.platform !== 'linux' && 'Linux only', timeout: HANG_MS },
   async (t) => {
     const [client, peer] = (await freePorts(2)) as [number, number];
     const directory = temporaryDirectory();
@@ -80,7 +68,7 @@ test(
       await member.kill();
       rmSync(directory, { recursive: true, force: true });
     });
-    await member.waitForOutput('ready to serve client requests');
+    await member.waitForOutput(READY);
     using api = new Api(`127.0.0.1:${client}`);
     await api.put('k', 'before', { timeoutMs: CALL_TIMEOUT_MS });
     const accepted = await Promise.all(

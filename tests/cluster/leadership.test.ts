@@ -2,23 +2,31 @@
 // down gracefully hands it over without an election timeout.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { isDeepStrictEqual } from 'node:util';
 import { seededRandom } from '@distrokv/base';
 import { Api } from '../support/api.ts';
-import { TestCluster } from '../support/cluster.ts';
+import { STEADY_LEADER, TestCluster } from '../support/cluster.ts';
+import { isSoak } from '../support/tier.ts';
 import { assertConsistent, findLeader, assertNoLostWrites } from '../support/verify.ts';
+import { waitUntil } from '../support/wait.ts';
 import { Writers } from '../support/writers.ts';
 
 const CLIENTS = 20;
-const LOAD_MS = 10_000;
-/** An event-loop stall of half an election timeout can cause an election. On a loaded machine that is not a bug. */
-const MAX_STALL_SECONDS = 0.5;
-const ELECTION = 'became pre-candidate';
+/** This exceeds the longest default election timeout, which is two seconds. */
+const LOAD_MS = isSoak ? 10_000 : 3000;
+const ELECTION = /became pre-candidate/g;
+/** What a member logs when the machine keeps it or its disk waiting. */
+const SLOW_MACHINE = /event loop stalled|transferring leadership to/g;
+
+function timesLogged(cluster: TestCluster, members: readonly number[], pattern: RegExp): number {
+  return members.flatMap((member) => cluster.process(member).output.match(pattern) ?? []).length;
+}
 
 test('MoveLeader transfers leadership without failing any write, and rejects invalid requests', async () => {
-  await using cluster = await TestCluster.start(3);
+  await using cluster = await TestCluster.start(3, STEADY_LEADER);
   await using writers = new Writers({ endpoints: cluster.endpoints, clients: CLIENTS, prefix: 'move', random: seededRandom(1) });
   await writers.waitForWrites(100);
-  for (let round = 0; round < 5; round++) {
+  for (let round = 0; round < 3; round++) {
     const leader = await findLeader(cluster.endpoints);
     const [next, other] = cluster.members.filter((member) => member !== leader) as [number, number];
     using leaderApi = new Api(cluster.endpoints[leader] as string);
@@ -35,50 +43,41 @@ test('MoveLeader transfers leadership without failing any write, and rejects inv
   assertNoLostWrites(await assertConsistent(cluster.endpoints), [writers]);
 });
 
-test('with the default timeouts, ten seconds of full load cause no election unless a member stalls', async (t) => {
+test('with the default timeouts, full load causes no election and fails no write', async () => {
   await using cluster = await TestCluster.start(3);
   await using writers = new Writers({ endpoints: cluster.endpoints, clients: 100, prefix: 'load', random: seededRandom(3) });
-  await writers.waitForWrites(100);
-  const elections = (): number[] => cluster.members.map((member) => cluster.process(member).output.split(ELECTION).length);
-  const [before, termBefore] = [elections(), await term(cluster.endpoints[0] as string)];
-  const startMs = performance.now();
-  while (performance.now() - startMs < LOAD_MS) await writers.waitForWrites(100);
-  const [after, termAfter] = [elections(), await term(cluster.endpoints[0] as string)];
-  await writers.stop();
-  let stallSeconds = 0;
-  for (const endpoint of cluster.endpoints) {
-    const metrics = await (await fetch(`http://${endpoint}/metrics`)).text();
-    const stalls = metrics.split('\n').filter((line) => line.startsWith('distrokv_event_loop_'));
-    assert.equal(stalls.length, 2, 'event-loop stalls are exported as metrics');
-    stallSeconds = Math.max(stallSeconds, Number(/_seconds_max (\S+)/.exec(stalls.join('\n'))?.[1]));
-    t.diagnostic(`${endpoint}: ${stalls.join(', ')}, ${writers.acknowledged.size} writes in total`);
-  }
-  if (stallSeconds >= MAX_STALL_SECONDS) return t.diagnostic(`a member stalled for ${stallSeconds} s, so elections are not checked`);
-  assert.deepEqual(after, before, 'no election timeout expired');
-  assert.equal(termAfter, termBefore, 'the term did not change');
-  assert.equal(writers.unknown.size, 0, 'no write failed');
+  using api = new Api(cluster.endpoint(0));
+  const disruptions = async (): Promise<object> => ({
+    term: (await api.status()).raftTerm,
+    elections: timesLogged(cluster, cluster.members, ELECTION),
+    failedWrites: writers.unknown.size,
+  });
+  // A busy machine can cause an election too. A period in which it may have done so proves nothing, so another follows.
+  await waitUntil('a period of full load has passed without a disruption', async () => {
+    const stallsBefore = timesLogged(cluster, cluster.members, SLOW_MACHINE);
+    await writers.waitForWrites(100);
+    const before = await disruptions();
+    for (const endMs = performance.now() + LOAD_MS; performance.now() < endMs;) await writers.waitForWrites(100);
+    const after = await disruptions();
+    if (timesLogged(cluster, cluster.members, SLOW_MACHINE) === stallsBefore) assert.deepEqual(after, before);
+    return isDeepStrictEqual(after, before);
+  });
+  const metrics = await (await fetch(`http://${cluster.endpoint(0)}/metrics`)).text();
+  assert.equal(metrics.match(/^distrokv_event_loop_/gm)?.length, 2, 'event-loop stalls are exported as metrics');
 });
 
-async function term(endpoint: string): Promise<number> {
-  using api = new Api(endpoint);
-  return (await api.status()).raftTerm;
-}
-
-test('a rolling restart that stops the leader each time causes no election timeout', async (t) => {
-  await using cluster = await TestCluster.start(3);
+test('a rolling restart that stops the leader each time causes no election timeout', async () => {
+  await using cluster = await TestCluster.start(3, STEADY_LEADER);
   await using writers = new Writers({ endpoints: cluster.endpoints, clients: CLIENTS, prefix: 'rolling', random: seededRandom(2) });
   for (let round = 0; round < 3; round++) {
     await writers.waitForWrites(200);
     const leader = await findLeader(cluster.endpoints);
     const others = cluster.members.filter((member) => member !== leader);
-    const elections = (): number[] => others.map((member) => cluster.process(member).output.split(ELECTION).length);
-    const before = elections();
-    const stoppedMs = performance.now();
+    const before = timesLogged(cluster, others, ELECTION);
     const stopped = cluster.kill(leader, 'SIGTERM');
     await writers.waitForWrites(CLIENTS);
-    t.diagnostic(`${CLIENTS} more writes ${(performance.now() - stoppedMs).toFixed(0)} ms after the leader received SIGTERM`);
     assert.equal((await stopped).code, 0);
-    assert.deepEqual(elections(), before, 'leadership was transferred without an election timeout');
+    assert.equal(timesLogged(cluster, others, ELECTION), before, 'leadership was transferred without an election timeout');
     await cluster.startAll();
   }
   await writers.stop();

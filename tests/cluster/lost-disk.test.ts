@@ -3,12 +3,11 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { test } from 'node:test';
-import { setTimeout } from 'node:timers/promises';
 import { createClient } from '@distrokv/client';
-import { TestCluster } from '../support/cluster.ts';
+import { READY, TestCluster } from '../support/cluster.ts';
 import { findLeader } from '../support/verify.ts';
+import { waitUntil } from '../support/wait.ts';
 
-const READY = 'ready to serve client requests';
 const others = (...members: readonly number[]): number[] => [0, 1, 2].filter((member) => !members.includes(member));
 
 async function get(cluster: TestCluster, member: number, key: string): Promise<string | undefined> {
@@ -24,7 +23,7 @@ test('a follower with a wiped disk cannot cause the loss of a write that it ackn
   // Wait until the followers have completed a handshake. A member can only detect the lost state of a peer that it has
   // recorded in its STARTS file.
   const knownPeerCount = (): number => fs.readFileSync(`${cluster.dataDirectory(lagging)}/STARTS`, 'utf8').split('\n').length - 2;
-  while (knownPeerCount() < 2) await setTimeout(10);
+  await waitUntil('the follower has recorded both peers', () => knownPeerCount() >= 2);
   await cluster.kill(lagging);
   await using client = createClient({ endpoints: [leader, lagging].map((member) => cluster.endpoint(member)) });
   await client.put('important', 'acknowledged', { timeoutMs: 60_000 });
@@ -71,7 +70,7 @@ test('a stale data directory stays rejected however often its member is restarte
   await cluster.launch(2).waitForOutput(READY);
   const hasSeenSecondStart = (member: number): boolean =>
     /^[\da-f]+ 2 \d+$/m.test(fs.readFileSync(`${cluster.dataDirectory(member)}/STARTS`, 'utf8'));
-  while (![0, 1].every(hasSeenSecondStart)) await setTimeout(10);
+  await waitUntil('both peers have recorded the second start', () => [0, 1].every(hasSeenSecondStart));
   await cluster.kill(2, 'SIGTERM');
   fs.rmSync(directory, { recursive: true });
   fs.renameSync(`${directory}.stale`, directory);

@@ -1,5 +1,5 @@
 // Tests the storage engine's crash recovery. A child process writes, prints each acknowledgment, and is killed with
-// SIGKILL at a random time, 100 times in a row.
+// SIGKILL at a random time, many times in a row.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -14,14 +14,14 @@ import { verifyStore } from '@distrokv/lsm';
 import { createNodeEnv } from '@distrokv/env';
 import { bundleProgram } from '../support/bundle.ts';
 import { openWriterStore, verifyUnits } from '../support/lsm-writer.ts';
+import { isSoak } from '../support/tier.ts';
 
-const ROUNDS = 100;
+const SEED = Number(process.env['DISTROKV_TEST_SEED'] ?? 1);
+const ROUNDS = isSoak ? 100 : 15;
 const MAX_KILL_DELAY_MS = 60;
 
-test('no acknowledged write is lost in 100 rounds of kill -9 of the writing process', async (t) => {
-  const seed = Number(process.env['DISTROKV_TEST_SEED'] ?? Date.now() % 1_000_000);
-  t.diagnostic(`seed ${seed} (set DISTROKV_TEST_SEED to repeat)`);
-  const random = seededRandom(seed);
+test(`no acknowledged write is lost in ${ROUNDS} rounds of kill -9 of the writing process (seed ${SEED})`, async (t) => {
+  const random = seededRandom(SEED);
   const root = mkdtempSync(join(tmpdir(), 'distrokv-lsm-kill-'));
   t.after(() => rmSync(root, { recursive: true }));
   const [program, directory] = [await bundleProgram('lsm-writer', join(root, 'program')), join(root, 'db')];

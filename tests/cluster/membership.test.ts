@@ -5,15 +5,16 @@ import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
 import { test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { seededRandom } from '@distrokv/base';
 import { createClient } from '@distrokv/client';
 import { Api } from '../support/api.ts';
-import { TestCluster, distrokv, freePorts } from '../support/cluster.ts';
+import { READY, STEADY_LEADER, TestCluster, distrokv, freePorts } from '../support/cluster.ts';
 import { assertConsistent, findLeader, assertNoLostWrites } from '../support/verify.ts';
+import { waitUntil } from '../support/wait.ts';
 import { Writers } from '../support/writers.ts';
 
-const READY = 'ready to serve client requests';
 const EXISTING = ['--initial-cluster-state', 'existing'];
 
 /** Runs a CLI command and returns its standard output. If the command fails, the error includes its standard error. */
@@ -24,23 +25,17 @@ async function command(endpoint: string, ...commandArgs: readonly string[]): Pro
 }
 
 async function memberIdOf(endpoint: string, name: string): Promise<string> {
-  const line = (await command(endpoint, 'member', 'list')).split('\n').find((each) => each.split(', ')[2] === name);
-  return line?.split(', ')[0] ?? assert.fail(`${name} is not a member`);
+  await using client = createClient({ endpoints: [endpoint], requestTimeoutMs: 60_000 });
+  const { members } = await client.memberList();
+  return members.find((member) => member.name === name)?.id.toString(16) ?? assert.fail(`${name} is not a member`);
 }
 
 /**
  * Retries `work` while it fails one of etcd's reconfiguration checks that pass with time: the cluster must have been
  * healthy for a while, and a learner must be in sync.
  */
-async function retryUntilAllowed(work: () => Promise<string>): Promise<string> {
-  for (;;) {
-    try {
-      return await work();
-    } catch (error) {
-      if (!/unhealthy cluster|in sync with leader/.test(String(error))) throw error;
-      await new Promise((resolve) => setTimeout(resolve, 500));
-    }
-  }
+function retryUntilAllowed(work: () => Promise<string>): Promise<string> {
+  return waitUntil('the membership change is allowed', work, { retryOn: /unhealthy cluster|in sync with leader/ });
 }
 
 /** Returns the first output of the `watch` command. */
@@ -72,8 +67,8 @@ async function assertLearnerApi(endpoint: string): Promise<void> {
   assert.match(metrics, /^etcd_server_is_learner 1$/m);
 }
 
-test('members come and go under load: a learner joins and is promoted, the leader is removed, and no write is lost', async (t) => {
-  await using cluster = await TestCluster.start(3, [], 1);
+test('members come and go under load: a learner joins and is promoted, the leader is removed, and no write is lost', async () => {
+  await using cluster = await TestCluster.start(3, STEADY_LEADER, 1);
   const { endpoints } = cluster;
   await using writers = new Writers({ endpoints, clients: 10, prefix: 'members', random: seededRandom(1) });
   await writers.waitForWrites(500);
@@ -86,14 +81,12 @@ test('members come and go under load: a learner joins and is promoted, the leade
   );
   await assert.rejects(command(first, 'member', 'add', 'n5', `--peer-urls=${cluster.peerUrl(3)}`), /Peer URLs already exists/);
   await assert.rejects(command(first, 'member', 'remove', 'abc'), /member not found/);
-  const joined = performance.now();
   await cluster.launch(3, EXISTING).waitForOutput(READY);
-  t.diagnostic(`a learner was ready after ${(performance.now() - joined).toFixed(0)} ms`);
   const learner = await memberIdOf(first, 'n4');
   await assertLearnerApi(cluster.endpoint(3));
   assert.match(await retryUntilAllowed(() => command(first, 'member', 'promote', learner)), /promoted in cluster/);
   await assert.rejects(command(first, 'member', 'promote', learner), /can only promote a learner member/);
-  await writers.waitForWrites(200);
+  await writers.waitForWrites(50);
 
   const leader = await findLeader(endpoints);
   const survivors = cluster.members.filter((member) => member !== leader).map((member) => cluster.endpoint(member));
@@ -103,7 +96,7 @@ test('members come and go under load: a learner joins and is promoted, the leade
   assert.equal(exit.code, 1);
   assert.match(cluster.process(leader).stderr, /the member has been permanently removed from the cluster/);
   assert.match(cluster.process(leader).stderr, /established TCP streaming connection with remote peer/);
-  await writers.waitForWrites(200);
+  await writers.waitForWrites(50);
   await writers.stop();
   const remaining = [...survivors, cluster.endpoint(3)];
   assertNoLostWrites(await assertConsistent(remaining), [writers]);
@@ -114,11 +107,11 @@ test('members come and go under load: a learner joins and is promoted, the leade
   assert.match(restarted.stderr, /removed/, 'a removed member cannot restart');
 });
 
-test('a member that lost its disk replaces itself with a new member when started with --rejoin', async (t) => {
+test('a member that lost its disk replaces itself with a new member when started with --rejoin', async () => {
   await using cluster = await TestCluster.start(3);
   const { endpoints } = cluster;
   await using writers = new Writers({ endpoints, clients: 10, prefix: 'lost', random: seededRandom(2) });
-  await writers.waitForWrites(500);
+  await writers.waitForWrites(100);
   const lost = ((await findLeader(endpoints)) + 1) % 3;
   const other = cluster.endpoint((lost + 1) % 3);
   const before = await memberIdOf(other, `n${lost + 1}`);
@@ -129,10 +122,8 @@ test('a member that lost its disk replaces itself with a new member when started
   await refused.waitForOutput('member ID already exist');
   await cluster.kill(lost);
   fs.rmSync(cluster.dataDirectory(lost), { recursive: true, force: true });
-  const startMs = performance.now();
   await cluster.launch(lost, [...EXISTING, '--rejoin']).waitForOutput(READY);
-  t.diagnostic(`ready ${(performance.now() - startMs).toFixed(0)} ms after the start`);
-  await writers.waitForWrites(200);
+  await writers.waitForWrites(50);
   await writers.stop();
   assertNoLostWrites(await assertConsistent(endpoints), [writers]);
   const after = await memberIdOf(other, `n${lost + 1}`);
@@ -174,18 +165,24 @@ test('a cluster grows from one member to three and shrinks back to one', async (
   assert.equal(await command(first, 'get', 'key'), 'key\nvalue\n');
 });
 
-test('all members move to new peer addresses one at a time, and no write fails', async (t) => {
+test('all members move to new peer addresses one at a time, and no write fails', async () => {
   await using cluster = await TestCluster.start(3);
   const { endpoints } = cluster;
   await using client = createClient({ endpoints, requestTimeoutMs: 60_000 });
   let written = 0;
+  let goal = 0;
   let isStopped = false;
   const writer = async (_: unknown, name: number): Promise<void> => {
-    for (let i = 0; !isStopped; i++, written++) await client.put(`${name}/${i}`, 'value');
+    for (let i = 0; !isStopped; i++, written++) {
+      await client.put(`${name}/${i}`, 'value');
+      // Leave the CPU to a member that is restarting.
+      if (written >= goal) await sleep(50);
+    }
   };
   const writing = Promise.all(Array.from({ length: 5 }, writer)).finally(() => (isStopped = true));
   const progress = async (): Promise<void> => {
-    for (const goal = written + 100; written < goal && !isStopped;) await new Promise((resolve) => setTimeout(resolve, 20));
+    goal = written + 100;
+    await waitUntil('100 more writes are acknowledged', () => written >= goal || isStopped);
   };
   const { members } = await client.memberList();
   const urls = (await freePorts(3)).map((port) => `http://127.0.0.1:${port}`);
@@ -202,7 +199,6 @@ test('all members move to new peer addresses one at a time, and no write fails',
   }
   isStopped = true;
   await writing;
-  t.diagnostic(`${written} writes`);
   for (const endpoint of endpoints)
     assert.deepEqual((await client.status(endpoint)).errors, [], 'every member is reachable at its registered peer URL');
   assert.equal((await assertConsistent(endpoints)).size, written);

@@ -6,7 +6,8 @@ import { type TestContext, test } from 'node:test';
 import { utf8 } from '@distrokv/base';
 import { createClient, memoryOf } from '@distrokv/client';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import { Distrokv, TestCluster } from '../support/cluster.ts';
+import { Distrokv, STEADY_LEADER, TestCluster } from '../support/cluster.ts';
+import { findLeader } from '../support/verify.ts';
 
 const MIB = 1 << 20;
 const GET = pb.RangeRequest.create({ key: utf8('k') });
@@ -31,11 +32,8 @@ test('with a 128 MiB limit, a member stores 1 MiB values and the storage engine 
 });
 
 test('status --memory and /metrics report memory by component, and the log caches entries only for a lagging follower', async () => {
-  await using cluster = await TestCluster.start(3, ['--memory-limit=192MiB']);
-  await using client = createClient({ endpoints: cluster.endpoints, requestTimeoutMs: 60_000 });
-  const { leader } = await client.status(cluster.endpoints[0] ?? '');
-  const ids = await Promise.all(cluster.endpoints.map(async (address) => (await client.status(address)).header?.memberId));
-  const leaderIndex = ids.indexOf(leader);
+  await using cluster = await TestCluster.start(3, ['--memory-limit=192MiB', ...STEADY_LEADER]);
+  const leaderIndex = await findLeader(cluster.endpoints);
   const endpoint = cluster.endpoints[leaderIndex] ?? '';
   const status = async (...args: string[]): Promise<Distrokv> => {
     const program = new Distrokv(['--endpoints', endpoint, 'status', '--memory', ...args]);

@@ -4,10 +4,11 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { after, before, describe, test } from 'node:test';
 import { createClient } from '@distrokv/client';
 import { createCertificate } from '../support/certificates.ts';
-import { Distrokv, TestCluster, freePorts, temporaryDirectory } from '../support/cluster.ts';
+import { Distrokv, READY, STEADY_LEADER, TestCluster, freePorts, temporaryDirectory } from '../support/cluster.ts';
 import { RealEtcd } from '../support/etcd.ts';
 import { installEtcdHint } from '../support/programs.ts';
 import { findLeader } from '../support/verify.ts';
+import { waitUntil } from '../support/wait.ts';
 
 /** The metric names and types of etcd 3.7. */
 const expectedTypes: Readonly<Record<string, string>> = {
@@ -124,6 +125,14 @@ class Metrics {
     return new Metrics(await (await fetch(`http://${endpoint}/metrics`, { headers })).text());
   }
 
+  /** A member counts its file descriptors in the background, so its first scrapes may lack them. */
+  static scrapeAll(endpoint: string | undefined): Promise<Metrics> {
+    return waitUntil('the file descriptors are counted', async () => {
+      const metrics = await Metrics.scrape(endpoint);
+      return 'process_open_fds' in metrics.types && metrics;
+    });
+  }
+
   /** Returns the values of all series of the metric that have the given labels. */
   values(name: string, labels: Readonly<Record<string, string>> = {}): number[] {
     const found = [...this.#text.matchAll(/^([a-zA-Z_]+)(?:\{(.*)\})? (\S+)$/gm)];
@@ -150,7 +159,7 @@ class Metrics {
 
 describe('the metrics of a three-member cluster', () => {
   let cluster: TestCluster;
-  before(async () => void (cluster = await TestCluster.start(3, ['--metrics=extensive'])));
+  before(async () => void (cluster = await TestCluster.start(3, ['--metrics=extensive', ...STEADY_LEADER])));
   after(() => cluster[Symbol.asyncDispose]());
 
   test('have the expected names and types, and reflect the requests served', async () => {
@@ -163,7 +172,7 @@ describe('the metrics of a three-member cluster', () => {
     for (const key of ['YQ==', 'Yg==', 'Yg==']) await call('put', { key, value: 'dmFsdWU=' });
     await call('deleterange', { key: 'YQ==' });
     await call('range', { key: 'Yg==' });
-    const now = await Metrics.scrape(cluster.endpoints[leader]);
+    const now = await Metrics.scrapeAll(cluster.endpoints[leader]);
     const { types } = now;
     assert.deepEqual(Object.fromEntries(Object.keys(expectedTypes).map((name) => [name, types[name]])), expectedTypes);
 
@@ -180,19 +189,27 @@ describe('the metrics of a three-member cluster', () => {
     assert.ok(increase('etcd_network_client_grpc_received_bytes_total') >= 24);
     assert.ok(increase('etcd_disk_wal_fsync_duration_seconds_count') >= 1);
     assert.ok(increase('etcd_disk_backend_commit_duration_seconds_count') >= 4);
-    assert.equal(now.value('etcd_server_is_leader'), 1);
     assert.ok(now.value('process_resident_memory_bytes') > 1e7);
   });
 
+  test('mark the leader, and no other member', async () => {
+    // Leadership can move between two requests on a busy machine.
+    await waitUntil('only the leader has etcd_server_is_leader 1', async () => {
+      const leader = await findLeader(cluster.endpoints);
+      const all = await Promise.all(cluster.endpoints.map((endpoint) => Metrics.scrape(endpoint)));
+      return all.every((metrics, member) => metrics.value('etcd_server_is_leader') === Number(member === leader));
+    });
+  });
+
   test('match docs/reference/metrics.md, and include every metric that the alerts and the dashboard in deploy/monitoring use', async () => {
-    const { types } = await Metrics.scrape(cluster.endpoints[0]);
+    const { types } = await Metrics.scrapeAll(cluster.endpoints[0]);
     // Some metrics are only exported with automatic membership, an audit log or TLS, or after a base backup or a rejection.
     const directory = temporaryDirectory();
     const [client, peer, secure] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
     writeFileSync(`${directory}/members`, `default=http://${peer}`);
     writeFileSync(`${directory}/secret`, 'the secret of this test');
     mkdirSync(`${directory}/backup`);
-    const files = ['--members-file=members', '--peer-secret-file=secret', '--backup-to=backup', '--audit-log-dir=audit'];
+    const files = ['--members-file=members', '--peer-secret-file=secret', '--backup-to=backup', '--audit-log-dir=audit', '--bcrypt-cost=4'];
     const { cert, key } = await createCertificate('member');
     writeFileSync(`${directory}/cert`, cert);
     writeFileSync(`${directory}/key`, key);
@@ -201,7 +218,7 @@ describe('the metrics of a three-member cluster', () => {
       cwd: directory,
     });
     try {
-      await member.waitForOutput('ready to serve client requests');
+      await member.waitForOutput(READY);
       // The metric of alarms has samples only while one is active.
       const alarm = async (action: string): Promise<unknown> => {
         const body = JSON.stringify({ action, memberID: 5, alarm: 'NOSPACE' });
@@ -211,8 +228,10 @@ describe('the metrics of a three-member cluster', () => {
       Object.assign(types, (await Metrics.scrape(client)).types);
       await alarm('DEACTIVATE');
       await exceedLimits(`http://${client}/v3`);
-      while (!('distrokv_backup_copy_age_seconds' in types && 'distrokv_prefix_keys' in types))
+      await waitUntil('the metrics of the backup and of the folders are exported', async () => {
         Object.assign(types, (await Metrics.scrape(client)).types);
+        return 'distrokv_backup_copy_age_seconds' in types && 'distrokv_prefix_keys' in types;
+      });
     } finally {
       await member.kill();
       rmSync(directory, { recursive: true });
@@ -236,9 +255,10 @@ describe('the metrics of a three-member cluster', () => {
     );
     for (const [i, endpoint] of endpoints.entries()) {
       // The round-trip time is only measured every few seconds.
-      let metrics = await Metrics.scrape(endpoint);
-      while (metrics.values('etcd_network_peer_round_trip_time_seconds_count').some((count) => count === 0))
-        metrics = await Metrics.scrape(endpoint);
+      const metrics = await waitUntil('every round-trip time is measured', async () => {
+        const scraped = await Metrics.scrape(endpoint);
+        return !scraped.values('etcd_network_peer_round_trip_time_seconds_count').includes(0) && scraped;
+      });
       for (const id of ids.filter((each) => each !== ids[i])) {
         assert.equal(metrics.value('etcd_network_active_peers', { Local: ids[i] as string, Remote: id }), 1);
         assert.ok(metrics.value('etcd_network_peer_round_trip_time_seconds_sum', { To: id }) > 0);
@@ -293,7 +313,7 @@ async function metricsAfterWorkload(endpoint: string | undefined): Promise<Metri
   for (const path of ['health', 'readyz']) await fetch(`http://${endpoint}/${path}`);
   await call('cluster/member/promote', { ID: 5 });
   await call('maintenance/alarm', { action: 'ACTIVATE', memberID: 5, alarm: 'NOSPACE' });
-  return Metrics.scrape(endpoint);
+  return Metrics.scrapeAll(endpoint);
 }
 
 test('the quota metric is absent without a quota, and the handling-time histogram is off by default', async () => {
@@ -313,12 +333,14 @@ test('the metrics that name folders and clients are bounded, and are served only
   const label = { prefix: 'a\\"%0A\\\\%25%FF/' };
   await Promise.all(Array.from({ length: 50 }, (_, i) => client.put(`folder${i}/key`, 'value')));
   await client.put(hostile, 'x'.repeat(100_000));
-  let metrics = await Metrics.scrape(endpoint);
   // The measurement may outlast a scrape, and the requests may have left their window.
-  while (metrics.values('distrokv_prefix_keys').length === 0 || metrics.values('distrokv_prefix_bytes_per_second', label).length === 0) {
+  let metrics = await waitUntil('the folders and their traffic are measured', async () => {
     await client.get(hostile);
-    metrics = await Metrics.scrape(endpoint);
-  }
+    const scraped = await Metrics.scrape(endpoint);
+    return (
+      scraped.values('distrokv_prefix_keys').length > 0 && scraped.values('distrokv_prefix_bytes_per_second', label).length > 0 && scraped
+    );
+  });
   assert.deepEqual(metrics.values('distrokv_prefix_keys'), [...Array<number>(20).fill(1), 31]);
   assert.equal(metrics.value('distrokv_prefix_live_bytes', label), 100_010);
   assert.ok(metrics.values('distrokv_prefix_requests_per_second').length <= 22);
@@ -354,7 +376,7 @@ test('the metrics that name folders and clients are bounded, and are served only
     true,
   ]);
   await cluster.kill(0);
-  await cluster.launch(0, ['--public-usage-metrics']).waitForOutput('ready to serve client requests');
+  await cluster.launch(0, ['--public-usage-metrics']).waitForOutput(READY);
   assert.deepEqual([await hasNames(monitoring), await hasNames(endpoint)], [true, true]);
 });
 

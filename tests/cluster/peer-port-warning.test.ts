@@ -8,7 +8,7 @@ import { Distrokv, TestCluster } from '../support/cluster.ts';
 const WARNING = 'authentication is enabled, but the peer port';
 
 test('a member warns about a plaintext peer port when authentication is enabled, after a restart, and in status', async () => {
-  await using cluster = await TestCluster.start(1);
+  await using cluster = await TestCluster.start(1, ['--bcrypt-cost=4']);
   const endpoint = cluster.endpoint(0);
   const run = async (...args: readonly string[]): Promise<Distrokv> => {
     const command = new Distrokv(['--endpoints', endpoint, ...args]);

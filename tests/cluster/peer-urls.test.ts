@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import path from 'node:path';
 import { test } from 'node:test';
 import { createClient } from '@distrokv/client';
-import { Distrokv, TestCluster } from '../support/cluster.ts';
+import { Distrokv, READY, TestCluster } from '../support/cluster.ts';
 
 const byName = (url: string): string => url.replace('127.0.0.1', 'localhost');
 
@@ -12,7 +12,7 @@ test('a member that was added by hostname can join with its IP address, and keep
   await using cluster = await TestCluster.start(1, [], 1);
   await using client = createClient({ endpoints: cluster.endpoints, requestTimeoutMs: 60_000 });
   await client.memberAdd([byName(cluster.peerUrl(1))]);
-  await cluster.launch(1, ['--initial-cluster-state=existing']).waitForOutput('ready to serve client requests');
+  await cluster.launch(1, ['--initial-cluster-state=existing']).waitForOutput(READY);
   const { members } = await client.memberList();
   assert.deepEqual(members.flatMap(({ peerURLs }) => peerURLs).sort(), [cluster.peerUrl(0), byName(cluster.peerUrl(1))]);
 });
@@ -29,5 +29,5 @@ test('restore and bootstrap accept an initial cluster that uses a hostname for t
     const command = new Distrokv(args);
     assert.equal((await command.exited).code, 0, command.output);
   }
-  await cluster.launch(1, [initialCluster]).waitForOutput('ready to serve client requests');
+  await cluster.launch(1, [initialCluster]).waitForOutput(READY);
 });

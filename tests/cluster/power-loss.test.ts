@@ -14,8 +14,10 @@ import { createNodeEnv } from '@distrokv/env';
 import { verifyStore } from '@distrokv/lsm';
 import { Ext4 } from '../support/ext4.ts';
 import { openWriterStore, verifyUnits } from '../support/lsm-writer.ts';
+import { isSoak } from '../support/tier.ts';
 
-const ROUNDS = 12 * Number(process.env['DISTROKV_TEST_SCALE'] ?? 1);
+const SEED = Number(process.env['DISTROKV_TEST_SEED'] ?? 1);
+const ROUNDS = (isSoak ? 12 : 4) * Number(process.env['DISTROKV_TEST_SCALE'] ?? 1);
 const MAX_POWER_LOSS_DELAY_MS = 150;
 const DISK_BYTES = 96 << 20;
 
@@ -46,16 +48,14 @@ async function writeUntilPowerIsLost(disk: Ext4, directory: string, random: Rand
   return before;
 }
 
-test('no acknowledged write is lost in repeated power losses', async (t: TestContext) => {
+test(`no acknowledged write is lost in repeated power losses (seed ${SEED})`, async (t: TestContext) => {
   const disk = Ext4.create(DISK_BYTES);
   if (typeof disk === 'string') {
     t.skip(disk);
     return;
   }
   t.after(() => disk.remove());
-  const seed = Number(process.env['DISTROKV_TEST_SEED'] ?? Date.now() % 1_000_000);
-  t.diagnostic(`seed ${seed} (set DISTROKV_TEST_SEED to repeat)`);
-  const random = seededRandom(seed);
+  const random = seededRandom(SEED);
   const directory = join(disk.directory, 'db');
   let acknowledged = 0;
   for (let round = 0; round < ROUNDS; round++) {

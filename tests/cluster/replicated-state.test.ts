@@ -10,24 +10,20 @@ import { createAuthClient, createClient, moveLeader } from '@distrokv/client';
 import { createNodeEnv } from '@distrokv/env';
 import { openStoreEngine } from '@distrokv/mvcc';
 import { connect } from 'distrokv';
-import { Distrokv, TestCluster, distrokv } from '../support/cluster.ts';
+import { Distrokv, READY, TestCluster, distrokv, outputOf } from '../support/cluster.ts';
 import { releasedProgram } from '../support/released.ts';
+import { waitUntil } from '../support/wait.ts';
 
-const READY = 'ready to serve client requests';
 const CHECK_MS = 100;
 
-async function run(args: readonly string[], program = distrokv): Promise<string> {
-  const command = new Distrokv(args, { program });
-  assert.equal((await command.exited).code, 0, command.output);
-  return command.output;
-}
+const run = (args: readonly string[], program = distrokv): Promise<string> => outputOf(new Distrokv(args, { program }));
 
 test('members that are restored from one backup', async (t) => {
   await using cluster = await TestCluster.start(0, ['--corrupt-check-time', `${CHECK_MS}ms`], 4);
   const [members, source, backup] = [[0, 1, 2], 3, join(cluster.directory, 'backup')];
   const clusterFlags = ['--initial-cluster', members.map((i) => `n${i + 1}=${cluster.peerUrl(i)}`).join()];
   await cluster.launch(source, ['--backup-to', backup]).waitForOutput(READY);
-  while ((await new Distrokv(['backup', 'status', backup]).exited).code !== 0) await sleep(200);
+  await waitUntil('the backup is restorable', async () => (await new Distrokv(['backup', 'status', backup]).exited).code === 0);
   await using client = createClient({ endpoints: [cluster.endpoint(source)] });
   await using auth = createAuthClient({ endpoints: [cluster.endpoint(source)] });
   // The typed API would open a write session, whose log entries ac9578ca cannot restore.
@@ -55,7 +51,7 @@ test('members that are restored from one backup', async (t) => {
 
   await t.test('reject each other if only a rate limit differs', async () => {
     const both = await Promise.all([restore(0, earlier), restore(1, later)]);
-    while (!both.some(({ output }) => output.includes(READY) || output.includes('rejected a peer'))) await sleep(50);
+    await waitUntil('the members have met', () => both.some(({ output }) => output.includes(READY) || output.includes('rejected a peer')));
     await Promise.all([cluster.kill(0), cluster.kill(1)]);
     assert.match(both.map(({ output }) => output).join(), /was restored to a different state/);
   });
@@ -93,7 +89,7 @@ test('backup verify finds a difference outside the keys, and says when it can co
   const startAndBackUp = async (key: string): Promise<void> => {
     await cluster.launch(0, ['--backup-to', backup]).waitForOutput(READY);
     await client.put(key, '');
-    while ((await new Distrokv(['backup', 'get', backup, key]).exited).code !== 0) await sleep(200);
+    await waitUntil(`the backup has ${key}`, async () => (await new Distrokv(['backup', 'get', backup, key]).exited).code === 0);
   };
   await startAndBackUp('first');
   const [, position = assert.fail()] = /has the same leases.* at position (\d+)/.exec(await run(verify)) ?? [];

@@ -6,8 +6,9 @@ import { test } from 'node:test';
 import { connect, text } from 'distrokv';
 import { WebSocket } from 'ws';
 import { TestCluster } from '../support/cluster.ts';
+import { HANG_MS } from '../support/wait.ts';
 
-test('a watch logs in when authentication is enabled, and every stream ends when its user is deleted', { timeout: 120_000 }, async () => {
+test('a watch logs in when authentication is enabled, and every stream ends when its user is deleted', { timeout: HANG_MS }, async () => {
   await using cluster = await TestCluster.start(1, ['--bcrypt-cost=4']);
   const url = `http://${cluster.endpoint(0)}`;
   const send = (path: string, body: object, authorization?: string): Promise<Response> =>

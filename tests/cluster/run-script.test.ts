@@ -7,7 +7,7 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { freePorts, repository, temporaryDirectory } from '../support/cluster.ts';
+import { READY, freePorts, repository, temporaryDirectory } from '../support/cluster.ts';
 
 const runScript = join(repository, 'scripts/run.mjs');
 
@@ -36,7 +36,7 @@ async function start(t: TestContext): Promise<StartedServer> {
     for (const stream of [child.stdout, child.stderr]) {
       stream?.setEncoding('utf8').on('data', (data: string) => {
         text += data;
-        if (text.includes('ready to serve client requests')) resolve();
+        if (text.includes(READY)) resolve();
       });
     }
     child.once('exit', () => reject(new Error(`the script exited before the server was ready:\n${text}`)));

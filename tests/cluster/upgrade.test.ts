@@ -1,32 +1,37 @@
-// Tests rolling upgrades and downgrades. Members of each release and of this version form one cluster, and clients see
-// no errors.
+// Tests rolling upgrades and downgrades. Members of the previous release and of this version form one cluster, and
+// clients see no errors. The soak covers every release.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { fromUtf8 } from '@distrokv/base';
 import { type Client, ClientError, createClient } from '@distrokv/client';
 import { OWN_LEVEL } from '@distrokv/server';
-import { TestCluster, distrokv } from '../support/cluster.ts';
+import { READY, TestCluster, distrokv } from '../support/cluster.ts';
 import { type Release, releasedProgram, releases } from '../support/released.ts';
+import { isSoak } from '../support/tier.ts';
 import { assertConsistent } from '../support/verify.ts';
+import { waitUntil } from '../support/wait.ts';
 
 const CLIENTS = 4;
 /** The number of rounds that each client completes between two restarts. */
 const ROUNDS = 10;
+/** While a member restarts, the clients pause between rounds. Their calls still meet every stage of the restart. */
+const REST_MS = 100;
 
 /** A workload of puts, gets, deletes and leases. Each client uses its own keys, and any error fails the test. */
 class Load {
   readonly #client: Client;
   readonly #running: Promise<void>[];
   readonly #rounds: number[] = [];
-  longestMs = 0;
   /**
    * Release cbb3d05 drops requests that it receives before it has connected to the leader, and reports an unknown
    * outcome seconds later. If this flag is set, such a round is retried once.
    */
   losesEarlyRequests = false;
   #stopped = false;
+  #isResting = false;
   #failure: Error | undefined;
 
   constructor(endpoints: readonly string[]) {
@@ -36,13 +41,12 @@ class Load {
 
   async #run(client: number): Promise<void> {
     for (let round = 0; !this.#stopped; round++) {
-      const startedMs = performance.now();
       await this.#runRound(`${client}/${round}`).catch((error: unknown) => {
         const isLost = this.losesEarlyRequests && error instanceof ClientError && error.code === 'unknown-outcome';
         return isLost ? this.#runRound(`${client}/${round}`) : Promise.reject(error as Error);
       });
-      this.longestMs = Math.max(this.longestMs, performance.now() - startedMs);
       this.#rounds[client] = round + 1;
+      if (this.#isResting) await sleep(REST_MS);
     }
   }
 
@@ -61,10 +65,12 @@ class Load {
   /** Resolves once every client has completed `ROUNDS` more rounds. */
   async waitForRounds(): Promise<void> {
     const goals = Array.from({ length: CLIENTS }, (_, i) => (this.#rounds[i] ?? 0) + ROUNDS);
-    while (goals.some((rounds, i) => (this.#rounds[i] ?? 0) < rounds)) {
+    this.#isResting = false;
+    await waitUntil('the clients have completed their rounds', () => {
       if (this.#failure !== undefined) throw this.#failure;
-      await new Promise((resolve) => setTimeout(resolve, 10));
-    }
+      return goals.every((rounds, i) => (this.#rounds[i] ?? 0) >= rounds);
+    });
+    this.#isResting = true;
   }
 
   /** Stops the workload and returns the keys that must exist. */
@@ -83,26 +89,28 @@ class Load {
  */
 async function waitForFeatureLevel(cluster: TestCluster, level: number): Promise<void> {
   for (const endpoint of cluster.endpoints)
-    while (!new RegExp(`^distrokv_level ${level}$`, 'm').test(await (await fetch(`http://${endpoint}/metrics`)).text()))
-      await new Promise((resolve) => setTimeout(resolve, 50));
+    await waitUntil(`${endpoint} reports feature level ${level}`, async () =>
+      (await (await fetch(`http://${endpoint}/metrics`)).text()).includes(`\ndistrokv_level ${level}\n`),
+    );
 }
 
-async function rollingRestart(t: TestContext, cluster: TestCluster, load: Load, program: string): Promise<void> {
+async function rollingRestart(cluster: TestCluster, load: Load, program: string): Promise<void> {
   cluster.program = program;
   for (const member of cluster.members) {
     await load.waitForRounds();
-    const startedMs = performance.now();
     assert.equal((await cluster.kill(member, 'SIGTERM')).code, 0);
-    await cluster.launch(member).waitForOutput('ready to serve client requests');
-    t.diagnostic(`member ${member} was down for ${Math.round(performance.now() - startedMs)} ms`);
+    await cluster.launch(member).waitForOutput(READY);
   }
   await load.waitForRounds();
 }
 
-for (const release of releases)
+for (const release of isSoak ? releases : releases.slice(-1))
   test(`three members of ${release} survive a rolling upgrade and a rolling downgrade under load`, (t) => upgradeAndDowngrade(t, release));
 
-test('large values of 53872517 move to value files only once all members are upgraded and the level is not held', async (t) => {
+if (isSoak)
+  test('large values of 53872517 move to value files only once all members are upgraded and the level is not held', upgradeLargeValues);
+
+async function upgradeLargeValues(t: TestContext): Promise<void> {
   const released = releasedProgram('53872517');
   if ('missing' in released) return t.skip(released.missing);
   await using cluster = await TestCluster.start(3, [], 0, released.program);
@@ -115,7 +123,7 @@ test('large values of 53872517 move to value files only once all members are upg
   // A graceful shutdown flushes the memtable.
   const restart = async (member: number, flags: string[] = []): Promise<void> => {
     assert.equal((await cluster.kill(member, 'SIGTERM')).code, 0);
-    await cluster.launch(member, flags).waitForOutput('ready to serve client requests');
+    await cluster.launch(member, flags).waitForOutput(READY);
   };
   const hasValueFiles = (member: number): boolean =>
     fs.readdirSync(path.join(cluster.dataDirectory(member), 'db')).some((name) => name.endsWith('.val'));
@@ -132,7 +140,7 @@ test('large values of 53872517 move to value files only once all members are upg
     if (member === 0) assert.ok(!hasValueFiles(0));
   }
   const versionOf = (member: number): string => fs.readFileSync(path.join(cluster.dataDirectory(member), 'VERSION'), 'utf8');
-  while (cluster.members.some((member) => versionOf(member) !== 'distrokv 4\n')) await new Promise((resolve) => setTimeout(resolve, 50));
+  await waitUntil('every member has data format 4', () => cluster.members.every((member) => versionOf(member) === 'distrokv 4\n'));
   await putAll();
   await restart(0);
   assert.ok(hasValueFiles(0));
@@ -141,7 +149,7 @@ test('large values of 53872517 move to value files only once all members are upg
   // Concurrent responses reuse each other's buffers.
   const reads = await Promise.all([...contents.keys()].map(async (key) => [key, await client.get(key)] as const));
   for (const [key, { kvs }] of reads) assert.ok(Buffer.from(kvs[0]?.value ?? []).toString() === contents.get(key), key);
-});
+}
 
 /** Only the first member of `cluster` has been upgraded. */
 async function assertOlderMembersAreNamed(cluster: TestCluster): Promise<void> {
@@ -149,8 +157,10 @@ async function assertOlderMembersAreNamed(cluster: TestCluster): Promise<void> {
   await using older = createClient({ endpoints: [cluster.endpoint(1)] });
   await assert.rejects(older.traffic(''), { status: 'unimplemented' });
   // A peer counts as not responding until the restarted member has connected to it.
-  let { missing } = await upgraded.traffic('');
-  while (missing.some(({ unsupported }) => !unsupported)) ({ missing } = await upgraded.traffic(''));
+  const missing = await waitUntil('both peers respond', async () => {
+    const traffic = await upgraded.traffic('');
+    return traffic.missing.every(({ unsupported }) => unsupported) && traffic.missing;
+  });
   assert.deepEqual(missing.map(({ name }) => name).sort(), ['n2', 'n3']);
 }
 
@@ -159,12 +169,11 @@ async function upgradeAndDowngrade(t: TestContext, release: Release): Promise<vo
   if ('missing' in released) return t.skip(released.missing);
   await using cluster = await TestCluster.start(3, [], 0, released.program);
   const load = new Load(cluster.endpoints);
-  await rollingRestart(t, cluster, load, distrokv);
+  await rollingRestart(cluster, load, distrokv);
   await waitForFeatureLevel(cluster, OWN_LEVEL);
   load.losesEarlyRequests = release === 'cbb3d05';
-  await rollingRestart(t, cluster, load, released.program);
+  await rollingRestart(cluster, load, released.program);
   const kept = await load.stop();
-  t.diagnostic(`the slowest client round (about eight calls) took ${Math.round(load.longestMs)} ms`);
   const contents = await assertConsistent(cluster.endpoints);
   assert.deepEqual(
     kept.filter((key) => !contents.has(key)),

@@ -10,7 +10,7 @@ import { USERS, outcomes, permissionMatrix } from './auth/permission-matrix.ts';
 import { User, outcome } from './auth/user.ts';
 import { EtcdApi } from './conformance/etcd-api.ts';
 import { createAuthority } from '../support/certificates.ts';
-import { TestCluster, temporaryDirectory } from '../support/cluster.ts';
+import { READY, STEADY_LEADER, TestCluster, temporaryDirectory } from '../support/cluster.ts';
 
 const { READ, READWRITE } = authpb.PermissionType;
 
@@ -63,7 +63,7 @@ const INVALID_TOKEN = 'unauthenticated etcdserver: invalid auth token';
 const DENIED = 'permission-denied etcdserver: permission denied';
 
 test('tokens and permission changes take effect on every member immediately, and a restarted member rejects earlier tokens', async () => {
-  await using cluster = await TestCluster.start(3, ['--bcrypt-cost=4']);
+  await using cluster = await TestCluster.start(3, ['--bcrypt-cost=4', ...STEADY_LEADER]);
   const [one, two, three] = cluster.endpoints as [string, string, string];
   using first = new EtcdApi(one);
   using second = new EtcdApi(two);
@@ -77,7 +77,7 @@ test('tokens and permission changes take effect on every member immediately, and
   await root.call(pb.Auth.methods.userRevokeRole, { name: 'writer', role: 'app-write' });
   assert.deepEqual(await onEveryMember((user) => user.get('app/x')), [DENIED, DENIED, DENIED]);
   await cluster.kill(1);
-  const ready = cluster.launch(1).waitForOutput('ready to serve client requests');
+  const ready = cluster.launch(1).waitForOutput(READY);
   let isReady = false;
   const markReady = (): void => void (isReady = true);
   ready.then(markReady, markReady);

@@ -1,5 +1,5 @@
 // Runs the cases in certificates/cases.ts against real processes: DistroKV on the current Node, DistroKV on the
-// system's Node, and etcd 3.7.
+// system's Node, and in the soak etcd 3.7, which only confirms what the table says about etcd.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,8 +11,9 @@ import tls from 'node:tls';
 import { pathToFileURL } from 'node:url';
 import { type Setup, type Verdict, createSetups } from './certificates/cases.ts';
 import type { Pem } from '../support/certificates.ts';
-import { distrokv, freePorts, repository, temporaryDirectory } from '../support/cluster.ts';
+import { READY, distrokv, freePorts, repository, temporaryDirectory } from '../support/cluster.ts';
 import { installEtcdHint, unlessEtcd } from '../support/programs.ts';
+import { isSoak } from '../support/tier.ts';
 
 /** The HTTP/2 preface and an empty SETTINGS frame. */
 const PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0';
@@ -52,7 +53,7 @@ async function launch(t: TestContext, command: readonly string[], setup: Setup, 
   let output = '';
   const ready = new Promise<void>((resolve) => {
     for (const stream of [child.stdout, child.stderr])
-      stream.on('data', (text: Buffer) => (output += text.toString()).includes('ready to serve client requests') && resolve());
+      stream.on('data', (text: Buffer) => (output += text.toString()).includes(READY) && resolve());
   });
   const failed = closed.then(() => Promise.reject(new Error(`the member exited:\n${output}`)));
   failed.catch(() => undefined);
@@ -133,10 +134,10 @@ async function check(t: TestContext, command: readonly string[], setup: Setup): 
   assert.deepEqual(mismatches, []);
 }
 
-function checkAll(subject: string, command: readonly string[] | undefined, missing: string): void {
+function checkAll(subject: string, command: readonly string[] | undefined, missing: string, checked = setups): void {
   test(`${subject} accepts and rejects certificates as the table specifies`, async (t) => {
     if (command === undefined) return t.skip(missing);
-    for (const setup of setups) await t.test(setup.name, (t) => check(t, command, setup));
+    for (const setup of checked) await t.test(setup.name, (t) => check(t, command, setup));
   });
 }
 
@@ -145,5 +146,12 @@ const { systemNode } = (await import(runtime)) as { readonly systemNode: (node: 
 const otherNode = systemNode(process.execPath)?.path;
 
 checkAll('a member', [process.execPath, distrokv, 'server'], '');
-checkAll('a member on the system Node', otherNode ? [otherNode, distrokv, 'server'] : undefined, 'no second version of Node is installed');
-checkAll('etcd', unlessEtcd('3.7') ? undefined : ['etcd'], installEtcdHint('3.7'));
+// Versions of Node differ in how they build certificate chains, which is the subject of the first setup.
+const otherSetups = isSoak ? setups : setups.slice(0, 1);
+checkAll(
+  'a member on the system Node',
+  otherNode ? [otherNode, distrokv, 'server'] : undefined,
+  'no second version of Node is installed',
+  otherSetups,
+);
+if (isSoak) checkAll('etcd', unlessEtcd('3.7') ? undefined : ['etcd'], installEtcdHint('3.7'));

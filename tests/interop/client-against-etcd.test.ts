@@ -1,55 +1,21 @@
 // Tests DistroKV's client and gRPC stack against a real etcd, the reference for the wire protocol.
 import assert from 'node:assert/strict';
-import { type ChildProcess, spawn } from 'node:child_process';
-import { rmSync } from 'node:fs';
 import { test } from 'node:test';
 import { utf8 } from '@distrokv/base';
 import { createClient } from '@distrokv/client';
 import { createChannel } from '@distrokv/grpc';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import { freePorts, temporaryDirectory } from '../support/cluster.ts';
+import { RealEtcd } from '../support/etcd.ts';
 import { unless } from '../support/programs.ts';
-
-/** Starts etcd and returns its process and client endpoint, without waiting for it to be ready. */
-async function startEtcd(directory: string): Promise<{ readonly child: ChildProcess; readonly endpoint: string }> {
-  const [client, peer] = (await freePorts(2)) as [number, number];
-  const [clientUrl, peerUrl] = [`http://127.0.0.1:${client}`, `http://127.0.0.1:${peer}`];
-  const child = spawn(
-    'etcd',
-    [
-      ...['--data-dir', directory, '--listen-client-urls', clientUrl, '--advertise-client-urls', clientUrl],
-      ...['--listen-peer-urls', peerUrl, '--initial-advertise-peer-urls', peerUrl, '--initial-cluster', `default=${peerUrl}`],
-    ],
-    { stdio: ['ignore', 'pipe', 'pipe'] },
-  );
-  child.stdout?.resume();
-  child.stderr?.resume();
-  return { child, endpoint: `127.0.0.1:${client}` };
-}
 
 test(
   'the DistroKV client works with a real etcd: keys, large values, watch streams, concurrent calls and errors',
   { skip: unless('etcd') },
   async (t) => {
-    const directory = temporaryDirectory();
-    const { child, endpoint } = await startEtcd(directory);
-    t.after(() => {
-      child.kill('SIGKILL');
-      rmSync(directory, { recursive: true, force: true });
-    });
+    await using etcd = (await RealEtcd.start()) ?? assert.fail();
+    const [endpoint = ''] = etcd.endpoints;
     const channel = createChannel(endpoint);
     t.after(() => channel.close());
-    // Wait until etcd serves a read. It may reject requests until it has elected itself leader, so retry.
-    for (let tries = 0; ; tries++) {
-      try {
-        await channel.unary(pb.KV.methods.range, pb.RangeRequest.create({ key: utf8('a') }), { waitForReady: true, timeoutMs: 60_000 });
-        break;
-      } catch (error) {
-        if (tries === 100) throw error;
-        await new Promise((resolve) => setTimeout(resolve, 100));
-      }
-    }
-
     await using client = createClient({ endpoints: [endpoint] });
     await client.put('a', '1');
     await client.put('a', '2', { prevKv: true });

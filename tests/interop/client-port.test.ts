@@ -18,9 +18,11 @@ import { type FileDescriptorProto, FileDescriptorProtoSchema, FileDescriptorSetS
 import { type TlsOptions, createClient } from '@distrokv/client';
 import { createChannel } from '@distrokv/grpc';
 import { etcdserverpb as pb, health, reflection } from '@distrokv/proto';
+import { Api } from '../support/api.ts';
 import { createAuthority, type Authority } from '../support/certificates.ts';
-import { Distrokv, TestCluster, distrokv, freePorts, temporaryDirectory } from '../support/cluster.ts';
+import { Distrokv, STEADY_LEADER, TestCluster, distrokv, freePorts, temporaryDirectory } from '../support/cluster.ts';
 import { unless } from '../support/programs.ts';
+import { waitUntil } from '../support/wait.ts';
 
 const run = promisify(execFile);
 
@@ -173,7 +175,8 @@ describe('without TLS', () => {
   });
 
   test('/metrics uses the Prometheus text format and the metric names that etcd dashboards expect', async () => {
-    await run(process.execPath, [distrokv, 'put', 'k', 'v', '--endpoints', endpoint]);
+    using api = new Api(endpoint);
+    await api.put('k', 'v');
     const { status, body } = await http('/metrics');
     assert.equal(status, 200);
     const values = new Map<string, number>();
@@ -201,6 +204,11 @@ describe('without TLS', () => {
     assert.ok((values.get('etcd_mvcc_db_total_size_in_bytes') as number) > 0);
     assert.ok(values.has('distrokv_event_loop_stalls_total') && values.has('distrokv_event_loop_stall_seconds_max'));
     assert.equal((await http('/metrics', 'POST')).status, 405);
+  });
+
+  test('a gRPC range with a 24-hour deadline succeeds', async () => {
+    using api = new Api(endpoint);
+    assert.equal((await api.range({ key: Buffer.from('absent') }, { timeoutMs: 86_400_000 })).count, 0);
   });
 
   test('the gRPC health service reports the status of the server and of its services', async () => {
@@ -323,6 +331,7 @@ describe('with TLS', () => {
       ...['--cert-file', file('server.crt'), '--key-file', file('server.key'), '--trusted-ca-file', file('ca.crt'), '--client-cert-auth'],
       ...['--peer-cert-file', file('peer.crt'), '--peer-key-file', file('peer.key'), '--peer-trusted-ca-file', file('ca.crt')],
       '--peer-client-cert-auth',
+      ...STEADY_LEADER,
     ]);
   });
   after(() => cluster[Symbol.asyncDispose]());
@@ -389,7 +398,7 @@ describe('with TLS', () => {
       const rejected = createClient({ endpoints: [endpoint], ...(tls !== undefined && { tls }), requestTimeoutMs: 5000 });
       await assert.rejects(rejected.get('a'), expectedError);
       await rejected.close();
-      while (expectedLog?.test(cluster.process(0).output) === false) await new Promise((resolve) => setTimeout(resolve, 50));
+      if (expectedLog) await waitUntil(`the log matches ${expectedLog}`, () => expectedLog.test(cluster.process(0).output));
     }
     for (const line of cluster
       .process(0)
@@ -446,7 +455,7 @@ describe('with TLS', () => {
       });
     assert.equal(await presented(), 'server');
     await renew('server', 'renewed');
-    while ((await presented()) !== 'renewed') await new Promise((resolve) => setTimeout(resolve, 100));
+    await waitUntil('the renewed certificate is served', async () => (await presented()) === 'renewed');
   });
 
   test('an invalid TLS configuration is reported before the data directory is created', async () => {
@@ -473,12 +482,4 @@ describe('with TLS', () => {
       assert.equal(existsSync(file('none')), false);
     }
   });
-});
-
-test('a gRPC range with a 24-hour deadline succeeds', async () => {
-  await using cluster = await TestCluster.start(1);
-  const channel = createChannel(cluster.endpoints[0] as string);
-  const { count } = await channel.unary(pb.KV.methods.range, pb.RangeRequest.create({ key: Buffer.from('a') }), { timeoutMs: 86_400_000 });
-  assert.equal(count, 0);
-  channel.close();
 });

@@ -141,8 +141,8 @@ function leaderlessSuite(name: string, start: typeof threeEtcdMembers): void {
 const endpoint = process.env['DISTROKV_CONFORMANCE_ENDPOINT'] ?? '';
 if (endpoint !== '') suite(endpoint, externalServer, cases);
 else
-  // Each suite has its own servers and spends most of its time waiting for them, so two can run at once.
-  describe('conformance', { concurrency: 2 }, () => {
+  // Each suite has its own servers and spends most of its time waiting for them, so three can run at once.
+  describe('conformance', { concurrency: 3 }, () => {
     suite('a single member', () => distrokv(1), [...emptyStoreCases, ...cases]);
     suite('a follower in a three-member cluster', () => distrokv(3), [...emptyStoreCases, ...cases]);
     suite('etcd', realEtcd, [...emptyStoreCases, ...cases]);

@@ -9,28 +9,26 @@ import { promisify } from 'node:util';
 import { seededRandom } from '@distrokv/base';
 import { createAuthClient, createClient } from '@distrokv/client';
 import { connect } from '@distrokv/kv';
-import { Distrokv, TestCluster, freePorts } from '../support/cluster.ts';
+import { Distrokv, READY, TestCluster, freePorts, outputOf } from '../support/cluster.ts';
 import { dumpContents, etcdSnapshot, writeRandomData, snapshotTool } from '../support/etcd-snapshot.ts';
 import { RealEtcd } from '../support/etcd.ts';
 import { isBefore, unless, versionOf } from '../support/programs.ts';
+import { isSoak } from '../support/tier.ts';
+
+const OPERATIONS = isSoak ? 1500 : 500;
 
 /** etcd starts only on a data directory that was restored by a tool of the same version. */
 const versionsMatch = versionOf(snapshotTool) === versionOf('etcd');
 const roundTrip = { skip: unless('etcd', snapshotTool) || (!versionsMatch && `install etcd and ${snapshotTool} of the same version`) };
 
 /** Runs a `distrokv` command, asserts that it succeeds, and returns its output. */
-async function distrokv(...args: string[]): Promise<string> {
-  const program = new Distrokv(args);
-  const { code } = await program.exited;
-  assert.equal(code, 0, `distrokv ${args.join(' ')}: ${program.output}`);
-  return program.output;
-}
+const distrokv = (...args: string[]): Promise<string> => outputOf(new Distrokv(args));
 
 /** Starts a member on a data directory that was restored from a snapshot. */
 async function startMember(directory: string, [client, peer]: readonly number[]): Promise<Distrokv> {
   const listen = ['--listen-client-urls', `http://127.0.0.1:${client}`, '--listen-peer-urls', `http://127.0.0.1:${peer}`];
   const member = new Distrokv(['server', '--data-dir', directory, ...listen]);
-  await member.waitForOutput('ready to serve client requests');
+  await member.waitForOutput(READY);
   return member;
 }
 
@@ -38,7 +36,7 @@ test('a snapshot round trip from DistroKV to etcd and back loses and changes not
   await using ours = await TestCluster.start(1);
   const [endpoint] = ours.endpoints as [string];
   await using client = createClient({ endpoints: [endpoint] });
-  await writeRandomData(client, seededRandom(5), 1500);
+  await writeRandomData(client, seededRandom(5), OPERATIONS);
   await client.setQuota('', { maxKeys: 1_000_000 });
   await using auth = createAuthClient({ endpoints: [endpoint] });
   for (const user of ['kept', 'deleted']) {
@@ -46,7 +44,7 @@ test('a snapshot round trip from DistroKV to etcd and back loses and changes not
     await client.setRateLimit(user, { requestsPerSecond: 5, limits: { maxLeases: 3 } });
   }
   const expected = await dumpContents(endpoint);
-  assert.ok(expected.length > 1200, `only ${expected.length} lines`);
+  assert.ok(expected.length > 0.8 * OPERATIONS, `only ${expected.length} lines`);
 
   const snapshot = join(ours.directory, 'copy.db');
   assert.match(
@@ -65,7 +63,7 @@ test('a snapshot round trip from DistroKV to etcd and back loses and changes not
   assert.deepEqual(await dumpContents(etcdEndpoint), expected);
 
   await using writer = createClient({ endpoints: [etcdEndpoint] });
-  await writeRandomData(writer, seededRandom(6), 300);
+  await writeRandomData(writer, seededRandom(6), OPERATIONS / 5);
   await using etcdAuth = createAuthClient({ endpoints: [etcdEndpoint] });
   await etcdAuth.deleteUser('deleted');
   const later = await dumpContents(etcdEndpoint);
@@ -178,7 +176,7 @@ test(
   'users, roles and passwords survive a snapshot round trip, and are enforced right after the restore',
   { skip: unless('etcdctl') || roundTrip.skip },
   async (t) => {
-    await using ours = await TestCluster.start(1);
+    await using ours = await TestCluster.start(1, ['--bcrypt-cost=4']);
     const [endpoint] = ours.endpoints as [string];
     for (const command of [
       'put shared/a seen',
@@ -244,7 +242,7 @@ test('a cluster restores from one snapshot with a revision bump, an unrestored m
   const listen = (i: number): string[] => ['--listen-client-urls', `http://127.0.0.1:${ports[2 * i]}`, '--listen-peer-urls', peerUrl(i)];
   const members = [0, 1, 2].map((i) => new Distrokv(['server', ...memberFlags(i), ...listen(i)]));
   t.after(() => Promise.all(members.map((member) => member.kill())));
-  await Promise.all(members.map((member) => member.waitForOutput('ready to serve client requests')));
+  await Promise.all(members.map((member) => member.waitForOutput(READY)));
   for (const i of [0, 1, 2]) {
     await using memberClient = createClient({ endpoints: [`127.0.0.1:${ports[2 * i]}`], requestTimeoutMs: 60_000 });
     const now = await memberClient.get('k', { prefix: true });

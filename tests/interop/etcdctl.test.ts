@@ -1,13 +1,14 @@
 // Checks that etcdctl cannot distinguish DistroKV from etcd. The same commands for keys, watches, leases, locks,
-// elections and users run, in each output format, against a single member, a follower in a three-member cluster, and a
-// real etcd. The output must be identical except for cluster, member and lease IDs, terms, addresses and times.
+// elections and users run, in each output format, against a real etcd and a follower in a three-member cluster, and in
+// the soak a single member too. The output must be identical except for IDs, terms, addresses and times.
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
-import { TestCluster } from '../support/cluster.ts';
+import { STEADY_LEADER, TestCluster } from '../support/cluster.ts';
 import { RealEtcd } from '../support/etcd.ts';
 import { unless } from '../support/programs.ts';
+import { isSoak } from '../support/tier.ts';
 import { findLeader } from '../support/verify.ts';
 
 /** Long enough that only a real failure times out, even on a busy machine. */
@@ -258,24 +259,20 @@ async function runAll(endpoint: string): Promise<readonly CommandOutput[]> {
   return ctl.outputs;
 }
 
-test(
-  'etcdctl prints the same output for a single member, a follower in a three-member cluster, and etcd',
-  { skip: unless('etcd', 'etcdctl') },
-  async () => {
-    await using etcd = await RealEtcd.start();
-    assert.ok(etcd);
-    await using one = await TestCluster.start(1, ['--bcrypt-cost=4']);
-    await using three = await TestCluster.start(3, ['--bcrypt-cost=4']);
-    const leader = await findLeader(three.endpoints);
-    const expected = await runAll(etcd.endpoints[0] as string);
-    for (const endpoint of [one.endpoints[0], three.endpoints.find((_, i) => i !== leader)] as string[]) {
-      const printed = await runAll(endpoint);
-      const others = printed.flatMap(({ command, text }, i) =>
+for (const size of isSoak ? [1, 3] : [3])
+  test(
+    `etcdctl prints the same output for etcd and for ${size === 1 ? 'a single member' : 'a follower'}`,
+    { skip: unless('etcd', 'etcdctl') },
+    async () => {
+      await using etcd = (await RealEtcd.start(1, ['--bcrypt-cost=4'])) ?? assert.fail();
+      await using cluster = await TestCluster.start(size, ['--bcrypt-cost=4', ...STEADY_LEADER]);
+      const member = ((await findLeader(cluster.endpoints)) + 1) % size;
+      const [expected, printed] = await Promise.all([runAll(etcd.endpoints[0] as string), runAll(cluster.endpoint(member))]);
+      const differences = printed.flatMap(({ command, text }, i) =>
         text === expected[i]?.text ? [] : { command, text, expected: expected[i]?.text },
       );
-      assert.deepEqual(others, []);
+      assert.deepEqual(differences, []);
       assert.equal(printed.length, expected.length);
-    }
-    assert.ok(expected.length > 90, `only ${expected.length} commands ran`);
-  },
-);
+      assert.ok(expected.length > 90, `only ${expected.length} commands ran`);
+    },
+  );

@@ -11,6 +11,7 @@ import { rows } from './gateway/expected-responses.ts';
 import { TestCluster } from '../support/cluster.ts';
 import { RealEtcd } from '../support/etcd.ts';
 import { installEtcdHint } from '../support/programs.ts';
+import { waitUntil } from '../support/wait.ts';
 
 const base64 = (text: string): string => Buffer.from(text).toString('base64');
 
@@ -120,6 +121,12 @@ describe('a single member', () => {
     assert.deepEqual([batch.status, batch.text], [429, '{"code":8,"message":"the body has more than 100000 values"}']);
     const oversized = await fetchText(`${url}/v3/kv/put`, { body: ' '.repeat(5_000_000) });
     assert.deepEqual([oversized.status, oversized.text], [429, '{"code":8,"message":"the body is larger than 4194304 bytes"}']);
+  });
+
+  test('a metadata value that equals the name of the timeout header is only a value', async () => {
+    const headers = { 'grpc-metadata-first': 'grpc-timeout', 'grpc-metadata-second': 'x' };
+    const { status, text } = await fetchText(`${url}/v3/kv/range`, { body: '{"key":"YQ=="}', headers });
+    assert.equal(status, 200, text);
   });
 
   test('a watch streams events as they happen, and ends when the client aborts', async () => {
@@ -332,25 +339,14 @@ test('on shutdown, pending gateway requests and streams end with "server stopped
   const watching = text(body as AsyncIterable<Uint8Array>);
   // This request blocks on the lock. Its key creates revision 3, which shows that it has arrived before the shutdown.
   const waiting = fetchText(`${url}/lock/lock`, { body: '{"name":"bA=="}' });
-  await waitForRevision(`${url}/kv/range`, 3);
+  await waitUntil('the request has arrived', async () =>
+    (await fetchText(`${url}/kv/range`, { body: '{"key":"YQ=="}' })).text.includes('"revision":"3"'),
+  );
   const stopped = cluster.kill(0, 'SIGTERM');
   const stop = '{"code":14,"message":"etcdserver: server stopped"}';
   assert.deepEqual([(await waiting).status, (await waiting).text], [503, stop]);
   assert.match(await watching, new RegExp(`"created":true}}\n{"error":${stop}}\n$`));
   assert.equal((await stopped).code, 0);
-});
-
-/** Polls until the store is at `revision`. */
-async function waitForRevision(url: string, revision: number): Promise<void> {
-  while (!(await fetchText(url, { body: '{"key":"YQ=="}' })).text.includes(`"revision":"${revision}"`))
-    await new Promise((resolve) => setTimeout(resolve, 10));
-}
-
-test('a metadata value that equals the name of the timeout header is only a value', async () => {
-  await using cluster = await TestCluster.start(1);
-  const headers = { 'grpc-metadata-first': 'grpc-timeout', 'grpc-metadata-second': 'x' };
-  const { status, text } = await fetchText(`http://${cluster.endpoints[0]}/v3/kv/range`, { body: '{"key":"YQ=="}', headers });
-  assert.equal(status, 200, text);
 });
 
 test('cross-origin requests are rejected by default, --cors=* allows all origins, and the gateway can be disabled', async () => {

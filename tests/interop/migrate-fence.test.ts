@@ -1,13 +1,15 @@
 // Tests the fence of `distrokv migrate` on every supported version of etcd.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { createClient, etcdserverpb as pb, raiseAlarm } from '@distrokv/client';
-import { RealEtcd } from '../support/etcd.ts';
-import { GuidedMigration, outputOf } from '../support/migration.ts';
+import { outputOf } from '../support/cluster.ts';
+import { type EtcdProgram, RealEtcd } from '../support/etcd.ts';
+import { GuidedMigration } from '../support/migration.ts';
 import { unless, unlessEtcd } from '../support/programs.ts';
+import { isSoak } from '../support/tier.ts';
+import { HANG_MS, waitUntil } from '../support/wait.ts';
 
-const timeout = 300_000;
+const timeout = HANG_MS;
 const requestTimeoutMs = 60_000;
 const NOSPACE = { memberID: 1n, alarm: pb.AlarmType.NOSPACE };
 /** The test of the fence deletes an empty range at this key. */
@@ -27,7 +29,10 @@ async function acceptsWrites({ endpoints }: RealEtcd): Promise<boolean[]> {
   return Promise.all(endpoints.map(accepts));
 }
 
-for (const program of ['etcd3.5', 'etcd3.6', 'etcd'] as const) {
+/** The fence works on etcd 3.6 as it does on 3.7. */
+const programs: readonly EtcdProgram[] = isSoak ? ['etcd3.5', 'etcd3.6', 'etcd'] : ['etcd3.5', 'etcd'];
+
+for (const program of programs) {
   const skip = program === 'etcd' ? unlessEtcd('3.7') : unless(program);
   const isFragile = program === 'etcd3.5';
 
@@ -89,6 +94,6 @@ test('--unfence names the leases that have run out under the fence', { skip: unl
     await source.leaseGrant(ttl, { id: 0xabn });
     await outputOf(migration.start('fence'));
   }
-  while ((await source.leaseTimeToLive(0xabn)).ttl > 0) await sleep(100);
+  await waitUntil('the lease has run out', async () => (await source.leaseTimeToLive(0xabn)).ttl <= 0);
   assert.match(await outputOf(migration.start('unfence')), /Warning: .* \(ab\)/);
 });

@@ -10,11 +10,12 @@ import { createClient } from '@distrokv/client';
 import { createAuthority } from '../support/certificates.ts';
 import { Distrokv, freePorts, temporaryDirectory } from '../support/cluster.ts';
 import { RealEtcd } from '../support/etcd.ts';
-import { Containers, eventually } from '../support/kubernetes/containers.ts';
+import { Containers } from '../support/kubernetes/containers.ts';
 import { ControlPlane } from '../support/kubernetes/control-plane.ts';
 import type { KubernetesObject } from '../support/kubernetes/objects.ts';
 import { GuidedMigration, guide } from '../support/migration.ts';
 import { unless, unlessEtcd } from '../support/programs.ts';
+import { HANG_MS, waitUntil } from '../support/wait.ts';
 
 const CONFIG_MAPS = '/api/v1/namespaces/default/configmaps';
 const skip = unlessEtcd('3.5') || unless('etcdctl', 'kube-apiserver');
@@ -62,13 +63,13 @@ test(
 
     const lock = ['etcdctl', `--endpoints=${proxy.url}`, '--dial-timeout=60s', 'lock', '--ttl=400', 'mutex'];
     const holder = containers.start(lock, { PATH: process.env['PATH'] });
-    await eventually(async () => assert.match(holder.output, /^mutex\//m));
+    await waitUntil('the first etcdctl holds the lock', () => /^mutex\//m.test(holder.output));
     const waiter = containers.start(lock, { PATH: process.env['PATH'] });
     const queue = async (): Promise<string[]> =>
       (await client.get('mutex/', { prefix: true })).kvs.map(
         ({ key, createRevision, lease }) => `${fromUtf8(key)} ${createRevision} ${lease}`,
       );
-    await eventually(async () => assert.equal((await queue()).length, 2));
+    await waitUntil('the second etcdctl waits', async () => (await queue()).length === 2);
     const queued = await queue();
 
     // Unlike an informer, this watch never lists again, so it cannot hide a missed event.
@@ -83,7 +84,8 @@ test(
         if (created) acknowledged.push(versionOf(created));
       }
     })();
-    const moreWrites = (count = acknowledged.length + 10): Promise<void> => eventually(async () => assert.ok(acknowledged.length >= count));
+    const moreWrites = (count = acknowledged.length + 10): Promise<unknown> =>
+      waitUntil(`${count} writes are acknowledged`, () => acknowledged.length >= count);
 
     await moreWrites();
     const copies = [0, 1, 2].map((member) => migration.start('copy', member));
@@ -103,15 +105,16 @@ test(
       acknowledged,
       'every write is stored, with rising versions',
     );
-    await eventually(async () => assert.deepEqual(watched, stored));
+    await waitUntil('the watch has delivered the last write', () => watched.at(-1) === stored.at(-1));
+    assert.deepEqual(watched, stored);
     assert.deepEqual([await queue(), holder.exitCode], [queued, undefined]);
     assert.doesNotMatch(waiter.output, /^mutex\//m);
     assert.equal(await holder.kill('SIGINT'), 0, holder.output);
-    await eventually(async () => assert.match(waiter.output, /^mutex\//m));
+    await waitUntil('the second etcdctl holds the lock', () => /^mutex\//m.test(waiter.output));
   },
 );
 
-test("the guide's config file for kubeadm starts a member that sends progress to idle watches", { timeout: 300_000 }, async (t) => {
+test("the guide's config file for kubeadm starts a member that sends progress to idle watches", { timeout: HANG_MS }, async (t) => {
   const [authority, pki, [clientPort, peerPort, metricsPort]] = [await createAuthority('etcd'), temporaryDirectory(), await freePorts(3)];
   const { cert, key } = await authority.issue('node');
   const files = { 'ca.crt': authority.cert, 'server.crt': cert, 'server.key': key, 'peer.crt': cert, 'peer.key': key };

@@ -2,18 +2,18 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { EMPTY, type Random, fromUtf8, seededRandom, utf8 } from '@distrokv/base';
 import { type Client, createAuthClient, createClient, etcdserverpb as pb, type mvccpb } from '@distrokv/client';
 import { createAuthority } from '../support/certificates.ts';
-import { Distrokv, freePorts, temporaryDirectory } from '../support/cluster.ts';
+import { Distrokv, freePorts, outputOf, temporaryDirectory } from '../support/cluster.ts';
 import { RealEtcd } from '../support/etcd.ts';
-import { GuidedMigration, outputOf } from '../support/migration.ts';
+import { GuidedMigration } from '../support/migration.ts';
 import { unlessEtcd } from '../support/programs.ts';
+import { HANG_MS, waitUntil } from '../support/wait.ts';
 
 const SEED = Number(process.env['DISTROKV_TEST_SEED'] ?? 1);
 const OPERATIONS = 120 * Number(process.env['DISTROKV_TEST_SCALE'] ?? 1);
-const options = { skip: unlessEtcd('3.5'), timeout: 300_000 };
+const options = { skip: unlessEtcd('3.5'), timeout: HANG_MS };
 const requestTimeoutMs = 60_000;
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
@@ -139,7 +139,10 @@ test('a migration over TLS keeps users and roles, including later changes, and c
   const copy = migration.start('copy', 0, ...flags);
   await copy.waitForOutput('ready:');
   await auth.changePassword('app', 'changed');
-  while (!/users or roles have changed[^]*ready:/.test(copy.output) && copy.child.exitCode === null) await sleep(50);
+  await waitUntil(
+    'the copy has reloaded the users',
+    () => /users or roles have changed[^]*ready:/.test(copy.output) || copy.child.exitCode !== null,
+  );
   await copy.kill('SIGTERM');
   assert.match(await outputOf(copy, 1), /stopped before the cutover/);
 

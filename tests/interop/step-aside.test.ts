@@ -5,14 +5,14 @@ import { once } from 'node:events';
 import { type Socket, connect as dial, createServer } from 'node:net';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import * as grpc from '@grpc/grpc-js';
 import * as protoLoader from '@grpc/proto-loader';
 import { connect } from 'distrokv';
 import { Api } from '../support/api.ts';
-import { TestCluster, freePorts, repository } from '../support/cluster.ts';
+import { READY, TestCluster, freePorts, repository } from '../support/cluster.ts';
 import { unless } from '../support/programs.ts';
+import { waitUntil } from '../support/wait.ts';
 
 const PUTS = 30;
 const TIMEOUT_MS = 5000;
@@ -32,7 +32,7 @@ async function putElsewhere(put: (key: string) => Promise<unknown>): Promise<str
 }
 
 async function untilStatus(endpoint: string, status: number): Promise<void> {
-  while ((await fetch(`http://${endpoint}/readyz`)).status !== status) await sleep(50);
+  await waitUntil(`/readyz of ${endpoint} returns ${status}`, async () => (await fetch(`http://${endpoint}/readyz`)).status === status);
 }
 
 /** Moves the peer port of the first member behind a relay. Returns the function that cuts the member off. */
@@ -52,7 +52,7 @@ async function behindRelay(t: TestContext, cluster: TestCluster): Promise<() => 
     relay.close();
     for (const socket of sockets) socket.destroy();
   });
-  await cluster.launch(0, ['--listen-peer-urls', `http://127.0.0.1:${port}`]).waitForOutput('ready to serve client requests');
+  await cluster.launch(0, ['--listen-peer-urls', `http://127.0.0.1:${port}`]).waitForOutput(READY);
   return async () => {
     isCut = true;
     await untilStatus(cluster.endpoint(0), 503);
@@ -134,12 +134,11 @@ test(
     for (const each of watched)
       run('etcdctl', 'watch', '--prefix', 'k/', '--rev=1').stdout?.on('data', (bytes) => (each.text += String(bytes)));
     const keysOf = ({ text }: { text: string }): string[] => text.split('\n').filter((line) => line.startsWith('k/'));
-    const untilWatched = async (key = ''): Promise<void> => {
-      while (watched.some((each) => !keysOf(each).includes(key))) await sleep(50);
-    };
+    const untilWatched = (key = ''): Promise<unknown> =>
+      waitUntil(`every watch has delivered ${key}`, () => watched.every((each) => keysOf(each).includes(key)));
     using api = new Api(address);
     const keys = Array.from({ length: PUTS }, (_, i) => `k/${i}`);
-    while (!(await api.put('up', '').then(Boolean, () => false))) await sleep(100);
+    await waitUntil('the proxy accepts a put', () => api.put('up', ''), { retryOn: /./ });
     for (const key of keys) await api.put(key, '');
     await untilWatched(keys.at(-1));
     await cutOff();

@@ -163,26 +163,14 @@ test('the legacy KVService API shares its keys with the etcd API', async () => {
   }
 });
 
-test('etcdctl: key, transaction, endpoint and member commands work', { skip: unless('etcdctl') }, async () => {
+// etcdctl.test.ts compares the output of the other commands with etcd's.
+test('etcdctl: the endpoint and member commands work', { skip: unless('etcdctl') }, async () => {
   for (const [i, endpoint] of nodes.endpoints.entries()) {
     const etcdctl = async (...args: string[]): Promise<string> => (await run('etcdctl', [`--endpoints=${endpoint}`, ...args])).stdout;
-    assert.equal(await etcdctl('put', 'ctl/a', '1'), 'OK\n');
-    assert.equal(await etcdctl('put', 'ctl/a', '2', '--prev-kv'), 'OK\nctl/a\n1\n');
-    assert.equal(await etcdctl('put', 'ctl/b', '3'), 'OK\n');
-    assert.equal(await etcdctl('get', 'ctl/', '--prefix'), 'ctl/a\n2\nctl/b\n3\n');
-    assert.equal(await etcdctl('get', 'ctl/', '--prefix', '--keys-only', '--order=DESCEND', '--sort-by=KEY'), 'ctl/b\n\nctl/a\n\n');
-    assert.equal(await etcdctl('get', 'ctl/a', '--from-key', '--limit=1', '--consistency=s'), 'ctl/a\n2\n');
-    const { kvs } = JSON.parse(await etcdctl('get', 'ctl/a', '-w', 'json')) as { kvs: { mod_revision: number; version: number }[] };
-    assert.equal(kvs[0]?.version, 2);
-    assert.equal(await etcdctl('get', 'ctl/a', `--rev=${(kvs[0]?.mod_revision ?? 0) - 1}`), 'ctl/a\n1\n');
-    const txn = run('etcdctl', [`--endpoints=${endpoint}`, 'txn']);
-    txn.child.stdin?.end('value("ctl/a") = "2"\n\nput ctl/c yes\nget ctl/b\n\nput ctl/c no\n\n');
-    assert.equal((await txn).stdout, 'SUCCESS\n\nOK\n\nctl/b\n3\n');
-    assert.equal(await etcdctl('del', 'ctl/', '--prefix'), '3\n');
+    assert.match(await etcdctl('endpoint', 'hashkv'), /, \d+\n/);
     assert.match(await etcdctl('endpoint', 'status'), /3\.7\.4/);
     assert.match(await etcdctl('endpoint', 'health', '-w', 'json'), /"health":true/);
     assert.equal((await etcdctl('member', 'list')).trim().split('\n').length, i === 0 ? 1 : 3);
     assert.match(await etcdctl('member', 'list'), /started, n1, http:\/\/127\.0\.0\.1:\d+, http:\/\/127\.0\.0\.1:\d+/);
-    await assert.rejects(etcdctl('get', 'ctl/a', '--rev=999999'), /required revision is a future revision/);
   }
 });

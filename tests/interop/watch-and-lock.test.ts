@@ -1,6 +1,5 @@
-// Tests watches, leases, locks and elections with etcdctl and the DistroKV client, against a single member and a
-// follower in a three-member cluster. It also covers locks and elections that both clients share, watch failover, and
-// fencing tokens.
+// Tests the locks and elections that etcdctl and the DistroKV client share, watch failover, and fencing tokens, against a
+// single member and a follower in a three-member cluster.
 import assert from 'node:assert/strict';
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -10,6 +9,7 @@ import { createClient } from '@distrokv/client';
 import { fromUtf8 } from '@distrokv/base';
 import { useSharedClusters } from '../support/shared-clusters.ts';
 import { unless } from '../support/programs.ts';
+import { waitUntil } from '../support/wait.ts';
 
 const run = promisify(execFile);
 const nodes = useSharedClusters();
@@ -45,59 +45,22 @@ class RunningCommand {
   }
 }
 
-test('etcdctl: watch, lease, compaction, alarm and hashkv commands work', { skip: unless('etcdctl') }, async () => {
-  for (const endpoint of nodes.endpoints) {
-    const etcdctl = async (...args: string[]): Promise<string> => (await run('etcdctl', [`--endpoints=${endpoint}`, ...args])).stdout;
-    await etcdctl('put', 'ctl/w', '1');
-    const { header } = JSON.parse(await etcdctl('get', 'ctl/w', '-w', 'json')) as { header: { revision: number } };
-    const watching = new RunningCommand('etcdctl', [
-      `--endpoints=${endpoint}`,
-      'watch',
-      'ctl/',
-      '--prefix',
-      '--prev-kv',
-      `--rev=${header.revision}`,
-    ]);
-    await watching.waitForOutput('PUT\nctl/w\n1\n');
-    await etcdctl('put', 'ctl/w', '2');
-    await etcdctl('del', 'ctl/w');
-    assert.equal(await watching.waitForOutput('DELETE\nctl/w\n2\n'), 'PUT\nctl/w\n1\nPUT\nctl/w\n1\nctl/w\n2\nDELETE\nctl/w\n2\nctl/w\n\n');
-    await watching.stop();
-
-    const granted = await etcdctl('lease', 'grant', '60');
-    const [, id = ''] = /^lease ([0-9a-f]{16}) granted with TTL\(60s\)\n$/.exec(granted) ?? [];
-    await etcdctl('put', 'ctl/l', 'v', `--lease=${id}`);
-    assert.match(
-      await etcdctl('lease', 'timetolive', id, '--keys'),
-      /granted with TTL\(60s\), remaining\(\d+s\), attached keys\(\[ctl\/l\]\)/,
-    );
-    assert.equal(await etcdctl('lease', 'keep-alive', '--once', id), `lease ${id} keepalived with TTL(60)\n`);
-    assert.match(await etcdctl('lease', 'list'), new RegExp(id));
-    assert.equal(await etcdctl('lease', 'revoke', id), `lease ${id} revoked\n`);
-    assert.equal(await etcdctl('get', 'ctl/l'), '');
-
-    assert.equal(await etcdctl('compaction', String(header.revision + 1), '--physical'), `compacted revision ${header.revision + 1}\n`);
-    await assert.rejects(etcdctl('get', 'ctl/w', `--rev=${header.revision}`), /required revision has been compacted/);
-    assert.equal(await etcdctl('alarm', 'list'), '');
-    assert.match(await etcdctl('defrag'), /Finished defragmenting/);
-    assert.match(await etcdctl('endpoint', 'hashkv'), /, \d+\n/);
-  }
-});
-
 test('etcdctl and the DistroKV client share the wait queue of a lock and of an election', { skip: unless('etcdctl') }, async () => {
   for (const endpoint of nodes.endpoints) {
     await using client = createClient({ endpoints: [endpoint] });
+    const waitForSecond = (queue: string): Promise<unknown> =>
+      waitUntil(`a second client is in ${queue}`, async () => (await client.get(queue, { prefix: true, countOnly: true })).count >= 2);
     const etcdctlLock = new RunningCommand('etcdctl', [`--endpoints=${endpoint}`, 'lock', 'line/lock']);
     const etcdctlKey = (await etcdctlLock.waitForOutput('\n')).trim();
     const waiting = client.lock('line/lock');
-    while ((await client.get('line/lock/', { prefix: true, countOnly: true })).count < 2);
+    await waitForSecond('line/lock/');
     assert.equal((await client.get(etcdctlKey)).count, 1, 'etcdctl must still hold the lock');
     await etcdctlLock.stop();
     const held = await waiting;
     const { kvs } = await client.get(held.key);
     assert.equal(kvs[0]?.createRevision, held.revision, 'the fencing token is the create revision');
     const after = run('etcdctl', [`--endpoints=${endpoint}`, 'lock', 'line/lock', 'echo', 'then etcdctl']);
-    while ((await client.get('line/lock/', { prefix: true, countOnly: true })).count < 2);
+    await waitForSecond('line/lock/');
     await held.release();
     assert.match((await after).stdout, /then etcdctl/);
 
@@ -105,7 +68,7 @@ test('etcdctl and the DistroKV client share the wait queue of a lock and of an e
     const candidate = new RunningCommand('etcdctl', [`--endpoints=${endpoint}`, 'elect', 'line/election', 'theirs']);
     const listener = new RunningCommand('etcdctl', [`--endpoints=${endpoint}`, 'elect', '-l', 'line/election']);
     await listener.waitForOutput('ours');
-    while ((await client.get('line/election/', { prefix: true, countOnly: true })).count < 2);
+    await waitForSecond('line/election/');
     await leader.release();
     await candidate.waitForOutput('theirs');
     await listener.waitForOutput('theirs');
@@ -137,12 +100,8 @@ test('reliability 30: a watch delivers events in order and without gaps while me
       await nodes.three.kill(member);
       await nodes.three.startAll();
     }
-    for (;;) {
-      // Retry a put whose outcome is unknown with the same key and value. This can add a duplicate event, which is easy
-      // to recognize.
-      const done = await client.put(`fall/${i}`, String(i)).catch(() => undefined);
-      if (done) break;
-    }
+    // A put whose outcome is unknown is repeated. This can add a duplicate event, which is easy to recognize.
+    await waitUntil(`put ${i} is acknowledged`, () => client.put(`fall/${i}`, String(i)), { retryOn: /./ });
   }
   await watching;
   // A retried put may appear twice, but no event may be missing or out of order.

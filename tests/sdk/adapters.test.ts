@@ -10,6 +10,7 @@ import Keyv from 'keyv';
 import { type Storage, createStorage } from 'unstorage';
 import { freePorts, temporaryDirectory } from '../support/cluster.ts';
 import { withExpect } from '../support/expect.ts';
+import { waitUntil } from '../support/wait.ts';
 
 const directory = temporaryDirectory();
 const stores = new Map<string, Store>();
@@ -133,18 +134,11 @@ for (const mode of ['in this process', 'over the network']) {
 
     it('reports changes made by other clients until unwatch is called', async () => {
       const events: string[] = [];
-      let onEvent = (): void => {};
-      const unwatch = await storage.watch((event, key) => {
-        events.push(`${event} ${key}`);
-        onEvent();
-      });
-      const waitForEvents = async (count: number): Promise<void> => {
-        while (events.length < count) await new Promise<void>((resolve) => (onEvent = resolve));
-      };
+      const unwatch = await storage.watch((event, key) => events.push(`${event} ${key}`));
       const other = createStorage({ driver: distroDriver({ store: stores.get('in this process') as Store }) });
       await other.setItem('u:1', 'x');
       await other.removeItem('u:1');
-      await waitForEvents(2);
+      await waitUntil('both changes are reported', () => events.length >= 2);
       await unwatch();
       await other.setItem('u:2', 'x');
       const unwatchAgain = await storage.watch((event, key) => events.push(`again ${event} ${key}`));

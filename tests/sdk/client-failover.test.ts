@@ -7,7 +7,8 @@ import path from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { fromUtf8 } from '@distrokv/base';
 import { type Client, ClientError, createClient } from '@distrokv/client';
-import { Distrokv, freePorts, temporaryDirectory } from '../support/cluster.ts';
+import { Distrokv, READY, freePorts, temporaryDirectory } from '../support/cluster.ts';
+import { waitUntil } from '../support/wait.ts';
 
 const NAMES = ['n1', 'n2', 'n3'] as const;
 const PUTS = 30;
@@ -82,7 +83,7 @@ test('the client fails over from a partitioned member and from a paused member',
     await Promise.all(members.map((member) => member.kill()));
     fs.rmSync(directory, { recursive: true, force: true });
   });
-  await Promise.all(members.map((member) => member.waitForOutput('ready to serve client requests')));
+  await Promise.all(members.map((member) => member.waitForOutput(READY)));
 
   const endpoints = ports.slice(0, 3).map((port) => `127.0.0.1:${port}`);
   await using client = createClient({ endpoints, requestTimeoutMs: 2000 });
@@ -104,7 +105,7 @@ test('the client fails over from a partitioned member and from a paused member',
   t.diagnostic(`n1 is partitioned: ${await putAll(client, 'cut ', outcomes)} puts with an unknown outcome`);
   proxies[0]?.cut(false);
   await using first = createClient({ endpoints: endpoints.slice(0, 1) });
-  while (!(await first.get('events').then(Boolean, () => false)));
+  await waitUntil('n1 serves reads again', () => first.get('events'), { retryOn: /./ });
   // The client has failed over to n2.
   members[1]?.child.kill('SIGSTOP');
   t.diagnostic(`n2 is paused: ${await putAll(client, 'stopped ', outcomes)} puts with an unknown outcome`);
@@ -112,7 +113,7 @@ test('the client fails over from a partitioned member and from a paused member',
   const nextLock = await next;
   assert.ok(nextLock.revision > held.revision);
   await nextLock.release();
-  for (let ended = false; !ended;) ended = await client.put('events', 'end').then(Boolean, () => false);
+  await waitUntil('the last put is acknowledged', () => client.put('events', 'end'), { retryOn: /./ });
   await watching;
 
   // A put with an unknown outcome may commit at any later time, also after the puts that followed it, but at most once.

@@ -9,8 +9,9 @@ import { runInNewContext } from 'node:vm';
 import { deferred, fromUtf8 } from '@distrokv/base';
 import { type Client, createClient } from '@distrokv/client';
 import { type Lock, type KvError, type Store, connect, text } from '@distrokv/kv';
-import { TestCluster, repository } from '../support/cluster.ts';
+import { STEADY_LEADER, TestCluster, repository } from '../support/cluster.ts';
 import { findLeader } from '../support/verify.ts';
+import { waitUntil } from '../support/wait.ts';
 
 setFlagsFromString('--expose-gc');
 const gc = runInNewContext('gc') as () => void;
@@ -21,7 +22,7 @@ let kv: Store;
 let client: Client;
 
 before(async () => {
-  cluster = await TestCluster.start(3);
+  cluster = await TestCluster.start(3, STEADY_LEADER);
   kv = await connect(cluster.endpoints);
   client = createClient({ endpoints: cluster.endpoints });
 });
@@ -94,9 +95,7 @@ test('an observer sees each leader and each proclaimed value', async () => {
   })();
   const first = await kv.elect('leads/region', 'ada');
   const second = kv.elect('leads/region', 'bob');
-  const waitForValues = async (count: number): Promise<void> => {
-    while (observed.length < count) await kv.get('leads/region');
-  };
+  const waitForValues = (count: number): Promise<unknown> => waitUntil(`${count} values are observed`, () => observed.length >= count);
   await waitForValues(1);
   await first.proclaim('ada, again');
   await waitForValues(2);

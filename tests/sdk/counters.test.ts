@@ -12,6 +12,7 @@ import { type KvError, type Pair, type Store, bytes, connect, json, sessionStore
 import { TestCluster } from '../support/cluster.ts';
 import { RealEtcd } from '../support/etcd.ts';
 import { installHint } from '../support/programs.ts';
+import { HANG_MS } from '../support/wait.ts';
 
 const require = createRequire(import.meta.url);
 const range = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
@@ -52,7 +53,7 @@ for (const kind of ['distrokv', 'etcd'] as const) {
 
     let tests = 0;
     function testWithPrefix(title: string, run: (prefix: `${string}/`) => Promise<void>): void {
-      test(title, { timeout: 60_000 }, async (t) => (server === undefined ? t.skip(installHint('etcd')) : run(`${++tests}/`)));
+      test(title, { timeout: HANG_MS }, async (t) => (server === undefined ? t.skip(installHint('etcd')) : run(`${++tests}/`)));
     }
 
     testWithPrefix('concurrent increments each get their own value, and share commits', async (prefix) => {

@@ -12,10 +12,11 @@ import { TestCluster, repository } from '../support/cluster.ts';
 import { RealEtcd } from '../support/etcd.ts';
 import { installHint } from '../support/programs.ts';
 import { releasedProgram } from '../support/released.ts';
+import { HANG_MS } from '../support/wait.ts';
 
 const MAX_REQUEST_BYTES = 100_000;
 const FLAGS = [`--max-request-bytes=${MAX_REQUEST_BYTES}`, '--max-txn-ops=16'];
-const timeout = 120_000;
+const timeout = HANG_MS;
 
 /** Leaves the largest job that the server accepts in the queue. */
 async function sendLargest(queue: Queue<string>): Promise<{ readonly id: string; readonly bytes: number }> {

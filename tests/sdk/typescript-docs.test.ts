@@ -11,6 +11,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { open } from 'distrokv';
 import { freePorts } from '../support/cluster.ts';
+import { HANG_MS } from '../support/wait.ts';
 
 const root = fileURLToPath(new URL('../../../', import.meta.url));
 const project = mkdtempSync(join(tmpdir(), 'distrokv-docs-'));
@@ -63,6 +64,7 @@ const mistakes = {
 const validProgram = `
 import { type Codec, type Json, type Lock, type LockOptions, type Store, json, tuple } from 'distrokv';
 import { z } from 'zod';
+import { HANG_MS } from '../support/wait.ts';
 const user = z.looseObject({ name: z.string(), visits: z.number().default(0), tags: z.array(z.string()).optional() });
 export const users: Codec<z.output<typeof user>> = json(user);
 interface Tree { readonly value: number; readonly children?: readonly Tree[]; readonly more?: unknown }
@@ -139,6 +141,6 @@ for (const { path, name, program } of pages.filter((page) => page.program !== ''
     const main = join(project, `run-${name}.js`);
     writeFileSync(main, compiled.replace(LOOPBACK_ADDRESS, relocate));
 
-    const { stdout, stderr } = await promisify(execFile)(process.execPath, [main], { cwd: directory, timeout: 60_000 });
+    const { stdout, stderr } = await promisify(execFile)(process.execPath, [main], { cwd: directory, timeout: HANG_MS });
     assert.deepEqual([stdout.trim().split('\n'), stderr], [printed, '']);
   });

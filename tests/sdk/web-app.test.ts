@@ -4,10 +4,10 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { Distrokv, TestCluster, repository, temporaryDirectory } from '../support/cluster.ts';
+import { HANG_MS, waitUntil } from '../support/wait.ts';
 
-const timeout = 180_000;
+const timeout = HANG_MS;
 
 async function useApplication(t: TestContext, env: NodeJS.ProcessEnv): Promise<void> {
   const cwd = temporaryDirectory();
@@ -46,7 +46,7 @@ async function useApplication(t: TestContext, env: NodeJS.ProcessEnv): Promise<v
   await first.kill();
 
   for (const report of reports)
-    while ((await textOf(second, report)) !== 'Report for Ada &#60;3') await sleep(100, undefined, { signal: t.signal });
+    await waitUntil(`${report} is written`, async () => (await textOf(second, report)) === 'Report for Ada &#60;3');
   const limited = await request(second, '/reports', {});
   assert.deepEqual([limited.status, Number(limited.headers.get('retry-after')) > 0], [429, true]);
   assert.match(await textOf(second, '/'), /ordered by all users: 3\./);

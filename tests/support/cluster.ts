@@ -1,13 +1,25 @@
 // Runs members as child processes on loopback, so that tests can start, kill and restart them as an operator would.
+import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { reservePorts as freePorts } from '@distrokv/env';
+import { HANG_MS } from './wait.ts';
 
 export const repository: string = fileURLToPath(new URL('../../../', import.meta.url));
 export const distrokv: string = path.join(repository, 'packages/distrokv/bin/distrokv.mjs');
+
+/** Every version logs this text once it serves clients. */
+export const READY = 'ready to serve client requests';
+
+/**
+ * Flags for a cluster whose test relies on who leads, or expects no write to fail. With the default timeouts, a busy
+ * machine can cause an election or a handover. They delay neither the first election nor the failover from a killed
+ * leader, because members do not wait for the election timeout in those cases.
+ */
+export const STEADY_LEADER: readonly string[] = ['--heartbeat-interval=250', '--election-timeout=5000'];
 
 export function temporaryDirectory(): string {
   return fs.mkdtempSync(path.join(os.tmpdir(), 'distrokv-test-'));
@@ -64,16 +76,19 @@ export class Distrokv {
   }
 
   /**
-   * Resolves once stdout or stderr contains `text`, and rejects if the process exits first. Only one call may be
-   * pending at a time.
+   * Resolves once stdout or stderr contains `text`, and rejects if the process exits first or hangs. Only one call may
+   * be pending at a time.
    */
   waitForOutput(text: string): Promise<void> {
     return new Promise((resolve, reject) => {
+      const fail = (event: string): void =>
+        reject(new Error(`the process ${event} before it printed ${JSON.stringify(text)}:\n${this.#output}`));
+      setTimeout(fail, HANG_MS, 'hung').unref();
       this.#onOutput = () => {
         if (this.#output.includes(text)) resolve();
       };
       this.#onOutput();
-      void this.exited.then(() => reject(new Error(`the process exited before it printed ${JSON.stringify(text)}:\n${this.#output}`)));
+      void this.exited.then(() => fail('exited'));
     });
   }
 
@@ -81,6 +96,12 @@ export class Distrokv {
     this.child.kill(signal);
     return this.exited;
   }
+}
+
+/** Waits for a command to exit with the expected code, and returns its output. */
+export async function outputOf(command: Distrokv, code = 0): Promise<string> {
+  assert.equal((await command.exited).code, code, command.output);
+  return command.output;
 }
 
 interface MemberSlot {
@@ -144,7 +165,7 @@ export class TestCluster implements AsyncDisposable {
   /** Starts every initial member that is not running, and waits until those members serve clients. */
   async startAll(): Promise<void> {
     const started = this.members.filter((i) => !this.#running.has(i)).map((i) => this.launch(i));
-    await Promise.all(started.map((member) => member.waitForOutput('ready to serve client requests')));
+    await Promise.all(started.map((member) => member.waitForOutput(READY)));
   }
 
   /** Returns the client address (host:port) of a member or a spare. */

@@ -1,7 +1,7 @@
 // Runs the commands of docs/guides/migrating-from-etcd.md for the members of a new cluster.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import { Distrokv, freePorts, repository, temporaryDirectory } from './cluster.ts';
+import { Distrokv, freePorts, outputOf, repository, temporaryDirectory } from './cluster.ts';
 
 export const guide: string = fs.readFileSync(`${repository}/docs/guides/migrating-from-etcd.md`, 'utf8').replaceAll('\\\n', '');
 const commands = [...guide.matchAll(/^ *distrokv (.*\$[A-Z].*?)(?: &&)?$/gm)].map(([, command = '']) => command);
@@ -59,10 +59,4 @@ export class GuidedMigration implements AsyncDisposable {
     await Promise.all(this.#processes.map((each) => each.kill()));
     fs.rmSync(this.directory, { recursive: true, force: true });
   }
-}
-
-/** Waits for a command to exit with the expected code. */
-export async function outputOf(command: Distrokv, code = 0): Promise<string> {
-  assert.equal((await command.exited).code, code, command.output);
-  return command.output;
 }

@@ -5,8 +5,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
 import path from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { freePorts, temporaryDirectory } from './cluster.ts';
+import { waitUntil } from './wait.ts';
 
 // Set here so that it also applies when a test file is run without `npm test`. Child processes inherit it.
 process.env['AWS_EC2_METADATA_DISABLED'] = 'true';
@@ -56,10 +56,10 @@ export async function startMinio(): Promise<Minio> {
     fs.rmSync(directory, { recursive: true, force: true });
   };
   try {
-    while (!(await isReady(endpoint))) {
+    await waitUntil('MinIO is ready', () => {
       if (child.exitCode !== null || child.signalCode !== null) throw new Error(`minio exited before it was ready:\n${output}`);
-      await sleep(50);
-    }
+      return isReady(endpoint);
+    });
     await client.send(new CreateBucketCommand({ Bucket: 'backups' }));
   } catch (error) {
     await stop();

@@ -1,7 +1,7 @@
 // A single-member cluster and a three-member cluster that all tests of a file share. Third-party clients are tested
 // against both.
 import { after, before } from 'node:test';
-import { TestCluster } from './cluster.ts';
+import { STEADY_LEADER, TestCluster } from './cluster.ts';
 import { findLeader } from './verify.ts';
 
 /** The minimum bcrypt cost keeps password hashing fast. */
@@ -21,7 +21,7 @@ export interface SharedClusters {
 export function useSharedClusters(): SharedClusters {
   const clusters: { -readonly [name in keyof SharedClusters]?: SharedClusters[name] } = {};
   before(async () => {
-    const [single, three] = await Promise.all([TestCluster.start(1, FLAGS), TestCluster.start(3, FLAGS)]);
+    const [single, three] = await Promise.all([TestCluster.start(1, FLAGS), TestCluster.start(3, [...FLAGS, ...STEADY_LEADER])]);
     const leader = await findLeader(three.endpoints);
     const endpoints = [single.endpoints[0] as string, three.endpoints.find((_, i) => i !== leader) as string];
     Object.assign(clusters, { single, three, endpoints });

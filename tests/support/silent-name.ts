@@ -12,8 +12,9 @@ import path from 'node:path';
 import { messageOf } from '@distrokv/base';
 import { createClient } from '@distrokv/client';
 import { connect } from '@distrokv/kv';
-import { Distrokv, type Exit } from './cluster.ts';
+import { Distrokv, type Exit, READY } from './cluster.ts';
 import { startDnsServer } from './dns-server.ts';
+import { waitUntil } from './wait.ts';
 
 export interface Observations {
   /** The log line of n1 about n3. */
@@ -35,7 +36,6 @@ export interface Observations {
 }
 
 const directory = process.argv[2] as string;
-const READY = 'ready to serve client requests';
 const S3_PORT = 9000;
 const s3At = (host: string): NodeJS.ProcessEnv => ({
   AWS_ENDPOINT_URL: `http://${host}:${S3_PORT}`,
@@ -110,7 +110,7 @@ const failures = await Promise.all([1, 2].map(() => connect('n3:32379').then(() 
 await n1.waitForOutput(READY);
 const operator = createClient({ endpoints: ['n1:12379'], requestTimeoutMs: 600_000, waitsOutOutages: true });
 // Only a client that has had a response waits out a slow member.
-while ((await operator.memberList().catch(() => undefined)) === undefined);
+await waitUntil('n1 responds', () => operator.memberList(), { retryOn: /./ });
 await operator.memberAdd(['http://n3:32380'], { learner: true });
 await n1.waitForOutput('"target":"n3:32380"');
 await operator.memberAdd(['http://n2:22380'], { learner: true });

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { fromUtf8 } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { Api } from './api.ts';
+import { waitUntil } from './wait.ts';
 import type { Writers } from './writers.ts';
 
 /** Asserts that all members have the same keys, values and revisions, byte for byte. Returns the values by key. */
@@ -33,13 +34,17 @@ export function assertNoLostWrites(contents: ReadonlyMap<string, string>, writer
   for (const [key, value] of contents) assert.equal(value, attempted.get(key), `${key} has the value that was written`);
 }
 
-/** Returns the leader's index in `endpoints`, or -1 if none of the members reports itself as the leader. */
+/** Waits until one of the members reports itself as the leader, and returns its index in `endpoints`. */
 export async function findLeader(endpoints: readonly string[]): Promise<number> {
-  const statuses = await Promise.all(
-    endpoints.map(async (endpoint) => {
-      using api = new Api(endpoint);
-      return await api.status();
-    }),
-  );
-  return statuses.findIndex((status) => status.header?.memberId === status.leader);
+  let leader = -1;
+  const statusOf = async (endpoint: string): Promise<pb.StatusResponse> => {
+    using api = new Api(endpoint);
+    return await api.status();
+  };
+  await waitUntil('a member is the leader', async () => {
+    const statuses = await Promise.all(endpoints.map(statusOf));
+    leader = statuses.findIndex((status) => status.header?.memberId === status.leader);
+    return leader >= 0;
+  });
+  return leader;
 }

@@ -2,9 +2,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
 /** Only a hang reaches this deadline, however slow the machine is. */
-const DEADLINE_MS = 300_000;
+export const HANG_MS = 300_000;
 const MIN_PAUSE_MS = 10;
-const MAX_PAUSE_MS = 500;
+const MAX_PAUSE_MS = 1000;
 
 type Falsy = false | undefined | null | 0 | '';
 
@@ -22,6 +22,7 @@ export async function waitUntil<T>(
   const startMs = performance.now();
   let cause: unknown;
   for (;;) {
+    const attemptStartMs = performance.now();
     try {
       const result = await condition();
       if (result) return result;
@@ -29,9 +30,9 @@ export async function waitUntil<T>(
       if (retryOn?.test(String(error)) !== true) throw error;
       cause = error;
     }
-    const elapsedMs = performance.now() - startMs;
-    if (elapsedMs > DEADLINE_MS) throw new Error(`Timed out waiting until ${what}`, { cause });
-    // The pause grows with the wait, so that a short wait ends promptly and a long one costs little CPU time.
-    await sleep(Math.min(MAX_PAUSE_MS, MIN_PAUSE_MS + elapsedMs / 8));
+    const [attemptMs, elapsedMs] = [performance.now() - attemptStartMs, performance.now() - startMs];
+    if (elapsedMs > HANG_MS) throw new Error(`Timed out waiting until ${what}`, { cause });
+    // A short wait ends promptly, while a long wait or an expensive condition leaves the CPU to the servers.
+    await sleep(Math.min(MAX_PAUSE_MS, MIN_PAUSE_MS + elapsedMs / 16 + 2 * attemptMs));
   }
 }

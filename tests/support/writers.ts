@@ -1,9 +1,17 @@
 // A closed-loop write workload. Each client puts unique keys and records which writes were acknowledged.
+//
+// The clients write at full speed while a test waits for writes, and a little longer, so that the test's next step meets
+// a busy cluster. After that they rest between writes, and leave the CPU to the members that the test is waiting for.
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Random } from '@distrokv/base';
 import { Api } from './api.ts';
 
 /** A put that times out is abandoned, and its outcome is unknown. */
-const CALL_TIMEOUT_MS = 2000;
+const CALL_TIMEOUT_MS = 60_000;
+/** The number of writes at full speed that follow a wait. */
+const BURST_WRITES = 200;
+const REST_MS = 500;
+const FAILURE_PAUSE_MS = 50;
 
 export class Writers implements AsyncDisposable {
   /** The acknowledged writes, by key. */
@@ -13,6 +21,8 @@ export class Writers implements AsyncDisposable {
   readonly #apis: readonly Api[];
   readonly #running: Promise<unknown>;
   #stopped = false;
+  /** The number of acknowledged writes at which the clients begin to rest. */
+  #burstEnd = BURST_WRITES;
   #waiters: { readonly count: number; readonly startedAfterMs: number; seen: number; readonly resolve: () => void }[] = [];
 
   /** Starts writing immediately. `prefix` separates the keys of different workloads. */
@@ -55,12 +65,14 @@ export class Writers implements AsyncDisposable {
         // The write may have been applied. This member may be down, so continue with the next one.
         this.unknown.set(key, value);
         endpointIndex = (endpointIndex + 1) % this.#apis.length;
-        await new Promise((resolve) => setImmediate(resolve));
+        await sleep(FAILURE_PAUSE_MS);
       }
+      if (this.#waiters.length === 0 && this.acknowledged.size >= this.#burstEnd) await sleep(REST_MS);
     }
   }
 
   #recordAck(startedMs: number): void {
+    if (this.#waiters.length > 0) this.#burstEnd = this.acknowledged.size + BURST_WRITES;
     for (const waiter of this.#waiters) if (startedMs >= waiter.startedAfterMs && ++waiter.seen >= waiter.count) waiter.resolve();
     this.#waiters = this.#waiters.filter((waiter) => waiter.seen < waiter.count);
   }

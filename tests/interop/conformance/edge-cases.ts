@@ -6,6 +6,7 @@ import { GrpcError } from '@distrokv/grpc';
 import { etcdserverpb as pb, v3electionpb } from '@distrokv/proto';
 import { type Case, rejectsWith } from './case.ts';
 import { type EtcdApi, type Op, prefixEnd, op, formatEvent, formatKv, when } from './etcd-api.ts';
+import { waitUntil } from '../../support/wait.ts';
 
 const NOT_FOUND = 'requested lease not found';
 const KEY_NOT_FOUND = 'key not found';
@@ -293,7 +294,7 @@ export const otherEdgeCases: readonly Case[] = [
       const [one, two] = [(await api.grant(60)).id, (await api.grant(60)).id];
       const first = await api.lock(p, one);
       const waiting = api.lock(p, two);
-      while ((await api.list(p)).length < 2);
+      await waitUntil('2 clients are in the queue', async () => (await api.list(p)).length >= 2);
       const unlocked = await api.unlock(first.key);
       assert.ok(revisionOf(await waiting) >= revisionOf(unlocked));
       for (const id of [one, two]) await api.revoke(id);
@@ -306,7 +307,7 @@ export const otherEdgeCases: readonly Case[] = [
       const [one, two] = [(await api.grant(60)).id, (await api.grant(60)).id];
       await api.campaign(p, one, 'one');
       const waiting = assert.rejects(api.campaign(p, two, 'two'), { code: 'unknown', message: 'election: session is expired' });
-      while ((await api.list(p)).length < 2);
+      await waitUntil('2 clients are in the queue', async () => (await api.list(p)).length >= 2);
       await api.revoke(two);
       await api.revoke(one);
       await waiting;

@@ -4,6 +4,7 @@ import { fromUtf8 } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { type Case, rejectsWith } from './case.ts';
 import { prefixEnd, op, formatEvent } from './etcd-api.ts';
+import { waitUntil } from '../../support/wait.ts';
 
 const NOT_FOUND = 'requested lease not found';
 
@@ -193,7 +194,7 @@ export const leaseCases: readonly Case[] = [
     async run(api, p) {
       const { id } = await api.grant(2);
       const before = (await api.put(p)).header?.revision;
-      while ((await api.timeToLive(id)).ttl >= 0) await new Promise((resolve) => setTimeout(resolve, 100));
+      await waitUntil('the lease has expired', async () => (await api.timeToLive(id)).ttl < 0);
       assert.equal(await api.revision(), before);
     },
   },
@@ -209,7 +210,7 @@ export const leaseCases: readonly Case[] = [
         await new Promise((resolve) => setTimeout(resolve, 200));
       }
       assert.equal((await api.range(p)).count, 1);
-      while ((await api.range(p)).count > 0) await new Promise((resolve) => setTimeout(resolve, 100));
+      await waitUntil('the key has expired', async () => (await api.range(p)).count === 0);
       assert.equal((await keepAlive.renew(id)).ttl, 0);
     },
   },
@@ -223,7 +224,7 @@ export const leaseCases: readonly Case[] = [
         ['a', 'b', 'c'].map((key) => p + key),
       );
       // The TTL is rounded down, so it can be 99 right after a renewal. Only a lower value shows that it is reset.
-      while ((await api.timeToLive(id)).ttl > 98) await new Promise((resolve) => setTimeout(resolve, 100));
+      await waitUntil('the TTL has decreased', async () => (await api.timeToLive(id)).ttl <= 98);
       using keepAlive = api.keepAlive();
       const renewedMs = performance.now();
       assert.equal((await keepAlive.renew(id)).ttl, 100);

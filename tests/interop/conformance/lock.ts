@@ -4,6 +4,7 @@ import { fromUtf8, utf8 } from '@distrokv/base';
 import { v3electionpb, v3lockpb } from '@distrokv/proto';
 import type { Case } from './case.ts';
 import { type EtcdApi, op, when } from './etcd-api.ts';
+import { waitUntil } from '../../support/wait.ts';
 
 const NOT_FOUND = 'requested lease not found';
 
@@ -30,7 +31,7 @@ export const lockCases: readonly Case[] = [
       const first = await api.lock(p, one);
       let isHeld = false;
       const waiting = api.lock(p, two).then((response) => ((isHeld = true), response));
-      while ((await api.list(p)).length < 2);
+      await waitUntil('2 clients are in the queue', async () => (await api.list(p)).length >= 2);
       assert.equal(isHeld, false);
       await api.unlock(first.key);
       const second = await waiting;
@@ -74,7 +75,7 @@ export const lockCases: readonly Case[] = [
       await api.call(election.proclaim, { leader: first.leader, value: utf8('uno') });
       assert.equal(await next(), 'uno');
       const waiting = api.campaign(p, two, 'two');
-      while ((await api.list(p)).length < 2);
+      await waitUntil('2 clients are in the queue', async () => (await api.list(p)).length >= 2);
       await api.call(election.resign, { leader: first.leader });
       const second = await waiting;
       assert.equal(await next(), 'two');
@@ -98,7 +99,7 @@ export const lockCases: readonly Case[] = [
       await api.lock(`${p}x`, one);
       await api.lock(`${p}y`, two);
       const waiting = api.lock(`${p}x`, two);
-      while ((await api.list(`${p}x`)).length < 2);
+      await waitUntil('2 clients are in the queue', async () => (await api.list(`${p}x`)).length >= 2);
       await api.revoke(one);
       const { key } = await waiting;
       assert.equal(fromUtf8(key), `${p}x/${two.toString(16)}`);
@@ -115,7 +116,7 @@ export const lockCases: readonly Case[] = [
       await api.txn([when(ownKey, 'create', '=', 0)], [op.put(ownKey, '', { lease: one })], [op.get(ownKey)]);
       let isHeld = false;
       const waiting = api.lock(p, two).then((response) => ((isHeld = true), response));
-      while ((await api.list(`${p}/`)).length < 2);
+      await waitUntil('2 clients are in the queue', async () => (await api.list(`${p}/`)).length >= 2);
       assert.equal(isHeld, false);
       await api.del(ownKey);
       await api.unlock((await waiting).key);
@@ -133,7 +134,7 @@ export const lockCases: readonly Case[] = [
       const leader = await api.call(v3electionpb.Election.methods.leader, { name: utf8(p) });
       assert.equal(fromUtf8(leader.kv?.value ?? utf8('none')), 'uno');
       const waiting = api.campaign(p, two, 'two');
-      while ((await api.list(p)).length < 2);
+      await waitUntil('2 clients are in the queue', async () => (await api.list(p)).length >= 2);
       await api.revoke(one);
       assert.equal((await waiting).leader?.lease, two);
       await api.revoke(two);
@@ -147,7 +148,7 @@ export const lockCases: readonly Case[] = [
       await api.campaign(p, one, 'one');
       await api.put(ownKey, 'uno');
       const waiting = api.campaign(p, two, 'two');
-      while ((await api.list(p)).length < 2);
+      await waitUntil('2 clients are in the queue', async () => (await api.list(p)).length >= 2);
       const { kv } = await api.call(v3electionpb.Election.methods.leader, { name: utf8(p) });
       assert.equal(fromUtf8(kv?.value ?? utf8('none')), 'uno');
       await api.del(ownKey);
@@ -162,10 +163,10 @@ export const lockCases: readonly Case[] = [
       const [one, two, three] = leases as [bigint, bigint, bigint];
       const first = await api.lock(p, one);
       const middle = api.lock(p, two).catch((error: unknown) => error);
-      while ((await api.list(p)).length < 2);
+      await waitUntil('2 clients are in the queue', async () => (await api.list(p)).length >= 2);
       let isHeld = false;
       const last = api.lock(p, three).then((response) => ((isHeld = true), response));
-      while ((await api.list(p)).length < 3);
+      await waitUntil('3 clients are in the queue', async () => (await api.list(p)).length >= 3);
       await api.revoke(two);
       // No response shows when the last waiter has seen the delete and moved on to wait for the holder, so unrelated
       // writes give it time.
@@ -184,7 +185,7 @@ export const lockCases: readonly Case[] = [
       const [one, two] = [(await api.grant(60)).id, (await api.grant(60)).id];
       const first = await api.lock(p, one);
       const waiting = assert.rejects(api.lock(p, two), { code: 'unknown', message: 'mutex: session is expired' });
-      while ((await api.list(p)).length < 2);
+      await waitUntil('2 clients are in the queue', async () => (await api.list(p)).length >= 2);
       await api.revoke(two);
       await api.unlock(first.key);
       await waiting;
@@ -202,10 +203,10 @@ export const lockCases: readonly Case[] = [
         await acquire(api, name, one, undefined);
         const controller = new AbortController();
         const waiting = assert.rejects(acquire(api, name, two, controller.signal), { code: 'cancelled' });
-        while ((await api.list(name)).length < 2);
+        await waitUntil('2 clients are in the queue', async () => (await api.list(name)).length >= 2);
         controller.abort();
         await waiting;
-        while ((await api.list(name)).length > 1);
+        await waitUntil('the waiter has left the queue', async () => (await api.list(name)).length <= 1);
       }
       for (const id of [one, two]) await api.revoke(id);
     },
@@ -227,7 +228,7 @@ export const lockCases: readonly Case[] = [
       const first = await api.campaign(p, one, 'one');
       assert.equal(await next(), 'one');
       const waiting = api.campaign(p, two, 'two');
-      while ((await api.list(p)).length < 2);
+      await waitUntil('2 clients are in the queue', async () => (await api.list(p)).length >= 2);
       await api.call(election.proclaim, { leader: first.leader, value: utf8('uno') });
       assert.equal(await next(), 'uno');
       await api.call(election.resign, { leader: first.leader });

@@ -7,7 +7,6 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { distrokv, temporaryDirectory } from '../cluster.ts';
 import { HOSTS_VARIABLE } from './resolver.ts';
 
@@ -85,7 +84,7 @@ export class Containers implements AsyncDisposable {
       PATH: `${root}/bin:${path.dirname(process.execPath)}:/usr/bin:/bin`,
       TMPDIR: `${root}/tmp`,
       NODE_OPTIONS: `--import=${new URL('resolver.js', import.meta.url).href}`,
-      NODE_COMPILE_CACHE: this.volume('compile-cache'),
+      NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] ?? this.volume('compile-cache'),
       AWS_EC2_METADATA_DISABLED: 'true',
       [HOSTS_VARIABLE]: this.#hostsFile,
     };
@@ -123,17 +122,4 @@ export class Containers implements AsyncDisposable {
 export function replaceFile(file: string, contents: string | Uint8Array): void {
   fs.writeFileSync(`${file}.new`, contents);
   fs.renameSync(`${file}.new`, file);
-}
-
-/** Repeats `attempt` until it resolves, and returns its result. After five minutes, throws its last error. */
-export async function eventually<T>(attempt: () => T | Promise<T>): Promise<T> {
-  const deadlineMs = performance.now() + 300_000;
-  for (;;) {
-    try {
-      return await attempt();
-    } catch (error) {
-      if (performance.now() > deadlineMs) throw error;
-      await sleep(500);
-    }
-  }
 }

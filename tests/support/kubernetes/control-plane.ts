@@ -9,8 +9,9 @@ import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { createAuthority } from '../certificates.ts';
 import { freePorts } from '../cluster.ts';
-import { type Containers, eventually } from './containers.ts';
+import { type Containers } from './containers.ts';
 import type { KubernetesObject } from './objects.ts';
+import { waitUntil } from '../wait.ts';
 
 /** The kinds of cert-manager and the Prometheus Operator. They are registered without their schemas. */
 const customKinds = [
@@ -115,7 +116,8 @@ export class ControlPlane {
       'service-account-key-file': accountKey,
       'service-account-signing-key-file': accountKey,
     });
-    await Promise.race([eventually(() => this.call('GET', '/api/v1/namespaces/default')), server.result()]);
+    const isServing = (): Promise<unknown> => this.call('GET', '/api/v1/namespaces/default');
+    await Promise.race([waitUntil('the API server serves', isServing, { retryOn: /./ }), server.result()]);
   }
 
   #startControllers(ca: string): void {
@@ -143,7 +145,7 @@ export class ControlPlane {
       metadata: { name: `${plural}.${group}` },
       spec: { group, scope: 'Namespaced', names: { kind, plural }, versions: [{ name: 'v1', served: true, storage: true, schema }] },
     });
-    await eventually(() => this.call('GET', `/apis/${group}/v1/${plural}`));
+    await waitUntil(`the API server serves ${plural}`, () => this.call('GET', `/apis/${group}/v1/${plural}`), { retryOn: /./ });
   }
 
   #run(program: string, flags: Readonly<Record<string, string | number | boolean>>): ReturnType<Containers['start']> {

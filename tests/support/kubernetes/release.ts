@@ -7,10 +7,11 @@ import path from 'node:path';
 import { type Client, createClient } from '@distrokv/client';
 import { repository } from '../cluster.ts';
 import { issueCertificates } from './cert-manager.ts';
-import { Containers, eventually } from './containers.ts';
+import { Containers } from './containers.ts';
 import { ControlPlane } from './control-plane.ts';
 import { Kubelet, type KubeletOptions, type RunningPod } from './kubelet.ts';
 import type { CronJob, DataObject, Job, KubernetesObject, StatefulSet } from './objects.ts';
+import { waitUntil } from '../wait.ts';
 
 const CHART_PATH = 'deploy/helm/distrokv';
 export const chart: string = path.join(repository, CHART_PATH);
@@ -142,7 +143,7 @@ export class Release implements AsyncDisposable {
     const claims = `${this.#core}/persistentvolumeclaims?labelSelector=app.kubernetes.io/instance=${NAME}`;
     for (const url of [`${this.#core}/pods`, ...(keepVolumes ? [] : [claims])]) {
       await plane.call('DELETE', url);
-      await eventually(async () => assert.deepEqual((await plane.call<{ items: unknown[] }>('GET', url)).items, []));
+      await waitUntil(`${url} is empty`, async () => (await plane.call<{ items: unknown[] }>('GET', url)).items.length === 0);
     }
   }
 
@@ -152,7 +153,7 @@ export class Release implements AsyncDisposable {
     const deleted = ordinals.map((ordinal) => this.pod(ordinal));
     for (const ordinal of ordinals) await plane.call('DELETE', `${this.#core}/persistentvolumeclaims/data-${NAME}-${ordinal}`);
     await Promise.all(ordinals.map((ordinal) => plane.call('DELETE', `${this.#core}/pods/${NAME}-${ordinal}`)));
-    await this.#until(() =>
+    await this.#until('the pods are replaced', () =>
       ordinals.forEach((ordinal) => assert.ok(!deleted.includes(this.pod(ordinal)), `pod ${ordinal} is not replaced`)),
     );
   }
@@ -200,7 +201,7 @@ export class Release implements AsyncDisposable {
   /** Waits until the rollout is complete and the voters are exactly the pods, or, without pods, for the restore Job. */
   async #converged(): Promise<void> {
     const url = `/apis/apps/v1/namespaces/${this.#namespace}/statefulsets/${NAME}`;
-    await this.#until(async () => {
+    await this.#until('the rollout is complete', async () => {
       const { metadata, spec, status } = await this.#kubernetes.plane.call<StatefulSet>('GET', url);
       assert.equal(status.observedGeneration, metadata.generation);
       for (const count of ['replicas', 'updatedReplicas', 'readyReplicas'] as const) assert.equal(status[count] ?? 0, spec.replicas, count);
@@ -218,16 +219,20 @@ export class Release implements AsyncDisposable {
   }
 
   #jobsFinished(): Promise<void> {
-    return this.#until(async () => {
+    return this.#until('the Jobs have succeeded', async () => {
       const { items } = await this.#kubernetes.plane.call<{ items: Job[] }>('GET', `/apis/batch/v1/namespaces/${this.#namespace}/jobs`);
       for (const { metadata, status } of items) assert.equal(status.succeeded, 1, `${metadata.name} has not succeeded`);
     });
   }
 
-  /** Like `eventually`, but fails at once if a container has crashed, and adds the pods' logs to a timeout. */
-  async #until(check: () => void | Promise<void>): Promise<void> {
+  /** Repeats `check` until it does not throw. Fails at once if a container has crashed, and adds the pods' logs to a timeout. */
+  async #until(what: string, check: () => void | Promise<void>): Promise<void> {
     const { failures } = this.#kubernetes.kubelet;
-    await eventually(() => (failures.length > 0 ? undefined : check())).catch((cause: unknown) => {
+    const hasEnded = async (): Promise<true> => {
+      if (failures.length === 0) await check();
+      return true;
+    };
+    await waitUntil(what, hasEnded, { retryOn: /./ }).catch((cause: unknown) => {
       const logs = this.pods.slice(-5).map(({ pod, process }) => `--- ${pod.metadata.name}\n${process.output.slice(-4000)}`);
       throw new Error(`${String(cause)}\n${logs.join('\n')}`, { cause });
     });

@@ -2,7 +2,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { repository } from '../cluster.ts';
+import { READY, repository } from '../cluster.ts';
 
 export interface Scenario {
   /**
@@ -19,7 +19,6 @@ export interface Scenario {
 
 export const SERVER =
   'server --data-dir @/data --backup-to @/backup --bcrypt-cost 4 --listen-client-urls http://127.0.0.1:PORT1 --listen-peer-urls http://127.0.0.1:PORT2';
-export const READY = 'ready to serve client requests';
 
 /** A string says why a command needs no scenario. */
 export const SCENARIOS: Readonly<Record<string, readonly Scenario[] | string>> = {

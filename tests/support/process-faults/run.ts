@@ -3,14 +3,14 @@ import assert from 'node:assert/strict';
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import fs from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '@distrokv/base';
 import { createAuthClient, createClient, snapshot } from '@distrokv/client';
-import { Distrokv, distrokv, freePorts, temporaryDirectory } from '../cluster.ts';
+import { Distrokv, READY, distrokv, freePorts, temporaryDirectory } from '../cluster.ts';
 import { type Scenario, argumentsOf } from './commands.ts';
 import type { Injection } from './preload.ts';
 import { startProxy } from './proxy.ts';
 import type { Site } from './site.ts';
+import { HANG_MS, waitUntil } from '../wait.ts';
 
 /** The faults of each kind of call, which is the first word of its name. */
 export const FAULTS: Readonly<Record<string, readonly string[]>> = {
@@ -22,8 +22,6 @@ export const FAULTS: Readonly<Record<string, readonly string[]>> = {
   log: ['fails', 'never returns'],
 };
 
-/** Generous, for a busy machine. The I/O fault sweep checks the real limits, in simulated time. */
-const PATIENCE_MS = 120_000;
 const SWEPT_PIECES = 6;
 const CAUSE = /input\/output error|EAGAIN|ENOENT|ENOSPC|DNS lookup|connection|no response within/;
 const NEXT_STEP =
@@ -95,7 +93,7 @@ class Run implements Disposable {
 
   /** Also returns when the process has exited. */
   async until(what: string, isTrue: () => boolean): Promise<void> {
-    for (const endMs = Date.now() + PATIENCE_MS; !this.hasExited && !isTrue(); await sleep(100)) assert.ok(Date.now() < endMs, what);
+    await waitUntil(what, () => this.hasExited || isTrue());
   }
 
   async terminate(): Promise<void> {
@@ -116,7 +114,7 @@ class Run implements Disposable {
 
 /** Makes a member start each of its threads. `onAcknowledged` is called once it has accepted a put. */
 async function useMember(run: Run, endpoint: string, onAcknowledged: () => void): Promise<void> {
-  const options = { endpoints: [endpoint], requestTimeoutMs: PATIENCE_MS };
+  const options = { endpoints: [endpoint], requestTimeoutMs: HANG_MS };
   const [client, auth] = [createClient(options), createAuthClient(options)];
   try {
     await run.until('the member becomes ready', () => run.calls.includes('child systemd-notify READY=1'));
@@ -132,9 +130,9 @@ async function useMember(run: Run, endpoint: string, onAcknowledged: () => void)
 
 async function expectAcknowledgedKey(args: readonly string[], endpoint: string): Promise<void> {
   const member = new Distrokv(args);
-  const client = createClient({ endpoints: [endpoint], requestTimeoutMs: PATIENCE_MS });
+  const client = createClient({ endpoints: [endpoint], requestTimeoutMs: HANG_MS });
   try {
-    await member.waitForOutput('ready to serve client requests');
+    await member.waitForOutput(READY);
     assert.equal((await client.get('acknowledged')).kvs.length, 1, 'the acknowledged key is served');
   } finally {
     await Promise.all([client.close(), member.kill()]);

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import { createClient } from '@distrokv/client';
-import { Distrokv, TestCluster, freePorts, temporaryDirectory } from '../cluster.ts';
+import { Distrokv, READY, TestCluster, freePorts, temporaryDirectory } from '../cluster.ts';
 import { RealEtcd } from '../etcd.ts';
-import { READY, SERVER, argumentsOf } from './commands.ts';
+import { SERVER, argumentsOf } from './commands.ts';
 
 /** A smaller store writes its etcd snapshot without a thread. */
 const VALUE_BYTES = 300 << 10;
