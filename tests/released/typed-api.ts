@@ -1,6 +1,19 @@
 // A compile-time compatibility test: uses of the typed API that compiled against earlier releases. It is never run.
 import type { Server } from 'node:http';
-import { type Bounds, type Listing, type Page, type RateLimit, type Space, type Store, json } from 'distrokv';
+import type {
+  Bounds,
+  Codec,
+  IndexDefinition,
+  IndexedSpace,
+  Listing,
+  Page,
+  RateLimit,
+  Space,
+  StandardSchemaV1,
+  Store,
+  Transaction,
+} from 'distrokv';
+import { indexed, json } from 'distrokv';
 
 /** The methods of a store do not use `this`. The linter cannot know that unless they are properties. */
 type Unbound = Omit<Store, 'close'> & { close: Store['close'] };
@@ -52,3 +65,31 @@ export function stubListings(rows: Listing<[string, number]>, names: Listing<str
 }
 
 export const firstPage = (users: Space<number>): Promise<Page<[string, number]>> => users.list({ limit: 20 }).page();
+
+export const stubPage: Page<string> = { items: [], revision: 1, cursor: undefined };
+
+export function stubTransaction(handleOf: <W, L>(space: Space<W, L>) => Transaction<W, L>): Partial<Transaction<number>> {
+  return { in: (space) => handleOf(space) };
+}
+
+type Settings = { theme: string };
+
+/** What is inferred from a codec or a space is the output of the schema, and not its input. */
+export async function withDefaults(kv: Store, schema: StandardSchemaV1<Partial<Settings>, Settings>): Promise<unknown[]> {
+  const read = async <V>(space: Space<V>): Promise<V> => (await space.get('ada')) as V;
+  const codec: Codec<Settings> = json(schema);
+  let settings = kv.space('settings/', json(schema));
+  const spaces = [await read(settings), await read(kv.space('copy/', { ...json(schema) }))] as const;
+  settings = kv.space<Settings>('other/', codec);
+  const wider: [Space<Settings>, Space<unknown>] = [settings, settings];
+  return [spaces[0].theme.length, spaces[1].theme.length, wider];
+}
+
+export function asPlainSpace<V, I extends Record<string, IndexDefinition<V>>>(space: Space<V>, indexes: I, key: string): Promise<Space<V>> {
+  const records: IndexedSpace<V, string, I> = indexed(space, { version: 1, indexes });
+  const remove = async (tx: Transaction<V>): Promise<void> => tx.delete(key);
+  return records.transaction(async (tx) => {
+    for (const handle of [tx, tx.in(records), tx.in(key === '' ? space : records), tx.in<V, string>(records)]) await remove(handle);
+    return records;
+  });
+}

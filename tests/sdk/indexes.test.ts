@@ -1,6 +1,7 @@
 // Indexes against a real etcd, whose transactions have rules of their own, and whose TTLs are leases.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { deferred } from '@distrokv/base';
 import { createClient } from '@distrokv/client';
 import { connect, indexed, json } from '@distrokv/kv';
 import { RealEtcd } from '../support/etcd.ts';
@@ -11,7 +12,7 @@ interface User {
   readonly tags: readonly string[];
 }
 
-test('against etcd, indexes are built, kept and repaired, and entries share the lease of their record', async (t) => {
+test('against etcd, indexes are built, kept, repaired and read serializably, and entries share the lease of their record', async (t) => {
   await using etcd = await RealEtcd.start();
   if (etcd === undefined) return t.skip(installHint('etcd'));
   const client = createClient({ endpoints: etcd.endpoints, requestTimeoutMs: 60_000 });
@@ -44,4 +45,21 @@ test('against etcd, indexes are built, kept and repaired, and entries share the 
   assert.deepEqual(await users.verify(), { records: 117, missing: 0, stale: 0, errors: [] });
   assert.equal(await users.clear({ prefix: '11' }), 11);
   assert.equal((await users.by.tag.list({ key: 'A' }).toArray()).length, 106);
+
+  // Both find the tag free before either writes.
+  const [bothHaveRead, attempts] = [deferred<void>(), [] as string[]];
+  const takeTag = (id: string): Promise<boolean> =>
+    users.transaction(async (tx) => {
+      const isFree = (await tx.by.tag.find('sole')) === undefined;
+      if (attempts.push(id) === 2) bothHaveRead.resolve();
+      await bothHaveRead.promise;
+      if (isFree) tx.set(id, user(id, ['sole']), { ttl: '1h' });
+      return isFree;
+    });
+  const taken = await Promise.all(['p', 'q'].map(takeTag));
+  assert.deepEqual([taken.filter(Boolean).length, attempts.length, await users.by.tag.count({ key: 'sole' })], [1, 3, 1]);
+  await Promise.all(Array.from({ length: 200 }, () => users.update('4', (old) => user(`${old?.email}+`, ['A', 'B', 'C', 'D']))));
+  assert.equal((await users.by.email.find(`4@${'+'.repeat(200)}`))?.[0], '4');
+  assert.deepEqual([await users.by.tag.count({ key: 'A' }), await users.by.tag.clear({ lte: 'B' })], [106, 106]);
+  assert.deepEqual(await users.verify(), { records: 1, missing: 0, stale: 0, errors: [] });
 });

@@ -52,4 +52,7 @@ export const acceptedChanges: readonly AcceptedChange[] = [
   { until: 'ac9578ca', reason: 'wider option', checks: ['read SendOptions.delay'] },
 
   { until: 'd720c1df', reason: 'more cases', checks: ['read KvErrorReason'] },
+
+  { until: '949cfac7', reason: 'more members', checks: ['build Index', 'build IndexedSpace'] },
+  { until: '949cfac7', reason: 'wider option', checks: ['read IndexKey'] },
 ];

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { fromUtf8, seededRandom } from '@distrokv/base';
-import { IndexError, KvError, bytes, indexed, json, text, tuple } from '@distrokv/kv';
+import { IndexError, KvError, type Space, bytes, indexed, json, text, tuple } from '@distrokv/kv';
 import { CLEAN, INDEXES, type User, ids, setUpUsers, user } from './test-support/indexed-users.ts';
 import { setUp } from './test-support/store-fixture.ts';
 import { memoryStore } from './testing/memory-store.ts';
@@ -160,13 +160,14 @@ test('clear deletes the entries, and what cannot keep an index is rejected with 
   });
   for (const prefix of ['a', 'b'])
     await users.set('1', user(prefix, { tags: tags(prefix, 59) }), { ttl: prefix === 'a' ? undefined : 'keep' });
-  await assert.rejects(users.increment('1'), { name: 'TypeError', message: /^increment: .* call update/ });
+  const asPlain: Space<User> = users;
+  await assert.rejects(asPlain.increment('1'), { name: 'TypeError', message: /^increment: .* call update/ });
   await assert.rejects(
-    users.transaction(async (tx) => tx.increment('1')),
+    asPlain.transaction(async (tx) => tx.increment('1')),
     TypeError,
   );
   await assert.rejects(users.set('2', user('c', { tags: 'abc' as never })), { name: 'TypeError', message: /^index tag: / });
-  assert.throws(() => users.space('inner/', text), TypeError);
+  assert.throws(() => asPlain.space('inner/', text), TypeError);
   const key = (): string => '';
   for (const indexes of [{ 'a/b': { key } }, { a: {} }, { a: { key, keys: key } }, { a: { key, uniqe: true } }, undefined])
     assert.throws(() => indexed(users, { version: 1, indexes: indexes as never }), TypeError);

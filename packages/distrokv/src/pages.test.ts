@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { seededRandom } from '@distrokv/base';
-import { type PagedListing, json, text } from '@distrokv/kv';
+import { CursorError, type PagedListing, json, text } from '@distrokv/kv';
 import { setUp } from './test-support/store-fixture.ts';
 
 const NAMES = ['a', 'b', 'b/?', 'c', 'd', 'é'];
@@ -14,10 +14,16 @@ async function allPages<T>(listing: PagedListing<T>): Promise<T[][]> {
     assert.match(page.cursor, /^[\w-]+$/);
     page = await listing.page(page.cursor);
   }
+  const back = [page.items];
+  for (; page.previous !== undefined; back.unshift(page.items)) {
+    page = await listing.page(page.previous);
+    assert.deepEqual((await listing.page(page.cursor)).items, back[0]);
+  }
+  assert.deepEqual(back, pages);
   return pages;
 }
 
-test('pages cover a listing once in either direction, and the last has no cursor', async (t) => {
+test('pages cover a listing once in either direction and lead back, and the last has no cursor', async (t) => {
   const { kv } = await setUp(t);
   await kv.setMany(NAMES.map((name) => [name, name]));
   for (const reverse of [false, true])
@@ -44,6 +50,24 @@ test('a cursor survives the deletion of its key and a compaction, and a watch co
   assert.equal((await kv.list({ at: revision }).page()).revision, revision);
 });
 
+test('the previous page is what precedes a page now, or the first page if nothing does', async (t) => {
+  const { kv } = await setUp(t);
+  for (const reverse of [false, true]) {
+    const [a, b, c, d, e, f] = (reverse ? NAMES.toReversed() : NAMES) as [string, string, string, string, string, string];
+    await kv.setMany(NAMES.map((name) => [name, name]));
+    const names = kv.keys({ limit: 2, reverse });
+    const second = await names.page((await names.page()).cursor);
+    for (const name of [e, f]) await kv.delete(name);
+    const third = await names.page(second.cursor);
+    assert.deepEqual([third.items, (await names.page(third.previous)).items], [[], [c, d]]);
+    await kv.delete(a);
+    const short = await names.page(second.previous);
+    assert.deepEqual([short.items, short.previous], [[b], undefined]);
+    await kv.delete(b);
+    assert.deepEqual(await names.page(second.previous), await names.page());
+  }
+});
+
 test('a forged cursor stays within the bounds, and a malformed one is a TypeError', async (t) => {
   const { kv } = await setUp(t);
   const space = kv.space('m/', text);
@@ -54,16 +78,21 @@ test('a forged cursor stays within the bounds, and a malformed one is a TypeErro
     const listing = space.list({ gte: 'b', lt: 'd', reverse });
     const seen = new Set<number>();
     for (const position of ['', '\0', ...NAMES, ...Array.from({ length: 30 }, () => random.bytes(random.below(4)))]) {
-      const { items } = await listing.page(Buffer.concat([Uint8Array.of(reverse ? 2 : 1), Buffer.from(position)]).toString('base64url'));
-      assert.ok(items.every(([, value]) => value === 'inside'));
-      seen.add(items.length);
+      for (const kind of reverse ? [2, 4] : [1, 3]) {
+        const { items } = await listing.page(Buffer.concat([Uint8Array.of(kind), Buffer.from(position)]).toString('base64url'));
+        assert.ok(items.every(([, value]) => value === 'inside'));
+        seen.add(items.length);
+      }
     }
     assert.equal(seen.size, 4);
-    const opposite = (await space.list({ limit: 1, reverse: !reverse }).page()).cursor;
-    for (const cursor of [opposite, '../', 'AQ=', 7])
-      await assert.rejects(listing.page(cursor as string), { name: 'TypeError', message: /^page: the cursor/ });
+    const opposite = space.list({ limit: 1, reverse: !reverse });
+    const { cursor: next, previous } = await opposite.page((await opposite.page()).cursor);
+    for (const cursor of [next, previous, '../', 'AQ=', 7]) {
+      const error: unknown = await listing.page(cursor as string).catch((thrown: unknown) => thrown);
+      assert.ok(error instanceof CursorError && error instanceof TypeError && error.name === 'TypeError' && !('code' in error));
+    }
   }
-  await assert.rejects(space.list({ limit: 0 }).page(), TypeError);
+  await assert.rejects(space.list({ limit: 0 }).page(), (error) => error instanceof TypeError && !(error instanceof CursorError));
 });
 
 test('a page is filled past the rows that onUnreadable skips', async (t) => {

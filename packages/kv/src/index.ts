@@ -9,6 +9,7 @@ export { type Duration, toMs } from './duration.ts';
 export { KvError, type KvErrorCode, type KvErrorOptions, type KvErrorReason } from './errors.ts';
 export { IndexError } from './indexes/index-error.ts';
 export { indexed } from './indexes/indexed.ts';
+export { CursorError, SchemaError, type SchemaIssue } from './input-errors.ts';
 export { PermanentError } from './queue/permanent-error.ts';
 export { PostponeError } from './queue/postpone-error.ts';
 export type { Ttl, TtlClock } from './ttl.ts';

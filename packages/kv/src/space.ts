@@ -19,8 +19,9 @@ export type Prefix = `${string}/` | Uint8Array;
  *
  * @typeParam V - The type of the values.
  * @typeParam K - The type of the keys, without the prefix.
+ * @typeParam In - What a write accepts besides a `V`; see {@link Codec}.
  */
-export interface Space<V, K = string> {
+export interface Space<V, K = string, In = never> {
   /**
    * Returns the value of a key, or undefined if the key does not exist. With `at`, reads at that past revision.
    *
@@ -61,7 +62,7 @@ export interface Space<V, K = string> {
    * await kv.set('sessions/s1', 'ada', { ttl: '30m', ifAbsent: true });
    * ```
    */
-  set(key: K, value: V, options?: SetOptions): Promise<number>;
+  set(key: K, value: V | In, options?: SetOptions): Promise<number>;
   /**
    * Atomically sets up to 4096 keys, or 128 against etcd. A pair may have a third element with its own `ttl`.
    *
@@ -73,7 +74,7 @@ export interface Space<V, K = string> {
    * await kv.getMany(['color', 'shape']); // ['red', undefined]
    * ```
    */
-  setMany(pairs: Iterable<Pair<K, V>>, options?: SetManyOptions): Promise<number>;
+  setMany(pairs: Iterable<Pair<K, V | In>>, options?: SetManyOptions): Promise<number>;
   /**
    * Atomically adds an integer, by default 1, to a counter. A missing key counts as 0. The counter is stored as decimal
    * text, which the codecs {@link json} and {@link text} both read. If the codec would read neither the amount nor the
@@ -104,7 +105,7 @@ export interface Space<V, K = string> {
    * await visits.update('home', (count = 0) => count + 1);
    * ```
    */
-  update(key: K, change: (old: V | undefined) => V, options?: UpdateOptions): Promise<V>;
+  update(key: K, change: (old: V | undefined) => V | In, options?: UpdateOptions): Promise<V>;
   /**
    * Deletes a key. With `ifRevision`, deletes it only if it was last modified at that revision.
    *
@@ -226,7 +227,7 @@ export interface Space<V, K = string> {
    * });
    * ```
    */
-  transaction<T>(run: (tx: Transaction<V, K>) => Promise<T>, options?: Guard): Promise<T>;
+  transaction<T>(run: (tx: Transaction<V, K, In>) => Promise<T>, options?: Guard): Promise<T>;
   /**
    * Returns the space under a further prefix. This makes no request and stores nothing.
    *
@@ -241,7 +242,7 @@ export interface Space<V, K = string> {
    * await users.set('ada', { name: 'Ada' }); // Writes the key users/ada.
    * ```
    */
-  space<W, L = string>(prefix: Prefix, values: Codec<W>, keys?: Codec<L>): Space<W, L>;
+  space<W, L = string, WIn = never>(prefix: Prefix, values: Codec<W, WIn>, keys?: Codec<L>): Space<W, L, WIn>;
 }
 
 /** A value with the metadata of its key. For a missing key, all numbers are 0. */
@@ -342,10 +343,10 @@ export interface Listing<T> extends AsyncIterable<T> {
 /** A listing by key or by index, which can also be read one page at a time. */
 export interface PagedListing<T> extends Listing<T> {
   /**
-   * Reads up to `limit` results at one revision: the first ones, or those after the page that returned `cursor`. A cursor
-   * may come from an untrusted source, because it cannot widen the bounds of the listing.
+   * Reads up to `limit` results at one revision: the first ones, or those that the `cursor` or `previous` of another page leads
+   * to. A cursor may come from an untrusted source, because it cannot widen the bounds of the listing.
    *
-   * @throws `TypeError` if the cursor is malformed, or belongs to a listing in the other direction.
+   * @throws {@link CursorError} if the cursor is malformed, or belongs to a listing in the other direction.
    * @example
    * ```ts
    * const { items, cursor, revision } = await kv.list({ limit: 20 }).page();
@@ -366,6 +367,11 @@ export interface Page<T> {
   readonly revision: number;
   /** The position after the last result, which is safe in a URL and never expires. Undefined if nothing follows. */
   readonly cursor: string | undefined;
+  /**
+   * The cursor of the results before the first, which are also in the order of the listing. The first page has none. If they have
+   * all been deleted, it leads to the first page.
+   */
+  readonly previous?: string | undefined;
 }
 
 /** Options for {@link Space.update}. */
@@ -423,13 +429,13 @@ export interface SetOptions extends Guard {
  * The handle that {@link Space.transaction} passes to its function. Reads see the transaction's own buffered writes.
  * Using the handle after the function has returned is a `TypeError`.
  */
-export interface Transaction<V, K = string> {
+export interface Transaction<V, K = string, In = never> {
   /** Returns the value of a key, or undefined if the key does not exist. */
   get(key: K): Promise<V | undefined>;
   /** Returns the pairs within the bounds, like {@link Space.list}. A key that is later added to the listed range is a conflict. */
   list(options?: Bounds<K> & { readonly limit?: number | undefined; readonly reverse?: boolean | undefined }): Promise<[K, V][]>;
   /** Buffers a write. For `ttl`, see {@link SetOptions.ttl}. */
-  set(key: K, value: V, options?: { readonly ttl?: Ttl | 'keep' | undefined }): void;
+  set(key: K, value: V | In, options?: { readonly ttl?: Ttl | 'keep' | undefined }): void;
   /**
    * Buffers an increment; see {@link Space.increment}. The key does not count as read, so it does not conflict with other
    * increments.
@@ -446,6 +452,7 @@ export interface Transaction<V, K = string> {
   /**
    * Returns a handle to the same transaction in another space of the same store.
    *
+   * @typeParam Tx - Inferred: the handle that the space's own transactions get, which for an indexed space has `by`.
    * @example
    * ```ts
    * import { text } from 'distrokv';
@@ -457,7 +464,13 @@ export interface Transaction<V, K = string> {
    * });
    * ```
    */
-  in<W, L>(space: Space<W, L>): Transaction<W, L>;
+  in<W, L, Tx extends Transaction<W, L> = Transaction<W, L>>(space: Space<W, L> & Transacting<Tx>): Tx;
+  /** Lets a stub of this method return a plain {@link Transaction}. */
+  in<W, L, Tx extends Transaction<W, L> = Transaction<W, L>>(space: Space<W, L> & Transacting<Tx>): Tx;
+}
+
+interface Transacting<Tx> {
+  transaction(run: (tx: Tx) => never): unknown;
 }
 
 /**

@@ -15,12 +15,16 @@ import { isPromise, synchronous } from '../promises.ts';
  * };
  * await kv.space('logins/', date).set('ada', new Date());
  * ```
+ *
+ * @typeParam In - What a write accepts besides a `T`. For a schema, that is its input, which may lack the fields that have defaults.
  */
-export interface Codec<T> {
+export interface Codec<T, In = never> {
   /** Encodes a value. Throws if the value cannot be represented. The result must never change, because a write may be sent later. */
   encode(value: T): Uint8Array;
   /** Decodes stored bytes. Throws if they are invalid, which the store reports as a {@link KvError} `unreadable`. */
   decode(bytes: Uint8Array): T;
+  /** Carries `In` for inference. It is absent at run time. */
+  '~input'?(value: In): void;
 }
 
 /** Decodes `bytes[start, end)`. The bytes are borrowed, so the result must not refer to them. */

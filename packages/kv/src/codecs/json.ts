@@ -5,7 +5,7 @@ import { isDate } from '../date.ts';
 import { throwHandling } from '../promises.ts';
 import { type Codec, createCodec, markEnclosed } from './codec.ts';
 import { describeIfOpaque } from './hidden-state.ts';
-import { type StandardSchemaV1, schemaEncoder, validatorOf } from './standard-schema.ts';
+import { type DeclaredInput, type StandardSchemaV1, schemaEncoder, validatorOf } from './standard-schema.ts';
 import { toUtf8 } from './to-utf8.ts';
 
 /**
@@ -46,13 +46,13 @@ export function json<T extends Json<T>>(): Codec<T>;
  * Returns a JSON codec that validates every write and read with a synchronous Standard Schema, such as one from Zod,
  * Valibot or ArkType. A write stores the schema's output, with its defaults and without the fields that it strips. If a
  * read would change that output again, the write stores the input with the same fields. If the output contains an instance of a
- * class, it stores the whole input with the defaults.
+ * class, it stores the whole input with the defaults. A write accepts the schema's input, so it can omit the fields with defaults.
  *
  * The schema's output must also be valid input, so that a value can be read, modified and written back. Use a schema
  * that keeps unknown fields, such as `z.looseObject`. Otherwise an older version of the application strips the fields
  * that a newer one added.
  *
- * @throws `TypeError` if `schema` is not a Standard Schema. Writing an invalid value rejects with a `TypeError`, and
+ * @throws `TypeError` if `schema` is not a Standard Schema. Writing an invalid value rejects with a {@link SchemaError}, and
  * reading one rejects with a {@link KvError} `unreadable`.
  * @example
  * ```ts
@@ -62,7 +62,7 @@ export function json<T extends Json<T>>(): Codec<T>;
  * const users = kv.space('users/', json(z.looseObject({ name: z.string() })));
  * ```
  */
-export function json<In, Out extends In>(schema: StandardSchemaV1<In, Out>): Codec<Out>;
+export function json<In, Out extends In>(schema: StandardSchemaV1<In, Out>): Codec<Out, DeclaredInput<In>>;
 export function json<T>(schema?: StandardSchemaV1<unknown, T>): Codec<T> {
   const checked = validatorOf('json', schema);
   const write = (value: unknown): Uint8Array => toUtf8(stringify(value));

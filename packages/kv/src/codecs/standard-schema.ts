@@ -2,6 +2,7 @@
 // library, and the encoder that applies a schema to what is written.
 import { equalBytes } from '@distrokv/base';
 import { dateAt } from '../date.ts';
+import { SchemaError, type SchemaIssue } from '../input-errors.ts';
 import { synchronous } from '../promises.ts';
 import { markNormalizing } from './codec.ts';
 import { hasPrivateFields } from './hidden-state.ts';
@@ -20,14 +21,12 @@ export interface StandardSchemaV1<In = unknown, Out = In> {
   };
 }
 
-type Result<Out> = { readonly value: Out; readonly issues?: undefined } | { readonly issues: readonly Issue[] };
+type Result<Out> = { readonly value: Out; readonly issues?: undefined } | { readonly issues: readonly SchemaIssue[] };
 
-interface Issue {
-  readonly message: string;
-  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
-}
+/** What a write accepts besides the output of a schema. A schema that does not declare its input must not make it accept everything. */
+export type DeclaredInput<In> = unknown extends In ? never : In;
 
-/** Returns a function that validates a value for the codec `name`, or throws a TypeError. Without a schema, it accepts all. */
+/** Returns a function that validates a value for the codec `name`, or throws a SchemaError. Without a schema, it accepts all. */
 export function validatorOf<T>(name: string, schema: StandardSchemaV1<unknown, T> | undefined): (value: unknown) => T {
   if (schema === undefined) return (value) => value as T;
   if (typeof schema?.['~standard']?.validate !== 'function')
@@ -151,9 +150,5 @@ function isAlike(a: unknown, b: unknown, compared = new Map<object, object>()): 
 function validated<T>(schema: StandardSchemaV1<unknown, T>, value: unknown, notSynchronous: string): T {
   const result = synchronous<Result<T>>(schema['~standard'].validate(value), notSynchronous);
   if (result.issues === undefined) return result.value;
-  const issues = result.issues.map(({ message, path = [] }) => {
-    const where = path.map((part) => String(typeof part === 'object' ? part.key : part)).join('.');
-    return where === '' ? message : `${where}: ${message}`;
-  });
-  throw new TypeError(issues.join('; '));
+  throw new SchemaError(result.issues);
 }

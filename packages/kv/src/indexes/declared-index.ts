@@ -1,16 +1,23 @@
 // One index as this process declares it. It translates values and bounds into the keys of entries (../../FORMAT.md).
 import { concatBytes, messageOf, prefixEnd, utf8 } from '@distrokv/base';
 import { type TuplePart, afterTuples, writeTuple } from '../codecs/tuple.ts';
+import { isDate } from '../date.ts';
 import { type Range, narrow, prefixRange } from '../key-range.ts';
-import { checkOptions } from '../options.ts';
+import { type OptionNames, checkOptions } from '../options.ts';
 import { synchronous } from '../promises.ts';
 import type { Bounds } from '../space.ts';
+import { BOUND_OPTIONS } from '../spaces/namespace.ts';
 import type { IndexDefinition, IndexKey } from './types.ts';
 
 const NAME = /^[\w-]+$/;
 /** It sorts before every type code of a tuple, so a key's entries come before those of a longer key. */
 const SEPARATOR = 0;
 const AFTER_SEPARATOR = Uint8Array.of(SEPARATOR + 1);
+
+/** Selects index keys: one, or those within bounds. */
+export type IndexBounds = { readonly key?: unknown } & Bounds<unknown>;
+
+export const INDEX_BOUND_OPTIONS: OptionNames<IndexBounds> = { key: true, ...BOUND_OPTIONS };
 
 export function entriesPrefix(allEntries: Uint8Array, name: string): Uint8Array {
   return concatBytes([allEntries, utf8(`${name}/`)]);
@@ -59,7 +66,16 @@ export class DeclaredIndex<V> {
   }
 
   /** Converts bounds on the index keys to a range of entries. Returns undefined if it is empty. */
-  range({ prefix, gt, gte, lt, lte }: Bounds<unknown>): Range | undefined {
+  range(bounds: IndexBounds): Range | undefined {
+    const range = this.#between(bounds);
+    if (!Object.hasOwn(bounds, 'key')) return range;
+    // Taking it for no bound would select other records than the one that was asked for.
+    if (bounds.key === undefined) throw new TypeError(`index ${this.name}: the key is undefined`);
+    const exact = this.#between({ gte: bounds.key, lte: bounds.key }) as Range;
+    return narrow(range, exact.key, exact.rangeEnd);
+  }
+
+  #between({ prefix, gt, gte, lt, lte }: Bounds<unknown>): Range | undefined {
     const before = (key: unknown): Uint8Array | undefined => (key === undefined ? undefined : this.encodeKey(key));
     const after = (key: unknown): Uint8Array | undefined =>
       key === undefined ? undefined : concatBytes([this.encodeKey(key), AFTER_SEPARATOR]);
@@ -98,7 +114,14 @@ export class DeclaredIndex<V> {
 }
 
 function tupleOf(key: unknown): number[] {
-  return writeTuple((Array.isArray(key) ? key : [key]) as TuplePart[]);
+  return writeTuple(Array.isArray(key) ? key.map(partOf) : [partOf(key)]);
+}
+
+/** A date is stored as its Unix time. Unlike the keys of a space, those of an index are never decoded, so nothing is lost. */
+function partOf(part: unknown): TuplePart {
+  if (!isDate(part)) return part as TuplePart;
+  if (Number.isNaN(part.getTime())) throw new TypeError('the date is invalid');
+  return part.getTime();
 }
 
 function occursAt(part: ArrayLike<number>, bytes: Uint8Array, offset: number): boolean {

@@ -6,13 +6,22 @@
 import type { Space } from '../space.ts';
 import { createSpace } from '../spaces/create-space.ts';
 import { namespaceOf, registerSpace } from '../spaces/namespace.ts';
+import { clearByIndex } from './clear.ts';
+import { count } from './count.ts';
 import type { DeclaredIndex } from './declared-index.ts';
 import { migrate } from './migrate.ts';
 import { find, list } from './reads.ts';
 import { Table, rejectIncrement } from './table.ts';
 import type { Index, IndexDefinition, IndexedOptions, IndexedSpace, MigrateOptions } from './types.ts';
+import { update } from './update.ts';
 import { verify } from './verify.ts';
-import { clear, remove, set, setMany, touch, update } from './writes.ts';
+import { clear, remove, set, setMany, touch } from './writes.ts';
+
+/**
+ * The same indexes, but without unknown options, so that the compiler rejects one in a literal. It would accept any in `I`, which
+ * it infers from that literal. The condition is only there to let it infer `I`.
+ */
+type CheckedIndexes<I> = [I] extends [never] ? I : NoInfer<{ [N in keyof I]: Pick<I[N], keyof I[N] & keyof IndexDefinition<never>> }>;
 
 /**
  * Returns a handle to `space` whose writes keep the declared indexes. This makes no request. Call
@@ -31,18 +40,26 @@ import { clear, remove, set, setMany, touch, update } from './writes.ts';
  * await users.by.email.find('ada@example.com'); // ['ada', { email: 'ada@example.com' }]
  * ```
  */
+export function indexed<V, K, I extends Readonly<Record<string, IndexDefinition<V>>>, In = never>(
+  space: Space<V, K, In>,
+  options: IndexedOptions<NoInfer<V>, CheckedIndexes<I>>,
+): IndexedSpace<V, K, I, In>;
 export function indexed<V, K, I extends Readonly<Record<string, IndexDefinition<V>>>>(
   space: Space<V, K>,
-  options: IndexedOptions<NoInfer<V>, I>,
+  options: IndexedOptions<V, I>,
 ): IndexedSpace<V, K, I> {
   const table = new Table(namespaceOf(space), options);
   const { session } = table;
   const handleOf = (index: DeclaredIndex<V>): Index<V, K, unknown> => ({
     find: (key, options) => find(table, index, key, options),
     list: (options = {}) => list(table, index, options),
+    count: (options = {}) => session.accept(() => count(table, index, options)),
+    clear: (bounds, options = {}) => session.accept(() => clearByIndex(table, index, bounds, options)),
   });
+  const migrateWith = (options: MigrateOptions = {}): Promise<unknown> => session.accept(() => migrate(table, options));
   const result: IndexedSpace<V, K, I> = {
-    ...createSpace(table),
+    // A transaction gives its handle `by` if the namespace is a table.
+    ...(createSpace(table) as Space<V, K> & Pick<IndexedSpace<V, K, I>, 'transaction'>),
     by: Object.fromEntries(table.indexes.map((index) => [index.name, handleOf(index)])) as IndexedSpace<V, K, I>['by'],
     set: (key, value, options = {}) => session.accept(() => set(table, key, value, options)),
     setMany: (pairs, options = {}) => session.accept(() => setMany(table, pairs, options)),
@@ -54,7 +71,7 @@ export function indexed<V, K, I extends Readonly<Record<string, IndexDefinition<
     space() {
       throw new TypeError('space: an indexed space cannot contain another, whose keys would count as its records; use a separate prefix');
     },
-    migrate: ((options: MigrateOptions = {}) => session.accept(() => migrate(table, options))) as IndexedSpace<V, K, I>['migrate'],
+    migrate: migrateWith as IndexedSpace<V, K, I>['migrate'],
     verify: (options = {}) => session.accept(() => verify(table, options)),
   };
   return registerSpace(result, table);

@@ -2,15 +2,16 @@
 import { messageOf, quote } from '@distrokv/base';
 import type { Call } from '../call.ts';
 import { KvError, orRolledBack } from '../errors.ts';
-import { type Range, isWithin, narrow, singleKeyRange } from '../key-range.ts';
+import { type Range, isWithin, singleKeyRange } from '../key-range.ts';
 import { checkOptions } from '../options.ts';
 import type { Peeked } from '../session.ts';
 import type { ListOptions, PagedListing } from '../space.ts';
+import type { Condition } from '../spaces/commit.ts';
 import { type Chunk, LIST_OPTIONS, SKIPPED, limitOf, pagedListing, scanRange } from '../spaces/listing.ts';
 import { MAX_TXN_OPS, type Stored, readKeys } from '../spaces/reads.ts';
 import type { DeclaredIndex } from './declared-index.ts';
 import { IndexError } from './index-error.ts';
-import type { Table } from './table.ts';
+import type { Table, View } from './table.ts';
 
 type FindOptions = { readonly at?: number | undefined } & Call;
 type IndexListOptions = { readonly key?: unknown } & ListOptions<unknown>;
@@ -98,15 +99,8 @@ function peekRecord<V, K>(
 export function list<V, K>(table: Table<V, K>, index: DeclaredIndex<V>, options: IndexListOptions): PagedListing<[K, V]> {
   return pagedListing<Row<V, K>, [K, V]>(table.session, options, {
     prefix: index.prefix,
-    range() {
-      const { key } = checkOptions('list', options, INDEX_LIST_OPTIONS);
-      if (!Object.hasOwn(options, 'key')) return index.range(options);
-      // Taking it for no bound would return other records than the one that was asked for.
-      if (key === undefined) throw new TypeError(`index ${index.name}: the key is undefined`);
-      const exact = index.range({ gte: key, lte: key }) as Range;
-      return narrow(index.range(options), exact.key, exact.rangeEnd);
-    },
-    scan: (range) => scan(table, index, range, options),
+    range: () => index.range(checkOptions('list', options, INDEX_LIST_OPTIONS)),
+    scan: (range, reverse) => scan(table, index, range, reverse, options),
     decode({ key, id, item, record }) {
       if (item !== undefined || record === undefined) return item ?? SKIPPED;
       const value = table.decodeValue(record);
@@ -115,30 +109,37 @@ export function list<V, K>(table: Table<V, K>, index: DeclaredIndex<V>, options:
   });
 }
 
-/** Throws KvError `unreadable` if the function of the index fails on the value. */
-function hasEntry<V>(index: DeclaredIndex<V>, { key, modRevision }: Stored, value: V, id: Uint8Array, entry: Uint8Array): boolean {
+export function hasEntry<V>(index: DeclaredIndex<V>, record: Stored, value: V, id: Uint8Array, entry: Uint8Array): boolean {
+  return checkingRecord(record, () => index.has(value, id, entry));
+}
+
+/** Throws KvError `unreadable` if the function of an index fails on a stored value. */
+export function checkingRecord<A>({ key, modRevision }: Stored, check: () => A): A {
   try {
-    return index.has(value, id, entry);
+    return check();
   } catch (cause) {
     throw new KvError('unreadable', `cannot check ${quote(key)}: ${messageOf(cause)}`, { key, revision: modRevision, cause });
   }
+}
+
+/** Stale entries do not count toward a limit, so it only sizes the first chunk of a scan. */
+export function chunkSizes(limit: number): { readonly firstKeys: number; readonly mostKeys: number } {
+  return { firstKeys: Math.min(limit, MAX_CHUNK_ENTRIES), mostKeys: MAX_CHUNK_ENTRIES };
 }
 
 async function* scan<V, K>(
   table: Table<V, K>,
   index: DeclaredIndex<V>,
   range: Range,
+  reverse: boolean,
   options: IndexListOptions,
 ): AsyncGenerator<Chunk<Row<V, K>>> {
   const { signal, at } = options;
-  // Stale entries do not count toward the limit, so the scan has none.
-  const sizes = { firstKeys: Math.min(limitOf(options), MAX_CHUNK_ENTRIES), mostKeys: MAX_CHUNK_ENTRIES };
   // A point read costs a fraction of a scan.
   const sole = index.isUnique && options.key !== undefined ? index.encodeKey(options.key) : undefined;
   const scanned = sole !== undefined && isWithin(range, sole) ? singleKeyRange(sole) : range;
-  let isChecked = false;
-  for await (const { pairs, revision, more } of scanRange(table.session, scanned, { reverse: options.reverse, at, signal }, sizes)) {
-    isChecked ||= isUnchanged(table, revision, signal) && table.view?.complete.includes(index) === true;
+  const reader = new RecordReader(table, index, options);
+  for await (const { pairs, revision, more } of scanRange(table.session, scanned, { reverse, at, signal }, chunkSizes(limitOf(options)))) {
     const rows = pairs.map(({ key, value: id }): Row<V, K> => ({
       key,
       id,
@@ -146,14 +147,47 @@ async function* scan<V, K>(
       record: undefined,
     }));
     const unread = rows.filter(({ item }) => item === undefined);
-    const keys = [...unread.map(({ id }) => table.keyOf(id)), ...(isChecked ? [] : [table.stateKey])];
+    const records = await reader.read(
+      unread.map(({ id }) => id),
+      revision,
+    );
+    for (const [i, row] of unread.entries()) row.record = records[i];
+    yield { pairs: rows, revision, more };
+  }
+}
+
+/** Reads the records that the entries of one scan name. Its first read also checks that the index is complete. */
+export class RecordReader<V, K> {
+  readonly #table: Table<V, K>;
+  readonly #index: DeclaredIndex<V>;
+  readonly #options: FindOptions;
+  /** The definition at the revision of the scan. */
+  #view: View<V> | undefined;
+
+  constructor(table: Table<V, K>, index: DeclaredIndex<V>, options: FindOptions) {
+    this.#table = table;
+    this.#index = index;
+    this.#options = options;
+  }
+
+  /** Requires the definition to be the one that the first read has found. */
+  get condition(): Condition {
+    return (this.#view as View<V>).condition;
+  }
+
+  /** A `revision` of 0 is the current one. */
+  async read(ids: readonly Uint8Array[], revision: number): Promise<readonly (Stored | undefined)[]> {
+    const [table, index, { at, signal }] = [this.#table, this.#index, this.#options];
+    if (this.#view === undefined && isUnchanged(table, revision, signal) && table.view?.complete.includes(index) === true)
+      this.#view = table.view;
+    const keys = ids.map((id) => table.keyOf(id));
+    if (this.#view === undefined) keys.push(table.stateKey);
     const stored = await readKeys(table.session, keys, revision, { signal }).catch((error: unknown) => {
       throw at === undefined ? orRolledBack(error) : error;
     });
-    for (const [i, row] of unread.entries()) row.record = stored[i];
-    if (!isChecked && !table.see(stored.at(-1)).complete.includes(index)) throw incomplete(table, index);
-    isChecked = true;
-    yield { pairs: rows, revision, more };
+    this.#view ??= table.see(stored.pop());
+    if (!this.#view.complete.includes(index)) throw incomplete(table, index);
+    return stored;
   }
 }
 

@@ -1,11 +1,12 @@
 // The public interface of indexes. `indexed.ts` explains how they work.
-import type { Call } from '../call.ts';
+import type { Call, Guard } from '../call.ts';
+import type { Codec } from '../codecs/codec.ts';
 import type { TuplePart } from '../codecs/tuple.ts';
 import type { KvError } from '../errors.ts';
-import type { ListOptions, PagedListing, SkipUnreadable, Space } from '../space.ts';
+import type { Bounds, IncrementOptions, ListOptions, PagedListing, Prefix, SkipUnreadable, Space, Transaction } from '../space.ts';
 
-/** The key of an index: one part of a {@link tuple}, or several. Keys sort like tuples. */
-export type IndexKey = TuplePart | readonly [TuplePart, ...TuplePart[]];
+/** The key of an index: one part of a {@link tuple}, or several. Keys sort like tuples. A `Date` is the same part as its `getTime()`. */
+export type IndexKey = TuplePart | Date | readonly [TuplePart | Date, ...(TuplePart | Date)[]];
 
 /**
  * How to compute the keys of a record in one index. The function gets the value as it will be read. It must depend on nothing
@@ -47,11 +48,11 @@ export interface IndexedOptions<V, I> {
 /**
  * A space whose writes keep its indexes. Create one with {@link indexed}.
  *
- * Every write can also reject with an {@link IndexError}. `increment` and `space` cause a `TypeError`.
+ * Every write can also reject with an {@link IndexError}.
  *
  * @typeParam I - The definitions of the indexes, by name.
  */
-export interface IndexedSpace<V, K, I> extends Space<V, K> {
+export interface IndexedSpace<V, K, I, In = never> extends Space<V, K, In> {
   /** The indexes, by name. */
   readonly by: { readonly [N in keyof I]: Index<V, K, KeyOf<I[N]>> };
   /** Changes nothing, and returns an error for each record that would make the migration fail. */
@@ -68,6 +69,49 @@ export interface IndexedSpace<V, K, I> extends Space<V, K> {
   migrate(options?: MigrateOptions): Promise<void>;
   /** Compares the complete indexes with the records, and optionally repairs them. It is safe beside writers. */
   verify(options?: VerifyOptions): Promise<VerifyResult>;
+  /** Like {@link Space.transaction}, with a handle that can also read the indexes. */
+  transaction<T>(run: (tx: IndexedTransaction<V, K, I, In>) => Promise<T>, options?: Guard): Promise<T>;
+  /** A call does not compile, and causes a `TypeError`. The server cannot keep the indexes of a record that it increments. */
+  increment(this: NoIncrement, key: K, by?: number, options?: IncrementOptions): Promise<number>;
+  /** A call does not compile, and causes a `TypeError`. The keys of the inner space would count as records. */
+  space<W, L = string, WIn = never>(this: NoInnerSpace, prefix: Prefix, values: Codec<W, WIn>, keys?: Codec<L>): Space<W, L, WIn>;
+}
+
+/** The texts that the compiler's errors show. As the type of `this`, one rejects a call but leaves the object a valid `Space`. */
+type NoIncrement = 'an indexed space cannot increment; call update or set instead';
+type NoInnerSpace = 'an indexed space cannot contain another; use a separate prefix';
+
+/** The handle of a transaction in an indexed space. {@link Transaction.in} also returns one for such a space. */
+export interface IndexedTransaction<V, K, I, In = never> extends Transaction<V, K, In> {
+  /** The indexes, by name. */
+  readonly by: { readonly [N in keyof I]: TransactionIndex<V, K, KeyOf<I[N]>> };
+  /** A call does not compile, and causes a `TypeError`. */
+  increment(this: NoIncrement, key: K, by?: number, options?: Pick<IncrementOptions, 'ttl'>): void;
+}
+
+/**
+ * An {@link Index} as a transaction sees it, with its own writes. It is a conflict if another writer changes what a read has
+ * returned, which includes adding a record to the range that was read.
+ *
+ * @example
+ * ```ts
+ * import { indexed, json } from 'distrokv';
+ *
+ * const members = indexed(kv.space('members/', json<{ team: string }>()), {
+ *   version: 1,
+ *   indexes: { team: { key: (member) => member.team } },
+ * });
+ * await members.migrate();
+ * await members.transaction(async (tx) => {
+ *   if ((await tx.by.team.list({ key: 'core' })).length < 5) tx.set('ada', { team: 'core' });
+ * });
+ * ```
+ */
+export interface TransactionIndex<V, K, X> {
+  /** Like {@link Index.find}. */
+  find(key: X): Promise<[K, V] | undefined>;
+  /** Like {@link Index.list}, but returns an array. Each record in it counts as a key read, and so does the range. */
+  list(options?: { readonly key?: X } & Bounds<X> & Pick<ListOptions<X>, 'limit' | 'reverse'>): Promise<[K, V][]>;
 }
 
 type KeyOf<D> = D extends { readonly key: (value: never) => infer R }
@@ -87,6 +131,20 @@ export interface Index<V, K, X> {
   find(key: X, options?: { readonly at?: number | undefined } & Call): Promise<[K, V] | undefined>;
   /** Lists the records whose index key is `key`, or lies within the bounds. A record appears once for each such key. */
   list(options?: { readonly key?: X } & ListOptions<X>): PagedListing<[K, V]>;
+  /**
+   * Returns the number of results that `list` would have. It reads the entries, and only those records that have a TTL. So it
+   * counts an entry that a write past the index has made stale, until {@link IndexedSpace.verify} has repaired it.
+   */
+  count(options?: { readonly key?: X } & Bounds<X> & { readonly at?: number | undefined } & Call): Promise<number>;
+  /**
+   * Deletes the records that `list` would return, however many there are. Each batch is atomic, but the call is not: if it fails,
+   * `maybeApplied` says whether some may be gone, and it can be repeated. A record that another store moves into the bounds, or
+   * within them, during the call may remain. A bound that is present but undefined is a `TypeError`.
+   *
+   * @returns The number of deleted records.
+   * @throws {@link KvError} `lost` if `holding` is no longer held, or `unreadable`.
+   */
+  clear(bounds: { readonly key?: X } & Bounds<X>, options?: Guard): Promise<number>;
 }
 
 /** Options for {@link IndexedSpace.migrate}. An unreadable record that is skipped is neither indexed nor rewritten. */

@@ -3,11 +3,10 @@ import type { Call, Guard } from '../call.ts';
 import { ConflictRetries } from '../conflict-retries.ts';
 import { KvError } from '../errors.ts';
 import { prefixRange, singleKeyRange } from '../key-range.ts';
-import type { Bounds, Pair, SetManyOptions, SetOptions, UpdateOptions } from '../space.ts';
+import type { Bounds, Pair, SetManyOptions, SetOptions } from '../space.ts';
 import { type Condition, type Put, checkClaim, claimConditions, commit, nothingNewer } from '../spaces/commit.ts';
 import { scanRange } from '../spaces/listing.ts';
 import { type Stored, readLatest } from '../spaces/reads.ts';
-import { updateOf } from '../spaces/update.ts';
 import { checkClear, conditionsOfDelete, deleteRange, expiryOfTouch, putOfSet, putsOfSetMany } from '../spaces/writes.ts';
 import type { Ttl } from '../ttl.ts';
 import { type Fill, type RecordChange, planChanges, throwCountingEntries } from './plan.ts';
@@ -43,7 +42,7 @@ export async function attempt<V, K>(table: Table<V, K>, draft: Draft, call: Call
 }
 
 /** Makes attempts until one is committed, and returns its revision. */
-async function persist<V, K>(table: Table<V, K>, read: () => Promise<Draft>, call: Call, intent: Intent<V>): Promise<number> {
+export async function persist<V, K>(table: Table<V, K>, read: () => Promise<Draft>, call: Call, intent: Intent<V>): Promise<number> {
   using retries = new ConflictRetries(table.session);
   for (;;) {
     const result = await attempt(table, await read(), call, intent);
@@ -83,18 +82,6 @@ export async function setMany<V, K>(table: Table<V, K>, pairs: Iterable<Pair<K, 
     return { changes: writes.map((write, i) => ({ key: write.key, old: stored[i], write })) };
   };
   return session.order.writeAll(keys, options, () => persist(table, read, options, { required }));
-}
-
-export async function update<V, K>(table: Table<V, K>, typedKey: K, change: (old: V | undefined) => V, options: UpdateOptions): Promise<V> {
-  const { key, expiry, change: run } = updateOf(table, typedKey, change, options);
-  let result: unknown;
-  const decide = (old: Stored | undefined): Put => {
-    const { value, encoded } = run(old);
-    result = value;
-    return { key, value: encoded, expiry: expiry ?? keptExpiry(old) };
-  };
-  await writeRecord(table, key, decide, options, { required: claimConditions(options.holding) });
-  return result as V;
 }
 
 /** A plain put is cheaper than `keep`. */

@@ -42,14 +42,28 @@ export interface Line {
   calls: Set<QueuedCall> | undefined;
 }
 
+/** A deletion that is in progress, and that later writes to the keys which it covers must follow. */
+interface RangeDeletion {
+  readonly covers: (key: Uint8Array) => boolean;
+  /** Resolves, to the failure if there was one, when the deletion is done with the key. */
+  readonly pass: (key: Uint8Array) => Promise<unknown>;
+}
+
+/** A deletion of those keys of a range that meet some condition. */
+export interface GradualDeletion {
+  /** Deletes one key, if it meets the condition. */
+  deleteKey(key: Uint8Array): Promise<void>;
+  /** Deletes all that do, apart from the exempt ones. A key can become exempt at any time, and is then written. */
+  deleteRest(isExempt: (key: Uint8Array) => boolean): Promise<void>;
+}
+
 export class KeyOrder {
   readonly #session: OrderSession;
   readonly #lines = new Map<string, Line>();
   /** The line of a write that is the only one, which thus needs neither an allocation nor a string for its key. */
   readonly #sole: Line = { key: new Uint8Array(0), id: undefined, calls: undefined };
   #hasSole = false;
-  /** The range deletions in progress. */
-  readonly #ranges = new Set<{ readonly covers: (key: Uint8Array) => boolean; readonly ended: Promise<unknown> }>();
+  readonly #ranges = new Set<RangeDeletion>();
 
   constructor(session: OrderSession) {
     this.#session = session;
@@ -69,7 +83,7 @@ export class KeyOrder {
     this.#lines.set(id, line);
     const deletions = this.#ranges.size === 0 ? [] : [...this.#ranges].filter(({ covers }) => covers(key));
     if (deletions.length === 0) return line;
-    void Promise.all(deletions.map(({ ended }) => ended)).then((failures) => this.leave(line, failures.at(-1)));
+    void Promise.all(deletions.map(({ pass }) => pass(key))).then((failures) => this.leave(line, failures.at(-1)));
     return undefined;
   }
 
@@ -155,9 +169,45 @@ export class KeyOrder {
     const busy = [...this.#lines.values()].map(({ key }) => key).filter(covers);
     const deleting = this.writeAll(busy, options, send);
     const end = (failure: unknown): unknown => (this.#ranges.delete(deletion), failure);
-    const deletion = { covers, ended: deleting.then(() => end(undefined), end) };
+    const ended = deleting.then(() => end(undefined), end);
+    const deletion = { covers, pass: () => ended };
     this.#ranges.add(deletion);
     return deleting;
+  }
+
+  /**
+   * Like `deleteRanges`, for a deletion that takes too long for other writes to wait. A key that this store writes meanwhile
+   * is dealt with on its own, after the earlier writes to it and before the later ones, and is exempt from the rest.
+   */
+  async deleteGradually(range: Range, options: Call, gradual: GradualDeletion): Promise<void> {
+    this.#session.throwIfStopped(options.signal);
+    this.#indexSole();
+    const exempt = new Map<string, Promise<unknown>>();
+    const failures: unknown[] = [];
+    const track = (key: Uint8Array, deleting: Promise<void>): Promise<unknown> => {
+      const passed = deleting.catch((error: unknown) => {
+        failures.push(error);
+        return error;
+      });
+      exempt.set(mapKeyOf(key), passed);
+      return passed;
+    };
+    for (const { key } of this.#lines.values())
+      if (isWithin(range, key))
+        void track(
+          key,
+          this.write(key, options, () => gradual.deleteKey(key)),
+        );
+    const isExempt = (key: Uint8Array): boolean => exempt.has(mapKeyOf(key));
+    const deletion: RangeDeletion = {
+      covers: (key) => isWithin(range, key) && !isExempt(key),
+      pass: (key) => track(key, gradual.deleteKey(key)),
+    };
+    this.#ranges.add(deletion);
+    await gradual.deleteRest(isExempt).catch((error: unknown) => failures.push(error));
+    this.#ranges.delete(deletion);
+    await Promise.all(exempt.values());
+    if (failures.length > 0) throw (failures.find((error) => error instanceof KvError && error.maybeApplied) ?? failures[0]) as Error;
   }
 
   #indexSole(): void {

@@ -15,7 +15,7 @@ export interface BatchedCall<I, R> {
 
 export interface Batch<I, R> {
   /** Calls of the same kind may run together. Without a kind, a call runs alone. */
-  readonly kind: string | undefined;
+  readonly kind: string | object | undefined;
   /**
    * Commits the calls and settles them. If it throws, that is the error of all that are unsettled. Otherwise those return
    * to the line, and it resolves to the failure that kept them from being applied.

@@ -1,13 +1,13 @@
 // Paginated range reads. All pages are read at the revision of the first, so a listing is a consistent snapshot.
 import type { etcdserverpb, mvccpb } from '@distrokv/proto';
 import { KvError, orRolledBack } from '../errors.ts';
-import { type Range, successor } from '../key-range.ts';
+import { type Range, narrow, successor } from '../key-range.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
 import type { Session } from '../session.ts';
 import type { Call } from '../call.ts';
 import { warnIfRejected } from '../promises.ts';
 import type { Bounds, ListOptions, Listing, Page, PagedListing, SkipUnreadable } from '../space.ts';
-import { cursorAt, rangeAfter } from './cursor.ts';
+import { type Position, borderPast, nextCursor, positionOf, previousCursor } from './cursor.ts';
 import { BOUND_OPTIONS, type Namespace, checkRevision } from './namespace.ts';
 
 type CountOptions<K> = Bounds<K> & { readonly at?: number | undefined } & Call;
@@ -61,10 +61,11 @@ function listRange<V, K, T>(
       return ns.range(options);
     },
     // Skipped rows do not count toward the limit, so with `onUnreadable` it is not known how many to fetch.
-    scan: (range) =>
-      scanRange(ns.session, range, options.onUnreadable === undefined ? options : { ...options, limit: undefined }, {
-        keysOnly: method === 'keys',
-      }),
+    scan(range, reverse) {
+      const { limit, at, signal, onUnreadable } = options;
+      const scanned = { limit: onUnreadable === undefined ? limit : undefined, reverse, at, signal };
+      return scanRange(ns.session, range, scanned, { keysOnly: method === 'keys' });
+    },
     decode,
   });
 }
@@ -75,8 +76,19 @@ export interface Source<R extends { readonly key: Uint8Array }, T> {
   readonly prefix: Uint8Array;
   /** Validates the options, and returns their range, or undefined if it is empty. */
   range(): Range | undefined;
-  scan(range: Range): AsyncIterable<Chunk<R>>;
+  scan(range: Range, isDescending: boolean): AsyncIterable<Chunk<R>>;
   readonly decode: (row: R) => T | typeof SKIPPED;
+}
+
+/** The results of one scan for a page, in the order of that scan. */
+interface Taken<T> {
+  readonly items: T[];
+  /** It is 0 if no request was needed. */
+  revision: number;
+  /** The key of the first item. */
+  first?: Uint8Array;
+  /** The key of the last item, unless nothing follows it. */
+  last?: Uint8Array;
 }
 
 export function pagedListing<R extends { readonly key: Uint8Array }, T>(
@@ -89,7 +101,7 @@ export function pagedListing<R extends { readonly key: Uint8Array }, T>(
     const range = source.range();
     let remaining = limitOf(options);
     if (range === undefined || remaining === 0) return;
-    for await (const { pairs } of source.scan(range)) {
+    for await (const { pairs } of source.scan(range, options.reverse ?? false)) {
       for (const pair of pairs) {
         const row = decodeOrSkip(session, decode, pair, options);
         if (row === SKIPPED) continue;
@@ -98,32 +110,44 @@ export function pagedListing<R extends { readonly key: Uint8Array }, T>(
       }
     }
   }
-  /** Returns the key of the last item as `last`, unless nothing follows it. */
-  async function take(range: Range | undefined): Promise<{ readonly items: T[]; readonly revision: number; readonly last?: Uint8Array }> {
+  async function take(range: Range | undefined, isDescending: boolean): Promise<Taken<T>> {
     const limit = limitOf(options);
-    const taken = { items: [] as T[], revision: 0 };
+    const taken: Taken<T> = { items: [], revision: 0 };
     if (range === undefined || limit === 0) return taken;
-    for await (const { pairs, revision, more } of source.scan(range)) {
+    for await (const { pairs, revision, more } of source.scan(range, isDescending)) {
       taken.revision = revision;
       for (const pair of pairs) {
         const row = decodeOrSkip(session, decode, pair, options);
-        if (row !== SKIPPED && taken.items.push(row) === limit) return more || pair !== pairs.at(-1) ? { ...taken, last: pair.key } : taken;
+        if (row === SKIPPED) continue;
+        taken.first ??= pair.key;
+        if (taken.items.push(row) === limit) return more || pair !== pairs.at(-1) ? { ...taken, last: pair.key } : taken;
       }
     }
     return taken;
   }
-  async function page(cursor: string | null | undefined): Promise<Page<T>> {
-    const whole = source.range();
+  async function pageAt(whole: Range | undefined, position: Position | undefined): Promise<Page<T>> {
     const { reverse = false, at } = options;
-    if (limitOf(options) === 0) throw new TypeError('page: the limit of the listing must be at least 1');
-    const { items, revision, last } = await take(rangeAfter(cursor, whole, prefix, reverse));
+    const { border, isPrevious = false } = position ?? {};
+    const isDescending = isPrevious ? !reverse : reverse;
+    const { items, revision, first, last } = await take(
+      isDescending ? narrow(whole, undefined, border) : narrow(whole, border),
+      isDescending,
+    );
+    if (isPrevious && first === undefined) return pageAt(whole, undefined);
     // An empty range needs no request, but its page has a revision too.
     const readAt = revision || (at === undefined ? await currentRevision(session, prefix, options) : checkRevision(at));
-    return { items, revision: readAt, cursor: last && cursorAt(last, prefix, reverse) };
+    const [start, end] = isPrevious ? [last && borderPast(last, isDescending), first] : [border, last];
+    const page = { items: isPrevious ? items.reverse() : items, revision: readAt, cursor: end && nextCursor(end, prefix, reverse) };
+    return start === undefined ? page : { ...page, previous: previousCursor(start, prefix, reverse) };
+  }
+  async function page(cursor: string | null | undefined): Promise<Page<T>> {
+    const whole = source.range();
+    if (limitOf(options) === 0) throw new TypeError('page: the limit of the listing must be at least 1');
+    return pageAt(whole, positionOf(cursor, prefix, options.reverse ?? false));
   }
   return {
     [Symbol.asyncIterator]: read,
-    toArray: () => session.accept(async () => (await take(source.range())).items),
+    toArray: () => session.accept(async () => (await take(source.range(), options.reverse ?? false)).items),
     page: (cursor) => session.accept(() => page(cursor)),
   };
 }

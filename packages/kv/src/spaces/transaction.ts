@@ -3,16 +3,19 @@
 // All reads of an attempt use the revision of its first read, and writes are buffered. When the function returns, one
 // etcd transaction applies the writes on the condition that nothing in the read set has changed. Each key that was read
 // is compared by mod revision, and each listed range is checked for newer keys, which prevents phantoms. On a conflict
-// the function runs again, so it must have no other side effects.
+// the function runs again, so it must have no other side effects. ../indexes/snapshot.ts does the same for the range of an index.
 //
 // The read set and the writes must each fit within the server's limit on operations per transaction.
-import { compareBytes } from '@distrokv/base';
+import { compareBytes, equalBytes } from '@distrokv/base';
 import { mvccpb } from '@distrokv/proto';
 import { addAmounts, addChecked, addToCounter, checkAmount, encodeCounter, misreading } from '../counter.ts';
 import { KvError, orRolledBack } from '../errors.ts';
-import { planBuffered } from '../indexes/buffered.ts';
+import { type BufferedRecord, planBuffered } from '../indexes/buffered.ts';
+import { type DeclaredIndex, INDEX_BOUND_OPTIONS, type IndexBounds } from '../indexes/declared-index.ts';
 import { throwCountingEntries } from '../indexes/plan.ts';
+import { readSnapshot } from '../indexes/snapshot.ts';
 import { type Table, isTable, rejectIncrement } from '../indexes/table.ts';
+import type { TransactionIndex } from '../indexes/types.ts';
 import { successor, mapKeyOf, isWithin, singleKeyRange } from '../key-range.ts';
 import { type PlannedSend, mergeSends, planSend } from '../queue/enqueue.ts';
 import { newJobFor } from '../queue/queue.ts';
@@ -34,7 +37,7 @@ import {
   unchanged,
 } from './commit.ts';
 import type { CheckedIncrement } from './increment.ts';
-import { type Chunk, pages } from './listing.ts';
+import { type Chunk, limitOf, pages } from './listing.ts';
 import { BOUND_OPTIONS, type Namespace, namespaceOf } from './namespace.ts';
 import { readLatest } from './reads.ts';
 
@@ -120,13 +123,7 @@ class Attempt {
     sends: readonly PlannedSend[],
     retries: ConflictRetries,
   ): Promise<KvError | undefined> {
-    // An increment of such a key follows a put or a deletion, and has been merged into it.
-    const records = Array.from(tables, ([id, table]) => ({
-      table,
-      key: keyOf(this.#writes.get(id) as Write),
-      write: this.#writes.get(id) as Put | Deletion,
-    }));
-    const plan = await planBuffered(records, this.#options);
+    const plan = await planBuffered(this.#bufferedRecords(), this.#options);
     // A record that the function has read at the same revision must not count twice toward the limit.
     const isNew = ({ compare }: Condition): boolean =>
       this.#keysRead.get(mapKeyOf(compare.key))?.compare.targetUnion?.value !== compare.targetUnion?.value;
@@ -136,6 +133,14 @@ class Attempt {
     const { error } = await commit(this.#session, all, writes, this.#options, false, retries).catch(throwCountingEntries);
     if (error === undefined && plan.duplicate !== undefined) throw plan.duplicate;
     return error;
+  }
+
+  /** An increment of a record follows a put or a deletion, and has been merged into it. */
+  #bufferedRecords(): BufferedRecord[] {
+    return Array.from(this.#tables ?? [], ([id, table]) => {
+      const write = this.#writes.get(id) as Put | Deletion;
+      return { table, key: keyOf(write), write };
+    });
   }
 
   /** The function never sees the jobs that this reads, so they need not come from its snapshot. */
@@ -150,7 +155,7 @@ class Attempt {
 
   in<V, K>(ns: Namespace<V, K>): Transaction<V, K> {
     const table = isTable(ns) ? (ns as Table<unknown, unknown>) : undefined;
-    return {
+    const handle: Transaction<V, K> = {
       get: (key) => this.#get(ns, key),
       list: async (options = {}) => this.#list(ns, checkOptions('list', options, { ...BOUND_OPTIONS, limit: true, reverse: true })),
       set: (key, value, options = {}) => {
@@ -169,6 +174,15 @@ class Attempt {
       delete: (key) => this.#write({ deleteRange: singleKeyRange(ns.encodeKey(key)) }, table),
       send: (queue, value, options) => this.#send(newJobFor(this.#session, queue, value, options)),
       in: (space) => this.in(this.#checked(namespaceOf(space))),
+    };
+    if (table === undefined) return handle;
+    return Object.assign(handle, { by: Object.fromEntries(table.indexes.map((index) => [index.name, this.#indexHandle(table, index)])) });
+  }
+
+  #indexHandle<V, K>(table: Table<V, K>, index: DeclaredIndex<V>): TransactionIndex<V, K, unknown> {
+    return {
+      find: async (key) => (await this.#listByIndex(table, index, { key, limit: 1 }))[0],
+      list: (options = {}) => this.#listByIndex(table, index, options),
     };
   }
 
@@ -236,10 +250,7 @@ class Attempt {
     return peeked.modRevision <= (this.#revision = at ?? peeked.revision) ? peeked : undefined;
   }
 
-  async #list<V, K>(
-    ns: Namespace<V, K>,
-    { limit = Infinity, reverse = false, ...bounds }: Bounds<K> & Pick<ListOptions<K>, 'limit' | 'reverse'>,
-  ): Promise<[K, V][]> {
+  async #list<V, K>(ns: Namespace<V, K>, { limit = Infinity, reverse = false, ...bounds }: Bounds<K> & Order): Promise<[K, V][]> {
     const range = ns.range(bounds);
     if (range === undefined || limit === 0) return [];
     const buffered = [...this.#writes.values()].filter((write) => isWithin(range, keyOf(write)));
@@ -261,6 +272,19 @@ class Attempt {
     )
       .slice(0, limit)
       .map((pair) => [ns.decodeKey(pair), ns.decodeValue(pair)]);
+  }
+
+  async #listByIndex<V, K>(table: Table<V, K>, index: DeclaredIndex<V>, options: IndexBounds & Order): Promise<[K, V][]> {
+    const { reverse = false } = checkOptions('list', options, { ...INDEX_BOUND_OPTIONS, limit: true, reverse: true });
+    const [range, limit, { signal }] = [index.range(options), limitOf(options), this.#options];
+    if (range === undefined || limit === 0) return [];
+    const buffered = this.#bufferedRecords().filter((record) => equalBytes(record.table.prefix, table.prefix));
+    const { items, keysRead, rangeRead } = await this.#read((at) =>
+      readSnapshot(table, index, { range, limit, reverse, at, signal }, buffered),
+    );
+    for (const condition of keysRead) this.#keysRead.set(mapKeyOf(condition.compare.key), condition);
+    this.#rangesRead.push(rangeRead);
+    return items;
   }
 
   /** Calls `read` with the revision to read at. The first read gets undefined and fixes the revision for the rest. */
@@ -286,6 +310,7 @@ class Attempt {
   }
 }
 
+type Order = Pick<ListOptions<unknown>, 'limit' | 'reverse'>;
 type Write = Put | CheckedIncrement | Deletion;
 
 function keyOf(write: Write): Uint8Array {

@@ -137,10 +137,10 @@ export function conditionsOfDelete(key: Uint8Array, options: { readonly ifRevisi
 }
 
 /** Validates the bounds strictly, because a missing, misspelled or undefined bound would delete the whole space. */
-export function checkClear<K>(bounds: Bounds<K>, options: Guard): void {
+export function checkClear<K>(bounds: Bounds<K>, options: Guard, names: OptionNames<Bounds<K>> = BOUND_OPTIONS): void {
   if (typeof bounds !== 'object' || bounds === null || Array.isArray(bounds))
     throw new TypeError('clear: expected bounds, or {} for all keys');
-  for (const [name, bound] of Object.entries(checkOptions('clear', bounds, BOUND_OPTIONS))) {
+  for (const [name, bound] of Object.entries(checkOptions('clear', bounds, names))) {
     if (bound === undefined) throw new TypeError(`clear: ${name} is undefined; omit it to clear without that bound`);
   }
   checkOptions('clear', options, GUARD_OPTIONS);

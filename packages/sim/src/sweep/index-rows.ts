@@ -40,7 +40,7 @@ export const PAGE_ROWS: RowsOf<PagedListing<unknown>, 'toArray'> = {
   ],
 };
 
-export const INDEX_ROWS: RowsOf<Index<string, string, string>> = {
+export const INDEX_ROWS: RowsOf<Index<string, string, string>, 'count' | 'clear'> = {
   find: [row('read', async ({ by }, call) => expect(await by.value.find('value1', call), PAIRS[1]), LISTING)],
   list: [row('read', async ({ by }, call) => expect((await by.length.list(call).page()).items, PAIRS), LISTING)],
 };

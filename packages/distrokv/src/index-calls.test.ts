@@ -1,0 +1,235 @@
+// The calls of an index beyond `find` and `list`: reads in a transaction, `count`, `clear`, and updates that share a commit.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { seededRandom } from '@distrokv/base';
+import { type IndexedTransaction, type KvError, indexed, json } from '@distrokv/kv';
+import { z } from 'zod';
+import { CLEAN, INDEXES, type User, ids, setUpUsers, user } from './test-support/indexed-users.ts';
+import { setUp } from './test-support/store-fixture.ts';
+import { memoryStore } from './testing/memory-store.ts';
+
+type Tx = IndexedTransaction<User, string, typeof INDEXES>;
+
+const numbers = (length: number): number[] => Array.from({ length }, (_, i) => i);
+const member = (id: string, rank: number, team = 't'): [string, User] => [id, user(id, { team, rank })];
+
+test('concurrent transactions that look for an overlap by an index of dates book a room once', async () => {
+  await using kv = await memoryStore();
+  const Booking = z.object({ room: z.string(), start: z.coerce.date(), end: z.coerce.date() });
+  const bookings = indexed(kv.space('bookings/', json(Booking)), {
+    version: 1,
+    indexes: { slot: { key: ({ room, end }) => [room, end] } },
+  });
+  await bookings.migrate();
+  const book = (room: string, hour: number, i: number): Promise<boolean> =>
+    kv.transaction(async (root) => {
+      const [tx, start, end] = [root.in(bookings), new Date(hour * 3_600_000), new Date((hour + 2) * 3_600_000)];
+      const [next] = await tx.by.slot.list({ prefix: [room], gt: [room, start], limit: 1 });
+      if (next !== undefined && next[1].start < end) return false;
+      tx.set(`${room}${i}`, { room, start, end });
+      return true;
+    });
+  const booked = await Promise.all(['a', 'b'].flatMap((room) => numbers(10).map((i) => book(room, i % 2, i))));
+  assert.deepEqual([booked.filter(Boolean).length, await bookings.count()], [2, 2]);
+});
+
+test('a transaction runs again exactly if another writer changes what it has read by an index', async (t) => {
+  const { users, plain } = await setUpUsers(t);
+  const cases: readonly (readonly [name: string, runs: number, write: () => Promise<unknown>])[] = [
+    ['an insertion', 2, () => users.set(...member('new', 3))],
+    ['a move into the range', 2, () => users.set(...member('far', 3))],
+    ['a stale entry that becomes right', 2, () => users.set(...member('stale', 3))],
+    ['a move out of the range', 2, () => users.set(...member('a', 2, 'other'))],
+    ['a deletion', 2, () => users.delete('b')],
+    ['a change to a field that is not indexed', 2, () => users.update('a', (old) => ({ ...(old as User), note: '' }))],
+    ['an insertion beyond the limit', 1, () => users.set(...member('new', 5))],
+    ['a deletion beyond the limit', 1, () => users.delete('far')],
+    ['an insertion outside the bounds', 1, () => users.set(...member('new', 3, 'other'))],
+  ];
+  for (const reverse of [false, true])
+    for (const [name, wanted, write] of cases) {
+      await users.clear({});
+      await users.setMany([member('a', 2), member('stale', 3), member('b', 4), member('far', reverse ? 0 : 6)]);
+      await plain.delete('stale');
+      let runs = 0;
+      await users.transaction(async (tx) => {
+        await tx.by.team.list({ prefix: ['t'], limit: 2, reverse });
+        if (++runs === 1) await (reverse && name === 'an insertion beyond the limit' ? users.set(...member('new', 1)) : write());
+        tx.set('result', user('result'));
+      });
+      assert.equal(runs, wanted, name);
+    }
+});
+
+test('a transaction reads an index at its revision, and only while the index exists', async (t) => {
+  const { kv, users, plain } = await setUpUsers(t);
+  await users.transaction(async (tx) => {
+    await tx.get('a');
+    await users.set(...member('a', 1));
+    assert.equal(await tx.by.email.find('a'), undefined);
+  });
+  const next = indexed(plain, { version: 2, indexes: { email: INDEXES.email, rank: { key: ({ rank }) => rank } } });
+  await assert.rejects(
+    next.transaction((tx) => tx.by.rank.find(1)),
+    { kind: 'incomplete' },
+  );
+  const missingThePhantom = kv.transaction(async (tx) => {
+    await tx.in(users).by.team.list();
+    await next.migrate();
+    await next.set(...member('b', 2));
+    tx.set('result', '');
+  });
+  await assert.rejects(missingThePhantom, { kind: 'outdated', index: 'team' });
+});
+
+test('a transaction reads an index as it will be after the commit', async (t) => {
+  const { users, plain } = await setUpUsers(t);
+  const again = indexed(plain, { version: 1, indexes: INDEXES });
+  const random = seededRandom(1);
+  const tag = (): string => 'abcd'.charAt(random.below(4));
+  for (let round = 0; round < 60; round++) {
+    const options = { gte: tag(), limit: random.below(7), reverse: random.chance(0.5) };
+    const seen = await users.transaction(async (tx) => {
+      for (const handle of [tx, tx, tx.in(again)] satisfies Tx[]) {
+        const id = `${random.below(8)}`;
+        if (random.chance(0.3)) handle.delete(id);
+        else handle.set(id, user(id, { rank: round, tags: [tag(), tag()] }));
+      }
+      return [await tx.by.tag.list(options), await tx.by.tag.find(options.gte)];
+    });
+    assert.deepEqual(seen, [await users.by.tag.list(options).toArray(), await users.by.tag.find(options.gte)], `round ${round}`);
+  }
+});
+
+test('a date is the same index key as its time, and an invalid one is rejected', async (t) => {
+  const { kv } = await setUp(t);
+  const events = indexed(kv.space('events/', json<number | string>()), { version: 1, indexes: { at: { key: (at) => new Date(at) } } });
+  await events.migrate();
+  await events.setMany([['late', 10], ['early', -1], ['middle', 9]]); // prettier-ignore
+  assert.deepEqual(await events.by.at.list({ lt: new Date(10) }).toArray(), [['early', -1], ['middle', 9]]); // prettier-ignore
+  assert.deepEqual(await events.by.at.find(10 as never), ['late', 10]);
+  await assert.rejects(events.set('never', 'soon'), { name: 'TypeError', message: /^index at: .* the date is invalid/ });
+});
+
+test('count agrees with list, also while entries outlive their records', async (t) => {
+  const { users, plain, until, count } = await setUpUsers(t);
+  for (const i of numbers(5)) await users.setMany(numbers(30).map((j) => member(`${i}.${j}`, j)));
+  const at = await users.set('tagged', user('tagged', { tags: ['a', 'b'] }));
+  for (const id of ['gone', 'moved']) await users.set(...member(id, 0), { ttl: '5s' });
+  const { team, tag, email } = users.by;
+  const counts = [team.count(), team.count({ at }), team.count({ key: ['t', 1] }), team.count({ prefix: ['t'], gt: ['t', 27] })];
+  assert.deepEqual(await Promise.all([...counts, tag.count(), email.count({ gt: 'z', lt: 'a' })]), [152, 150, 5, 10, 2, 0]);
+  await until(async () => (await users.get('moved')) === undefined);
+  await users.set(...member('moved', 0, 'other'));
+  assert.deepEqual([await count('users.index/by/team/'), await team.count({ prefix: ['t'] })], [153, 150]);
+  await assert.rejects(team.count({ key: undefined as never }), TypeError);
+  await assert.rejects(indexed(plain, { version: 2, indexes: { new: INDEXES.tag } }).by.new.count(), { kind: 'incomplete' });
+});
+
+test('clear by an index deletes more records than a transaction holds, and no others', async (t) => {
+  const { kv, users, plain } = await setUpUsers(t);
+  const tags = numbers(20).map(String);
+  for (const i of numbers(150)) await users.set(`${i}`, user(`${i}`, { team: i < 140 ? 't' : 'u', tags: i % 10 < 3 ? tags : [] }));
+  await plain.set('0', user('0', { team: 'moved' }));
+  await users.verify({ repair: true });
+  await plain.set('3', user('3', { team: 'stale' }));
+  const unbuilt = indexed(plain, { version: 2, indexes: { ...INDEXES, new: INDEXES.email } });
+  await Promise.all([assert.rejects(unbuilt.by.new.clear({}), { kind: 'incomplete' }), unbuilt.touch('1', '1d')]);
+  for (const bounds of [{ key: undefined }, { lt: undefined }, { limit: 1 }, undefined])
+    await assert.rejects(users.by.team.clear(bounds as never), TypeError);
+  const holding = await kv.lock('lock');
+  await kv.clear({ prefix: 'lock/' });
+  for (const team of ['t', 'none']) await assert.rejects(users.by.team.clear({ prefix: [team] }, { holding }), { code: 'lost' });
+  assert.deepEqual([await users.by.team.clear({ prefix: ['t'] }), await users.by.tag.clear({})], [138, 3]);
+  assert.deepEqual(await users.verify(), { records: 9, missing: 1, stale: 1, errors: [] });
+});
+
+test('clear by an index keeps its place among the writes of the store, which do not wait for all of it', async (t) => {
+  const { users } = await setUpUsers(t);
+  for (const i of numbers(5)) await users.setMany(numbers(40).map((j) => member(`${i}.${j}`, i)));
+  const earlier = [users.set(...member('before', 0)), users.set(...member('0.0', 0, 'left'))];
+  const clearing = users.by.team.clear({ prefix: ['t'] });
+  const later = [
+    users.set(...member('before', 9), { ifAbsent: true }),
+    users.set(...member('after', 9)),
+    users.update('4.9', (old) => user(old === undefined ? 'fresh' : 'survivor', { team: 't', rank: 4 })),
+  ];
+  await Promise.all([...earlier, ...later]);
+  assert.notEqual(await users.get('4.8'), undefined);
+  assert.deepEqual([await clearing, await ids(users.by.email.list())], [200, '0.0afterbefore4.9']);
+});
+
+test('a clear by an index that fails says whether it has deleted something, and can be repeated', async (t) => {
+  let afterCall = (): void => undefined;
+  const { users, count } = await setUpUsers(t, (_path, send) => send().finally(afterCall));
+  for (const i of numbers(3)) await users.setMany(numbers(40).map((j) => member(`${i}.${j}`, i)));
+  for (let [calls, left] = [1, 120]; left > 0; calls++) {
+    const controller = new AbortController();
+    let made = 0;
+    afterCall = () => void (++made === calls && controller.abort());
+    const error = await users.by.team.clear({}, { signal: controller.signal }).then(
+      () => undefined,
+      (thrown: KvError) => thrown,
+    );
+    const before = left;
+    left = await count('users/');
+    assert.ok(error === undefined ? left === 0 : error.code === 'cancelled' && (error.maybeApplied || left === before));
+  }
+  assert.equal(await count('users.index/by/'), 0);
+});
+
+test('concurrent updates of one record share commits, and keep their order and the TTL', async (t) => {
+  const { users } = await setUpUsers(t);
+  await users.set(...member('a', 0), { ttl: '1h' });
+  const raise = (old: User | undefined): User => user(`a${old?.rank}`, { team: 't', rank: (old as User).rank + 1 });
+  const results = await Promise.all(numbers(500).map(() => users.update('a', raise)));
+  assert.ok(results.every(({ rank }, i) => rank === i + 1));
+  const { version, expires } = await users.entry('a');
+  assert.deepEqual([version, expires !== undefined, await users.verify()], [3, true, { ...CLEAN, records: 1 }]);
+});
+
+test('an update that an index rejects fails alone, and later ones do not see its value', async (t) => {
+  const { users } = await setUpUsers(t);
+  await users.setMany([member('a', 0), member('taken', 0)]);
+  const changes: Partial<User>[] = [
+    {},
+    {},
+    { email: 'taken' },
+    { email: 'b' },
+    { tags: 7 as never },
+    { tags: numbers(61).map(String) },
+    {},
+  ];
+  const outcomes = changes.map((change) =>
+    users
+      .update('a', (old) => ({ ...(old as User), rank: (old as User).rank + 1, ...change }))
+      .then(
+        ({ rank }) => rank,
+        (error: KvError) => error.code ?? error.name,
+      ),
+  );
+  assert.deepEqual(await Promise.all(outcomes), [1, 2, 'conflict', 3, 'TypeError', 'too-large', 4]);
+  assert.deepEqual(await users.verify(), { ...CLEAN, records: 2 });
+});
+
+test('if a key is taken while a batch of updates commits, only the update that asked for it fails', async (t) => {
+  let afterNextCall: (() => Promise<unknown>) | undefined;
+  const { users } = await setUpUsers(t, async (_path, send) => {
+    const then = afterNextCall;
+    afterNextCall = undefined;
+    const response = await send();
+    await then?.();
+    return response;
+  });
+  const raise = (old = user('a')): User => ({ ...old, rank: old.rank + 1 });
+  let runs = 0;
+  const rename = (old: User | undefined): User => {
+    if (++runs === 1) afterNextCall = () => users.set('rival', user('wanted'));
+    return { ...raise(old), email: 'wanted' };
+  };
+  const results = await Promise.allSettled([raise, raise, rename, raise].map((change) => users.update('a', change)));
+  assert.deepEqual(
+    [results.map(({ status }) => status), await users.get('a')],
+    [['fulfilled', 'fulfilled', 'rejected', 'fulfilled'], user('a', { rank: 3 })],
+  );
+});

@@ -1,0 +1,50 @@
+// The errors for input that usually comes from an application's own clients. They are TypeErrors in every respect, including
+// their `name` and the absence of a `code`, so only `instanceof` tells them from the others.
+import { shareAcrossBundles } from '@distrokv/base';
+
+/**
+ * The `TypeError` with which {@link PagedListing.page} rejects a cursor that is malformed, or that belongs to a listing in
+ * the other direction. A web server would respond with 400.
+ */
+export class CursorError extends TypeError {
+  static {
+    shareAcrossBundles(this, 'CursorError');
+  }
+}
+
+/** One reason why a schema has rejected a value. The schema's library may add further properties. */
+export interface SchemaIssue {
+  readonly message: string;
+  /** Leads to the field at fault. */
+  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
+}
+
+/**
+ * The `TypeError` for a value or a key that fails the schema of its codec. Nothing was written. If a stored value fails the
+ * schema, the read rejects with a {@link KvError} `unreadable` instead, which has this error as its `cause`.
+ *
+ * @example
+ * ```ts
+ * import { SchemaError } from 'distrokv';
+ *
+ * const toResponse = (error: unknown) => (error instanceof SchemaError ? { status: 422, issues: error.issues } : { status: 500 });
+ * ```
+ */
+export class SchemaError extends TypeError {
+  /** The issues, as the schema has reported them. */
+  readonly issues: readonly SchemaIssue[];
+
+  static {
+    shareAcrossBundles(this, 'SchemaError');
+  }
+
+  constructor(issues: readonly SchemaIssue[]) {
+    super(issues.map(describe).join('; '));
+    this.issues = issues;
+  }
+}
+
+function describe({ message, path = [] }: SchemaIssue): string {
+  const where = path.map((part) => String(typeof part === 'object' ? part.key : part)).join('.');
+  return where === '' ? message : `${where}: ${message}`;
+}

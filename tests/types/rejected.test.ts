@@ -1,0 +1,48 @@
+// Checks that mistakes with indexes and schemas do not compile, and that their correct neighbors do.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { repository } from '../support/cluster.ts';
+import { compile } from './compile.ts';
+import { entryPointsIn } from './public-api.ts';
+
+const PREAMBLE = `import { type Space, type StandardSchemaV1, type Store, indexed, json, text } from 'distrokv';
+import { cbor } from 'distrokv/cbor';
+declare const kv: Store;
+type Task = { title: string; status: 'open' | 'done'; due: Date };
+declare const schema: StandardSchemaV1<{ title: string; status?: Task['status']; due: Date }, Task>;
+declare const untyped: StandardSchemaV1<unknown, Task>;
+const [space, due] = [kv.space('tasks/', json(schema)), new Date()];
+const tasks = indexed(space, { version: 1, indexes: { due: { key: (task) => [task.status, task.due], unique: true } } });`.split('\n');
+
+/** Each row is a statement, and a part of the compiler's error, if it must have one. */
+const ROWS: readonly (readonly [code: string, error?: string])[] = [
+  ['indexed(space, { version: 1, indexes: { a: { key: (task) => task.title, uniqe: true } } });', 'uniqe'],
+  ['indexed(space, { version: 1, indexes: { a: { keys: () => [due], uniqe: true } } });', 'uniqe'],
+  ['indexed(space, { version: 1, indexes: { a: { keys: (task) => [task.due], unique: false } } });'],
+  ['indexed(space, { version: 1, indexes: { a: { key: (task) => task.titel } } });', 'titel'],
+  ['indexed(space, { version: 1, indexes: {}, rewite: (task: Task) => task });', 'rewite'],
+  ["tasks.increment('a');", 'call update or set'],
+  ["tasks.space('inner/', text);", 'use a separate prefix'],
+  ["tasks.transaction(async (tx) => tx.increment('a'));", 'call update or set'],
+  ["kv.transaction(async (tx) => tx.in(tasks).increment('a'));", 'call update or set'],
+  ['tasks satisfies Space<Task>;'],
+  ["kv.transaction(async (tx) => (await tx.in(tasks).by.due.find(['open', due]))?.[1].status.length);"],
+  ['kv.transaction(async (tx) => tx.in(space).by);', "'by'"],
+  ['tasks.transaction((tx) => tx.by.due.list({ at: 1 }));', "'at'"],
+  ["tasks.by.due.count({ prefix: ['open'], lt: ['open', due] });"],
+  ["tasks.by.due.clear({ key: ['open', 'today'] });", 'Date'],
+  ["tasks.set('a', { title: '', due });"],
+  ["kv.space('tasks/', cbor(schema)).set('a', { title: '', due });"],
+  ["tasks.set('a', { due });", 'title'],
+  ["kv.space('tasks/', json(untyped)).set('a', { title: '', due });", 'status'],
+];
+
+test('a misspelled option and a call that an indexed space rejects do not compile', () => {
+  const program = [...PREAMBLE, ...ROWS.map(([code]) => code)];
+  const diagnostics = compile(new Map([['program.ts', program.join('\n')]]), entryPointsIn(repository));
+  for (const [i, code] of program.entries()) {
+    const wanted = ROWS[i - PREAMBLE.length]?.[1];
+    const messages = diagnostics.flatMap(({ line, message }) => (line === i + 1 ? message : [])).join('\n');
+    assert.ok(wanted === undefined ? messages === '' : messages.includes(wanted), `${code}\n${messages}`);
+  }
+});
