@@ -1,5 +1,5 @@
 // Helpers that pick from and shuffle lists with a seeded random number generator.
-import type { Random } from '@distrokv/base';
+import { type Random, crc32Pure, utf8 } from '@distrokv/base';
 
 export function pick<T>(random: Random, from: readonly T[]): T {
   return from[random.below(from.length)] as T;
@@ -12,6 +12,11 @@ export function shuffled<T>(random: Random, items: readonly T[]): T[] {
     [out[i], out[j]] = [out[j] as T, out[i] as T];
   }
   return out;
+}
+
+/** Returns a number that depends only on a name and a seed, so that a new row of a sweep changes nothing for the others. */
+export function hashOf(name: string, seed: number): number {
+  return crc32Pure(utf8(name), seed) >>> 0;
 }
 
 export function range(count: number): number[] {

@@ -2,10 +2,10 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { crc32Pure, utf8 } from '@distrokv/base';
 import { BOUNDS } from '../leaks/bounds.ts';
 import { LeakSweep } from '../leaks/leak-sweep.ts';
 import { SUBJECTS } from '../leaks/subjects.ts';
+import { hashOf } from '../random-choice.ts';
 import { growthBetween, takeCensus } from './heap-census.ts';
 import { preloadServer } from './preload.ts';
 
@@ -62,8 +62,7 @@ export async function runLeakSweep({ seed, members, repetitions, only, isSample 
 
 let gc: (() => void) | undefined;
 
-const isSampled = (name: string, seed: number): boolean =>
-  REGRESSIONS.includes(name) || (crc32Pure(utf8(name), seed) >>> 16) % SAMPLE_STEP === 0;
+const isSampled = (name: string, seed: number): boolean => REGRESSIONS.includes(name) || (hashOf(name, seed) >>> 16) % SAMPLE_STEP === 0;
 
 /** What a finalizer releases may hold something that has a finalizer too. */
 async function collect(): Promise<void> {

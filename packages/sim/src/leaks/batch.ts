@@ -18,7 +18,6 @@ export interface Batch {
 const MAX_WAIT_MS = 180_000;
 /** About the round trip of a request. */
 const FLIGHT_MS = 2;
-const RETRY_MS = 200;
 
 /** Returns the number of requests that the calls have made. Throws if they do not end, or fail for no reason. */
 export async function runBatch(deployment: Deployment, batch: Batch): Promise<number> {
@@ -41,7 +40,10 @@ export async function runBatch(deployment: Deployment, batch: Batch): Promise<nu
   ending.before?.(target);
   const results = await new Promise<PromiseSettledResult<unknown>[]>((resolve, reject) => {
     const timer = time.timers.after(MAX_WAIT_MS, () => reject(new Error('the calls did not end')));
-    const end = (outcomes: PromiseSettledResult<unknown>[]): void => (timer.cancel(), resolve(outcomes));
+    const end = (outcomes: PromiseSettledResult<unknown>[]): void => {
+      timer.cancel();
+      resolve(outcomes);
+    };
     if (process === 'visitor') application.gate.onDeath(() => end([]));
     void Promise.allSettled(range(count).map(call)).then(end);
   }).finally(() => (application.onRequest = undefined));
@@ -79,15 +81,15 @@ async function stageOf(
     mayRollBack: false,
     call: signal ? { signal } : {},
     newName: () => deployment.newName(),
-    dropLater: (object) => (deployment.dropped.push(object), object),
-    own: (resource) => (owned.push(resource), resource),
-    sleep,
-    async persist(work) {
-      for (; ; await sleep(RETRY_MS)) {
-        const [result] = await Promise.allSettled([work()]);
-        if (result.status === 'fulfilled') return result.value;
-      }
+    dropLater(object) {
+      deployment.dropped.push(object);
+      return object;
     },
+    own(resource) {
+      owned.push(resource);
+      return resource;
+    },
+    sleep,
   };
   const dispose = async (): Promise<void> => {
     if (!gate.isDead) await Promise.allSettled(owned.map(async (resource) => resource[Symbol.asyncDispose]()));

@@ -3,7 +3,8 @@
 //
 // A first pass fills the pools and caches. Whatever the second pass adds to them is a leak. The host compares the two heaps
 // (`host/leak-runner.ts`), in which timers, listeners, sockets and files are objects like any other.
-import { crc32Pure, messageOf, utf8 } from '@distrokv/base';
+import { messageOf } from '@distrokv/base';
+import { hashOf } from '../random-choice.ts';
 import { runBatch } from './batch.ts';
 import { Deployment, type Holdings } from './deployment.ts';
 import { ENDINGS, SUCCESS } from './endings.ts';
@@ -54,7 +55,7 @@ export class LeakSweep {
 
   async #repeat(name: string, subject: Subject, batches: number): Promise<void> {
     const { seed, count, isSample } = this.#options;
-    const draw = crc32Pure(utf8(name), seed) >>> 0;
+    const draw = hashOf(name, seed);
     const endings = Object.entries(ENDINGS).filter((_, i, all) => !isSample || i === draw % all.length);
     let requests = 0;
     for (const [way, ending] of [['success', SUCCESS] as const, ...endings]) {

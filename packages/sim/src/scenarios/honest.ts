@@ -1,10 +1,19 @@
-// The sweep of honest bursts (bursts/table.ts). The seed selects an identity, which makes each of its bursts against a
+// The sweep of honest bursts (method-table.ts). The seed selects an identity, which makes each of its bursts against a
 // healthy cluster with little memory. No call may fail, and every call and stream must make progress.
 //
 // Computation takes no simulated time, so a call waits only in queues, behind barriers and for disks.
 import { LEAST_MEMORY_BYTES } from '@distrokv/server';
-import { BURST_PREFIX, type BurstHost, HonestClient, IDENTITIES, type Identity } from '../bursts/table.ts';
-import { addAccounts, burstsOf, logIn, pathsOf } from '../bursts/table.ts';
+import {
+  BURST_PREFIX,
+  type BurstHost,
+  HonestClient,
+  IDENTITIES,
+  type Identity,
+  addAccounts,
+  burstsOf,
+  logIn,
+  pathsOf,
+} from '../method-table.ts';
 import { pick } from '../random-choice.ts';
 import { Violation } from '../violation.ts';
 import { untilHealthy, untilLeader } from '../world/health.ts';

@@ -1,15 +1,15 @@
-// The sweep over the method table (loads/table.ts). The seed selects a load, which a tenant runs against a member with
+// The sweep of careless loads (method-table.ts). The seed selects a load, which a tenant runs against a member with
 // little memory. A quiet tenant must see no failure and little added latency, the member must keep to its budgets, and it
 // must hold nothing for the tenant once that has gone.
 //
 // Computation takes no simulated time, so only the benchmark shows how that is shared.
 import { type CallOptions, type Channel, GrpcError } from '@distrokv/grpc';
-import { type Method, quotapb, usage } from '@distrokv/proto';
+import { quotapb, usage } from '@distrokv/proto';
 import { LEAST_MEMORY_BYTES } from '@distrokv/server';
 import { invoke } from '../api/invoke.ts';
 import { checkProgress } from '../checkers/tenants.ts';
 import { enableAuthentication } from '../features/auth.ts';
-import { Careless, LOADS, type Load, type LoadHost, type LoadSize, denied, methodsOf } from '../loads/table.ts';
+import { Careless, LOADS, type Load, type LoadHost, type LoadSize, denied, pathsOf } from '../method-table.ts';
 import { pick, range } from '../random-choice.ts';
 import { Violation } from '../violation.ts';
 import { outcomeOf } from '../workload/api-client.ts';
@@ -63,7 +63,7 @@ export async function sweepScenario(world: World, seed: number): Promise<void> {
   await Promise.all(machines.map(beside));
   await host.stop();
   checkProgress(quiet.steps, QUIET_BOUND_MS, `beside the load ${load.name}`);
-  for (const { path } of methodsOf(load)) {
+  for (const path of pathsOf(load)) {
     if (!host.called.has(path)) throw new Violation('liveness', `the load ${load.name} never called ${path}`);
     if (load === denied && host.allowed.has(path)) throw new Violation('liveness', `a tenant may call ${path}, so it needs a load`);
   }
@@ -116,10 +116,17 @@ class SimulatedHost implements LoadHost {
   connect(): Channel {
     const channel = this.#machine.connect();
     const [unary, stream] = [channel.unary.bind(channel), channel.stream.bind(channel)];
-    const note = <M extends Method<unknown, unknown>>(method: M): M => (this.called.add(method.path), method);
-    channel.unary = (method, request, options) =>
-      unary(note(method), request, options).then((response) => (this.allowed.add(method.path), response));
-    channel.stream = (method, options) => stream(note(method), options);
+    channel.unary = (method, request, options) => {
+      this.called.add(method.path);
+      return unary(method, request, options).then((response) => {
+        this.allowed.add(method.path);
+        return response;
+      });
+    };
+    channel.stream = (method, options) => {
+      this.called.add(method.path);
+      return stream(method, options);
+    };
     this.#channels.push(channel);
     return channel;
   }

@@ -33,7 +33,6 @@ const FAILURE_MS = 2 * TIMEOUT_MS + 3000;
 const MAX_WAIT_MS = 120_000;
 /** How long a request that the store has given up on gets to take effect after all. */
 const LATE_MS = 5000;
-const RETRY_MS = 200;
 
 export async function runCell(cell: Cell): Promise<CellReport> {
   const world = new World({ seed: cell.seed, usesGrpc: true });
@@ -108,11 +107,5 @@ function sceneOf(site: Site, { failure, count }: Cell): Scene {
     call: failure?.topic === TOPICS.cancelled ? { signal: site.cancellation.signal } : {},
     own: (resource) => resource,
     sleep: (ms) => world.sleep(ms),
-    async persist(work) {
-      for (; ; await world.sleep(RETRY_MS)) {
-        const [result] = await Promise.allSettled([work()]);
-        if (result.status === 'fulfilled') return result.value;
-      }
-    },
   };
 }

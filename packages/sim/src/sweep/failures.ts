@@ -166,9 +166,10 @@ async function restoredCopy(site: Site): Promise<World> {
 export const FAILURES: Readonly<Record<string, Failure>> = {
   'lost request': {
     topic: TOPICS.hidden,
-    arrange:
-      ({ link }) =>
-      async () => (link.resetConnections(), reset()),
+    arrange: (site) => async () => {
+      site.link.resetConnections();
+      return reset();
+    },
   },
   'lost response': { topic: TOPICS.hidden, arrange: (site) => loseResponse(site) },
   'dead connection to one of three members': inFlight(TOPICS.hidden, ({ link }, target) => link.silence(target), undefined, 3),

@@ -94,7 +94,10 @@ export class Link {
     const opening = this.#pass(target, path, async () => open());
     const then = (use: (stream: ClientStream<Q, A>) => unknown): void => void opening.then(use, () => undefined);
     return {
-      send: (request) => (then((stream) => stream.send(request)), true),
+      send(request) {
+        then((stream) => stream.send(request));
+        return true;
+      },
       writable: () => Promise.resolve(),
       finish: () => then((stream) => stream.finish()),
       cancel: () => then((stream) => stream.cancel()),

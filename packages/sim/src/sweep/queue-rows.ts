@@ -11,7 +11,7 @@ import {
   text,
 } from '@distrokv/kv';
 import { range } from '../random-choice.ts';
-import { APP, type Row, type RowsOf, type Scene, expect, mark, marksUnder } from './row.ts';
+import { APP, type Row, type RowsOf, type Scene, expect, mark, marksUnder, persist } from './row.ts';
 
 type Jobs = Queue<string>;
 
@@ -72,12 +72,12 @@ function work(
     variant,
     kind: 'background',
     isInvisible: true,
-    async prepare({ kv, other, count, call, own, sleep, persist }) {
+    async prepare({ kv, other, count, call, own, sleep }) {
       await Promise.all(range(count).map((i) => queueOf(other).send(mark(i))));
       const runs = new Map<string, number>();
       const run = async (value: string, job: Job): Promise<string> => {
         const replace = (): Promise<unknown> =>
-          persist(() => queueOf(other).send(value, { id: job.id, onDuplicate: 'replace', followUp: true }));
+          persist(sleep, () => queueOf(other).send(value, { id: job.id, onDuplicate: 'replace', followUp: true }));
         await handler(job, runs.set(value, (runs.get(value) ?? 0) + 1).get(value) as number, replace);
         return value;
       };
@@ -87,7 +87,7 @@ function work(
         let hasEnded = false;
         const ended = worker.ended.finally(() => (hasEnded = true));
         ended.catch(() => undefined);
-        while (!hasEnded && (await persist(() => other.count({ prefix: `${APP}queue/todo/` }))) > 0) await sleep(POLL_MS);
+        while (!hasEnded && (await persist(sleep, () => other.count({ prefix: `${APP}queue/todo/` }))) > 0) await sleep(POLL_MS);
         if (!hasEnded) return expect(runs.size, count);
         await ended;
         throw new KvError(call.signal?.aborted ? 'cancelled' : 'closed', 'the worker has stopped', { maybeApplied: true });
@@ -134,14 +134,14 @@ export const QUEUE_ROWS: RowsOf<Jobs> = {
     {
       kind: 'background',
       isInvisible: true,
-      async prepare({ kv, other, count, call, sleep, persist }) {
+      async prepare({ kv, other, count, call, sleep }) {
         const ids = await Promise.all(range(count).map(() => queueOf(other).send('value')));
         return async (i) => {
           const id = ids[i] as string;
           let hasEnded = false;
           // A restore brings the job back.
           const cancel = async (): Promise<void> => {
-            for (await sleep(500); !hasEnded; await sleep(10_000)) await persist(() => queueOf(other).cancel(id));
+            for (await sleep(500); !hasEnded; await sleep(10_000)) await persist(sleep, () => queueOf(other).cancel(id));
           };
           void cancel();
           expect(

@@ -4,6 +4,7 @@ import { Violation } from '../violation.ts';
 
 /** The prefix of every key that a row may use. */
 export const APP = 'app/';
+const RETRY_MS = 200;
 
 /** What a row works with. */
 export interface Scene {
@@ -20,8 +21,6 @@ export interface Scene {
   /** Declares what a row opens and leaves open. The leak sweep disposes of it after the calls. */
   readonly own: <T extends AsyncDisposable>(resource: T) => T;
   readonly sleep: (ms: number) => Promise<void>;
-  /** Resolves when `work`, which uses `other`, has succeeded. */
-  readonly persist: <A>(work: () => Promise<A>) => Promise<A>;
 }
 
 /** A change to a key under `APP`, made after the calls began. */
@@ -92,6 +91,14 @@ export function marksUnder(prefix: string): (changes: readonly Change[]) => numb
 /** Returns the last value of a counter. */
 export function counterAt(key: string): (changes: readonly Change[]) => number {
   return (changes) => Number(changes.findLast((change) => change.key === APP + key && change.value !== undefined)?.value ?? 0);
+}
+
+/** Resolves when `work`, which uses the scene's `other`, has succeeded. */
+export async function persist<A>(sleep: Scene['sleep'], work: () => Promise<A>): Promise<A> {
+  for (; ; await sleep(RETRY_MS)) {
+    const [result] = await Promise.allSettled([work()]);
+    if (result.status === 'fulfilled') return result.value;
+  }
 }
 
 /** Throws a Violation unless a call has returned what it should. */

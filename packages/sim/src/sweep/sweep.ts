@@ -2,8 +2,8 @@
 // at each of its requests, alone and as one of 100 at once, on DistroKV and on a server with only the etcd API.
 //
 // A run without a failure finds the requests, so the sweep follows the code. `checks.ts` has what must hold in each cell.
-import { crc32Pure, messageOf, utf8 } from '@distrokv/base';
-import { range } from '../random-choice.ts';
+import { messageOf } from '@distrokv/base';
+import { hashOf, range } from '../random-choice.ts';
 import { type Cell, type CellReport, runCell } from './cell.ts';
 import { FAILURES, TOPICS, type Topic } from './failures.ts';
 import { INDEXED_SPACE_ROWS, INDEX_ROWS, PAGE_ROWS } from './index-rows.ts';
@@ -120,7 +120,7 @@ function runner({ seed, takeUncaught }: SweepOptions, prefix: string, setting: P
       failure: FAILURES[failure ?? ''],
       at,
       requestsAlone,
-      seed: crc32Pure(utf8(name), seed) >>> 0,
+      seed: hashOf(name, seed),
     });
     const [uncaught] = await takeUncaught();
     return { name, ...report, ...(uncaught !== undefined && { violation: `thrown outside any call: ${messageOf(uncaught)}` }) };
