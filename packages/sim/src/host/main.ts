@@ -13,7 +13,6 @@ import type { OperatorErrorKind } from '../faults.ts';
 import { SCENARIO_NAMES, type ScenarioName, runScenario, scenarioOf } from '../scenarios/run.ts';
 import { FEATURE_NAMES, type FeatureName } from '../features/names.ts';
 import { shrinkPlan } from '../shrink.ts';
-import { startingWith } from '../sweep/sweep.ts';
 import { drawPlan } from '../plan.ts';
 import {
   describeFailure,
@@ -176,7 +175,7 @@ async function runMutationTests(maxSeeds: number, { from, seconds, workers, bug 
 
 async function runSweepCells(text: string, seed: number): Promise<boolean> {
   let failures = 0;
-  const cells = await runSweep({ seed, ...startingWith(text === 'all' ? '' : text) }, ({ name, violation }) => {
+  const cells = await runSweep({ seed, prefix: text === 'all' ? '' : text }, ({ name, violation }) => {
     failures++;
     print(`FAILED  ${name}: ${violation}`);
   });

@@ -75,7 +75,12 @@ function checkTime({ row, failure, requestsAlone }: Setting, i: number, elapsedM
 }
 
 function checkWork({ row, failure, requestsAlone }: Setting, { calls, requests }: Observed): void {
-  const retriers = failure === undefined ? 0 : failure.heal === undefined || row.isOrdered ? 1 : calls.length;
+  // Transactions on one key queue up in their process. The store takes an unknown outcome for an outage and releases that
+  // queue, after which each transaction backs off on its own.
+  const isQueueReleased =
+    row.errors?.includes('conflict') && calls.some(({ error }) => (error as KvError | undefined)?.code === 'unknown-outcome');
+  const isOutage = failure?.heal !== undefined || isQueueReleased;
+  const retriers = failure === undefined ? 0 : isOutage && !row.isOrdered ? calls.length : 1;
   const limit = calls.length * MAX_OVERHEAD * requestsAlone + retriers * MAX_RETRIES * (failure?.members ?? 1);
   if (requests > limit) fail(`${calls.length} calls made ${requests} requests, and the limit is ${limit}`);
 }

@@ -2,11 +2,10 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { crc32Pure, seededRandom, utf8 } from '@distrokv/base';
 import { runSweep } from '../host/sweep-runner.ts';
-import { shuffled } from '../random-choice.ts';
+import { hashOf } from '../random-choice.ts';
 import { TOPICS } from './failures.ts';
-import { ROWS, type SweepOptions, startingWith } from './sweep.ts';
+import type { SweepOptions } from './sweep.ts';
 
 const seed = Number(process.env['DISTROKV_TEST_SEED'] ?? 1);
 const isFullRun = process.env['DISTROKV_TEST_TIER'] !== 'default';
@@ -21,9 +20,10 @@ async function expectPass(options: Omit<SweepOptions, 'takeUncaught'>, leastCell
 }
 
 test('a sample of the calls meets a sample of the failures', async () => {
-  const rows = shuffled(seededRandom(seed), [...ROWS.keys()]).slice(0, isFullRun ? 12 : 2);
-  const includes = (name: string): boolean => (crc32Pure(utf8(name), seed) >>> 0) % (isFullRun ? 41 : 67) === 0;
-  await expectPass({ seed, includes, includesRow: (name) => rows.includes(name) }, rows.length);
+  // Only its own name decides whether a row or a cell is in the sample, so a new row does not change the rest of it.
+  const includesRow = (name: string): boolean => hashOf(name, 1) % (isFullRun ? 13 : 40) === 0;
+  const includes = (name: string): boolean => hashOf(name, seed) % 101 === 0;
+  await expectPass({ seed, includes, includesRow }, isFullRun ? 10 : 2);
 });
 
 /** Each has shown a fault that no other test covers. */
@@ -34,6 +34,7 @@ const REGRESSIONS = [
   'kv.rateLimit with a cost on etcd, 100 at once, no leader at request 7',
   'kv.semaphore on DistroKV, 100 at once, lost response',
   'kv.transaction on DistroKV, 100 at once, crash of the only member',
+  'kv.transaction on DistroKV, 100 at once, proxy that drops unknown fields at request 199',
   'lead.proclaim on DistroKV, 100 at once, rate limit',
   'live.sync on DistroKV, 100 at once, restore',
   'queue.send with an ID on DistroKV, 100 at once, dead connection to one',
@@ -42,7 +43,7 @@ const REGRESSIONS = [
   'tx.increment on etcd, 100 at once, no failure',
 ];
 
-for (const start of isFullRun ? REGRESSIONS : []) test(start, () => expectPass({ seed: 1, ...startingWith(start) }, 1));
+for (const prefix of isFullRun ? REGRESSIONS : []) test(prefix, () => expectPass({ seed: 1, prefix }, 1));
 
 test("the guide's table has each kind of failure, with the errors that the sweep allows", () => {
   const guide = readFileSync(new URL('../../../../docs/guides/typescript.md', import.meta.url), 'utf8');

@@ -41,6 +41,8 @@ const FRACTIONS = [0.25, 0.5, 0.75, 1];
 export interface SweepOptions {
   /** Varies the timing within each cell. */
   readonly seed: number;
+  /** Selects the cells whose names start with this text. */
+  readonly prefix?: string;
   /** Whether to run the cells of a row at all. */
   readonly includesRow?: (name: string) => boolean;
   /** Whether to run a cell. */
@@ -54,19 +56,15 @@ export interface CellResult {
   readonly violation: string | undefined;
 }
 
-/** Selects the cells whose names start with `start`. */
-export function startingWith(start: string): Pick<SweepOptions, 'includes' | 'includesRow'> {
-  const includes = (name: string): boolean => name.startsWith(start);
-  return { includes, includesRow: (name) => includes(name) || start.startsWith(`${name} on `) };
-}
-
 /** Yields the result of each cell. The modules that the server imports lazily must be loaded; see host/preload.ts. */
 export async function* sweep(options: SweepOptions): AsyncGenerator<CellResult, void, undefined> {
   for (const [name, row] of ROWS) {
     if (options.includesRow?.(name) === false) continue;
     let requests: string | undefined;
     for (const isEtcd of [false, true]) {
-      const run = runner(options, `${name} on ${isEtcd ? 'etcd' : 'DistroKV'}`, { row, isEtcd });
+      const group = `${name} on ${isEtcd ? 'etcd' : 'DistroKV'}`;
+      if (!maySelect(options, group)) continue;
+      const run = runner(options, group, { row, isEtcd });
       const alone = await run(1, undefined, 0, Infinity);
       // A read that needs none of DistroKV's extensions would only repeat its cells.
       if (row.kind === 'read' && requests === alone.requests.join()) continue;
@@ -76,18 +74,22 @@ export async function* sweep(options: SweepOptions): AsyncGenerator<CellResult, 
   }
 }
 
+/** Whether the prefix can select a cell whose name starts with `start`. */
+const maySelect = ({ prefix = '' }: SweepOptions, start: string): boolean => start.startsWith(prefix) || prefix.startsWith(start);
+
 type Run = ReturnType<typeof runner>;
 type Result = CellReport & CellResult;
 
 async function* sweepRow(
-  { includes }: SweepOptions,
+  options: SweepOptions,
   row: Row,
   isEtcd: boolean,
   alone: Result,
   run: Run,
 ): AsyncGenerator<CellResult, void, undefined> {
+  const includes = (name: string): boolean => name.startsWith(options.prefix ?? '') && options.includes?.(name) !== false;
   const many = await run(MANY, undefined, 0, alone.requests.length);
-  yield* [alone, many].filter(({ name, violation }) => violation !== undefined || includes?.(name) !== false);
+  yield* [alone, many].filter(({ name, violation }) => violation !== undefined || includes(name));
   const first = range(alone.requests.length);
   const later = FRACTIONS.map((fraction) => Math.ceil(fraction * many.requests.length) - 1);
   const positions = [...new Set([...first, ...later])].filter((at) => at >= 0 && at < many.requests.length);
@@ -97,8 +99,7 @@ async function* sweepRow(
       [1, first],
       [MANY, positions],
     ] as const)
-      // prettier-ignore
-      for (const at of places) if (includes?.(run.nameOf(count, failure, at)) !== false) yield await run(count, failure, at, alone.requests.length);
+      for (const at of places) if (includes(run.nameOf(count, failure, at))) yield await run(count, failure, at, alone.requests.length);
   }
 }
 
@@ -109,9 +110,9 @@ function canMeet(row: Row, isEtcd: boolean, topic: Topic): boolean {
 }
 
 /** Returns a function that runs the cells of one row on one server. A cell's name determines its seed. */
-function runner({ seed, takeUncaught }: SweepOptions, prefix: string, setting: Pick<Cell, 'row' | 'isEtcd'>) {
+function runner({ seed, takeUncaught }: SweepOptions, group: string, setting: Pick<Cell, 'row' | 'isEtcd'>) {
   const nameOf = (count: number, failure: string | undefined, at: number): string =>
-    `${prefix}, ${count === 1 ? 'alone' : `${count} at once`}, ${failure === undefined ? 'no failure' : `${failure} at request ${at + 1}`}`;
+    `${group}, ${count === 1 ? 'alone' : `${count} at once`}, ${failure === undefined ? 'no failure' : `${failure} at request ${at + 1}`}`;
   const run = async (count: number, failure: string | undefined, at: number, requestsAlone: number): Promise<Result> => {
     const name = nameOf(count, failure, at);
     const report = await runCell({
