@@ -28,23 +28,13 @@ test('every scenario names tests that exist in the linked files', () => {
 });
 
 /**
- * The simulator mutation for each watch guarantee, and for each numbered scenario that the simulator covers.
- * sim/src/checkers/watches.test.ts also tests each guarantee with an invalid history.
+ * The simulator mutation for each numbered scenario that the simulator covers.
  *
  * Scenario 30 has no mutation: a member closes its streams when it installs a snapshot, so its watchers cannot go back
  * in time. In scenario 39, two clients believe that they hold a lock, which is inherent in lease-based locks. Its
  * mutation is a server that actually grants one lock to several clients.
  */
 const mutationNames: Readonly<Record<string, string>> = {
-  filter: 'a watch ignores its filters',
-  ordered: 'watch events are delivered in reverse order',
-  unique: 'a resumed watch receives its last revision again',
-  atomic: 'a watch fragment lacks the fragment flag',
-  reliable: 'watch events are dropped under backpressure',
-  resumable: 'a resumed watch receives its last revision again',
-  bookmarkable: 'progress notifications do not wait for unsynced watchers',
-  isCreate: 'the event of a created key looks like an update',
-  prevKV: 'prevKv holds the value of the event itself',
   31: 'an unsynced watcher does not resume after backpressure ends',
   32: 'history compaction hides a delete at the compaction revision from watchers',
   33: 'a resumed watch receives its last revision again',
@@ -56,12 +46,10 @@ const mutationNames: Readonly<Record<string, string>> = {
   39: 'a lock is granted to every waiter',
 };
 
-test('every watch guarantee and every simulated scenario has a mutation', () => {
-  const code = ['mutations.ts', 'mutations-api.ts']
-    .map((file) => readFileSync(join(repository, 'packages/sim/src/host', file), 'utf8'))
-    .join('');
-  for (const [what, name] of Object.entries(mutationNames))
-    assert.ok(code.includes(`name: '${name}'`), `${what}: no mutation is named ${name}`);
+test('every simulated scenario has a mutation', () => {
+  const code = readFileSync(join(repository, 'packages/sim/src/host/mutations.ts'), 'utf8');
+  for (const [number, name] of Object.entries(mutationNames))
+    assert.ok(code.includes(`name: '${name}'`), `scenario ${number}: no mutation is named ${name}`);
 });
 
 /** Whether `code` calls `test`, or a helper whose name ends in `Test`, with a title that starts with `name`. */

@@ -1,5 +1,4 @@
 // The types of the mutation catalog. See mutation-runner.ts for an introduction to mutation testing.
-import type { OperatorErrorKind } from '../faults.ts';
 import type { FeatureName } from '../features/names.ts';
 import type { ScenarioName } from '../scenarios/run.ts';
 
@@ -18,12 +17,8 @@ export interface Mutation extends Patch {
   readonly name: string;
   /** Further patches that remove a second safeguard, or lower a limit so that a run reaches it within seconds. */
   readonly also?: readonly Patch[];
-  /** The kinds of operator error that plans may contain. The default is all kinds. */
-  readonly operatorErrors?: readonly OperatorErrorKind[];
   /** The features that the bug needs. Every seed then runs with exactly these. */
   readonly features?: readonly FeatureName[];
-  /** Whether only a full-stack scenario can detect the bug, in which case the seeds' plans are skipped. */
-  readonly isFullStack?: boolean;
-  /** The only full-stack scenario that can detect the bug. Every seed then runs it, and nothing else. */
+  /** The full-stack scenario that detects the bug. Every seed then runs it, and nothing else. */
   readonly scenario?: ScenarioName;
 }

@@ -1,105 +1,26 @@
-// The catalog of mutations: known bugs, written as patches to the compiled code of the real packages. This file has the
-// mutations of Raft, the Raft log, the replica, the state machine and the storage engine, and includes those of the
-// mutations-*.ts files. See mutation-runner.ts for how they are used.
+// The catalog of mutations: known bugs, written as patches to the compiled code of the real packages. See
+// mutation-runner.ts for how they are used.
+//
+// They are grouped by the checker that they are aimed at, although another checker may notice a bug first. Two for each
+// checker show that it works. Add a third only if a lab or a document needs it, because every patch has to be maintained.
 //
 // A patch matches a snippet of compiled code, so mutation.test.ts fails when that code changes. Update the patch so
 // that it introduces the same bug.
 import type { Mutation, Patch } from './mutation-types.ts';
-import { operatorErrorMutations } from './mutations-operator-errors.ts';
-import { apiMutations } from './mutations-api.ts';
-import { grayMutations } from './mutations-gray.ts';
-import { networkMutations } from './mutations-network.ts';
-import { leadershipMutations } from './mutations-leadership.ts';
-import { keyMutations } from './mutations-keys.ts';
-import { quotaMutations } from './mutations-quotas.ts';
-import { fullStackMutations } from './mutations-full-stack.ts';
-import { membershipMutations } from './mutations-membership.ts';
-import { coordinationMutations } from './mutations-coordination.ts';
-import { settleMutations } from './mutations-settle.ts';
-import { featureMutations } from './mutations-features.ts';
-import { tenantMutations } from './mutations-tenants.ts';
-import { thresholdMutations } from './mutations-thresholds.ts';
-import { yieldMutations } from './mutations-yield.ts';
-
-const LOG_SYNC = 'await this.#writer.sync();\n            const tookMs';
 
 /**
- * Limits each AppendEntries message to one entry, as happens when entries are large. Otherwise a follower with a
- * divergent log receives all missing entries at once, which replaces its tail before a bug can act on it.
+ * Makes every member advance the lease clock. Normally only the leader does, to save traffic. The clock must be correct
+ * however many members tick, but a bug in that logic stays hidden if two members almost never do.
  */
-const ONE_ENTRY_PER_APPEND: Patch = {
-  file: 'raft/dist/leader.js',
-  find: 'log.entriesFrom(progress.next, limits.maxAppendBytes)',
-  replace: 'log.entriesFrom(progress.next, 1)',
+const ALL_MEMBERS_TICK: Patch = {
+  file: 'server/dist/api/tasks/expiry.js',
+  find: 'return isLeader && store.leases.size > 0',
+  replace: 'return this.#context.replica.leader !== undefined && store.leases.size > 0',
 };
-
-/**
- * Makes the leader back off a few entries further than necessary when it searches for the point where the logs match,
- * as Raft §5.3 permits. The real leader finds the exact point, so the first append that a follower accepts always
- * replaces the conflicting entries.
- */
-const COARSE_BACK_OFF: Patch = {
-  file: 'raft/dist/leader.js',
-  find: 'progress.rejected(this.#findProbeIndex(progress.match, Math.min(conflictIndex, matchIndex - 1), response.conflictTerm));',
-  replace:
-    'progress.rejected(Math.max(progress.match, this.#findProbeIndex(progress.match, Math.min(conflictIndex, matchIndex - 1), response.conflictTerm) - 3));',
-};
-
-/** Makes a range yield after every key, so that a range over a few keys behaves like a long one. */
-const ONE_KEY_PER_STEP: Patch = { file: 'mvcc/dist/steps.js', find: 'const WORK_PER_STEP = 256;', replace: 'const WORK_PER_STEP = 1;' };
 
 export const mutations: readonly Mutation[] = [
-  // --- Raft: elections ---
-  {
-    name: 'votes for every candidate',
-    file: 'raft/dist/election.js',
-    find: 'const canVote = member.vote === request.from || (member.vote === undefined && leader === undefined);',
-    replace: 'const canVote = true;',
-  },
-  {
-    name: 'forgets its vote on restart',
-    file: 'raft/dist/member-state.js',
-    find: 'this.#vote = hardState.vote;',
-    replace: 'this.#vote = undefined;',
-  },
-  {
-    name: 'does not persist a vote unless the term changed',
-    file: 'raft/dist/member-state.js',
-    find: 'return this.#term !== this.#lastHardState.term || this.#vote !== this.#lastHardState.vote;',
-    replace: 'return this.#term !== this.#lastHardState.term;',
-  },
-  {
-    name: 'votes for a candidate whose log is behind its own',
-    file: 'raft/dist/election.js',
-    find: 'const granted = canVote && member.log.isUpToDate(request.lastLogTerm, request.lastLogIndex);',
-    replace: 'const granted = canVote;',
-  },
-  {
-    name: 'compares logs by length instead of by last term',
-    file: 'raft/dist/entry-log.js',
-    find: 'return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.lastIndex);',
-    replace: 'return lastIndex >= this.lastIndex;',
-  },
-  { name: 'grants a vote before it is durable', file: 'raft/dist/outbox.js', find: 'return message.granted;', replace: 'return false;' },
-  {
-    name: 'treats half of the voters as a quorum',
-    file: 'raft/dist/quorum.js',
-    find: 'return Math.floor(voters / 2) + 1;',
-    replace: 'return Math.ceil(voters / 2);',
-  },
-  {
-    name: 'a leader does not step down after losing its quorum',
-    file: 'raft/dist/leader.js',
-    find: 'get hasQuorum() {',
-    replace: 'get hasQuorum() {\n        return true;',
-  },
-  // --- Raft: the log ---
-  {
-    name: 'ignores prevLogTerm',
-    file: 'raft/dist/follower.js',
-    find: 'if (!compacted && localTerm !== prevLogTerm) {',
-    replace: 'if (!compacted && localTerm === undefined) {',
-  },
+  // --- Raft safety ---
+  // The course and the labs use all but the first.
   {
     name: 'keeps entries that conflict with the leader',
     file: 'raft/dist/follower.js',
@@ -107,24 +28,16 @@ export const mutations: readonly Mutation[] = [
     replace: 'const isKnown = (entry) => entry.index < log.firstIndex || log.termAt(entry.index) !== undefined;',
   },
   {
-    name: 'reports its whole log as matching',
+    name: 'ignores prevLogTerm',
     file: 'raft/dist/follower.js',
-    find: 'this.#respond(append, true, matched > log.commit ? matched : log.commit, 0, 0);',
-    replace: 'this.#respond(append, true, log.lastIndex, 0, 0);',
-    also: [ONE_ENTRY_PER_APPEND, COARSE_BACK_OFF],
+    find: 'if (!compacted && localTerm !== prevLogTerm) {',
+    replace: 'if (!compacted && localTerm === undefined) {',
   },
   {
-    name: 'commits entries beyond those that match the leader',
-    file: 'raft/dist/follower.js',
-    find: 'append.leaderCommit < matched ? append.leaderCommit : matched',
-    replace: 'Math.min(append.leaderCommit, log.lastIndex)',
-    also: [ONE_ENTRY_PER_APPEND, COARSE_BACK_OFF],
-  },
-  {
-    name: 'heartbeats commit beyond the match index of the follower',
-    file: 'raft/dist/leader.js',
-    find: 'const leaderCommit = match < log.commit ? match : log.commit;',
-    replace: 'const leaderCommit = log.commit;',
+    name: 'treats half of the voters as a quorum',
+    file: 'raft/dist/quorum.js',
+    find: 'return Math.floor(voters / 2) + 1;',
+    replace: 'return Math.ceil(voters / 2);',
   },
   {
     name: 'acknowledges an append before it is durable',
@@ -133,67 +46,24 @@ export const mutations: readonly Mutation[] = [
     replace: 'return false;',
   },
   {
+    name: 'heartbeats commit beyond the match index of the follower',
+    file: 'raft/dist/leader.js',
+    find: 'const leaderCommit = match < log.commit ? match : log.commit;',
+    replace: 'const leaderCommit = log.commit;',
+  },
+  {
     name: 'a leader counts its own entries before they are durable',
     file: 'raft/dist/leader.js',
     find: '? log.stableIndex :',
     replace: '? log.lastIndex :',
   },
+  // --- Fail-stop ---
+  // A lab uses the last.
   {
-    name: 'a superseded log write marks the entries that replaced it as durable',
-    file: 'raft/dist/unstable.js',
-    find: 'if (lastIndex < write.lastIndex)',
-    replace: 'if (false)',
-  },
-  {
-    name: 'a lost append is never retransmitted',
-    file: 'raft/dist/progress.js',
-    find: 'if (!this.#noAppendResponse || this.#match >= lastIndex)',
-    replace: 'if (true)',
-  },
-  // --- Raft: reads ---
-  {
-    name: 'serves reads without confirming leadership',
-    file: 'raft/dist/read-index-queue.js',
-    find: 'this.#rounds[count].number <= confirmed',
-    replace: 'confirmed <= Infinity',
-  },
-  {
-    name: 'any read index request confirms the leader',
-    file: 'raft/dist/leader.js',
-    find: 'hasLease || this.#formsQuorumWith(from)',
-    replace: 'true',
-  },
-  {
-    name: 'serves reads before committing an entry of its own term',
-    file: 'raft/dist/leader.js',
-    find: 'return this.#reads.hasQueued && this.#member.log.commit >= this.firstIndex;',
-    replace: 'return this.#reads.hasQueued;',
-  },
-  {
-    name: 'the leader lease starts at the responses instead of at the send',
-    file: 'raft/dist/leader-lease.js',
-    find: 'this.#confirmedMs = first.sentMs;',
-    replace: 'this.#confirmedMs = this.#times.now();',
-  },
-  {
-    name: 'a leader keeps its lease during a leadership transfer',
-    file: 'raft/dist/leader.js',
-    find: 'this.#lease?.revoke();',
-    replace: '',
-  },
-  // --- The Raft log on disk ---
-  { name: 'does not sync the Raft log', file: 'server/dist/consensus/raft-log/raft-log.js', find: LOG_SYNC, replace: 'const tookMs' },
-  {
-    name: 'reports a write as durable before fsync completes',
+    name: 'does not sync the Raft log',
     file: 'server/dist/consensus/raft-log/raft-log.js',
-    find: LOG_SYNC,
-    replace: 'this.#writer.sync().catch(() => {}); const tookMs',
-  },
-  {
-    name: 'ignores a failed fsync',
-    file: 'server/dist/consensus/raft-log/raft-log.js',
-    find: LOG_SYNC,
-    replace: 'await this.#writer.sync().catch(() => {}); const tookMs',
+    find: 'await this.#writer.sync();\n            const tookMs',
+    replace: 'const tookMs',
   },
   {
     name: 'does not recover its term and vote',
@@ -202,79 +72,27 @@ export const mutations: readonly Mutation[] = [
     replace: ';',
   },
   {
-    name: 'does not sync the directory of a new segment',
-    file: 'server/dist/consensus/raft-log/recovery.js',
-    find: 'await fs.rename(path + TEMPORARY_SUFFIX, path);\n        await fs.syncDirectory(directory);',
-    replace: 'await fs.rename(path + TEMPORARY_SUFFIX, path);',
+    name: 'does not sync a manifest edit',
+    file: 'lsm/dist/log/manifest.js',
+    find: 'await this.#log.sync();\n        this.state.apply(edit);',
+    replace: 'this.state.apply(edit);',
   },
+  // --- Liveness ---
   {
-    name: 'reads entries that a later segment superseded',
-    file: 'server/dist/consensus/raft-log/log-state.js',
-    find: 'const end = Math.min(to, this.#overwrittenFrom(segmentIndex));',
-    replace: 'const end = to;',
-  },
-  {
-    name: 'truncates log entries that the store has not flushed',
-    file: 'server/dist/data-dir/storage/log-truncator.js',
-    find: 'const durable = await store.durableIndex();',
-    replace: 'const durable = store.state.appliedIndex;',
-  },
-  // --- The replica ---
-  {
-    name: 'reads before the read index is applied',
-    file: 'server/dist/consensus/replica/read-barrier.js',
-    find: 'if (index <= this.#applied)',
+    name: 'a lost append is never retransmitted',
+    file: 'raft/dist/progress.js',
+    find: 'if (!this.#noAppendResponse || this.#match >= lastIndex)',
     replace: 'if (true)',
   },
   {
-    name: 'a read joins a read index round that started before it',
-    file: 'server/dist/consensus/replica/read-barrier.js',
-    find: 'this.#queued.push(readers);',
-    replace: '(this.#rounds.at(-1)?.readers ?? this.#queued).push(readers);',
+    name: 'leadership: followers wait out the election timeout after a crash',
+    file: 'server/dist/consensus/peers/peers.js',
+    find: 'this.#options.onDown?.(peer);',
+    replace: ';',
+    scenario: 'crashed-leader',
   },
-  {
-    name: 'reads skip the read barrier',
-    file: 'server/dist/consensus/replica/replica.js',
-    find: 'const ready = this.#readBarrier.wait(waitsOutOutage);',
-    replace: 'const ready = Promise.resolve();',
-  },
-  {
-    name: 'resubmits a proposal that may still commit',
-    file: 'server/dist/consensus/replica/proposals.js',
-    find: 'if (pending.term !== undefined && pending.term < term)',
-    replace: 'if (pending.term !== undefined)',
-  },
-  {
-    name: 'resubmits all pending proposals when a leader is known',
-    file: 'server/dist/consensus/replica/proposals.js',
-    find: 'if (pending.term === term)\n                continue;\n            if (pending.term !== undefined)',
-    replace: 'if (false)',
-  },
-  {
-    name: 'reports a definite failure for a proposal that may still commit',
-    file: 'server/dist/consensus/replica/proposals.js',
-    find: 'if (pending.term === undefined)\n                this.#giveUp(sequence, pending, error);',
-    replace: 'this.#reject(sequence, error);',
-  },
-  {
-    name: 'matches a proposal from before a restart to a current request',
-    file: 'server/dist/consensus/replica/proposals.js',
-    find: 'id.session === this.#options.session && ',
-    replace: '',
-  },
-  // --- The state machine ---
-  {
-    name: 'persists an applied index that is one too low',
-    file: 'mvcc/dist/storage/state.js',
-    find: 'const fields = [FORMAT, state.appliedIndex,',
-    replace: 'const fields = [FORMAT, Math.max(0, state.appliedIndex - 1),',
-  },
-  {
-    name: 'a command that changes nothing increments the revision',
-    file: 'mvcc/dist/apply/state-machine.js',
-    find: 'if (writes.count > 0) {',
-    replace: 'if (writes.count > 0 || result?.deleted === 0 || result?.succeeded === false) {',
-  },
+  // --- Revision order and API order ---
+  // A lab uses the first, and the last is scenario 36 of scenarios.md.
   {
     name: 'a transaction does not see its own writes',
     file: 'mvcc/dist/apply/command-writes.js',
@@ -282,31 +100,37 @@ export const mutations: readonly Mutation[] = [
     replace: 'return this.#baseRevision;',
   },
   {
-    name: 'an equality compare always succeeds',
-    file: 'mvcc/dist/compare.js',
-    find: 'return order === 0;',
-    replace: 'return true;',
+    name: 'quota: a transaction gets no credit for its deletes',
+    file: 'mvcc/dist/quotas/quota-check.js',
+    find: 'deletes.push(op);',
+    replace: ';',
+    features: ['quotas'],
   },
   {
-    name: 'a range reports a later revision than the one it read',
-    file: 'mvcc/dist/read/reads.js',
-    find: 'steps, toResponse: (result) => responseOf(headerRevision, result)',
-    replace: 'steps, toResponse: (result) => responseOf(this.#state.revision, result)',
-    also: [ONE_KEY_PER_STEP],
+    name: 'a transaction reads a compacted revision',
+    file: 'mvcc/dist/commands/kv.js',
+    find: 'context.reads.checkRevision(op.value.revision);',
+    replace: 'op.value.revision > context.state.compactRevision && context.reads.checkRevision(op.value.revision);',
   },
-  // --- The storage engine ---
-  { name: 'does not sync SSTables or the manifest', file: 'log-file/dist/fsync.js', find: 'await file.sync();', replace: '' },
+  // --- Linearizability ---
   {
-    name: 'does not sync directories',
-    file: 'log-file/dist/fsync.js',
-    find: 'await fs.syncDirectory(directory);',
-    replace: '',
+    name: 'reads skip the read barrier',
+    file: 'server/dist/consensus/replica/replica.js',
+    find: 'const ready = this.#readBarrier.wait(waitsOutOutage);',
+    replace: 'const ready = Promise.resolve();',
   },
   {
-    name: 'does not sync a manifest edit',
-    file: 'lsm/dist/log/manifest.js',
-    find: 'await this.#log.sync();\n        this.state.apply(edit);',
-    replace: 'this.state.apply(edit);',
+    name: 'serves reads without confirming leadership',
+    file: 'raft/dist/read-index-queue.js',
+    find: 'this.#rounds[count].number <= confirmed',
+    replace: 'confirmed <= Infinity',
+  },
+  // --- Replicas ---
+  {
+    name: 'persists an applied index that is one too low',
+    file: 'mvcc/dist/storage/state.js',
+    find: 'const fields = [FORMAT, state.appliedIndex,',
+    replace: 'const fields = [FORMAT, Math.max(0, state.appliedIndex - 1),',
   },
   {
     name: 'LSM compaction drops every tombstone',
@@ -314,19 +138,328 @@ export const mutations: readonly Mutation[] = [
     find: 'return !entry.tombstone || this.#lowerLevels.mayContain(keyBytes, keyStart, keyEnd);',
     replace: 'return !entry.tombstone;',
   },
-  ...operatorErrorMutations,
-  ...apiMutations,
-  ...keyMutations,
-  ...leadershipMutations,
-  ...grayMutations,
-  ...networkMutations,
-  ...quotaMutations,
-  ...coordinationMutations,
-  ...yieldMutations,
-  ...fullStackMutations,
-  ...membershipMutations,
-  ...settleMutations,
-  ...featureMutations,
-  ...tenantMutations,
-  ...thresholdMutations,
+  // --- Watches ---
+  // All but the first are scenarios 31 to 35.
+  {
+    name: 'watch events are dropped under backpressure',
+    file: 'mvcc/dist/watch/watch-hub.js',
+    find: 'watcher.next = next;',
+    replace: 'watcher.next = this.#revision + 1;',
+  },
+  {
+    name: 'an unsynced watcher does not resume after backpressure ends',
+    file: 'mvcc/dist/watch/watch-hub.js',
+    find: 'resume(watchers) {',
+    replace: 'resume(watchers) { return;',
+  },
+  {
+    name: 'history compaction hides a delete at the compaction revision from watchers',
+    file: 'mvcc/dist/store.js',
+    find: 'this.keys.history.forget(this.#changesKeptFrom, keptFrom);',
+    replace: 'this.keys.history.forget(this.#changesKeptFrom, keptFrom + 1);',
+  },
+  {
+    name: 'a resumed watch receives its last revision again',
+    file: 'mvcc/dist/watch/watch-hub.js',
+    find: 'new Watcher(options.startRevision, ',
+    replace: 'new Watcher(options.startRevision - Number(options.startRevision > 1), ',
+  },
+  {
+    name: 'a watch on a future revision receives earlier events',
+    file: 'mvcc/dist/watch/watch-hub.js',
+    find: 'const batch = all.from(watcher.next);',
+    replace: 'const batch = all;',
+  },
+  {
+    name: 'canceling a watch also cancels watch 0',
+    file: 'server/dist/api/handlers/watch.js',
+    find: '// An unknown ID gets no response, as in etcd.',
+    replace:
+      'this.#context.store.watches.remove(watch.watcher);\n        if (this.#watches.has(0)) this.#context.store.watches.remove(this.#watches.get(0));',
+  },
+  // --- Leases ---
+  // The last two are scenarios 37 and 38.
+  {
+    name: 'every lease clock tick counts as a whole second',
+    file: 'server/dist/api/tasks/expiry.js',
+    find: 'request: tick }',
+    replace: 'request: { ...tick, toMs: tick.fromMs + MAX_TICK_MS } }',
+  },
+  {
+    name: 'overlapping lease clock ticks of different leaders all count',
+    file: 'mvcc/dist/commands/leases.js',
+    find: 'const isStale = fromMs !== context.state.leaseClockMs || toMs < fromMs;',
+    replace: 'const isStale = toMs < fromMs;',
+    also: [
+      {
+        file: 'mvcc/dist/commands/leases.js',
+        find: 'const leaseClockMs = Math.min(toMs, fromMs + MAX_TICK_MS);',
+        replace: 'const leaseClockMs = context.state.leaseClockMs + Math.min(toMs - fromMs, MAX_TICK_MS);',
+      },
+      ALL_MEMBERS_TICK,
+    ],
+  },
+  {
+    name: 'a new leader resets the TTL of every lease',
+    file: 'server/dist/api/tasks/expiry.js',
+    find: 'wasLeader = isLeader;',
+    replace:
+      'if (isLeader && !wasLeader) {\n            const listing = store.leases.list();\n            let step = listing.next();\n            while (!step.done) step = listing.next();\n            for (const id of step.value) store.leases.renew(id, store.state.leaseClockMs);\n        }\n        wasLeader = isLeader;',
+  },
+  // --- The Lock and Election services ---
+  // The first is scenario 39.
+  {
+    name: 'a lock is granted to every waiter',
+    file: 'proto/dist/recipes/wait-queue.js',
+    find: 'contender === undefined || queuedAt === undefined',
+    replace: 'true',
+  },
+  {
+    name: 'an election observer sees the current leader and skips earlier ones',
+    file: 'server/dist/api/handlers/wait-queue.js',
+    find: 'await this.first(at)',
+    replace: 'await this.first(0)',
+  },
+  // --- Locks and queues of the typed API ---
+  {
+    name: 'a guarded write does not check its fencing token',
+    file: 'kv/dist/claims.js',
+    find: 'return isCreatedAt(key, claim.fence);',
+    replace: 'return { ...isCreatedAt(key, claim.fence + 1e9), result: 3 };',
+    features: ['sdk'],
+  },
+  {
+    name: "queue: a caller's ID does not deduplicate",
+    file: 'kv/dist/queue/send.js',
+    find: "isAbsent(keys.of('job', id)),",
+    replace: '',
+    features: ['sdk'],
+  },
+  // --- Exactly once ---
+  {
+    name: 'write sessions: the outcome of a write is forgotten',
+    file: 'mvcc/dist/sessions/write-sessions.js',
+    find: 'this.#fill(session, id, fits ? summary : []);',
+    replace: '',
+    scenario: 'exactly-once',
+  },
+  {
+    name: 'write sessions: a write that was reported as not applied can still be applied',
+    file: 'mvcc/dist/sessions/write-sessions.js',
+    find: 'id.sequence <= (slotOf(session, id)?.sequence ?? 0)',
+    replace: 'false',
+    scenario: 'exactly-once',
+  },
+  // --- Indexed records ---
+  {
+    name: 'indexes: a write does not compare the definition',
+    file: 'kv/dist/indexes/plan.js',
+    find: 'const conditions = [view.condition];',
+    replace: 'const conditions = [];',
+    scenario: 'records',
+  },
+  {
+    name: 'indexes: a write does not compare the record whose entries it replaces',
+    file: 'kv/dist/indexes/plan.js',
+    find: 'conditions.push(unchanged(key, old?.modRevision ?? 0));',
+    replace: '',
+    scenario: 'records',
+  },
+  // --- Derived state ---
+  {
+    name: 'derived state: a removed deadline stays in the index by time',
+    file: 'mvcc/dist/leases/expiries.js',
+    find: 'writer.delete(expiries, entry);',
+    replace: '',
+    features: ['ttl'],
+  },
+  {
+    name: 'derived state: the key count ignores deletes',
+    file: 'mvcc/dist/apply/command-writes.js',
+    find: 'this.#counts.newKeys--;',
+    replace: '',
+  },
+  // --- Space and history ---
+  {
+    name: 'space: a full compaction leaves out level 0',
+    file: 'lsm/dist/compaction/full-compaction.js',
+    find: 'level0.length > 0',
+    replace: 'false',
+    features: ['large-values'],
+  },
+  {
+    name: 'low space: history is compacted without a warning',
+    file: 'server/dist/data-dir/storage/storage-quota.js',
+    find: 'WARNING_FRACTION = 0.7',
+    replace: 'WARNING_FRACTION = 2',
+    scenario: 'low-space',
+  },
+  {
+    name: 'low space: history of the last hour is compacted',
+    file: 'server/dist/api/tasks/auto-compactor.js',
+    find: 'const revision = isLastStep ? expired : Math.ceil((compactRevision + expired) / 2);',
+    replace: 'const revision = store.state.revision;',
+    scenario: 'low-space',
+  },
+  // --- Repair ---
+  {
+    name: 'repair: the history continues after a loss',
+    file: 'server/dist/operations/recovery/offline-repair.js',
+    find: 'losses.length === 0',
+    replace: 'true',
+    scenario: 'repair',
+  },
+  {
+    name: 'repair: the deadlines of lost keys stay',
+    file: 'mvcc/dist/state/parts.js',
+    find: 'check: checkDeadlines',
+    replace: 'check: PRIMARY',
+    scenario: 'repair',
+  },
+  // --- Backups ---
+  {
+    name: 'backup: a restore beyond the end or across a gap reports success',
+    file: 'server/dist/operations/backup/restore-plan.js',
+    find: 'if (restorePoint.allowsIncomplete === true)',
+    replace: 'if (true)',
+    scenario: 'backup-faults',
+  },
+  {
+    name: 'standby: progress is reported before it is durable',
+    file: 'server/dist/operations/backup/follower.js',
+    find: 'await engine.flush();',
+    replace: ';',
+    scenario: 'standby',
+  },
+  // --- Automatic membership ---
+  {
+    name: 'membership: members that do not respond are assumed to be empty',
+    file: 'server/dist/auto-membership/plan-founding.js',
+    find: 'if (failures.size > 0)',
+    replace: 'if (false)',
+    scenario: 'membership',
+  },
+  {
+    name: 'membership: a recovery does not raise the revision',
+    file: 'server/dist/data-dir/new-history.js',
+    find: 'Math.max(known + REVISION_BUMP, byClock)',
+    replace: 'readState(engine).revision',
+    scenario: 'auto-recovery',
+  },
+  // --- Readiness ---
+  {
+    name: 'a starting member returns UNIMPLEMENTED',
+    file: 'server/dist/port-probe.js',
+    find: 'refusingConnections(env.net)',
+    replace: 'env.net',
+    scenario: 'access',
+  },
+  {
+    name: 'gray: a majority of hung disks looks healthy',
+    file: 'raft/dist/fitness.js',
+    find: 'outdone ?? this.#hungDisk(vitals)',
+    replace: 'outdone',
+    scenario: 'gray',
+  },
+  // --- Access ---
+  {
+    name: 'compaction does not require the root role',
+    file: 'server/dist/api/pipeline/methods.js',
+    find: '...CLUSTER_ADMIN, cost: 1,',
+    replace: "...CLUSTER_ADMIN, cost: 1, access: 'anyone',",
+    scenario: 'access',
+  },
+  {
+    name: 'usage by prefix ignores the permissions of the caller',
+    file: 'server/dist/api/handlers/usage/prefixes.js',
+    find: 'rights?.readable(requested) ?? [requested]',
+    replace: '[requested]',
+    also: [
+      { file: 'server/dist/api/pipeline/methods.js', find: '...BY_PREFIX, cost: 1,', replace: '...BY_PREFIX, cost: 1, access: loggedIn,' },
+    ],
+    scenario: 'access',
+  },
+  // --- Revocation ---
+  {
+    name: 'tenants: a watch is not checked again when its user loses a permission',
+    file: 'server/dist/api/auth/revocations.js',
+    find: 'entry.check(principal);',
+    replace: ';',
+    features: ['auth', 'tenants'],
+  },
+  {
+    name: 'tenants: a revoked watch ends with status OK',
+    file: 'server/dist/api/handlers/watch.js',
+    find: 'onRevoked: (error) => this.end(error)',
+    replace: 'onRevoked: () => this.end()',
+    features: ['auth', 'tenants'],
+  },
+  // --- Limits of tenants ---
+  {
+    name: 'tenants: a user gets one lease more than its limit',
+    file: 'mvcc/dist/commands/leases.js',
+    find: 'leases.ownedBy(user) >= maxLeases',
+    replace: 'leases.ownedBy(user) > maxLeases',
+    features: ['auth', 'tenants'],
+  },
+  {
+    name: 'tenants: a user gets one watch more than its limit',
+    file: 'server/dist/admission/sender.js',
+    find: 'this.watches < max',
+    replace: 'this.watches <= max',
+    features: ['auth', 'tenants'],
+  },
+  {
+    name: 'features: a request takes no token from its rate limit',
+    file: 'server/dist/common/token-bucket.js',
+    find: 'this.#tokens -= count;',
+    replace: ';',
+    features: ['auth', 'rate-limits'],
+  },
+  // --- The audit log ---
+  {
+    name: 'audit: the log is not synced',
+    file: 'server/dist/api/audit/files.js',
+    find: 'await file.sync();',
+    replace: '',
+    scenario: 'audit',
+  },
+  {
+    name: 'features: the audit log names no user',
+    file: 'server/dist/api/audit/auditor.js',
+    find: '{ kind, user, certificate,',
+    replace: '{ kind, user: undefined, certificate,',
+    features: ['auth', 'audit'],
+  },
+  // --- The feature level ---
+  {
+    name: 'features: a cluster that automatic membership founds ignores the held level',
+    file: 'mvcc/dist/state/parts.js',
+    find: 'cluster.timeline ? LEVEL.timelines : LEVEL.auth',
+    replace: 'LEVEL.timelines',
+    features: ['auto-membership', 'held-level'],
+  },
+  // --- Bugs that appear only beyond a size or a time ---
+  // See scenarios/thresholds.ts.
+  {
+    name: 'thresholds: a pipelined write leaves while flow control holds back its predecessor',
+    file: 'kv/dist/order/pipeline.js',
+    find: 'resolve(isWhole && ',
+    replace: 'resolve(',
+    scenario: 'thresholds',
+  },
+  {
+    name: 'thresholds: renewals wait until a member has caught up after a snapshot',
+    file: 'server/dist/api/handlers/lease.js',
+    find: 'this.#isTakingOver ? undefined : auth',
+    replace: 'auth',
+    scenario: 'thresholds',
+  },
+  {
+    name: 'thresholds: a step of automatic membership outlives its member',
+    file: 'server/dist/auto-membership/managed-server.js',
+    find: 'this.#memberStopped.abort();',
+    replace: '',
+    scenario: 'thresholds',
+  },
 ];
