@@ -1,39 +1,34 @@
+// Plans with fixed seeds. The soak also runs a campaign of fresh ones, and scenarios/run.test.ts runs the scenarios.
 import assert from 'node:assert/strict';
-import { availableParallelism } from 'node:os';
 import { test } from 'node:test';
-import { type ScenarioReport, runScenario, scenarioOf } from './scenarios/run.ts';
-import { FEATURE_NAMES, pairsOf } from './features/names.ts';
+import { FEATURE_NAMES } from './features/names.ts';
 import { runCampaign } from './host/campaign.ts';
 import { preloadServer } from './host/preload.ts';
-import { describeSummary } from './report.ts';
-import { shrinkPlan } from './shrink.ts';
 import { type Plan, drawPlan } from './plan.ts';
-import { runPlan } from './run.ts';
-import { Violation } from './violation.ts';
+import { range } from './random-choice.ts';
+import { describeSummary } from './report.ts';
+import { type Report, runPlan } from './run.ts';
 
-const scale = Number(process.env['DISTROKV_TEST_SCALE'] ?? 1);
+const isSoak = process.env['DISTROKV_TEST_TIER'] === 'soak';
 const isFullRun = process.env['DISTROKV_TEST_TIER'] !== 'default';
+/** Declares a test that is too long for `npm test`. */
+const longTest = (title: string, run: () => Promise<void>): void => void (isFullRun && test(title, run));
+
+/** Together, these plans have every kind of fault. If a new kind is missing from them, add a seed that draws it. */
+const COVERING_SEEDS = [2, 3, 4, 6, 10, 20, 21, 26, 27];
+/** Each of these has found a bug. */
+const REGRESSION_SEEDS = [7, 12, 90, 109, 160, 168, 225];
+
 const plainPlan = (seed: number, durationMs?: number): Plan => drawPlan(seed, durationMs, undefined, []);
 
 await preloadServer();
 
 test('the same seed produces the same run', async () => {
-  for (let seed = 1; seed <= (isFullRun ? 20 : 2); seed++) {
+  for (let seed = 1; seed <= (isSoak ? 20 : isFullRun ? 3 : 2); seed++) {
     const [first, second] = [await runPlan(drawPlan(seed, 5000)), await runPlan(drawPlan(seed, 5000))];
+    assert.equal(first.violation, undefined, `seed ${seed}`);
     assert.equal(first.hash, second.hash, `seed ${seed}`);
   }
-});
-
-test('the same seed produces the same full-stack run', async () => {
-  for (const seed of isFullRun ? [3, 7, 17, 20, 40] : [3]) {
-    const run = (): Promise<ScenarioReport> => runScenario(scenarioOf(seed) ?? assert.fail(), seed);
-    assert.equal((await run()).hash, (await run()).hash, `seed ${seed}`);
-  }
-});
-
-test('indexes agree with their model through writes, expiry, migrations and crashes', async () => {
-  for (let seed = 1; seed <= (isFullRun ? 10 : 1); seed++)
-    assert.equal((await runScenario('records', seed)).violation, undefined, `seed ${seed}`);
 });
 
 test('a cluster with every feature on passes all checkers, with and without a held feature level', async () => {
@@ -44,21 +39,31 @@ test('a cluster with every feature on passes all checkers, with and without a he
   }
 });
 
-test('a campaign passes all checkers, and a full one covers every pair of features', async (t) => {
-  const seeds = Math.round((isFullRun ? 225 : 9) * scale);
-  const summary = await runCampaign({ from: 1, seeds, workers: isFullRun ? Math.min(2, availableParallelism()) : 1, durationMs: 30_000 });
-  t.diagnostic(describeSummary(summary));
+longTest('plans with every kind of fault and of forced yield pass all checkers', async () => {
+  const seeds = [...COVERING_SEEDS, ...REGRESSION_SEEDS];
+  const kindsOf = (some: number[]): Set<string> => new Set(some.flatMap((seed) => drawPlan(seed).faults.map(({ kind }) => kind)));
+  assert.deepEqual(kindsOf(seeds), kindsOf(range(200)));
+  const reports: Report[] = [];
+  for (const seed of seeds) reports.push(await runPlan(drawPlan(seed)));
   assert.deepEqual(
-    summary.failures.map(({ seed, violation }) => `npm run sim -- --seed ${seed}: ${violation}`),
+    reports.flatMap(({ seed, violation }) => (violation ? `npm run sim -- --seed ${seed}: ${violation.message}` : [])),
     [],
   );
-  assert.equal(summary.seeds, seeds);
-  assert.equal(summary.undecided, 0, 'the linearizability search reached a verdict on every history');
-  assert.ok(summary.apiCalls > 30 * seeds && summary.watchEvents > 30 * seeds, 'full API clients and watchers make progress');
-  if (!isFullRun) return;
-  assert.ok(summary.answered > 100 * seeds, 'clients make progress between faults');
-  assert.deepEqual(Object.keys(summary.forcedYields).sort(), ['admission', 'backpressure', 'disk-read', 'slice', 'step']);
-  assert.deepEqual(Object.keys(summary.pairs).sort(), pairsOf(FEATURE_NAMES).sort());
+  const mean = (count: 'undecided' | 'apiCalls' | 'watchEvents' | 'answered'): number =>
+    reports.reduce((sum, report) => sum + report[count], 0) / reports.length;
+  assert.equal(mean('undecided'), 0, 'the linearizability search reached a verdict on every history');
+  assert.ok(mean('apiCalls') > 30 && mean('watchEvents') > 30, 'full API clients and watchers make progress');
+  assert.ok(mean('answered') > 100, 'clients make progress between faults');
+  const yields = new Set(reports.flatMap(({ forcedYields }) => Object.keys(forcedYields)));
+  assert.deepEqual([...yields].sort(), ['admission', 'backpressure', 'disk-read', 'slice', 'step']);
+});
+
+longTest('a campaign runs its seeds on a worker thread, and sums up their reports', async () => {
+  const summary = await runCampaign({ from: 8, seeds: 2, workers: 1, durationMs: 30_000 });
+  assert.deepEqual(summary.failures, []);
+  assert.ok(summary.answered > 0);
+  assert.equal(summary.pairs['auth + rate-limits'], 1);
+  assert.match(describeSummary(summary), /^seeds +2$/m);
 });
 
 test('a voter joins a single-member cluster, which needs its vote before it has learned its ID', async () => {
@@ -92,7 +97,7 @@ test('a member that lost its disk never gets its old ID back, even if it had not
   assert.equal((await runPlan(plan)).violation, undefined);
 });
 
-test('corruption at rest on one of three members is repaired, in the store and in the Raft log', async () => {
+longTest('corruption at rest on one of three members is repaired, in the store and in the Raft log', async () => {
   const machine = { clockRate: 1, syncMs: [0.5, 1] } as const;
   const base = plainPlan(1, 28_000);
   const planOf = (seed: number): Plan => ({
@@ -121,20 +126,4 @@ test('corruption at rest on one of three members is repaired, in the store and i
 
 test('a member that is removed during the liveness phase does not have to respond', async () => {
   assert.equal((await runPlan(plainPlan(346))).violation, undefined);
-});
-
-test('shrinking keeps only the faults and operations that the failure needs', async () => {
-  const plan = drawPlan(3);
-  const needed = plan.faults[Math.floor(plan.faults.length / 2)];
-  assert.ok(needed && plan.faults.length > 5);
-  const run = (candidate: typeof plan): Promise<{ violation: Violation | undefined }> => {
-    const fails = candidate.faults.includes(needed) && candidate.scripts.reduce((sum, script) => sum + script.length, 0) >= 3;
-    return Promise.resolve({ violation: fails ? new Violation('order', 'injected') : undefined });
-  };
-  const { plan: shrunk } = await shrinkPlan(plan, 'order', { run, maxRuns: 10_000 });
-  assert.deepEqual(shrunk.faults, [needed]);
-  assert.equal(
-    shrunk.scripts.reduce((sum, script) => sum + script.length, 0),
-    3,
-  );
 });

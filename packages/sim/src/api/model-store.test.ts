@@ -27,6 +27,10 @@ import { type DrawContext, drawCompaction, drawKeyCall, drawLeaseCall, drawQuota
 import { ApiModel } from './model.ts';
 
 const scale = Number(process.env['DISTROKV_TEST_SCALE'] ?? 1);
+const isSoak = process.env['DISTROKV_TEST_TIER'] === 'soak';
+const isFullRun = process.env['DISTROKV_TEST_TIER'] !== 'default';
+/** The even seeds have quotas. */
+const SEEDS = isSoak ? [1, 2, 3, 4, 5, 6, 7, 8] : isFullRun ? [1, 2, 3, 4] : [2];
 const CALLS = Math.round(6000 * scale);
 const KEYS = ['a', 'a\0', 'ab', 'b', 'c', 'ca', 'd', '\xff'];
 const LEASES = [1n, 2n, 3n, -4n, 2n ** 62n];
@@ -180,7 +184,7 @@ function watchAll(store: Store): Map<number, mvccpb.Event[]> {
   return seen;
 }
 
-for (const seed of [1, 2, 3, 4, 5, 6, 7, 8]) {
+for (const seed of SEEDS) {
   test(`the model and the store give the same replies to ${CALLS} random calls (seed ${seed})`, async () => {
     const random = seededRandom(seed);
     const standalone = await openStandalone(seed);

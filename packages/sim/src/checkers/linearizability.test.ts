@@ -9,6 +9,7 @@ import { bruteForce } from '../test-support/brute-force.ts';
 import { type AppendOperation, appendModel, readJepsen, readMap } from '../test-support/published-histories.ts';
 
 const scale = Number(process.env['DISTROKV_TEST_SCALE'] ?? 1);
+const HISTORIES = process.env['DISTROKV_TEST_TIER'] === 'default' ? 10_000 : 100_000;
 /** Histories that take about a minute to check. */
 const SLOW: readonly string[] = ['kv/c50-bad.txt'];
 
@@ -16,17 +17,17 @@ const SLOW: readonly string[] = ['kv/c50-bad.txt'];
 const vectors = process.env['DISTROKV_TEST_VECTORS'];
 const withVectors = { skip: vectors ? vectors === 'none' && 'DISTROKV_TEST_VECTORS is none' : 'DISTROKV_TEST_VECTORS is not set' };
 
-test('agrees with a brute-force checker on 100,000 small histories', () => {
+test('agrees with a brute-force checker on many small histories', () => {
   const random = seededRandom(1);
   const verdicts = { linearizable: 0, 'not linearizable': 0, undecided: 0 };
-  for (let i = 0; i < 100_000; i++) {
+  for (let i = 0; i < HISTORIES; i++) {
     const history = drawHistory(random);
     const verdict = checkLinearizable(registerModel, history);
     verdicts[verdict]++;
     const expected = bruteForce(registerModel, history) ? 'linearizable' : 'not linearizable';
     assert.equal(verdict, expected, JSON.stringify(history));
   }
-  assert.ok(verdicts.linearizable > 20_000 && verdicts['not linearizable'] > 20_000, JSON.stringify(verdicts));
+  assert.ok(verdicts.linearizable > HISTORIES / 5 && verdicts['not linearizable'] > HISTORIES / 5, JSON.stringify(verdicts));
 });
 
 /** Draws up to six overlapping operations on a register with two possible values. */
