@@ -79,10 +79,15 @@ export async function withDefaults(kv: Store, schema: StandardSchemaV1<Partial<S
   const read = async <V>(space: Space<V>): Promise<V> => (await space.get('ada')) as V;
   const codec: Codec<Settings> = json(schema);
   let settings = kv.space('settings/', json(schema));
-  const spaces = [await read(settings), await read(kv.space('copy/', { ...json(schema) }))] as const;
+  const records = indexed(settings, { version: 1, indexes: {} });
+  const values = [await read(settings), await read(records), await read(kv.space('copy/', { ...json(schema) }))];
   settings = kv.space<Settings>('other/', codec);
   const wider: [Space<Settings>, Space<unknown>] = [settings, settings];
-  return [spaces[0].theme.length, spaces[1].theme.length, wider];
+  return [values.map(({ theme }) => theme.length), wider];
+}
+
+export function withId<V extends { id: string }, I extends Record<string, IndexDefinition<V>>>(space: Space<V>, more: I): Space<V> {
+  return indexed(space, { version: 1, indexes: { ...more, id: { key: (value: V) => value.id } } });
 }
 
 export function asPlainSpace<V, I extends Record<string, IndexDefinition<V>>>(space: Space<V>, indexes: I, key: string): Promise<Space<V>> {

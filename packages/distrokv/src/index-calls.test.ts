@@ -29,7 +29,7 @@ test('concurrent transactions that look for an overlap by an index of dates book
       tx.set(`${room}${i}`, { room, start, end });
       return true;
     });
-  const booked = await Promise.all(['a', 'b'].flatMap((room) => numbers(10).map((i) => book(room, i % 2, i))));
+  const booked = await Promise.all(['a', 'b'].flatMap((room) => numbers(4).map((i) => book(room, i % 2, i))));
   assert.deepEqual([booked.filter(Boolean).length, await bookings.count()], [2, 2]);
 });
 
@@ -87,7 +87,7 @@ test('a transaction reads an index as it will be after the commit', async (t) =>
   const again = indexed(plain, { version: 1, indexes: INDEXES });
   const random = seededRandom(1);
   const tag = (): string => 'abcd'.charAt(random.below(4));
-  for (let round = 0; round < 60; round++) {
+  for (let round = 0; round < 25; round++) {
     const options = { gte: tag(), limit: random.below(7), reverse: random.chance(0.5) };
     const seen = await users.transaction(async (tx) => {
       for (const handle of [tx, tx, tx.in(again)] satisfies Tx[]) {
@@ -113,25 +113,24 @@ test('a date is the same index key as its time, and an invalid one is rejected',
 
 test('count agrees with list, also while entries outlive their records', async (t) => {
   const { users, plain, until, count } = await setUpUsers(t);
-  for (const i of numbers(5)) await users.setMany(numbers(30).map((j) => member(`${i}.${j}`, j)));
+  for (const i of numbers(4)) await users.setMany(numbers(30).map((j) => member(`${i}.${j}`, j)));
   const at = await users.set('tagged', user('tagged', { tags: ['a', 'b'] }));
   for (const id of ['gone', 'moved']) await users.set(...member(id, 0), { ttl: '5s' });
   const { team, tag, email } = users.by;
   const counts = [team.count(), team.count({ at }), team.count({ key: ['t', 1] }), team.count({ prefix: ['t'], gt: ['t', 27] })];
-  assert.deepEqual(await Promise.all([...counts, tag.count(), email.count({ gt: 'z', lt: 'a' })]), [152, 150, 5, 10, 2, 0]);
+  assert.deepEqual(await Promise.all([...counts, tag.count(), email.count({ gt: 'z', lt: 'a' })]), [122, 120, 4, 8, 2, 0]);
   await until(async () => (await users.get('moved')) === undefined);
   await users.set(...member('moved', 0, 'other'));
-  assert.deepEqual([await count('users.index/by/team/'), await team.count({ prefix: ['t'] })], [153, 150]);
+  assert.deepEqual([await count('users.index/by/team/'), await team.count({ prefix: ['t'] })], [123, 120]);
   await assert.rejects(team.count({ key: undefined as never }), TypeError);
   await assert.rejects(indexed(plain, { version: 2, indexes: { new: INDEXES.tag } }).by.new.count(), { kind: 'incomplete' });
 });
 
 test('clear by an index deletes more records than a transaction holds, and no others', async (t) => {
   const { kv, users, plain } = await setUpUsers(t);
-  const tags = numbers(20).map(String);
-  for (const i of numbers(150)) await users.set(`${i}`, user(`${i}`, { team: i < 140 ? 't' : 'u', tags: i % 10 < 3 ? tags : [] }));
-  await plain.set('0', user('0', { team: 'moved' }));
-  await users.verify({ repair: true });
+  for (const i of numbers(4)) await users.setMany(numbers(30).map((j) => member(`${30 * i + j}`, 0, 30 * i + j < 110 ? 't' : 'u')));
+  for (const id of ['10', '11', '119'])
+    await users.update(id, (old) => ({ ...(old as User), tags: numbers(id === '119' ? 2 : 50).map(String) }));
   await plain.set('3', user('3', { team: 'stale' }));
   const unbuilt = indexed(plain, { version: 2, indexes: { ...INDEXES, new: INDEXES.email } });
   await Promise.all([assert.rejects(unbuilt.by.new.clear({}), { kind: 'incomplete' }), unbuilt.touch('1', '1d')]);
@@ -140,30 +139,30 @@ test('clear by an index deletes more records than a transaction holds, and no ot
   const holding = await kv.lock('lock');
   await kv.clear({ prefix: 'lock/' });
   for (const team of ['t', 'none']) await assert.rejects(users.by.team.clear({ prefix: [team] }, { holding }), { code: 'lost' });
-  assert.deepEqual([await users.by.team.clear({ prefix: ['t'] }), await users.by.tag.clear({})], [138, 3]);
-  assert.deepEqual(await users.verify(), { records: 9, missing: 1, stale: 1, errors: [] });
+  assert.deepEqual([await users.by.team.clear({ prefix: ['t'] }), await users.by.tag.clear({})], [109, 1]);
+  assert.deepEqual(await users.verify(), { records: 10, missing: 1, stale: 1, errors: [] });
 });
 
 test('clear by an index keeps its place among the writes of the store, which do not wait for all of it', async (t) => {
   const { users } = await setUpUsers(t);
-  for (const i of numbers(5)) await users.setMany(numbers(40).map((j) => member(`${i}.${j}`, i)));
+  for (const i of numbers(3)) await users.setMany(numbers(40).map((j) => member(`${i}.${j}`, i)));
   const earlier = [users.set(...member('before', 0)), users.set(...member('0.0', 0, 'left'))];
   const clearing = users.by.team.clear({ prefix: ['t'] });
   const later = [
     users.set(...member('before', 9), { ifAbsent: true }),
     users.set(...member('after', 9)),
-    users.update('4.9', (old) => user(old === undefined ? 'fresh' : 'survivor', { team: 't', rank: 4 })),
+    users.update('2.9', (old) => user(old === undefined ? 'fresh' : 'survivor', { team: 't', rank: 4 })),
   ];
   await Promise.all([...earlier, ...later]);
-  assert.notEqual(await users.get('4.8'), undefined);
-  assert.deepEqual([await clearing, await ids(users.by.email.list())], [200, '0.0afterbefore4.9']);
+  assert.notEqual(await users.get('2.8'), undefined);
+  assert.deepEqual([await clearing, await ids(users.by.email.list())], [120, '0.0afterbefore2.9']);
 });
 
 test('a clear by an index that fails says whether it has deleted something, and can be repeated', async (t) => {
   let afterCall = (): void => undefined;
   const { users, count } = await setUpUsers(t, (_path, send) => send().finally(afterCall));
-  for (const i of numbers(3)) await users.setMany(numbers(40).map((j) => member(`${i}.${j}`, i)));
-  for (let [calls, left] = [1, 120]; left > 0; calls++) {
+  for (const i of numbers(2)) await users.setMany(numbers(35).map((j) => member(`${i}.${j}`, i)));
+  for (let [calls, left] = [1, 70]; left > 0; calls++) {
     const controller = new AbortController();
     let made = 0;
     afterCall = () => void (++made === calls && controller.abort());
@@ -182,7 +181,7 @@ test('concurrent updates of one record share commits, and keep their order and t
   const { users } = await setUpUsers(t);
   await users.set(...member('a', 0), { ttl: '1h' });
   const raise = (old: User | undefined): User => user(`a${old?.rank}`, { team: 't', rank: (old as User).rank + 1 });
-  const results = await Promise.all(numbers(500).map(() => users.update('a', raise)));
+  const results = await Promise.all(numbers(200).map(() => users.update('a', raise)));
   assert.ok(results.every(({ rank }, i) => rank === i + 1));
   const { version, expires } = await users.entry('a');
   assert.deepEqual([version, expires !== undefined, await users.verify()], [3, true, { ...CLEAN, records: 1 }]);

@@ -62,7 +62,7 @@ export interface Space<V, K = string, In = never> {
    * await kv.set('sessions/s1', 'ada', { ttl: '30m', ifAbsent: true });
    * ```
    */
-  set(key: K, value: V | In, options?: SetOptions): Promise<number>;
+  set(key: K, value: Written<V, In>, options?: SetOptions): Promise<number>;
   /**
    * Atomically sets up to 4096 keys, or 128 against etcd. A pair may have a third element with its own `ttl`.
    *
@@ -74,7 +74,7 @@ export interface Space<V, K = string, In = never> {
    * await kv.getMany(['color', 'shape']); // ['red', undefined]
    * ```
    */
-  setMany(pairs: Iterable<Pair<K, V | In>>, options?: SetManyOptions): Promise<number>;
+  setMany(pairs: Iterable<Pair<K, Written<V, In>>>, options?: SetManyOptions): Promise<number>;
   /**
    * Atomically adds an integer, by default 1, to a counter. A missing key counts as 0. The counter is stored as decimal
    * text, which the codecs {@link json} and {@link text} both read. If the codec would read neither the amount nor the
@@ -105,7 +105,7 @@ export interface Space<V, K = string, In = never> {
    * await visits.update('home', (count = 0) => count + 1);
    * ```
    */
-  update(key: K, change: (old: V | undefined) => V | In, options?: UpdateOptions): Promise<V>;
+  update(key: K, change: (old: V | undefined) => Written<V, In>, options?: UpdateOptions): Promise<V>;
   /**
    * Deletes a key. With `ifRevision`, deletes it only if it was last modified at that revision.
    *
@@ -244,6 +244,9 @@ export interface Space<V, K = string, In = never> {
    */
   space<W, L = string, WIn = never>(prefix: Prefix, values: Codec<W, WIn>, keys?: Codec<L>): Space<W, L, WIn>;
 }
+
+/** It is `V | In`. The condition only lowers its priority in inference, so that a function of a `Space<V>` infers the type that is read. */
+type Written<V, In> = [V] extends [unknown] ? V | In : V;
 
 /** A value with the metadata of its key. For a missing key, all numbers are 0. */
 export interface Entry<V> {
@@ -435,7 +438,7 @@ export interface Transaction<V, K = string, In = never> {
   /** Returns the pairs within the bounds, like {@link Space.list}. A key that is later added to the listed range is a conflict. */
   list(options?: Bounds<K> & { readonly limit?: number | undefined; readonly reverse?: boolean | undefined }): Promise<[K, V][]>;
   /** Buffers a write. For `ttl`, see {@link SetOptions.ttl}. */
-  set(key: K, value: V | In, options?: { readonly ttl?: Ttl | 'keep' | undefined }): void;
+  set(key: K, value: Written<V, In>, options?: { readonly ttl?: Ttl | 'keep' | undefined }): void;
   /**
    * Buffers an increment; see {@link Space.increment}. The key does not count as read, so it does not conflict with other
    * increments.
@@ -469,9 +472,7 @@ export interface Transaction<V, K = string, In = never> {
   in<W, L, Tx extends Transaction<W, L> = Transaction<W, L>>(space: Space<W, L> & Transacting<Tx>): Tx;
 }
 
-interface Transacting<Tx> {
-  transaction(run: (tx: Tx) => never): unknown;
-}
+type Transacting<Tx> = { transaction(run: (tx: Tx) => never): unknown };
 
 /**
  * An event of a {@link Watch}.

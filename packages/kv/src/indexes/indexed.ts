@@ -18,10 +18,10 @@ import { verify } from './verify.ts';
 import { clear, remove, set, setMany, touch } from './writes.ts';
 
 /**
- * The same indexes, but without unknown options, so that the compiler rejects one in a literal. It would accept any in `I`, which
- * it infers from that literal. The condition is only there to let it infer `I`.
+ * Lets the compiler infer `I` from the indexes, but check them against the plain type. Against `I`, it would accept a misspelled
+ * option, because that is part of what it has inferred. The condition always holds.
  */
-type CheckedIndexes<I> = [I] extends [never] ? I : NoInfer<{ [N in keyof I]: Pick<I[N], keyof I[N] & keyof IndexDefinition<never>> }>;
+type CheckedIndexes<V, I> = [I] extends [object] ? Readonly<Record<string, IndexDefinition<V>>> : I;
 
 /**
  * Returns a handle to `space` whose writes keep the declared indexes. This makes no request. Call
@@ -42,7 +42,7 @@ type CheckedIndexes<I> = [I] extends [never] ? I : NoInfer<{ [N in keyof I]: Pic
  */
 export function indexed<V, K, I extends Readonly<Record<string, IndexDefinition<V>>>, In = never>(
   space: Space<V, K, In>,
-  options: IndexedOptions<NoInfer<V>, CheckedIndexes<I>>,
+  options: IndexedOptions<NoInfer<V>, CheckedIndexes<NoInfer<V>, I>>,
 ): IndexedSpace<V, K, I, In>;
 export function indexed<V, K, I extends Readonly<Record<string, IndexDefinition<V>>>>(
   space: Space<V, K>,
