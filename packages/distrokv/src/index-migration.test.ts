@@ -309,3 +309,46 @@ test('concurrent writes and a reused key raise no alarm', async (t) => {
   for (let i = 0; starts.state === 'pending'; i++) await users.set('1', user(`${i}`));
   assert.deepEqual([starts.state, warnings], ['resolved', []]);
 });
+
+test('a function that only takes keys away is rejected under a new version, and reported under the same', async (t) => {
+  const { users, plain, warnings } = await setUpUsers(t);
+  await users.set('1', user('a', { tags: ['x', 'y'] }));
+  const indexes = { ...INDEXES, tag: { keys: ({ tags }: User) => tags.slice(1) } };
+  await assert.rejects(indexed(plain, { version: 2, indexes }).migrate(), { kind: 'incomplete', index: 'tag' });
+  await indexed(plain, { version: 1, indexes }).migrate();
+  assert.match(warnings.join(), /^the index tag has a key that its function does not give "users\/1"/);
+});
+
+test('a write of the new version drops a replaced index early, and the previous version builds it again', async (t) => {
+  const { users, plain } = await setUpUsers(t);
+  await fill(users, 150);
+  const next = indexed(plain, { version: 2, indexes: { rank: RANKED.rank } });
+  const stop = new AbortController();
+  await assert.rejects(next.migrate({ signal: stop.signal, onProgress: () => stop.abort() }), { code: 'cancelled' });
+  assert.equal((await users.by.email.find('0@'))?.[0], '1000');
+  await next.set('1000', user('moved'));
+  await users.set('1', user('a'));
+  await assert.rejects(users.by.email.find('moved'), { kind: 'incomplete' });
+  await users.migrate();
+  assert.deepEqual([(await users.by.email.find('moved'))?.[0], await users.verify()], ['1000', { ...CLEAN, records: 151 }]);
+});
+
+test('a migration that 0.4.0 has finished cannot be undone, although it has copied the previous definition', async (t) => {
+  const { kv, users, plain } = await setUpUsers(t);
+  const definition = kv.space('users.index/', json<object>());
+  const previous = await definition.get('state');
+  await indexed(plain, { version: 2, indexes: RANKED }).migrate();
+  await definition.update('state', (state) => ({ ...state, previous, retiring: [] }));
+  await assert.rejects(users.set('1', user('a')), { kind: 'outdated', message: /roll back .* as version 3/ });
+});
+
+test('a migration that keeps being undone gives up', async (t) => {
+  const { kv, users, plain } = await setUpUsers(t);
+  await fill(users, 150);
+  const previous = (await kv.get('users.index/state')) as string;
+  const onProgress = (): void => void kv.set('users.index/state', previous);
+  await assert.rejects(indexed(plain, { version: 2, indexes: RANKED }).migrate({ onProgress }), {
+    code: 'conflict',
+    message: /keep undoing/,
+  });
+});

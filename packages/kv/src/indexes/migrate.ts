@@ -204,8 +204,8 @@ class Migration<V, K> {
   /** Repairs the indexes if a sample lacks entries, unless their function has changed. */
   async #checkSample(view: View<V>): Promise<void> {
     const table = this.#table;
-    const found = await new Mismatches(table, view, this.#call).sample();
-    if (found === undefined) return;
+    const { missing: found, surplus } = await new Mismatches(table, view, this.#call).sample();
+    if (found === undefined) return surplus && table.session.env.warn?.(surplus.error.message);
     if (found.isChanged) throw found.error;
     const warn = (outcome: string): void =>
       table.session.env.warn?.(`the index ${found.error.index} of ${quote(table.prefix)} lacked entries, as after an import; ${outcome}`);

@@ -1,8 +1,8 @@
 // Notices an index that does not match its function, because that has changed or is not deterministic, or because records were
 // written past the index. It compares results and never source text, which bundlers change.
 //
-// The only evidence is a record that lacks an entry, when both are read at one revision. Invariants 1 and 2 of plan.ts rule that
-// out for a healthy index, whatever is written or expires meanwhile. An entry without its record is no evidence.
+// The only evidence is a record and an entry that disagree when both are read at one revision. Invariants 1 and 2 of plan.ts rule
+// that out for a healthy index, whatever is written or expires meanwhile. An entry without its record is no evidence.
 import { equalBytes, quote } from '@distrokv/base';
 import type { Call } from '../call.ts';
 import { mapKeyOf, prefixRange, type Range } from '../key-range.ts';
@@ -19,10 +19,25 @@ const SAMPLE_KEYS = 32;
 const CHUNK = { mostKeys: 1000, isLatest: true } as const;
 /** Long enough for `Date.now()` to change. */
 const TICK_MS = 2;
+const LACKS = 'lacks the key that its function gives';
 
-export interface Mismatch {
+interface Mismatch {
   readonly error: IndexError;
   /** Whether another function has indexed the record's current value, so that a repair would not last. */
+  readonly isChanged: boolean;
+}
+
+/** The gravest mismatch of each kind. */
+export interface Sample {
+  readonly missing?: Mismatch | undefined;
+  /** An entry that its record does not have. Reads skip it, but it is counted. */
+  readonly surplus?: Mismatch | undefined;
+}
+
+interface Surplus<V> {
+  readonly index: DeclaredIndex<V>;
+  readonly entry: Stored;
+  readonly record: Stored;
   readonly isChanged: boolean;
 }
 
@@ -50,39 +65,57 @@ export class Mismatches<V, K> {
         if (rewritten === record) return [...entries.values()];
         return [...this.#entriesOf(rewritten, this.#view.complete)].flatMap(([name]) => entries.get(name) ?? []);
       });
-      for await (const { entry } of this.#lacking(wanted)) yield this.#errorOf(entry);
+      for await (const { entry } of this.#lacking(wanted)) yield errorOf(entry.index, entry.change.key, LACKS);
+    }
+    // A function that only takes keys away leaves every record with all its entries.
+    const { missing, surplus }: Sample = rewrites ? {} : await this.sample();
+    if (surplus?.isChanged === true && missing === undefined) yield surplus.error;
+  }
+
+  /** Compares the records at both ends of the space and of each complete index. */
+  async sample(): Promise<Sample> {
+    const [table, { complete }] = [this.#table, this.#view];
+    const ends = complete.length === 0 ? [] : await this.#ends(table.range({}));
+    if (ends.length === 0) return {};
+    const entries = await Promise.all(complete.map(({ prefix }) => this.#ends(prefixRange(prefix))));
+    const records = new Map(ends.map((record) => [mapKeyOf(record.key), record]));
+    const named = new Map(entries.flat().map(({ value }) => [mapKeyOf(table.keyOf(value)), table.keyOf(value)]));
+    const unread = [...named].flatMap(([name, key]) => (records.has(name) ? [] : [key]));
+    for (const record of await readLatest(table.session, unread, this.#call)) if (record) records.set(mapKeyOf(record.key), record);
+    const surpluses = complete.flatMap((index, i) =>
+      (entries[i] ?? []).flatMap((entry) => this.#surplusOf(index, entry, records.get(mapKeyOf(table.keyOf(entry.value)))) ?? []),
+    );
+    const wanted = [...records.values()].flatMap((record) => [...this.#entriesOf(record, complete).values()]);
+    let missing: Mismatch | undefined;
+    for await (const { entry, isTaken } of this.#lacking(wanted)) {
+      const isChanged = surpluses.some((each) => each.isChanged && each.index === entry.index && each.record === entry.change.old);
+      // No repair can help a duplicate, so it must not cause one at each start.
+      if (isChanged || (!isTaken && missing === undefined)) missing = { error: errorOf(entry.index, entry.change.key, LACKS), isChanged };
+      if (isChanged) break;
+    }
+    return { missing, surplus: await this.#confirmed(surpluses.find(({ isChanged }) => isChanged) ?? surpluses[0]) };
+  }
+
+  #surplusOf(index: DeclaredIndex<V>, entry: Stored, record: Stored | undefined): Surplus<V> | undefined {
+    if (record === undefined) return undefined;
+    // An entry that is not older than its record was computed from the record's current value.
+    const isChanged = entry.modRevision >= record.modRevision;
+    // Any other entry that expires may have outlived an earlier record under the same key.
+    if (!isChanged && entry.lease !== 0n) return undefined;
+    try {
+      return index.has(this.#table.decodeValue(record), entry.value, entry.key) ? undefined : { index, entry, record, isChanged };
+    } catch {
+      return undefined;
     }
   }
 
-  /** Compares the records at both ends of the space and of each complete index. Returns the gravest mismatch. */
-  async sample(): Promise<Mismatch | undefined> {
-    const [table, { complete }] = [this.#table, this.#view];
-    if (complete.length === 0) return undefined;
-    const ends = await this.#ends(table.range({}));
-    if (ends.length === 0) return undefined;
-    const stored = (await Promise.all(complete.map(({ prefix }) => this.#ends(prefixRange(prefix))))).flat();
-    const records = new Map(ends.map((record) => [mapKeyOf(record.key), record]));
-    const named = new Map(stored.map(({ value }) => [mapKeyOf(table.keyOf(value)), table.keyOf(value)]));
-    const unread = [...named].flatMap(([name, key]) => (records.has(name) ? [] : [key]));
-    for (const record of await readLatest(table.session, unread, this.#call)) if (record) records.set(mapKeyOf(record.key), record);
-    const wanted = [...records.values()].flatMap((record) => [...this.#entriesOf(record, complete).values()]);
-    let found: Mismatch | undefined;
-    for await (const { entry, isTaken } of this.#lacking(wanted)) {
-      const [{ index, id }, record] = [entry, entry.change.old as Stored];
-      const own = this.#entriesOf(record, [index]);
-      // An entry that is not older than its record was computed from the record's current value.
-      const isChanged = stored.some(
-        ({ key, value, modRevision }) =>
-          equalBytes(value, id) &&
-          equalBytes(key.subarray(0, index.prefix.length), index.prefix) &&
-          modRevision >= record.modRevision &&
-          !own.has(mapKeyOf(key)),
-      );
-      if (isChanged) return { error: this.#errorOf(entry), isChanged };
-      // No repair can help a duplicate, so it must not cause one at each start.
-      if (!isTaken) found ??= { error: this.#errorOf(entry), isChanged };
-    }
-    return found;
+  /** The entry and the record were read at different revisions. */
+  async #confirmed(surplus: Surplus<V> | undefined): Promise<Mismatch | undefined> {
+    if (surplus === undefined) return undefined;
+    const { index, entry, record, isChanged } = surplus;
+    const [entryNow, recordNow] = await readKeys(this.#table.session, [entry.key, record.key], 0, this.#call);
+    if (entryNow?.modRevision !== entry.modRevision || recordNow?.modRevision !== record.modRevision) return undefined;
+    return { error: errorOf(index, record.key, 'has a key that its function does not give'), isChanged };
   }
 
   /** Throws a TypeError if an index that is to be built gives a sampled record other keys a moment later. */
@@ -152,11 +185,11 @@ export class Mismatches<V, K> {
       return record;
     }
   }
+}
 
-  #errorOf({ index, change: { key } }: Entry<V>): IndexError {
-    const message =
-      `the index ${index.name} lacks the key that its function gives ${quote(key)}; if the function has changed, give the index a ` +
-      'new name and raise the version; if the record was written past the index, call verify({ repair: true })';
-    return new IndexError('incomplete', message, { index: index.name, key });
-  }
+function errorOf<V>({ name }: DeclaredIndex<V>, key: Uint8Array, finding: string): IndexError {
+  const message =
+    `the index ${name} ${finding} ${quote(key)}; if the function has changed, give the index a new name and raise the version; ` +
+    'if the record was written past the index, call verify({ repair: true })';
+  return new IndexError('incomplete', message, { index: name, key });
 }

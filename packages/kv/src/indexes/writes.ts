@@ -9,7 +9,7 @@ import { scanRange } from '../spaces/listing.ts';
 import { type Stored, readLatest } from '../spaces/reads.ts';
 import { checkClear, conditionsOfDelete, deleteRange, expiryOfTouch, putOfSet, putsOfSetMany } from '../spaces/writes.ts';
 import type { Ttl } from '../ttl.ts';
-import { type Fill, type RecordChange, planChanges, throwCountingEntries } from './plan.ts';
+import { type RecordChange, planChanges, throwCountingEntries } from './plan.ts';
 import type { Table } from './table.ts';
 
 /** Far more than a server accepts in one transaction. It bounds what a `clear` that must fail reads. */
@@ -22,17 +22,16 @@ export interface Draft {
   readonly conditions?: readonly Condition[];
 }
 
-interface Intent<V> {
+interface Intent {
   /** The caller's own conditions. If one fails, there is no further attempt. */
   readonly required?: readonly Condition[];
-  readonly fill?: Fill<V>;
 }
 
 type Attempted = { readonly revision: number; readonly conflict?: undefined } | { readonly conflict: KvError };
 
 /** Returns the revision of the commit, or the conflict with a concurrent write. */
-export async function attempt<V, K>(table: Table<V, K>, draft: Draft, call: Call, { required = [], fill }: Intent<V>): Promise<Attempted> {
-  const plan = await planChanges(table, await table.viewForWrite(call), draft.changes, call, fill);
+export async function attempt<V, K>(table: Table<V, K>, draft: Draft, call: Call, { required = [] }: Intent): Promise<Attempted> {
+  const plan = await planChanges(table, await table.viewForWrite(call), draft.changes, call);
   const conditions = [...required, ...plan.conditions, ...(draft.conditions ?? [])];
   const outcome = await commit(table.session, conditions, plan.writes, call, true).catch(throwCountingEntries);
   if (outcome.error && required.includes(outcome.condition as Condition)) throw outcome.error;
@@ -42,7 +41,7 @@ export async function attempt<V, K>(table: Table<V, K>, draft: Draft, call: Call
 }
 
 /** Makes attempts until one is committed, and returns its revision. */
-export async function persist<V, K>(table: Table<V, K>, read: () => Promise<Draft>, call: Call, intent: Intent<V>): Promise<number> {
+export async function persist<V, K>(table: Table<V, K>, read: () => Promise<Draft>, call: Call, intent: Intent): Promise<number> {
   using retries = new ConflictRetries(table.session);
   for (;;) {
     const result = await attempt(table, await read(), call, intent);
@@ -57,7 +56,7 @@ export function writeRecord<V, K>(
   key: Uint8Array,
   decide: (old: Stored | undefined) => RecordChange['write'],
   options: Guard,
-  intent: Intent<V> = {},
+  intent: Intent = {},
 ): Promise<number> {
   return table.session.order.write(key, options, (call) => {
     const read = async (): Promise<Draft> => {
