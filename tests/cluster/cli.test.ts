@@ -14,7 +14,7 @@ interface CommandResult {
 }
 
 async function distrokv(endpoints: readonly string[], ...args: string[]): Promise<CommandResult> {
-  const program = new Distrokv([...args, `--endpoints=${endpoints.join()}`]);
+  const program = new Distrokv([...args, `--endpoints=${endpoints.join()}`, '--command-timeout=60s']);
   const { code } = await program.exited;
   return { code, out: program.output };
 }
@@ -60,7 +60,7 @@ test('diagnostic commands work without a quorum, and their password gives no acc
   );
 
   const check = async (command: string, expectedCode: number, expected: RegExp, secret = password): Promise<void> => {
-    const { code, out } = await distrokv([survivor], ...command.split(' '), `--user=${name}:${secret}`, '--command-timeout=60s');
+    const { code, out } = await distrokv([survivor], ...command.split(' '), `--user=${name}:${secret}`);
     assert.match(out, expected);
     assert.equal(code, expectedCode, out);
   };

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { Distrokv, READY, freePorts, temporaryDirectory } from '../support/cluster.ts';
+import { Distrokv, LONG_TIMEOUTS, READY, freePorts, temporaryDirectory } from '../support/cluster.ts';
 import { HANG_MS, waitUntil } from '../support/wait.ts';
 
 async function get(port: number, path: string): Promise<string> {
@@ -34,7 +34,7 @@ test(
     await member.waitForOutput(READY);
 
     const run = async (...commandArgs: string[]): Promise<string> => {
-      const command = new Distrokv(['--endpoints', `127.0.0.1:${client}`, ...commandArgs]);
+      const command = new Distrokv(['--endpoints', `127.0.0.1:${client}`, ...commandArgs], { env: LONG_TIMEOUTS });
       const { code } = await command.exited;
       return `${code} ${command.output}`;
     };

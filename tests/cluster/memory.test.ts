@@ -6,7 +6,7 @@ import { type TestContext, test } from 'node:test';
 import { utf8 } from '@distrokv/base';
 import { createClient, memoryOf } from '@distrokv/client';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import { Distrokv, STEADY_LEADER, TestCluster } from '../support/cluster.ts';
+import { Distrokv, LONG_TIMEOUTS, STEADY_LEADER, TestCluster } from '../support/cluster.ts';
 import { findLeader } from '../support/verify.ts';
 
 const MIB = 1 << 20;
@@ -36,7 +36,7 @@ test('status --memory and /metrics report memory by component, and the log cache
   const leaderIndex = await findLeader(cluster.endpoints);
   const endpoint = cluster.endpoints[leaderIndex] ?? '';
   const status = async (...args: string[]): Promise<Distrokv> => {
-    const program = new Distrokv(['--endpoints', endpoint, 'status', '--memory', ...args]);
+    const program = new Distrokv(['--endpoints', endpoint, 'status', '--memory', ...args], { env: LONG_TIMEOUTS });
     await program.exited;
     return program;
   };

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createAuthClient } from '@distrokv/client';
-import { Distrokv, TestCluster } from '../support/cluster.ts';
+import { Distrokv, LONG_TIMEOUTS, TestCluster } from '../support/cluster.ts';
 
 const WARNING = 'authentication is enabled, but the peer port';
 
@@ -11,7 +11,7 @@ test('a member warns about a plaintext peer port when authentication is enabled,
   await using cluster = await TestCluster.start(1, ['--bcrypt-cost=4']);
   const endpoint = cluster.endpoint(0);
   const run = async (...args: readonly string[]): Promise<Distrokv> => {
-    const command = new Distrokv(['--endpoints', endpoint, ...args]);
+    const command = new Distrokv(['--endpoints', endpoint, ...args], { env: LONG_TIMEOUTS });
     assert.equal((await command.exited).code, 0, command.output);
     return command;
   };

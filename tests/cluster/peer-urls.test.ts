@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import path from 'node:path';
 import { test } from 'node:test';
 import { createClient } from '@distrokv/client';
-import { Distrokv, READY, TestCluster } from '../support/cluster.ts';
+import { Distrokv, LONG_TIMEOUTS, READY, TestCluster, outputOf } from '../support/cluster.ts';
 
 const byName = (url: string): string => url.replace('127.0.0.1', 'localhost');
 
@@ -26,8 +26,7 @@ test('restore and bootstrap accept an initial cluster that uses a hostname for t
     ['snapshot', 'save', snapshot, `--endpoints=${cluster.endpoint(0)}`],
     ['--data-dir', path.join(cluster.directory, 'restored'), 'snapshot', ...member, 'restore', snapshot],
   ]) {
-    const command = new Distrokv(args);
-    assert.equal((await command.exited).code, 0, command.output);
+    await outputOf(new Distrokv(args, { env: LONG_TIMEOUTS }));
   }
   await cluster.launch(1, [initialCluster]).waitForOutput(READY);
 });

@@ -10,13 +10,13 @@ import { createAuthClient, createClient, moveLeader } from '@distrokv/client';
 import { createNodeEnv } from '@distrokv/env';
 import { openStoreEngine } from '@distrokv/mvcc';
 import { connect } from 'distrokv';
-import { Distrokv, READY, TestCluster, distrokv, outputOf } from '../support/cluster.ts';
+import { Distrokv, LONG_TIMEOUTS, READY, TestCluster, distrokv, outputOf } from '../support/cluster.ts';
 import { releasedProgram } from '../support/released.ts';
 import { waitUntil } from '../support/wait.ts';
 
 const CHECK_MS = 100;
 
-const run = (args: readonly string[], program = distrokv): Promise<string> => outputOf(new Distrokv(args, { program }));
+const run = (args: readonly string[], program = distrokv): Promise<string> => outputOf(new Distrokv(args, { program, env: LONG_TIMEOUTS }));
 
 test('members that are restored from one backup', async (t) => {
   await using cluster = await TestCluster.start(0, ['--corrupt-check-time', `${CHECK_MS}ms`], 4);

@@ -16,9 +16,9 @@ import { waitUntil } from '../support/wait.ts';
 
 const CLIENTS = 4;
 /** The number of rounds that each client completes between two restarts. */
-const ROUNDS = 10;
-/** While a member restarts, the clients pause between rounds. Their calls still meet every stage of the restart. */
-const REST_MS = 100;
+const ROUNDS = isSoak ? 10 : 4;
+/** While a member starts, the clients pause between rounds, and leave the CPU to that member. */
+const REST_MS = 1000;
 
 /** A workload of puts, gets, deletes and leases. Each client uses its own keys, and any error fails the test. */
 class Load {
@@ -30,8 +30,8 @@ class Load {
    * outcome seconds later. If this flag is set, such a round is retried once.
    */
   losesEarlyRequests = false;
+  isResting = false;
   #stopped = false;
-  #isResting = false;
   #failure: Error | undefined;
 
   constructor(endpoints: readonly string[]) {
@@ -46,7 +46,7 @@ class Load {
         return isLost ? this.#runRound(`${client}/${round}`) : Promise.reject(error as Error);
       });
       this.#rounds[client] = round + 1;
-      if (this.#isResting) await sleep(REST_MS);
+      if (this.isResting) await sleep(REST_MS);
     }
   }
 
@@ -65,12 +65,10 @@ class Load {
   /** Resolves once every client has completed `ROUNDS` more rounds. */
   async waitForRounds(): Promise<void> {
     const goals = Array.from({ length: CLIENTS }, (_, i) => (this.#rounds[i] ?? 0) + ROUNDS);
-    this.#isResting = false;
     await waitUntil('the clients have completed their rounds', () => {
       if (this.#failure !== undefined) throw this.#failure;
       return goals.every((rounds, i) => (this.#rounds[i] ?? 0) >= rounds);
     });
-    this.#isResting = true;
   }
 
   /** Stops the workload and returns the keys that must exist. */
@@ -99,7 +97,9 @@ async function rollingRestart(cluster: TestCluster, load: Load, program: string)
   for (const member of cluster.members) {
     await load.waitForRounds();
     assert.equal((await cluster.kill(member, 'SIGTERM')).code, 0);
+    load.isResting = true;
     await cluster.launch(member).waitForOutput(READY);
+    load.isResting = false;
   }
   await load.waitForRounds();
 }

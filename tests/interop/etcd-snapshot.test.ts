@@ -9,7 +9,7 @@ import { promisify } from 'node:util';
 import { seededRandom } from '@distrokv/base';
 import { createAuthClient, createClient } from '@distrokv/client';
 import { connect } from '@distrokv/kv';
-import { Distrokv, READY, TestCluster, freePorts, outputOf } from '../support/cluster.ts';
+import { Distrokv, LONG_TIMEOUTS, READY, TestCluster, freePorts, outputOf } from '../support/cluster.ts';
 import { dumpContents, etcdSnapshot, writeRandomData, snapshotTool } from '../support/etcd-snapshot.ts';
 import { RealEtcd } from '../support/etcd.ts';
 import { isBefore, unless, versionOf } from '../support/programs.ts';
@@ -22,7 +22,7 @@ const versionsMatch = versionOf(snapshotTool) === versionOf('etcd');
 const roundTrip = { skip: unless('etcd', snapshotTool) || (!versionsMatch && `install etcd and ${snapshotTool} of the same version`) };
 
 /** Runs a `distrokv` command, asserts that it succeeds, and returns its output. */
-const distrokv = (...args: string[]): Promise<string> => outputOf(new Distrokv(args));
+const distrokv = (...args: string[]): Promise<string> => outputOf(new Distrokv(args, { env: LONG_TIMEOUTS }));
 
 /** Starts a member on a data directory that was restored from a snapshot. */
 async function startMember(directory: string, [client, peer]: readonly number[]): Promise<Distrokv> {

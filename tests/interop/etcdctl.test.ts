@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
-import { STEADY_LEADER, TestCluster } from '../support/cluster.ts';
+import { LONG_TIMEOUTS, STEADY_LEADER, TestCluster } from '../support/cluster.ts';
 import { RealEtcd } from '../support/etcd.ts';
 import { unless } from '../support/programs.ts';
 import { isSoak } from '../support/tier.ts';
@@ -13,6 +13,7 @@ import { findLeader } from '../support/verify.ts';
 
 /** Long enough that only a real failure times out, even on a busy machine. */
 const TIMEOUT_MS = 60_000;
+const env = { ...process.env, ...LONG_TIMEOUTS };
 
 /** A command and its normalized output. For a command that ran to completion, `text` ends with the exit code. */
 interface CommandOutput {
@@ -50,6 +51,7 @@ class Etcdctl {
   async run(command: string, input = ''): Promise<string> {
     const running = promisify(execFile)('etcdctl', [`--endpoints=${this.#endpoint}`, ...splitArgs(command)], {
       encoding: 'buffer',
+      env,
     });
     // etcdctl does not read stdin if it rejects its arguments, so ignore write errors.
     running.child.stdin?.on('error', () => {}).end(input);
@@ -74,6 +76,7 @@ class Etcdctl {
   ): Promise<void> {
     const child = spawn('etcdctl', [`--endpoints=${this.#endpoint}`, ...splitArgs(command)], {
       stdio: ['pipe', 'pipe', 'inherit'],
+      env,
     });
     let text = '';
     let onText: () => void = () => {};

@@ -8,7 +8,7 @@ import { promisify } from 'node:util';
 import * as grpc from '@grpc/grpc-js';
 import * as protoLoader from '@grpc/proto-loader';
 import { Etcd3 } from 'etcd3';
-import { repository } from '../support/cluster.ts';
+import { LONG_TIMEOUTS, repository } from '../support/cluster.ts';
 import { useSharedClusters } from '../support/shared-clusters.ts';
 import { unless } from '../support/programs.ts';
 
@@ -166,7 +166,8 @@ test('the legacy KVService API shares its keys with the etcd API', async () => {
 // etcdctl.test.ts compares the output of the other commands with etcd's.
 test('etcdctl: the endpoint and member commands work', { skip: unless('etcdctl') }, async () => {
   for (const [i, endpoint] of nodes.endpoints.entries()) {
-    const etcdctl = async (...args: string[]): Promise<string> => (await run('etcdctl', [`--endpoints=${endpoint}`, ...args])).stdout;
+    const etcdctl = async (...args: string[]): Promise<string> =>
+      (await run('etcdctl', [`--endpoints=${endpoint}`, ...args], { env: { ...process.env, ...LONG_TIMEOUTS } })).stdout;
     assert.match(await etcdctl('endpoint', 'hashkv'), /, \d+\n/);
     assert.match(await etcdctl('endpoint', 'status'), /3\.7\.4/);
     assert.match(await etcdctl('endpoint', 'health', '-w', 'json'), /"health":true/);

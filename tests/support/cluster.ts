@@ -21,6 +21,9 @@ export const READY = 'ready to serve client requests';
  */
 export const STEADY_LEADER: readonly string[] = ['--heartbeat-interval=250', '--election-timeout=5000'];
 
+/** The environment of a `distrokv` or etcdctl command that must not time out on a busy machine. */
+export const LONG_TIMEOUTS: NodeJS.ProcessEnv = { ETCDCTL_DIAL_TIMEOUT: '60s', ETCDCTL_COMMAND_TIMEOUT: '60s' };
+
 export function temporaryDirectory(): string {
   return fs.mkdtempSync(path.join(os.tmpdir(), 'distrokv-test-'));
 }
