@@ -29,14 +29,14 @@ const rewrite = (each: User): User => ({ ...each, tags: ['rewritten'] });
 const OLD: Release = { version: 1, indexes: { email, tag } };
 
 const CHANGES: Readonly<Record<string, Change>> = {
-  'adding a unique index': { indexes: { email, tag, rank } },
-  'dropping an index': { indexes: { email } },
-  'replacing an index': { indexes: { lower, tag } },
   'replacing an index by one with a duplicate': { indexes: { team, tag }, fault: 'duplicate' },
-  'changing a function': { indexes: { email: lower, tag }, fault: 'function' },
   'a rewrite that replaces an index': { indexes: { rank, tag }, rewrite },
-  'a rewrite with a duplicate': { indexes: { email, tag, team }, rewrite, fault: 'duplicate' },
   ...(process.env['DISTROKV_TEST_TIER'] !== 'default' && {
+    'adding a unique index': { indexes: { email, tag, rank } },
+    'dropping an index': { indexes: { email } },
+    'replacing an index': { indexes: { lower, tag } },
+    'changing a function': { indexes: { email: lower, tag }, fault: 'function' },
+    'a rewrite with a duplicate': { indexes: { email, tag, team }, rewrite, fault: 'duplicate' },
     'adding an index': { indexes: { email, tag, ranks: { key: rank.key } } },
     'raising only the version': { indexes: { email, tag } },
     'adding a unique index with a duplicate': { indexes: { email, tag, team }, fault: 'duplicate' },
