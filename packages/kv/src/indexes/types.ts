@@ -55,8 +55,8 @@ export interface IndexedOptions<V, I> {
 export interface IndexedSpace<V, K, I, In = never> extends Space<V, K, In> {
   /** The indexes, by name. */
   readonly by: { readonly [N in keyof I]: Index<V, K, KeyOf<I[N]>> };
-  /** Changes nothing, and returns an error for each record that would make the migration fail. */
-  migrate(options: { readonly dryRun: true } & MigrateOptions): Promise<DryRunResult>;
+  /** Changes nothing, and returns an error for each record that would make the migration fail. `Stub` lets a stub return nothing. */
+  migrate<Stub = false>(options: { readonly dryRun: true } & MigrateOptions): Promise<Stub extends false ? DryRunResult : void>;
   /**
    * Brings the store to this definition: drops and builds indexes, and applies `rewrite`. It is safe beside writers and other
    * calls of `migrate`, and a later call resumes an interrupted one. It does nothing if the store has a later version under
