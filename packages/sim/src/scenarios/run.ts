@@ -41,6 +41,7 @@ import { honestScenario } from './honest.ts';
 import { lowSpaceScenario } from './low-space.ts';
 import { standbyScenario } from './standby.ts';
 import { autoRecoveryScenario, membershipScenario } from './membership.ts';
+import { bookingsScenario } from './bookings.ts';
 import { recordsScenario } from './records.ts';
 import { repairScenario } from './repair.ts';
 import { sweepScenario } from './sweep.ts';
@@ -57,6 +58,7 @@ export type ScenarioName =
   | 'repair'
   | 'exactly-once'
   | 'records'
+  | 'bookings'
   | 'silent-connections'
   | 'slow-disk-leases'
   | 'slow-disk'
@@ -86,6 +88,7 @@ const SCENARIOS: Readonly<Record<ScenarioName, (cluster: World, seed: number) =>
   repair: repairScenario,
   'exactly-once': exactlyOnceScenario,
   records: recordsScenario,
+  bookings: bookingsScenario,
   'silent-connections': silentConnectionsScenario,
   'slow-disk-leases': slowDiskLeasesScenario,
   'slow-disk': slowDiskScenario,
@@ -147,6 +150,7 @@ export function scenarioOf(seed: number): ScenarioName | undefined {
   if (seed % 200 === 38) return 'repair';
   if (seed % 100 === 36) return 'exactly-once';
   if (seed % 100 === 42) return 'records';
+  if (seed % 100 === 92) return 'bookings';
   if (seed % 100 === 29) return 'audit';
   if (seed % 100 === 46) return 'standby';
   if (seed % 100 === 51) return 'membership';

@@ -1,5 +1,14 @@
 // The rows for pages, and for the calls that an indexed space implements itself.
-import { type Index, type IndexedSpace, type PagedListing, type Space, type Store, indexed, text } from '@distrokv/kv';
+import {
+  type Index,
+  type IndexedSpace,
+  type PagedListing,
+  type Space,
+  type Store,
+  type TransactionIndex,
+  indexed,
+  text,
+} from '@distrokv/kv';
 import { range } from '../random-choice.ts';
 import { APP, type Row, type RowsOf, type Scene, expect, mark, marksUnder } from './row.ts';
 
@@ -37,12 +46,50 @@ const LISTING = { isBulk: true, timeouts: 2 } as const;
 export const PAGE_ROWS: RowsOf<PagedListing<unknown>, 'toArray'> = {
   page: [
     row('read', async (records, call) => expect((await records.list({ limit: 2, ...call }).page()).items, PAIRS.slice(0, 2)), LISTING),
+    {
+      variant: 'backward',
+      kind: 'read',
+      ...LISTING,
+      async prepare({ kv, other, call }) {
+        await spaceOf(other).setMany(PAIRS);
+        const listing = spaceOf(other).list({ limit: 2 });
+        const { previous } = await listing.page((await listing.page()).cursor);
+        return async () =>
+          expect(
+            (
+              await spaceOf(kv)
+                .list({ limit: 2, ...call })
+                .page(previous)
+            ).items,
+            PAIRS.slice(0, 2),
+          );
+      },
+    },
   ],
 };
 
-export const INDEX_ROWS: RowsOf<Index<string, string, string>, 'count' | 'clear'> = {
+export const INDEX_ROWS: RowsOf<Index<string, string, string>> = {
   find: [row('read', async ({ by }, call) => expect(await by.value.find('value1', call), PAIRS[1]), LISTING)],
   list: [row('read', async ({ by }, call) => expect((await by.length.list(call).page()).items, PAIRS), LISTING)],
+  count: [row('read', async ({ by }, call) => expect(await by.length.count(call), PAIRS.length), LISTING)],
+  clear: [row('write', ({ by }, call) => by.value.clear({ lt: 'value2' }, call), { ...LISTING, errors: ['conflict'] })],
+};
+
+export const TRANSACTION_INDEX_ROWS: RowsOf<TransactionIndex<string, string, string>> = {
+  find: [
+    row('read', async (records, call) => expect(await records.transaction((tx) => tx.by.value.find('value1'), call), PAIRS[1]), LISTING),
+  ],
+  list: [
+    row(
+      'write',
+      (records, call, i) =>
+        records.transaction(async (tx) => {
+          tx.set(`new${i}`, mark(i));
+          expect(await tx.by.value.list({ key: mark(i) }), [[`new${i}`, mark(i)]]);
+        }, call),
+      { ...LISTING, effects: marksUnder('records/') },
+    ),
+  ],
 };
 
 /** The others are those of a plain space, or are rejected. */
@@ -51,7 +98,7 @@ type Inherited = Exclude<keyof Space<string>, 'set' | 'setMany' | 'update' | 'de
 export const INDEXED_SPACE_ROWS: RowsOf<Records, Inherited> = {
   set: [row('write', (records, call, i) => records.set('id0', mark(i), { ttl: '1h', ...call }), IN_ORDER)],
   setMany: [row('write', (records, call, i) => records.setMany([['id0', mark(i)]], call), IN_ORDER)],
-  update: [row('write', (records, call, i) => records.update('id0', () => mark(i), call), IN_ORDER)],
+  update: [row('write', (records, call, i) => records.update('id0', (old = '') => old + mark(i), call), IN_ORDER)],
   delete: [row('write', (records, call) => records.delete('id0', call))],
   clear: [row('write', (records, call) => records.clear({ lt: 'id2' }, call), { ...LISTING, errors: ['conflict'] })],
   touch: [row('write', async (records, call) => expect(await records.touch('id0', '1h', call), true))],

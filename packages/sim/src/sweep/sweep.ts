@@ -6,7 +6,7 @@ import { messageOf } from '@distrokv/base';
 import { hashOf, range } from '../random-choice.ts';
 import { type Cell, type CellReport, runCell } from './cell.ts';
 import { FAILURES, TOPICS, type Topic } from './failures.ts';
-import { INDEXED_SPACE_ROWS, INDEX_ROWS, PAGE_ROWS } from './index-rows.ts';
+import { INDEXED_SPACE_ROWS, INDEX_ROWS, PAGE_ROWS, TRANSACTION_INDEX_ROWS } from './index-rows.ts';
 import { DEAD_LETTER_ROWS, JOB_ROWS, QUEUE_ROWS } from './queue-rows.ts';
 import type { Row } from './row.ts';
 import { LIVE_ROWS, SESSION_STORE_ROWS, SPACE_ROWS, TRANSACTION_ROWS } from './space-rows.ts';
@@ -24,6 +24,7 @@ const TABLES: Readonly<Record<string, Readonly<Record<string, readonly Row[]>>>>
   listing: PAGE_ROWS,
   indexed: INDEXED_SPACE_ROWS,
   index: INDEX_ROWS,
+  'tx.index': TRANSACTION_INDEX_ROWS,
 };
 
 export const ROWS: ReadonlyMap<string, Row> = new Map(
