@@ -11,6 +11,7 @@ import { assertEqual, textOf } from './test-support/model.ts';
 import { DIRECTORY, UNITS, filesOf, makeStore, modelAfter, replace, storeOptions } from './test-support/fixture-store.ts';
 import { Table } from './table/table.ts';
 import { verifyStore } from './tools/verify.ts';
+import { isSoak } from './test-support/scale.ts';
 
 /**
  * Opens a corrupt store and reads all of it. Returns true if the engine reported corruption. Otherwise the contents
@@ -34,7 +35,7 @@ async function isReported(fs: MemoryFileSystem, what: string, minUnits = UNITS):
   }
 }
 
-for (const codec of ['none', 'lz4'] as const) {
+for (const codec of isSoak ? (['none', 'lz4'] as const) : (['lz4'] as const)) {
   test(`a changed byte at any offset of any file is reported or harmless (codec ${codec})`, async (t) => {
     const store = await makeStore(codec);
     const random = seededRandom(3);

@@ -8,9 +8,9 @@ import { LsmError } from './errors.ts';
 import { openEngine } from './open.ts';
 import type { Engine, EngineOptions, WriteBatch } from './engine.ts';
 import { MAX_FROZEN } from './options.ts';
-import type { FaultTask } from './test-support/fault-runs.ts';
-import { runInThreads } from './test-support/thread-pool.ts';
+import { failInTurn } from './test-support/fault-runs.ts';
 import { Model, type Operation, assertEqual, drain, keyspaces, randomOperations, textOf, writeTo } from './test-support/model.ts';
+import { isSampled, isSoak } from './test-support/scale.ts';
 
 function open(env: MemoryEnv, options: Partial<EngineOptions> = {}): Promise<Engine> {
   return openEngine({ env, directory: '/db', keyspaces, wal: 'sync', memtableBytes: 1024, mergeFanIn: 1, ...options });
@@ -397,14 +397,18 @@ const faults: readonly (readonly [FsOperationKind, readonly (FsErrorCode | 'shor
   ['close', ['io', 'no-space']],
 ];
 
-const tasks = faults.flatMap(([kind, codes]) =>
-  codes.flatMap((code) => [false, true].map((persistent): FaultTask => ({ kind, code, persistent }))),
-);
-const calls = runInThreads<FaultTask, number>('fault-runs.js', tasks);
-for (const [i, { kind, code, persistent }] of tasks.entries()) {
-  test(`no acknowledged write is lost if any one ${kind} call${persistent ? ' and every later one' : ''} fails with ${code}`, async (t) => {
-    const count = (await calls[i]) ?? 0;
-    t.diagnostic(`${count} calls failed in turn`);
-    assert.ok(count > 0, `the workload calls ${kind}`);
-  });
-}
+/** The workload makes hundreds of each of these calls. CI fails all of them only with the first code of the kind. */
+const frequentKinds: readonly FsOperationKind[] = ['open', 'write', 'read', 'close'];
+
+for (const [kind, codes] of faults)
+  for (const code of isSampled ? codes.slice(0, 1) : codes) {
+    const isExhaustive = isSoak || code === codes[0] || !frequentKinds.includes(kind);
+    // The stride is odd, so that every crash mode is used.
+    const stride = isSampled ? 47 : isExhaustive ? 1 : 5;
+    for (const persistent of [false, true])
+      test(`no acknowledged write is lost if any one ${kind} call${persistent ? ' and every later one' : ''} fails with ${code}`, async (t) => {
+        const count = await failInTurn({ kind, code, persistent, stride });
+        t.diagnostic(`${count} calls failed in turn`);
+        assert.ok(count > 0, `the workload calls ${kind}`);
+      });
+  }

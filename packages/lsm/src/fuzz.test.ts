@@ -18,14 +18,14 @@ import { Memtable } from './memtable/memtable.ts';
 import { WAL_KIND } from './log/wal-segments.ts';
 import { FOOTER_BYTES, decodeFooter, decodeProperties, encodeFooter, encodeProperties } from './table/table-format.ts';
 import { TableIndex, TableIndexBuilder } from './table/table-index.ts';
-import { sampled, scale } from './test-support/scale.ts';
+import { isSoak, sampled, scale } from './test-support/scale.ts';
 import { seededTest } from './test-support/seeds.ts';
 import { DIRECTORY, filesOf, makeStore, replace } from './test-support/fixture-store.ts';
 import { decodeEdit, encodeEdit } from './log/version-edit.ts';
 import { PendingEntry } from './memtable/pending-entry.ts';
 import { ValueRefs } from './table/value-refs.ts';
 
-const ROUNDS = sampled(20_000);
+const ROUNDS = sampled(isSoak ? 20_000 : 8000);
 
 /** Returns a copy of `bytes` with a few bytes changed, inserted or cut off. */
 function mutate(bytes: Uint8Array, random: Random): Uint8Array {

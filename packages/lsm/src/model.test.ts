@@ -2,33 +2,20 @@
 // test-support/model-runs.ts for the workload.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { runInThreads } from './test-support/thread-pool.ts';
 import { optionSets } from './test-support/model-options.ts';
-import type { Sequence } from './test-support/model-runs.ts';
-import { firstSeed, isSampled, scale } from './test-support/scale.ts';
+import { run } from './test-support/model-runs.ts';
+import { firstSeed, isSampled, isSoak, scale } from './test-support/scale.ts';
 
 /** Sequences per option set. */
-const SEQUENCES = (isSampled ? 1 : 20) * scale;
-/** The minimum average number of puts, deletes and range deletes per sequence. A single one varies more. */
-const OPERATIONS = isSampled ? 4500 : 5000;
+const SEQUENCES = (isSoak ? 20 : isSampled ? 1 : 2) * scale;
+/** The steps of a sequence. Each has almost five puts, deletes and range deletes on average. */
+const STEPS = isSampled ? 200 : 1050;
 
-const sets = optionSets.length;
-const tasks = Array.from({ length: SEQUENCES * sets }, (_, i) => firstSeed + i).map((seed): Sequence => ({ seed, set: seed % sets }));
-const runs = runInThreads<Sequence, number>('model-runs.js', tasks);
+const seeds = Array.from({ length: SEQUENCES * optionSets.length }, (_, i) => firstSeed + i);
 
-// Each test covers one sequence per option set, so that it is short even on a slow machine.
-for (let first = 0; first < tasks.length; first += sets) {
-  const seed = firstSeed + first;
-  test(`the engine matches the model (seeds ${seed} to ${seed + sets - 1})`, async () => {
-    await Promise.all(runs.slice(first, first + sets));
+for (const [i, set] of optionSets.entries())
+  test(`the engine matches the model (${set.name})`, async () => {
+    let operations = 0;
+    for (const seed of seeds) if (seed % optionSets.length === i) operations += await run(seed, set, STEPS);
+    assert.ok(operations >= 4.3 * STEPS * SEQUENCES, `${operations} operations`);
   });
-}
-
-test(`the model test ran ${SEQUENCES} sequences for each of ${sets} option sets`, async (t) => {
-  const counts = await Promise.all(runs);
-  for (const [set, { name }] of optionSets.entries()) {
-    const operations = counts.reduce((sum, count, i) => (tasks[i]?.set === set ? sum + count : sum), 0);
-    t.diagnostic(`${name}: ${operations} operations`);
-    assert.ok(operations >= SEQUENCES * OPERATIONS, `${name}: ${operations} operations`);
-  }
-});

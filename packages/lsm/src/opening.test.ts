@@ -29,7 +29,9 @@ async function closedStore(): Promise<MemoryEnv> {
   return env;
 }
 
-const reserveBytes = async (env: MemoryEnv): Promise<number> => (await env.fs.sizeOf(`/db/${RESERVE}`)) ?? 0;
+async function reserveBytes(env: MemoryEnv): Promise<number> {
+  return (await env.fs.sizeOf(`/db/${RESERVE}`)) ?? 0;
+}
 
 test('a store opens before its reserve is complete, and resumes compaction only some time later', async () => {
   const env = await closedStore();

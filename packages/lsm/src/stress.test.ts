@@ -1,21 +1,16 @@
 // A randomized concurrency and fault-injection test. See test-support/stress-runs.ts for the workload.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { runInThreads } from './test-support/thread-pool.ts';
-import { firstSeed, sampled, scale } from './test-support/scale.ts';
+import { firstSeed, isSampled, scale } from './test-support/scale.ts';
+import { run } from './test-support/stress-runs.ts';
 
-const SEEDS = sampled(8) * scale;
+const SEEDS = (isSampled ? 1 : 8) * scale;
 
-const seeds = Array.from({ length: SEEDS }, (_, i) => firstSeed + i);
-const runs = runInThreads<number, number>('stress-runs.js', seeds);
-
-for (const [i, seed] of seeds.entries())
-  test(`concurrent operations on a faulty disk stay atomic and durable across closes, kills and crashes (seed ${seed})`, async () => {
-    await runs[i];
-  });
-
-test('the stress test wrote enough units', async (t) => {
-  const all = (await Promise.all(runs)).reduce((sum, each) => sum + each, 0);
-  t.diagnostic(`${all} units`);
-  assert.ok(all > SEEDS * 100, `${all} units`);
+test('concurrent operations on a faulty disk stay atomic and durable across closes, kills and crashes', async (t) => {
+  let units = 0;
+  for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) {
+    t.diagnostic(`seed ${seed}`);
+    units += await run(seed);
+  }
+  assert.ok(units > SEEDS * 100, `${units} units`);
 });

@@ -12,6 +12,7 @@ import { dumpFile } from './tools/dump.ts';
 import { inspectStore } from './tools/inspect.ts';
 import { repairStore } from './tools/repair.ts';
 import { verifyStore } from './tools/verify.ts';
+import { slowTest } from './test-support/scale.ts';
 
 const VALUE_BYTES = 4000;
 type Options = Partial<EngineOptions> & ValueSeparation;
@@ -96,7 +97,7 @@ test('a scan seeks past the old versions of a key', async () => {
   await engine.close();
 });
 
-test('compactions do not rewrite live values', async () => {
+slowTest('compactions do not rewrite live values', async () => {
   const amplification = async (separateValueBytes: number): Promise<number> => {
     const engine = await open(createMemoryEnv({ seed: 1 }), { separateValueBytes });
     await new Writer().put(engine, scattered(2000, 50_000));
@@ -108,7 +109,7 @@ test('compactions do not rewrite live values', async () => {
   assert.ok(separated < 1.2 && inline > 3, `${separated} with separation, ${inline} without`);
 });
 
-test('disk use levels off under scattered overwrites, without any call to settle', async () => {
+slowTest('disk use levels off under scattered overwrites, without any call to settle', async () => {
   const env = createMemoryEnv({ seed: 1 });
   const engine = await open(env);
   const writer = new Writer();
@@ -201,7 +202,7 @@ test('a store without value files converts as it is compacted, and its values ar
   await engine.close();
 });
 
-test('a burst is compressed once it is over and until the store is small, unless its values do not compress', async () => {
+slowTest('a burst is compressed once it is over and until the store is small, unless its values do not compress', async () => {
   for (const isCompressible of [true, false]) {
     const env = createMemoryEnv({ seed: 1 });
     const engine = await open(env, { codecs: ['lz4'], defersCompression: true, memoryLimitBytes: 1 << 20 });
@@ -224,7 +225,7 @@ test('a burst is compressed once it is over and until the store is small, unless
   }
 });
 
-test('compressing a large store proceeds in short compactions, so that level 0 does not wait for it', async () => {
+slowTest('compressing a large store proceeds in short compactions, so that level 0 does not wait for it', async () => {
   const env = createMemoryEnv({ seed: 1 });
   const engine = await open(env, { codecs: ['lz4'], defersCompression: true, memoryLimitBytes: 1 << 20, memtableBytes: 8 << 10 });
   const writer = new Writer();
@@ -252,7 +253,7 @@ async function smallStore(): Promise<{ env: MemoryEnv; path: string }> {
   return { env, path: `/db/${(await valueFileNames(env)).join()}` };
 }
 
-test('a changed byte anywhere in a value file is reported by reads and by verification, and repair loses only that value', async () => {
+slowTest('a changed byte anywhere in a value file is reported by reads and by verification, and repair loses only that value', async () => {
   const RECORD_BYTES = 49;
   for (let at = 0; at < 3 * RECORD_BYTES; at++) {
     const { env, path } = await smallStore();

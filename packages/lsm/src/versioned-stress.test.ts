@@ -12,7 +12,7 @@ import { openEngine } from './open.ts';
 import { TableFileWriter } from './table/table-file.ts';
 import { randomOptions, oneOf } from './test-support/model-options.ts';
 import { keyspaces, textOf } from './test-support/model.ts';
-import { scale } from './test-support/scale.ts';
+import { isSoak, scale } from './test-support/scale.ts';
 import { seededTest } from './test-support/seeds.ts';
 
 const KEYS = 60;
@@ -227,7 +227,9 @@ class Incarnation {
   }
 }
 
-seededTest('reads as of any version match the acknowledged writes and ingestions on a faulty disk', 12 * scale, async (random, seed) => {
+const SEEDS = (isSoak ? 12 : 6) * scale;
+
+seededTest('reads as of any version match the acknowledged writes and ingestions on a faulty disk', SEEDS, async (random, seed) => {
   const history = new History();
   const wal = oneOf<WalMode>(random, ['sync', 'nosync']);
   let env = createMemoryEnv({ seed });

@@ -11,7 +11,7 @@ beforeEach((t) => (t as TestContext).diagnostic('with Windows file system semant
 await import('./log/manifest.test.ts');
 await import('./write/ingest.test.ts');
 
-for (const [shard, wal] of (['sync', 'nosync', 'none'] as const).entries())
+for (const [first, wal] of (['sync', 'nosync', 'none'] as const).entries())
   test(`the engine recovers from a crash before every 13th operation (WAL mode ${wal})`, async () => {
-    assert.ok((await run({ wal, shard, shardCount: 13, images: 1 })) > 0);
+    assert.ok((await run({ wal, first, stride: 13, images: 1 })) > 0);
   });

@@ -18,6 +18,7 @@ import type { CompactionJob } from './compaction-work.ts';
 import { openEngine } from '../open.ts';
 import { serializeError, deserializeError } from './serialized-errors.ts';
 import { Model, assertEqual, keyspaces, randomOperations, writeTo } from '../test-support/model.ts';
+import { slowTest } from '../test-support/scale.ts';
 
 function directoryFor(t: TestContext): string {
   const directory = mkdtempSync(join(tmpdir(), 'distrokv-lsm-'));
@@ -98,7 +99,7 @@ test(
   },
 );
 
-test('closing cancels a compaction without losing data or leaving temporary files', async (t) => {
+slowTest('closing cancels a compaction without losing data or leaving temporary files', async (t) => {
   const directory = directoryFor(t);
   const model = new Model();
   let engine = await open(directory, { mergeFanIn: 64 });
@@ -117,7 +118,7 @@ test('closing cancels a compaction without losing data or leaving temporary file
   await engine.close();
 });
 
-test('corruption found by the background thread is fatal to the engine', async (t) => {
+slowTest('corruption found by the background thread is fatal to the engine', async (t) => {
   const directory = directoryFor(t);
   let engine = await open(directory, { mergeFanIn: 64 });
   await fill(engine, new Model(), 1, 100);
@@ -137,7 +138,7 @@ test('corruption found by the background thread is fatal to the engine', async (
   await engine.close();
 });
 
-test('a thread crash during a flush is fatal, and the data is recovered from the WAL', async (t) => {
+slowTest('a thread crash during a flush is fatal, and the data is recovered from the WAL', async (t) => {
   const directory = directoryFor(t);
   const model = new Model();
   const fatal: Error[] = [];

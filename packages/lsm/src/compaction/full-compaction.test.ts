@@ -5,6 +5,7 @@ import { seededRandom, utf8 } from '@distrokv/base';
 import { type MemoryEnv, MemoryFileSystem, createMemoryEnv } from '@distrokv/env';
 import type { Engine } from '../engine.ts';
 import { openEngine } from '../open.ts';
+import { slowTest } from '../test-support/scale.ts';
 
 function open(env: MemoryEnv, separateValueBytes = Infinity): Promise<Engine> {
   const keyspaces = [{ name: 'data', versions: 'caller' }] as const;
@@ -38,7 +39,7 @@ function write(env: MemoryEnv, engine: Engine, i: number, bytes: number, version
   return finish(env, writer.commit());
 }
 
-test('a full compaction leaves exactly the readable versions, and little garbage in value files', async () => {
+slowTest('a full compaction leaves exactly the readable versions, and little garbage in value files', async () => {
   for (let seed = 1; seed <= 4; seed++) {
     const [env, random] = [createMemoryEnv({ seed }), seededRandom(seed)];
     const engine = await open(env, seed % 2 === 0 ? 500 : Infinity);

@@ -10,6 +10,7 @@ import { NOT_DELETED, RangeTombstoneSet, type MemtableRangeTombstone, MemtableRa
 import { drain, keyspaces, textOf } from '../test-support/model.ts';
 import { seededTest } from '../test-support/seeds.ts';
 import { verifyStore } from '../tools/verify.ts';
+import { slowTest } from '../test-support/scale.ts';
 
 function randomRanges(random: Random, count: number): MemtableRangeTombstone[] {
   return Array.from({ length: count }, (_, i) => {
@@ -356,7 +357,7 @@ test('an empty range is rejected, and a batch holds at most 1,000 range tombston
   await engine.close();
 });
 
-test('range deletes with long bounds are rejected once the stored tombstones exceed the byte limit', async () => {
+slowTest('range deletes with long bounds are rejected once the stored tombstones exceed the byte limit', async () => {
   const env = createMemoryEnv({ seed: 1 });
   const engine = await openEngine({ env, directory: '/db', keyspaces, wal: 'none', memtableBytes: 4 << 20 });
   const data = engine.keyspace('data');

@@ -12,6 +12,7 @@ import { RESERVE, segmentName } from '../file-names.ts';
 import { openEngine } from '../open.ts';
 import { seededTest } from '../test-support/seeds.ts';
 import { SealedSegments } from './wal-segments.ts';
+import { slowTest } from '../test-support/scale.ts';
 
 const keyspaces = [{ name: 'data', versions: 'latest' }] as const;
 
@@ -33,7 +34,9 @@ async function put(engine: Engine, key: string): Promise<void> {
   await engine.write(batch);
 }
 
-const segmentsOf = async (env: MemoryEnv): Promise<string[]> => (await env.fs.readDirectory('/db')).filter((name) => name.endsWith('.wal'));
+async function segmentsOf(env: MemoryEnv): Promise<string[]> {
+  return (await env.fs.readDirectory('/db')).filter((name) => name.endsWith('.wal'));
+}
 
 test('a synced WAL recycles its segments and leaves one after a clean shutdown', async () => {
   const env = createMemoryEnv({ seed: 1 });
@@ -170,7 +173,7 @@ async function countRecoveredWrites(env: MemoryEnv): Promise<number> {
   return count;
 }
 
-test('in nosync mode, rotation does not wait for the disk, and a crash preserves a prefix of the writes', async () => {
+slowTest('in nosync mode, rotation does not wait for the disk, and a crash preserves a prefix of the writes', async () => {
   const counts = new Set<number>();
   for (let seed = 1; seed <= 100; seed++) {
     const fs = (await twoUnsyncedSegments(seed)).fs.crash(seed % 2 === 0 ? 'torn' : 'reordered', seededRandom(seed));

@@ -9,6 +9,7 @@ import type { Engine, KeyIterator, Keyspace, RangeOptions } from '../engine.ts';
 import { openEngine } from '../open.ts';
 import { Model, keyName, keyspaces, randomOperations, textOf, versionsOf, writeTo } from '../test-support/model.ts';
 import { seededTest } from '../test-support/seeds.ts';
+import { isSoak, slowTest } from '../test-support/scale.ts';
 
 /** Returns an in-memory environment whose clock makes every read appear to take a millisecond. */
 function slowEnv(seed: number): MemoryEnv {
@@ -57,7 +58,9 @@ async function assertCompleteSample(
   assert.deepEqual(sampled.sort(), expected.sort(), `a complete sample of [${gte}, ${lt}) from ${from} to ${to}`);
 }
 
-seededTest('non-blocking reads match the model during concurrent writes, flushes and compactions', 25, async (random, seed) => {
+const SEEDS = isSoak ? 25 : 10;
+
+seededTest('non-blocking reads match the model during concurrent writes, flushes and compactions', SEEDS, async (random, seed) => {
   const engine = await openEngine({
     env: slowEnv(seed),
     directory: '/db',
@@ -198,7 +201,7 @@ test('a large value is prefetched entirely in the background', () =>
     assert.ok(maxReads >= 4, `${maxReads} reads of 256 KiB`);
   }));
 
-test('a step does few synchronous reads, however many large invisible values it skips', () =>
+slowTest('a step does few synchronous reads, however many large invisible values it skips', () =>
   withKeys(0, async (engine, env) => {
     const [keyspace, writer] = [engine.keyspace('data'), engine.unlogged()];
     const key = (i: number): Uint8Array => utf8(`k${1000 + i}`);
@@ -223,7 +226,8 @@ test('a step does few synchronous reads, however many large invisible values it 
       keys.close();
       assert.ok(maxReads < 20, `${maxReads} reads in one step: ${JSON.stringify(range)}`);
     }
-  }));
+  }),
+);
 
 test('skipping any number of versions of a key takes few steps in either direction', () =>
   withKeys(0, async (engine) => {
@@ -285,7 +289,7 @@ test('getMany reports failed synchronous and background reads without an unhandl
     assert.equal((await keyspace.getMany(keys)).length, 1000);
   }));
 
-test('background reads allocate memory for only a few blocks at a time', () =>
+slowTest('background reads allocate memory for only a few blocks at a time', () =>
   withKeys(20_000, async (engine) => {
     const keys = Array.from({ length: 20_000 }, (_, i) => utf8(String(i).padStart(6, '0')));
     let values: (Uint8Array | undefined)[] | undefined;
@@ -298,9 +302,10 @@ test('background reads allocate memory for only a few blocks at a time', () =>
     assert.ok((await reading).every((value) => value?.length === 50));
     assert.ok(peakBytes > 50_000 && peakBytes <= 300_000, `held up to ${peakBytes} bytes while reading a million`);
     assert.equal(engine.stats().heldBlockBytes, 0);
-  }));
+  }),
+);
 
-test('a sample reads a bounded number of blocks, and waits for many of them at once', async () => {
+slowTest('a sample reads a bounded number of blocks, and waits for many of them at once', async () => {
   const engine = await openEngine({ env: slowEnv(1), directory: '/db', keyspaces, wal: 'none', blockBytes: 64 });
   const [data, writer] = [engine.keyspace('data'), engine.unlogged()];
   for (let i = 0; i < 40_000; i++) writer.put(data, utf8(`key${1e6 + i}`), new Uint8Array(60), 1);

@@ -6,6 +6,7 @@ import { type MemoryEnv, createMemoryEnv } from '@distrokv/env';
 import type { Engine, EngineOptions } from '../engine.ts';
 import { openEngine } from '../open.ts';
 import { drain, keyspaces, textOf } from '../test-support/model.ts';
+import { slowTest } from '../test-support/scale.ts';
 
 function open(env: MemoryEnv, options: Partial<EngineOptions> = {}): Promise<Engine> {
   return openEngine({ env, directory: '/db', keyspaces, wal: 'nosync', ...options });
@@ -152,7 +153,7 @@ test('returned values are copies that are independent of later reads and of the 
   await engine.close();
 });
 
-test('memory stays within its limit while much more data is written and read', async () => {
+slowTest('memory stays within its limit while much more data is written and read', async () => {
   const env = createMemoryEnv({ seed: 1 });
   const engine = await open(env, { memoryLimitBytes: 1 << 20, wal: 'none' });
   const writer = engine.unlogged();
@@ -197,7 +198,7 @@ test('explicit memory sizes raise the default limit, and are rejected if they ex
     });
 });
 
-test('reads stay correct when indexes and filters are several times larger than the cache', async () => {
+slowTest('reads stay correct when indexes and filters are several times larger than the cache', async () => {
   const env = createMemoryEnv({ seed: 1 });
   // One entry per block makes the index as large as possible.
   const settings = { blockCacheBytes: 300_000, memtableBytes: 256 << 10, blockBytes: 256, wal: 'none' } as const;

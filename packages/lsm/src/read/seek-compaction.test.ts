@@ -7,6 +7,7 @@ import type { Engine } from '../engine.ts';
 import { ManifestState, readManifest } from '../log/manifest.ts';
 import { openEngine } from '../open.ts';
 import { keyspaces } from '../test-support/model.ts';
+import { slowTest } from '../test-support/scale.ts';
 
 /** Opens an engine with `runs` runs in level 0, each spanning the keys `a` to `z`. */
 async function openWith(runs: number, env: MemoryEnv = createMemoryEnv({ seed: 1 })): Promise<Engine> {
@@ -87,7 +88,7 @@ async function tablesPerLevel(env: Env): Promise<number[]> {
   return levels;
 }
 
-test('a small level 0 becomes its own level, which seek compactions then merge down table by table', async () => {
+slowTest('a small level 0 becomes its own level, which seek compactions then merge down table by table', async () => {
   const env = createMemoryEnv({ seed: 1 });
   const engine = await openEngine({ env, directory: '/db', keyspaces, wal: 'nosync', mergeFanIn: 8, memtableBytes: 64 << 10 });
   const keyspace = engine.keyspace('meta');

@@ -16,7 +16,7 @@ import { openEngine } from '../open.ts';
 import { RowCache } from './row-cache.ts';
 import { TableFileWriter } from '../table/table-file.ts';
 import { Model, type Operation, keyspaces, textOf, writeTo } from '../test-support/model.ts';
-import { isSampled } from '../test-support/scale.ts';
+import { isSampled, isSoak, slowTest } from '../test-support/scale.ts';
 
 const MEMTABLE_BYTES = 64 << 10;
 
@@ -92,7 +92,7 @@ test('the cache resumes after many misses, a flush and an ingestion', () => {
   }
 });
 
-test('eviction never returns the row of another key, and memory grows only if rows are hit', () => {
+slowTest('eviction never returns the row of another key, and memory grows only if rows are hit', () => {
   const random = seededRandom(5);
   for (const keys of [100, 100_000]) {
     const { cache } = cacheOf();
@@ -145,7 +145,8 @@ test('hot rows grow into the block cache, and blocks regain the memory when only
 });
 
 test('reads return the latest write when whole blocks are promoted to rows', async () => {
-  for (let seed = 1; seed <= (isSampled ? 4 : 12); seed++) {
+  // Every fourth seed has range deletes, and these three have a different cache size each.
+  for (const seed of isSoak ? Array.from({ length: 12 }, (_, i) => i + 1) : isSampled ? [8] : [1, 4, 8, 12]) {
     const random = seededRandom(seed);
     const engine = await openEngine({
       env: createMemoryEnv({ seed }),

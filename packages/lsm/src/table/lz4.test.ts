@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { type Random, concatBytes, fromUtf8, seededRandom, utf8 } from '@distrokv/base';
 import { LsmError } from '../errors.ts';
 import { lz4Bound, lz4Compress, lz4Decompress } from './lz4.ts';
+import { slowTest } from '../test-support/scale.ts';
 
 const seed = Number(process.env['SEED'] ?? 20_261_122);
 
@@ -162,7 +163,7 @@ test('each kind of malformed block has a specific error message', () => {
   fails([0x50, 1, 2, 3, 4, 5], 2 ** 40, /cannot decompress to/);
 });
 
-test('corrupt input never makes the decoder write out of bounds, return a wrong length or throw another error', () => {
+slowTest('corrupt input never makes the decoder write out of bounds, return a wrong length or throw another error', () => {
   const random = seededRandom(seed);
   const makers = Object.values(kinds);
   let accepted = 0;

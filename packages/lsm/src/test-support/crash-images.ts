@@ -243,19 +243,19 @@ async function crashAgain(fs: MemoryFileSystem, seed: number, wal: WalMode, prog
 
 export interface CrashTask {
   readonly wal: WalMode;
-  /** The task covers every `shardCount`-th operation, starting with this one. */
-  readonly shard: number;
-  readonly shardCount: number;
+  /** The task covers every `stride`-th operation, starting with this one. */
+  readonly first: number;
+  readonly stride: number;
   readonly images: number;
 }
 
 /**
- * Crashes the workload before each operation of the shard, and checks `images` images per randomized crash mode.
+ * Crashes the workload before each operation of the task, and checks `images` images per randomized crash mode.
  * Returns the number of images opened.
  */
-export async function run({ wal, shard, shardCount, images }: CrashTask): Promise<number> {
+export async function run({ wal, first, stride, images }: CrashTask): Promise<number> {
   let opened = 0;
-  for (let n = shard; ; n += shardCount) {
+  for (let n = first; ; n += stride) {
     const { fs, progress, ended } = await runUntil(n, wal);
     if (ended) return opened;
     const random = seededRandom(n + firstSeed - 1);

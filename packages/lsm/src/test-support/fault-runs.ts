@@ -8,7 +8,6 @@ import { parseName } from '../file-names.ts';
 import { openEngine } from '../open.ts';
 import { TableFileWriter } from '../table/table-file.ts';
 import { Model, type Operation, assertEqual, keyspaces, randomOperations, writeTo } from './model.ts';
-import { isSampled } from './scale.ts';
 
 function open(env: MemoryEnv): Promise<Engine> {
   return openEngine({ env, directory: '/db', keyspaces, wal: 'sync', memtableBytes: 1024, mergeFanIn: 1, separateValueBytes: 36 });
@@ -144,22 +143,21 @@ async function failNth(kind: FsOperationKind, code: FsErrorCode | 'short', n: nu
   return calls > n;
 }
 
-export interface FaultTask {
+interface FaultTask {
   readonly kind: FsOperationKind;
   readonly code: FsErrorCode | 'short';
   /** Whether all later calls of the kind fail as well. */
   readonly persistent: boolean;
+  /** The distance between the calls that fail. */
+  readonly stride: number;
 }
 
-/** The distance between the calls that fail. It is odd, so that every crash mode is used. */
-const STRIDE = isSampled ? 13 : 1;
-
 /** Fails each call of one kind in turn. Resolves to the number of calls that it failed. */
-export async function run({ kind, code, persistent }: FaultTask): Promise<number> {
-  for (let n = 0; ; n += STRIDE) {
+export async function failInTurn({ kind, code, persistent, stride }: FaultTask): Promise<number> {
+  for (let n = 0; ; n += stride) {
     const wasInjected = await failNth(kind, code, n, persistent).catch((error: unknown) => {
       throw new Error(`call ${n} of ${kind}`, { cause: error });
     });
-    if (!wasInjected) return n / STRIDE;
+    if (!wasInjected) return n / stride;
   }
 }

@@ -6,11 +6,9 @@ import { type MemoryEnv, createMemoryEnv } from '@distrokv/env';
 import type { Engine, Snapshot, WalMode } from '../engine.ts';
 import { openEngine } from '../open.ts';
 import { TableFileWriter } from '../table/table-file.ts';
-import { type OptionSet, randomOptions, oneOf, optionSets } from './model-options.ts';
+import { type OptionSet, randomOptions, oneOf } from './model-options.ts';
 import { Model, type Operation, assertEqual, keyName, keyspaces, randomOperations, textOf, writeTo } from './model.ts';
 
-/** The steps of one sequence, which amount to about 5,000 writes. */
-const STEPS = 1050;
 const MAX_OPERATIONS_PER_STEP = 9;
 
 const store = { directory: '/db', keyspaces } as const;
@@ -104,7 +102,7 @@ interface PinnedSnapshot {
  * Runs one sequence of random operations. The store is occasionally reopened or crashed, half of the time with
  * different options, and is also read through old snapshots. Resolves to the number of puts, deletes and range deletes.
  */
-async function runSequence(random: Random, seed: number, { wal, options }: OptionSet): Promise<number> {
+async function runSequence(random: Random, seed: number, { wal, options }: OptionSet, steps: number): Promise<number> {
   let env = createMemoryEnv({ seed });
   const model = new Model();
   let engine = await openEngine({ env, ...store, wal, ...options });
@@ -112,7 +110,7 @@ async function runSequence(random: Random, seed: number, { wal, options }: Optio
   const awaitPending = async (): Promise<void> => void (await Promise.all(pending.splice(0)));
   let pinned: PinnedSnapshot | undefined;
   let count = 0;
-  for (let version = 1; version <= STEPS; version++) {
+  for (let version = 1; version <= steps; version++) {
     if (random.chance(0.007)) {
       await awaitPending();
       await ingestOne(env, engine, version, model, random);
@@ -167,21 +165,14 @@ async function runSequence(random: Random, seed: number, { wal, options }: Optio
   await awaitPending();
   await engine.settle();
   pinned?.snapshot.close();
-  await assertEqual(engine, model, STEPS, random);
+  await assertEqual(engine, model, steps, random);
   await engine.close();
   return count;
 }
 
-export interface Sequence {
-  readonly seed: number;
-  /** An index into `optionSets`. */
-  readonly set: number;
-}
-
-export async function run({ seed, set }: Sequence): Promise<number> {
-  const options = optionSets[set] as OptionSet;
+export async function run(seed: number, options: OptionSet, steps: number): Promise<number> {
   try {
-    return await runSequence(seededRandom(seed), seed, options);
+    return await runSequence(seededRandom(seed), seed, options, steps);
   } catch (error) {
     throw new Error(`seed ${seed}, ${options.name}`, { cause: error });
   }

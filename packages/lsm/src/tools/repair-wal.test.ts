@@ -10,6 +10,7 @@ import { WAL_KIND } from '../log/wal-segments.ts';
 import { keyspaces } from '../test-support/model.ts';
 import { seededTest } from '../test-support/seeds.ts';
 import { DIRECTORY, assertIntact, filesOf, makeStore, repair, replace, storeOptions } from '../test-support/fixture-store.ts';
+import { slowTest } from '../test-support/scale.ts';
 
 test('a WAL without its first segment is not replayed', async () => {
   const env = createMemoryEnv({ seed: 1 });
@@ -123,7 +124,7 @@ function firstSegment(fs: MemoryFileSystem): string | undefined {
     .sort()[0];
 }
 
-test('without a manifest, a recycled segment with a torn header causes no loss', async () => {
+slowTest('without a manifest, a recycled segment with a torn header causes no loss', async () => {
   let torn = 0;
   for (let seed = 1; seed <= 200; seed++) {
     const { fs: stopped, acknowledged } = await crashWhileRecycling(seed);

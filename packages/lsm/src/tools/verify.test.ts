@@ -12,6 +12,7 @@ import { FOOTER_BYTES, TRAILER_BYTES, decodeFooter, sealBlock } from '../table/t
 import { DIRECTORY, filesOf, makeStore, replace, storeOptions } from '../test-support/fixture-store.ts';
 import type { VerifyOptions, VerifyReport } from '../engine.ts';
 import { verifyStore } from './verify.ts';
+import { slowTest } from '../test-support/scale.ts';
 
 function verify(fs: MemoryFileSystem, options?: VerifyOptions): Promise<VerifyReport> {
   return verifyStore(createMemoryEnv({ seed: 1, fs }), DIRECTORY, options);
@@ -30,7 +31,7 @@ test('an intact store has no faults and is left unchanged', async () => {
   assert.equal(fs.dump(), before);
 });
 
-test('a changed byte is detected at any offset of any file', async () => {
+slowTest('a changed byte is detected at any offset of any file', async () => {
   const store = await makeStore();
   const random = seededRandom(3);
   for (const [name, bytes] of await filesOf(store())) {

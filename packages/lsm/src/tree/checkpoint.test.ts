@@ -8,6 +8,7 @@ import type { Engine, WalMode } from '../engine.ts';
 import { openEngine } from '../open.ts';
 import { Model, type Operation, assertEqual, keyspaces, randomOperations, textOf, writeTo } from '../test-support/model.ts';
 import { seededTest } from '../test-support/seeds.ts';
+import { slowTest } from '../test-support/scale.ts';
 
 function open(env: MemoryEnv, directory: string, wal: WalMode = 'sync'): Promise<Engine> {
   return openEngine({ env, directory, keyspaces, wal, memtableBytes: 1024, blockBytes: 128, mergeFanIn: 1 });
@@ -158,7 +159,7 @@ test('a failed checkpoint removes the directory only if it created it', async ()
 
 const modes: readonly CrashMode[] = ['lost', 'kept', 'torn', 'reordered'];
 
-test('a crash at any point leaves a complete checkpoint, or one that has no manifest and does not open', async () => {
+slowTest('a crash at any point leaves a complete checkpoint, or one that has no manifest and does not open', async () => {
   for (let n = 0, whole = 0; whole < 3; n++) {
     assert.ok(n < 200);
     const env = createMemoryEnv({ seed: n });

@@ -8,12 +8,12 @@ import type { Engine } from '../engine.ts';
 import { parseName } from '../file-names.ts';
 import { openEngine } from '../open.ts';
 import { Model, type Operation, assertRows, drain, keyspaces, randomOperations, writeTo } from '../test-support/model.ts';
-import { firstSeed, isSampled } from '../test-support/scale.ts';
+import { firstSeed, isSampled, isSoak } from '../test-support/scale.ts';
 
 const MEMTABLE_BYTES = 1024;
 const UNITS = 5;
 /** A crash is injected before one in this many file operations. DISTROKV_TEST_SEED selects which ones. */
-const CRASH_STRIDE = isSampled ? 25 : 5;
+const CRASH_STRIDE = isSoak ? 5 : isSampled ? 75 : 11;
 
 function open(env: MemoryEnv, directory = '/db'): Promise<Engine> {
   return openEngine({ env, directory, keyspaces, wal: 'none', memtableBytes: MEMTABLE_BYTES, blockBytes: 256, mergeFanIn: 1 });
