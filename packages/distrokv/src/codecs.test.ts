@@ -17,6 +17,7 @@ import {
 } from '@distrokv/kv';
 import { z } from 'zod';
 import { setUp } from './test-support/store-fixture.ts';
+import { slowTest } from './test-support/tier.ts';
 
 // The workspace does not export it, because only the published package has an entry point for it.
 const { cbor } = (await import(new URL('codecs/cbor.js', import.meta.resolve('@distrokv/kv')).href)) as {
@@ -151,7 +152,7 @@ for (const [name, { codec, value, invalid }] of Object.entries(SAMPLES)) {
     }
   });
 
-  test(`${name}: a job keeps its value through a retry, its death and its result`, async (t) => {
+  slowTest(`${name}: a job keeps its value through a retry, its death and its result`, async (t) => {
     const { kv, until } = await setUp(t);
     for (const [call, send] of Object.entries(SENDS)) {
       const queue = kv.queue(call, codec, { results: codec });

@@ -1,16 +1,14 @@
 // Every option that takes a duration, with extreme durations, on the host's real timers. An error in the background fails
 // the test as an unhandled one.
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
+import { test } from 'node:test';
 import { createMemoryEnv, reservePort } from '@distrokv/env';
 import { type Client, type Duration, type Store, connect, open, storeOn, text } from './index.ts';
 import { startRealServer } from './test-support/real-server.ts';
+import { temporaryDirectory } from './test-support/temporary-directory.ts';
 
-const directory = mkdtempSync(join(tmpdir(), 'distrokv-durations-'));
-after(() => rmSync(directory, { recursive: true, force: true }));
+const directory = temporaryDirectory();
 
 /** Beyond Node's timers, the longest TTL, and the longest duration. */
 const LONG: readonly Duration[] = ['90d', '104000d', '104000000d'];

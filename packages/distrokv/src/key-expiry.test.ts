@@ -11,6 +11,7 @@ import { Cluster } from '@distrokv/sim/cluster';
 import { createInProcessClient } from './embedded/in-process-client.ts';
 import { memberConfig } from './embedded/member-config.ts';
 import type { ClusterOptions } from './embedded/options.ts';
+import { slowTest } from './test-support/tier.ts';
 
 const DAY_MS = 86_400_000;
 const SIZES = { memtableBytes: 1 << 20, segmentBytes: 1 << 20 };
@@ -223,7 +224,7 @@ test('a lease, as earlier versions used for TTLs, also expires in short runs', a
   assert.deepEqual([ran.slice(0, 3), ran.filter(Boolean).length], [[true, false, false], 2]);
 });
 
-test('no call sees an overdue key, even if thousands expire while the process stalls', async () => {
+slowTest('no call sees an overdue key, even if thousands expire while the process stalls', async () => {
   const world = new World();
   const calls: Readonly<Record<string, (kv: Store) => Promise<boolean>>> = {
     get: async (kv) => (await kv.get('k2499')) !== undefined,
@@ -245,7 +246,7 @@ test('no call sees an overdue key, even if thousands expire while the process st
   });
 });
 
-test('a mass expiry delays only the calls that could observe its keys', async () => {
+slowTest('a mass expiry delays only the calls that could observe its keys', async () => {
   const world = new World();
   await world.run(async (kv, server) => {
     const channel = server.connect('member');
@@ -317,7 +318,7 @@ test('a member that holds its feature level serves counters and TTLs through the
   });
 });
 
-test('a cluster falls back to leases until every member is known to support counters, and then keeps TTLs exact', async () => {
+slowTest('a cluster falls back to leases until every member is known to support counters, and then keeps TTLs exact', async () => {
   const world = new World();
   const members = { a: 'http://a:2380', b: 'http://b:2380', c: 'http://c:2380' };
   const running = new Map<string, OwnServer>();

@@ -3,18 +3,17 @@
 import assert from 'node:assert/strict';
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
+import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { reservePort } from '@distrokv/env';
 import { createAuthClient, createClient, open } from './index.ts';
 import { startRealServer } from './test-support/real-server.ts';
+import { temporaryDirectory } from './test-support/temporary-directory.ts';
+import { slowTest } from './test-support/tier.ts';
 
-const directory = mkdtempSync(join(tmpdir(), 'distrokv-open-'));
-after(() => rmSync(directory, { recursive: true, force: true }));
+const directory = temporaryDirectory();
 
 const program = fileURLToPath(new URL('./test-support/embedded-writer.js', import.meta.url));
 
@@ -85,7 +84,7 @@ test('a server and an embedded store can share a data directory in turn, and onl
   await again.close();
 });
 
-test('embedded stores form a cluster, and a member cannot be reopened standalone', async () => {
+slowTest('embedded stores form a cluster, and a member cannot be reopened standalone', async () => {
   const members: Record<string, string> = {};
   for (const name of ['ada', 'bob', 'eve']) members[name] = `http://127.0.0.1:${await reservePort()}`;
   const stores = await Promise.all(Object.keys(members).map((name) => open(join(directory, name), { cluster: { name, members } })));

@@ -1,9 +1,7 @@
 // The options of `open` and `connect`, and the errors of the typed API, against real members.
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
+import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { utf8 } from '@distrokv/base';
 import { reservePort } from '@distrokv/env';
@@ -11,9 +9,9 @@ import { memberConfig } from './embedded/member-config.ts';
 import { type KvError, connect, createAuthClient, open } from './index.ts';
 import { memoryCluster } from './testing/index.ts';
 import { startRealServer } from './test-support/real-server.ts';
+import { temporaryDirectory } from './test-support/temporary-directory.ts';
 
-const directory = mkdtempSync(join(tmpdir(), 'distrokv-options-'));
-after(() => rmSync(directory, { recursive: true, force: true }));
+const directory = temporaryDirectory();
 const timeout = 60_000;
 
 test("an embedded store takes half of its container's memory, unless memoryLimit is set", async (t) => {

@@ -5,6 +5,7 @@ import { GrpcError } from '@distrokv/grpc';
 import { type KvError, PermanentError, bytes, connect, text } from '@distrokv/kv';
 import { startRealServer } from './test-support/real-server.ts';
 import { setUp } from './test-support/store-fixture.ts';
+import { slowTest } from './test-support/tier.ts';
 
 const throttled = (): GrpcError => new GrpcError('resource-exhausted', 'etcdserver: too many requests');
 
@@ -31,7 +32,7 @@ test('sets of a busy key are pipelined, and each has its own revision', async (t
   assert.deepEqual([most, revisions], [49, Array.from({ length: 50 }, (_, i) => i + 2)]);
 });
 
-test('writes keep their order when they take several frames, or fill a flow-control window', async (t) => {
+slowTest('writes keep their order when they take several frames, or fill a flow-control window', async (t) => {
   const server = await startRealServer();
   t.after(() => server.close());
   for (const [count, length] of [

@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { GrpcError } from '@distrokv/grpc';
 import { type Queue, type WorkOptions, json } from '@distrokv/kv';
 import { setUp } from './test-support/store-fixture.ts';
+import { isSampled } from './test-support/tier.ts';
 
 const range = (from: number, to: number): number[] => Array.from({ length: to - from }, (_, i) => from + i);
 const sendAll = (queue: Queue<number>, count: number): Promise<string[]> => Promise.all(range(0, count).map((i) => queue.send(i)));
@@ -18,7 +19,7 @@ const FLEETS: readonly (readonly [workers: number, options: WorkOptions])[] = [
   [3, { concurrency: 8 }],
 ];
 
-for (const [workers, options] of FLEETS)
+for (const [workers, options] of isSampled ? FLEETS.slice(-1) : FLEETS)
   test(`${workers} × ${options.concurrency} slots start the oldest jobs of each window, and leave the others untouched`, async (t) => {
     const { kv, admin, advance, until, now } = await setUp(t);
     const [queue, ran, times] = [kv.queue('q', json<number>()), [] as number[], [] as number[]];

@@ -5,6 +5,7 @@ import { deferred } from '@distrokv/base';
 import { GrpcError } from '@distrokv/grpc';
 import { PermanentError, type SendOptions, text } from '@distrokv/kv';
 import { setUp } from './test-support/store-fixture.ts';
+import { slowTest } from './test-support/tier.ts';
 
 const FOLLOW_UP = { id: 'page', onDuplicate: 'replace', followUp: true } as const;
 
@@ -79,7 +80,7 @@ test('the sends of one ID in a transaction act in order, and 29 replacements fit
 
 const DEBOUNCE = { ...FOLLOW_UP, delay: '5s', maxDelay: '10s' } as const;
 
-test('maxDelay ends a steady debounce, and counts anew once the job has started', async (t) => {
+slowTest('maxDelay ends a steady debounce, and counts anew once the job has started', async (t) => {
   const { kv, advance, until, count, now } = await setUp(t);
   const queue = kv.queue('q', text);
   // The clock also follows real time, so the delays are far longer than the test runs.

@@ -7,6 +7,7 @@ import { ClientError } from '@distrokv/client';
 import { GrpcError } from '@distrokv/grpc';
 import { type Job, type JobState, PermanentError, PostponeError, type Queue, json, text } from '@distrokv/kv';
 import { type Fixture, setUp, track } from './test-support/store-fixture.ts';
+import { slowTest } from './test-support/tier.ts';
 
 interface QueueFixture extends Fixture {
   readonly queue: Queue<string>;
@@ -213,7 +214,7 @@ test('a schedule uses its time zone, and invalid arguments are rejected', async 
   for (const [call, message] of invalid) await assert.rejects(call, { name: 'TypeError', message });
 });
 
-test('a worker reads no key twice, and still runs a job that is put behind its position', async (t) => {
+slowTest('a worker reads no key twice, and still runs a job that is put behind its position', async (t) => {
   const { kv, queue, client, admin, until, untilEmpty } = await setUpQueue(t);
   const jobs = 2100;
   for (let i = 0; i < jobs; i += 100) await kv.transaction(async (tx) => Array.from({ length: 100 }, () => tx.send(queue, '')));

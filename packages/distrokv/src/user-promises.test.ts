@@ -1,4 +1,4 @@
-// Passes a function that returns a rejected promise wherever the store does not await one. The test runner fails a test
+// Passes a function that returns a rejected promise wherever the store does not wait for one. The test runner fails a test
 // that leaves a rejection unhandled.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -9,6 +9,7 @@ import { type RateLimit, sessionStore } from '@distrokv/kv';
 import { OwnChannel } from '@distrokv/server';
 import { setUp } from './test-support/store-fixture.ts';
 import { memoryStore } from './testing/memory-store.ts';
+import { slowTest } from './test-support/tier.ts';
 
 test('the functions of concurrent updates and transactions run in the context of their callers', async (t) => {
   const { kv } = await setUp(t);
@@ -77,7 +78,7 @@ test('a caller that waits for retryAfterMs is allowed, also if another process u
   }
 });
 
-test('many waiters of two clients get a lock one at a time and in order, without each searching the queue', async (t) => {
+slowTest('many waiters of two clients get a lock one at a time and in order, without each searching the queue', async (t) => {
   const { client, admin, until, count } = await setUp(t);
   const first = await admin.lock('x');
   const unary = t.mock.method(OwnChannel.prototype, 'unary');

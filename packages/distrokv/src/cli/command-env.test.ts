@@ -9,6 +9,7 @@ import { type TestContext, describe, it } from 'node:test';
 import { FileWatch, createMemoryEnv } from '@distrokv/env';
 import { FakeHost } from '../test-support/fake-host.ts';
 import { withActivityReports } from './command-env.ts';
+import { isSampled } from '../test-support/tier.ts';
 
 /** Sends SIGTERM once the command has named the hang. Returns its output, and the signal that it died of. */
 async function terminateHung(t: TestContext, words: readonly string[]): Promise<{ output: string; signal: unknown }> {
@@ -39,19 +40,21 @@ it('long work reports what it has transferred', async () => {
   assert.equal(host.err, 'still working: read 0 B, wrote 500 B, now at /table\n');
 });
 
-describe('SIGTERM ends a process whose file operation hangs', { concurrency: true, skip: process.platform === 'win32' }, () => {
-  it('a command', async (t) => {
-    const { output, signal } = await terminateHung(t, ['snapshot', 'status', 'hung']);
-    assert.match(output, /Error: interrupted without cleaning up, because open of \S*hung has not returned/);
-    assert.equal(signal, 'SIGKILL');
-  });
+// A hang is named only after half a minute of real time.
+if (!isSampled)
+  describe('SIGTERM ends a process whose file operation hangs', { concurrency: true, skip: process.platform === 'win32' }, () => {
+    it('a command', async (t) => {
+      const { output, signal } = await terminateHung(t, ['snapshot', 'status', 'hung']);
+      assert.match(output, /Error: interrupted without cleaning up, because open of \S*hung has not returned/);
+      assert.equal(signal, 'SIGKILL');
+    });
 
-  it('a server that is starting', async (t) => {
-    const tls = ['--cert-file', 'hung', '--key-file', 'hung'];
-    // The certificate is read before any port is bound.
-    const urls = ['--listen-client-urls', 'https://127.0.0.1:2379'];
-    const { output, signal } = await terminateHung(t, ['server', ...tls, ...urls]);
-    assert.match(output, /still starting[^]*stopped before the start had finished/);
-    assert.equal(signal, 'SIGTERM');
+    it('a server that is starting', async (t) => {
+      const tls = ['--cert-file', 'hung', '--key-file', 'hung'];
+      // The certificate is read before any port is bound.
+      const urls = ['--listen-client-urls', 'https://127.0.0.1:2379'];
+      const { output, signal } = await terminateHung(t, ['server', ...tls, ...urls]);
+      assert.match(output, /still starting[^]*stopped before the start had finished/);
+      assert.equal(signal, 'SIGTERM');
+    });
   });
-});

@@ -40,7 +40,7 @@ test('writes, flushes, a new log segment, a lock in doubt and a close all leave 
   } finally {
     await kv.close();
   }
-  const called = mocks.filter(({ mock }) => mock.callCount() > 0).map(({ name }) => name);
+  const called = mocks.filter((each) => each.mock.callCount() > 0).map(({ name }) => name);
   t.mock.restoreAll();
   syncBuiltinESMExports();
   assert.deepEqual(called, []);

@@ -6,6 +6,7 @@ import { MemoryFileSystem } from '@distrokv/env';
 import { storeOn } from '@distrokv/kv';
 import { createInProcessClient } from '../embedded/in-process-client.ts';
 import { clientEnv, createTestEnvironment, startMember } from './memory-member.ts';
+import { slowTest } from '../test-support/tier.ts';
 
 test('a disk failure gives unknown-outcome for the write, and later calls report why the store stopped', async () => {
   const testEnv = createTestEnvironment();
@@ -49,7 +50,7 @@ test('a write waits indefinitely for a hung disk, unless its signal aborts', asy
   testEnv.time.close();
 });
 
-test('a new store keeps every acknowledged write after a power loss at any point', async () => {
+slowTest('a new store keeps every acknowledged write after a power loss at any point', async () => {
   /** Returns whether the member shut down cleanly. */
   const use = async (fs: MemoryFileSystem, onAcknowledged: (n: number) => void): Promise<boolean> => {
     const testEnv = createTestEnvironment();

@@ -15,6 +15,7 @@ import picocolors from 'picocolors';
 import { parse } from 'yaml';
 import { renderScreen } from '../top/screen.ts';
 import { upgradeOrder } from './upgrade.ts';
+import { slowTest } from '../../test-support/tier.ts';
 
 const SIZES = { memtableBytes: 1 << 20, segmentBytes: 1 << 20, recentBytes: 1 << 20 };
 const QUOTA_BYTES = 1 << 20;
@@ -227,7 +228,7 @@ test('no place reports a problem in a healthy cluster, and the status and the me
 });
 
 for (const [kind, { settings, size, cause, manual, isCutOff, ...own }] of Object.entries(CASES) as [ProblemKind, Case][]) {
-  test(`every place reports the problem ${kind} with the same remedy`, async (t) => {
+  slowTest(`every place reports the problem ${kind} with the same remedy`, async (t) => {
     const cluster = await Cluster.start(t, settings, size);
     const patient = (await cause(cluster)) ?? cluster.victim;
     await cluster.world.time.advance(8000);

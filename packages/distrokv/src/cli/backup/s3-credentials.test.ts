@@ -1,19 +1,18 @@
 // Tests every source of S3 credentials. S3, STS, SSO and both metadata services are mocks on the loopback interface.
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import type { ServerResponse } from 'node:http';
-import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { type TestContext, after, test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { inspect } from 'node:util';
 import { createSelfSignedCertificate } from '@distrokv/env';
 import type { BackupPlace } from '@distrokv/server';
 import { type Handler, KEYS, type Mock, serve, serveProxy } from '../../test-support/mock-s3.ts';
 import { openTarget } from './open-target.ts';
+import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
 
-const home = mkdtempSync(join(tmpdir(), 'distrokv-s3-'));
-after(() => rmSync(home, { recursive: true }));
+const home = temporaryDirectory();
 
 function file(name: string, ...lines: readonly string[]): string {
   const path = join(home, name);

@@ -2,10 +2,9 @@
 // tests/cluster/backup-s3.test.ts runs it against a real store.
 import assert from 'node:assert/strict';
 import crypto from 'node:crypto';
-import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type TestContext, after, test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { inspect } from 'node:util';
 import { fromUtf8, utf8 } from '@distrokv/base';
 import { createSelfSignedCertificate } from '@distrokv/env';
@@ -14,9 +13,9 @@ import { type Handler, KEYS, type Mock, fail, listing, serve, serveProxy } from 
 import { openBackup, openTarget } from './open-target.ts';
 import { resolveSettings } from './s3-settings.ts';
 import { bypassesProxy } from './s3-transport.ts';
+import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
 
-const directory = mkdtempSync(join(tmpdir(), 'distrokv-s3-'));
-after(() => rmSync(directory, { recursive: true }));
+const directory = temporaryDirectory();
 
 function file(name: string, text: string): string {
   writeFileSync(join(directory, name), text);
@@ -27,7 +26,9 @@ function open({ url }: Mock, variables: Readonly<Record<string, string>> = {}, t
   return openTarget(target, { ...KEYS, AWS_ENDPOINT_URL: url, ...variables });
 }
 
-const namesIn = async (s3: BackupPlace): Promise<string[]> => (await s3.list('')).map(({ name }) => name);
+async function namesIn(s3: BackupPlace): Promise<string[]> {
+  return (await s3.list('')).map(({ name }) => name);
+}
 
 test('malformed targets and endpoints are rejected without revealing a secret', () => {
   const errorFor = (url: string, variables = {}): string => {

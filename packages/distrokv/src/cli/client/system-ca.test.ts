@@ -1,15 +1,14 @@
 import assert from 'node:assert/strict';
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { rootCertificates } from 'node:tls';
 import { fromUtf8 } from '@distrokv/base';
 import { loadSystemCas } from './system-ca.ts';
+import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
 
 test('system CAs merge the bundle, SSL_CERT_DIR and NODE_EXTRA_CA_CERTS, without duplicates or unreadable entries', async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'distrokv-test-'));
-  t.after(() => rm(directory, { recursive: true }));
+  const directory = temporaryDirectory(t);
   const [a, b, c, d] = rootCertificates as [string, string, string, string];
   const broken = '-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----';
   const at = (name: string): string => join(directory, name);

@@ -1,15 +1,13 @@
-// Tests `distrokv cluster`: port assignment, exit messages, and the lifecycle of a real member process.
+// Tests `distrokv cluster`: port assignment, exit messages, and the lifecycle of a real member.
 import assert from 'node:assert/strict';
 import { createServer } from 'node:net';
 import type { AddressInfo } from 'node:net';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { test } from 'node:test';
 import { reservePorts } from '@distrokv/env';
 import { FakeHost } from '../../test-support/fake-host.ts';
 import { planCluster } from './plan.ts';
 import { describeExit, runCluster } from './run.ts';
+import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
 
 const options = { nodes: 3, dataDirectory: 'cluster.distrokv', basePort: undefined, logLevel: undefined };
 
@@ -71,8 +69,7 @@ test('a port in use is reported before any member starts', async (t) => {
 });
 
 test('a member process becomes ready and stops when its IPC channel closes', async (t) => {
-  const dataDirectory = await mkdtemp(join(tmpdir(), 'distrokv-cluster-'));
-  t.after(() => rm(dataDirectory, { recursive: true }));
+  const dataDirectory = temporaryDirectory(t);
   const [basePort = 0] = await reservePorts(2);
   const host = new FakeHost();
   const done = runCluster(host, { ...options, nodes: 1, dataDirectory, basePort });

@@ -1,7 +1,6 @@
 // Tests the exact output of the `lsm` commands on a small store on a real disk.
 import assert from 'node:assert/strict';
-import { chmodSync, cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { chmodSync, cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { utf8 } from '@distrokv/base';
@@ -9,6 +8,8 @@ import { createNodeEnv } from '@distrokv/env';
 import { openEngine } from '@distrokv/lsm';
 import { runCommandLine } from '../program.ts';
 import { FakeHost } from '../../test-support/fake-host.ts';
+import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
+import { slowTest } from '../../test-support/tier.ts';
 
 async function run(...argv: string[]): Promise<{ code: number; out: string; err: string }> {
   const host = new FakeHost();
@@ -28,8 +29,7 @@ function assertGolden(name: string, actual: string): void {
  * check for a lock there.
  */
 async function makeStore(t: TestContext): Promise<string> {
-  const parent = mkdtempSync(join(tmpdir(), 'distrokv-lsm-'));
-  t.after(() => rmSync(parent, { recursive: true }));
+  const parent = temporaryDirectory(t);
   const directory = join(parent, 'db');
   const keyspaces = [
     { name: 'data', versions: 'caller' },
@@ -111,7 +111,7 @@ test('verify reports corruption and exits with code 1, and repair fixes the stor
   assert.match((await run('repair', directory, '--keyspace', 'data=caller', '--keyspace', 'meta=latest')).out, /^repaired: entries 1,/);
 });
 
-test('repair refuses a store while its own lock or that of the parent data directory is held', async (t) => {
+slowTest('repair refuses a store while its own lock or that of the parent data directory is held', async (t) => {
   const directory = await makeStore(t);
   flipBit(join(directory, '000001.sst'), 3);
   const files = readdirSync(directory).sort();
@@ -205,8 +205,7 @@ test('an interrupted verify reports its progress on a separate line', async (t) 
 });
 
 test('an interrupted bench removes its files', async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), 'distrokv-bench-'));
-  t.after(() => rmSync(directory, { recursive: true }));
+  const directory = temporaryDirectory(t);
   const host = new FakeHost({ terminal: true });
   stopAt(host, 'fill random');
   assert.equal(await runCommandLine(['lsm', 'bench', '--keys', '20000', '--dir', directory], host), 1);
@@ -222,8 +221,7 @@ test('bench keeps batches of the largest values within the limit of the storage 
 });
 
 test('bench removes only the files that it created', async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), 'distrokv-bench-'));
-  t.after(() => rmSync(directory, { recursive: true }));
+  const directory = temporaryDirectory(t);
   const host = new FakeHost({ terminal: true });
   onStderr(host, 'fill random', () => writeFileSync(join(directory, 'mine'), ''));
   assert.equal(await runCommandLine(['lsm', 'bench', '--keys', '1000', '--dir', directory], host), 0, host.err);
@@ -249,8 +247,7 @@ test('a path that does not exist produces a one-line error', async (t) => {
 });
 
 test('the data directory of a member resolves to the store inside it', async (t) => {
-  const member = mkdtempSync(join(tmpdir(), 'distrokv-lsm-'));
-  t.after(() => rmSync(member, { recursive: true }));
+  const member = temporaryDirectory(t);
   cpSync(await makeStore(t), join(member, 'db'), { recursive: true });
   writeFileSync(join(member, 'VERSION'), 'distrokv 1\n');
   const inspected = await run('inspect', join(member, 'db'));
@@ -263,8 +260,7 @@ test('the data directory of a member resolves to the store inside it', async (t)
 });
 
 test('a directory without a store is left unchanged', async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), 'distrokv-lsm-'));
-  t.after(() => rmSync(directory, { recursive: true }));
+  const directory = temporaryDirectory(t);
   writeFileSync(join(directory, 'mine'), '');
   for (const command of ['inspect', 'verify', 'repair']) {
     assert.match((await run(command, directory)).err, /^Error: .* does not contain a store/, command);
@@ -273,8 +269,7 @@ test('a directory without a store is left unchanged', async (t) => {
 });
 
 test('bench runs every workload and removes its files', async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), 'distrokv-bench-'));
-  t.after(() => rmSync(directory, { recursive: true }));
+  const directory = temporaryDirectory(t);
   const { code, out } = await run('bench', '--keys', '2000', '--value-bytes', '10', '--dir', directory, '-w', 'json');
   assert.equal(code, 0);
   assert.equal((JSON.parse(out) as unknown[]).length, 6);

@@ -3,33 +3,19 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, type Socket, connect, createServer } from 'node:net';
-import { after, before, beforeEach, test } from 'node:test';
+import { after, before, beforeEach, describe, test } from 'node:test';
 import { fromUtf8 } from '@distrokv/base';
 import { type Client, createClient } from '@distrokv/client';
 import { connect as connectStore } from '@distrokv/kv';
 import { runCommandLine } from '../program.ts';
 import { FakeHost } from '../../test-support/fake-host.ts';
 import { type RealServer, startRealServer } from '../../test-support/real-server.ts';
+import { waitUntil } from '../../test-support/wait-until.ts';
 
 let servers: RealServer[];
 let [sourceUrl, targetUrl] = ['', ''];
 let source: Client;
 let target: Client;
-before(async () => {
-  servers = await Promise.all([startRealServer(), startRealServer()]);
-  [sourceUrl = '', targetUrl = ''] = servers.map(({ endpoint }) => endpoint);
-  [source, target] = [createClient({ endpoints: [sourceUrl] }), createClient({ endpoints: [targetUrl] })];
-});
-beforeEach(async () => {
-  for (const client of [source, target]) {
-    await client.delete('', { prefix: true });
-    for (const { id } of (await client.leases()).leases) await client.leaseRevoke(id);
-  }
-});
-after(async () => {
-  for (const client of [source, target]) await client[Symbol.asyncDispose]();
-  await Promise.all(servers.map((server) => server.close()));
-});
 
 async function enqueue(name: string): Promise<bigint> {
   const { id } = await source.leaseGrant(600);
@@ -53,7 +39,7 @@ async function queue(): Promise<string> {
 async function mirrorUntil(lastKey: string, argv: readonly string[]): Promise<void> {
   const host = new FakeHost();
   const code = runCommandLine([...argv], host);
-  while ((await target.get(lastKey)).kvs.length === 0);
+  await waitUntil(async () => (await target.get(lastKey)).kvs.length > 0);
   host.requestStop('enough');
   assert.equal(await code, 0, host.err);
 }
@@ -92,67 +78,85 @@ async function switchAround(change: () => Promise<unknown>): Promise<string> {
   return code === 0 ? 'switched' : host.err;
 }
 
-test('make-mirror keeps the order of a queue when it copies keys and when it replays changes', async () => {
-  const { header } = await source.put('start', '');
-  for (const name of 'cadb') await enqueue(name);
-  for (const flags of [[], [`--rev=${header?.revision}`]]) {
-    await target.delete('', { prefix: true });
-    await mirrorUntil('lock/b', ['--endpoints', sourceUrl, 'make-mirror', targetUrl, ...flags]);
+describe('the order of mirrored keys', () => {
+  before(async () => {
+    servers = await Promise.all([startRealServer(), startRealServer()]);
+    [sourceUrl = '', targetUrl = ''] = servers.map(({ endpoint }) => endpoint);
+    [source, target] = [createClient({ endpoints: [sourceUrl] }), createClient({ endpoints: [targetUrl] })];
+  });
+  beforeEach(async () => {
+    for (const client of [source, target]) {
+      await client.delete('', { prefix: true });
+      for (const { id } of (await client.leases()).leases) await client.leaseRevoke(id);
+    }
+  });
+  after(async () => {
+    for (const client of [source, target]) await client[Symbol.asyncDispose]();
+    await Promise.all(servers.map((server) => server.close()));
+  });
+
+  test('make-mirror keeps the order of a queue when it copies keys and when it replays changes', async () => {
+    const { header } = await source.put('start', '');
+    for (const name of 'cadb') await enqueue(name);
+    for (const flags of [[], [`--rev=${header?.revision}`]]) {
+      await target.delete('', { prefix: true });
+      await mirrorUntil('lock/b', ['--endpoints', sourceUrl, 'make-mirror', targetUrl, ...flags]);
+      assert.equal(await queue(), 'c a d b');
+    }
+  });
+
+  test('--switch corrects a queue that changed while the mirror was stopped, and rewrites only the affected keys', async () => {
+    for (const name of 'cadb') await enqueue(name);
+    const host = new FakeHost();
+    const following = runCommandLine(mirrorFrom(), host);
+    await waitUntil(() => host.err.includes('In sync as of'));
+    host.requestStop('enough');
+    assert.equal(await following, 0, host.err);
     assert.equal(await queue(), 'c a d b');
-  }
-});
+    const holderRevision = async (): Promise<number | undefined> => (await target.get('lock/c')).kvs[0]?.createRevision;
+    const revision = await holderRevision();
+    // Recreate a key with the same value, which moves it to the back of the queue.
+    await source.delete('lock/a');
+    await enqueue('a');
+    await enqueue('0');
+    assert.equal(await switchOver(), 'switched');
+    assert.equal(await queue(), 'c d b a 0');
+    assert.equal(await holderRevision(), revision);
+  });
 
-test('--switch corrects a queue that changed while the mirror was stopped, and rewrites only the affected keys', async () => {
-  for (const name of 'cadb') await enqueue(name);
-  const host = new FakeHost();
-  const following = runCommandLine(mirrorFrom(), host);
-  while (!host.err.includes('In sync as of')) await queue();
-  host.requestStop('enough');
-  assert.equal(await following, 0, host.err);
-  assert.equal(await queue(), 'c a d b');
-  const holderRevision = async (): Promise<number | undefined> => (await target.get('lock/c')).kvs[0]?.createRevision;
-  const revision = await holderRevision();
-  // Recreate a key with the same value, which moves it to the back of the queue.
-  await source.delete('lock/a');
-  await enqueue('a');
-  await enqueue('0');
-  assert.equal(await switchOver(), 'switched');
-  assert.equal(await queue(), 'c d b a 0');
-  assert.equal(await holderRevision(), revision);
-});
+  test('--switch succeeds while leases expire, and deletes their keys', async () => {
+    const holder = await enqueue('b');
+    const waiter = await enqueue('a');
+    assert.equal(await switchAround(() => source.leaseRevoke(holder)), 'switched');
+    assert.equal(await queue(), 'a');
+    assert.equal((await target.get('lock/a')).kvs[0]?.lease, waiter);
+  });
 
-test('--switch succeeds while leases expire, and deletes their keys', async () => {
-  const holder = await enqueue('b');
-  const waiter = await enqueue('a');
-  assert.equal(await switchAround(() => source.leaseRevoke(holder)), 'switched');
-  assert.equal(await queue(), 'a');
-  assert.equal((await target.get('lock/a')).kvs[0]?.lease, waiter);
-});
+  test('--switch fails on any other change, names the key, and can be retried', async () => {
+    const lease = await enqueue('c');
+    for (const name of 'ba') await enqueue(name);
+    await source.put('plain', '');
+    assert.match(await switchAround(() => source.delete('lock/b')), /modified during the cutover \(key "lock\/b"/);
+    assert.match(await switchAround(() => source.delete('plain')), /modified during the cutover \(key "plain"/);
+    assert.match(await switchAround(() => source.put('new', '', { lease })), /modified during the cutover \(key "new"/);
+    assert.equal(await switchOver(), 'switched');
+    assert.equal(await queue(), 'c a');
+    assert.equal((await target.get('new')).kvs[0]?.lease, lease);
+  });
 
-test('--switch fails on any other change, names the key, and can be retried', async () => {
-  const lease = await enqueue('c');
-  for (const name of 'ba') await enqueue(name);
-  await source.put('plain', '');
-  assert.match(await switchAround(() => source.delete('lock/b')), /modified during the cutover \(key "lock\/b"/);
-  assert.match(await switchAround(() => source.delete('plain')), /modified during the cutover \(key "plain"/);
-  assert.match(await switchAround(() => source.put('new', '', { lease })), /modified during the cutover \(key "new"/);
-  assert.equal(await switchOver(), 'switched');
-  assert.equal(await queue(), 'c a');
-  assert.equal((await target.get('new')).kvs[0]?.lease, lease);
-});
-
-test('a cutover copies the expiry of each key as of its last touch', async () => {
-  await using from = await connectStore(source);
-  await using to = await connectStore(target);
-  const date = new Date(Date.now() + 86_400_000);
-  await from.setMany([
-    ['absolute', 'a', { ttl: date }],
-    ['permanent', 'p'],
-    ['touched', 't', { ttl: '1m' }],
-  ]);
-  await from.touch('touched', '1h');
-  assert.equal(await switchOver(), 'switched');
-  assert.deepEqual([(await to.entry('absolute')).expires, (await to.entry('permanent')).expires], [date, undefined]);
-  const leftMs = Number((await to.entry('touched')).expires) - Date.now();
-  assert.ok(leftMs > 3_500_000 && leftMs <= 3_601_000, `${leftMs} ms`);
+  test('a cutover copies the expiry of each key as of its last touch', async () => {
+    await using from = await connectStore(source);
+    await using to = await connectStore(target);
+    const date = new Date(Date.now() + 86_400_000);
+    await from.setMany([
+      ['absolute', 'a', { ttl: date }],
+      ['permanent', 'p'],
+      ['touched', 't', { ttl: '1m' }],
+    ]);
+    await from.touch('touched', '1h');
+    assert.equal(await switchOver(), 'switched');
+    assert.deepEqual([(await to.entry('absolute')).expires, (await to.entry('permanent')).expires], [date, undefined]);
+    const leftMs = Number((await to.entry('touched')).expires) - Date.now();
+    assert.ok(leftMs > 3_500_000 && leftMs <= 3_601_000, `${leftMs} ms`);
+  });
 });

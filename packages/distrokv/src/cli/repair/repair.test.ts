@@ -1,13 +1,14 @@
 // Runs `distrokv repair` on the data directory of a real member whose Raft log has one corrupt byte.
 import assert from 'node:assert/strict';
-import { chown, cp, mkdtemp, readFile, readdir, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { chown, cp, readFile, readdir, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { createClient } from '@distrokv/client';
 import { runCommandLine } from '../program.ts';
 import { FakeHost, type FakeHostOptions } from '../../test-support/fake-host.ts';
 import { startRealServer } from '../../test-support/real-server.ts';
+import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
+import { slowTest } from '../../test-support/tier.ts';
 
 interface Result {
   readonly code: number;
@@ -27,8 +28,7 @@ async function runCommand(args: readonly string[], options?: FakeHostOptions): P
 
 /** Returns the data directory that a crash leaves after 20 puts. */
 async function crashedMember(t: TestContext): Promise<{ directory: string; data: string }> {
-  const directory = await mkdtemp(join(tmpdir(), 'distrokv-test-'));
-  t.after(() => rm(directory, { recursive: true, force: true }));
+  const directory = temporaryDirectory(t);
   const data = join(directory, 'data');
   const server = await startRealServer();
   const client = createClient({ endpoints: [server.endpoint] });
@@ -70,7 +70,7 @@ test('repair reports what is recoverable and what is lost, asks for confirmation
   assert.match(wrongDirectory.err, /not a member's data directory/);
 });
 
-test('lsm repair recognizes a data directory that has lost its store or its VERSION file', async (t) => {
+slowTest('lsm repair recognizes a data directory that has lost its store or its VERSION file', async (t) => {
   const { data } = await crashedMember(t);
   await rm(join(data, 'db'), { recursive: true });
   assert.match((await runCommand(['lsm', 'repair', data])).out, /up to revision 21 .*\nrepair complete/s);

@@ -1,11 +1,12 @@
 // Tests the selection of V8 startup flags, and the re-exec that applies them.
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { SERVER_FLAGS, SMALL_SERVER_FLAGS, execve, flagsFor, missingFlags } from './runtime-flags.ts';
+import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
+import { slowTest } from '../../test-support/tier.ts';
 
 const [pool, ...others] = SERVER_FLAGS as readonly [string, ...string[]];
 
@@ -29,8 +30,7 @@ test('a low memory limit selects a small young generation', () => {
 test('a low memory limit is also found in the environment and in the config file', (t) => {
   assert.equal(flagsFor([], 0, { DISTROKV_MEMORY_LIMIT: '128 MiB' }), SMALL_SERVER_FLAGS);
   assert.equal(flagsFor(['--memory-limit=1GiB'], 0, { DISTROKV_MEMORY_LIMIT: '128MiB' }), SERVER_FLAGS);
-  const directory = mkdtempSync(join(tmpdir(), 'distrokv-flags-'));
-  t.after(() => rmSync(directory, { recursive: true }));
+  const directory = temporaryDirectory(t);
   const file = join(directory, 'config.yaml');
   assert.equal(flagsFor(['--config-file', file]), SERVER_FLAGS);
   for (const [text, flags] of [
@@ -68,7 +68,7 @@ test('a re-executed process keeps its arguments and standard input, and V8 accep
   assert.equal(run(code, [], set).output, `${JSON.stringify([canReexec ? others : [], args, 'input'])}\n`, pool);
 });
 
-test("a server can still use the code cache for Node's built-in modules", () => {
+slowTest("a server can still use the code cache for Node's built-in modules", () => {
   const tag = `console.log((await import('node:v8')).cachedDataVersionTag());`;
   const code = `
     import { reexecWithFlags } from ${JSON.stringify(new URL('./runtime-flags.js', import.meta.url).href)};

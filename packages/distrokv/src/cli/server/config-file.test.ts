@@ -1,10 +1,10 @@
 // Tests the parsing of YAML config files and the errors for malformed ones.
 import assert from 'node:assert/strict';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { parseConfig, readConfigFile } from './config-file.ts';
+import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
 
 test('each value records its line number, and empty values are skipped', () => {
   assert.deepEqual(parseConfig("# a member\nname: 'n1'\n\nheartbeat-interval: 200\nwal-dir:\n", 'etcd.yml'), [
@@ -125,8 +125,7 @@ test('a comma-separated setting may be written as a YAML list', () => {
 });
 
 test('UTF-16 and UTF-8 files with a byte order mark are accepted', async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'distrokv-config-'));
-  t.after(() => rm(directory, { recursive: true }));
+  const directory = temporaryDirectory(t);
   const path = join(directory, 'etcd.yml');
   const little = Buffer.from('\ufeffname: mü\r\n', 'utf16le');
   for (const bytes of [little, Buffer.from(little).swap16(), Buffer.from('\ufeffname: mü\r\n')]) {
@@ -136,8 +135,7 @@ test('UTF-16 and UTF-8 files with a byte order mark are accepted', async (t) => 
 });
 
 test('a missing, binary or oversized file, or a directory, is reported as unreadable', async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'distrokv-config-'));
-  t.after(() => rm(directory, { recursive: true }));
+  const directory = temporaryDirectory(t);
   const binary = join(directory, 'binary.yml');
   await writeFile(binary, Uint8Array.of(0xff, 0xfe, 0x00));
   const huge = join(directory, 'huge.yml');

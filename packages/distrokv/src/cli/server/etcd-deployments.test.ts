@@ -1,10 +1,8 @@
 // Tests the settings that common etcd deployment tools generate, adapted to local addresses. Each set must be accepted
 // unchanged, with a single warning for the flags that have no effect.
 import assert from 'node:assert/strict';
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdir, writeFile } from 'node:fs/promises';
 import { request } from 'node:https';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { test } from 'node:test';
 import { createSelfSignedCertificate, reservePorts } from '@distrokv/env';
 import { runCommandLine } from '../program.ts';
@@ -12,6 +10,7 @@ import { FakeHost } from '../../test-support/fake-host.ts';
 import { parseConfig } from './config-file.ts';
 import { buildServerSetup, type ServerSetup } from './config.ts';
 import { gatherSettings } from './settings.ts';
+import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
 
 interface Parsed extends ServerSetup {
   readonly warnings: readonly string[];
@@ -58,8 +57,7 @@ function kubeadmFlags(directory: string, [client, peer, metrics]: readonly numbe
 }
 
 test("kubeadm's static pod flags start a member that passes its probes and requires client certificates", async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'distrokv-kubeadm-'));
-  t.after(() => rm(directory, { recursive: true }));
+  const directory = temporaryDirectory(t);
   await mkdir(`${directory}/pki/etcd`, { recursive: true });
   // A self-signed certificate serves as its own CA.
   const { cert, key } = createSelfSignedCertificate(['127.0.0.1'], 1, Date.now());

@@ -1,16 +1,13 @@
 // Tests that a member with authentication is prepared for logins when it has started.
 import assert from 'node:assert/strict';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { test } from 'node:test';
 import type { Worker } from 'node:worker_threads';
 import { createAuthClient } from '@distrokv/client';
 import { startRealServer } from '../../test-support/real-server.ts';
+import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
 
 test('a start computes one bcrypt hash on a thread, and only if authentication is on', async (t) => {
-  const dataDirectory = await mkdtemp(join(tmpdir(), 'distrokv-login-'));
-  t.after(() => rm(dataDirectory, { recursive: true }));
+  const dataDirectory = temporaryDirectory(t);
   let hashes = 0;
   const onWorker = (worker: Worker): void =>
     void worker.on('message', ({ result }: { result?: unknown }) => {

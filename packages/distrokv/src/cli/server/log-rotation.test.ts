@@ -1,21 +1,20 @@
 // Tests the rotation, compression and pruning of log files.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
 import { FakeHost } from '../../test-support/fake-host.ts';
 import { openLogOutputs } from './log-outputs.ts';
 import { rotate } from './log-rotation.ts';
+import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
 
 const rotation = { maxBytes: 10, maxAgeMs: 0, maxFiles: 0, localTime: false, compress: false };
 
 test('a full log file is rotated without losing lines', async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'distrokv-log-'));
-  t.after(() => rm(directory, { recursive: true }));
+  const directory = temporaryDirectory(t);
   const path = join(directory, 'n1.log');
   const { output } = openLogOutputs(new FakeHost(), [path], rotation);
   for (const line of ['first\n', 'one\n', 'then\n', 'longer than a whole file\n']) output.write(line);
@@ -26,8 +25,7 @@ test('a full log file is rotated without losing lines', async (t) => {
 });
 
 test('a file that cannot be renamed keeps growing, and is rotated once it can be', async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'distrokv-log-'));
-  t.after(() => rm(directory, { recursive: true }));
+  const directory = temporaryDirectory(t);
   const path = join(directory, 'n1.log');
   const { output } = openLogOutputs(new FakeHost(), [path], rotation);
   t.mock.method(fs, 'renameSync').mock.mockImplementationOnce(() => {
@@ -41,8 +39,7 @@ test('a file that cannot be renamed keeps growing, and is rotated once it can be
 });
 
 test('rotated files are compressed and pruned by count and age, and unrelated files are kept', async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'distrokv-log-'));
-  t.after(() => rm(directory, { recursive: true }));
+  const directory = temporaryDirectory(t);
   const path = join(directory, 'n1.log');
   await writeFile(join(directory, 'n1-notes.log'), 'mine');
   const rotateOn = async (day: number, limits: Partial<typeof rotation>): Promise<string[]> => {

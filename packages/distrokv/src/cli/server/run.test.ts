@@ -1,7 +1,6 @@
 // Tests the output, readiness notifications and shutdown of `distrokv server` with a fake member.
 import assert from 'node:assert/strict';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { clusterId, deferred, memberId } from '@distrokv/base';
@@ -9,6 +8,7 @@ import { ServerError, type RunningServer, type StartOptions } from '@distrokv/se
 import { FakeHost, type FakeHostOptions } from '../../test-support/fake-host.ts';
 import { version } from '../../version.ts';
 import { runServer, type ServerCommand } from './run.ts';
+import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
 
 /** A fake member. The test decides when it becomes ready and when it fails. */
 function fakeMember(): {
@@ -107,8 +107,7 @@ test('when piped, the server logs JSON to standard error and repeats the ready l
 });
 
 test('--log-outputs appends to a file, and rejects a file that is not writable', async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), 'distrokv-log-'));
-  t.after(() => rmSync(directory, { recursive: true }));
+  const directory = temporaryDirectory(t);
   const file = join(directory, 'a.log');
   for (const outputs of [`stdout,${file}`, file]) {
     const { host, member, done } = run({ flags: [flag('log-outputs', outputs)] });
@@ -167,8 +166,7 @@ test('a runtime failure ends the command with its cause', async () => {
 });
 
 test('with a config file, an error that recommends a flag points to the file', async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), 'distrokv-config-'));
-  t.after(() => rmSync(directory, { recursive: true }));
+  const directory = temporaryDirectory(t);
   const file = join(directory, 'c.yml');
   writeFileSync(file, 'name: n1\n');
   const { host, member, done } = run({ flags: [flag('config-file', file)] });

@@ -1,12 +1,12 @@
 // Tests the precedence, defaults and validation of server settings.
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { buildServerSetup, type ServerSetup } from './config.ts';
 import { parseConfig } from './config-file.ts';
 import { gatherSettings, type RawSetting, type Settings } from './settings.ts';
+import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
 
 interface Given {
   readonly flags?: Readonly<Record<string, string>>;
@@ -308,8 +308,7 @@ for (const [description, given, message] of invalidSettings) {
 }
 
 test('a byte order mark and a CR are removed from variables, unless a directory or the cluster ID has them', async (t) => {
-  const root = mkdtempSync(join(tmpdir(), 'distrokv-settings-'));
-  t.after(() => rmSync(root, { recursive: true }));
+  const root = temporaryDirectory(t);
   const data = join(root, 'data');
   const env = { ETCD_NAME: '\uFEFFn1\r', ETCD_DATA_DIR: `${data}\r`, ETCD_INITIAL_CLUSTER_TOKEN: 'token\r', ETCD_WAL_DIR: '\r' };
   const { name, dataDirectory, initialClusterToken, walDirectory } = (await setup({ env })).config;

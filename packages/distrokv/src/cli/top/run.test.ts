@@ -1,14 +1,13 @@
 import assert from 'node:assert/strict';
-import { mkdtemp, rm } from 'node:fs/promises';
 import { type Server, type ServerResponse, createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { CommandError } from '../errors.ts';
 import { runCommandLine } from '../program.ts';
 import { FakeHost } from '../../test-support/fake-host.ts';
 import { statusEvents } from './status-stream.ts';
+import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
 
 /**
  * Starts a fake dashboard server that handles requests with `respond`. It listens on the Unix socket `path` if one is
@@ -46,8 +45,7 @@ test('without a terminal, top prints the status from the first member that respo
 });
 
 test('top accepts a Unix socket and rejects a host without a port, like the other commands', async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'distrokv-test-'));
-  t.after(() => rm(directory, { recursive: true }));
+  const directory = temporaryDirectory(t);
   const endpoint = await startFakeDashboard(t, (response) => response.write(historyEvent + statusEvent), join(directory, 's'));
   const host = new FakeHost();
   assert.equal(await runCommandLine(['top', '--endpoints', endpoint], host), 0, host.err);

@@ -1,14 +1,13 @@
 // Import files in the forms that editors and spreadsheets save them in.
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
+import { test } from 'node:test';
 import { readRows } from './read-rows.ts';
 import { readText } from './read-text.ts';
+import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
 
-const directory = mkdtempSync(join(tmpdir(), 'distrokv-rows-'));
-after(() => rmSync(directory, { recursive: true }));
+const directory = temporaryDirectory();
 
 async function read(contents: string | Uint8Array, encoding = 'utf-8', warnings: string[] = []): Promise<unknown[][]> {
   const path = join(directory, 'input');

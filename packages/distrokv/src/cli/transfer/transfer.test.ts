@@ -1,22 +1,17 @@
 // `export` and `import`, between a real server and an embedded store.
 import assert from 'node:assert/strict';
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
-import { bytes, connect, createClient, indexed, open } from '../../index.ts';
+import { after, before, describe, test } from 'node:test';
+import { type Store, bytes, connect, createClient, indexed, open } from '../../index.ts';
 import { FakeHost } from '../../test-support/fake-host.ts';
-import { startRealServer } from '../../test-support/real-server.ts';
+import { type RealServer, startRealServer } from '../../test-support/real-server.ts';
 import { runCommandLine } from '../program.ts';
+import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
 
-const directory = mkdtempSync(join(tmpdir(), 'distrokv-transfer-'));
-const server = await startRealServer();
-const kv = await connect(server.endpoint);
-after(async () => {
-  await kv.close();
-  await server.close();
-  rmSync(directory, { recursive: true });
-});
+const directory = temporaryDirectory();
+let server: RealServer;
+let kv: Store;
 const timeout = 60_000;
 
 async function run(argv: readonly string[], stdin = ''): Promise<{ code: number; out: string; err: string }> {
@@ -24,59 +19,70 @@ async function run(argv: readonly string[], stdin = ''): Promise<{ code: number;
   return { code: await runCommandLine(argv, host), out: host.out, err: host.err };
 }
 
-test('an export of a prefix restores its bytes and TTLs in a store that is in use', { timeout }, async () => {
-  const source = kv.space('app/', bytes, bytes);
-  const pairs = Array.from({ length: 256 }, (_, i): [Uint8Array, Uint8Array] => [Uint8Array.of(1, i), Uint8Array.of(i, 13, 10)]);
-  await source.setMany([...pairs, [Uint8Array.of(2), Uint8Array.of(0xef, 0xbb, 0xbf)], [Uint8Array.of(3), new Uint8Array(0)]]);
-  const expires = new Date(Date.now() + 7_200_000);
-  await kv.set('app/absolute', '', { ttl: expires });
-  await kv.set('app/relative', '', { ttl: '1h' });
-  await using client = createClient({ endpoints: [server.endpoint] });
-  await client.put('app/leased', '', { lease: (await client.leaseGrant(3600)).id });
-  await kv.set('other', '');
+describe('export and import', () => {
+  before(async () => {
+    server = await startRealServer();
+    kv = await connect(server.endpoint);
+  });
+  after(async () => {
+    await kv.close();
+    await server.close();
+  });
 
-  const [file, dataDir] = [join(directory, 'app.jsonl'), join(directory, 'store')];
-  assert.deepEqual(await run(['export', 'app/', '-o', file]), { code: 0, out: '', err: `Exported 261 keys to ${file}\n` });
-  await using copy = await open(dataDir, { shared: true });
-  assert.deepEqual(await run(['import', file, '--data-dir', dataDir]), { code: 0, out: 'Imported 261 keys\n', err: '' });
-  assert.deepEqual(await copy.space('app/', bytes, bytes).list().toArray(), await source.list().toArray());
-  assert.equal(await copy.get('other'), undefined);
-  for (const key of ['app/relative', 'app/leased']) {
-    const remainingMs = Number((await copy.entry(key))?.expires) - Date.now();
-    assert.ok(remainingMs > 3_500_000 && remainingMs < 3_605_000, `${key} has ${remainingMs} ms left`);
-  }
-  const { out } = await run(['export', 'app/abs', '--data-dir', dataDir]);
-  assert.equal(out, `{"key":"app/absolute","value":"","expires":"${expires.toISOString()}"}\n`);
-});
+  test('an export of a prefix restores its bytes and TTLs in a store that is in use', { timeout }, async () => {
+    const source = kv.space('app/', bytes, bytes);
+    const pairs = Array.from({ length: 256 }, (_, i): [Uint8Array, Uint8Array] => [Uint8Array.of(1, i), Uint8Array.of(i, 13, 10)]);
+    await source.setMany([...pairs, [Uint8Array.of(2), Uint8Array.of(0xef, 0xbb, 0xbf)], [Uint8Array.of(3), new Uint8Array(0)]]);
+    const expires = new Date(Date.now() + 7_200_000);
+    await kv.set('app/absolute', '', { ttl: expires });
+    await kv.set('app/relative', '', { ttl: '1h' });
+    await using client = createClient({ endpoints: [server.endpoint] });
+    await client.put('app/leased', '', { lease: (await client.leaseGrant(3600)).id });
+    await kv.set('other', '');
 
-test('an export of an indexed space warns that it leaves out the indexes', { timeout }, async () => {
-  await indexed(kv.space('indexed/', bytes), { version: 1, indexes: {} }).migrate();
-  assert.match((await run(['export', 'indexed/'])).err, /^Warning: the indexes of indexed\/ are not in the export; .* verify/m);
-  assert.equal((await run(['export', 'indexed'])).err, 'Exported 1 key\n');
-});
+    const [file, dataDir] = [join(directory, 'app.jsonl'), join(directory, 'store')];
+    assert.deepEqual(await run(['export', 'app/', '-o', file]), { code: 0, out: '', err: `Exported 261 keys to ${file}\n` });
+    await using copy = await open(dataDir, { shared: true });
+    assert.deepEqual(await run(['import', file, '--data-dir', dataDir]), { code: 0, out: 'Imported 261 keys\n', err: '' });
+    assert.deepEqual(await copy.space('app/', bytes, bytes).list().toArray(), await source.list().toArray());
+    assert.equal(await copy.get('other'), undefined);
+    for (const key of ['app/relative', 'app/leased']) {
+      const remainingMs = Number((await copy.entry(key))?.expires) - Date.now();
+      assert.ok(remainingMs > 3_500_000 && remainingMs < 3_605_000, `${key} has ${remainingMs} ms left`);
+    }
+    const { out } = await run(['export', 'app/abs', '--data-dir', dataDir]);
+    assert.equal(out, `{"key":"app/absolute","value":"","expires":"${expires.toISOString()}"}\n`);
+  });
 
-test('a bad or oversized line stops an import before anything is written', { timeout }, async () => {
-  const good = Array.from({ length: 300 }, (_, i) => `{"key":"partial/${i}","value":""}\n`).join('');
-  const oversized = JSON.stringify({ key: 'partial/large', value: 'x'.repeat(1_800_000) });
-  for (const last of ['{"key":"partial/bad"}', oversized]) {
-    const { code, err } = await run(['import', '-'], good + last);
-    assert.equal(code, 1);
-    assert.match(err, /^Error: standard input, line 301: .*; nothing was written\n$/);
-  }
-  assert.match((await run(['import', '-', '--dry-run'], good)).out, /has 300 keys; nothing was written/);
-  assert.equal(await kv.count({ gte: 'partial/', lt: 'partial0' }), 0);
-});
+  test('an export of an indexed space warns that it leaves out the indexes', { timeout }, async () => {
+    await indexed(kv.space('indexed/', bytes), { version: 1, indexes: {} }).migrate();
+    assert.match((await run(['export', 'indexed/'])).err, /^Warning: the indexes of indexed\/ are not in the export; .* verify/m);
+    assert.equal((await run(['export', 'indexed'])).err, 'Exported 1 key\n');
+  });
 
-test('the last row with a key wins, and a row that has expired is skipped', { timeout }, async () => {
-  const { out } = await run(['import', '-'], 'key,value,expires\nrows/a,1,\nrows/a,2,\nrows/b,3,2001-01-01T00:00Z\n');
-  assert.equal(out, 'Imported 2 keys, and skipped 1 that had expired\n');
-  assert.deepEqual(await kv.getMany(['rows/a', 'rows/b']), ['2', undefined]);
-});
+  test('a bad or oversized line stops an import before anything is written', { timeout }, async () => {
+    const good = Array.from({ length: 300 }, (_, i) => `{"key":"partial/${i}","value":""}\n`).join('');
+    const oversized = JSON.stringify({ key: 'partial/large', value: 'x'.repeat(1_800_000) });
+    for (const last of ['{"key":"partial/bad"}', oversized]) {
+      const { code, err } = await run(['import', '-'], good + last);
+      assert.equal(code, 1);
+      assert.match(err, /^Error: standard input, line 301: .*; nothing was written\n$/);
+    }
+    assert.match((await run(['import', '-', '--dry-run'], good)).out, /has 300 keys; nothing was written/);
+    assert.equal(await kv.count({ gte: 'partial/', lt: 'partial0' }), 0);
+  });
 
-test('a missing file or store is reported, and nothing is created', { timeout }, async () => {
-  const missing = join(directory, 'missing');
-  assert.match((await run(['import', missing])).err, /^Error: cannot read .*missing: ENOENT/);
-  assert.match((await run(['export', '--data-dir', missing])).err, /is not the directory of a store/);
-  assert.match((await run(['export', '-o', join(missing, 'out.jsonl')])).err, /^Error: cannot write .*out\.jsonl/);
-  assert.equal(existsSync(missing), false);
+  test('the last row with a key wins, and a row that has expired is skipped', { timeout }, async () => {
+    const { out } = await run(['import', '-'], 'key,value,expires\nrows/a,1,\nrows/a,2,\nrows/b,3,2001-01-01T00:00Z\n');
+    assert.equal(out, 'Imported 2 keys, and skipped 1 that had expired\n');
+    assert.deepEqual(await kv.getMany(['rows/a', 'rows/b']), ['2', undefined]);
+  });
+
+  test('a missing file or store is reported, and nothing is created', { timeout }, async () => {
+    const missing = join(directory, 'missing');
+    assert.match((await run(['import', missing])).err, /^Error: cannot read .*missing: ENOENT/);
+    assert.match((await run(['export', '--data-dir', missing])).err, /is not the directory of a store/);
+    assert.match((await run(['export', '-o', join(missing, 'out.jsonl')])).err, /^Error: cannot write .*out\.jsonl/);
+    assert.equal(existsSync(missing), false);
+  });
 });

@@ -1,17 +1,16 @@
 // A shared store within one process, as a development server that reloads its modules opens it.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { connect as connectSocket } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { test } from 'node:test';
 import { reservePort } from '@distrokv/env';
 import { type KvError, connect, createAuthClient, open } from '../../index.ts';
+import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
+import { waitUntil } from '../../test-support/wait-until.ts';
 
-const root = mkdtempSync(join(tmpdir(), 'dkv-'));
-after(() => rmSync(root, { recursive: true, force: true }));
+const root = temporaryDirectory();
 const shared = { shared: true };
 const timeout = 60_000;
 
@@ -105,12 +104,11 @@ test('a store whose directory was removed reports that it has stopped, whether o
     await using kv = await open(directory, { shared: isShared });
     rmSync(directory, { recursive: true });
     let error: KvError | undefined;
-    for (; error?.reason !== 'stopped'; await sleep(100))
-      error = await kv.set('a', '').then(
-        () => undefined,
-        (failure: KvError) => failure,
-      );
-    assert.equal(error.retryable, false);
+    await waitUntil(async () => {
+      await kv.set('a', '').catch((failure: KvError) => (error = failure));
+      return error?.reason === 'stopped';
+    });
+    assert.equal(error?.retryable, false);
     await assert.rejects(kv.watch().ready, { reason: 'stopped', message: /close it, and open it again$/ });
   };
   await Promise.all([check(false), check(true)]);

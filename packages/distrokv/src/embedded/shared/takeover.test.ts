@@ -2,16 +2,15 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, fork, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type TestContext, after, test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { type TestContext, test } from 'node:test';
 import { open } from '../../index.ts';
+import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
+import { waitUntil } from '../../test-support/wait-until.ts';
 
-const root = mkdtempSync(join(tmpdir(), 'distrokv-takeover-'));
-after(() => rmSync(root, { recursive: true, force: true }));
-const KILLS = (process.env['DISTROKV_TEST_TIER'] === 'default' ? 1 : 3) * Number(process.env['DISTROKV_TEST_SCALE'] ?? 1);
+const root = temporaryDirectory();
+const KILLS = 3 * Number(process.env['DISTROKV_TEST_SCALE'] ?? 1);
 
 function ownerOf(directory: string): number {
   return Number.parseInt(readdirSync(join(directory, 'LOCK')).find((name) => name.split('.').length === 5) ?? '');
@@ -41,12 +40,11 @@ test(
       child.kill('SIGKILL');
       await once(child, 'exit');
     };
-    const until = async (isMet: (entries: ReturnType<typeof readJournal>) => boolean): Promise<void> => {
-      while (!isMet(readJournal(journal))) {
+    const until = (isMet: (entries: ReturnType<typeof readJournal>) => boolean): Promise<void> =>
+      waitUntil(() => {
         for (const [pid, { exitCode }] of users) assert.equal(exitCode, null, `process ${pid} failed`);
-        await sleep(50, undefined, { signal: t.signal });
-      }
-    };
+        return isMet(readJournal(journal));
+      });
     const detailsOf = (event: string): string[] => readJournal(journal).flatMap((entry) => (entry.event === event ? [entry.detail] : []));
     const allCarryOn = (): Promise<void> => {
       const from = readJournal(journal).length;
