@@ -29,6 +29,14 @@ export const slowUnitTests = [
   'packages/lsm/src/corruption.test.ts',
   'packages/lsm/src/tools/repair-faults.test.ts',
   'packages/lsm/src/tools/repair.test.ts',
+  'packages/server/src/io-fault-sweep.test.ts',
+  'packages/server/src/operations/migration/interruptions.test.ts',
+  'packages/server/src/operations/recovery/damage-sweep.test.ts',
+  'packages/server/src/operations/recovery/revision-pairs.test.ts',
+  // This runs the conformance suite of another project.
+  'packages/abstract-level/src/suite.test.ts',
+  // This starts and kills many processes.
+  'packages/distrokv/src/embedded/shared/takeover.test.ts',
   // This runs a campaign of the simulator for each mutation.
   'packages/sim/src/mutation.test.ts',
 ];

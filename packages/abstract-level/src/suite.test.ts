@@ -26,6 +26,10 @@ const { createHarness } = load('tape') as { createHarness: (options: { autoclose
 const suite = load('abstract-level/test') as (options: { test: Harness; factory: (options?: object) => DistroLevel }) => void;
 
 test('the complete abstract-level conformance suite passes', async (t) => {
+  // Tape's `deepEqual` finds the type of a value by catching errors, whose stack traces would take half of the time.
+  const { stackTraceLimit } = Error;
+  Error.stackTraceLimit = 0;
+  t.after(() => (Error.stackTraceLimit = stackTraceLimit));
   const harness = createHarness({ autoclose: true });
   const rows = harness.createStream({ objectMode: true });
   let databases = 0;

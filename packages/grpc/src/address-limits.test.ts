@@ -9,6 +9,7 @@ import { echoResponse, echoRequest, Echo } from './test-support/echo-service.ts'
 import { frame, preface, requestTo } from './test-support/raw-frames.ts';
 import type { AddressLimits, Server } from './types.ts';
 
+const isSampled = process.env['DISTROKV_TEST_TIER'] === 'default';
 const fields = requestTo('/test.Echo/Collect');
 const cancel = Buffer.of(0, 0, 0, 8);
 
@@ -96,19 +97,20 @@ async function maxLatencyMs(world: World, host: string, calls: number): Promise<
 }
 
 describe('rapid reset with immediate reconnection (CVE-2023-44487)', () => {
-  test('20 attackers at one address are bounded by the address limit, however often they reconnect', async () => {
-    const world = await createWorld();
-    const counts = Array.from({ length: 20 }, () => attackFrom(world, 'attacker'));
-    const seconds = 10;
-    await advance(world.time, seconds * 1000);
-    const connections = counts.reduce((sum, { connections: each }) => sum + each, 0);
-    // Without per-address limits, each connection would get 1000 calls, and only the network would limit the
-    // reconnection rate.
-    assert.ok(connections > seconds * 50, `the attackers reconnect, but made only ${connections} connections`);
-    assert.ok(connections <= 20 + 100 * (seconds + 1), `${connections} connections`);
-    const maxCalls = 10_000 + seconds * 1000 + connections * 24 + 20 * 100;
-    assert.ok(world.calls > 5000 && world.calls <= maxCalls, `${world.calls} calls, expected at most ${maxCalls}`);
-  });
+  if (!isSampled)
+    test('20 attackers at one address are bounded by the address limit, however often they reconnect', async () => {
+      const world = await createWorld();
+      const counts = Array.from({ length: 20 }, () => attackFrom(world, 'attacker'));
+      const seconds = 10;
+      await advance(world.time, seconds * 1000);
+      const connections = counts.reduce((sum, { connections: each }) => sum + each, 0);
+      // Without per-address limits, each connection would get 1000 calls, and only the network would limit the
+      // reconnection rate.
+      assert.ok(connections > seconds * 50, `the attackers reconnect, but made only ${connections} connections`);
+      assert.ok(connections <= 20 + 100 * (seconds + 1), `${connections} connections`);
+      const maxCalls = 10_000 + seconds * 1000 + connections * 24 + 20 * 100;
+      assert.ok(world.calls > 5000 && world.calls <= maxCalls, `${world.calls} calls, expected at most ${maxCalls}`);
+    });
 
   test('other addresses are unaffected, and a client at the attacking address is served after a delay', async () => {
     const world = await createWorld();
@@ -168,35 +170,36 @@ async function connect(world: World, host: string, onClose: () => void = () => u
 }
 
 describe('well-behaved clients', () => {
-  test('1000 concurrent connections from one address that occasionally cancel calls see no failures', async () => {
-    const world = await createWorld();
-    const env = world.env('generator');
-    const channels = Array.from({ length: 1000 }, () => createChannel(`s:${world.port}`, { env }));
-    let failed = 0;
-    let succeeded = 0;
-    for (let second = 0; second < 5; second++) {
-      const toCancel: AbortController[] = [];
-      for (const [i, channel] of channels.entries()) {
-        for (let call = 0; call < 5; call++) {
-          // One call in a hundred is cancelled right after it is sent.
-          const controller = new AbortController();
-          if ((i * 5 + call) % 100 === second) toCancel.push(controller);
-          void channel.unary(Echo.methods.unary, echoRequest(1), { signal: controller.signal }).then(
-            () => succeeded++,
-            (error: { code?: string }) => {
-              if (error.code !== 'cancelled') failed++;
-            },
-          );
+  if (!isSampled)
+    test('1000 concurrent connections from one address that occasionally cancel calls see no failures', async () => {
+      const world = await createWorld();
+      const env = world.env('generator');
+      const channels = Array.from({ length: 1000 }, () => createChannel(`s:${world.port}`, { env }));
+      let failed = 0;
+      let succeeded = 0;
+      for (let second = 0; second < 5; second++) {
+        const toCancel: AbortController[] = [];
+        for (const [i, channel] of channels.entries()) {
+          for (let call = 0; call < 5; call++) {
+            // One call in a hundred is cancelled right after it is sent.
+            const controller = new AbortController();
+            if ((i * 5 + call) % 100 === second) toCancel.push(controller);
+            void channel.unary(Echo.methods.unary, echoRequest(1), { signal: controller.signal }).then(
+              () => succeeded++,
+              (error: { code?: string }) => {
+                if (error.code !== 'cancelled') failed++;
+              },
+            );
+          }
         }
+        await world.time.advance(1);
+        for (const controller of toCancel) controller.abort();
+        await advance(world.time, 1000);
       }
-      await world.time.advance(1);
-      for (const controller of toCancel) controller.abort();
-      await advance(world.time, 1000);
-    }
-    assert.equal(failed, 0);
-    assert.ok(succeeded >= 24_000, `${succeeded} calls`);
-    for (const channel of channels) channel.close();
-  });
+      assert.equal(failed, 0);
+      assert.ok(succeeded >= 24_000, `${succeeded} calls`);
+      for (const channel of channels) channel.close();
+    });
 });
 
 test('connections are grouped by IPv4 address or IPv6 /64 prefix', () => {

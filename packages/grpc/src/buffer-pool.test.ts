@@ -10,6 +10,7 @@ import { echoResponse, echoRequest, Echo } from './test-support/echo-service.ts'
 import { BufferPool } from './wire/buffer-pool.ts';
 import { SharedFrames } from './wire/shared-frames.ts';
 
+const isSampled = process.env['DISTROKV_TEST_TIER'] === 'default';
 const MIB = 1 << 20;
 const SEED = Number(process.env['DISTROKV_TEST_SEED'] ?? 1);
 const READERS = 3;
@@ -81,65 +82,67 @@ test('a stream of large messages reuses a few buffers on real sockets', async (t
   await streamLarge(t, { server: env, client: env, host: '127.0.0.1', pauseAfter: Infinity, maxBuffers: 12 });
 });
 
-test('a stream of large messages reuses buffers on a network that fragments and delays', async (t) => {
-  const time = new SimulatedTime();
-  const network = new MemoryNetwork({ timers: time.timers, seed: SEED, minDelayMs: 0, maxDelayMs: 0.2, maxPieceBytes: 100_000 });
-  const envOf = (host: string, seed: number): Env => createMemoryEnv({ seed, time, network, host });
-  let done = false;
-  // The in-memory network holds written bytes until they are delivered, so buffers return to the pool only during a
-  // pause.
-  const world = { server: envOf('b', SEED), client: envOf('a', SEED + 1), host: 'b', pauseAfter: 10, maxBuffers: MESSAGES / 2 };
-  const streamed = streamLarge(t, world).finally(() => (done = true));
-  while (!done) await time.advance(10);
-  await streamed;
-});
+if (!isSampled)
+  test('a stream of large messages reuses buffers on a network that fragments and delays', async (t) => {
+    const time = new SimulatedTime();
+    const network = new MemoryNetwork({ timers: time.timers, seed: SEED, minDelayMs: 0, maxDelayMs: 0.2, maxPieceBytes: 100_000 });
+    const envOf = (host: string, seed: number): Env => createMemoryEnv({ seed, time, network, host });
+    let done = false;
+    // The in-memory network holds written bytes until they are delivered, so buffers return to the pool only during a
+    // pause.
+    const world = { server: envOf('b', SEED), client: envOf('a', SEED + 1), host: 'b', pauseAfter: 10, maxBuffers: MESSAGES / 2 };
+    const streamed = streamLarge(t, world).finally(() => (done = true));
+    while (!done) await time.advance(10);
+    await streamed;
+  });
 
-test('a buffer shared by several streams is reused only after the slowest has written it', async (t) => {
-  const env = createNodeEnv();
-  const seen = new Set<ArrayBufferLike>();
-  const server = createServer({ env: trackBuffers(env, seen) });
-  const calls: ServerStream<pb.RangeRequest, pb.RangeResponse | Encoded>[] = [];
-  const all = deferred<void>();
-  server.addService(Echo, {
-    async spread(_, call) {
-      if (calls.push(call) === READERS)
-        sendToAll().then(
-          () => all.resolve(),
-          (error: unknown) => all.reject(error),
-        );
-      await all.promise;
-    },
+if (!isSampled)
+  test('a buffer shared by several streams is reused only after the slowest has written it', async (t) => {
+    const env = createNodeEnv();
+    const seen = new Set<ArrayBufferLike>();
+    const server = createServer({ env: trackBuffers(env, seen) });
+    const calls: ServerStream<pb.RangeRequest, pb.RangeResponse | Encoded>[] = [];
+    const all = deferred<void>();
+    server.addService(Echo, {
+      async spread(_, call) {
+        if (calls.push(call) === READERS)
+          sendToAll().then(
+            () => all.resolve(),
+            (error: unknown) => all.reject(error),
+          );
+        await all.promise;
+      },
+    });
+    const sendToAll = async (): Promise<void> => {
+      for (let i = 1; i <= MESSAGES; i++) {
+        const { memory } = calls[i % READERS] as ServerStream<pb.RangeRequest, pb.RangeResponse | Encoded>;
+        const message = framed(Echo.methods.spread.response, messageOf(i, MIB / 2), (bytes) => memory.allocate(bytes));
+        for (let more = 1; more < READERS; more++) memory.share(message);
+        for (const call of calls) call.send(new Encoded(message));
+        for (const call of calls) await call.writable();
+      }
+    };
+    const { port } = await server.listen({ host: '127.0.0.1', port: 0 });
+    const channels = Array.from({ length: READERS }, () => createChannel(`127.0.0.1:${port}`, { env }));
+    t.after(async () => {
+      for (const channel of channels) channel.close();
+      await server.close({ graceMs: 0 });
+    });
+    const read = async (channel: Channel, reader: number): Promise<void> => {
+      const call = channel.stream(Echo.methods.spread);
+      call.send(echoRequest(MESSAGES));
+      call.finish();
+      let received = 0;
+      for await (const { kvs } of call.responses) {
+        const { value } = kvs[0] as { value: Uint8Array };
+        assert.ok(Buffer.alloc(MIB / 2, ++received).equals(value), `message ${received} is intact at reader ${reader}`);
+        if (received % (8 * (reader + 1)) === 0) await env.timers.sleep(5 * reader);
+      }
+      assert.equal(received, MESSAGES);
+    };
+    await Promise.all(channels.map(read));
+    assert.ok(seen.size > 0 && seen.size <= 20, `${MESSAGES} messages used ${seen.size} buffers`);
   });
-  const sendToAll = async (): Promise<void> => {
-    for (let i = 1; i <= MESSAGES; i++) {
-      const { memory } = calls[i % READERS] as ServerStream<pb.RangeRequest, pb.RangeResponse | Encoded>;
-      const message = framed(Echo.methods.spread.response, messageOf(i, MIB / 2), (bytes) => memory.allocate(bytes));
-      for (let more = 1; more < READERS; more++) memory.share(message);
-      for (const call of calls) call.send(new Encoded(message));
-      for (const call of calls) await call.writable();
-    }
-  };
-  const { port } = await server.listen({ host: '127.0.0.1', port: 0 });
-  const channels = Array.from({ length: READERS }, () => createChannel(`127.0.0.1:${port}`, { env }));
-  t.after(async () => {
-    for (const channel of channels) channel.close();
-    await server.close({ graceMs: 0 });
-  });
-  const read = async (channel: Channel, reader: number): Promise<void> => {
-    const call = channel.stream(Echo.methods.spread);
-    call.send(echoRequest(MESSAGES));
-    call.finish();
-    let received = 0;
-    for await (const { kvs } of call.responses) {
-      const { value } = kvs[0] as { value: Uint8Array };
-      assert.ok(Buffer.alloc(MIB / 2, ++received).equals(value), `message ${received} is intact at reader ${reader}`);
-      if (received % (8 * (reader + 1)) === 0) await env.timers.sleep(5 * reader);
-    }
-    assert.equal(received, MESSAGES);
-  };
-  await Promise.all(channels.map(read));
-  assert.ok(seen.size > 0 && seen.size <= 20, `${MESSAGES} messages used ${seen.size} buffers`);
-});
 
 test('streams with the same id share one set of frames, and all buffers return to the pool', () => {
   const buffers = new BufferPool();

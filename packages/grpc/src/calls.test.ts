@@ -1,4 +1,4 @@
-// Tests all four kinds of call and every way in which they can end, both over a connection and in process.
+// Tests all four kinds of call and every way in which they can end, over a connection and without one.
 import assert from 'node:assert/strict';
 import { type TestContext, test as testOnce } from 'node:test';
 import { mvccpb } from '@distrokv/proto';

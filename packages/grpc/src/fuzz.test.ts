@@ -10,9 +10,10 @@ import { MessageBuffer, decodeRequest, frame } from './wire/framing.ts';
 import { percentDecode, percentEncode, statusOf } from './wire/trailers.ts';
 import { parseTimeout } from './wire/timeout.ts';
 
+const isSampled = process.env['DISTROKV_TEST_TIER'] === 'default';
 const SEED = Number(process.env['DISTROKV_TEST_SEED'] ?? 1);
 const SCALE = Number(process.env['DISTROKV_TEST_SCALE'] ?? 1);
-const INPUTS = 25_000 * SCALE;
+const INPUTS = (isSampled ? 5000 : 25_000) * SCALE;
 const MAX_BYTES = 4000;
 
 function splitRandomly(random: Random, bytes: Uint8Array): Uint8Array[] {

@@ -1,4 +1,4 @@
-// Runs the seeded fuzzers of test-support/fuzz.ts for a few seconds each, and fuzzes the HPACK decoder on its own.
+// Runs the seeded fuzzers of test-support/fuzz.ts, and fuzzes the HPACK decoder on its own.
 // DISTROKV_TEST_SCALE multiplies the number of inputs, and DISTROKV_TEST_SEED selects another seed.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -9,7 +9,8 @@ import { HpackDecoder } from './hpack-decoder.ts';
 import { HpackEncoder } from './hpack-encoder.ts';
 import { fuzzFrames, fuzzPipe } from './test-support/fuzz.ts';
 
-const scale = Number(process.env['DISTROKV_TEST_SCALE'] ?? 1);
+const isSampled = process.env['DISTROKV_TEST_TIER'] === 'default';
+const scale = (isSampled ? 0.15 : 1) * Number(process.env['DISTROKV_TEST_SCALE'] ?? 1);
 const seed = Number(process.env['DISTROKV_TEST_SEED'] ?? 1);
 const inputs = Math.round(15_000 * scale);
 const hpackInputs = Math.round(35_000 * scale);
@@ -20,16 +21,18 @@ const hpackInputs = Math.round(35_000 * scale);
 const regressionSeeds = [20_261_184_784_472, 777_003_188];
 const conversations = Math.round(40 * scale);
 
-test(`${inputs} mutated connections cause no exception, loop, partial frame or excess output (seed ${seed})`, (t) => {
-  const counts = fuzzFrames(seed, inputs);
-  t.diagnostic(JSON.stringify({ ...counts, connectionErrors: Object.fromEntries(counts.connectionErrors) }));
-  for (const counter of ['headers', 'data', 'trailers', 'resets', 'streamErrors'] as const) {
-    assert.ok(counts[counter] > inputs / 1000, `${counter}: ${counts[counter]}`);
-  }
-  for (const code of [ErrorCode.protocolError, ErrorCode.compressionError, ErrorCode.frameSizeError, ErrorCode.flowControlError]) {
-    assert.ok((counts.connectionErrors.get(code) ?? 0) > inputs / 10_000, `code ${code}`);
-  }
-});
+// A sample of the inputs would miss the rare error codes.
+if (!isSampled)
+  test(`${inputs} mutated connections cause no exception, loop, partial frame or excess output (seed ${seed})`, (t) => {
+    const counts = fuzzFrames(seed, inputs);
+    t.diagnostic(JSON.stringify({ ...counts, connectionErrors: Object.fromEntries(counts.connectionErrors) }));
+    for (const counter of ['headers', 'data', 'trailers', 'resets', 'streamErrors'] as const) {
+      assert.ok(counts[counter] > inputs / 1000, `${counter}: ${counts[counter]}`);
+    }
+    for (const code of [ErrorCode.protocolError, ErrorCode.compressionError, ErrorCode.frameSizeError, ErrorCode.flowControlError]) {
+      assert.ok((counts.connectionErrors.get(code) ?? 0) > inputs / 10_000, `code ${code}`);
+    }
+  });
 
 test(`${hpackInputs} mutated field blocks decode within the limits or fail with COMPRESSION_ERROR (seed ${seed})`, () => {
   const random = seededRandom(seed);

@@ -6,8 +6,9 @@ import { type Random, seededRandom } from '@distrokv/base';
 import { StoreFixture } from './test-support/fixture.ts';
 import { Model } from './test-support/model.ts';
 import { compare, del, put, range, show, txn } from './test-support/requests.ts';
+import { isSampled, isSoak } from './test-support/tier.ts';
 
-const SEEDS = Number(process.env['DISTROKV_TEST_SEEDS'] ?? (process.env['DISTROKV_TEST_TIER'] === 'default' ? 4 : 12));
+const SEEDS = Number(process.env['DISTROKV_TEST_SEEDS'] ?? (isSoak ? 12 : isSampled ? 2 : 6));
 const FIRST_SEED = Number(process.env['DISTROKV_TEST_SEED'] ?? 1);
 const STEPS = 400;
 

@@ -11,6 +11,7 @@ import * as proto from './index.ts';
 import type { MessageType, Service } from './message.ts';
 import { loadRoot, MessageGenerator, messageTypes } from './test-support/random-message.ts';
 
+const isSampled = process.env['DISTROKV_TEST_TIER'] === 'default';
 const SEED = Number(process.env['DISTROKV_TEST_SEED'] ?? 1);
 const SCALE = Number(process.env['DISTROKV_TEST_SCALE'] ?? 1);
 
@@ -89,7 +90,7 @@ test('every message round-trips through @bufbuild/protobuf', () => {
     const ours = byName.get(name) as MessageType<unknown>;
     const theirs = registry.getMessage(name) as DescMessage;
     const maker = new MessageGenerator(seededRandom(SEED * 5000 + i));
-    for (let n = 0; n < 20 * SCALE; n++) {
+    for (let n = 0; n < (isSampled ? 4 : 20) * SCALE; n++) {
       const message = ours.create(maker.message(type).ours);
       const bytes = ours.encode(message);
       const reencoded = toBinary(theirs, fromBinary(theirs, bytes));

@@ -3,11 +3,15 @@ import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 
-test('the generated code is up to date with the .proto files', () => {
-  const generator = fileURLToPath(new URL('../generator/main.mjs', import.meta.url));
-  const { status, stderr } = spawnSync(process.execPath, [generator, '--check'], { encoding: 'utf8' });
-  assert.equal(status, 0, stderr);
-});
+const isSampled = process.env['DISTROKV_TEST_TIER'] === 'default';
+
+// Formatting the output takes the generator several seconds.
+if (!isSampled)
+  test('the generated code is up to date with the .proto files', () => {
+    const generator = fileURLToPath(new URL('../generator/main.mjs', import.meta.url));
+    const { status, stderr } = spawnSync(process.execPath, [generator, '--check'], { encoding: 'utf8' });
+    assert.equal(status, 0, stderr);
+  });
 
 test('a method can use a message from another file', async () => {
   const { parseProto } = await import(new URL('../generator/parse.mjs', import.meta.url).href);

@@ -5,7 +5,8 @@ import { test } from 'node:test';
 import { runChaos } from './test-support/chaos.ts';
 import type { ChaosReport } from './test-support/chaos.ts';
 
-const seeds = Number(process.env['RAFT_SEEDS'] ?? 150);
+const isSampled = process.env['DISTROKV_TEST_TIER'] === 'default';
+const seeds = Number(process.env['RAFT_SEEDS'] ?? (isSampled ? 20 : 150));
 const firstSeed = Number(process.env['RAFT_FIRST_SEED'] ?? process.env['DISTROKV_TEST_SEED'] ?? 1);
 const eventsPerMember = 1000;
 

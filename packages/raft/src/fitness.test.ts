@@ -6,6 +6,8 @@ import { FIT } from './fitness.ts';
 import type { Problem } from './messages.ts';
 import { Cluster, ELECTION_TICKS, type TestNode } from './test-support/cluster.ts';
 
+const isSampled = process.env['DISTROKV_TEST_TIER'] === 'default';
+
 type Failure = 'hung-disk' | 'starved' | 'stuck-applier' | 'cut-off';
 const PROBLEM_OF: Readonly<Record<Failure, Problem>> = {
   'hung-disk': 'stalled-disk',
@@ -100,7 +102,7 @@ function subsetsOf(size: number): number[][] {
 
 for (const failure of Object.keys(PROBLEM_OF) as Failure[])
   test(`a minority steps aside and gives up leadership, a majority does neither, and all return: ${failure}`, () => {
-    for (const size of [3, 5])
+    for (const size of isSampled ? [3] : [3, 5])
       for (const failed of subsetsOf(size)) {
         const which = `${failed.join()} of ${size}`;
         const gray = new GrayCluster(size);

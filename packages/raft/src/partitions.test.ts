@@ -8,6 +8,8 @@ import { seededRandom } from '@distrokv/base';
 import { Cluster, ELECTION_TICKS } from './test-support/cluster.ts';
 import type { TestNode } from './test-support/cluster.ts';
 
+const isSampled = process.env['DISTROKV_TEST_TIER'] === 'default';
+
 /**
  * A leader must emerge within this many ticks. The old leader steps down after one election timeout, and the election
  * timers expire within two more.
@@ -120,7 +122,9 @@ function trials(size: number, graphs: readonly number[], directed: boolean, seed
   );
 }
 
-const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
+/** A plain `npm test` takes every ninth of the 1,024 graphs of five members. */
+const upTo = (count: number): number[] =>
+  Array.from({ length: count }, (_, i) => i).filter((i) => !isSampled || count < 1000 || i % 9 === 0);
 
 const cases = [
   { what: 'every graph of 3 members', trials: trials(3, upTo(1 << 3), false, 20) },

@@ -14,11 +14,12 @@ import { test } from 'node:test';
 import { defined, messageOf, seededRandom } from '@distrokv/base';
 import { COMMANDS } from './test-support/io-faults/commands.ts';
 import { type Run, runsOf } from './test-support/io-faults/runs.ts';
+import { isSoak } from './test-support/tier.ts';
 
 const SEED = Number(process.env['DISTROKV_TEST_SEED'] ?? 1);
 const SCALE = Number(process.env['DISTROKV_TEST_SCALE'] ?? 1);
 const FILTER = process.env['DISTROKV_TEST_SWEEP'];
-const RANDOM_RUNS = 4;
+const RANDOM_RUNS = isSoak ? 4 : 2;
 const MAX_SHOWN_FAILURES = 10;
 
 /** For each pattern, the first runs that match. These have failed before. */
@@ -40,8 +41,7 @@ function sampleOf(all: readonly Run[]): Run[] {
   return [...ALWAYS.flatMap((pattern) => all.filter(({ name }) => pattern.test(name)).slice(0, 4)), ...picked];
 }
 
-// Three members take too long for the default tier.
-for (const command of COMMANDS.filter(({ hasPeers }) => !hasPeers || process.env['DISTROKV_TEST_TIER'] !== 'default'))
+for (const command of COMMANDS)
   test(`no I/O fault hangs or loses anything: ${command.name}`, async (t) => {
     const all = await runsOf(command);
     const runs = sampleOf(all);

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { deferred } from '@distrokv/base';
 import { createSelfSignedCertificate } from './certificates/self-signed.ts';
 import { nodeNetwork } from './net.ts';
 
@@ -38,12 +39,13 @@ test('each client of a Unix socket has an address of its own', async (t) => {
   t.after(() => rm(directory, { recursive: true }));
   const address = { host: `unix:${join(directory, 'clients.sock')}`, port: 0 };
   const remotes: string[] = [];
+  const accepted = deferred<void>();
   const listener = await nodeNetwork.listen(address, (socket) => {
-    remotes.push(socket.remote);
+    if (remotes.push(socket.remote) === 2) accepted.resolve();
     socket.destroy();
   });
   for (let i = 0; i < 2; i++) (await nodeNetwork.connect(address)).destroy();
-  while (remotes.length < 2) await sleep(10);
+  await accepted.promise;
   await listener.close();
   assert.notEqual(remotes[0], remotes[1]);
 });

@@ -17,8 +17,9 @@ import { compare, del, put, range, txn } from '../test-support/requests.ts';
 import { RecordingSink, checkHistory, watch } from '../test-support/watching.ts';
 import { partsOf } from '../txn-parts.ts';
 import { encodeCommand } from './command.ts';
+import { isSoak, slowTest } from '../test-support/tier.ts';
 
-const SEEDS = Number(process.env['DISTROKV_TEST_SEEDS'] ?? (process.env['DISTROKV_TEST_TIER'] === 'default' ? 3 : 12));
+const SEEDS = Number(process.env['DISTROKV_TEST_SEEDS'] ?? (isSoak ? 12 : 3));
 const FOLDERS = ['a', 'b', 'c', 'd'];
 
 afterEach(() => forceYields(undefined));
@@ -177,7 +178,7 @@ function textOf(field: unknown): unknown {
   return typeof field === 'bigint' ? String(field) : field;
 }
 
-test('deferring deletes, postponing ranges and validating scans change nothing that can be observed', async (t) => {
+slowTest('deferring deletes, postponing ranges and validating scans change nothing that can be observed', async (t) => {
   const totals = { deferred: 0, overtaking: 0, postponed: 0, scanned: 0 };
   for (let seed = 1; seed <= SEEDS; seed++) {
     const random = seededRandom(seed);

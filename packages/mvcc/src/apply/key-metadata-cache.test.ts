@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { type Random, revision, seededRandom } from '@distrokv/base';
 import { KeyMetadataCache, NOT_CACHED } from './key-metadata-cache.ts';
 import { RecordHead } from '../storage/record.ts';
+import { isSoak } from '../test-support/tier.ts';
 
 interface Metadata {
   readonly createRevision: number;
@@ -53,8 +54,9 @@ for (const [bytes, first] of [
     const cache = new KeyMetadataCache(bytes, first);
     const model = new Map<string, Metadata>();
     const added = new Set<string>();
+    const rounds = isSoak ? 20_000 : 5000;
     let hits = 0;
-    for (let i = 0; i < 20_000; i++) {
+    for (let i = 0; i < rounds; i++) {
       const key = keyOf(random);
       const name = Buffer.from(key).toString('hex');
       const found = lookup(cache, key);
@@ -86,7 +88,7 @@ for (const [bytes, first] of [
       added.add(name);
       if (key.length <= 1024) assert.deepEqual(lookup(cache, key), next, 'a key that was just written is cached');
     }
-    assert.ok(hits > 2000, `${hits} of 20,000`);
+    assert.ok(hits > rounds / 10, `${hits} of ${rounds}`);
   });
 }
 

@@ -14,6 +14,7 @@ import { type Steps, type Work, isSteps } from '../steps.ts';
 import { Store } from '../store.ts';
 import { del, put, range, txn } from '../test-support/requests.ts';
 import { RecordingSink, watch } from '../test-support/watching.ts';
+import { isSampled } from '../test-support/tier.ts';
 
 const MEMTABLE_BYTES = 16 << 10;
 const KEYS = 400;
@@ -46,8 +47,12 @@ async function fill(): Promise<MemoryEnv> {
   return env;
 }
 
-const template = await fill();
-const filled = (): Promise<Replica> => open(createMemoryEnv({ seed: 1, fs: template.fs.crash('kept', template.random) }));
+let template: MemoryEnv | undefined;
+
+async function filled(): Promise<Replica> {
+  template ??= await fill();
+  return open(createMemoryEnv({ seed: 1, fs: template.fs.crash('kept', template.random) }));
+}
 
 async function finish<T>(work: Work<T>, betweenSteps: () => Promise<void> | void = () => {}): Promise<T> {
   if (!isSteps(work)) return work;
@@ -91,7 +96,7 @@ const entries: Readonly<Record<string, readonly Command[]>> = {
   'an entry of puts with ignore_value': rewrites.map((request) => ({ kind: 'put', request })),
 };
 
-for (const [name, entry] of Object.entries(entries)) {
+for (const [name, entry] of Object.entries(entries).slice(0, isSampled ? 1 : undefined)) {
   test(`${name} needs only a few memtables and gives the same store as without spilling, even after a crash midway`, async () => {
     const unspilled = await filled();
     const before = await contentsOf(unspilled);

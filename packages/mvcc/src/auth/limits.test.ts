@@ -7,6 +7,7 @@ import { ApiError } from '../api-errors.ts';
 import { StoreFixture } from '../test-support/fixture.ts';
 import type { AuthChange } from './commands.ts';
 import { checkAuthChange } from './limits.ts';
+import { slowTest } from '../test-support/tier.ts';
 
 const addRole = (name: string): AuthChange => ({ method: 'roleAdd', request: { name } });
 const addUser = (name: string, hashBytes = 60): AuthChange => ({
@@ -51,7 +52,7 @@ test('names and hashes are limited in bytes, and the error names the limit', asy
   await assert.rejects(submit(f, change), /a password hash has at most 1024 bytes/);
 });
 
-test('small changes cannot grow one role, or all roles, past the limits, and deleting a role frees capacity', async () => {
+slowTest('small changes cannot grow one role, or all roles, past the limits, and deleting a role frees capacity', async () => {
   const f = await StoreFixture.open();
   const key = (i: number): string => String(i).padEnd(1_040_000);
   for (const role of ['a', 'b', 'c', 'd', 'e']) await submit(f, addRole(role));

@@ -7,6 +7,7 @@ import { BorrowedTxn } from './compare-and-swap.ts';
 import { isSteps, runSteps } from '../steps.ts';
 import { StoreFixture } from '../test-support/fixture.ts';
 import { compare, del, put, range, txn } from '../test-support/requests.ts';
+import { isSampled, isSoak } from '../test-support/tier.ts';
 
 const FIELDS = ['version', 'create', 'mod'] as const;
 
@@ -23,12 +24,13 @@ function parseFastPath(bytes: Uint8Array): BorrowedTxn | undefined {
 
 test('any mutated request that the fast path accepts decodes to the same compare-and-swap', () => {
   const random = seededRandom(1);
+  const rounds = isSoak ? 50_000 : isSampled ? 2000 : 10_000;
   let accepted = 0;
-  for (let i = 0; i < 50_000; i++) {
+  for (let i = 0; i < rounds; i++) {
     const lease = random.chance(0.3) ? 0n : Buffer.from(random.bytes(8)).readBigUInt64BE() >> BigInt(random.between(1, 63));
     const encoded = pb.TxnRequest.encode(swap(random, 'k'.repeat(random.between(1, 200)), random.below(2 ** random.below(32)), lease));
     assert.ok(parseFastPath(encoded), 'the request qualifies for the fast path');
-    const bytes = Uint8Array.from(random.chance(0.2) ? encoded.subarray(0, random.below(encoded.length)) : encoded);
+    const bytes = new Uint8Array(random.chance(0.2) ? encoded.subarray(0, random.below(encoded.length)) : encoded);
     for (let n = random.below(3); n > 0; n--) bytes[random.below(bytes.length)] = random.chance(0.5) ? random.below(50) : random.below(256);
     const fast = parseFastPath(bytes);
     if (fast === undefined) continue;
@@ -49,7 +51,7 @@ test('any mutated request that the fast path accepts decodes to the same compare
     );
     assert.ok(Buffer.from(pb.TxnRequest.encode(fast)).equals(pb.TxnRequest.encode(expectedRequest)), `the view of round ${i}`);
   }
-  assert.ok(accepted > 15_000 && accepted < 45_000, `${accepted}`);
+  assert.ok(accepted > 0.3 * rounds && accepted < 0.9 * rounds, `${accepted}`);
 });
 
 test('a transaction of any other shape does not qualify for the fast path', () => {
@@ -81,7 +83,8 @@ test('the fast path gives the same responses, counters and state as the general 
   const [fast, general] = [await StoreFixture.open(), await StoreFixture.open()];
   for (const each of [fast, general]) await each.grant(1n, 1000);
   const outcomes = { swapped: 0, failed: 0 };
-  for (let i = 0; i < 1500; i++) {
+  const rounds = isSampled ? 300 : 1500;
+  for (let i = 0; i < rounds; i++) {
     const key = `key ${random.below(4)}`.padEnd(random.chance(0.5) ? 120 : 0);
     const [now] = fast.range(range(key)).kvs;
     const request = swap(
@@ -109,7 +112,7 @@ test('the fast path gives the same responses, counters and state as the general 
       if (other === 6) await each.crashAndRecover();
     }
   }
-  assert.ok(outcomes.swapped > 300 && outcomes.failed > 300, JSON.stringify(outcomes));
+  assert.ok(outcomes.swapped > rounds / 5 && outcomes.failed > rounds / 5, JSON.stringify(outcomes));
   assert.deepEqual(runSteps(fast.store.reads.hash(0)), runSteps(general.store.reads.hash(0)));
   assert.equal(fast.store.counts.txns, general.store.counts.txns);
 });

@@ -11,6 +11,7 @@ import { keyspacesOf, storeKeyspaces } from '../storage/keyspaces.ts';
 import { type Steps, runSteps } from '../steps.ts';
 import { Store } from '../store.ts';
 import { del, put, txn } from '../test-support/requests.ts';
+import { isSampled, isSoak } from '../test-support/tier.ts';
 
 /** Computes the hash sequentially, with one lookup per change. */
 function referenceHash(engine: Engine, from: number, to: number): number {
@@ -46,9 +47,15 @@ async function applyRandomEntry(store: Store, index: number, random: Random): Pr
 }
 
 test('the combined hash equals the sequential hash', async () => {
-  for (let seed = 1; seed <= 8; seed++) {
+  for (let seed = 1; seed <= (isSoak ? 8 : 2); seed++) {
     const random = seededRandom(seed);
-    const engine = await openEngine({ env: createMemoryEnv({ seed }), directory: '/db', keyspaces: storeKeyspaces, wal: 'none' });
+    const engine = await openEngine({
+      env: createMemoryEnv({ seed }),
+      directory: '/db',
+      keyspaces: storeKeyspaces,
+      wal: 'none',
+      memtableBytes: 1 << 20,
+    });
     const store = new Store(engine);
     for (let index = 1; index <= 300; index++) {
       await applyRandomEntry(store, index, random);
@@ -57,7 +64,7 @@ test('the combined hash equals the sequential hash', async () => {
     }
     const { kv } = keyspacesOf(engine);
     const { compactRevision: from, revision } = store.state;
-    for (const changesPerPass of [1, 7, 100, 1 << 20]) {
+    for (const changesPerPass of isSampled ? [7, 1 << 20] : [1, 7, 100, 1 << 20]) {
       for (const to of [revision, random.between(Math.max(1, from), revision), Math.max(1, from)]) {
         const steps: Steps<number> = hashStore(kv, new History(keyspacesOf(engine)), { from, to, changesPerPass });
         assert.equal(
@@ -72,7 +79,13 @@ test('the combined hash equals the sequential hash', async () => {
 });
 
 test('the hash is correct for a transaction whose deletes overlap and span many history records', async () => {
-  const engine = await openEngine({ env: createMemoryEnv({ seed: 1 }), directory: '/db', keyspaces: storeKeyspaces, wal: 'none' });
+  const engine = await openEngine({
+    env: createMemoryEnv({ seed: 1 }),
+    directory: '/db',
+    keyspaces: storeKeyspaces,
+    wal: 'none',
+    memtableBytes: 1 << 20,
+  });
   const store = new Store(engine);
   for (let i = 0; i < 500; i++) store.apply({ kind: 'put', request: put(`k${i}`.padEnd(i % 7 === 0 ? 5000 : 100, '.'), 'v') });
   const ops = [put('z', 'v'), del('k3', { end: 'k4' }), del('k2', { end: 'k6' }), put('a', 'v'), del('k', { end: 'l' }), put('m', 'v')];

@@ -7,6 +7,7 @@ import { runSteps } from '../steps.ts';
 import { StoreFixture } from '../test-support/fixture.ts';
 import { del, put } from '../test-support/requests.ts';
 import type { UsageByFolder, UsageQuery } from './prefix-usage.ts';
+import { isSampled, slowTest } from '../test-support/tier.ts';
 
 type Sizes = readonly [keys: number, liveBytes: number, historyBytes: number];
 
@@ -65,7 +66,7 @@ function randomKey(random: Random): string {
   return each(random.between(1, 6), () => 'ab/'[random.below(3)]).join('');
 }
 
-for (const seed of [1, 2, 3])
+for (const seed of isSampled ? [1] : [1, 2, 3])
   test(`a small store is measured exactly, through flushes, deletes and history compactions (seed ${seed})`, async () => {
     const random = seededRandom(seed);
     const written = new Written(await StoreFixture.open(seed));
@@ -117,7 +118,7 @@ test('folders are ordered by size, follow the delimiter, and are limited to the 
 /** An eighth of the real budget, so that small stores are estimated. The errors are about three times the real ones. */
 const SMALL_BUDGET = { surveyBlocks: 128 };
 
-test('on an aged store, large folders are estimated closely from few blocks, and small ones are exact', async () => {
+slowTest('on an aged store, large folders are estimated closely from few blocks, and small ones are exact', async () => {
   const random = seededRandom(1);
   const written = new Written(await StoreFixture.open(1, {}, 1 << 20));
   const { f } = written;
@@ -161,7 +162,7 @@ test('on an aged store, large folders are estimated closely from few blocks, and
   assert.ok(usage.total.liveEstimated);
 });
 
-test('very many folders and keys in no folder are estimated as a whole, and a large folder among them is found', async () => {
+slowTest('very many folders and keys in no folder are estimated as a whole, and a large folder among them is found', async () => {
   const written = new Written(await StoreFixture.open(1, {}, 1 << 20));
   await written.write(each(20_000, (i) => [i % 2 === 0 ? `u${i}/x` : `u${i}`, 200]));
   await written.write(each(1000, (i) => [`u5-large/${i}`, 400]));

@@ -6,6 +6,7 @@ import { etcdserverpb as pb } from '@distrokv/proto';
 import type { Command } from '../commands/table.ts';
 import { StoreFixture } from '../test-support/fixture.ts';
 import { type RangeFields, del, put, range } from '../test-support/requests.ts';
+import { isSoak, slowTest } from '../test-support/tier.ts';
 
 const keyOf = (n: number): string => `k/${String(n).padStart(5, '0')}`;
 const all = (fields: RangeFields = {}): pb.RangeRequest => range('k/', { end: 'k0', ...fields });
@@ -40,7 +41,7 @@ test('after a few writes, a count or a first page does not scan the range again'
   }
 });
 
-test('a range that overlaps a counted one is scanned only at its ends', async () => {
+slowTest('a range that overlaps a counted one is scanned only at its ends', async () => {
   const f = await storeWith(20_000);
   assert.ok(measure(f, range(keyOf(100), { end: 'k0', countOnly: true })).steps > 70);
   await f.del(del(keyOf(15_000)));
@@ -55,7 +56,7 @@ test('a range that overlaps a counted one is scanned only at its ends', async ()
   }
 });
 
-test('concurrent first pages of overlapping ranges share the work of counting', async () => {
+slowTest('concurrent first pages of overlapping ranges share the work of counting', async () => {
   const f = await storeWith(20_000);
   let reads = Array.from({ length: 20 }, (_, i) => ({ from: 500 * i, read: f.rangeSteps(range(keyOf(500 * i), { end: 'k0', limit: 1 })) }));
   let steps = 0;
@@ -87,7 +88,7 @@ test('the head of a queue is found without passing the deleted keys around it ag
   }
 });
 
-test('paging backward through a range costs about as much as paging forward', async () => {
+slowTest('paging backward through a range costs about as much as paging forward', async () => {
   const stepsToList = async (isDescending: boolean): Promise<number> => {
     const f = await storeWith(10_000);
     let [request, total] = [all({ limit: 500, ...(isDescending && DESCEND) }), 0];
@@ -148,7 +149,7 @@ async function changeRandomly(f: StoreFixture, random: Random): Promise<void> {
   else if (revision > compactRevision) await f.compact(Math.max(compactRevision + 1, revision - random.below(4)));
 }
 
-for (const seed of [1, 2, 3])
+for (const seed of isSoak ? [1, 2, 3] : [1])
   test(`responses are exact across writes, past revisions and history compaction (seed ${seed})`, async () => {
     const random = seededRandom(seed);
     const f = await storeWith(1500, seed);

@@ -6,8 +6,9 @@ import { createMemoryEnv } from '@distrokv/env';
 import { openEngine } from '@distrokv/lsm';
 import { History, changesIn } from './history.ts';
 import { keyspacesOf, storeKeyspaces } from './keyspaces.ts';
+import { isSampled, isSoak } from '../test-support/tier.ts';
 
-const SEEDS = Number(process.env['DISTROKV_TEST_SEEDS'] ?? (process.env['DISTROKV_TEST_TIER'] === 'default' ? 3 : 8));
+const SEEDS = Number(process.env['DISTROKV_TEST_SEEDS'] ?? (isSoak ? 8 : isSampled ? 1 : 3));
 const FIRST_SEED = Number(process.env['DISTROKV_TEST_SEED'] ?? 1);
 
 async function openSpaces(

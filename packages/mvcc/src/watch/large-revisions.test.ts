@@ -12,6 +12,7 @@ import { del, put, txn } from '../test-support/requests.ts';
 import { RecordingSink, showEvent, watch } from '../test-support/watching.ts';
 import { type EventBatch, eventBytes } from './event-batch.ts';
 import type { StreamableRevision, Watcher } from './watcher.ts';
+import { isSampled, isSoak, slowTest } from '../test-support/tier.ts';
 
 const LARGE = 'x'.repeat(300_000);
 const KEYS = Array.from({ length: 30 }, (_, i) => `k${String(i).padStart(2, '0')}`);
@@ -20,6 +21,8 @@ const KEYS = Array.from({ length: 30 }, (_, i) => `k${String(i).padStart(2, '0')
  * large event.
  */
 const [ENTRY_BYTES, SLICE_BYTES, RESPONSE_BYTES] = [4.6e6, 1.7e6, 1.1e6];
+/** With the fixture's default, every large value would cause a flush and an LSM compaction. */
+const MEMTABLE_BYTES = 4 << 20;
 const all = keyRange(utf8('k'), utf8('l'));
 
 const shape = ({ type, kv, prevKv }: mvccpb.Event): unknown[] => [
@@ -122,7 +125,7 @@ test('a revision above the size limit is streamed in small parts, which the watc
   for (const sink of sinks) assert.deepEqual(sink.all.map(showEvent), [`${first.revision + 1} put k15=later`]);
 });
 
-test('a streamed revision outlasts history compactions, and its changes go with the first one after its release', async () => {
+slowTest('a streamed revision outlasts history compactions, and its changes go with the first one after its release', async () => {
   const f = await StoreFixture.open(1, { answerBytes: 1 << 20 });
   const { watches, keys } = f.store;
   const names = Array.from({ length: 3000 }, (_, i) => `k${1000 + i}`);
@@ -151,7 +154,7 @@ test('a streamed revision outlasts history compactions, and its changes go with 
 });
 
 for (const Sink of [RecordingSink, StreamingSink])
-  for (const stepsBefore of [undefined, 0, 1, 3] as const)
+  for (const stepsBefore of isSampled ? [undefined] : [undefined, 0, 1, 3])
     test(`a current watcher of a ${Sink.name} gets a large revision that is compacted after ${stepsBefore ?? 'no'} steps`, async () => {
       const f = await filled();
       const { watches, keys } = f.store;
@@ -199,8 +202,8 @@ for (const Sink of [RecordingSink, StreamingSink])
       assert.ok(f.store.sizeBytes < LARGE.length, `${f.store.sizeBytes} bytes are kept`);
     });
 
-test('the events of one revision for many groups are read a few groups at a time', async () => {
-  const f = await StoreFixture.open();
+slowTest('the events of one revision for many groups are read a few groups at a time', async () => {
+  const f = await StoreFixture.open(1, {}, MEMTABLE_BYTES);
   const { watches } = f.store;
   const names = Array.from({ length: 80 }, (_, i) => `k${100 + i}`);
   for (const key of names) await f.put(put(key, LARGE));
@@ -213,7 +216,7 @@ test('the events of one revision for many groups are read a few groups at a time
 });
 
 test('changes that overflow the change buffer are read from the history', async () => {
-  const f = await StoreFixture.open();
+  const f = await StoreFixture.open(1, {}, MEMTABLE_BYTES);
   const { watches } = f.store;
   const [early, late] = [new RecordingSink(watches), new RecordingSink(watches)];
   const keys = Array.from({ length: 10_050 }, (_, i) => `k${i}`);
@@ -226,7 +229,7 @@ test('changes that overflow the change buffer are read from the history', async 
     early.all.map((event) => event.kv?.modRevision),
     keys.map((_, i) => i + 2),
   );
-  const g = await StoreFixture.open();
+  const g = await StoreFixture.open(1, {}, MEMTABLE_BYTES);
   for (const { request } of puts as { readonly request: pb.PutRequest }[]) {
     g.store.apply({ kind: 'put', request });
     if (request === puts[0]?.request) g.store.watches.create(watch(all), late);
@@ -236,10 +239,10 @@ test('changes that overflow the change buffer are read from the history', async 
   assert.equal(late.all.length, keys.length);
 });
 
-for (const seed of [1, 2])
-  test(`lagging watchers receive all events of large entries, atomically and in order (seed ${seed})`, async () => {
+for (const seed of isSoak ? [1, 2] : [1])
+  slowTest(`lagging watchers receive all events of large entries, atomically and in order (seed ${seed})`, async () => {
     const random = seededRandom(seed);
-    const f = await StoreFixture.open(seed);
+    const f = await StoreFixture.open(seed, {}, MEMTABLE_BYTES);
     const { watches } = f.store;
     const watchers = Array.from({ length: 8 }, (_, i) => {
       const options = watch(i % 3 === 0 ? keyRange(utf8('k'), utf8('k4')) : all, { prevKv: i % 2 === 0, startRevision: i * 20 });

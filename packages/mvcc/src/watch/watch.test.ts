@@ -8,9 +8,10 @@ import { compare, del, put, txn } from '../test-support/requests.ts';
 import { RecordingSink, SharedSink, checkHistory, showEvent, watch } from '../test-support/watching.ts';
 import { WatchGroups } from './group-registry.ts';
 import type { WatchGroup, WatchOptions, Watcher } from './watcher.ts';
+import { isSampled, isSoak } from '../test-support/tier.ts';
 
 const key = (text: string, end = ''): KeyRange => keyRange(utf8(text), utf8(end));
-const SEEDS = Number(process.env['DISTROKV_TEST_SEEDS'] ?? (process.env['DISTROKV_TEST_TIER'] === 'default' ? 4 : 12));
+const SEEDS = Number(process.env['DISTROKV_TEST_SEEDS'] ?? (isSoak ? 12 : isSampled ? 2 : 6));
 const FIRST_SEED = Number(process.env['DISTROKV_TEST_SEED'] ?? 1);
 
 function catchUp(f: StoreFixture): void {

@@ -7,15 +7,19 @@ import { CLAIMS, falseClaimOf } from '../test-support/claims.ts';
 import { SceneRunner } from '../test-support/scene-runner.ts';
 import { lessons } from './lessons.ts';
 
+const isSampled = process.env['DISTROKV_TEST_TIER'] === 'default';
+
 await preloadServer();
 
 for (const lesson of lessons) {
   const { name, question, description, answer } = lesson;
 
-  test(`the “${name}” lesson shows what its text claims`, async () => {
-    const claim = await falseClaimOf(lesson);
-    assert.equal(claim, undefined, `not shown: “${claim}”; run \`npx node packages/playground/dist/test-support/find-scene.js ${name}\``);
-  });
+  // A plain `npm test` plays only the first lessons.
+  if (!isSampled || lessons.indexOf(lesson) < 3)
+    test(`the “${name}” lesson shows what its text claims`, async () => {
+      const claim = await falseClaimOf(lesson);
+      assert.equal(claim, undefined, `not shown: “${claim}”; run \`npx node packages/playground/dist/test-support/find-scene.js ${name}\``);
+    });
 
   test(`the claims of “${name}” quote its text, and cover every sentence that names a member or a number`, () => {
     const quotations = Object.keys(CLAIMS[name]?.checks ?? {});

@@ -7,6 +7,8 @@ import type { Step } from './step.ts';
 import { tableSections } from './formats.ts';
 import { TOUR_SEED, stepsOf } from './tour.ts';
 
+const isSoak = process.env['DISTROKV_TEST_TIER'] === 'soak';
+
 await preloadServer();
 
 /** Returns the labels of a step's fields and the rows of its tables. Those of the traced write start with `*`. */
@@ -18,7 +20,7 @@ function linesOf({ figures }: Step): string[] {
   );
 }
 
-const SEEDS = 2 * Number(process.env['DISTROKV_TEST_SCALE'] ?? 1);
+const SEEDS = (isSoak ? 2 : 1) * Number(process.env['DISTROKV_TEST_SCALE'] ?? 1);
 
 for (let seed = TOUR_SEED; seed < TOUR_SEED + SEEDS; seed++) {
   test(`the steps follow one put from the socket until it is dropped (seed ${seed})`, async () => {

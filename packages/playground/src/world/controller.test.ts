@@ -9,6 +9,8 @@ import { simulationOptions } from '../scene.ts';
 import { SimulationController } from './controller.ts';
 import type { Update, Command } from './protocol.ts';
 
+const isSampled = process.env['DISTROKV_TEST_TIER'] === 'default';
+
 await preloadServer();
 
 /** A headless page. Its real-time clock advances by 1 ms on every read. */
@@ -76,35 +78,37 @@ function planWith(features: Plan['features'], ...faults: Fault[]): Plan {
   return { ...simulationOptions({ setting: { seed: 7, members: 3 }, faults: [] }).plan, durationMs: 2500, features, faults };
 }
 
-test('injecting a fault into a replay gives the same recording as a plan that contains it', async () => {
-  const [changed, planned] = [new Page(), new Page()];
-  const { player } = changed;
-  await changed.open({ plan: planWith(['auth'], killAt(600, 0), killAt(1800, 2)), hash: undefined });
-  const startMs = changed.updates.findLast((update) => update.kind === 'events')?.faultPhase?.fromMs ?? 0;
-  assert.ok(startMs > 1000, 'the setup delays the faults');
-  for (const outsideMs of [startMs - 1, startMs + 2501]) {
-    player.goTo(outsideMs);
-    assert.equal(player.isEditable, false);
-  }
-  const atMs = Math.ceil(startMs + 1500);
-  player.goTo(atMs);
-  await changed.playToEnd(() => player.inject(killAt(0, 1)));
-  await planned.open({ plan: planWith(['auth'], killAt(600, 0), killAt(atMs - startMs, 1)), hash: undefined });
-  assert.deepEqual(changed.contents, planned.contents);
-});
+if (!isSampled)
+  test('injecting a fault into a replay gives the same recording as a plan that contains it', async () => {
+    const [changed, planned] = [new Page(), new Page()];
+    const { player } = changed;
+    await changed.open({ plan: planWith(['auth'], killAt(600, 0), killAt(1800, 2)), hash: undefined });
+    const startMs = changed.updates.findLast((update) => update.kind === 'events')?.faultPhase?.fromMs ?? 0;
+    assert.ok(startMs > 1000, 'the setup delays the faults');
+    for (const outsideMs of [startMs - 1, startMs + 2501]) {
+      player.goTo(outsideMs);
+      assert.equal(player.isEditable, false);
+    }
+    const atMs = Math.ceil(startMs + 1500);
+    player.goTo(atMs);
+    await changed.playToEnd(() => player.inject(killAt(0, 1)));
+    await planned.open({ plan: planWith(['auth'], killAt(600, 0), killAt(atMs - startMs, 1)), hash: undefined });
+    assert.deepEqual(changed.contents, planned.contents);
+  });
 
-test('a file with stored events shows the same run as its plan, and explains why it accepts no faults', async () => {
-  const plan = planWith(['grpc'], killAt(1800, 0));
-  const { hash } = await runPlan(plan);
-  const [stored, simulated] = [new Page(), new Page()];
-  await stored.open(await recordingFileOf(plan, hash));
-  await simulated.open({ plan, hash });
-  assert.deepEqual(stored.contents, simulated.contents);
-  assert.deepEqual(stored.recording.viewAt(1, Infinity), simulated.recording.viewAt(1, Infinity));
-  assert.deepEqual(stored.player.checkResult, simulated.player.checkResult);
-  assert.equal(stored.player.isEditable, false);
-  assert.match(stored.player.readOnlyReason ?? '', /cannot run these features: grpc\./);
-});
+if (!isSampled)
+  test('a file with stored events shows the same run as its plan, and explains why it accepts no faults', async () => {
+    const plan = planWith(['grpc'], killAt(1800, 0));
+    const { hash } = await runPlan(plan);
+    const [stored, simulated] = [new Page(), new Page()];
+    await stored.open(await recordingFileOf(plan, hash));
+    await simulated.open({ plan, hash });
+    assert.deepEqual(stored.contents, simulated.contents);
+    assert.deepEqual(stored.recording.viewAt(1, Infinity), simulated.recording.viewAt(1, Infinity));
+    assert.deepEqual(stored.player.checkResult, simulated.player.checkResult);
+    assert.equal(stored.player.isEditable, false);
+    assert.match(stored.player.readOnlyReason ?? '', /cannot run these features: grpc\./);
+  });
 
 test('a different hash is reported, except for a file from before plans had features', async () => {
   const { features, ...plan } = planWith([]);

@@ -11,6 +11,7 @@ import { anonymousCall } from '../test-support/anonymous-call.ts';
 import { Replicas } from '../test-support/replicas.ts';
 import { type ServedKv, servedKv, serviceContext } from '../test-support/service-context.ts';
 import { type AdmissionContext, AdmissionController } from './controller.ts';
+import { slowTest } from '../test-support/tier.ts';
 
 /** A put takes about one millisecond of disk time. */
 const LOG_BYTES_PER_MS = 10;
@@ -47,7 +48,7 @@ async function startCluster(seed: number) {
 }
 
 for (const flooded of ['leader', 'follower'] as const)
-  test(`a flood on the ${flooded} delays neither quiet clients of any member nor lease renewals`, async () => {
+  slowTest(`a flood on the ${flooded} delays neither quiet clients of any member nor lease renewals`, async () => {
     const { replicas, put, ...members } = await startCluster(1);
     const { time } = replicas;
     let isRunning = true;

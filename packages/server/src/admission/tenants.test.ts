@@ -11,6 +11,7 @@ import { LEAST_MEMORY_BYTES } from '../common/memory-budget.ts';
 import { Members } from '../test-support/members.ts';
 import { ReadQueue } from './read-queue.ts';
 import { Sender } from './sender.ts';
+import { slowTest } from '../test-support/tier.ts';
 
 const { leaseGrant, leaseKeepAlive, leaseLeases, leaseRevoke, leaseTimeToLive } = pb.Lease.methods;
 const { deleteRange, put, range, rangeStream, txn } = pb.KV.methods;
@@ -126,7 +127,7 @@ test('renewals that a tenant has abandoned leave no debt', async (t) => {
   await fixture.call('a', range, { key: utf8('a/1') });
 });
 
-test("a tenant's leaked connections replace its idle ones, and its busy ones leave room for others", async (t) => {
+slowTest("a tenant's leaked connections replace its idle ones, and its busy ones leave room for others", async (t) => {
   const fixture = await Fixture.start(t, 100_000);
   const get = (user: User, channel: Channel): Promise<unknown> => fixture.call(user, range, { key: utf8(`${user}/1`) }, channel);
   const first = fixture.connect();
@@ -151,7 +152,7 @@ const rangeIn = (op: pb.ResponseOp | undefined): pb.RangeResponse | undefined =>
   op?.response?.case === 'responseRange' ? op.response.value : undefined;
 const putOp = (key: string): pb.RequestOp => ({ request: { case: 'requestPut', value: pb.PutRequest.create({ key: utf8(key) }) } });
 
-test('calls that wait for a large delete hold up no call that concerns other keys', async (t) => {
+slowTest('calls that wait for a large delete hold up no call that concerns other keys', async (t) => {
   const fixture = await Fixture.start(t, 100_000);
   const { members } = fixture;
   const { deletions } = members.machine('n1').store;
@@ -231,7 +232,7 @@ test("a tenant's reads and watches advance while its writes are throttled", asyn
   await members.waitFor(written);
 });
 
-test("a tenant's list of a few keys does not wait for its large lists", async (t) => {
+slowTest("a tenant's list of a few keys does not wait for its large lists", async (t) => {
   const fixture = await Fixture.start(t, 1000);
   const { members } = fixture;
   const { reads } = members.machine('n1').store;
@@ -328,7 +329,7 @@ test('every read with a large response is admitted', async (t) => {
   }
 });
 
-test("the long keys of a tenant's watches count toward its calls until the watches end", async (t) => {
+slowTest("the long keys of a tenant's watches count toward its calls until the watches end", async (t) => {
   const fixture = await Fixture.start(t, 1000);
   const stream = fixture.connect().stream(pb.Watch.methods.watch, fixture.as('a'));
   const responses = stream.responses[Symbol.asyncIterator]();

@@ -6,6 +6,7 @@ import { EMPTY, fromUtf8, utf8 } from '@distrokv/base';
 import { type Method, kvservice, type mvccpb, etcdserverpb as pb, usage } from '@distrokv/proto';
 import { LEAST_MEMORY_BYTES, budgetOf } from '../common/memory-budget.ts';
 import { Members } from '../test-support/members.ts';
+import { isSampled, isSoak, slowTest } from '../test-support/tier.ts';
 
 const { compact, deleteRange, put, txn } = pb.KV.methods;
 /** It exceeds a client's flow-control window, so that most of an unread response stays in the member. */
@@ -96,9 +97,11 @@ async function readLate<R>(
   assert.deepEqual(new Set(await members.waitFor(Promise.all(read))), new Set([true]));
 }
 
-for (const [name, operationOn] of Object.entries(OPERATIONS))
-  for (const [form, callOf] of Object.entries(FORMS)) {
-    if (callOf(operationOn(EMPTY)) === undefined) continue;
+for (const [i, [name, operationOn]] of Object.entries(OPERATIONS).entries())
+  for (const [j, [form, callOf]] of Object.entries(FORMS).entries()) {
+    // Every third combination includes each operation and each form.
+    const isSelected = isSoak || (isSampled ? i + j === 0 : (i + j) % 3 === 0);
+    if (!isSelected || callOf(operationOn(EMPTY)) === undefined) continue;
     test(`the large values that a ${name} returns ${form} are built at once, and count toward no share`, (t) =>
       readLate(
         t,
@@ -108,10 +111,11 @@ for (const [name, operationOn] of Object.entries(OPERATIONS))
       ));
   }
 
-test('the large values of the legacy API are read when the client is ready for them', (t) =>
+slowTest('the large values of the legacy API are read when the client is ready for them', (t) =>
   readLate(
     t,
     (key) => [kvservice.KVService.methods.get, { key: fromUtf8(key) }],
     ({ value }: kvservice.GetResponse) => [value],
     false,
-  ));
+  ),
+);

@@ -8,6 +8,7 @@ import { type Command, LogCommand, readPut } from '@distrokv/mvcc';
 import { keyspb, etcdserverpb as pb, quotapb } from '@distrokv/proto';
 import type { Sender } from './sender.ts';
 import { WriteQueues } from './write-queues.ts';
+import { slowTest } from '../test-support/tier.ts';
 
 const PUT: Command = { kind: 'put', request: pb.PutRequest.create({ key: utf8('k'), value: new Uint8Array(4000) }) };
 const TOO_MANY = { message: 'etcdserver: too many requests' };
@@ -101,7 +102,7 @@ test('busy flows get equal shares, however many writes each has sent', async () 
   assert.ok(Math.abs(large / small - 1) < 0.1, `${large} against ${small} writes per second`);
 });
 
-test('the window grows when the disk becomes slow, and shrinks again when it recovers', async () => {
+slowTest('the window grows when the disk becomes slow, and shrinks again when it recovers', async () => {
   const pipeline = new Pipeline(2, 0.2);
   pipeline.flood('flood', 500);
   pipeline.flood('quiet', 1);
@@ -212,7 +213,7 @@ test('the writes of many flows overdraw the memory by at most a quarter', async 
 });
 
 for (const isOneUser of [false, true])
-  test(`a fleet of ${isOneUser ? "one user's" : 'anonymous'} connections with one write each has a larger bound`, async () => {
+  slowTest(`a fleet of ${isOneUser ? "one user's" : 'anonymous'} connections with one write each has a larger bound`, async () => {
     for (const [count, refused] of [
       [4000, 0],
       [5000, 5000 - Math.floor((16 << 20) / new LogCommand(PUT).byteLength)],

@@ -11,6 +11,7 @@ import type { ServerConfig } from '../common/config.ts';
 import { listDirectory, writeFileAtomically } from '../common/files.ts';
 import type { RunningServer } from '../running-server.ts';
 import { Members } from '../test-support/members.ts';
+import { slowTest } from '../test-support/tier.ts';
 
 const SECRET = 'the secret of this test\n';
 const KEY = utf8('key');
@@ -114,7 +115,7 @@ test('a waiting process is alive but not ready, tells clients why, and stops cle
   assert.equal(await a.stopped, undefined);
 });
 
-test('status reports a pending change, a broken file and a voter that has been gone for long', async () => {
+slowTest('status reports a pending change, a broken file and a voter that has been gone for long', async () => {
   const members = new Managed(3);
   const [a, b, c] = (await members.launchAll(['a', 'b', 'c'], { heartbeatMs: 1000, electionMs: 5000 })) as [
     RunningServer,
@@ -206,7 +207,7 @@ for (const [damaged, source] of [
   ['the last segment', 'the intact part of the backup'],
   ['the base backup', 'its own data'],
 ] as const)
-  test(`if ${damaged} is corrupt, a lagging survivor recovers from ${source}, and ignores another cluster in the target`, async () => {
+  slowTest(`if ${damaged} is corrupt, a lagging survivor recovers from ${source}, and ignores another cluster in the target`, async () => {
     const members = new Managed(7);
     const backup = members.newBackup();
     const [a, b, c] = (await members.launchAll(['a', 'b', 'c'], { backup })) as [RunningServer, RunningServer, RunningServer];
@@ -231,7 +232,7 @@ for (const [damaged, source] of [
     await members.stop(...servers);
   });
 
-test('a restore finds its timeline by the member names, or else by the members file', async () => {
+slowTest('a restore finds its timeline by the member names, or else by the members file', async () => {
   const members = new Managed(8);
   const backup = members.newBackup();
   const other = await members.startUnmanaged('other', backup);
@@ -275,7 +276,7 @@ test('without --stop-wait, members that all stop at once wait only if a members 
   await members.stop(...remaining);
 });
 
-test('a second recovery from the same data, without a backup, starts beyond the first', async () => {
+slowTest('a second recovery from the same data, without a backup, starts beyond the first', async () => {
   const members = new Managed(10);
   const servers = await members.launchAll(['a', 'b']);
   let last = await members.putAndShip('a');

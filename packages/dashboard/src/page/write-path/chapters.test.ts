@@ -30,7 +30,7 @@ test('no Markdown syntax remains in the rendered chapters', () => {
   const chapters = [...files].filter(([name]) => name.startsWith('chapters/'));
   assert.ok(chapters.length > 6);
   for (const [name, { text }] of chapters) {
-    const [leftover] = /.*(\*\*|\]\(|`|^#|^- |&#60;\/?details).*/m.exec(text.replace(/<(pre|code)\b[^]*?<\/\1>/g, '')) ?? [];
+    const [leftover] = /^.*(\*\*|\]\(|`|^#|^- |&#60;\/?details).*/m.exec(text.replace(/<(pre|code)\b[^]*?<\/\1>/g, '')) ?? [];
     assert.equal(leftover, undefined, name);
   }
 });

@@ -147,7 +147,7 @@ test('a paused holder keeps its lock when a full backlog refuses connections, as
   };
   replaceBuiltin(t, net, 'connect', ((options: net.NetConnectOpts) => connect(options).on('error', refuseWhenFull)) as typeof connect);
   const heartbeat = async (): Promise<string> => `${path}/${(await readdir(path)).find((name) => name.split('.').length === 2)}`;
-  while ((await probe(await heartbeat())) !== 'refused');
+  for (let probes = 0; (await probe(await heartbeat())) !== 'refused'; probes++) assert.ok(probes < 100_000, 'the backlog never fills');
   assert.equal((await new Contenders(path, ownIdentity(), true).find())?.liveness, 'alive', 'according to the socket table');
 
   await stripIdentity(path);

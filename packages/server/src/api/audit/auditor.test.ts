@@ -8,6 +8,7 @@ import { type Method, browse, etcdserverpb as pb, keyspb, kvservice, quotapb, v3
 import type { RunningServer } from '../../running-server.ts';
 import { type AuditLine, auditLines, auditText } from '../../test-support/audit-lines.ts';
 import { Members } from '../../test-support/members.ts';
+import { slowTest } from '../../test-support/tier.ts';
 
 const SECRET = 'hunter2';
 const [kv, auth] = [pb.KV.methods, pb.Auth.methods];
@@ -97,7 +98,7 @@ test('concurrent writes on the fast paths each get one line with their own key a
   ]);
 });
 
-test('a transaction lists the writes that it executed, even if its response is encoded in steps', async (t) => {
+slowTest('a transaction lists the writes that it executed, even if its response is encoded in steps', async (t) => {
   const fixture = await Fixture.start(t);
   const fill = async (): Promise<void> => {
     for (const key of ['a1', 'a2', 'a3', 'a4', 'a5']) await fixture.call(kv.put, { key: utf8(key), value: new Uint8Array(900_000) });
@@ -236,7 +237,7 @@ test('a write that a quota or a rate limit rejects gets one line, whichever serv
   ]);
 });
 
-test('a write that times out has an unknown outcome, and only the member that served a write logs it', async (t) => {
+slowTest('a write that times out has an unknown outcome, and only the member that served a write logs it', async (t) => {
   const fixture = await Fixture.start(t, ['n1', 'n2', 'n3']);
   await fixture.call(kv.put, put('a'));
   for (const other of ['n2', 'n3']) fixture.members.setPartition('n1', other, true);

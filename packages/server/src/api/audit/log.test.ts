@@ -6,6 +6,7 @@ import { type MemoryFileSystem, SimulatedTime, createMemoryEnv, silentLogger } f
 import type { AuditLogConfig } from '../../common/config.ts';
 import { auditLines } from '../../test-support/audit-lines.ts';
 import { AuditLog } from './log.ts';
+import { slowTest } from '../../test-support/tier.ts';
 
 const PATH = '/audit/audit-n1.jsonl';
 /** With this, about 900 lines fill a batch. The buffer has two batches. */
@@ -146,7 +147,7 @@ test('a hung disk delays a stop by two seconds, and the loss is reported', async
   assert.deepEqual(fixture.summary, ['start', 'lost null', 'start']);
 });
 
-test('whichever operations fail, no line is repeated, torn or lost uncounted, even after a power loss', async () => {
+slowTest('whichever operations fail, no line is repeated, torn or lost uncounted, even after a power loss', async () => {
   let lost = 0;
   for (let seed = 1; seed <= 8; seed++) {
     const random = seededRandom(seed);

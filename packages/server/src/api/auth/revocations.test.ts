@@ -5,6 +5,7 @@ import { fromUtf8, messageOf, utf8 } from '@distrokv/base';
 import { type Service, authpb, etcdserverpb as pb, health, usage, v3electionpb, v3lockpb } from '@distrokv/proto';
 import { clientServices, policies } from '../pipeline/methods.ts';
 import { type Caller, Tenants, prefixOf } from '../../test-support/tenants.ts';
+import { slowTest } from '../../test-support/tier.ts';
 
 const auth = pb.Auth.methods;
 const [election, lock] = [v3electionpb.Election.methods, v3lockpb.Lock.methods];
@@ -119,7 +120,7 @@ test('a revocation ends observers, waits for locks and elections, and keep-alive
   ]);
 });
 
-test('a client that has stopped reading gets neither the rest of a range nor later events', async (t) => {
+slowTest('a client that has stopped reading gets neither the rest of a range nor later events', async (t) => {
   const tenants = await Tenants.start(t, { settings: { watchQueueBytes: 1 } });
   const [root, shop] = [await tenants.enable(), await tenants.logIn('shop')];
   const watching = shop.stream(pb.Watch.methods.watch, create('shop'));
@@ -141,7 +142,7 @@ test('a client that has stopped reading gets neither the rest of a range nor lat
   }
 });
 
-test('a snapshot ends when its user loses the root role', async (t) => {
+slowTest('a snapshot ends when its user loses the root role', async (t) => {
   const tenants = await Tenants.start(t);
   const root = await tenants.enable();
   await root.call(auth.userGrantRole, { user: 'shop', role: 'root' });
@@ -154,7 +155,7 @@ test('a snapshot ends when its user loses the root role', async (t) => {
   assert.deepEqual(new Set(seen), new Set(['a part', DENIED]));
 });
 
-test('a range that is sent in chunks ends when its user loses the permission', async (t) => {
+slowTest('a range that is sent in chunks ends when its user loses the permission', async (t) => {
   const tenants = await Tenants.start(t);
   const [root, shop] = [await tenants.enable(), await tenants.logIn('shop')];
   for (let i = 0; i < 40; i++) await root.put(`shop/${i}`, new Uint8Array(1 << 20));
@@ -167,7 +168,7 @@ test('a range that is sent in chunks ends when its user loses the permission', a
 });
 
 for (const [how, keptEntries] of [['the log', 5000] as const, ['a Raft snapshot', 2] as const])
-  test(`a member that learns of a revocation late, from ${how}, delivers nothing that was written after it`, async (t) => {
+  slowTest(`a member that learns of a revocation late, from ${how}, delivers nothing that was written after it`, async (t) => {
     const prepare = (members: Tenants['members'], name: string): unknown =>
       members.world.machineNamed(name, { keptEntries, segmentBytes: 4 << 10, recentBytes: 16 << 10, memtableBytes: 64 << 10 });
     const tenants = await Tenants.start(t, { names: ['n1', 'n2', 'n3'], prepare });

@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { messageOf, utf8 } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { PASSWORD, Tenants, type TenantsOptions } from '../../test-support/tenants.ts';
+import { slowTest } from '../../test-support/tier.ts';
 
 const auth = pb.Auth.methods;
 const JWT: TenantsOptions = {
@@ -16,7 +17,7 @@ const JWT: TenantsOptions = {
 };
 
 for (const [tokens, options] of [['simple tokens', {}] as const, ['JWT', JWT] as const])
-  test(`with ${tokens}, a tenant logs in and writes on every member during a stream of changes to others`, async (t) => {
+  slowTest(`with ${tokens}, a tenant logs in and writes on every member during a stream of changes to others`, async (t) => {
     const names = ['n1', 'n2', 'n3'];
     const tenants = await Tenants.start(t, { ...options, names });
     const { time } = tenants.members;

@@ -7,11 +7,12 @@ import { etcdserverpb as pb } from '@distrokv/proto';
 import { Members } from '../../test-support/members.ts';
 import { RenewalBudget, RenewalPipeline } from './lease-renewals.ts';
 import { Requests } from './requests.ts';
+import { slowTest } from '../../test-support/tier.ts';
 
 const FSYNC_MS = 300;
 
 for (const names of [['a'], ['a', 'b', 'c']])
-  test(`5,000 renewals on one stream take a few fsyncs of 0.3 s, in a cluster of ${names.length}`, async () => {
+  slowTest(`5,000 renewals on one stream take a few fsyncs of 0.3 s, in a cluster of ${names.length}`, async () => {
     const members = new Members(1);
     const cluster = names.map((name) => `${name}=http://${name}:2380`).join();
     const servers = await members.waitFor(Promise.all(names.map((name) => members.start(name, `http://${name}:2380`, cluster))));

@@ -11,6 +11,7 @@ import { planRestore } from '../../operations/backup/restore-plan.ts';
 import { parseEndpointUrls, parseInitialCluster } from '../../common/config.ts';
 import { BackupFixture } from '../../test-support/backup-fixture.ts';
 import { MixedCluster } from '../../test-support/mixed-cluster.ts';
+import { slowTest } from '../../test-support/tier.ts';
 
 const { setQuota, removeQuota, setRateLimit, removeRateLimit, listQuotas } = quotapb.Quotas.methods;
 const { put, range, txn } = pb.KV.methods;
@@ -74,7 +75,7 @@ test('only root changes quotas, a tenant lists its own, and every member enforce
   await cluster.stop();
 });
 
-test('the leader counts the keys that one command cannot', async () => {
+slowTest('the leader counts the keys that one command cannot', async () => {
   const settings = { ...SETTINGS, maxTxnOps: 3000 };
   const cluster = await MixedCluster.start(2, { n1: settings, n2: settings });
   await cluster.moveLeaderTo('n1');
@@ -201,7 +202,7 @@ async function logIn(cluster: MixedCluster, name: string): Promise<string> {
   return (await callerOf(cluster, 'n1')(pb.Auth.methods.authenticate, { name, password: 'secret' })).token;
 }
 
-test('a tenant that rewrites a key through all members stops at its share of the space, until a compaction', async () => {
+slowTest('a tenant that rewrites a key through all members stops at its share of the space, until a compaction', async () => {
   const settings = { ...SETTINGS, quotaBytes: 8 << 20 };
   const cluster = await MixedCluster.start(5, { n1: settings, n2: settings, n3: settings });
   const tokens = await addTenants(cluster);
@@ -320,7 +321,7 @@ test('a write rate admits a write of any size, refuses the next until it is paid
   await cluster.stop();
 });
 
-test('the refusals and denials of a user with a rate limit are held back once it has had many', async () => {
+slowTest('the refusals and denials of a user with a rate limit are held back once it has had many', async () => {
   const cluster = await MixedCluster.start(10, { n1: SETTINGS });
   const tokens = await addTenants(cluster);
   await callerOf(cluster, 'n1', tokens.root)(setRateLimit, { user: 'a', requestsPerSecond: 1 });

@@ -12,6 +12,7 @@ import { Replicas } from '../../test-support/replicas.ts';
 import { chainOf, serviceContext } from '../../test-support/service-context.ts';
 import { Account } from '../../admission/budget.ts';
 import { WatchService } from './watch.ts';
+import { slowTest } from '../../test-support/tier.ts';
 
 const PROGRESS_MS = 10_000;
 
@@ -199,7 +200,7 @@ test('a watch that arrives during log replay is authorized against the replayed 
   );
 });
 
-test('reliability 33: a blocked connection receives every event once and in order, with bounded buffering (etcd #17247)', async () => {
+slowTest('reliability 33: a blocked connection receives every event once and in order, with bounded buffering (etcd #17247)', async () => {
   const fixture = await WatchFixture.start();
   fixture.call.create('k');
   await fixture.settle();
@@ -377,7 +378,7 @@ async function stalledAtLargeDelete(): Promise<WatchFixture> {
 const sizesOf = ({ sent }: FakeCall): number[][] =>
   sent.slice(1).map(({ events }) => events.map(({ kv, prevKv }) => (prevKv ?? kv)?.value.length ?? 0));
 
-test('a large revision is read as its client takes it, and later responses follow it', async () => {
+slowTest('a large revision is read as its client takes it, and later responses follow it', async () => {
   const fixture = await stalledAtLargeDelete();
   const { call } = fixture;
   await fixture.put('k00', 'new');
@@ -393,7 +394,7 @@ test('a large revision is read as its client takes it, and later responses follo
   assert.deepEqual(sizesOf(call), [LARGE_KEYS.map(() => LARGE_VALUE.length), [3]]);
 });
 
-test('a watch that is being read advances while others hold all memory for events, and they are not ended', async (t) => {
+slowTest('a watch that is being read advances while others hold all memory for events, and they are not ended', async (t) => {
   const fixture = await stalledAtLargeDelete();
   t.mock.getter(Account.prototype, 'roomBytes', () => 0);
   const other = new FakeCall();
@@ -408,7 +409,7 @@ test('a watch that is being read advances while others hold all memory for event
   assert.deepEqual(sizesOf(fixture.call), [LARGE_KEYS.map(() => LARGE_VALUE.length)]);
 });
 
-test('a large revision that has begun survives a compaction, unless its client then reads nothing for minutes', async () => {
+slowTest('a large revision that has begun survives a compaction, unless its client then reads nothing for minutes', async () => {
   for (const stallMs of [59_000, 121_000]) {
     const fixture = await stalledAtLargeDelete();
     await fixture.put('elsewhere', '');

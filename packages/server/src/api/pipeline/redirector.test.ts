@@ -8,6 +8,7 @@ import { type Method, type Service, etcdserverpb as pb, quotapb, v3lockpb } from
 import type { RunningServer } from '../../running-server.ts';
 import { Members } from '../../test-support/members.ts';
 import { clientServices, policies } from './methods.ts';
+import { isSampled, slowTest } from '../../test-support/tier.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
 const KEY = utf8('k');
@@ -118,7 +119,7 @@ const wasRefused = (error: unknown): boolean => error instanceof GrpcError && er
 const isUnavailable = (error: unknown): boolean => error instanceof GrpcError && error.code === 'unavailable';
 
 for (const failure of ['cutOff', 'stopApplying', 'hangDisk', 'starve'] as const)
-  for (const client of [OWN, GO, RUST])
+  for (const client of isSampled ? [OWN] : [OWN, GO, RUST])
     test(`${failure}, ${client ?? 'own client'}: every method drains, refuses or fails only as the rules allow`, async (t) => {
       const fixture = await Fixture.start(t);
       const { members } = fixture;
@@ -146,7 +147,7 @@ for (const failure of ['cutOff', 'stopApplying', 'hangDisk', 'starve'] as const)
     });
 
 for (const client of [GO, RUST])
-  test(`${client}: calls and streams outlast an outage that is shorter than the request timeout`, async (t) => {
+  slowTest(`${client}: calls and streams outlast an outage that is shorter than the request timeout`, async (t) => {
     const fixture = await Fixture.start(t);
     const { members } = fixture;
     const channel = fixture.channel(fixture.victim, client);
@@ -200,7 +201,7 @@ test("DistroKV's client with one endpoint is held once, and then keeps its conne
 
 for (const failure of ['hangDisk', 'starve'] as const)
   for (const client of [OWN, GO])
-    test(`${failure}, ${client ?? 'own client'}: clients of one host with one endpoint are served, and are held once`, async (t) => {
+    slowTest(`${failure}, ${client ?? 'own client'}: clients of one host with one endpoint are served, and are held once`, async (t) => {
       const fixture = await Fixture.start(t);
       const { members } = fixture;
       const timeoutsMs = [...(failure === 'starve' ? [] : [100, 400, 700, 1000, 1500]), 2500, 5000, 10_000, Infinity];
@@ -231,7 +232,7 @@ for (const failure of ['hangDisk', 'starve'] as const)
     });
 
 for (const failure of ['cutOff', 'stopApplying', 'hangDisk', 'starve'] as const)
-  test(`${failure}: a watch ends only if it has asked for that, and the member cannot serve it`, async (t) => {
+  slowTest(`${failure}: a watch ends only if it has asked for that, and the member cannot serve it`, async (t) => {
     const fixture = await Fixture.start(t);
     const endings = new Map<string, unknown>();
     for (const [name, options] of Object.entries({ plain: {}, hasleader: HAS_LEADER }))
@@ -331,7 +332,7 @@ test('with steering turned off, a member that is cut off keeps its connections a
   assert.equal(await fixture.members.httpStatus(fixture.victim, 'GET /readyz'), 503);
 });
 
-test('a member that has stopped applying renews leases through the leader', async (t) => {
+slowTest('a member that has stopped applying renews leases through the leader', async (t) => {
   const fixture = await Fixture.start(t);
   const { members } = fixture;
   const healthy = fixture.channel(fixture.healthy);
@@ -350,7 +351,7 @@ test('a member that has stopped applying renews leases through the leader', asyn
 });
 
 for (const client of [OWN, RUST])
-  test(`${client ?? 'own client'}: a member that has stopped applying no longer renews the lease of a lock's waiter`, async (t) => {
+  slowTest(`${client ?? 'own client'}: a member that has stopped applying no longer renews the lease of a lock's waiter`, async (t) => {
     const fixture = await Fixture.start(t);
     const { members } = fixture;
     const [healthy, channel] = [fixture.channel(fixture.healthy), fixture.channel(fixture.victim, client)];
@@ -432,7 +433,7 @@ test('an idle watcher is told its progress before it moves, if it could not resu
   }
 });
 
-test('a member that runs but does not vote yet is listed as a learner, and is not ready', async (t) => {
+slowTest('a member that runs but does not vote yet is listed as a learner, and is not ready', async (t) => {
   const fixture = await Fixture.start(t);
   const { members } = fixture;
   const healthy = fixture.channel(fixture.healthy);
@@ -456,7 +457,7 @@ test('a member that runs but does not vote yet is listed as a learner, and is no
   assert.deepEqual([await isListedAsLearner(), await members.httpStatus('n4', 'GET /readyz')], [false, 200]);
 });
 
-test('a peer whose clock is off is named in the status and the log', async (t) => {
+slowTest('a peer whose clock is off is named in the status and the log', async (t) => {
   const fixture = await Fixture.start(t);
   const { members, victim } = fixture;
   const warnings = async (): Promise<string[]> =>
@@ -498,7 +499,7 @@ const proxiedPut = (channel: Channel): Promise<string | undefined> =>
   );
 
 for (const failure of ['stopApplying', 'hangDisk', 'starve'] as const)
-  test(`${failure}: a proxy's call is reset just before its deadline, and only if it cannot be served`, async (t) => {
+  slowTest(`${failure}: a proxy's call is reset just before its deadline, and only if it cannot be served`, async (t) => {
     const fixture = await Fixture.start(t);
     const { members } = fixture;
     const channel = proxyChannel(t, fixture, fixture.victim);

@@ -5,6 +5,7 @@ import { seededRandom, utf8 } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { ServerConfig } from '../../common/config.ts';
 import { Members } from '../../test-support/members.ts';
+import { isSampled } from '../../test-support/tier.ts';
 
 const EMPTY_STORE_BYTES = 16 << 10;
 const kv = pb.KV.methods;
@@ -66,7 +67,7 @@ const triggers: Record<string, (member: Member) => Promise<unknown>> = {
   'before a defragmentation returns': (member) => member.compact().then(() => member.defragment()),
 };
 
-for (const [when, reclaim] of Object.entries(triggers)) {
+for (const [when, reclaim] of Object.entries(triggers).slice(0, isSampled ? 1 : undefined)) {
   test(`the space of deleted and overwritten values comes back ${when}`, async (t) => {
     const member = await startMember(t);
     for (const sizes of Object.values(mixes)) {

@@ -6,8 +6,9 @@ import { silentLogger } from '@distrokv/env';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { Replicas } from '../../test-support/replicas.ts';
 import { ExpiryTask } from './expiry.ts';
+import { isSampled, isSoak, slowTest } from '../../test-support/tier.ts';
 
-const SEEDS = Number(process.env['DISTROKV_TEST_SEEDS'] ?? (process.env['DISTROKV_TEST_TIER'] === 'default' ? 2 : 6));
+const SEEDS = Number(process.env['DISTROKV_TEST_SEEDS'] ?? (isSoak ? 6 : isSampled ? 1 : 3));
 const FIRST_SEED = Number(process.env['DISTROKV_TEST_SEED'] ?? 1);
 const ELECTION_MS = 1000;
 /** A lease may outlive its TTL by a lost tick, the interval between ticks, and the polling interval of these tests. */
@@ -145,8 +146,8 @@ test('a new leader waits one election timeout before it advances the lease clock
   }
 });
 
-test('a long lease neither expires early nor is reset across four leader changes', async () => {
-  for (let seed = 1; seed <= 2; seed++) {
+slowTest('a long lease neither expires early nor is reset across four leader changes', async () => {
+  for (let seed = 1; seed <= (isSoak ? 2 : 1); seed++) {
     const cluster = await LeaseCluster.start(300 + seed);
     const requestedMs = cluster.nowMs;
     await cluster.grant(1n, 300);
@@ -225,7 +226,7 @@ test('with random crashes and restarts, no lease expires before its TTL after th
   }
 });
 
-test('expiry keeps up when 1,000 of many leases expire each second', async () => {
+slowTest('expiry keeps up when 1,000 of many leases expire each second', async () => {
   const cluster = new Replicas(1, 1);
   await cluster.start(1);
   await cluster.time.settle();

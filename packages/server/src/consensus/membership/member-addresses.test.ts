@@ -7,6 +7,7 @@ import { etcdserverpb as pb } from '@distrokv/proto';
 import { parseEndpointUrls } from '../../common/config.ts';
 import type { RunningServer } from '../../running-server.ts';
 import { Members } from '../../test-support/members.ts';
+import { slowTest } from '../../test-support/tier.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
 const urlOf = (name: string, port: number): string => `http://${name}:${port}`;
@@ -41,7 +42,7 @@ async function problems(members: Members, name: string): Promise<readonly string
   return errors;
 }
 
-test('a cluster restarted on other ports follows --initial-cluster and reports how to update its peer URLs', async () => {
+slowTest('a cluster restarted on other ports follows --initial-cluster and reports how to update its peer URLs', async () => {
   const members = await stoppedCluster(1);
   const servers = await startAll(members, 2, () => clusterAt(2));
   await members.waitFor(Promise.all(servers.map(({ ready }) => ready)));

@@ -8,6 +8,7 @@ import type { ServerConfig } from '../../common/config.ts';
 import { ServerError } from '../../common/errors.ts';
 import type { RunningServer } from '../../running-server.ts';
 import { Members } from '../../test-support/members.ts';
+import { slowTest } from '../../test-support/tier.ts';
 
 const NAMES = ['a', 'b', 'c'] as const;
 const CLUSTER = NAMES.map((name) => `${name}=http://${name}:2380`).join();
@@ -48,7 +49,7 @@ test('a returning member of an earlier cluster does not stop a member whose ID t
   assert.equal(await c.stopped, undefined);
 });
 
-test('a drill that dials the members of a healthy cluster does not make them report each other', async () => {
+slowTest('a drill that dials the members of a healthy cluster does not make them report each other', async () => {
   const members = new Members(3);
   await members.stop(...(await createCluster(members)));
   const drill = members.world.neighbor().machineNamed('drill', {});

@@ -6,6 +6,7 @@ import { ProtoError, peer as pb } from '@distrokv/proto';
 import { type Message, configurationOf } from '@distrokv/raft';
 import { PROBLEMS } from '../replica/fitness.ts';
 import { fromPeerMessage, toPeerMessage } from './codec.ts';
+import { isSampled } from '../../test-support/tier.ts';
 
 const envelope = { from: memberId((1n << 64n) - 1n), to: memberId(2n), term: term(7) };
 const entry = { index: logIndex(4), term: term(7), kind: 'command', data: utf8('x') } as const;
@@ -71,8 +72,8 @@ test('an unknown message type is ignored, and a number out of range is rejected'
 
 test('a corrupted message either decodes or is rejected with a typed error', () => {
   const random = seededRandom(3);
-  for (let i = 0; i < 20_000; i++) {
-    const bytes = Uint8Array.from(pb.PeerMessage.encode(toPeerMessage(messages[random.below(messages.length)] as Message)));
+  for (let i = 0; i < (isSampled ? 2000 : 20_000); i++) {
+    const bytes = new Uint8Array(pb.PeerMessage.encode(toPeerMessage(messages[random.below(messages.length)] as Message)));
     for (let n = random.below(3); n >= 0; n--) bytes[random.below(bytes.length)] = random.below(256);
     try {
       fromPeerMessage(pb.PeerMessage.decode(bytes));

@@ -9,6 +9,7 @@ import { type Random, clusterId, codeOf, logIndex, memberId, seededRandom, term,
 import { type CrashMode, type MemoryEnv, type MemoryFileSystem, createMemoryEnv, silentLogger } from '@distrokv/env';
 import type { Entry, HardState } from '@distrokv/raft';
 import { RaftLog } from './raft-log.ts';
+import { isSampled, slowTest } from '../../test-support/tier.ts';
 
 const identity = { clusterId: clusterId(7n), memberId: memberId(1n << 63n) };
 const modes: readonly CrashMode[] = ['lost', 'kept', 'torn', 'reordered'];
@@ -116,7 +117,7 @@ test('random writes read back from memory, from disk, and after a clean restart'
   }
 });
 
-test('entries can be read from any index of a long segment that was reopened repeatedly', async () => {
+slowTest('entries can be read from any index of a long segment that was reopened repeatedly', async () => {
   const random = seededRandom(1);
   const writes = randomWrites(random, 1500);
   const env = createMemoryEnv({ seed: 1 });
@@ -189,7 +190,7 @@ test('many small writes retain almost no memory', async () => {
 
 test('a crash after any operation loses no durable write and exposes nothing that was not written', async () => {
   let images = 0;
-  for (let seed = 1; seed <= 3; seed++) {
+  for (let seed = 1; seed <= (isSampled ? 1 : 3); seed++) {
     const writes = randomWrites(seededRandom(seed), 25);
     for (let operation = 1; ; operation++) {
       const crashed = await crashAt(seed, writes, operation);
@@ -201,7 +202,7 @@ test('a crash after any operation loses no durable write and exposes nothing tha
       }
     }
   }
-  assert.ok(images > 500, `${images} images`);
+  assert.ok(images > (isSampled ? 100 : 500), `${images} images`);
 });
 
 /**
@@ -262,7 +263,7 @@ test('log truncation deletes whole segments up to the index, and keeps the term 
   assert.deepEqual(comparable(contents(reopened)), comparable({ ...expected(writes), entries: entries.slice(first - 1) }));
 });
 
-test('a crash during log truncation leaves no gap between the remaining segments', async () => {
+slowTest('a crash during log truncation leaves no gap between the remaining segments', async () => {
   const writes = randomWrites(seededRandom(5), 80);
   for (let operation = 1, images = 1; images > 0; operation++) {
     images = 0;

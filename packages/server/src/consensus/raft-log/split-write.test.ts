@@ -6,6 +6,7 @@ import { type MemoryEnv, createMemoryEnv, silentLogger } from '@distrokv/env';
 import type { Entry, HardState } from '@distrokv/raft';
 import { RaftLog } from './raft-log.ts';
 import { MAX_BATCH_DATA_BYTES } from './split-write.ts';
+import { slowTest } from '../../test-support/tier.ts';
 
 const COUNT = 24;
 const ENTRY_BYTES = MAX_BATCH_DATA_BYTES / 4;
@@ -33,7 +34,7 @@ test('reading the entries of a large write one by one reads each only a few time
   assert.deepEqual(log.hardState, hardState);
 });
 
-test('a crash within a large write keeps a prefix, with its term and vote, and commits nothing beyond it', async () => {
+slowTest('a crash within a large write keeps a prefix, with its term and vote, and commits nothing beyond it', async () => {
   const lengths = new Set<number>();
   for (let operation = 1, isDone = false; !isDone; operation++) {
     const env = createMemoryEnv({ seed: 1 });

@@ -4,6 +4,7 @@ import { type TestContext, test } from 'node:test';
 import { defined, utf8 } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { Members } from '../../test-support/members.ts';
+import { slowTest } from '../../test-support/tier.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
 const FAST_LINK = { delayMs: 1, jitterMs: 0, bytesPerSecond: 100_000_000, loss: 0 };
@@ -48,7 +49,7 @@ test('a leader whose links drop large packets is replaced', async (t) => {
   assert.equal(await members.waitFor(put(defined(followers[0], 'a follower'), 3000)), 'written');
 });
 
-test('it stays, but fails its probes, if the others are too few to elect a successor', async (t) => {
+slowTest('it stays, but fails its probes, if the others are too few to elect a successor', async (t) => {
   const { members, servers, leader, followers, put, dropLargePackets } = await startCluster(t);
   await members.stop(...servers.filter((_, i) => NAMES[i] === followers[0]));
   followers.forEach(dropLargePackets);
@@ -73,7 +74,7 @@ const slowdowns: Record<string, (cluster: Cluster) => void> = {
   'only one of its links drops large packets': ({ followers, dropLargePackets }) => dropLargePackets(defined(followers[0], 'a follower')),
 };
 for (const [what, slowDown] of Object.entries(slowdowns))
-  test(`a leader stays if ${what}`, async (t) => {
+  slowTest(`a leader stays if ${what}`, async (t) => {
     const cluster = await startCluster(t);
     const { members, leader, put, status } = cluster;
     const before = await status(leader);

@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { fromUtf8, utf8 } from '@distrokv/base';
 import { KEY_EXPIRY_LEASE, type Method, keyspb, etcdserverpb as pb } from '@distrokv/proto';
 import { MixedCluster } from '../../test-support/mixed-cluster.ts';
+import { slowTest } from '../../test-support/tier.ts';
 
 const { put, range, txn } = pb.KV.methods;
 const { write, expiries } = keyspb.Keys.methods;
@@ -39,7 +40,7 @@ test('under a NOSPACE alarm a touch moves a deadline, but adds no data and respe
   await cluster.stop();
 });
 
-test('a put with the lease that a key with its own expiry reports keeps that expiry, in every kind of request', async () => {
+slowTest('a put with the lease that a key with its own expiry reports keeps that expiry, in every kind of request', async () => {
   const { cluster, call, remainingMs } = await start();
   const putBack = (value: string, key = SESSION): pb.PutRequest =>
     pb.PutRequest.create({ key, value: utf8(value), lease: KEY_EXPIRY_LEASE, prevKv: true });

@@ -19,6 +19,7 @@ import {
 import { type ServerConfig, parseEndpointUrls } from '../../common/config.ts';
 import type { RunningServer } from '../../running-server.ts';
 import { Members } from '../../test-support/members.ts';
+import { slowTest } from '../../test-support/tier.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
 const KEY = utf8('k');
@@ -136,7 +137,7 @@ const SERVICES: readonly Service[] = [
   ...[v3lockpb.Lock, v3electionpb.Election, kvservice.KVService, browse.Browse, keyspb.Keys, quotapb.Quotas, usage.Usage],
 ];
 
-test('a joining member that the leader cannot reach serves nothing, and its health probes fail', async (t) => {
+slowTest('a joining member that the leader cannot reach serves nothing, and its health probes fail', async (t) => {
   const cluster = await Cluster.begin(t, ['n1']);
   const { members } = cluster;
   await cluster.addRoot();
@@ -230,7 +231,7 @@ async function accepts(cluster: Cluster, name: string, ms: number): Promise<bool
   return channel.isReady;
 }
 
-test('connections are held for as long as a member catches up under a leader, whose status says so', async (t) => {
+slowTest('connections are held for as long as a member catches up under a leader, whose status says so', async (t) => {
   const cluster = await restartFarBehind(t);
   const { members } = cluster;
   assert.equal(await accepts(cluster, 'n3', 1500), false, 'while it may still be connecting');
@@ -249,37 +250,40 @@ test('connections are held for as long as a member catches up under a leader, wh
   assert.equal(await accepts(cluster, 'n3', 3000), true);
 });
 
-test('a member that restarts without a quorum serves local reads, and authorizes its watches again when a leader appears', async (t) => {
-  const cluster = await Cluster.begin(t, NAMES);
-  await cluster.addRoot();
-  await cluster.stop('n3');
-  await cluster.enableAuth();
-  cluster.isolate('n3');
-  await cluster.start('n3');
-  assert.equal(await cluster.read('n3'), 'v');
-  await assert.rejects(cluster.call('n3', pb.Lease.methods.leaseGrant, { ttl: 60 }), { message: 'etcdserver: no leader' });
-  const stream = cluster.channel('n3').stream(pb.Watch.methods.watch);
-  stream.send(requestFor(pb.Watch.methods.watch) as pb.WatchRequest);
-  const responses = stream.responses[Symbol.asyncIterator]();
-  await cluster.members.waitFor(responses.next());
+slowTest(
+  'a member that restarts without a quorum serves local reads, and authorizes its watches again when a leader appears',
+  async (t) => {
+    const cluster = await Cluster.begin(t, NAMES);
+    await cluster.addRoot();
+    await cluster.stop('n3');
+    await cluster.enableAuth();
+    cluster.isolate('n3');
+    await cluster.start('n3');
+    assert.equal(await cluster.read('n3'), 'v');
+    await assert.rejects(cluster.call('n3', pb.Lease.methods.leaseGrant, { ttl: 60 }), { message: 'etcdserver: no leader' });
+    const stream = cluster.channel('n3').stream(pb.Watch.methods.watch);
+    stream.send(requestFor(pb.Watch.methods.watch) as pb.WatchRequest);
+    const responses = stream.responses[Symbol.asyncIterator]();
+    await cluster.members.waitFor(responses.next());
 
-  const token = await cluster.login('n1');
-  await cluster.call('n1', pb.KV.methods.put, { key: KEY, value: utf8('secret') }, token);
-  // Requests without a token keep coming while the member finds the leader and catches up. Those of one client fail
-  // at once, and those of the other wait. A local call makes the member keep the connection of the first.
-  const channels = [undefined, 'tonic/0.14.2'].map((userAgent) => cluster.channel('n3', userAgent));
-  for (const method of [pb.Lease.methods.leaseGrant, pb.Maintenance.methods.status])
-    await cluster.members.waitFor(outcome(channels[0] as Channel, method));
-  cluster.isolate('n3', false);
-  const grants: Promise<string>[] = [];
-  for (let ms = 0; ms < 3000; ms += 10) {
-    for (const channel of channels) grants.push(outcome(channel, pb.Lease.methods.leaseGrant));
-    await cluster.members.time.advance(10);
-  }
-  await assert.rejects(cluster.members.waitFor(responses.next()), NO_TOKEN);
-  assert.deepEqual(new Set(await cluster.members.waitFor(Promise.all(grants))), new Set(['unavailable', 'invalid-argument']));
-  await assert.rejects(cluster.read('n3'), NO_TOKEN);
-});
+    const token = await cluster.login('n1');
+    await cluster.call('n1', pb.KV.methods.put, { key: KEY, value: utf8('secret') }, token);
+    // Requests without a token keep coming while the member finds the leader and catches up. Those of one client fail
+    // at once, and those of the other wait. A local call makes the member keep the connection of the first.
+    const channels = [undefined, 'tonic/0.14.2'].map((userAgent) => cluster.channel('n3', userAgent));
+    for (const method of [pb.Lease.methods.leaseGrant, pb.Maintenance.methods.status])
+      await cluster.members.waitFor(outcome(channels[0] as Channel, method));
+    cluster.isolate('n3', false);
+    const grants: Promise<string>[] = [];
+    for (let ms = 0; ms < 3000; ms += 10) {
+      for (const channel of channels) grants.push(outcome(channel, pb.Lease.methods.leaseGrant));
+      await cluster.members.time.advance(10);
+    }
+    await assert.rejects(cluster.members.waitFor(responses.next()), NO_TOKEN);
+    assert.deepEqual(new Set(await cluster.members.waitFor(Promise.all(grants))), new Set(['unavailable', 'invalid-argument']));
+    await assert.rejects(cluster.read('n3'), NO_TOKEN);
+  },
+);
 
 test('a running member that has missed AuthEnable rejects administrative requests without a token', async (t) => {
   const cluster = await Cluster.begin(t, NAMES);

@@ -6,8 +6,9 @@ import { memberId, utf8 } from '@distrokv/base';
 import type { GrpcError } from '@distrokv/grpc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { Replicas } from '../../test-support/replicas.ts';
+import { isSampled, isSoak, slowTest } from '../../test-support/tier.ts';
 
-const SEEDS = Number(process.env['DISTROKV_TEST_SEEDS'] ?? (process.env['DISTROKV_TEST_TIER'] === 'default' ? 3 : 8));
+const SEEDS = Number(process.env['DISTROKV_TEST_SEEDS'] ?? (isSoak ? 8 : isSampled ? 1 : 4));
 const FIRST_SEED = Number(process.env['DISTROKV_TEST_SEED'] ?? 1);
 
 async function started(size: number, seed: number): Promise<Replicas> {
@@ -116,7 +117,7 @@ test('a command in flight to a failed leader is applied exactly once by the next
     );
 });
 
-test('commands beyond the queue limit are rejected immediately with "too many requests", until the queue drains', async () => {
+slowTest('commands beyond the queue limit are rejected immediately with "too many requests", until the queue drains', async () => {
   const replicas = new Replicas(3, 5);
   await replicas.start(1); // Only one of the three members runs, so commands stay queued.
   const { replica } = replicas.member(1);

@@ -14,6 +14,7 @@ import type { SnapshotSource } from '../peers/transport.ts';
 import { listDirectory } from '../../common/files.ts';
 import { type ReceivedSnapshot, SnapshotReceiver } from '../../data-dir/snapshot/receiver.ts';
 import { SnapshotSender } from './sender.ts';
+import { slowTest } from '../../test-support/tier.ts';
 
 const NAME = 'n1';
 const url = parseEndpointUrl('http://n1:2380', 'peer');
@@ -36,6 +37,8 @@ const config: ServerConfig = {
   maxRequestBytes: serverDefaults.maxRequestBytes,
   maxTxnOps: serverDefaults.maxTxnOps,
 };
+/** Allocating a full-size memtable would take most of the time of a start. */
+const sizes = { memtableBytes: 64 << 10 };
 const LEADER_INDEX = 100;
 
 const onFatal = (error: unknown): void => assert.fail(String(error));
@@ -66,7 +69,7 @@ async function openLeader(env: MemoryEnv): Promise<{ engine: Engine; store: Stor
 
 /** Bootstraps a member's storage and closes it again. Returns the members of its cluster. */
 async function bootstrap(env: MemoryEnv): Promise<{ members: readonly pb.Member[] }> {
-  const storage = await openStorage({ config, env, logger: silentLogger, onFatal });
+  const storage = await openStorage({ config, env, logger: silentLogger, sizes, onFatal });
   const { members } = storage.store;
   await storage.close({ flush: true });
   return { members };
@@ -76,7 +79,7 @@ const VOTE = memberId(0xabcn);
 
 /** Opens the storage of a member that has entries 1 to 10 of term 2 in its log, and has voted in term 5. */
 async function openFollower(env: MemoryEnv): Promise<Storage> {
-  const storage = await openStorage({ config, env, logger: silentLogger, onFatal });
+  const storage = await openStorage({ config, env, logger: silentLogger, sizes, onFatal });
   await storage.directory.markLevel(1);
   const entries = Array.from({ length: 10 }, (_, i): Entry => ({ index: logIndex(i + 1), term: term(2), kind: 'noop', data: utf8('') }));
   await new Promise<void>((onDurable) =>
@@ -238,7 +241,7 @@ test('reliability 29: the applied index of a snapshot is not overwritten by earl
   await untilSent(env, run);
   await advanceUntil(env, before.install(run.received[0] ?? assert.fail('no snapshot')));
   for (const restart of [1, 2, 3]) {
-    const storage = await openStorage({ config, env, logger: silentLogger, onFatal });
+    const storage = await openStorage({ config, env, logger: silentLogger, sizes, onFatal });
     const { store, log } = storage;
     const index = LEADER_INDEX + restart;
     assert.deepEqual([store.state.appliedIndex, log.lastIndex(), store.state.revision], [index - 1, index - 1, index]);
@@ -262,9 +265,9 @@ test('a repeated transfer does not write to the leftovers of an interrupted inst
     isFinished ||= path === '/data/INSTALL';
     return undefined;
   };
-  await assert.rejects(openStorage({ config, env: before, logger: silentLogger, onFatal: () => {} }));
+  await assert.rejects(openStorage({ config, env: before, logger: silentLogger, sizes, onFatal: () => {} }));
   const env = createMemoryEnv({ seed: 8, fs: before.fs.crash('kept', seededRandom(1)) });
-  let opened = await openStorage({ config, env, logger: silentLogger, onFatal });
+  let opened = await openStorage({ config, env, logger: silentLogger, sizes, onFatal });
   const append = async (index: number): Promise<void> => {
     const { store, log, engine } = opened;
     const entry: Entry = { index: logIndex(index), term: term(2), kind: 'noop', data: utf8('') };
@@ -278,19 +281,19 @@ test('a repeated transfer does not write to the leftovers of an interrupted inst
   assert.equal(await receiver.receive(source ?? assert.fail('no snapshot was sent')), LEADER_INDEX);
   await append(LEADER_INDEX + 2);
   await opened.close({ flush: true });
-  opened = await openStorage({ config, env, logger: silentLogger, onFatal });
+  opened = await openStorage({ config, env, logger: silentLogger, sizes, onFatal });
   assert.equal(opened.store.state.appliedIndex, LEADER_INDEX + 2);
   await opened.close({ flush: false });
 });
 
 test('storage closes even if its disk fails, and its directory can be reopened', async () => {
   const env = createMemoryEnv({ seed: 9 });
-  const storage = await openStorage({ config, env, logger: silentLogger, onFatal: () => {} });
+  const storage = await openStorage({ config, env, logger: silentLogger, sizes, onFatal: () => {} });
   await apply(storage.store, 1, 'not flushed');
   env.fs.onOperation = ({ kind, path }) => (kind === 'sync' && path.includes('.sst') ? 'io' : undefined);
   await assert.rejects(storage.close({ flush: true }), { code: 'failed' });
   env.fs.onOperation = undefined;
-  await (await openStorage({ config, env, logger: silentLogger, onFatal })).close({ flush: true });
+  await (await openStorage({ config, env, logger: silentLogger, sizes, onFatal })).close({ flush: true });
 });
 
 test('a failed checkpoint does not block log truncation', async () => {
@@ -329,7 +332,7 @@ async function installedWithCrash(seed: number, operations: number): Promise<{ r
   let finished = true;
   try {
     await advanceUntil(env, storage.install(snapshot));
-    const opened = await openStorage({ config, env, logger: silentLogger, onFatal: () => {} });
+    const opened = await openStorage({ config, env, logger: silentLogger, sizes, onFatal: () => {} });
     await opened.close({ flush: false });
   } catch {
     finished = false;
@@ -338,10 +341,10 @@ async function installedWithCrash(seed: number, operations: number): Promise<{ r
   const random = seededRandom(seed);
   const mode = (['lost', 'kept', 'torn', 'reordered'] as const)[random.below(4)] ?? 'lost';
   const after = createMemoryEnv({ seed: seed + 1, fs: env.fs.crash(mode, random) });
-  return { storage: await openStorage({ config, env: after, logger: silentLogger, onFatal }), finished };
+  return { storage: await openStorage({ config, env: after, logger: silentLogger, sizes, onFatal }), finished };
 }
 
-test('a power failure at any point of an installation leaves the old or the new state, and preserves the vote', async (t) => {
+slowTest('a power failure at any point of an installation leaves the old or the new state, and preserves the vote', async (t) => {
   const outcomes = { old: 0, new: 0 };
   const step = Math.min(6, Math.max(1, Math.round(6 / Number(process.env['DISTROKV_TEST_SCALE'] ?? 1))));
   for (let operations = 0; ; operations += step) {

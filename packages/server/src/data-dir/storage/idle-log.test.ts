@@ -7,6 +7,7 @@ import { etcdserverpb as pb } from '@distrokv/proto';
 import type { ServerConfig } from '../../common/config.ts';
 import { prepareRepair } from '../../operations/recovery/offline-repair.ts';
 import { Members } from '../../test-support/members.ts';
+import { slowTest } from '../../test-support/tier.ts';
 
 /** Two of these make a segment of the test's size large. */
 const value = seededRandom(1).bytes(100_000);
@@ -67,7 +68,7 @@ test('a start after a stop reads a small log, but not a large one', async (t) =>
   await member.run(0);
 });
 
-test('after a stop with a large log, the repair of any file of the store loses nothing', async (t) => {
+slowTest('after a stop with a large log, the repair of any file of the store loses nothing', async (t) => {
   const member = new SoleMember(t);
   for (const puts of [12, 2, 0]) await member.run(puts);
   const stopped = member.disk.kill();
@@ -97,14 +98,14 @@ test('a store that has lost its last flush continues from the segments that a st
   assert.equal(await member.run(0), 1);
 });
 
-test('segments that a start has skipped are truncated as usual', async (t) => {
+slowTest('segments that a start has skipped are truncated as usual', async (t) => {
   const member = new SoleMember(t);
   for (let i = 0; i < 8; i++) await member.run(2, { snapshotCatchUpEntries: 6 });
   const { length } = member.paths(/raftlog$/);
   assert.ok(length > 2 && length < 6, `${length} segments`);
 });
 
-test('the log is not truncated while the store is known to be corrupt', async (t) => {
+slowTest('the log is not truncated while the store is known to be corrupt', async (t) => {
   const member = new SoleMember(t);
   await member.run(1);
   const before = async (): Promise<void> => {

@@ -21,8 +21,11 @@ const config: ServerConfig = {
   initialClusterState: 'new',
 };
 
+/** Allocating a full-size memtable would take most of the time of a start. */
+const sizes = { memtableBytes: 64 << 10 };
+
 async function start(env: Env, dataDirectory = config.dataDirectory): Promise<Storage> {
-  const storage = await openStorage({ config: { ...config, dataDirectory }, env, logger: silentLogger, onFatal: () => {} });
+  const storage = await openStorage({ config: { ...config, dataDirectory }, env, logger: silentLogger, sizes, onFatal: () => {} });
   await storage.directory.markLevel(storage.store.level);
   return storage;
 }

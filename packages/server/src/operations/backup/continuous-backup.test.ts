@@ -18,6 +18,7 @@ import { LogShipper, type LogShipperOptions } from './log-shipper.ts';
 import { promoteStandby } from './standby-promotion.ts';
 import { followBackup } from './standby.ts';
 import { isSuperseded, listTimelines } from './timelines.ts';
+import { slowTest } from '../../test-support/tier.ts';
 
 const THREE_MEMBERS = ['a', 'b', 'c'].map((name) => `${name}=http://${name}:2380`).join();
 
@@ -175,7 +176,7 @@ test('a base backup whose leader never wrote a head is no sign of a fork, even i
   assert.deepEqual([shipper.base, shipper.end], [undefined, 2000]);
 });
 
-test('members with empty disks join a restored member, and a forced new cluster gets its own timeline', async () => {
+slowTest('members with empty disks join a restored member, and a forced new cluster gets its own timeline', async () => {
   const { t, plan } = await clusterWithBackup();
   await t.stop();
   await t.waitFor(restoreBackup({ ...restoreOptions(t, 'a', THREE_MEMBERS), plan }));

@@ -10,6 +10,7 @@ import { restoreBackup } from './point-in-time-restore.ts';
 import { rebuildStore } from './rebuild.ts';
 import { readStoreRange } from './rebuilt-store.ts';
 import { planRestore } from './restore-plan.ts';
+import { slowTest } from '../../test-support/tier.ts';
 
 const flipBit = (bytes: Uint8Array): void => void (bytes[bytes.length >> 1] = (bytes[bytes.length >> 1] ?? 0) ^ 1);
 
@@ -82,7 +83,7 @@ for (const [title, pattern, position, withinMs] of [
     assert.equal((await t.rebuild()).keys, 'a,b,c');
   });
 
-test('the leader takes a new base backup when a merge finds a corrupt segment', async () => {
+slowTest('the leader takes a new base backup when a merge finds a corrupt segment', async () => {
   const t = new BackupFixture();
   await t.start();
   for (let i = 0; i < 125; i++) {

@@ -16,6 +16,7 @@ import { planRestore } from './restore-plan.ts';
 import { rebuildStore, revisionBeforeChange } from './rebuild.ts';
 import { restoreBackup } from './point-in-time-restore.ts';
 import type { RestorePoint } from './restore-point.ts';
+import { slowTest } from '../../test-support/tier.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
 const ignoreProgress = (): Promise<void> => Promise.resolve();
@@ -103,7 +104,7 @@ class Scenario {
   }
 }
 
-test('any point can be restored across a leader failure and several base backups', async () => {
+slowTest('any point can be restored across a leader failure and several base backups', async () => {
   const scenario = new Scenario(NAMES, 3_600_000);
   await scenario.start();
   await scenario.members.time.advance(10_000);

@@ -6,6 +6,7 @@ import { etcdserverpb as pb } from '@distrokv/proto';
 import { BackupFixture } from '../../test-support/backup-fixture.ts';
 import { planRestore } from './restore-plan.ts';
 import { findLastChange, rebuildStore } from './rebuild.ts';
+import { slowTest } from '../../test-support/tier.ts';
 
 test('a time past the end of the backup is rejected, and an idle cluster keeps its backup current', async () => {
   const t = new BackupFixture();
@@ -118,7 +119,7 @@ test('a lost cluster remains a restore candidate next to its empty successor', a
   assert.equal((await t.rebuild({ cluster })).keys, 'important');
 });
 
-test('segments are merged, and a restore planned before the merge still reaches its point', async () => {
+slowTest('segments are merged, and a restore planned before the merge still reaches its point', async () => {
   const t = new BackupFixture();
   await t.start();
   const write = async (count: number): Promise<void> => {

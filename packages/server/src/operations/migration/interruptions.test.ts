@@ -17,9 +17,10 @@ import type { BackupFixture } from '../../test-support/backup-fixture.ts';
 import { member, migrateOptions, startSource } from '../../test-support/migration-fixture.ts';
 import type { EtcdSource } from './etcd-source.ts';
 import { migrateFromEtcd } from './migrate.ts';
+import { isSoak } from '../../test-support/tier.ts';
 
 const SEED = Number(process.env['DISTROKV_TEST_SEED'] ?? 1);
-const STEPS_PER_FAULT = (process.env['DISTROKV_TEST_TIER'] === 'default' ? 1 : 5) * Number(process.env['DISTROKV_TEST_SCALE'] ?? 1);
+const STEPS_PER_FAULT = (isSoak ? 5 : 2) * Number(process.env['DISTROKV_TEST_SCALE'] ?? 1);
 const CALL_FAULTS = ['outage', 'refusal', 'stop'] as const;
 const DISK_FAULTS = ['power loss', 'kill', 'disk error'] as const;
 const CRASH_MODES = ['lost', 'torn', 'reordered'] as const;

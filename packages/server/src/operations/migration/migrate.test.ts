@@ -13,6 +13,7 @@ import type { BackupFixture } from '../../test-support/backup-fixture.ts';
 import { member, migrateOptions, startSource } from '../../test-support/migration-fixture.ts';
 import type { EtcdSource } from './etcd-source.ts';
 import { type MigrateOptions, type Migrated, migrateFromEtcd } from './migrate.ts';
+import { slowTest } from '../../test-support/tier.ts';
 
 const { put, deleteRange } = pb.KV.methods;
 const { leaseGrant, leaseRevoke } = pb.Lease.methods;
@@ -75,7 +76,7 @@ test("a client's change fails a cutover without a fence, but the end of a lease 
   await t.stop();
 });
 
-test('a copy that differs from its source names the difference', async () => {
+slowTest('a copy that differs from its source names the difference', async () => {
   const { t, source, migrate } = await setUp();
   const reading = (change: (kvs: pb.RangeResponse['kvs']) => pb.RangeResponse['kvs']): Promise<Migrated> =>
     migrate({ range: async (request) => change((await source.range(request)) ?? []) });
@@ -132,7 +133,7 @@ test('an etcd that was restored from a DistroKV snapshot is copied with its leas
   assert.deepEqual(await t.waitFor(copied), [1000, [[4, 20]], []]);
 });
 
-test('copies get the same cluster UUID only if their contents are equal', async () => {
+slowTest('copies get the same cluster UUID only if their contents are equal', async () => {
   const uuidWith = async (value: string): Promise<unknown> => {
     const { t, migrate } = await setUp();
     await t.put('setting', value);

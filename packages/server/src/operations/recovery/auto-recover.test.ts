@@ -11,6 +11,7 @@ import { type ServerConfig, parseInitialCluster } from '../../common/config.ts';
 import { removeIfExists } from '../../common/files.ts';
 import type { RunningServer } from '../../running-server.ts';
 import { Members } from '../../test-support/members.ts';
+import { slowTest } from '../../test-support/tier.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
 const CLUSTER = NAMES.map((name) => `${name}=http://${name}:2380`).join();
@@ -98,7 +99,7 @@ function corruptFile(disk: MemoryFileSystem, pattern: RegExp): void {
   });
 }
 
-test('a member recovers from its peers, whichever file is corrupt', async (t) => {
+slowTest('a member recovers from its peers, whichever file is corrupt', async (t) => {
   const cluster = await startCluster(1);
   const id = cluster.servers.get('n2')?.memberId;
   await t.test('a table that is corrupted at runtime is detected and replaced online', async () => {
@@ -206,7 +207,7 @@ test('a member recovers from its peers, whichever file is corrupt', async (t) =>
   await cluster.end();
 });
 
-test("a member that silently diverges from the majority gets the majority's data", async (t) => {
+slowTest("a member that silently diverges from the majority gets the majority's data", async (t) => {
   const cluster = await startCluster(4);
   const { members } = cluster;
   const channel = members.channel('n1');
@@ -313,7 +314,7 @@ test('if all members are corrupt, startup fails and no file is removed', async (
 const pathsOf = (disk: MemoryFileSystem, pattern: RegExp): string[] => disk.files().flatMap(({ path }) => (pattern.test(path) ? path : []));
 
 for (const hasRoom of [true, false])
-  test(`a member keeps its store until a peer has shown an intact one, ${hasRoom ? 'with' : 'without'} room for both`, async () => {
+  slowTest(`a member keeps its store until a peer has shown an intact one, ${hasRoom ? 'with' : 'without'} room for both`, async () => {
     const cluster = await startCluster(8);
     const { members } = cluster;
     const acknowledged = await cluster.read('n1');

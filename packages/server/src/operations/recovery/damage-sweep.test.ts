@@ -14,34 +14,31 @@ import { defined, messageOf, seededRandom } from '@distrokv/base';
 import { type Variant, nameOf } from '../../test-support/damage/fixture.ts';
 import * as operator from '../../test-support/damage/procedures.ts';
 import { type Installer, type Run, clusterRuns, powerLossRuns, singleRuns, standbyRuns } from '../../test-support/damage/runs.ts';
+import { isSoak } from '../../test-support/tier.ts';
 
 const SEED = Number(process.env['DISTROKV_TEST_SEED'] ?? 1);
 const SCALE = Number(process.env['DISTROKV_TEST_SCALE'] ?? 1);
 const FILTER = process.env['DISTROKV_TEST_SWEEP'];
-const IS_DEFAULT_TIER = process.env['DISTROKV_TEST_TIER'] === 'default';
 const MAX_SHOWN_FAILURES = 10;
 
 const SINGLE: Variant = { size: 1, truncatesLog: true, crashes: true, hasAuth: true, compacts: false, hasWitness: true };
 const THREE: Variant = { ...SINGLE, size: 3 };
 
 interface Sample {
-  /** The number of runs that the seed picks. */
+  /** The number of runs that the seed picks in the soak. CI takes the first third of them. */
   readonly random: number;
   /** For each pattern, the last run that matches. These have failed before. */
   readonly always?: readonly RegExp[];
-  /** Whether a plain `npm test` has this test, without its random runs. */
-  readonly isQuick?: boolean;
 }
 
 function sampleOf(all: readonly Run[], { random: count, always = [] }: Sample): Run[] {
   if (FILTER !== undefined) return all.filter(({ name }) => FILTER === 'all' || name.includes(FILTER));
   const random = seededRandom(SEED);
-  const picked = Array.from({ length: IS_DEFAULT_TIER ? 0 : count * SCALE }, () => all[random.below(all.length)]);
+  const picked = Array.from({ length: (isSoak ? count : Math.ceil(count / 3)) * SCALE }, () => all[random.below(all.length)]);
   return [...always.map((pattern) => all.findLast(({ name }) => pattern.test(name))), ...picked].map((run) => defined(run, 'a run'));
 }
 
 function sweep(title: string, sample: Sample, enumerate: () => Promise<Run[]>): void {
-  if (IS_DEFAULT_TIER && sample.isQuick !== true) return;
   test(title, async (t: TestContext) => {
     const all = await enumerate();
     const runs = sampleOf(all, sample);
@@ -63,7 +60,7 @@ function sweep(title: string, sample: Sample, enumerate: () => Promise<Run[]>): 
 }
 
 const singles: readonly (readonly [Variant, Sample])[] = [
-  [SINGLE, { random: 4, isQuick: true, always: [/^repair.*sst block at 0 flipped/, /^start.*raftlog missing/, /^start: VERSION missing/] }],
+  [SINGLE, { random: 4, always: [/^repair.*sst block at 0 flipped/, /^start.*raftlog missing/, /^start: VERSION missing/] }],
   [
     { ...SINGLE, hasAuth: false },
     {
@@ -90,7 +87,7 @@ const singles: readonly (readonly [Variant, Sample])[] = [
 ];
 for (const [variant, sample] of singles) sweep(`damage is never silent: ${nameOf(variant)}`, sample, () => singleRuns(variant));
 
-sweep(`damage is never silent: ${nameOf(THREE)}`, { random: 6, isQuick: true, always: [/^force.*raftlog record at 28 flipped/] }, () =>
+sweep(`damage is never silent: ${nameOf(THREE)}`, { random: 6, always: [/^force.*raftlog record at 28 flipped/] }, () =>
   clusterRuns(THREE, SEED),
 );
 sweep('damage is never silent: standby', { random: 2, always: [/db\.next\/manifest missing/, /INSTALL empty/] }, () => standbyRuns(SINGLE));

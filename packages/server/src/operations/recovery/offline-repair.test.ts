@@ -10,6 +10,7 @@ import { listDirectory, removeTree } from '../../common/files.ts';
 import type { RunningServer } from '../../running-server.ts';
 import { Members } from '../../test-support/members.ts';
 import { type Repair, prepareRepair } from './offline-repair.ts';
+import { slowTest } from '../../test-support/tier.ts';
 
 const URL = 'http://n1:2380';
 const VALUE = 'v'.repeat(300);
@@ -192,7 +193,7 @@ function breakSector(disk: MemoryFileSystem, offset: number): void {
   };
 }
 
-test('each unreadable sector of the log is corruption, whose repair serves every write or reports a loss', async () => {
+slowTest('each unreadable sector of the log is corruption, whose repair serves every write or reports a loss', async () => {
   const member = new SingleMember();
   await member.start();
   await member.put(0, 30);

@@ -6,6 +6,7 @@ import { fromUtf8, prefixEnd, utf8 } from '@distrokv/base';
 import { authpb, etcdserverpb as pb, quotapb, usage } from '@distrokv/proto';
 import { MixedCluster } from '../../../test-support/mixed-cluster.ts';
 import { withQuotaCounts } from './prefixes.ts';
+import { slowTest } from '../../../test-support/tier.ts';
 
 const { put, range, txn } = pb.KV.methods;
 const { prefixes, traffic } = usage.Usage.methods;
@@ -23,7 +24,7 @@ function requestsOf({ clients, prefixes: folders }: usage.TrafficResponse): stri
   return rows.map(([name, counts]) => `${name} ${counts?.reads}/${counts?.writes}`);
 }
 
-test('traffic is summed over all members by client and by folder, and a member that does not respond is named', async () => {
+slowTest('traffic is summed over all members by client and by folder, and a member that does not respond is named', async () => {
   const cluster = await MixedCluster.start(1, { n1: {}, n2: {}, n3: {} });
   const watch = cluster.channel('n2').stream(pb.Watch.methods.watch, {});
   watch.send({ requestUnion: { case: 'createRequest', value: pb.WatchCreateRequest.create(under('shop/carts/')) } });

@@ -7,6 +7,7 @@ import { type File, createMemoryEnv } from '@distrokv/env';
 import { ServerError } from '../../../common/errors.ts';
 import { BoltReader } from './reader.ts';
 import { BoltWriter } from './writer.ts';
+import { slowTest } from '../../../test-support/tier.ts';
 
 type Rows = readonly (readonly [Uint8Array, Uint8Array])[];
 
@@ -117,7 +118,7 @@ test('foreign, truncated and big-endian files are rejected with specific errors'
   assert.match(await readError(swapped), /^foreign-data: .* big-endian/);
 });
 
-test('a corrupt byte anywhere causes a corruption error or a changed value, never a crash', async () => {
+slowTest('a corrupt byte anywhere causes a corruption error or a changed value, never a crash', async () => {
   const random = seededRandom(7);
   const intact = await write({ key: randomRows(random, 400), meta: randomRows(random, 3) });
   const bytes = Buffer.alloc(intact.size());
