@@ -30,7 +30,6 @@ const OLD: Release = { version: 1, indexes: { email, tag } };
 
 const CHANGES: Readonly<Record<string, Change>> = {
   'replacing an index by one with a duplicate': { indexes: { team, tag }, fault: 'duplicate' },
-  'a rewrite that replaces an index': { indexes: { rank, tag }, rewrite },
   ...(process.env['DISTROKV_TEST_TIER'] !== 'default' && {
     'adding a unique index': { indexes: { email, tag, rank } },
     'dropping an index': { indexes: { email } },
@@ -40,6 +39,7 @@ const CHANGES: Readonly<Record<string, Change>> = {
     'adding an index': { indexes: { email, tag, ranks: { key: rank.key } } },
     'raising only the version': { indexes: { email, tag } },
     'adding a unique index with a duplicate': { indexes: { email, tag, team }, fault: 'duplicate' },
+    'a rewrite that replaces an index': { indexes: { rank, tag }, rewrite },
     'a rewrite': { indexes: { email, tag }, rewrite },
     'adding an index that fails on a record': {
       indexes: { email, tag, initial: { key: (each) => (each.team === 'same' && each.rank === 1 ? assert.fail('no initial') : 'x') } },
