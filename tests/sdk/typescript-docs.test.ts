@@ -56,7 +56,7 @@ const mistakes = {
   'an index key of the wrong type': `${INDEXED}.by.email.find(1);`,
   'a prefix of the wrong type in a composite index': `${INDEXED}.by.both.list({ prefix: [1] });`,
   'an index of a field that does not exist': `${INDEXED.replace('user.age', 'user.born')};`,
-  'an index key that a tuple cannot hold': `${INDEXED.replace('user.age', 'new Date()')};`,
+  'an index key that a tuple cannot hold': `${INDEXED.replace('user.age', 'new Map()')};`,
   'a job of the wrong type': "await kv.transaction(async (tx) => tx.send(kv.queue('q', json<number>()), 'text'));",
 };
 
