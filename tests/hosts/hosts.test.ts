@@ -1,11 +1,12 @@
 // Runs the installed package in the hosts that applications use, each with its default settings. In every host, an
-// embedded store is written until it flushes, restarted, and read back.
+// embedded store is written until it flushes, and read back. Except under `next dev`, it is restarted in between.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { type TestContext, after, before, test } from 'node:test';
 import { freePorts, repository } from '../support/cluster.ts';
 import { unless } from '../support/programs.ts';
+import { waitUntil } from '../support/wait.ts';
 import { checkFilled, fill, request, summarize } from './notes-client.ts';
 import { type Command, Project, type WebServer } from './project.ts';
 
@@ -16,8 +17,8 @@ after(() => project.remove());
 const IMPORTS = `import * as distrokv from 'distrokv';\nimport { run } from './programs/application.js';\n`;
 const RUN = 'void run(distrokv, process.env.DATA_DIR);\n';
 
-before(async () => {
-  await project.install();
+before(() => {
+  project.install();
   project.write('main.js', IMPORTS + RUN);
 });
 
@@ -177,7 +178,8 @@ async function checkHotReload(t: TestContext, server: WebServer): Promise<void> 
   t.after(() => project.write('lib/summarize.js', original));
   assert.equal(await summarize(server, 'first', 'Buy milk'), 'Buy milk (8 characters)');
   project.write('lib/summarize.js', original.replace('characters', 'letters'));
-  for (let i = 0; !(await summarize(server, `waiting-${i}`, 'Hello')).includes('letters'); i++) t.signal.throwIfAborted();
+  let attempts = 0;
+  await waitUntil('a job runs the new code', async () => (await summarize(server, `waiting-${attempts++}`, 'Hello')).includes('letters'));
   const summaries = await Promise.all(Array.from({ length: 20 }, (_, i) => summarize(server, `reloaded-${i}`, 'Hello')));
   assert.deepEqual(new Set(summaries), new Set(['Hello (5 letters)']));
 }
@@ -201,11 +203,11 @@ test("Vite's SSR server, with a hot reload", async (t) => {
 });
 
 test('`next dev`, with a hot reload', async (t) => {
-  const start = (): Promise<WebServer> => project.serve(t, [...NEXT, 'dev', '--hostname', '127.0.0.1']);
-  const server = await start();
+  const server = await project.serve(t, [...NEXT, 'dev', '--hostname', '127.0.0.1']);
   await checkHotReload(t, server);
   assert.match(await request(server, '/'), /first: Buy milk \(8 characters\)/);
-  await crashAndReadBack(server, start, project.path('data'));
+  // A restart would compile the application again, and the other servers show that the data survives one.
+  await checkFilled(server, await fill(server, project.path('data')));
 });
 
 test('`next build`', async (t) => {

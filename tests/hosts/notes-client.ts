@@ -1,6 +1,6 @@
 // Uses the application in examples/next over HTTP.
 import assert from 'node:assert/strict';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { waitUntil } from '../support/wait.ts';
 import { largeValue, writeUntilFlush } from './programs/flush.ts';
 import type { WebServer } from './project.ts';
 
@@ -22,11 +22,7 @@ const get = async (server: WebServer, id: string): Promise<Note> => JSON.parse(a
 /** Adds a note with an unused ID, and returns what its job has made of it. */
 export async function summarize(server: WebServer, id: string, note: string): Promise<string> {
   await put(server, id, note);
-  for (;;) {
-    const { summary } = await get(server, id);
-    if (summary !== undefined) return summary;
-    await sleep(20);
-  }
+  return waitUntil(`the note ${id} has a summary`, async () => (await get(server, id)).summary);
 }
 
 /** Adds notes until the store in `directory` flushes, and returns their number. */

@@ -1,14 +1,15 @@
 // A user's project in a temporary directory: the frameworks of frameworks/package.json, the packed package, the Next.js
 // example, and the compiled files of programs/.
-import { execFile, spawn } from 'node:child_process';
+import { execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
 import path from 'node:path';
 import type { TestContext } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { cacheKey, copyFromCache } from '../support/cache.ts';
 import { freePorts, repository, temporaryDirectory } from '../support/cluster.ts';
-import { installPackage, npm, packPackage } from '../support/package.ts';
+import { linkPeers, npm, packedPackage } from '../support/package.ts';
+import { waitUntil } from '../support/wait.ts';
 
 /** A program and its arguments. */
 export type Command = readonly [program: string, ...args: string[]];
@@ -33,14 +34,21 @@ export class Project {
   readonly #temporary = temporaryDirectory();
   readonly #root = path.join(this.#temporary, 'project');
 
-  /** Needs npm's registry, unless npm has the frameworks in its cache. */
-  async install(): Promise<void> {
+  /** Needs npm's registry, unless an earlier run has cached the frameworks. */
+  install(): void {
     const isSource = (file: string): boolean => !/^(node_modules|\.next|data|package(-lock)?\.json)$/.test(path.basename(file));
     fs.cpSync(path.join(repository, 'examples/next'), this.#root, { recursive: true, filter: isSource });
-    fs.cpSync(path.join(repository, 'tests/hosts/frameworks'), this.#root, { recursive: true });
     fs.cpSync(new URL('programs', import.meta.url), this.path('programs'), { recursive: true });
-    npm(this.#root, 'ci', '--prefer-offline', '--ignore-scripts', '--no-audit', '--no-fund');
-    installPackage(this.#root, await packPackage(path.join(this.#temporary, 'package')));
+    const frameworks = path.join(repository, 'tests/hosts/frameworks');
+    const manifests = ['package.json', 'package-lock.json'].map((file) => path.join(frameworks, file));
+    copyFromCache(cacheKey('frameworks', manifests), this.#root, (directory) => {
+      fs.cpSync(frameworks, directory, { recursive: true });
+      npm(directory, 'ci', '--prefer-offline', '--ignore-scripts', '--no-audit', '--no-fund');
+    });
+    // `npm install` would inspect all the frameworks again, and write to files that belong to the cache.
+    fs.mkdirSync(this.path('node_modules/distrokv'));
+    execFileSync('tar', ['-xzf', packedPackage(), '--strip-components=1', '-C', this.path('node_modules/distrokv')]);
+    linkPeers(this.#root);
   }
 
   remove(): void {
@@ -82,10 +90,10 @@ export class Project {
     };
     t.after(kill);
     const url = `http://127.0.0.1:${port}`;
-    while ((await fetch(`${url}/notes/none`).catch(() => undefined)) === undefined) {
+    await waitUntil(`${url} responds`, () => {
       if (!isRunning) throw new Error(`the server exited:\n${output}`);
-      await sleep(50, undefined, { signal: t.signal });
-    }
+      return fetch(`${url}/notes/none`).catch(() => undefined);
+    });
     return { url, output: () => output, kill };
   }
 }

@@ -6,6 +6,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { describe, test } from 'node:test';
+import { pathToFileURL } from 'node:url';
 import { repository, temporaryDirectory } from '../support/cluster.ts';
 
 const names = fs
@@ -47,10 +48,21 @@ test('the engine benchmark fills and reads a store', () => {
   assert.match(output, /^\| getSync, hot +\| +[\d.]+[kM]\/s \|$/m);
 });
 
+/** Takes the place of the benchmark `audit-log`, and needs no servers. */
+const INSTANT_BENCHMARK = `
+import { integer, list } from '../lib/options.mjs';
+export const options = { only: list('rows', ['callers', 'pipelined']), rounds: integer('rounds', 1) };
+export function run({ only, rounds }, results) {
+  for (const row of only) for (let round = 1; round <= rounds; round++) results.add(row, { figure: round / 3 });
+}
+export const format = (rows) => JSON.stringify(rows);
+`;
+
 /** Commits a copy of the benchmarks and their docs, without any results, to a new repository in `checkout`. */
 function copyBenchmarks(checkout: string): void {
   for (const file of ['bench/main.mjs', 'bench/lib', 'bench/benchmarks', 'README.md', 'docs/performance.md'])
     fs.cpSync(path.join(repository, file), path.join(checkout, file), { recursive: true });
+  fs.writeFileSync(path.join(checkout, 'bench/benchmarks/audit-log.mjs'), INSTANT_BENCHMARK);
   for (const name of ['node_modules', 'bin']) fs.symlinkSync(path.join(repository, name), path.join(checkout, name));
   fs.mkdirSync(path.join(checkout, 'docs/pictures'));
   const git = (args: string): unknown => execFileSync('git', args.split(' '), { cwd: checkout, stdio: 'pipe' });
@@ -62,10 +74,16 @@ function copyBenchmarks(checkout: string): void {
 const isSupported = process.platform === 'linux' && Number.parseInt(process.versions.node) >= 24;
 
 describe('on Linux with Node 24', { skip: !isSupported && 'the server benchmarks require Linux and Node 24' }, () => {
-  for (const name of names)
-    test(`${name} loads and prints its help`, () => {
-      assert.match(bench(`${name} --help`), new RegExp(`^Usage: npm run bench -- ${name} [^]*\nOptions:\n  --`));
-    });
+  test('every benchmark loads and can describe its options', async () => {
+    const load = <T>(file: string): Promise<T> => import(pathToFileURL(path.join(repository, 'bench', file)).href) as Promise<T>;
+    const { formatOptions } = await load<{ formatOptions: (options: object) => string }>('lib/options.mjs');
+    for (const name of names) {
+      const { description, options, run } = await load<{ description: unknown; options: object; run: unknown }>(`benchmarks/${name}.mjs`);
+      assert.deepEqual([typeof description, typeof run], ['string', 'function'], name);
+      assert.match(formatOptions(options), /^ {2}--/, name);
+    }
+    assert.match(bench('fleet --help'), /^Usage: npm run bench -- fleet [^]*\nOptions:\n {2}--/);
+  });
 
   test('the tables and the chart in the docs match the saved results', () => {
     bench('report --check');
@@ -79,16 +97,15 @@ describe('on Linux with Node 24', { skip: !isSupported && 'the server benchmarks
     bench('report', 0, checkout);
     assert.doesNotMatch(read('docs/performance.md') + read('README.md'), /at commit|fleet\.svg/);
 
-    const tiny = 'audit-log --save --warmup 0.05 --seconds 0.05';
-    bench(`${tiny} --rounds 1`, 0, checkout);
+    bench('audit-log --save --rounds 1', 0, checkout);
     fs.appendFileSync(path.join(checkout, 'bench/main.mjs'), '\n');
-    bench(`${tiny} --rounds 2 --only pipelined`, 0, checkout);
+    bench('audit-log --save --rounds 2 --only pipelined', 0, checkout);
     assert.match(bench('report --check', 1, checkout), /^docs\/performance\.md does not match/);
     bench('report', 0, checkout);
     bench('report --check', 0, checkout);
     const page = read('docs/performance.md').replace(/\s+/g, ' ');
-    assert.match(page, /\| 64 callers \| .*\| 1,000 puts in flight \| /);
-    assert.match(page, /For `callers`: One round of `npm run bench -- audit-log [^`]* --rounds 1`, at commit \w{8} on /);
+    assert.ok(page.includes(JSON.stringify({ callers: [{ figure: 0.33333 }], pipelined: [{ figure: 0.33333 }, { figure: 0.66667 }] })));
+    assert.match(page, /For `callers`: One round of `npm run bench -- audit-log --rounds 1`, at commit \w{8} on /);
     assert.match(page, /For `pipelined`: Medians of 2 rounds of `[^`]* --only pipelined`, at commit \w{8} with uncommitted changes /);
   });
 

@@ -74,7 +74,8 @@ function filesIn(folder: string): string[] {
   });
 }
 
-const sourceFiles = filesIn('.').filter((file) => /\.(ts|mjs)$/.test(file));
+const allFiles = filesIn('.');
+const sourceFiles = allFiles.filter((file) => /\.(ts|mjs)$/.test(file));
 const packages = readdirSync(join(root, 'packages'));
 const workspaceNames = (dependencies: object = {}): string[] => Object.keys(dependencies).filter((name) => name.startsWith('@distrokv/'));
 
@@ -211,7 +212,7 @@ test('source files contain no to-do markers, focused tests or suppression commen
       '(ox|es)lint-' + 'disable',
     ].join('|'),
   );
-  for (const file of sourceFiles) {
+  for (const file of sourceFiles.filter((each) => forbidden.test(readText(each)))) {
     const lines = readText(file).split('\n');
     for (const [i, line] of lines.entries()) assert.doesNotMatch(line, forbidden, `${file}:${i + 1}`);
   }
@@ -227,7 +228,7 @@ function anchorsOf(page: string): Set<string> {
 }
 
 test('every relative Markdown link points to an existing file and heading', () => {
-  for (const file of filesIn('.').filter((each) => each.endsWith('.md'))) {
+  for (const file of allFiles.filter((each) => each.endsWith('.md'))) {
     for (const [link, target = '', anchor] of readText(file).matchAll(/\]\(([^)#\s]*)(?:#([^)]*))?\)/g)) {
       if (/^[a-z]+:/.test(target)) continue;
       const page = target === '' ? file : join(file, '..', target);

@@ -4,10 +4,10 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { repository } from '../support/cluster.ts';
 import { MACHINES, Machines, type Shell } from '../support/machines.ts';
 import { packCommand } from '../support/package.ts';
+import { waitUntil } from '../support/wait.ts';
 
 const read = (file: string): string => fs.readFileSync(path.join(repository, file), 'utf8');
 
@@ -36,12 +36,7 @@ async function serving(member: Shell): Promise<Shell> {
 
 /** Repeats a command that depends on the progress of the cluster. */
 async function eventually(command: () => Promise<string>, expected: RegExp): Promise<void> {
-  for (let attempts = 1; ; attempts++) {
-    const output = await command().catch((error: unknown) => `FAILED ${String(error)}`);
-    if (!output.startsWith('FAILED') && expected.test(output)) return;
-    assert.ok(attempts < 30, output);
-    await sleep(2000);
-  }
+  await waitUntil(`a command prints ${expected}`, async () => expected.test(await command()), { retryOn: /exited with/ });
 }
 
 test('an operator installs, backs up, restores and secures a cluster as the manual says', { skip: Machines.unless() }, async () => {

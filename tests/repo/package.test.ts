@@ -10,7 +10,7 @@ import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { createCertificate, createCrl } from '../support/certificates.ts';
 import { freePorts, repository, temporaryDirectory } from '../support/cluster.ts';
-import { installPackage, packPackage } from '../support/package.ts';
+import { linkPeers, npm, packedPackage } from '../support/package.ts';
 import { unless } from '../support/programs.ts';
 
 const temporary = temporaryDirectory();
@@ -37,12 +37,13 @@ function run(file: string, ...args: string[]): string {
   return execFileSync(process.execPath, [file, ...args], { cwd: projectDirectory, encoding: 'utf8' });
 }
 
-before(async () => {
-  const tarball = await packPackage(path.join(temporary, 'package'));
+before(() => {
+  const tarball = packedPackage();
   assert.ok(fs.statSync(tarball).size < 2.5e6, `the tarball is ${fs.statSync(tarball).size} bytes`);
   fs.mkdirSync(projectDirectory);
   fs.writeFileSync(path.join(projectDirectory, 'package.json'), '{ "private": true, "type": "module" }');
-  installPackage(projectDirectory, tarball);
+  npm(projectDirectory, 'install', '--no-save', '--offline', '--ignore-scripts', '--no-audit', '--no-fund', tarball);
+  linkPeers(projectDirectory);
 });
 
 test('the package has no dependencies and no install scripts', () => {

@@ -9,6 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { Distrokv, distrokv, freePorts, repository, temporaryDirectory } from '../support/cluster.ts';
 import { assertConsistent } from '../support/verify.ts';
+import { waitUntil } from '../support/wait.ts';
 
 const page = fs.readFileSync(path.join(repository, 'docs/operations/backup-and-restore.md'), 'utf8');
 
@@ -67,13 +68,15 @@ class Operator implements AsyncDisposable {
   /** Waits until the backup contains every write acknowledged so far, and returns a timestamp just after them. */
   async waitForBackup(): Promise<string> {
     const nowMs = Math.ceil(Date.now() / 1000) * 1000 + 1000;
-    for (; ; await sleep(500)) {
+    // Each poll starts a process, and none can succeed before that time.
+    await sleep(nowMs - Date.now());
+    await waitUntil('the backup is newer than the last write', async () => {
       const { timelines } = JSON.parse(await this.run('distrokv backup list /backups -w json')) as {
         timelines: { origin?: string; newest: { time: string } }[];
       };
-      if (timelines.some(({ origin, newest }) => origin !== undefined && Date.parse(newest.time) > nowMs))
-        return new Date(nowMs).toISOString();
-    }
+      return timelines.some(({ origin, newest }) => origin !== undefined && Date.parse(newest.time) > nowMs);
+    });
+    return new Date(nowMs).toISOString();
   }
 
   async killAll(): Promise<void> {

@@ -1,20 +1,27 @@
-// Follows "Adding a command" in the course: applies its diffs to a copy of the packages, compiles them, and calls the
-// new method on a running member.
+// Follows "Adding a command" in the course. Its diffs must fit the source. The soak also applies them to a copy of the
+// packages, compiles that, and calls the new method on a running member.
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { createClient } from '@distrokv/client';
 import { TestCluster, repository, temporaryDirectory } from '../support/cluster.ts';
 
+const isSoak = process.env['DISTROKV_TEST_TIER'] === 'soak';
 const chapter = readFileSync(join(repository, 'docs/course/11-server.md'), 'utf8');
 
-test('the command that the course adds compiles, and clears a key', async (t) => {
+test('the diffs of the course fit the source', () => {
+  assert.ok(changedFiles().size > 0);
+});
+
+if (isSoak) test('the command that the course adds compiles, and clears a key', addAndCallCommand);
+
+async function addAndCallCommand(t: TestContext): Promise<void> {
   const copy = temporaryDirectory();
   t.after(() => rmSync(copy, { recursive: true, force: true }));
   copyPackages(copy);
-  for (const [, path = '', diff = ''] of chapter.matchAll(/^```diff\n--- (\S+)\n([^]*?)^```$/gm)) applyDiff(join(copy, path), diff);
+  for (const [path, text] of changedFiles()) writeFileSync(join(copy, path), text);
   runNode(copy, 'packages/proto/generator/main.mjs');
   runNode(copy, join(repository, 'node_modules/typescript/bin/tsc'), '-b', 'packages/distrokv');
   const program = join(copy, 'main.mjs');
@@ -31,7 +38,7 @@ test('the command that the course adds compiles, and clears a key', async (t) =>
     kvs.map(({ value, version }) => ({ bytes: value.length, version })),
     [{ bytes: 0, version: 2 }],
   );
-});
+}
 
 /** The compiled files keep their times, so that the compiler rebuilds only what the diffs affect. */
 function copyPackages(copy: string): void {
@@ -45,12 +52,16 @@ function copyPackages(copy: string): void {
     symlinkSync(join(repository, 'node_modules', name), join(copy, 'node_modules', name), 'junction');
 }
 
-/** A diff only adds lines. Its other lines say where, and must occur once in the file. */
-function applyDiff(path: string, diff: string): void {
-  const before = `\n${diff.replace(/^\+.*\n/gm, '').replace(/^ /gm, '')}`;
-  const parts = readFileSync(path, 'utf8').split(before);
-  assert.equal(parts.length, 2, `${path} must contain this exactly once; update the chapter:${before}`);
-  writeFileSync(path, parts.join(`\n${diff.replace(/^[+ ]/gm, '')}`));
+/** Maps each path to its text after the diffs. A diff only adds lines. Its other lines say where, and must occur once in the file. */
+function changedFiles(): Map<string, string> {
+  const files = new Map<string, string>();
+  for (const [, path = '', diff = ''] of chapter.matchAll(/^```diff\n--- (\S+)\n([^]*?)^```$/gm)) {
+    const before = `\n${diff.replace(/^\+.*\n/gm, '').replace(/^ /gm, '')}`;
+    const parts = (files.get(path) ?? readFileSync(join(repository, path), 'utf8')).split(before);
+    assert.equal(parts.length, 2, `${path} must contain this exactly once; update the chapter:${before}`);
+    files.set(path, parts.join(`\n${diff.replace(/^[+ ]/gm, '')}`));
+  }
+  return files;
 }
 
 function runNode(cwd: string, ...args: string[]): void {

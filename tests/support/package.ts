@@ -3,38 +3,52 @@ import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { cacheKey, createOnce } from './cache.ts';
 import { repository } from './cluster.ts';
+
+const scriptUrl = (name: string): string => pathToFileURL(path.join(repository, 'scripts/package', name)).href;
 
 export function npm(cwd: string, ...args: string[]): string {
   return execFileSync('npm', args, { cwd, encoding: 'utf8', shell: process.platform === 'win32' });
 }
 
-/** Writes the package to the new directory `directory`, and returns the path of its tarball. */
-export async function packPackage(directory: string): Promise<string> {
-  fs.mkdirSync(directory);
-  const script = pathToFileURL(path.join(repository, 'scripts/package/package.mjs')).href;
-  const { writeWholePackage } = (await import(script)) as { readonly writeWholePackage: (root: string, folder: string) => Promise<void> };
-  await writeWholePackage(repository, directory);
-  return path.join(directory, npm(directory, 'pack', '--silent').trim());
+/** Returns the path of the package's tarball. The tests of one build share it. */
+export function packedPackage(): string {
+  const filesIn = (folder: string): string[] => fs.readdirSync(path.join(repository, folder)).map((name) => `${folder}/${name}`);
+  // The build rewrites dist/compiled whenever a workspace has been compiled.
+  const inputs = ['dist/compiled', 'package.json', 'package-lock.json', 'LICENSE', ...filesIn('bin'), ...filesIn('scripts/package')];
+  const key = cacheKey(
+    'package',
+    inputs.map((file) => path.join(repository, file)),
+  );
+  const packages = path.join(repository, '.cache/packages');
+  createOnce(path.join(packages, key), (directory) => {
+    for (const name of fs.readdirSync(packages))
+      if (!name.startsWith(key)) fs.rmSync(path.join(packages, name), { recursive: true, force: true });
+    const folder = path.join(directory, 'files');
+    fs.mkdirSync(folder);
+    const program = 'await (await import(process.argv[1])).writeWholePackage(process.argv[2], process.argv[3]);';
+    execFileSync(process.execPath, ['--input-type=module', '--eval', program, scriptUrl('package.mjs'), repository, folder]);
+    fs.renameSync(path.join(folder, npm(folder, 'pack', '--silent').trim()), path.join(directory, 'distrokv.tgz'));
+    fs.rmSync(folder, { recursive: true });
+  });
+  return path.join(packages, key, 'distrokv.tgz');
 }
 
-/** Writes a tarball of the package to `directory` that has only the command, without the library and its types. */
+/** Writes a tarball of the package to `directory` in which only the command works. The build has already bundled that. */
 export async function packCommand(directory: string): Promise<void> {
-  const load = <T>(name: string): Promise<T> => import(pathToFileURL(path.join(repository, 'scripts/package', name)).href) as Promise<T>;
-  const { bundle } = await load<{ bundle: (root: string, folder: string, entries: object) => Promise<unknown> }>('bundle.mjs');
-  const { cliEntries, workerEntries } = await load<{ cliEntries: object; workerEntries: object }>('entry-points.mjs');
-  const { writePublishedFiles } = await load<{ writePublishedFiles: (root: string, folder: string) => void }>('published-files.mjs');
+  const { writePublishedFiles } = (await import(scriptUrl('published-files.mjs'))) as {
+    writePublishedFiles: (root: string, folder: string) => void;
+  };
   const folder = path.join(directory, 'package');
-  fs.cpSync(path.join(repository, 'bin'), path.join(folder, 'bin'), { recursive: true });
-  await bundle(repository, path.join(folder, 'dist'), { ...cliEntries, ...workerEntries });
+  for (const name of ['bin', 'dist']) fs.cpSync(path.join(repository, name), path.join(folder, name), { recursive: true });
   writePublishedFiles(repository, folder);
   const { version } = JSON.parse(fs.readFileSync(path.join(folder, 'package.json'), 'utf8')) as { readonly version: string };
   execFileSync('tar', ['-czf', `distrokv-${version}.tgz`, 'package'], { cwd: directory });
 }
 
-/** Adds the package to the project in `directory`, with the optional peer dependencies that a user would install separately. */
-export function installPackage(directory: string, tarball: string): void {
-  npm(directory, 'install', '--no-save', '--offline', '--ignore-scripts', '--no-audit', '--no-fund', tarball);
+/** Adds the package's optional peer dependencies, which a user would install separately, to the project in `directory`. */
+export function linkPeers(directory: string): void {
   const manifest = fs.readFileSync(path.join(directory, 'node_modules/distrokv/package.json'), 'utf8');
   for (const name of Object.keys((JSON.parse(manifest) as { readonly peerDependencies: object }).peerDependencies))
     fs.symlinkSync(path.join(repository, 'node_modules', name), path.join(directory, 'node_modules', name));

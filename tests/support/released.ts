@@ -3,13 +3,12 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
+import { cacheKey, copyFromCache, createOnce } from './cache.ts';
 import { repository } from './cluster.ts';
 
 /** The released commits, oldest first. */
 export const releases = ['cbb3d05', '53872517', 'ac9578ca', 'd720c1df', 'f964c899', '949cfac7'] as const;
 export type Release = (typeof releases)[number];
-
-const cache = path.join(repository, '.cache');
 
 /** Returns the path of a release's `distrokv` script, or a skip reason if the commit is unavailable. */
 export function releasedProgram(commit: Release): { readonly program: string } | { readonly missing: string } {
@@ -17,20 +16,23 @@ export function releasedProgram(commit: Release): { readonly program: string } |
   return missing === undefined ? { program: path.join(buildRelease(commit), 'main.mjs') } : { missing };
 }
 
-/** Returns the directory that contains a release's compiled `packages/`. It is built on first use and cached in .cache. */
+/**
+ * Returns the directory that contains a release's compiled `packages/`. The release is compiled once for all checkouts.
+ * Each gets a copy in its own .cache, from where the third-party dependencies resolve to its node_modules.
+ */
 export function buildRelease(commit: Release): string {
-  const directory = path.join(cache, `built-${commit}`);
-  if (fs.existsSync(directory)) return directory;
-  fs.mkdirSync(cache, { recursive: true });
-  const staging = fs.mkdtempSync(path.join(cache, 'released-'));
-  try {
-    compile(commit, staging);
-    fs.renameSync(staging, directory);
-  } catch (error) {
-    fs.rmSync(staging, { recursive: true });
-    // Test files run concurrently, so another one may have compiled the release in the meantime.
-    if (!fs.existsSync(directory)) throw error;
-  }
+  const key = cacheKey(`release-${commit}`, [import.meta.filename, path.join(repository, 'node_modules/typescript/package.json')]);
+  const directory = path.join(repository, '.cache', key);
+  createOnce(directory, (staging) => {
+    copyFromCache(key, staging, (entry) => {
+      // The compiler needs the checkout's dependencies too.
+      const workspace = path.join(staging, 'workspace');
+      fs.mkdirSync(workspace);
+      compile(commit, workspace);
+      fs.cpSync(workspace, entry, { recursive: true, verbatimSymlinks: true });
+      fs.rmSync(workspace, { recursive: true });
+    });
+  });
   return directory;
 }
 

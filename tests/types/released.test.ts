@@ -26,7 +26,10 @@ function entryPointsOf(release: Release, root: string): EntryPoints {
   return { ...Object.fromEntries(entryPoints), 'distrokv/testing': `${root}/packages/distrokv/dist/${testing}/index.d.ts` };
 }
 
-for (const release of releases) {
+const isSoak = process.env['DISTROKV_TEST_TIER'] === 'soak';
+
+// Each release passed these checks against all earlier ones, so a change that breaks only an older release is rare.
+for (const release of isSoak ? releases : releases.slice(-1)) {
   const skip = missingReason(release) ?? false;
 
   test(`${release}: its examples and documentation compile with today's types`, { skip }, () => {

@@ -5,7 +5,7 @@ import { NOT_WRITTEN } from '../checks/property.ts';
 import { type Verdict, checkLab } from '../runner/check.ts';
 import { handoutOf, realSources } from '../runner/handout.ts';
 import { wrongAnswersOf } from '../test-support/wrong-answers.ts';
-import { LABS } from './catalog.ts';
+import { CHAPTERS, LABS } from './catalog.ts';
 import type { Lab, Sources } from './lab.ts';
 
 const isSoak = process.env['DISTROKV_TEST_TIER'] === 'soak';
@@ -18,12 +18,15 @@ async function firstFailure(lab: Lab, sources: Sources, skipsClusters = false): 
 }
 
 for (const lab of LABS) {
-  test(`${lab.name} fails as handed out`, async () => {
-    const failure = await firstFailure(lab, handoutOf(lab));
-    assert.ok(failure);
-    if (lab.kind === 'write') assert.match(failure.problem, new RegExp(NOT_WRITTEN));
-    else assert.ok(failure.seed !== undefined && failure.steps?.length, 'a bug comes with a seed and the steps that led to it');
-  });
+  // A removed body fails in the same way in every lab, whereas a bug can stop showing when the code around it changes.
+  const opensChapter = CHAPTERS.some(({ labs }) => labs[0] === lab);
+  if (isSoak || lab.kind === 'bug' || opensChapter)
+    test(`${lab.name} fails as handed out`, async () => {
+      const failure = await firstFailure(lab, handoutOf(lab));
+      assert.ok(failure);
+      if (lab.kind === 'write') assert.match(failure.problem, new RegExp(NOT_WRITTEN));
+      else assert.ok(failure.seed !== undefined && failure.steps?.length, 'a bug comes with a seed and the steps that led to it');
+    });
 
   // real-code.test.ts checks the same properties, but without the runner and its limits on CPU time and memory.
   if (isSoak)

@@ -18,6 +18,7 @@ import { handoutOf } from './handout.ts';
 import { partsOf } from './merge.ts';
 import { type Answer, assemble, describeStore } from './store.ts';
 
+const isSoak = process.env['DISTROKV_TEST_TIER'] === 'soak';
 const MAIN = join(import.meta.dirname, 'main.js');
 const UNWRITTEN = /throw new Error\('\S+ is not written yet'\);/g;
 
@@ -138,7 +139,7 @@ test('a wrong answer is noticed, whether it passes its lab or was written after 
   assert.match(lab(), /^count-votes\twrite\tstarted/m);
 });
 
-test("three real members and the playground run the reader's code", async (t) => {
+async function runStoreOfReader(t: TestContext): Promise<void> {
   const { env, lab, write } = reader(t);
   write('count-votes', 'election.ts', countVotes("console.log('counted by the reader');"));
   const reset = `if (!this.#hasStarted) console.log('timed by the reader');
@@ -182,7 +183,10 @@ test("three real members and the playground run the reader's code", async (t) =>
     await exited;
   }
   assert.deepEqual(await exited, [0, null]);
-});
+}
+
+// This bundles the program and the playground, and runs every check of the store first.
+if (isSoak) test("three real members and the playground run the reader's code", runStoreOfReader);
 
 test('arguments that do not fit the store are rejected', (t) => {
   const { lab } = reader(t);
