@@ -58,9 +58,9 @@ test('the dashboard shows queues and retries dead jobs, opens folder chains, and
     while (!stop.signal.aborted) await kv.transaction(async (tx) => Array.from({ length: 20 }, () => tx.send(mails, 'load')));
   })();
   try {
-    await page.waitForText(/[1-9][\d.\s]*\/s\s+Sent\s+[1-9][\d.\s]*\/s\s+Done\s+0 \/s\s+Failed attempts/, 60_000);
+    await page.waitForText(/[1-9][\d.\s]*\/s\s+Sent\s+[1-9][\d.\s]*\/s\s+Done\s+0 \/s\s+Failed attempts/);
     await page.evaluate('location.hash = "#live"');
-    await page.waitForText(/a sample of the changes[^]*app\/\s+[\d\s]+\/s[^]*(put|delete)\s+app\/queues\/<b>maïls\//, 60_000);
+    await page.waitForText(/a sample of the changes[^]*app\/\s+[\d\s]+\/s[^]*(put|delete)\s+app\/queues\/<b>maïls\//);
     await saveScreenshot(page, 'live-sampled');
   } finally {
     stop.abort();

@@ -24,12 +24,12 @@ test('three members elect a leader in the browser, and the user can kill it', as
   await using browser = Browser.start();
   if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');
   const page = await browser.open(`${await serve(t)}#election`, { width: 390 });
-  await page.waitForText(/n3 is the leader\. The cluster is healthy\./, 60_000);
+  await page.waitForText(/n3 is the leader\. The cluster is healthy\./);
   // On a phone, the logs stand below the timeline, so each needs its member's name.
   assert.deepEqual(await page.evaluate(`[...document.querySelectorAll('.logs strong')].map((name) => name.innerText)`), ['n1', 'n2', 'n3']);
   assert.equal(await page.evaluate('document.documentElement.scrollWidth'), 390, 'the page fits the screen');
   for (const key of ['3', 'k']) await page.evaluate(`dispatchEvent(new KeyboardEvent('keydown', { key: '${key}' }))`);
-  const text = await page.waitForText(/No leader yet\./, 60_000);
+  const text = await page.waitForText(/No leader yet\./);
   assert.match(text, /kill n3 for the rest of the run/);
   assert.match(text, /No violations/);
 });
@@ -38,14 +38,14 @@ test('“Follow one write” steps through a put in the browser, and links each 
   await using browser = Browser.start();
   if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');
   const page = await browser.open(`${await serve(t)}#write/entry`);
-  assert.match(await page.waitForText(/Step 2:|stopped with an error/, 180_000), /Step 2: The put becomes entry/);
+  assert.match(await page.waitForText(/Step 2:|stopped with an error/), /Step 2: The put becomes entry/);
   const press = (key: string): Promise<unknown> => page.evaluate(`dispatchEvent(new KeyboardEvent('keydown', { key: '${key}' }))`);
   await press('ArrowLeft');
-  assert.match(await page.waitForText(/Step 1:/, 60_000), /68 65 6c 6c 6f\svalue “hello”/);
+  assert.match(await page.waitForText(/Step 1:/), /68 65 6c 6c 6f\svalue “hello”/);
 
   const steps = await page.evaluate<number>(`document.querySelectorAll('nav li').length`);
   for (let step = 1; step <= steps; step++) {
-    assert.match(await page.waitForText(new RegExp(`Step ${step}:`), 60_000), /packages\/\S+\.ts:\d+/);
+    assert.match(await page.waitForText(new RegExp(`Step ${step}:`)), /packages\/\S+\.ts:\d+/);
     assert.ok(await page.evaluate(`fetch(document.querySelector('.source a').href).then(({ ok }) => ok)`), `the link of step ${step}`);
     assert.ok(await page.evaluate(`document.querySelector('.source pre .keyword') !== null`), `the highlighting of step ${step}`);
     await press('ArrowRight');
@@ -55,10 +55,10 @@ test('“Follow one write” steps through a put in the browser, and links each 
 
   // The other lessons still work after the tour.
   await page.evaluate(`location.hash = 'election'`);
-  await page.waitForText(/No violations/, 60_000);
+  await page.waitForText(/No violations/);
   // The tour is the landing page.
   await page.evaluate(`location.hash = ''`);
-  await page.waitFor(`document.querySelector('select').value === 'write'`, 60_000);
+  await page.waitFor(`document.querySelector('select').value === 'write'`);
 });
 
 test('a plan with every feature that a browser can run has the same trace there as in Node.js', async (t) => {
@@ -74,6 +74,6 @@ test('a plan with every feature that a browser can run has the same trace there 
   writeFileSync(file, JSON.stringify(await recordingFileOf(plan, hash)));
   const page = await browser.open(await serve(t, '--film', file));
   // The page reports a different hash as a violation.
-  const text = await page.waitForText(/No violations|Violation found|stopped with an error/, 180_000);
+  const text = await page.waitForText(/No violations|Violation found|stopped with an error/);
   assert.match(text, new RegExp(`No violations: ${answered} responses checked`));
 });

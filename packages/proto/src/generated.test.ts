@@ -23,3 +23,13 @@ test('a method can use a message from another file', async () => {
   );
   assert.match(emitTypes([messages, service], service), /^import \{ Ping \} from '\.\/a\.ts';$/m);
 });
+
+test('a declaration that the generator cannot emit is an error', async () => {
+  const { parseProto } = await import(new URL('../generator/parse.mjs', import.meta.url).href);
+  for (const body of ['message Inner {}', 'optional bool flag = 1;', 'repeated int32 numbers = 1 [packed = false];'])
+    assert.throws(
+      () => parseProto(`syntax = "proto3"; package a; message Ping { ${body} }`, 'a.proto'),
+      /a\.proto: .* not supported/,
+      body,
+    );
+});
