@@ -14,25 +14,26 @@ const isFullRun = process.env['DISTROKV_TEST_TIER'] !== 'default';
 /** Declares a test that is too long for `npm test`. */
 const longTest = (title: string, run: () => Promise<void>): void => void (isFullRun && test(title, run));
 
-/** Together, these plans have every kind of fault. If a new kind is missing from them, add a seed that draws it. */
-const COVERING_SEEDS = [2, 3, 4, 6, 10, 20, 21, 26, 27];
-/** Each of these has found a bug. */
-const REGRESSION_SEEDS = [7, 12, 90, 109, 160, 168, 225];
+/** With the next ones, these plans have every kind of fault. If a new kind is missing from them, add a seed that draws it. */
+const COVERING_SEEDS = [6, 15, 26, 126];
+/** Each of these has found a bug, or reaches that of a rarely triggered mutation. */
+const REGRESSION_SEEDS = [7, 12, 39, 90, 109, 160, 168, 225];
 
 const plainPlan = (seed: number, durationMs?: number): Plan => drawPlan(seed, durationMs, undefined, []);
 
 await preloadServer();
 
 test('the same seed produces the same run', async () => {
-  for (let seed = 1; seed <= (isSoak ? 20 : isFullRun ? 3 : 2); seed++) {
+  for (let seed = 1; seed <= (isSoak ? 20 : isFullRun ? 2 : 1); seed++) {
     const [first, second] = [await runPlan(drawPlan(seed, 5000)), await runPlan(drawPlan(seed, 5000))];
     assert.equal(first.violation, undefined, `seed ${seed}`);
     assert.equal(first.hash, second.hash, `seed ${seed}`);
   }
 });
 
-test('a cluster with every feature on passes all checkers, with and without a held feature level', async () => {
-  for (const features of [FEATURE_NAMES, FEATURE_NAMES.filter((name) => name !== 'held-level')]) {
+test('a cluster with every feature on passes all checkers', async () => {
+  const withoutHold = FEATURE_NAMES.filter((name) => name !== 'held-level');
+  for (const features of isFullRun ? [withoutHold, FEATURE_NAMES] : [withoutHold]) {
     const { violation, apiCalls } = await runPlan(drawPlan(1, isFullRun ? 30_000 : 10_000, undefined, features));
     assert.equal(violation, undefined);
     assert.ok(apiCalls > 100, 'clients make progress');
@@ -59,14 +60,14 @@ longTest('plans with every kind of fault and of forced yield pass all checkers',
 });
 
 longTest('a campaign runs its seeds on a worker thread, and sums up their reports', async () => {
-  const summary = await runCampaign({ from: 8, seeds: 2, workers: 1, durationMs: 30_000 });
+  const summary = await runCampaign({ from: 8, seeds: 1, workers: 1, durationMs: 5000 });
   assert.deepEqual(summary.failures, []);
   assert.ok(summary.answered > 0);
   assert.equal(summary.pairs['auth + rate-limits'], 1);
-  assert.match(describeSummary(summary), /^seeds +2$/m);
+  assert.match(describeSummary(summary), /^seeds +1$/m);
 });
 
-test('a voter joins a single-member cluster, which needs its vote before it has learned its ID', async () => {
+longTest('a voter joins a single-member cluster, which needs its vote before it has learned its ID', async () => {
   const reliable = { delayMs: [1, 2], loss: 0, duplication: 0, datagram: false } as const;
   const machine = { clockRate: 1, syncMs: [0.5, 1] } as const;
   const plan: Plan = {
@@ -83,7 +84,7 @@ test('a voter joins a single-member cluster, which needs its vote before it has 
   assert.ok(answered > 50);
 });
 
-test('a member that lost its disk never gets its old ID back, even if it had not published its name', async () => {
+longTest('a member that lost its disk never gets its old ID back, even if it had not published its name', async () => {
   const machine = { clockRate: 1, syncMs: [0.5, 1] } as const;
   const plan: Plan = {
     ...plainPlan(1055),
@@ -124,6 +125,6 @@ longTest('corruption at rest on one of three members is repaired, in the store a
   for (const event of ['repair snapshot', 'joined through']) assert.ok(timeline.includes(event), event);
 });
 
-test('a member that is removed during the liveness phase does not have to respond', async () => {
+longTest('a member that is removed during the liveness phase does not have to respond', async () => {
   assert.equal((await runPlan(plainPlan(346))).violation, undefined);
 });

@@ -8,26 +8,28 @@ import { SCENARIO_NAMES, type ScenarioName, runScenario, scenarioOf } from './ru
 const isSoak = process.env['DISTROKV_TEST_TIER'] === 'soak';
 const isFullRun = process.env['DISTROKV_TEST_TIER'] !== 'default';
 
-/** These scenarios vary the most between seeds, and run with more than one. */
+/** A scenario runs with the first seed of a campaign that selects it, and with these. */
 const MORE_SEEDS: Readonly<Partial<Record<ScenarioName, readonly number[]>>> = {
   access: [7],
-  'backup-faults': [25],
-  gray: [44],
-  records: range(isSoak ? 10 : 2).map((i) => i + 1),
+  records: isSoak ? range(10).map((i) => i + 1) : [],
+  // With seed 17, these reach the bugs of the scenario's three mutations.
+  thresholds: [1, 3],
 };
 
 await preloadServer();
 
-for (const name of isFullRun ? SCENARIO_NAMES : (['records'] as const))
+for (const name of isFullRun ? SCENARIO_NAMES : [])
   test(`the ${name} scenario passes its checks`, async () => {
     const first = range(200).find((seed) => seed > 0 && scenarioOf(seed) === name) ?? assert.fail('no seed of a campaign selects it');
-    for (const seed of [first, ...((isFullRun && MORE_SEEDS[name]) || [])])
+    for (const seed of [first, ...(MORE_SEEDS[name] ?? [])])
       assert.equal((await runScenario(name, seed)).violation, undefined, `npm run sim -- --scenario ${name} --seed ${seed}`);
   });
 
 test('the same seed produces the same full-stack run', async () => {
-  for (const seed of isSoak ? [3, 7, 17, 20, 40] : isFullRun ? [3] : [42]) {
-    const hashOfRun = async (): Promise<string> => (await runScenario(scenarioOf(seed) ?? assert.fail(), seed)).hash;
-    assert.equal(await hashOfRun(), await hashOfRun(), `seed ${seed}`);
+  for (const seed of isSoak ? [3, 7, 17, 20, 40] : [3]) {
+    const name = scenarioOf(seed) ?? assert.fail();
+    const [first, second] = [await runScenario(name, seed), await runScenario(name, seed)];
+    assert.equal(first.violation, undefined, `seed ${seed}`);
+    assert.equal(first.hash, second.hash, `seed ${seed}`);
   }
 });

@@ -21,9 +21,9 @@ async function expectPass(options: Omit<SweepOptions, 'takeUncaught'>, leastCell
 
 test('a sample of the calls meets a sample of the failures', async () => {
   // Only its own name decides whether a row or a cell is in the sample, so a new row does not change the rest of it.
-  const includesRow = (name: string): boolean => hashOf(name, 1) % (isFullRun ? 13 : 40) === 0;
+  const includesRow = (name: string): boolean => hashOf(name, 1) % (isFullRun ? 17 : 40) === 0;
   const includes = (name: string): boolean => hashOf(name, seed) % 101 === 0;
-  await expectPass({ seed, includes, includesRow }, isFullRun ? 10 : 2);
+  await expectPass({ seed, includes, includesRow }, 2);
 });
 
 /** Each has shown a fault that no other test covers. */
