@@ -64,7 +64,6 @@ const mistakes = {
 const validProgram = `
 import { type Codec, type Json, type Lock, type LockOptions, type Store, json, tuple } from 'distrokv';
 import { z } from 'zod';
-import { HANG_MS } from '../support/wait.ts';
 const user = z.looseObject({ name: z.string(), visits: z.number().default(0), tags: z.array(z.string()).optional() });
 export const users: Codec<z.output<typeof user>> = json(user);
 interface Tree { readonly value: number; readonly children?: readonly Tree[]; readonly more?: unknown }
