@@ -1,5 +1,5 @@
-// Tests the locks and elections that etcdctl and the DistroKV client share, watch failover, and fencing tokens, against a
-// single member and a follower in a three-member cluster.
+// Tests the locks and elections that etcdctl and the DistroKV client share, watch failover, and fencing tokens, against
+// a single member and a follower in a three-member cluster.
 import assert from 'node:assert/strict';
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,7 +1,7 @@
 // A closed-loop write workload. Each client puts unique keys and records which writes were acknowledged.
 //
-// The clients write at full speed while a test waits for writes, and a little longer, so that the test's next step meets
-// a busy cluster. After that they rest between writes, and leave the CPU to the members that the test is waiting for.
+// The clients write at full speed while a test waits for writes, and a little longer, so that the test's next step
+// meets a busy cluster. After that they rest between writes, and leave the CPU to the members.
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Random } from '@distrokv/base';
 import { Api } from './api.ts';

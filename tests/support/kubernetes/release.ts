@@ -225,7 +225,7 @@ export class Release implements AsyncDisposable {
     });
   }
 
-  /** Repeats `check` until it does not throw. Fails at once if a container has crashed, and adds the pods' logs to a timeout. */
+  /** Repeats `check` until it passes. Fails at once if a container has crashed, and adds the pods' logs to a timeout. */
   async #until(what: string, check: () => void | Promise<void>): Promise<void> {
     const { failures } = this.#kubernetes.kubelet;
     const hasEnded = async (): Promise<true> => {
