@@ -1,6 +1,7 @@
 // Crosses every codec with every call that stores or interprets a value: a value comes back equal, or its write is
 // rejected. The tests in packages/kv/src/codecs cover each codec's own range of values.
 import assert from 'node:assert/strict';
+import { createRequire } from 'node:module';
 import { test } from 'node:test';
 import {
   type Codec,
@@ -20,7 +21,7 @@ import { setUp } from './test-support/store-fixture.ts';
 import { slowTest } from './test-support/tier.ts';
 
 // The workspace does not export it, because only the published package has an entry point for it.
-const { cbor } = (await import(new URL('codecs/cbor.js', import.meta.resolve('@distrokv/kv')).href)) as {
+const { cbor } = createRequire(import.meta.resolve('@distrokv/kv'))('./codecs/cbor.js') as {
   cbor: (schema?: StandardSchemaV1) => Codec<unknown>;
 };
 

@@ -28,7 +28,7 @@ function compressionError(message?: RegExp): (thrown: unknown) => boolean {
 }
 
 /** The vectors of http2jp/hpack-test-case are not part of this repository. See .ci/README.md. */
-const vectors = process.env['DISTROKV_TEST_VECTORS'];
+const vectors = process.env['DISTROKV_TEST_VECTORS'] ?? '';
 const withVectors = { skip: vectors ? vectors === 'none' && 'DISTROKV_TEST_VECTORS is none' : 'DISTROKV_TEST_VECTORS is not set' };
 
 interface Story {

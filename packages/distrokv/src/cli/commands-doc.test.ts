@@ -13,7 +13,7 @@ for (const name of Object.keys(pages) as Page[]) {
     const page = new URL(name, docs);
     const text = await readFile(page, 'utf8');
     const current = withCurrentParts(name, text);
-    if (process.env['UPDATE_DOCS']) await writeFile(page, current);
+    if (process.env['UPDATE_DOCS'] === '1') await writeFile(page, current);
     else assert.equal(text, current);
   });
 }

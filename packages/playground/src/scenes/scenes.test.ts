@@ -9,14 +9,13 @@ import { lessons } from './lessons.ts';
 
 const isSampled = process.env['DISTROKV_TEST_TIER'] === 'default';
 
-await preloadServer();
-
 for (const lesson of lessons) {
   const { name, question, description, answer } = lesson;
 
   // A plain `npm test` plays only the first lessons.
   if (!isSampled || lessons.indexOf(lesson) < 3)
     test(`the “${name}” lesson shows what its text claims`, async () => {
+      await preloadServer();
       const claim = await falseClaimOf(lesson);
       assert.equal(claim, undefined, `not shown: “${claim}”; run \`npx node packages/playground/dist/test-support/find-scene.js ${name}\``);
     });
@@ -33,6 +32,7 @@ for (const lesson of lessons) {
 }
 
 test('probes are not drawn as votes, and the next lesson inherits no members', async () => {
+  await preloadServer();
   const runner = new SceneRunner({ setting: { seed: 1, members: 3 }, faults: [] });
   const { recording } = runner;
   await runner.until(() => recording.messages(0, Infinity).some(({ description }) => description.startsWith('probe response')));

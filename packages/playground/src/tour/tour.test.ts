@@ -9,8 +9,6 @@ import { TOUR_SEED, stepsOf } from './tour.ts';
 
 const isSoak = process.env['DISTROKV_TEST_TIER'] === 'soak';
 
-await preloadServer();
-
 /** Returns the labels of a step's fields and the rows of its tables. Those of the traced write start with `*`. */
 function linesOf({ figures }: Step): string[] {
   return figures.flatMap((figure) =>
@@ -24,6 +22,7 @@ const SEEDS = (isSoak ? 2 : 1) * Number(process.env['DISTROKV_TEST_SCALE'] ?? 1)
 
 for (let seed = TOUR_SEED; seed < TOUR_SEED + SEEDS; seed++) {
   test(`the steps follow one put from the socket until it is dropped (seed ${seed})`, async () => {
+    await preloadServer();
     const trace = await traceWrite({ seed, record: () => {} });
     const steps = stepsOf(trace);
     assert.deepEqual(

@@ -11,8 +11,6 @@ import type { Update, Command } from './protocol.ts';
 
 const isSampled = process.env['DISTROKV_TEST_TIER'] === 'default';
 
-await preloadServer();
-
 /** A headless page. Its real-time clock advances by 1 ms on every read. */
 class Page {
   readonly player: Player = new Player({ send: (command) => void this.execute(command), onChange: () => {} });
@@ -59,6 +57,7 @@ class Page {
 }
 
 test('injecting a fault in the past gives the same recording as scheduling it from the start', async () => {
+  await preloadServer();
   const setting = { seed: 7, members: 3 };
   const kill: Fault = { kind: 'kill', atMs: 2500, machine: 0, downMs: 1e9 };
   const [changed, planned] = [new Page(), new Page()];
@@ -80,6 +79,7 @@ function planWith(features: Plan['features'], ...faults: Fault[]): Plan {
 
 if (!isSampled)
   test('injecting a fault into a replay gives the same recording as a plan that contains it', async () => {
+    await preloadServer();
     const [changed, planned] = [new Page(), new Page()];
     const { player } = changed;
     await changed.open({ plan: planWith(['auth'], killAt(600, 0), killAt(1800, 2)), hash: undefined });
@@ -98,6 +98,7 @@ if (!isSampled)
 
 if (!isSampled)
   test('a file with stored events shows the same run as its plan, and explains why it accepts no faults', async () => {
+    await preloadServer();
     const plan = planWith(['grpc'], killAt(1800, 0));
     const { hash } = await runPlan(plan);
     const [stored, simulated] = [new Page(), new Page()];
@@ -111,6 +112,7 @@ if (!isSampled)
   });
 
 test('a different hash is reported, except for a file from before plans had features', async () => {
+  await preloadServer();
   const { features, ...plan } = planWith([]);
   const [earlier, current] = [new Page(), new Page()];
   await earlier.open({ plan, hash: 'other' });
