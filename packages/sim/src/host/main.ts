@@ -14,6 +14,7 @@ import { SCENARIO_NAMES, type ScenarioName, runScenario, scenarioOf } from '../s
 import { FEATURE_NAMES, type FeatureName } from '../features/names.ts';
 import { shrinkPlan } from '../shrink.ts';
 import { drawPlan } from '../plan.ts';
+import { hashOf } from '../random-choice.ts';
 import {
   describeFailure,
   describePlan,
@@ -40,6 +41,7 @@ Usage:
 Options:
   --from N               first seed of a campaign or mutation test, or the seed of a sweep (default 1)
   --seconds N            simulated duration of the fault phase (default 30)
+  --part I/N             run only the Ith of N equal parts of the sweep's cells (default 1/1)
   --repeat N             repetitions of each call and ending in the leak sweep (default 10)
   --members N            size of the leak sweep's cluster (default 1)
   --bug TEXT             test only the mutations whose name contains TEXT
@@ -58,11 +60,18 @@ Aliases: --planted (--mutations), --accidents (--operator-errors), --whole (--no
 
 Exit status: 0 on success, 1 if a seed or a cell failed or a mutation survived or could not be applied, 2 for invalid arguments.`;
 
+/** `index` counts from 1. */
+interface Part {
+  readonly index: number;
+  readonly count: number;
+}
+
 interface Arguments {
   readonly seed: number | undefined;
   readonly seeds: number | undefined;
   readonly seedsPerMutation: number | undefined;
   readonly sweep: string | undefined;
+  readonly part: Part;
   readonly leaks: string | undefined;
   readonly repetitions: number;
   readonly members: number;
@@ -173,9 +182,10 @@ async function runMutationTests(maxSeeds: number, { from, seconds, workers, bug 
   return results.every(({ seeds }) => seeds !== undefined) && stale.length === 0;
 }
 
-async function runSweepCells(text: string, seed: number): Promise<boolean> {
+async function runSweepCells(text: string, { from: seed, part }: Arguments): Promise<boolean> {
+  const includes = (name: string): boolean => hashOf(name, seed) % part.count === part.index - 1;
   let failures = 0;
-  const cells = await runSweep({ seed, prefix: text === 'all' ? '' : text }, ({ name, violation }) => {
+  const cells = await runSweep({ seed, prefix: text === 'all' ? '' : text, includes }, ({ name, violation }) => {
     failures++;
     print(`FAILED  ${name}: ${violation}`);
   });
@@ -198,6 +208,7 @@ function parse(): Arguments | 'help' {
       seeds: { type: 'string' },
       mutations: { type: 'string' },
       sweep: { type: 'string' },
+      part: { type: 'string', default: '1/1' },
       leaks: { type: 'string' },
       repeat: { type: 'string', default: '10' },
       members: { type: 'string', default: '1' },
@@ -231,6 +242,7 @@ function parse(): Arguments | 'help' {
   };
   return {
     sweep,
+    part: parsePart(values.part),
     leaks,
     repetitions: Math.max(1, parseNatural('repeat', values.repeat)),
     members: Math.max(1, parseNatural('members', values.members)),
@@ -251,6 +263,12 @@ function parse(): Arguments | 'help' {
     operatorErrors: (values['operator-errors'] ?? values.accidents)?.split(',').map(parseOperatorErrorKind),
     workers: Math.max(1, parseNatural('workers', workers)),
   };
+}
+
+function parsePart(text: string): Part {
+  const [, index = 0, count = 0] = /^(\d{1,9})\/(\d{1,9})$/.exec(text)?.map(Number) ?? [];
+  if (index < 1 || index > count) throw new TypeError(`--part must be I/N with I from 1 to N, such as 2/8; got ${JSON.stringify(text)}`);
+  return { index, count };
 }
 
 function parseFeatures(text: string): readonly FeatureName[] {
@@ -292,7 +310,7 @@ async function main(): Promise<number> {
     return 0;
   }
   if (options.leaks !== undefined) return (await findLeaks(options.leaks, options)) ? 0 : 1;
-  if (options.sweep !== undefined) return (await runSweepCells(options.sweep, options.from)) ? 0 : 1;
+  if (options.sweep !== undefined) return (await runSweepCells(options.sweep, options)) ? 0 : 1;
   if (options.seedsPerMutation !== undefined) return (await runMutationTests(options.seedsPerMutation, options)) ? 0 : 1;
   const passed = options.seed === undefined ? await campaign(options.seeds ?? 0, options) : await replay(options.seed, options);
   return passed ? 0 : 1;
