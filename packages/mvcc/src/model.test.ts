@@ -8,7 +8,7 @@ import { Model } from './test-support/model.ts';
 import { compare, del, put, range, show, txn } from './test-support/requests.ts';
 import { isSampled, isSoak } from './test-support/tier.ts';
 
-const SEEDS = Number(process.env['DISTROKV_TEST_SEEDS'] ?? (isSoak ? 12 : isSampled ? 2 : 6));
+const SEEDS = Number(process.env['DISTROKV_TEST_SEEDS'] ?? (isSoak ? 12 : isSampled ? 2 : 4));
 const FIRST_SEED = Number(process.env['DISTROKV_TEST_SEED'] ?? 1);
 const STEPS = 400;
 

@@ -19,7 +19,7 @@ import { partsOf } from '../txn-parts.ts';
 import { encodeCommand } from './command.ts';
 import { isSoak, slowTest } from '../test-support/tier.ts';
 
-const SEEDS = Number(process.env['DISTROKV_TEST_SEEDS'] ?? (isSoak ? 12 : 3));
+const SEEDS = Number(process.env['DISTROKV_TEST_SEEDS'] ?? (isSoak ? 12 : 2));
 const FOLDERS = ['a', 'b', 'c', 'd'];
 
 afterEach(() => forceYields(undefined));

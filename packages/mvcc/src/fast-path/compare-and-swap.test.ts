@@ -83,7 +83,7 @@ test('the fast path gives the same responses, counters and state as the general 
   const [fast, general] = [await StoreFixture.open(), await StoreFixture.open()];
   for (const each of [fast, general]) await each.grant(1n, 1000);
   const outcomes = { swapped: 0, failed: 0 };
-  const rounds = isSampled ? 300 : 1500;
+  const rounds = isSoak ? 1500 : isSampled ? 300 : 600;
   for (let i = 0; i < rounds; i++) {
     const key = `key ${random.below(4)}`.padEnd(random.chance(0.5) ? 120 : 0);
     const [now] = fast.range(range(key)).kvs;

@@ -7,7 +7,7 @@ import { runSteps } from '../steps.ts';
 import { StoreFixture } from '../test-support/fixture.ts';
 import { del, put } from '../test-support/requests.ts';
 import type { UsageByFolder, UsageQuery } from './prefix-usage.ts';
-import { isSampled, slowTest } from '../test-support/tier.ts';
+import { isSoak, slowTest } from '../test-support/tier.ts';
 
 type Sizes = readonly [keys: number, liveBytes: number, historyBytes: number];
 
@@ -66,7 +66,7 @@ function randomKey(random: Random): string {
   return each(random.between(1, 6), () => 'ab/'[random.below(3)]).join('');
 }
 
-for (const seed of isSampled ? [1] : [1, 2, 3])
+for (const seed of isSoak ? [1, 2, 3] : [1])
   test(`a small store is measured exactly, through flushes, deletes and history compactions (seed ${seed})`, async () => {
     const random = seededRandom(seed);
     const written = new Written(await StoreFixture.open(seed));

@@ -11,7 +11,7 @@ import { RecordHead } from '../storage/record.ts';
 import { StoreFixture } from '../test-support/fixture.ts';
 import { type RangeFields, del, put, range } from '../test-support/requests.ts';
 import { listSteps } from './browse.ts';
-import { isSampled, slowTest } from '../test-support/tier.ts';
+import { isSoak, slowTest } from '../test-support/tier.ts';
 
 const keyOf = (n: number): string => `k/${String(n).padStart(5, '0')}`;
 const all = (fields: RangeFields = {}): pb.RangeRequest => range('k/', { end: 'k0', ...fields });
@@ -139,7 +139,7 @@ slowTest('a scan that meets a new key in a gap still skips the rest of that gap'
   }
 });
 
-for (const seed of isSampled ? [1] : [1, 2, 3])
+for (const seed of isSoak ? [1, 2, 3] : [1])
   test(`scans are exact while keys appear in gaps, also within a transaction or a log entry (seed ${seed})`, async () => {
     const random = seededRandom(seed);
     const f = await StoreFixture.open(seed);

@@ -11,7 +11,7 @@ import type { WatchGroup, WatchOptions, Watcher } from './watcher.ts';
 import { isSampled, isSoak } from '../test-support/tier.ts';
 
 const key = (text: string, end = ''): KeyRange => keyRange(utf8(text), utf8(end));
-const SEEDS = Number(process.env['DISTROKV_TEST_SEEDS'] ?? (isSoak ? 12 : isSampled ? 2 : 6));
+const SEEDS = Number(process.env['DISTROKV_TEST_SEEDS'] ?? (isSoak ? 12 : isSampled ? 2 : 4));
 const FIRST_SEED = Number(process.env['DISTROKV_TEST_SEED'] ?? 1);
 
 function catchUp(f: StoreFixture): void {
