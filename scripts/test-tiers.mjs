@@ -1,8 +1,7 @@
 // Decides which test files belong to `npm test -- --quick`, `npm test` and `npm test -- --all`. Each of these tiers
 // includes the one before it.
 //
-// `npm test` needs nothing but Node, and has a budget of 600 CPU seconds on a fresh clone. `npm test -- --cpu` shows
-// where they go.
+// `npm test` needs nothing but Node. test-budgets.json has the time that each expensive file is expected to take.
 
 /** Packages whose tests are fast enough for `--quick`. The other tiers use them to check the system's Node. */
 export const quickPackages = ['base', 'env', 'raft', 'proto', 'http2', 'mvcc', 'client'];
@@ -49,6 +48,7 @@ export const defaultEndToEndTests = [
   'tests/repo/conventions.test.ts',
   'tests/repo/playground-sources.test.ts',
   'tests/repo/test-tiers.test.ts',
+  'tests/repo/walkthrough.test.ts',
   'tests/sdk/leader-failure.test.ts',
   'tests/types/report.test.ts',
 ];
@@ -58,4 +58,4 @@ export const isQuick = (file) => file.startsWith('packages/') && quickPackages.i
 const isDefault = (file) => (file.startsWith('packages/') ? !slowUnitTests.includes(file) : defaultEndToEndTests.includes(file));
 
 /** Maps each tier to a predicate on the source path of a test. */
-export const tiers = { quick: isQuick, default: isDefault, all: () => true };
+export const tiers = { quick: isQuick, default: isDefault, all: () => true, soak: () => true };

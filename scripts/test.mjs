@@ -126,7 +126,7 @@ export function parseArguments(root, args) {
   if (args.includes('--soak')) tier = 'soak';
   const files = testSources(root)
     .filter((file) => names.length === 0 || names.some((name) => matches(file, name)))
-    .filter(tiers[tier] ?? tiers.all);
+    .filter(tiers[tier]);
   if (files.length === 0) throw new Failure(`no test file has ${names.join(' or ')} in its path`);
   return { tier, names, options, files };
 }
