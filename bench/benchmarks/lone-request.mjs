@@ -68,7 +68,10 @@ async function measure({ program, call }, requests) {
   if (program === 'connect')
     [{ pid: pids.server, endpoint: place }] = cleanup.use(await startCluster([...node('server'), DISTROKV_BIN, 'server'])).members;
   const client = await start('client', program, place);
-  const makeCalls = async (count) => (client.send(JSON.stringify({ call, count })), Number(await client.nextLine()));
+  const makeCalls = async (count) => {
+    client.send(JSON.stringify({ call, count }));
+    return Number(await client.nextLine());
+  };
   const sides = Object.keys(pids).sort();
   const probes = await Promise.all(sides.map(async (side) => cleanup.use(await connectToProbe(join(path, side)))));
   const readAll = (command) => Promise.all(probes.map((probe) => probe.read(command)));
@@ -93,7 +96,10 @@ async function connectToProbe(path) {
   await once(socket, 'connect');
   const lines = createInterface({ input: socket })[Symbol.asyncIterator]();
   return {
-    read: async (command) => (socket.write(`${command}\n`), JSON.parse((await lines.next()).value)),
+    read: async (command) => {
+      socket.write(`${command}\n`);
+      return JSON.parse((await lines.next()).value);
+    },
     [Symbol.dispose]: () => socket.destroy(),
   };
 }

@@ -45,7 +45,11 @@ test('a long CRL is parsed completely without blocking the event loop', async ()
   const serials = Array.from({ length: 1500 }, () => randomBytes(16).toString('hex'));
   const crl = await createCrl(issuer, [...serials, bob.serial]);
   let iterations = 0;
-  const count = (): NodeJS.Immediate => setImmediate(() => ((counter = count()), iterations++));
+  const count = (): NodeJS.Immediate =>
+    setImmediate(() => {
+      counter = count();
+      return iterations++;
+    });
   let counter = count();
   const list = await readCrlFile(crl).finally(() => clearImmediate(counter));
   assert.deepEqual([list.isRevoked(derOf(alice)), list.isRevoked(derOf(bob))], [false, true]);

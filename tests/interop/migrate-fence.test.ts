@@ -23,7 +23,10 @@ async function acceptsWrites({ endpoints }: RealEtcd): Promise<boolean[]> {
     await client.get('any', { waitsOutOutages: true });
     return await client.delete('missing').then(
       () => true,
-      (error: Error) => (assert.match(error.message, /corrupt cluster/), false),
+      (error: Error) => {
+        assert.match(error.message, /corrupt cluster/);
+        return false;
+      },
     );
   };
   return Promise.all(endpoints.map(accepts));

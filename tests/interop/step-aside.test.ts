@@ -118,7 +118,10 @@ test(
     const run = (program: string, ...args: string[]): ReturnType<typeof spawn> => {
       const child = spawn(program, [...args, `--endpoints=${cluster.endpoints.join()}`], { stdio: ['ignore', 'pipe', 'ignore'] });
       const exited = once(child, 'exit');
-      t.after(() => (child.kill('SIGKILL'), exited));
+      t.after(() => {
+        child.kill('SIGKILL');
+        return exited;
+      });
       return child;
     };
     const address = `127.0.0.1:${(await freePorts(1))[0]}`;

@@ -24,7 +24,12 @@ async function peerProxy(t: TestContext, port: number): Promise<{ readonly port:
       [outbound, inbound],
     ] as const) {
       sockets.add(from);
-      from.on('error', () => undefined).on('close', () => (sockets.delete(from), to.destroy()));
+      from
+        .on('error', () => undefined)
+        .on('close', () => {
+          sockets.delete(from);
+          return to.destroy();
+        });
       from.pipe(to);
     }
     if (isCut) inbound.destroy();
@@ -34,7 +39,10 @@ async function peerProxy(t: TestContext, port: number): Promise<{ readonly port:
     if (isCut) for (const socket of sockets) socket.destroy();
   };
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  t.after(() => (cut(true), server.close()));
+  t.after(() => {
+    cut(true);
+    return server.close();
+  });
   return { port: (server.address() as AddressInfo).port, cut };
 }
 

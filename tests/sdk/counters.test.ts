@@ -289,7 +289,11 @@ for (const kind of ['distrokv', 'etcd'] as const) {
               ],
               { ttl: '1h' },
             ),
-          () => app.transaction(async (tx) => (tx.increment('own/n'), tx.delete('private/n'))),
+          () =>
+            app.transaction(async (tx) => {
+              tx.increment('own/n');
+              return tx.delete('private/n');
+            }),
         ];
         for (const call of denied) await assert.rejects(call, { code: 'refused', reason: 'permission-denied' }, String(call));
         await using client = createClient({ endpoints, username: 'app', password: 'secret' });

@@ -29,7 +29,10 @@ test('against etcd, indexes are built, kept, repaired and read serializably, and
   });
   await users.migrate();
   await assert.rejects(users.set('new', user('1@')), { kind: 'duplicate', index: 'email' });
-  await users.transaction(async (tx) => (tx.set('0', user('1@'), { ttl: 'keep' }), tx.set('1', user('0@'), { ttl: '2h' })));
+  await users.transaction(async (tx) => {
+    tx.set('0', user('1@'), { ttl: 'keep' });
+    return tx.set('1', user('0@'), { ttl: '2h' });
+  });
   for (const prefix of ['x', 'y'])
     await users.update('2', () =>
       user(

@@ -80,7 +80,13 @@ for (const kind of ['distrokv', 'etcd'] as const) {
       for (const value of [5, 6]) await kv.transaction(async (tx) => tx.send(queue, value, debounce));
       const ran: number[] = [];
       const work = (limit: number): AsyncDisposable =>
-        queue.work((value) => (ran.push(value), value), { concurrency: 2, rateLimit: { limit, window: '1d' } });
+        queue.work(
+          (value) => {
+            ran.push(value);
+            return value;
+          },
+          { concurrency: 2, rateLimit: { limit, window: '1d' } },
+        );
       {
         await using _first = work(3);
         await using _second = work(3);

@@ -28,8 +28,15 @@ const programs = {
     fs.writeSync(fd, Buffer.alloc(LOG_RECORDS * BYTES.length));
     const write = (i) => fs.writeSync(fd, BYTES, 0, BYTES.length, (i % LOG_RECORDS) * BYTES.length);
     return {
-      blocking: (i) => (write(i), fs.fdatasyncSync(fd)),
-      pooled: (i) => new Promise((resolve) => (write(i), fs.fdatasync(fd, resolve))),
+      blocking: (i) => {
+        write(i);
+        return fs.fdatasyncSync(fd);
+      },
+      pooled: (i) =>
+        new Promise((resolve) => {
+          write(i);
+          return fs.fdatasync(fd, resolve);
+        }),
     };
   },
   async 'echo-server'(port) {
@@ -39,7 +46,13 @@ const programs = {
   'echo-client'(port) {
     let onReply;
     const socket = net.connect({ host: '127.0.0.1', port: Number(port), noDelay: true }).on('data', () => onReply());
-    return { echo: () => new Promise((resolve) => ((onReply = resolve), socket.write(BYTES))) };
+    return {
+      echo: () =>
+        new Promise((resolve) => {
+          onReply = resolve;
+          return socket.write(BYTES);
+        }),
+    };
   },
 };
 

@@ -35,7 +35,10 @@ function ticksUntilTimeout(member: MemberState): number {
 }
 
 const timeoutsOf = (member: MemberState, restart = (): void => member.resetElectionTimer()): number[] =>
-  range(300).map(() => (restart(), ticksUntilTimeout(member)));
+  range(300).map(() => {
+    restart();
+    return ticksUntilTimeout(member);
+  });
 const distinct = (values: readonly number[]): number[] => [...new Set(values)].sort((a, b) => a - b);
 
 const timeouts = (claim: string, hasLowPriority: boolean): Property =>

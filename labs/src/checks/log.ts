@@ -176,7 +176,10 @@ async function manifestOn(fs: MemoryFileSystem): Promise<string> {
 /** Makes every operation of one kind fail, and returns the operations that had run when `writeManifest` threw. */
 async function failedReplacement(env: MemoryEnv, failing: string): Promise<string[]> {
   const operations: string[] = [];
-  env.fs.onOperation = ({ kind }) => (operations.push(kind), kind === failing ? 'io' : undefined);
+  env.fs.onOperation = ({ kind }) => {
+    operations.push(kind);
+    return kind === failing ? 'io' : undefined;
+  };
   slowDown(env, 'close');
   check((await errorOf(() => writeManifest(env, DIRECTORY, { sequence: NEW }))) !== undefined, 'writeManifest did not throw');
   return [...operations];

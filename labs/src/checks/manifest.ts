@@ -21,7 +21,10 @@ class Machine {
 
   private constructor(env: MemoryEnv, manifest: Manifest, story: Story) {
     [this.env, this.manifest, this.#story] = [env, manifest, story];
-    env.fs.onOperation = ({ kind }) => (this.operations.push(kind), kind === this.fault?.[0] ? this.fault[1] : undefined);
+    env.fs.onOperation = ({ kind }) => {
+      this.operations.push(kind);
+      return kind === this.fault?.[0] ? this.fault[1] : undefined;
+    };
     slowDown(env, 'syncDirectory', 'open');
   }
 

@@ -121,7 +121,10 @@ async function check({ lab, action, seed, port }: Command, workspace: Workspace)
   else if (workspace.isOutdated)
     print(`\nThe real source has changed since your copy was made. To get a new copy and keep this one: ${commandFor(lab, '--reset')}`);
   if (action !== 'playground') return isPass ? 0 : 1;
-  if (recording === undefined) return (print('No run was recorded, so the playground has nothing to show.'), isPass ? 0 : 1);
+  if (recording === undefined) {
+    print('No run was recorded, so the playground has nothing to show.');
+    return isPass ? 0 : 1;
+  }
   return openRecording(recording, port);
 }
 
@@ -148,7 +151,10 @@ function reportFailures(lab: Lab, workspace: Workspace, verdicts: readonly Verdi
 
 async function run(command: Command): Promise<number> {
   const { lab, action } = command;
-  if (action === 'solution') return (print(solutionOf(lab)), 0);
+  if (action === 'solution') {
+    print(solutionOf(lab));
+    return 0;
+  }
   const workspace = new Workspace(lab);
   if (action === 'reset' && workspace.status !== 'new') print(`Your earlier work is now in ${workspace.setAside()}\n`);
   const isNew = workspace.status === 'new';

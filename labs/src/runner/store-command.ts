@@ -45,13 +45,19 @@ async function solvedLabs(): Promise<Answer[] | undefined> {
 /** Returns the exit status. */
 async function simulate({ files }: Store, { action, seed, port }: StoreCommand): Promise<number> {
   const result = await checkFiles(STORE.name, files, { seed, isClusterOnly: action === 'playground', stopsAtFailure: true });
-  if (result.kind === 'invalid') return (print(result.problem), 1);
+  if (result.kind === 'invalid') {
+    print(result.problem);
+    return 1;
+  }
   print(`${tableOf(result.verdicts)}\n`);
   const [failed] = failuresOf(result.verdicts);
   const { failure } = failed ?? {};
   const trace = leaveIn(STORE_DIRECTORY, 'trace.txt', failed && `${describeFailure(failed, true)}\n`);
   const recording = leaveIn(STORE_DIRECTORY, 'recording.json', failure?.recording && JSON.stringify(recordingFileOf(STORE, failure)));
-  if (failed === undefined) return (print(action === 'playground' ? 'No run failed, so there is none to show.' : 'These runs passed.'), 0);
+  if (failed === undefined) {
+    print(action === 'playground' ? 'No run failed, so there is none to show.' : 'These runs passed.');
+    return 0;
+  }
   print(`${describeFailure(failed, false)}\n\nEvery step:          ${trace}`);
   if (recording !== undefined && action === 'playground') return openRecording(recording, port);
   if (recording !== undefined) print(`Watch the cluster:   ${commandFor(STORE, `--playground --seed ${failure?.seed}`)}`);
@@ -85,7 +91,10 @@ export async function runStore(command: StoreCommand): Promise<number> {
   const store = assemble(answers);
   print(`${describeStore(store)}\n`);
   const [error] = store.files.flatMap(({ errors }) => errors);
-  if (error !== undefined) return (print(`Your labs do not compile together: ${error}`), 1);
+  if (error !== undefined) {
+    print(`Your labs do not compile together: ${error}`);
+    return 1;
+  }
   const status = await simulate(store, command);
   return status === 0 && command.action === 'run' ? serve(store, command) : status;
 }

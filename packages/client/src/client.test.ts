@@ -37,8 +37,14 @@ function counting(): { services: FakeServices; ranges: number; puts: number } {
   const counts = { services: {} as FakeServices, ranges: 0, puts: 0 };
   counts.services = {
     kv: {
-      range: () => (counts.ranges++, pb.RangeResponse.create({ count: 7 })),
-      put: () => (counts.puts++, pb.PutResponse.create()),
+      range: () => {
+        counts.ranges++;
+        return pb.RangeResponse.create({ count: 7 });
+      },
+      put: () => {
+        counts.puts++;
+        return pb.PutResponse.create();
+      },
     },
   };
   return counts;
@@ -48,12 +54,29 @@ test('requests are encoded as the etcd API defines them', async (t) => {
   const seen: unknown[] = [];
   const endpoint = await serve(t, {
     kv: {
-      put: (request) => (seen.push(request), pb.PutResponse.create()),
-      range: (request) => (seen.push(`${hex(request.key)} ${hex(request.rangeEnd)}`), pb.RangeResponse.create({ count: 2 ** 40 })),
-      deleteRange: (request) => (seen.push(request.prevKv), pb.DeleteRangeResponse.create({ deleted: 3 })),
-      txn: (request) => (seen.push(request.compare.length), pb.TxnResponse.create({ succeeded: true })),
+      put: (request) => {
+        seen.push(request);
+        return pb.PutResponse.create();
+      },
+      range: (request) => {
+        seen.push(`${hex(request.key)} ${hex(request.rangeEnd)}`);
+        return pb.RangeResponse.create({ count: 2 ** 40 });
+      },
+      deleteRange: (request) => {
+        seen.push(request.prevKv);
+        return pb.DeleteRangeResponse.create({ deleted: 3 });
+      },
+      txn: (request) => {
+        seen.push(request.compare.length);
+        return pb.TxnResponse.create({ succeeded: true });
+      },
     },
-    cluster: { memberList: (request) => (seen.push(request.linearizable), pb.MemberListResponse.create()) },
+    cluster: {
+      memberList: (request) => {
+        seen.push(request.linearizable);
+        return pb.MemberListResponse.create();
+      },
+    },
   });
   const client = connect(t, `http://${endpoint}/`);
   await client.put('k', Uint8Array.of(0, 255), { lease: -1n, prevKv: true });
@@ -152,7 +175,10 @@ test('a timeout gives no-answer for a read and unknown-outcome for a write', asy
 
 test('a signal cancels one call, and close cancels all calls', async (t) => {
   const called = deferred<void>();
-  const silent = async (): Promise<never> => (called.resolve(), new Promise<never>(() => {}));
+  const silent = async (): Promise<never> => {
+    called.resolve();
+    return new Promise<never>(() => {});
+  };
   const client = connect(t, await serve(t, { kv: { range: silent } }));
   const abort = new AbortController();
   const first = client.get('k', { signal: abort.signal });
@@ -188,9 +214,15 @@ test('the legacy KVService client can put, get and delete', async (t) => {
   const store = new Map<string, Uint8Array>();
   const endpoint = await serve(t, {
     legacy: {
-      put: ({ key, value }) => (store.set(key, value), kvservice.PutResponse.create({ success: key !== 'refused' })),
+      put: ({ key, value }) => {
+        store.set(key, value);
+        return kvservice.PutResponse.create({ success: key !== 'refused' });
+      },
       get: ({ key }) => kvservice.GetResponse.create({ found: store.has(key), value: store.get(key) ?? new Uint8Array(0) }),
-      delete: ({ key }) => (store.delete(key), kvservice.DeleteResponse.create({ success: true })),
+      delete: ({ key }) => {
+        store.delete(key);
+        return kvservice.DeleteResponse.create({ success: true });
+      },
     },
   });
   await using client = createKvServiceClient({ endpoints: [endpoint], env: sim.env('client') });

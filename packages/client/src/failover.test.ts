@@ -16,8 +16,14 @@ class HealthyServer {
   ranges = 0;
   readonly services: FakeServices = {
     kv: {
-      put: () => (this.puts++, pb.PutResponse.create()),
-      range: () => (this.ranges++, pb.RangeResponse.create({ count: 7 })),
+      put: () => {
+        this.puts++;
+        return pb.PutResponse.create();
+      },
+      range: () => {
+        this.ranges++;
+        return pb.RangeResponse.create({ count: 7 });
+      },
     },
   };
 }
@@ -33,7 +39,10 @@ const hanging: FakeServices = { kv: { put: () => new Promise(() => undefined), r
 /** Failures in which the endpoint certainly has not applied the call. */
 const failureModes: Readonly<Record<string, (sim: Simulation) => Promise<string>>> = {
   'that refuses connections': async () => 'first:1',
-  'whose host is down': async (sim) => (sim.freeze('first'), 'first:1'),
+  'whose host is down': async (sim) => {
+    sim.freeze('first');
+    return 'first:1';
+  },
   'that accepts connections and never responds': (sim) => sim.listen('first', () => undefined),
   'that closes every connection': (sim) => sim.listen('first', (socket) => socket.destroy()),
   'that refuses every stream': (sim) => sim.refuseStreams('first'),
@@ -131,7 +140,14 @@ test('a read is hedged to another member when its member freezes', async () => {
 test('a read on a slow but live member is hedged only after its share of the timeout', async () => {
   const sim = new Simulation();
   const healthy = new HealthyServer();
-  const slow: FakeServices = { kv: { range: async () => (await sim.time.timers.sleep(2300), pb.RangeResponse.create({ count: 1 })) } };
+  const slow: FakeServices = {
+    kv: {
+      range: async () => {
+        await sim.time.timers.sleep(2300);
+        return pb.RangeResponse.create({ count: 1 });
+      },
+    },
+  };
   const client = sim.connect([await sim.serve('first', slow), await sim.serve('second', healthy.services)]);
   assert.equal((await sim.run(client.get('k'))).value?.count, 1);
   assert.equal(healthy.ranges, 0);
@@ -191,7 +207,14 @@ test('an unsent write is never reported as possibly applied, and one timeout cov
 test('while all endpoints are down, calls open few connections', async () => {
   const sim = new Simulation();
   let connections = 0;
-  const hangUp = await Promise.all(['a', 'b', 'c'].map((host) => sim.listen(host, (socket) => (connections++, socket.destroy()))));
+  const hangUp = await Promise.all(
+    ['a', 'b', 'c'].map((host) =>
+      sim.listen(host, (socket) => {
+        connections++;
+        return socket.destroy();
+      }),
+    ),
+  );
   const down = sim.connect(hangUp);
   for (let i = 0; i < 200; i++) {
     const calls = Array.from({ length: 5 }, () => assert.rejects(down.get('k'), { code: 'unreachable' }));

@@ -180,8 +180,16 @@ for (const [name, { codec, value, invalid }] of Object.entries(SAMPLES)) {
 const INCREMENTS: Readonly<Record<string, (space: Space<unknown>, key: string, by: number) => Promise<unknown>>> = {
   increment: (space, key, by) => space.increment(key, by),
   'tx.increment': (space, key, by) => space.transaction(async (tx) => tx.increment(key, by)),
-  'tx.increment twice': (space, key, by) => space.transaction(async (tx) => (tx.increment(key, by - 1), tx.increment(key))),
-  'tx.increment after a delete': (space, key, by) => space.transaction(async (tx) => (tx.delete(key), tx.increment(key, by))),
+  'tx.increment twice': (space, key, by) =>
+    space.transaction(async (tx) => {
+      tx.increment(key, by - 1);
+      return tx.increment(key);
+    }),
+  'tx.increment after a delete': (space, key, by) =>
+    space.transaction(async (tx) => {
+      tx.delete(key);
+      return tx.increment(key, by);
+    }),
 };
 
 test('a counter reads back as its count, or its increment is rejected', async (t) => {
@@ -249,7 +257,10 @@ test('a schema whose output cannot be stored still strips fields, and its defaul
 
 test('increments under a schema do not conflict, and need no read if the schema accepts their amount', async (t) => {
   const paths: string[] = [];
-  const { kv } = await setUp(t, (path, send) => (paths.push(path), send()));
+  const { kv } = await setUp(t, (path, send) => {
+    paths.push(path);
+    return send();
+  });
   const counters = kv.space('c/', json(z.number().min(0)));
   let runs = 0;
   const addToAll = (by: number): Promise<void> =>

@@ -43,7 +43,18 @@ for (const [fault, inject] of Object.entries(thirdParty)) {
   test(`once: when its ${fault}, no waiter starts the job beside the running one`, async (t) => {
     const { kv, admin, until, count } = await setUp(t);
     const [running, finish] = [[] as Claim[], deferred<void>()];
-    const calls = [1, 2, 3, 4].map(() => track(kv.once('x', (held) => (running.push(held), finish.promise), { keep: '1h' })));
+    const calls = [1, 2, 3, 4].map(() =>
+      track(
+        kv.once(
+          'x',
+          (held) => {
+            running.push(held);
+            return finish.promise;
+          },
+          { keep: '1h' },
+        ),
+      ),
+    );
     await until(async () => running.length === 1 && (await count('x/lock/')) === 4);
     await inject(admin, 'x/');
     await until(() => running[0]?.signal.aborted === true);
@@ -75,7 +86,10 @@ test('the server rejects a write under a lost lock before the holder has noticed
   const { kv, client, admin } = await setUp(t);
   const lock = await kv.lock('x');
   const txn = client.txn.bind(client);
-  client.txn = async (...args) => (await admin.delete('x/', { prefix: true }), txn(...args));
+  client.txn = async (...args) => {
+    await admin.delete('x/', { prefix: true });
+    return txn(...args);
+  };
   await assert.rejects(kv.set('report', 'late', { holding: lock }), { code: 'lost' });
   assert.equal(await kv.get('report'), undefined);
 });
@@ -141,7 +155,13 @@ for (const [situation, job] of Object.entries(jobs))
     const queue = kv.queue('q', text);
     for (const value of ['a', 'b']) await queue.send(value);
     let hasStarted = false;
-    const worker = queue.work(async () => void ((hasStarted = true), await job(fixture)), { ttl: '1h' });
+    const worker = queue.work(
+      async () => {
+        hasStarted = true;
+        await job(fixture);
+      },
+      { ttl: '1h' },
+    );
     const ended = track(worker.ended);
     await until(() => hasStarted);
     await advance(1000);

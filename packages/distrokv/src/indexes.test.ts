@@ -66,14 +66,25 @@ test('every write rejects a duplicate as a whole, and records can exchange their
     () => users.update('2', () => user('a')),
     () => users.setMany([['3', user('c')], ['4', user('c')]]), // prettier-ignore
     () => users.setMany([['1', user('a')], ['2', user('a')]]), // prettier-ignore
-    () => kv.transaction(async (tx) => (tx.set('other', ''), tx.in(users).set('3', user('b')))),
-    () => users.transaction(async (tx) => (tx.set('3', user('c')), tx.in(again).set('4', user('c')))),
+    () =>
+      kv.transaction(async (tx) => {
+        tx.set('other', '');
+        return tx.in(users).set('3', user('b'));
+      }),
+    () =>
+      users.transaction(async (tx) => {
+        tx.set('3', user('c'));
+        return tx.in(again).set('4', user('c'));
+      }),
   ])
     await assert.rejects(write, DUPLICATE);
   assert.equal((await kv.keys({ lt: 'a' }).page()).revision, revision);
   const error: unknown = await users.set('3', user('a')).catch((thrown: unknown) => thrown);
   assert.ok(error instanceof IndexError && error instanceof KvError && fromUtf8(error.key as Uint8Array) === 'users/1');
-  await users.transaction(async (tx) => (tx.set('1', user('b')), tx.set('2', user('a'))));
+  await users.transaction(async (tx) => {
+    tx.set('1', user('b'));
+    return tx.set('2', user('a'));
+  });
   assert.equal(await ids(users.by.email.list()), '21');
   const results = await Promise.allSettled(['5', '6', '7'].map((id) => users.set(id, user('new'))));
   assert.equal(results.filter(({ status }) => status === 'fulfilled').length, 1);

@@ -27,7 +27,10 @@ test('writes of different kinds take effect in the order of their calls', async 
 
 test('sets of a busy key are pipelined, and each has its own revision', async (t) => {
   let [inFlight, most] = [0, 0];
-  const { kv } = await setUp(t, (_path, send) => ((most = Math.max(most, ++inFlight)), send().finally(() => inFlight--)));
+  const { kv } = await setUp(t, (_path, send) => {
+    most = Math.max(most, ++inFlight);
+    return send().finally(() => inFlight--);
+  });
   const revisions = await Promise.all(Array.from({ length: 50 }, (_, i) => kv.set('a', `${i}`)));
   assert.deepEqual([most, revisions], [49, Array.from({ length: 50 }, (_, i) => i + 2)]);
 });

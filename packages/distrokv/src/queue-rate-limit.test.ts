@@ -26,7 +26,14 @@ for (const [workers, options] of isSampled ? FLEETS.slice(-1) : FLEETS)
     await sendAll(queue, 40);
     const { header } = await admin.get('q/');
     const startMs = now();
-    for (let i = 0; i < workers; i++) queue.work((value) => (ran.push(value), times.push(now())), { ...options, rateLimit });
+    for (let i = 0; i < workers; i++)
+      queue.work(
+        (value) => {
+          ran.push(value);
+          times.push(now());
+        },
+        { ...options, rateLimit },
+      );
     for (let window = 0; window < 3; window++) {
       if (window > 0) await advance(WINDOW_MS);
       await until(() => ran.length >= 10 * (window + 1));
@@ -66,7 +73,10 @@ test('an urgent job starts first in the next window, a retry counts, and a new w
 
 test('a worker uses none of the limit and makes no request while it has no job or no allowance', async (t) => {
   let requests = 0;
-  const { kv, advance, until, count } = await setUp(t, (path, send) => ((requests += Number(path.endsWith('/Txn'))), send()));
+  const { kv, advance, until, count } = await setUp(t, (path, send) => {
+    requests += Number(path.endsWith('/Txn'));
+    return send();
+  });
   const [queue, ran] = [kv.queue('q', json<number>()), [] as number[]];
   queue.work((value) => ran.push(value), { concurrency: 4, globalConcurrency: 2, rateLimit });
   await advance(5000);

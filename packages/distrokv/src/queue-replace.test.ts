@@ -31,7 +31,10 @@ test('a transaction follows up a running job, or rejects and writes nothing', as
   const { kv, until, count } = await setUp(t);
   const [queue, runs, mayEnd] = [kv.queue('q', text), [] as string[], deferred<void>()];
   const save = (value: string, options: SendOptions): Promise<void> =>
-    kv.transaction(async (tx) => (tx.set('page', value), tx.send(queue, value, { id: 'page', ...options })));
+    kv.transaction(async (tx) => {
+      tx.set('page', value);
+      return tx.send(queue, value, { id: 'page', ...options });
+    });
   queue.work((value) => runs.push(value) && mayEnd.promise, { concurrency: 2 });
   await save('first', { onDuplicate: 'throw' });
   await until(() => runs.length === 1);

@@ -253,7 +253,13 @@ test('a job that has crashed three times beside others runs alone, across queues
   await until(() => events.length === 1);
   const id = await queue.send('suspect');
   await admin.put(`q/tries/${id}`, utf8('{"attempt":1,"crashes":2,"alone":false}'));
-  queue.work(async (value, { attempt }) => (events.push(`${value} ${attempt}`), other.wait(await other.send('child'))), { ttl: '10s' });
+  queue.work(
+    async (value, { attempt }) => {
+      events.push(`${value} ${attempt}`);
+      return other.wait(await other.send('child'));
+    },
+    { ttl: '10s' },
+  );
   await until(async () => (await queue.counts()).waiting === 1);
   await advance(5000);
   assert.deepEqual(events, ['first']);

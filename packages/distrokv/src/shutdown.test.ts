@@ -30,7 +30,10 @@ test('close finishes the calls that it has accepted, and rejects later ones', as
 test('a running `once` job or transaction keeps its lock and can use the store while it closes', async (t) => {
   const { kv, advance, until, count } = await setUp(t);
   const finish = deferred<void>();
-  const work = async (): Promise<void> => void (await finish.promise, await kv.increment('n'));
+  const work = async (): Promise<void> => {
+    await finish.promise;
+    await kv.increment('n');
+  };
   const calls = [kv.once('x', work, { keep: '1h' }), kv.transaction(work)];
   await until(async () => (await count('x/lock/')) === 1);
   const closed = kv.close();
@@ -57,7 +60,16 @@ test('at the deadline, work is told to stop, and the lock of work that goes on s
   const claims: Claim[] = [];
   const stops = (held: Claim): Promise<void> => new Promise((_, reject) => held.signal.addEventListener('abort', reject));
   for (const [name, job] of Object.entries({ stops, never }))
-    track(kv.once(name, (held) => (claims.push(held), job(held)), { keep: '1h' }));
+    track(
+      kv.once(
+        name,
+        (held) => {
+          claims.push(held);
+          return job(held);
+        },
+        { keep: '1h' },
+      ),
+    );
   await until(() => claims.length === 2);
   const closed = track(kv.close({ timeout: '1s' }));
   await until(() => closed.state === 'resolved');

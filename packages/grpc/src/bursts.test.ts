@@ -142,7 +142,12 @@ test('a client can send a burst of calls in a few writes, so that the server nee
   const connect: Env['net']['connect'] = async (options) => {
     const socket = await env.net.connect(options);
     const write = socket.write.bind(socket);
-    return Object.assign(socket, { write: (bytes: Uint8Array, isLast?: boolean) => (isLast === true && writes++, write(bytes, isLast)) });
+    return Object.assign(socket, {
+      write: (bytes: Uint8Array, isLast?: boolean) => {
+        isLast === true && writes++;
+        return write(bytes, isLast);
+      },
+    });
   };
   const channel = createChannel('server:1', { env: { ...env, net: { ...env.net, connect } } });
   const writesFor = async (calls: number, splitsBurst = true): Promise<number> => {

@@ -48,8 +48,14 @@ test('the writer of a chunked response gets backpressure and sees cancellation',
 test('a chunked response that fails or does not match its declared length fails the call', async (t) => {
   const writes: ChunkedResponse['write'][] = [
     () => Promise.reject(new GrpcError('out-of-range', 'failed before begin()')),
-    async (writer) => (writer.begin(2 * chunk.length), writer.add(chunk)),
-    async (writer) => (writer.begin(chunk.length - 1), writer.add(chunk)),
+    async (writer) => {
+      writer.begin(2 * chunk.length);
+      return writer.add(chunk);
+    },
+    async (writer) => {
+      writer.begin(chunk.length - 1);
+      return writer.add(chunk);
+    },
   ];
   const { channel, unexpected } = await createPair(t, {
     unary: ({ limit }) => new ChunkedResponse(writes[limit] as ChunkedResponse['write']),

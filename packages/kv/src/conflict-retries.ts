@@ -69,7 +69,10 @@ export class ConflictRetries implements Disposable {
       const waitStartMs = env.clock.monotonicMs();
       const turn = new Promise<void>((begin) => {
         waiters.add(begin);
-        void predecessor.then(() => (waiters.delete(begin), begin()));
+        void predecessor.then(() => {
+          waiters.delete(begin);
+          return begin();
+        });
       });
       await this.#session.keepProcessAlive(() => this.#session.awaitShared(turn, { signal }));
       this.#startMs += env.clock.monotonicMs() - waitStartMs;

@@ -32,7 +32,10 @@ test('a failed write reports whether it may have been applied, and is never retr
   ];
   for (const [cause, maybeApplied] of cases) {
     let calls = 0;
-    const fail = (): Promise<never> => (calls++, failing(cause)());
+    const fail = (): Promise<never> => {
+      calls++;
+      return failing(cause)();
+    };
     const kv = storeOver({ put: fail, txn: fail, get: async () => pb.RangeResponse.create({ header: header(7) }) });
     const expected = { name: 'KvError', code: cause.code, maybeApplied, cause };
     await assert.rejects(kv.set('a', 'b'), expected);
@@ -73,7 +76,10 @@ test('a call with an already aborted signal sends nothing', async () => {
 
 test('a write whose lease cannot be granted reports that nothing was written', async () => {
   let requests = 0;
-  const leaseGrant = (): Promise<never> => (requests++, failing(new ClientError('unknown-outcome', 'no answer'))());
+  const leaseGrant = (): Promise<never> => {
+    requests++;
+    return failing(new ClientError('unknown-outcome', 'no answer'))();
+  };
   const kv = storeOver({ leaseGrant });
   await assert.rejects(kv.set('a', 'b', { ttl: '5s' }), { code: 'no-answer', maybeApplied: false });
   assert.equal(requests, 2);
@@ -83,7 +89,10 @@ test('a signal cancels one wait for a shared lease without affecting the others'
   const env = createMemoryEnv({ seed: 1 });
   const kv = storeOver(
     {
-      leaseGrant: async (ttl) => (await env.timers.sleep(3000), pb.LeaseGrantResponse.create({ id: 1n, ttl })),
+      leaseGrant: async (ttl) => {
+        await env.timers.sleep(3000);
+        return pb.LeaseGrantResponse.create({ id: 1n, ttl });
+      },
       txn: async () => pb.TxnResponse.create({ header: header(2), succeeded: true }),
     },
     env,
@@ -231,7 +240,10 @@ test('an update waits for earlier updates of the same key, unless its signal abo
   const [requests, response] = [deferred<void>(), deferred<pb.TxnResponse>()];
   const kv = storeOver({
     get: async () => pb.RangeResponse.create({ header: header(1) }),
-    txn: () => (requests.resolve(), response.promise),
+    txn: () => {
+      requests.resolve();
+      return response.promise;
+    },
   });
   const wait = new AbortController();
   const first = kv.update('a', () => 'first');

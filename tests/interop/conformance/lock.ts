@@ -30,7 +30,10 @@ export const lockCases: readonly Case[] = [
       const [one, two] = [(await api.grant(60)).id, (await api.grant(60)).id];
       const first = await api.lock(p, one);
       let isHeld = false;
-      const waiting = api.lock(p, two).then((response) => ((isHeld = true), response));
+      const waiting = api.lock(p, two).then((response) => {
+        isHeld = true;
+        return response;
+      });
       await waitUntil('2 clients are in the queue', async () => (await api.list(p)).length >= 2);
       assert.equal(isHeld, false);
       await api.unlock(first.key);
@@ -115,7 +118,10 @@ export const lockCases: readonly Case[] = [
       const ownKey = `${p}/${one.toString(16)}`;
       await api.txn([when(ownKey, 'create', '=', 0)], [op.put(ownKey, '', { lease: one })], [op.get(ownKey)]);
       let isHeld = false;
-      const waiting = api.lock(p, two).then((response) => ((isHeld = true), response));
+      const waiting = api.lock(p, two).then((response) => {
+        isHeld = true;
+        return response;
+      });
       await waitUntil('2 clients are in the queue', async () => (await api.list(`${p}/`)).length >= 2);
       assert.equal(isHeld, false);
       await api.del(ownKey);
@@ -165,7 +171,10 @@ export const lockCases: readonly Case[] = [
       const middle = api.lock(p, two).catch((error: unknown) => error);
       await waitUntil('2 clients are in the queue', async () => (await api.list(p)).length >= 2);
       let isHeld = false;
-      const last = api.lock(p, three).then((response) => ((isHeld = true), response));
+      const last = api.lock(p, three).then((response) => {
+        isHeld = true;
+        return response;
+      });
       await waitUntil('3 clients are in the queue', async () => (await api.list(p)).length >= 3);
       await api.revoke(two);
       // No response shows when the last waiter has seen the delete and moved on to wait for the holder, so unrelated

@@ -124,7 +124,13 @@ export function run(build: Build, each: Case): Promise<Run> {
         ? each.amounts.map((by) => () => rowOf(INCREMENTS, each.call)(space, by))
         : [() => rowOf(WRITES, each.call)(space, value)];
     const [outcomes, results] = [[] as string[], [] as unknown[]];
-    for (const call of calls) outcomes.push(await call().then((result) => (results.push(result), 'accepted'), failure));
+    for (const call of calls)
+      outcomes.push(
+        await call().then((result) => {
+          results.push(result);
+          return 'accepted';
+        }, failure),
+      );
     const [read, again] = [
       await space.get('a').then(show, failure),
       await space

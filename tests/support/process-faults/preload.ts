@@ -60,7 +60,10 @@ function patchFiles(): void {
         if (fault !== undefined) return inject(fault, callback);
         if (name === 'close') descriptors.delete(file);
         if (name !== 'open' || !String(file).startsWith(injection.directory)) return original(...args);
-        return original(...args.slice(0, -1), (error: unknown, fd: unknown) => (descriptors.add(fd), callback(error, fd)));
+        return original(...args.slice(0, -1), (error: unknown, fd: unknown) => {
+          descriptors.add(fd);
+          return callback(error, fd);
+        });
       });
 }
 
@@ -95,10 +98,8 @@ patch(dns, 'lookup', (original) => (...args) => {
   else setInterval(() => {}, 1000);
 });
 for (const stream of [process.stdout, process.stderr])
-  patch(
-    stream,
-    'write',
-    (original) =>
-      (...args) => (faultOf('log write'), original.apply(stream, args)),
-  );
+  patch(stream, 'write', (original) => (...args) => {
+    faultOf('log write');
+    return original.apply(stream, args);
+  });
 syncBuiltinESMExports();

@@ -66,12 +66,18 @@ export async function startFakeCluster(): Promise<FakeCluster> {
   });
   const text = (key: string): Uint8Array => new TextEncoder().encode(key);
   server.addService(kvservice.KVService, {
-    put: ({ key, value }) => (put(text(key), value), { success: true }),
+    put: ({ key, value }) => {
+      put(text(key), value);
+      return { success: true };
+    },
     get({ key }) {
       const [kv] = select(text(key), new Uint8Array(0));
       return { found: kv !== undefined, value: kv?.value ?? new Uint8Array(0) };
     },
-    delete: ({ key }) => (remove(select(text(key), new Uint8Array(0))), { success: true }),
+    delete: ({ key }) => {
+      remove(select(text(key), new Uint8Array(0)));
+      return { success: true };
+    },
   });
   const { port } = await server.listen({ host: '127.0.0.1', port: 0 });
   return { endpoint: `127.0.0.1:${port}`, olderMembers, lastRange: () => lastRange, close: () => server.close({ graceMs: 0 }) };

@@ -98,7 +98,10 @@ test('a transaction reads from memory, except for a key that was written after i
   const env = clientEnv(testEnv);
   const client = createInProcessClient(server, { name: 'store', env });
   let requests = 0;
-  const get: typeof client.get = (key, options) => (requests++, client.get(key, options));
+  const get: typeof client.get = (key, options) => {
+    requests++;
+    return client.get(key, options);
+  };
   const kv = storeOn({ ...client, get }, { env, close: () => client.close(), peek: (key, end) => server.peek(key, end) });
   for (const key of ['old', 'first', 'later', 'changed']) await kv.set(key, '1');
   const seen: unknown[] = [];

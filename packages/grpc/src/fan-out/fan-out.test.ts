@@ -69,7 +69,14 @@ test('streams with the same watch ids share a buffer, which is released once all
           if (chunk.length > 16 << 10) memory.giveBack(chunk);
         }
       },
-      output: new FanOut({ emit: ({ bytes }) => void (stream.waiting.push(bytes), emitted++), memory, copies }),
+      output: new FanOut({
+        emit: ({ bytes }) => {
+          stream.waiting.push(bytes);
+          emitted++;
+        },
+        memory,
+        copies,
+      }),
     };
     return stream;
   });

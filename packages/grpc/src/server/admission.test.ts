@@ -44,7 +44,10 @@ test('each large message of a stream draws on the budget until the handler has i
   });
   const stream = channel.stream(Echo.methods.chat);
   const responses = stream.responses[Symbol.asyncIterator]();
-  const ask = (request: ReturnType<typeof echoRequest>): Promise<unknown> => (stream.send(request), responses.next());
+  const ask = (request: ReturnType<typeof echoRequest>): Promise<unknown> => {
+    stream.send(request);
+    return responses.next();
+  };
   for (const request of [LARGE, echoRequest(0), LARGE]) await ask(request);
   assert.deepEqual([budgets, released], [2, 2]);
   await assert.rejects(ask(LARGE), { code: 'resource-exhausted' });
@@ -54,7 +57,12 @@ test('each large message of a stream draws on the budget until the handler has i
 test('the progress of a call shows whether its client reads, and a reset discards an unread response', async (t) => {
   const calls: ServerCall[] = [];
   const large = { ...echoResponse(0), kvs: [mvccpb.KeyValue.create({ value: KEY })] };
-  const { port } = await createPair(t, { unary: (_request, call) => (calls.push(call), large) });
+  const { port } = await createPair(t, {
+    unary: (_request, call) => {
+      calls.push(call);
+      return large;
+    },
+  });
   const session = connect(`http://127.0.0.1:${port}`);
   t.after(() => session.destroy());
   const stream = session.request({ ':method': 'POST', ':path': Echo.methods.unary.path, 'content-type': 'application/grpc' });
@@ -68,5 +76,7 @@ test('the progress of a call shows whether its client reads, and a reset discard
   const failed = once(stream, 'error');
   call.reset();
   stream.resume();
-  assert.deepEqual([call.unsentBytes, (await failed, stream.rstCode)], [0, constants.NGHTTP2_INTERNAL_ERROR]);
+  assert.equal(call.unsentBytes, 0);
+  await failed;
+  assert.equal(stream.rstCode, constants.NGHTTP2_INTERNAL_ERROR);
 });

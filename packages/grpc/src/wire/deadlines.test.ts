@@ -13,7 +13,12 @@ const collect = runInNewContext('gc') as () => void;
 test('completed calls retain no memory until their deadline, and pending calls still expire', () => {
   let nowMs = 0;
   let fire = (): void => {};
-  const timers = { after: (_: number, callback: () => void) => ((fire = callback), { cancel() {} }) };
+  const timers = {
+    after: (_: number, callback: () => void) => {
+      fire = callback;
+      return { cancel() {} };
+    },
+  };
   const deadlines = new Deadlines({ monotonicMs: () => nowMs, wallMs: () => 0 }, timers as never);
   const ended: string[] = [];
   const call = (name: string): Expirable => ({ bucket: undefined, onDeadline: () => ended.push(name) });

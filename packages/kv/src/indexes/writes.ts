@@ -92,7 +92,16 @@ export async function remove<V, K>(table: Table<V, K>, typedKey: K, options: { r
   const key = table.encodeKey(typedKey);
   const required = conditionsOfDelete(key, options);
   let existed = false;
-  await writeRecord(table, key, (old) => ((existed = old !== undefined), { deleteRange: singleKeyRange(key) }), options, { required });
+  await writeRecord(
+    table,
+    key,
+    (old) => {
+      existed = old !== undefined;
+      return { deleteRange: singleKeyRange(key) };
+    },
+    options,
+    { required },
+  );
   return existed;
 }
 
@@ -100,7 +109,15 @@ export async function remove<V, K>(table: Table<V, K>, typedKey: K, options: { r
 export async function touch<V, K>(table: Table<V, K>, typedKey: K, ttl: Ttl, options: Call): Promise<boolean> {
   const [expiry, key] = [expiryOfTouch(table.session, ttl, options), table.encodeKey(typedKey)];
   let exists = false;
-  await writeRecord(table, key, (old) => ((exists = old !== undefined), old && { key, value: old.value, expiry }), options);
+  await writeRecord(
+    table,
+    key,
+    (old) => {
+      exists = old !== undefined;
+      return old && { key, value: old.value, expiry };
+    },
+    options,
+  );
   return exists;
 }
 

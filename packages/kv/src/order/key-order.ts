@@ -147,7 +147,16 @@ export class KeyOrder {
     for (const key of keys) {
       const line = this.tryEnter(key);
       if (line !== undefined) entered.push(line);
-      else turns.push(new Promise((begin, fail) => void this.write(key, options, () => (begin(), hold())).catch(fail)));
+      else
+        turns.push(
+          new Promise(
+            (begin, fail) =>
+              void this.write(key, options, () => {
+                begin();
+                return hold();
+              }).catch(fail),
+          ),
+        );
     }
     let failure: unknown;
     try {
@@ -168,7 +177,10 @@ export class KeyOrder {
     const covers = (key: Uint8Array): boolean => ranges.some((range) => isWithin(range, key));
     const busy = [...this.#lines.values()].map(({ key }) => key).filter(covers);
     const deleting = this.writeAll(busy, options, send);
-    const end = (failure: unknown): unknown => (this.#ranges.delete(deletion), failure);
+    const end = (failure: unknown): unknown => {
+      this.#ranges.delete(deletion);
+      return failure;
+    };
     const ended = deleting.then(() => end(undefined), end);
     const deletion = { covers, pass: () => ended };
     this.#ranges.add(deletion);

@@ -46,7 +46,9 @@ for (const maxSegments of [8, 1000])
       };
       for (let round = 0; round < 200; round++) {
         for (const n of new Set([random.below(KEYS), random.below(KEYS)])) {
-          turnover.add(revision(state.revision + 1), live.delete(n) ? -1 : (live.add(n), 1), keyOf(n), 0, 3);
+          const wasLive = live.delete(n);
+          if (!wasLive) live.add(n);
+          turnover.add(revision(state.revision + 1), wasLive ? -1 : 1, keyOf(n), 0, 3);
           stepScans(); // The revision is not complete yet.
         }
         state.revision = revision(history.push([...live]) - 1);

@@ -35,7 +35,10 @@ test('a step makes at most 256 comparisons, and fewer for large items', () => {
   ] as const) {
     let compared = 0;
     const steps = sortSteps(items.slice(0, bytes === 0 ? 50_000 : 1000), {
-      compare: (a, b) => (compared++, a.rank - b.rank),
+      compare: (a, b) => {
+        compared++;
+        return a.rank - b.rank;
+      },
       bytesOf: () => bytes,
     });
     for (let step = steps.next(); step.done !== true; step = steps.next()) {

@@ -186,10 +186,10 @@ function withWriteId(bytes: Uint8Array): Pick<CommittedCommand, 'command' | 'wri
 }
 
 /** A put with the reserved lease is logged as a nested transaction. The model must judge the put that the client sent. */
-function txnOrPutBack(request: pb.TxnRequest): Call {
+function txnOrReservedLeasePut(request: pb.TxnRequest): Call {
   const nested = request.success[0]?.request;
-  const isPutBack = nested?.case === 'requestTxn' && nested.value.compare[0]?.targetUnion?.value === KEY_EXPIRY_LEASE;
-  const put = isPutBack ? nested.value.success[0]?.request : undefined;
+  const isReservedLeasePut = nested?.case === 'requestTxn' && nested.value.compare[0]?.targetUnion?.value === KEY_EXPIRY_LEASE;
+  const put = isReservedLeasePut ? nested.value.success[0]?.request : undefined;
   if (put?.case !== 'requestPut') return { kind: 'txn', request };
   return { kind: 'put', request: { ...put.value, lease: KEY_EXPIRY_LEASE, ignoreLease: false } };
 }
@@ -202,7 +202,7 @@ function commandOf(bytes: Uint8Array): Command | undefined {
     case 2:
       return { kind: 'delete-range', request: pb.DeleteRangeRequest.decode(body) };
     case 3:
-      return txnOrPutBack(pb.TxnRequest.decode(body));
+      return txnOrReservedLeasePut(pb.TxnRequest.decode(body));
     case 5:
       return { kind: 'compact', request: pb.CompactionRequest.decode(body) };
     case 6:

@@ -73,7 +73,7 @@ export function drawWrite(context: DrawContext, wallMs: number): Call {
 }
 
 /** Draws a put with the reserved lease, of a key to which `drawWrite` often gives an expiry. */
-export function drawPutBack(context: DrawContext): Call {
+export function drawReservedLeasePut(context: DrawContext): Call {
   const key = bytesOf(`${context.keys[0] ?? ''}${pick(context.random, ['$', '%'])}`);
   return { kind: 'put', request: { ...drawPut(context), key, lease: KEY_EXPIRY_LEASE } };
 }

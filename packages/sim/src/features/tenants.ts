@@ -43,9 +43,9 @@ export const tenants: Feature = ({ world, plan, random, operator }) => {
     const { outcome } = await operator.send({ kind: 'quota', request }, leader, SETUP_TIMEOUT_MS);
     if (outcome?.kind !== 'answered') throw new Violation('fairness', `setting the limits of a tenant was ${outcome?.kind}`);
   };
-  const indulge = async (habit: Habit, machine: Machine): Promise<void> => {
+  const runHabit = async (habit: Habit, machine: Machine): Promise<void> => {
     const [member, startMs] = [machine.process?.running, machine.clock.monotonicMs()];
-    const served = await careless.indulge(habit, machine);
+    const served = await careless.runHabit(habit, machine);
     if (!isLimited) return;
     if (habit === 'watches') checkWithinLimit(served, LIMITS.maxWatches, `watches on ${machine.name}`);
     // A member that restarts has a full token bucket again.
@@ -70,7 +70,7 @@ export const tenants: Feature = ({ world, plan, random, operator }) => {
     },
     async run() {
       await (running = Promise.all([
-        repeat(2000, () => indulge(pick(random, habits), pick(random, world.machines))),
+        repeat(2000, () => runHabit(pick(random, habits), pick(random, world.machines))),
         repeat(200, () => quiet.round(pick(random, world.machines), random.below(1000))),
         repeat(plan.durationMs / 5, () => guests.next(world.machines), MAX_GUESTS),
       ]));

@@ -49,7 +49,10 @@ const QUEUE: IteratorsOf<Queue<string>> = {
 const LIVE: IteratorsOf<Live<string, string>> = {
   async changes({ kv, other, call, own }) {
     const live = own(await kv.space(APP, text).live());
-    return () => (other.set(NAME, 'value').catch(() => undefined), live.changes(call));
+    return () => {
+      other.set(NAME, 'value').catch(() => undefined);
+      return live.changes(call);
+    };
   },
 };
 

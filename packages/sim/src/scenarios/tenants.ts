@@ -1,4 +1,4 @@
-// The scenario for isolation between tenants. On a healthy cluster, a careless tenant indulges each of its habits in
+// The scenario for isolation between tenants. On a healthy cluster, a careless tenant runs each of its habits in
 // turn and then all at once. A quiet tenant must see no failure, and little more latency than it has alone. Then root
 // also adds and removes users. The quiet tenant must still see no failure, and a revoked watch must end at once.
 //
@@ -68,15 +68,15 @@ export async function tenantsScenario(world: World): Promise<void> {
   const alone = await beside(world.sleep(ALONE_MS));
   checkProgress(alone, Infinity, 'alone');
   const boundMs = Math.max(...alone.map(({ latencyMs }) => latencyMs)) * SLOWDOWN;
-  const indulge = (habits: readonly Habit[]): Promise<unknown> =>
-    Promise.all(habits.map((habit) => careless.indulge(habit, pick(random, [leader, ...machines]))));
+  const runHabits = (habits: readonly Habit[]): Promise<unknown> =>
+    Promise.all(habits.map((habit) => careless.runHabit(habit, pick(random, [leader, ...machines]))));
   for (const habits of [...shuffled(random, HABITS).map((habit) => [habit]), HABITS])
-    checkProgress(await beside(indulge(habits)), boundMs, `beside a neighbor's ${habits.join(', ')}`);
+    checkProgress(await beside(runHabits(habits)), boundMs, `beside a neighbor's ${habits.join(', ')}`);
 
   const changeUsers = async (): Promise<void> => {
     for (let i = 0; i < GUESTS; i++) await guests.next(machines);
   };
-  checkProgress(await beside(Promise.all([indulge(HABITS), changeUsers()])), BOUND_BESIDE_CHANGES_MS, 'while users change');
+  checkProgress(await beside(Promise.all([runHabits(HABITS), changeUsers()])), BOUND_BESIDE_CHANGES_MS, 'while users change');
   await world.sleep(REVOCATION_MS);
   checkRevoked(guests.revoked, () => true);
   guests.close();

@@ -87,7 +87,10 @@ export const STORE_ROWS: RowsOf<Store, keyof Space<string> | 'queue'> = {
           await kv.once(NAME, job, { keep: '1h', ...call }).then(
             (ran) => expect(ran, hasRun),
             (error: unknown) => {
-              if (hasRun && error instanceof KvError) expect((doubts++, error.maybeApplied), true);
+              if (hasRun && error instanceof KvError) {
+                doubts++;
+                expect(error.maybeApplied, true);
+              }
               throw error;
             },
           );

@@ -9,7 +9,7 @@ import {
   drawCompaction,
   drawKeyCall,
   drawLeaseCall,
-  drawPutBack,
+  drawReservedLeasePut,
   drawQuotaCall,
   drawSwap,
   drawWrite,
@@ -92,7 +92,7 @@ export class ApiClient {
     if (what === 'compact') return drawCompaction(drawing);
     if (what === 'quota') return drawQuotaCall(drawing);
     if (what === 'swap') return drawSwap(drawing);
-    if (what === 'write') return seed % 12 === 0 ? drawPutBack(drawing) : drawWrite(drawing, this.#world.time.wallMs());
+    if (what === 'write') return seed % 12 === 0 ? drawReservedLeasePut(drawing) : drawWrite(drawing, this.#world.time.wallMs());
     return what === 'lease' ? drawLeaseCall(drawing) : drawKeyCall(drawing);
   }
 }

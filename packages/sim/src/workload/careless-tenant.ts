@@ -42,7 +42,7 @@ export class CarelessTenant extends Tenant {
   }
 
   /** Resolves when one burst has ended, with the number of its calls or watches that succeeded. */
-  async indulge(habit: Habit, machine: Machine): Promise<number> {
+  async runHabit(habit: Habit, machine: Machine): Promise<number> {
     const { world, send, burst } = this.#options;
     world.trace.note(this.name, `${habit} at ${machine.name}`);
     if (habit === 'watches') return this.#hoardWatches(machine);

@@ -49,7 +49,14 @@ export class ProcessNetwork implements Network {
       const bound = await this.#network.listen(options, accept);
       this.#listeners.add(bound);
       if (this.#hasLostAddress) await bound.close();
-      return { port: bound.port, setTls: (tls) => bound.setTls(tls), close: () => (this.#listeners.delete(bound), bound.close()) };
+      return {
+        port: bound.port,
+        setTls: (tls) => bound.setTls(tls),
+        close: () => {
+          this.#listeners.delete(bound);
+          return bound.close();
+        },
+      };
     });
     await this.#hooks.onListen();
     return listener;

@@ -16,7 +16,10 @@ import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
 async function startFakeDashboard(t: TestContext, respond: (response: ServerResponse) => void, path?: string): Promise<string> {
   const server: Server = createServer((_, response) => respond(response));
   await new Promise<void>((resolve) => server.listen(path === undefined ? { port: 0, host: '127.0.0.1' } : { path }, resolve));
-  t.after(() => (server.closeAllConnections(), server.close()));
+  t.after(() => {
+    server.closeAllConnections();
+    return server.close();
+  });
   return path === undefined ? `127.0.0.1:${(server.address() as AddressInfo).port}` : `unix://${path}`;
 }
 

@@ -12,7 +12,10 @@ async function setUp(t: TestContext): Promise<{ passwords: Passwords; hash: Uint
   const passwords = new Passwords(createNodeEnv(), CHEAPEST_COST);
   // The thread does not keep the process alive.
   const alive = setInterval(() => {}, 1000);
-  t.after(() => (clearInterval(alive), passwords.stop()));
+  t.after(() => {
+    clearInterval(alive);
+    return passwords.stop();
+  });
   return { passwords, hash: await passwords.hash('right') };
 }
 

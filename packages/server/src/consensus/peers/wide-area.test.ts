@@ -84,7 +84,10 @@ function checkpoint(id: bigint, lastChunk = Infinity): LentSnapshot {
 /** Sends checkpoint 1 across a round trip of 150 ms, checks its contents, and returns the time that it took. */
 async function transfer(lent: LentSnapshot): Promise<number> {
   let openLoans = 0;
-  const onBorrow = (): Promise<LentSnapshot> => (openLoans++, Promise.resolve({ ...lent, close: async () => void openLoans-- }));
+  const onBorrow = (): Promise<LentSnapshot> => {
+    openLoans++;
+    return Promise.resolve({ ...lent, close: async () => void openLoans-- });
+  };
   const received: (number | undefined)[] = [];
   const onSnapshot = async (source: SnapshotSource) => {
     const reads: Promise<unknown>[] = [];

@@ -41,8 +41,11 @@ slowTest('a crash within a large write keeps a prefix, with its term and vote, a
     const written = await openLog(env, 2 * MAX_BATCH_DATA_BYTES);
     const crashed = deferred<boolean>();
     let operations = 0;
-    env.fs.onOperation = ({ mutation }) =>
-      mutation !== undefined && ++operations === operation ? (crashed.resolve(false), 'crash') : undefined;
+    env.fs.onOperation = ({ mutation }) => {
+      if (mutation === undefined || ++operations !== operation) return undefined;
+      crashed.resolve(false);
+      return 'crash';
+    };
     isDone = await Promise.race([crashed.promise, write(written).then(() => true)]);
     const fs = env.fs.crash('torn', seededRandom(operation));
     const log = await openLog(createMemoryEnv({ seed: 1, fs }), 2 * MAX_BATCH_DATA_BYTES);

@@ -8,7 +8,10 @@ function setUp() {
   let nowMs = 0;
   const contexts: number[] = [];
   const outcomes: string[] = [];
-  const readIndex = (context: number): 'asked' => (contexts.push(context), 'asked');
+  const readIndex = (context: number): 'asked' => {
+    contexts.push(context);
+    return 'asked';
+  };
   const options = { random: seededRandom(1), timeoutMs: 7000, retryMs: 500, now: () => nowMs, readIndex, onServed: () => {} };
   const barrier = new ReadBarrier(options, logIndex(1));
   return {

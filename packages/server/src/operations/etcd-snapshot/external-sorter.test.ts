@@ -41,7 +41,12 @@ test('runs waiting in the merge queue do not read their large values', async () 
   env.fs.open = async (...args) => {
     const file = await open(...args);
     const readSync = file.readSync.bind(file);
-    return Object.assign(file, { readSync: (into: Uint8Array, offset: number) => ((readBytes += into.length), readSync(into, offset)) });
+    return Object.assign(file, {
+      readSync: (into: Uint8Array, offset: number) => {
+        readBytes += into.length;
+        return readSync(into, offset);
+      },
+    });
   };
   const sorter = new ExternalSorter({ env, path: '/rows', by: 'numbers', runBytes: 150_000 });
   for (let i = 0; i < 50; i++) await sorter.add(Uint8Array.of(i), i, Buffer.alloc(100_000, i));

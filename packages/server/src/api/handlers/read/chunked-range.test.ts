@@ -25,7 +25,10 @@ async function startWithData(t: TestContext, memoryLimitBytes: number): Promise<
   const server = await members.waitFor(members.start('a', 'http://a:2380', 'a=http://a:2380', { memoryLimitBytes }));
   await members.waitFor(server.ready);
   const channel = members.channel('a');
-  t.after(() => (channel.close(), members.stop(server)));
+  t.after(() => {
+    channel.close();
+    return members.stop(server);
+  });
   for (let i = 0; i < KEYS; i++) {
     const key = utf8(`k/${String((i * 37) % KEYS).padStart(3, '0')}`);
     await members.waitFor(channel.unary(put, pb.PutRequest.create({ key, value: Buffer.alloc(VALUE_BYTES, i % 7) })));
@@ -128,7 +131,10 @@ test('a learner also serves chunked and queued serializable ranges', async (t) =
   const config = { memoryLimitBytes: LEAST_MEMORY_BYTES, initialClusterState: 'existing' } as const;
   const learner = await members.waitFor(members.start('b', 'http://b:2380', 'a=http://a:2380,b=http://b:2380', config));
   const other = members.channel('b');
-  t.after(() => (other.close(), members.stop(learner)));
+  t.after(() => {
+    other.close();
+    return members.stop(learner);
+  });
   await members.waitFor(learner.ready);
   const lists = Array.from({ length: 7 }, () => other.unary(range, pb.RangeRequest.create({ ...ALL, serializable: true })));
   for (const { kvs } of await members.waitFor(Promise.all(lists))) assert.equal(kvs.length, KEYS);
