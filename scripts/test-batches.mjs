@@ -16,7 +16,7 @@ const processWide = [
   // A top-level hook applies to every test of the process.
   /^(before|after)(Each)?\(/m,
   // Work that starts at import would run during the tests of other files.
-  /^(\S.*)?\bawait |runInThreads/m,
+  /^(\S.*)?\bawait /m,
   // The file changes or measures the state of the process.
   /globalThis|node:v8|setDefault|forceYields|(?<!\.)\bmock\.|\bprocess\.(?!platform|execPath|pid|env\['\w+'\] (\?\?|===))/,
 ];

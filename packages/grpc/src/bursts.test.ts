@@ -144,7 +144,7 @@ test('a client can send a burst of calls in a few writes, so that the server nee
     const write = socket.write.bind(socket);
     return Object.assign(socket, {
       write: (bytes: Uint8Array, isLast?: boolean) => {
-        isLast === true && writes++;
+        if (isLast === true) writes++;
         return write(bytes, isLast);
       },
     });
