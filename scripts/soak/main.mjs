@@ -12,7 +12,7 @@ const HELP = `npm run soak -- [OPTION…]   run the parts of the soak that have 
   --only TEXT     run only the parts whose name contains TEXT
   --from N        first seed (default: that of the last soak of this commit, or a random one)
   --seeds N       number of simulator seeds (default ${defaultSizes.seeds})
-  --calls N       number of whole sweeps of calls against failures (default ${defaultSizes.calls})
+  --calls N       number of slices of the sweep of calls against failures, which has 24 (default ${defaultSizes.calls})
   --leaks N       repetitions of each call and ending in the leak sweep (default ${defaultSizes.leaks})
   --scale N       multiplier for the iterations of randomized tests (default ${defaultSizes.scale})
   --mutations N   number of seeds within which each mutation must be detected (default ${defaultSizes.mutations})

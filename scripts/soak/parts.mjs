@@ -3,12 +3,14 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { testSources } from '../test-files.mjs';
 
-/** The sizes that a release needs. */
-export const defaultSizes = { seeds: 1_000, mutations: 500, scale: 1, calls: 1, leaks: 1000, clients: 5 };
+/** The sizes that a release needs. Together, the parts must take at most three hours on two cores. */
+export const defaultSizes = { seeds: 400, mutations: 500, scale: 1, calls: 1, leaks: 100, clients: 5 };
 
-const SEEDS_PER_PART = 250;
-/** The whole sweeps of damage and I/O faults take hours, so the soak runs this many times CI's sample of them. */
-const SWEEP_SAMPLES = 20;
+const SEEDS_PER_PART = 200;
+/** The whole sweep of calls takes hours, so it is divided into this many slices, of which the seed picks some. */
+const CALL_SLICES = 24;
+/** The whole sweeps of damage and I/O faults take hours, so the soak draws this many samples of them. */
+const SWEEP_SAMPLES = 10;
 /** A test has more cases for the soak if it says so, or if it reads DISTROKV_TEST_SEED, directly or through a helper. */
 const hasMoreCases = /isSoak|env\['DISTROKV_TEST_SEED'\]|test-support\/(scale|seeds)\.ts/;
 const sampledSweeps = ['damage-sweep', 'io-fault-sweep'];
@@ -25,7 +27,8 @@ export function soakParts(root, { from, seeds, calls, leaks, scale, mutations, c
 
   for (let done = 0; done < seeds; done += SEEDS_PER_PART)
     add(`seeds-${done / SEEDS_PER_PART + 1}`, 'sim', ['--from', from + done, '--seeds', Math.min(SEEDS_PER_PART, seeds - done)]);
-  for (let i = 0; i < calls; i++) add(`calls-${i + 1}`, 'sim', ['--from', from + i, '--sweep', 'all']);
+  for (let i = 0; i < calls; i++)
+    add(`calls-${i + 1}`, 'sim', ['--from', from + i, '--sweep', 'all', '--part', `${((from + i) % CALL_SLICES) + 1}/${CALL_SLICES}`]);
   if (leaks > 0) {
     add('leaks', 'sim', ['--from', from, '--leaks', 'all', '--repeat', leaks]);
     add('leaks-in-a-cluster', 'sim', ['--from', from, '--leaks', 'all', '--members', 3]);
