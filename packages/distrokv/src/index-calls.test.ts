@@ -5,7 +5,7 @@ import { seededRandom } from '@distrokv/base';
 import { type IndexedTransaction, type KvError, indexed, json } from '@distrokv/kv';
 import { z } from 'zod';
 import { CLEAN, INDEXES, type User, ids, setUpUsers, user } from './test-support/indexed-users.ts';
-import { setUp } from './test-support/store-fixture.ts';
+import { setUp, track } from './test-support/store-fixture.ts';
 import { memoryStore } from './testing/memory-store.ts';
 
 type Tx = IndexedTransaction<User, string, typeof INDEXES>;
@@ -185,6 +185,23 @@ test('concurrent updates of one record share commits, and keep their order and t
   assert.ok(results.every(({ rank }, i) => rank === i + 1));
   const { version, expires } = await users.entry('a');
   assert.deepEqual([version, expires !== undefined, await users.verify()], [3, true, { ...CLEAN, records: 1 }]);
+});
+
+test('updates of a unique key all succeed in order, although another writer overtakes every long batch', async (t) => {
+  let rival: (() => Promise<unknown>) | undefined;
+  let requests = 0;
+  const { users, admin, until } = await setUpUsers(t, async (_path, send) => {
+    if (rival !== undefined && ++requests % 12 === 0) await rival();
+    return send();
+  });
+  await users.set('a', user('a'));
+  rival = () => admin.put('users/a', '', { ignoreValue: true });
+  const raise = (old = user('a')): User => user(`a${old.rank}`, { rank: old.rank + 1 });
+  const updates = Promise.all(numbers(40).map(() => users.update('a', raise)));
+  const tracked = track(updates);
+  await until(() => tracked.state !== 'pending');
+  assert.ok((await updates).every(({ rank }, i) => rank === i + 1));
+  assert.deepEqual(await users.verify(), { ...CLEAN, records: 1 });
 });
 
 test('an update that an index rejects fails alone, and later ones do not see its value', async (t) => {

@@ -352,3 +352,17 @@ test('a migration that keeps being undone gives up', async (t) => {
     message: /keep undoing/,
   });
 });
+
+test('a start with a changed function leaves the entries of the running release alone', async (t) => {
+  // The first function changes the entries at both ends of the index, and the second only one in the middle.
+  for (const key of [({ email }: User) => `${email}x`, ({ email }: User) => email.replace(/^4@/, 'x')]) {
+    const { users, plain, warnings } = await setUpUsers(t);
+    await fill(users, 150);
+    // Records that are newer than their entries could also have been written past the index.
+    for (const [id] of await users.list().toArray()) await users.update(id, (old) => old as User);
+    await indexed(plain, { version: 1, indexes: { ...INDEXES, email: { key, unique: true } } }).migrate();
+    assert.match(warnings.join(), /if the function has changed/);
+    await users.migrate();
+    assert.deepEqual(await users.verify(), { ...CLEAN, records: 150 });
+  }
+});

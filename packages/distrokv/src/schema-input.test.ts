@@ -35,6 +35,7 @@ test('a value that fails its schema is a TypeError with the issues, unless it is
     const error: unknown = await write().catch((thrown: unknown) => thrown);
     assert.ok(error instanceof SchemaError && error instanceof TypeError && !('code' in error), String(write));
     assert.deepEqual([error.name, error.issues.map(({ path }) => path)], ['TypeError', [['title']]]);
+    assert.equal(JSON.stringify(error), '{}', 'a logger does not see the value');
   }
   await kv.set('tasks/a', '{}');
   await assert.rejects(tasks.get('a'), (error) => error instanceof KvError && error.cause instanceof SchemaError);

@@ -31,8 +31,8 @@ export interface SchemaIssue {
  * ```
  */
 export class SchemaError extends TypeError {
-  /** The issues, as the schema has reported them. */
-  readonly issues: readonly SchemaIssue[];
+  /** The issues, as the schema has reported them. They can contain the whole value, so they are hidden from loggers. */
+  declare readonly issues: readonly SchemaIssue[];
 
   static {
     shareAcrossBundles(this, 'SchemaError');
@@ -40,7 +40,7 @@ export class SchemaError extends TypeError {
 
   constructor(issues: readonly SchemaIssue[]) {
     super(issues.map(describe).join('; '));
-    this.issues = issues;
+    Object.defineProperty(this, 'issues', { value: issues });
   }
 }
 

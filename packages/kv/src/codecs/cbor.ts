@@ -6,7 +6,7 @@ import { dateAt } from '../date.ts';
 import { throwHandling } from '../promises.ts';
 import { type Codec, markEnclosed } from './codec.ts';
 import { describeIfOpaque } from './hidden-state.ts';
-import { type DeclaredInput, type StandardSchemaV1, schemaEncoder, validatorOf } from './standard-schema.ts';
+import { type StandardSchemaV1, schemaEncoder, validatorOf } from './standard-schema.ts';
 
 /**
  * Returns a codec for values with `Date`, `Map`, `Set`, `bigint` and bytes, in the standard format CBOR (RFC 8949). The type
@@ -30,7 +30,7 @@ export function cbor<T = unknown>(): Codec<T>;
  *
  * @throws `TypeError` if `schema` is not a Standard Schema.
  */
-export function cbor<In, Out extends In>(schema: StandardSchemaV1<In, Out>): Codec<Out, DeclaredInput<In>>;
+export function cbor<In, Out extends In>(schema: StandardSchemaV1<In, Out>): Codec<Out, unknown extends In ? never : In>;
 export function cbor<T>(schema?: StandardSchemaV1<unknown, T>): Codec<T> {
   const checked = validatorOf('cbor', schema);
   const write = schema === undefined ? encodeOrThrow : schemaEncoder(checked, encodeOrThrow, parse);

@@ -5,7 +5,7 @@ import { isDate } from '../date.ts';
 import { throwHandling } from '../promises.ts';
 import { type Codec, createCodec, markEnclosed } from './codec.ts';
 import { describeIfOpaque } from './hidden-state.ts';
-import { type DeclaredInput, type StandardSchemaV1, schemaEncoder, validatorOf } from './standard-schema.ts';
+import { type StandardSchemaV1, schemaEncoder, validatorOf } from './standard-schema.ts';
 import { toUtf8 } from './to-utf8.ts';
 
 /**
@@ -47,6 +47,7 @@ export function json<T extends Json<T>>(): Codec<T>;
  * Valibot or ArkType. A write stores the schema's output, with its defaults and without the fields that it strips. If a
  * read would change that output again, the write stores the input with the same fields. If the output contains an instance of a
  * class, it stores the whole input with the defaults. A write accepts the schema's input, so it can omit the fields with defaults.
+ * If the schema does not declare the type of its input, a write accepts only its output.
  *
  * The schema's output must also be valid input, so that a value can be read, modified and written back. Use a schema
  * that keeps unknown fields, such as `z.looseObject`. Otherwise an older version of the application strips the fields
@@ -62,7 +63,7 @@ export function json<T extends Json<T>>(): Codec<T>;
  * const users = kv.space('users/', json(z.looseObject({ name: z.string() })));
  * ```
  */
-export function json<In, Out extends In>(schema: StandardSchemaV1<In, Out>): Codec<Out, DeclaredInput<In>>;
+export function json<In, Out extends In>(schema: StandardSchemaV1<In, Out>): Codec<Out, unknown extends In ? never : In>;
 export function json<T>(schema?: StandardSchemaV1<unknown, T>): Codec<T> {
   const checked = validatorOf('json', schema);
   const write = (value: unknown): Uint8Array => toUtf8(stringify(value));

@@ -23,9 +23,6 @@ export interface StandardSchemaV1<In = unknown, Out = In> {
 
 type Result<Out> = { readonly value: Out; readonly issues?: undefined } | { readonly issues: readonly SchemaIssue[] };
 
-/** What a write accepts besides the output of a schema. A schema that does not declare its input must not make it accept everything. */
-export type DeclaredInput<In> = unknown extends In ? never : In;
-
 /** Returns a function that validates a value for the codec `name`, or throws a SchemaError. Without a schema, it accepts all. */
 export function validatorOf<T>(name: string, schema: StandardSchemaV1<unknown, T> | undefined): (value: unknown) => T {
   if (schema === undefined) return (value) => value as T;

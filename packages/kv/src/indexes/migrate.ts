@@ -201,15 +201,19 @@ class Migration<V, K> {
     if (restored.state !== undefined) await this.#drop(restored, restored.state);
   }
 
-  /** Repairs the indexes if a sample lacks entries, unless their function has changed. */
+  /**
+   * Repairs the indexes if they only lack entries. It never deletes one, because it may belong to another key function, with which
+   * the running release still reads and writes.
+   */
   async #checkSample(view: View<V>): Promise<void> {
     const table = this.#table;
     const { missing: found, surplus } = await new Mismatches(table, view, this.#call).sample();
-    if (found === undefined) return surplus && table.session.env.warn?.(surplus.error.message);
-    if (found.isChanged) throw found.error;
+    if (found?.isChanged === true) throw found.error;
+    if (found === undefined || surplus !== undefined) return surplus && table.session.env.warn?.(surplus.error.message);
     const warn = (outcome: string): void =>
       table.session.env.warn?.(`the index ${found.error.index} of ${quote(table.prefix)} lacked entries, as after an import; ${outcome}`);
     try {
+      if ((await verify(table, this.#call)).stale > 0) return table.session.env.warn?.(found.error.message);
       const { missing, errors } = await verify(table, { repair: true, ...this.#call });
       warn(`migrate has found ${missing} and ${errors[0] === undefined ? 'added them' : `could not add all: ${errors[0].message}`}`);
     } catch (error) {

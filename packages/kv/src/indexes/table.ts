@@ -167,7 +167,7 @@ export class Table<V, K> extends Namespace<V, K> {
     const lacks = index === undefined ? `the rewrite of version ${state.minVersion}` : `the index ${index} as it is stored`;
     const remedy =
       this.version < state.version
-        ? `deploy the current definition, or roll back by calling migrate with this one as version ${state.version + 1}`
+        ? `deploy the current definition, or roll back by calling migrate with this one as version ${state.version + 1}${this.rewrite === undefined ? '' : ' and without its rewrite'}`
         : this.version > state.version
           ? 'call migrate'
           : 'raise the version, and call migrate';

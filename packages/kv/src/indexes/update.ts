@@ -1,7 +1,11 @@
 // `update` in an indexed space. As in a plain one, concurrent updates of one record run their functions one after another and
 // share a commit. A value that the indexes reject fails only its own call, even if a later function would have replaced it.
+//
+// A batch takes longer than a single update, because it checks each step, and reads for each that claims a unique key. Another
+// writer of the record could therefore overtake it forever. So a batch that keeps conflicting is split, down to single updates.
 import type { Call, Guard } from '../call.ts';
-import { KvError } from '../errors.ts';
+import { ConflictRetries } from '../conflict-retries.ts';
+import { KvError, isPassing } from '../errors.ts';
 import type { BatchedCall } from '../order/pipeline.ts';
 import type { UpdateOptions } from '../space.ts';
 import { type Put, claimConditions, unchanged } from '../spaces/commit.ts';
@@ -10,7 +14,10 @@ import { type Update, updateOf } from '../spaces/update.ts';
 import { IndexError } from './index-error.ts';
 import { planChanges } from './plan.ts';
 import type { Table } from './table.ts';
-import { type Draft, keptExpiry, persist } from './writes.ts';
+import { type Draft, attempt, keptExpiry, persist } from './writes.ts';
+
+/** Splitting at the first conflict would leave only single updates if several processes send batches. */
+const ATTEMPTS_PER_BATCH = 4;
 
 type UpdateCall = BatchedCall<Update, unknown>;
 
@@ -27,28 +34,54 @@ export async function update<V, K>(table: Table<V, K>, key: K, change: (old: V |
   return table.session.order.add(input.key, input, options, batch) as Promise<V>;
 }
 
-async function commitUpdates<V, K>(table: Table<V, K>, calls: readonly UpdateCall[], options: Guard): Promise<void> {
-  const first = calls[0] as UpdateCall;
-  let chain: Chain | undefined;
-  const read = async (): Promise<Draft> => {
-    const [old] = await readLatest(table.session, [first.input.key], options);
-    return (chain = calls.length === 1 ? runAlone(first, old) : await runAll(table, calls, old, options));
-  };
-  try {
-    await persist(table, read, options, { required: claimConditions(options.holding) });
-  } catch (error) {
-    if (calls.length === 1 || !(error instanceof IndexError && error.kind === 'duplicate')) throw error;
-    // Another record has taken the key since the check, and only some of the calls may have asked for it.
-    for (const call of calls) if (!call.isSettled) await commitUpdates(table, [call], options).catch((own: unknown) => call.reject(own));
-    return;
+/** Follows the contract of `Batch.run`. */
+async function commitUpdates<V, K>(table: Table<V, K>, calls: readonly UpdateCall[], options: Guard): Promise<unknown> {
+  if (calls.length === 1) return commitAlone(table, calls[0] as UpdateCall, options);
+  if (await commitTogether(table, calls, options)) return undefined;
+  const middle = Math.ceil(calls.length / 2);
+  for (const half of [calls.slice(0, middle), calls.slice(middle)]) {
+    const failure = await commitUpdates(table, half, options).catch((error: unknown) => {
+      for (const call of half) if (!call.isSettled) call.reject(error);
+      return isPassing(error) ? error : undefined;
+    });
+    // In an outage, each further part would wait for a timeout of its own.
+    if (failure !== undefined) return failure;
   }
-  for (const settle of (chain as Chain).outcomes) settle();
+  return undefined;
 }
 
-function runAlone(call: UpdateCall, old: Stored | undefined): Chain {
-  const { key, expiry = keptExpiry(old), change } = call.input;
-  const { value, encoded } = change(old);
-  return { changes: [{ key, old, write: { key, value: encoded, expiry } }], outcomes: [() => call.resolve(value)] };
+async function commitAlone<V, K>(table: Table<V, K>, call: UpdateCall, options: Guard): Promise<void> {
+  if (call.isSettled) return;
+  const { key, expiry, change } = call.input;
+  let result: unknown;
+  const read = async (): Promise<Draft> => {
+    const [old] = await readLatest(table.session, [key], options);
+    const { value, encoded } = change(old);
+    result = value;
+    return { changes: [{ key, old, write: { key, value: encoded, expiry: expiry ?? keptExpiry(old) } }] };
+  };
+  await persist(table, read, options, { required: claimConditions(options.holding) });
+  call.resolve(result);
+}
+
+/** Returns false if the batch has had no effect and must be split. */
+async function commitTogether<V, K>(table: Table<V, K>, calls: readonly UpdateCall[], options: Guard): Promise<boolean> {
+  using retries = new ConflictRetries(table.session);
+  for (let attempts = 1; ; attempts++) {
+    const [old] = await readLatest(table.session, [(calls[0] as UpdateCall).input.key], options);
+    const chain = await runAll(table, calls, old, options);
+    try {
+      if ((await attempt(table, chain, options, { required: claimConditions(options.holding) })).conflict === undefined) {
+        for (const settle of chain.outcomes) settle();
+        return true;
+      }
+    } catch (error) {
+      // Another record has taken the key since the check, and only some of the calls may have asked for it.
+      if (error instanceof IndexError && error.kind === 'duplicate') return false;
+      throw error;
+    }
+    if (attempts === ATTEMPTS_PER_BATCH || !(await retries.next(options.signal))) return false;
+  }
 }
 
 async function runAll<V, K>(table: Table<V, K>, calls: readonly UpdateCall[], old: Stored | undefined, options: Call): Promise<Chain> {
