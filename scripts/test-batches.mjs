@@ -6,6 +6,7 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { log } from './processes.mjs';
 import { compiledPath } from './test-files.mjs';
 import { parseMeterLog } from './test-times.mjs';
 
@@ -50,26 +51,30 @@ export function planBatches(root, sources, budgets) {
 export async function withBatches(root, batches, use) {
   mkdirSync(join(root, '.cache'), { recursive: true });
   const directory = mkdtempSync(join(root, '.cache', 'batches-'));
-  const log = join(directory, 'times');
+  const meterLog = join(directory, 'times');
   try {
     const paths = batches.map((sources, i) => {
       // `node --test` starts its files in the order of their names.
       const name = `${String(i).padStart(3, '0')}.${sources[0].replaceAll('/', '.')}${sources.length > 1 ? '.and-others' : ''}.mjs`;
-      writeFileSync(join(directory, name), batchModule(root, sources, log));
+      writeFileSync(join(directory, name), batchModule(root, sources, meterLog));
       return relative(root, join(directory, name)).replaceAll('\\', '/');
     });
     const result = await use(paths);
-    return { ...result, times: parseMeterLog(readFileSync(log, { encoding: 'utf8', flag: 'a+' })) };
+    const times = parseMeterLog(readFileSync(meterLog, { encoding: 'utf8', flag: 'a+' }));
+    const unfinished = batches.find((sources) => !times.some(({ file }) => file === sources.at(-1)));
+    if (result.code !== 0 || unfinished === undefined) return { ...result, times };
+    log(`the process of ${unfinished.join(', ')} exited before its tests had ended`);
+    return { ...result, code: 1, times };
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
 }
 
-function batchModule(root, sources, log) {
+function batchModule(root, sources, meterLog) {
   return sources
     .flatMap((file) => [
       pathToFileURL(join(root, compiledPath(file))).href,
-      `${import.meta.resolve('./test-meter.mjs')}?${new URLSearchParams({ file, log, isLast: `${file === sources.at(-1)}` }).toString()}`,
+      `${import.meta.resolve('./test-meter.mjs')}?${new URLSearchParams({ file, log: meterLog, isLast: `${file === sources.at(-1)}` }).toString()}`,
     ])
     .map((url) => `import ${JSON.stringify(url)};\n`)
     .join('');

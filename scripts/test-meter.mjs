@@ -20,5 +20,6 @@ function record() {
 }
 
 // Tests run in the order in which they were declared, so an empty suite marks the end of a file.
-if (isLast === 'true') process.on('exit', record);
-else describe(`end of ${file}`, () => before(record));
+if (isLast !== 'true') describe(`end of ${file}`, () => before(record));
+// `process.exit` emits no `beforeExit`. The runner then misses this record, and knows that tests may not have run.
+else process.once('beforeExit', () => process.on('exit', record));

@@ -1,9 +1,11 @@
-// Tests which files the arguments of `npm test` select.
+// Tests which files the arguments of `npm test` select, and how they are divided among processes.
 import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import fs from 'node:fs';
 import path from 'node:path';
 import { test } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { repository } from '../support/cluster.ts';
+import { repository, temporaryDirectory } from '../support/cluster.ts';
 
 interface Selection {
   readonly tier: string;
@@ -43,4 +45,38 @@ test('the tiers list only files that exist', () => {
 
 test('--quick and --all exclude each other', () => {
   assert.throws(() => select('--quick', '--all'), /not both/);
+});
+
+type Outcome = { readonly code: number | null };
+const { planBatches, withBatches } = (await load('test-batches.mjs')) as {
+  readonly planBatches: (root: string, sources: string[], budgets: Map<string, { wall: number }>) => string[][];
+  readonly withBatches: (
+    root: string,
+    batches: string[][],
+    use: (paths: string[]) => Outcome,
+  ) => Promise<Outcome & { times: { file: string }[] }>;
+};
+
+test('files with a budget get their own process, and the longest starts first', () => {
+  const [a, b, c, d] = everyFile.filter((file) => file.startsWith('packages/raft/')) as [string, string, string, string];
+  const budgets = new Map([
+    [b, { wall: 10 }],
+    [d, { wall: 20 }],
+  ]);
+  assert.deepEqual(planBatches(repository, [a, b, c, d], budgets), [[d], [b], [a, c]]);
+});
+
+test('every file of a batch is timed, and a process that exits before its tests have ended fails the run', async (t) => {
+  const root = temporaryDirectory();
+  t.after(() => fs.rmSync(root, { recursive: true }));
+  fs.mkdirSync(path.join(root, 'tests/dist'), { recursive: true });
+  for (const [name, body] of Object.entries({ first: '', second: '', exits: 'process.exit(0)' }))
+    fs.writeFileSync(path.join(root, `tests/dist/${name}.test.js`), `require('node:test').test('${name}', () => { ${body} });`);
+  const run = (...names: string[]) =>
+    withBatches(root, [names.map((name) => `tests/${name}.test.ts`)], (paths) => ({
+      code: spawnSync(process.execPath, paths, { cwd: root }).status,
+    }));
+  const { code, times } = await run('first', 'second');
+  assert.deepEqual([code, times.map(({ file }) => file)], [0, ['tests/first.test.ts', 'tests/second.test.ts']]);
+  assert.equal((await run('exits', 'second')).code, 1);
 });
