@@ -21,7 +21,8 @@ async function run(...args: string[]): Promise<string> {
 // A cluster created by cbb3d05 has no UUID, so 53872517 backs it up to a directory that all such clusters share.
 const histories = releases.map((release) => [release, release === 'cbb3d05' ? '53872517' : release] as const);
 
-for (const [creator, writer] of isSoak ? histories : histories.slice(-1))
+// The first history has the old layout of backups, and the last the current one.
+for (const [creator, writer] of histories.filter((_, i) => isSoak || i === 0 || i === histories.length - 1))
   test(`a cluster created by ${creator} and backed up by ${writer} keeps a readable backup across the upgrade`, async (t) => {
     const [first, last] = [releasedProgram(creator), releasedProgram(writer)];
     if ('missing' in first) return t.skip(first.missing);

@@ -138,6 +138,8 @@ describe('on a Kubernetes control plane', { skip, timeout: 800_000 }, () => {
     await helm('rollback', 'store', '2');
     await assert.rejects(upgrade('members=1,storage.size=2Gi'), /storage.size cannot change/);
     await assert.rejects(upgrade('members=1,storage.className=fast'), /storage.className cannot change/);
+    await assert.rejects(upgrade('image.tag=0.1.0'), /this chart needs DistroKV 0.2.0 or later/);
+    await assert.rejects(upgrade('tls.peerSecret=peer'), /TLS on the peer port cannot be switched/);
     await assert.rejects(upgrade('fullnameOverride=other'), /fullnameOverride cannot change/);
     await assert.rejects(upgrade('members=1,podLabels.team=not valid'), /"not valid"/);
     assert.match(await release.membersFile(), /store-2=/);

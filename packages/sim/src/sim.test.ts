@@ -1,7 +1,7 @@
 // Plans with fixed seeds. The soak also runs a campaign of fresh ones, and scenarios/run.test.ts runs the scenarios.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { FEATURE_NAMES } from './features/names.ts';
+import { FEATURE_NAMES, pairsOf } from './features/names.ts';
 import { runCampaign } from './host/campaign.ts';
 import { preloadServer } from './host/preload.ts';
 import { type Plan, drawPlan } from './plan.ts';
@@ -57,6 +57,11 @@ longTest('plans with every kind of fault and of forced yield pass all checkers',
   assert.ok(mean('answered') > 100, 'clients make progress between faults');
   const yields = new Set(reports.flatMap(({ forcedYields }) => Object.keys(forcedYields)));
   assert.deepEqual([...yields].sort(), ['admission', 'backpressure', 'disk-read', 'slice', 'step']);
+});
+
+test('the plans of a campaign draw every pair of features', () => {
+  const drawn = new Set(range(225).flatMap((i) => pairsOf(drawPlan(i + 1).features ?? [])));
+  assert.deepEqual([...drawn].sort(), pairsOf(FEATURE_NAMES).sort());
 });
 
 longTest('a campaign runs its seeds on a worker thread, and sums up their reports', async () => {

@@ -173,15 +173,15 @@ for (const [name, options] of larger)
         assertValue(i, 2, await kv.get(keyOf(i)));
       };
       await growth(10_000, 1, peek);
-      const grown = await growth(50_000, 1, peek);
+      const grown = await growth(200_000, 1, peek);
       assert.ok(grown < 2 * MiB, `one at a time: ${grown}`);
       // Mostly synchronous reads, plus asynchronous ones once the time slice is used up. The concurrency matches the
       // free pool of such a small cache.
-      const grownBoth = await growth(15_000, 8, get);
+      const grownBoth = await growth(30_000, 8, get);
       assert.ok(grownBoth < 8 * MiB, `8 at once, including the returned values: ${grownBoth}`);
       isDiskSlow = true;
       // More concurrent reads than the pool is sized for. The excess buffers are left to the garbage collector.
-      const grownAtOnce = await growth(10_000, 64, get, true);
+      const grownAtOnce = await growth(30_000, 64, get, true);
       assert.ok(grownAtOnce < 2 * MiB, `64 at once: ${grownAtOnce}`);
       const { blockCacheBytes, tableIndexBytes } = engine.stats();
       assert.ok(blockCacheBytes + tableIndexBytes <= options.blockCacheBytes, `${blockCacheBytes} and ${tableIndexBytes}`);

@@ -153,11 +153,8 @@ slowTest('a streamed revision outlasts history compactions, and its changes go w
   assert.deepEqual([...keys.history.between(0, large.revision)], []);
 });
 
-for (const [Sink, sample] of [
-  [RecordingSink, [undefined, 1]],
-  [StreamingSink, [0, 3]],
-] as const)
-  for (const stepsBefore of isSoak ? [undefined, 0, 1, 3] : sample.slice(0, isSampled ? 1 : undefined))
+for (const Sink of [RecordingSink, StreamingSink])
+  for (const stepsBefore of isSampled ? [1] : [undefined, 0, 1, 3])
     test(`a current watcher of a ${Sink.name} gets a large revision that is compacted after ${stepsBefore ?? 'no'} steps`, async () => {
       const f = await filled();
       const { watches, keys } = f.store;

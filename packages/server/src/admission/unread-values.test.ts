@@ -6,7 +6,7 @@ import { EMPTY, fromUtf8, utf8 } from '@distrokv/base';
 import { type Method, kvservice, type mvccpb, etcdserverpb as pb, usage } from '@distrokv/proto';
 import { LEAST_MEMORY_BYTES, budgetOf } from '../common/memory-budget.ts';
 import { Members } from '../test-support/members.ts';
-import { isSampled, isSoak, slowTest } from '../test-support/tier.ts';
+import { isSampled, slowTest } from '../test-support/tier.ts';
 
 const { compact, deleteRange, put, txn } = pb.KV.methods;
 /** It exceeds a client's flow-control window, so that most of an unread response stays in the member. */
@@ -99,9 +99,7 @@ async function readLate<R>(
 
 for (const [i, [name, operationOn]] of Object.entries(OPERATIONS).entries())
   for (const [j, [form, callOf]] of Object.entries(FORMS).entries()) {
-    // Every third combination includes each operation and each form.
-    const isSelected = isSoak || (isSampled ? i + j === 0 : (i + j) % 3 === 0);
-    if (!isSelected || callOf(operationOn(EMPTY)) === undefined) continue;
+    if ((isSampled && i + j > 0) || callOf(operationOn(EMPTY)) === undefined) continue;
     test(`the large values that a ${name} returns ${form} are built at once, and count toward no share`, (t) =>
       readLate(
         t,

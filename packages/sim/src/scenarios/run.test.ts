@@ -25,6 +25,12 @@ for (const name of isFullRun ? SCENARIO_NAMES : [])
       assert.equal((await runScenario(name, seed)).violation, undefined, `npm run sim -- --scenario ${name} --seed ${seed}`);
   });
 
+/** A campaign runs a scenario for these of the regression seeds in ../sim.test.ts. */
+for (const seed of isFullRun ? [90, 160, 225] : [])
+  test(`the scenario of seed ${seed} passes its checks`, async () => {
+    assert.equal((await runScenario(scenarioOf(seed) ?? assert.fail(), seed)).violation, undefined);
+  });
+
 test('the same seed produces the same full-stack run', async () => {
   for (const seed of isSoak ? [3, 7, 17, 20, 40] : [3]) {
     const name = scenarioOf(seed) ?? assert.fail();
