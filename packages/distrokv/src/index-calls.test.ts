@@ -187,7 +187,7 @@ test('concurrent updates of one record share commits, and keep their order and t
   assert.deepEqual([version, expires !== undefined, await users.verify()], [3, true, { ...CLEAN, records: 1 }]);
 });
 
-test('updates of a unique key all succeed in order, although another writer overtakes every long batch', async (t) => {
+test('if another writer overtakes every long batch of updates, they keep their order, and only a faulty one fails', async (t) => {
   let rival: (() => Promise<unknown>) | undefined;
   let requests = 0;
   const { users, admin, until } = await setUpUsers(t, async (_path, send) => {
@@ -197,10 +197,13 @@ test('updates of a unique key all succeed in order, although another writer over
   await users.set('a', user('a'));
   rival = () => admin.put('users/a', '', { ignoreValue: true });
   const raise = (old = user('a')): User => user(`a${old.rank}`, { rank: old.rank + 1 });
-  const updates = Promise.all(numbers(40).map(() => users.update('a', raise)));
+  const inflate = (old?: User): User => ({ ...raise(old), padding: 'x'.repeat(1_700_000) }) as User;
+  // The first update runs alone. The others are halved until they are five, so the sixth ends a batch.
+  const updates = Promise.allSettled(numbers(40).map((i) => users.update('a', i === 5 ? inflate : raise)));
   const tracked = track(updates);
   await until(() => tracked.state !== 'pending');
-  assert.ok((await updates).every(({ rank }, i) => rank === i + 1));
+  const outcomes = (await updates).map((result) => (result.status === 'fulfilled' ? result.value.rank : (result.reason as KvError).code));
+  assert.deepEqual(outcomes, [1, 2, 3, 4, 5, 'too-large', ...numbers(34).map((i) => i + 6)]);
   assert.deepEqual(await users.verify(), { ...CLEAN, records: 1 });
 });
 

@@ -76,8 +76,9 @@ async function commitTogether<V, K>(table: Table<V, K>, calls: readonly UpdateCa
         return true;
       }
     } catch (error) {
-      // Another record has taken the key since the check, and only some of the calls may have asked for it.
+      // Only some of the calls may be to blame for a key that another record has taken since the check, or for the size.
       if (error instanceof IndexError && error.kind === 'duplicate') return false;
+      if (error instanceof KvError && error.code === 'too-large' && !error.maybeApplied) return false;
       throw error;
     }
     if (attempts === ATTEMPTS_PER_BATCH || !(await retries.next(options.signal))) return false;
