@@ -188,10 +188,10 @@ test('concurrent updates of one record share commits, and keep their order and t
 });
 
 test('if another writer overtakes every long batch of updates, they keep their order, and only a faulty one fails', async (t) => {
-  let rival: (() => Promise<unknown>) | undefined;
+  let rival = (): Promise<unknown> => Promise.resolve();
   let requests = 0;
   const { users, admin, until } = await setUpUsers(t, async (_path, send) => {
-    if (rival !== undefined && ++requests % 12 === 0) await rival();
+    if (++requests % 12 === 0) await rival();
     return send();
   });
   await users.set('a', user('a'));
