@@ -26,6 +26,7 @@ const TIMEOUT_MS = 3_600_000;
 const HELP = `npm test                lint, then run the tests of every package with few seeds, and a real cluster
 npm test -- --quick     lint, then run the unit tests of ${quickPackages.join(', ')}
 npm test -- NAME…       run the test files whose path contains NAME, such as raft/src/paper
+npm test -- --quick NAME…  run the named files as \`npm test\` does, with few cases
 npm test -- --all       lint, then run every test as CI does
 npm test -- --soak NAME…  run the named files with the further cases of \`npm run soak\`
 npm test -- --no-skips  fail if a test is skipped unexpectedly, such as for a missing program
@@ -126,7 +127,7 @@ export function parseArguments(root, args) {
   if (args.includes('--soak')) tier = 'soak';
   const files = testSources(root)
     .filter((file) => names.length === 0 || names.some((name) => matches(file, name)))
-    .filter(tiers[tier]);
+    .filter(tiers[tier === 'quick' && names.length > 0 ? 'default' : tier]);
   if (files.length === 0) throw new Failure(`no test file has ${names.join(' or ')} in its path`);
   return { tier, names, options, files };
 }

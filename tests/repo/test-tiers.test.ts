@@ -39,6 +39,11 @@ test('a named file runs at full length, even if the default tier omits it', () =
   assert.deepEqual([tier, files], ['all', ['tests/cluster/power-loss.test.ts']]);
 });
 
+test('--quick with a name selects the files of the default tier in any package', () => {
+  const { tier, files } = select('--quick', 'packages/lsm/');
+  assert.deepEqual([tier, files], ['quick', select().files.filter((file) => file.startsWith('packages/lsm/'))]);
+});
+
 test('the tiers list only files that exist', () => {
   for (const file of [...lists.slowUnitTests, ...lists.defaultEndToEndTests]) assert.ok(everyFile.includes(file), file);
 });
