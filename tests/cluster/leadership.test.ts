@@ -15,7 +15,7 @@ const CLIENTS = 20;
 /** This exceeds the longest default election timeout, which is two seconds. */
 const LOAD_MS = isSoak ? 10_000 : 3000;
 const ELECTION = /became pre-candidate/g;
-/** What a member logs when the machine keeps it or its disk waiting. */
+/** Matches the log lines that show a stalled event loop or a slow disk. */
 const SLOW_MACHINE = /event loop stalled|transferring leadership to/g;
 
 function timesLogged(cluster: TestCluster, members: readonly number[], pattern: RegExp): number {

@@ -16,7 +16,7 @@ export function cacheKey(prefix: string, inputFiles: readonly string[]): string 
 
 /**
  * Puts the files that are cached under `key` into `target`. If there are none, `fill` first writes them to an empty
- * directory. The files are hard links where possible, so nobody may write to them.
+ * directory. The files are hard links where possible, so tests must not modify them.
  */
 export function copyFromCache(key: string, target: string, fill: (directory: string) => void): void {
   const entry = path.join(userCache, key);

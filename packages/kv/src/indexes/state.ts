@@ -119,7 +119,7 @@ export function undone(state: State): State {
   return replaced(state, { ...definitionOf(definition), indexes });
 }
 
-/** Only the entries of an index that is complete in `next` are kept. Nobody knows which function has computed the others. */
+/** Only the entries of an index that is complete in `next` are kept. The others may come from a different key function. */
 function replaced(old: State | undefined, next: Definition): State {
   const lost = (old?.indexes ?? []).filter(({ name }) => !next.indexes.some((index) => index.name === name && index.complete));
   return { format: 1, ...next, dropping: [...new Set([...(old?.dropping ?? []), ...lost.map(({ name }) => name)])] };

@@ -21,7 +21,7 @@ const ATTEMPTS_PER_BATCH = 4;
 
 type UpdateCall = BatchedCall<Update, unknown>;
 
-/** What the functions of a batch have made of the record. */
+/** The record's value after all functions of a batch have run, and the result of each call. */
 interface Chain extends Draft {
   /** Settle the calls. Even an error must wait for the commit, because its cause may be a value that is never written. */
   readonly outcomes: readonly (() => void)[];
