@@ -17,3 +17,8 @@ test('a read-only volume is named as such', () => {
   const error = fromNode(Object.assign(new Error('read-only file system'), { code: 'EROFS' }), 'open', 'file');
   assert.deepEqual([error.code, error.message], ['permission', 'cannot open file: read-only file system: mount the volume read-write']);
 });
+
+test('a denied access names the user who needs it', { skip: process.platform === 'win32' && 'Windows has no user IDs' }, () => {
+  const { code, message } = fromNode(Object.assign(new Error('permission denied'), { code: 'EACCES' }), 'create', '/data/store');
+  assert.deepEqual([code, message], ['permission', `cannot create /data/store: permission denied for user ID ${process.geteuid?.()}`]);
+});

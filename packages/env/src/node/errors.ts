@@ -36,6 +36,9 @@ export function isMissing(thrown: unknown): boolean {
 export function fromNode(thrown: unknown, verb: string, path: string): FsError {
   const code = codes[codeOf(thrown)] ?? 'os';
   if (isErrno(thrown, 'EROFS')) return fsError(code, verb, path, 'read-only file system: mount the volume read-write', thrown);
+  // In a container or a service, the operator has not chosen the user, and cannot tell otherwise who needs the access.
+  const user = isErrno(thrown, 'EACCES') ? process.geteuid?.() : undefined;
+  if (user !== undefined) return fsError(code, verb, path, `permission denied for user ID ${user}`, thrown);
   return fsError(code, verb, path, code === 'os' ? messageOf(thrown) : undefined, thrown);
 }
 

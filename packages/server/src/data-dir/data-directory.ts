@@ -183,7 +183,7 @@ export function asServerError(error: unknown, path: string): ServerError {
   if (error instanceof LsmError && error.code === 'newer-format')
     return new ServerError('newer-format', messageOf(error), { cause: error });
   const isDenied = error instanceof FsError && error.code === 'permission';
-  const remedy = isDenied ? '; if another user has written to it, give its files to this one with "chown -R"' : '';
+  const remedy = isDenied ? '; if it or its files belong to another user, give them to this one with "chown -R"' : '';
   const message = withDiskRemedy(`cannot use the data directory ${path}: ${messageOf(error)}${remedy}`, error);
   const ofBadSector = `; if only this file keeps failing, run "distrokv repair ${path}" on a single member, or move ${path} aside and start with ${REJOIN_FLAGS}`;
   return new ServerError('disk', diskFailureOf(error)?.code === 'io' ? message + ofBadSector : message, { cause: error });
