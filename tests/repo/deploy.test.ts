@@ -1,4 +1,4 @@
-// Checks the paths in deploy/. A mistake in one would otherwise show up only at deployment.
+// Checks the files in deploy/ for mistakes that would otherwise show up only in `npm run guest`, or at deployment.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { matchesGlob } from 'node:path';
@@ -25,4 +25,12 @@ test('the systemd unit uses its writable state directory as the working director
   const [, state] = /^StateDirectory=(.+)$/m.exec(unit) ?? [];
   assert.match(unit, /^ProtectSystem=strict$/m);
   assert.match(unit, new RegExp(`^WorkingDirectory=%S/${state}$`, 'm'));
+});
+
+test('the systemd unit confines the member, but leaves it the JIT compiler, /proc and its sockets', () => {
+  const unit = read('deploy/systemd/distrokv.service');
+  const needed = ['CapabilityBoundingSet=', 'RestrictNamespaces=yes', 'SystemCallFilter=@system-service', 'SystemCallErrorNumber=EPERM'];
+  for (const line of [...needed, 'RestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX AF_NETLINK'])
+    assert.ok(unit.split('\n').includes(line), line);
+  assert.doesNotMatch(unit, /^(MemoryDenyWriteExecute|ProtectProc|ProcSubset|PrivateNetwork)=/m);
 });
