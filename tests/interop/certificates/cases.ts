@@ -1,5 +1,5 @@
 // Certificates, CA files and CRLs as they occur in practice, with whether DistroKV and etcd 3.7 accept each
-// certificate. docs/reference/etcd-compatibility.md explains each difference.
+// certificate. packages/server/DESIGN.md explains each difference.
 import { type Certificate, type CertificateOptions, type Pem, createCertificate, createCrl, crlAsPem } from '../../support/certificates.ts';
 
 /**

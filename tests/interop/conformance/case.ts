@@ -9,7 +9,7 @@ export interface Case {
   readonly since?: string;
   /**
    * Describes what etcd does instead, where DistroKV differs intentionally. The case is skipped on a real etcd.
-   * docs/reference/etcd-compatibility.md lists these differences.
+   * docs/reference/etcd-compatibility.md and packages/server/DESIGN.md list these differences.
    */
   readonly etcdDiffers?: string;
   /** Runs the case. `p` is a key prefix that no other case uses. */

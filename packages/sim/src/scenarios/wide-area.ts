@@ -1,5 +1,5 @@
 // Members in different regions. Each direction of each link has its own delay, and all have limited bandwidth and may
-// lose packets. The members have the timeouts that docs/operations/sizing.md gives for the longest round trip.
+// lose packets. The heartbeat interval is the longest round trip, but at least the default of 100 ms.
 //
 // Every member must serve small requests within a few round trips. Large puts then fill the links for several election
 // timeouts. They must succeed without an election, and without delaying reads on the leader.
