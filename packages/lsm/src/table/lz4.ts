@@ -11,9 +11,9 @@
 // that order. The last sequence ends after its literals. The last five bytes of a block are always literals, and no
 // match starts within the last twelve.
 //
-// Both directions use plain byte loops, because with 4 KiB blocks a call to a native copy costs more than the copy
-// itself. Words are read through a DataView, which V8 compiles to a single load. That and word-by-word comparison make
-// compression 1.5 times as fast.
+// Both directions copy in plain loops, because most copies are so short that a call to a native copy costs more than the
+// copy itself. The loops move and compare words through a DataView, which V8 compiles to single loads and stores. A copy
+// may run past its end where that stays within bounds, because the next sequence overwrites those bytes.
 import { assert } from '@distrokv/base';
 import { LsmError } from '../errors.ts';
 
@@ -26,6 +26,8 @@ const LAST_LITERALS = 5;
 const LAST_MATCH_START = 12;
 /** A longer match is copied with `copyWithin`, unless it overlaps its own output. */
 const LONG_MATCH = 64;
+/** `copyWords` copies in steps of this many bytes, and at least one step. */
+const STEP_BYTES = 8;
 
 const HASH_BITS = 13;
 /** The search step grows by one after every 2^6 consecutive misses, so incompressible data is skipped quickly. */
@@ -98,6 +100,8 @@ export function lz4Decompress(input: Uint8Array, outputLength: number, output?: 
   const target = output ?? new Uint8Array(outputLength);
   assert(target.length >= outputLength, 'the output buffer must fit the result');
   const end = input.length;
+  const inputWords = new DataView(input.buffer, input.byteOffset, end);
+  const targetWords = new DataView(target.buffer, target.byteOffset, outputLength);
   let at = 0;
   let out = 0;
   for (;;) {
@@ -111,7 +115,10 @@ export function lz4Decompress(input: Uint8Array, outputLength: number, output?: 
       }
     }
     if (count > end - at || count > outputLength - out) throw corruptBlock(at, `${count} literals exceed the input or output size`);
-    for (const stop = at + count; at < stop;) target[out++] = input[at++] as number;
+    if (at + count + STEP_BYTES <= end && out + count + STEP_BYTES <= outputLength) copyWords(inputWords, at, targetWords, out, count);
+    else for (let i = 0; i < count; i++) target[out + i] = input[at + i] as number;
+    at += count;
+    out += count;
     if (at === end) break;
 
     if (end - at < 2) throw corruptBlock(at, 'truncated match offset');
@@ -126,16 +133,24 @@ export function lz4Decompress(input: Uint8Array, outputLength: number, output?: 
       }
     }
     if (length > outputLength - LAST_LITERALS - out) throw corruptBlock(at, `match of ${length} bytes exceeds the output size`);
-    copyMatch(target, out, offset, length);
+    if (length > LONG_MATCH && offset >= length) target.copyWithin(out, out - offset, out - offset + length);
+    else if (offset >= 4 && out + length + STEP_BYTES <= outputLength) copyWords(targetWords, out - offset, targetWords, out, length);
+    else for (let i = out; i < out + length; i++) target[i] = target[i - offset] as number;
     out += length;
   }
   if (out !== outputLength) throw corruptBlock(at, `decompressed to ${out} bytes, expected ${outputLength}`);
   return target.length === outputLength ? target : target.subarray(0, outputLength);
 }
 
-function copyMatch(target: Uint8Array, out: number, offset: number, length: number): void {
-  if (length > LONG_MATCH && offset >= length) target.copyWithin(out, out - offset, out - offset + length);
-  else for (const stop = out + length; out < stop; out++) target[out] = target[out - offset] as number;
+/** Copies `count` bytes and up to `STEP_BYTES` more. The target may overlap the source if it is at least a word ahead. */
+function copyWords(source: DataView, from: number, target: DataView, to: number, count: number): void {
+  const stop = to + count;
+  do {
+    target.setInt32(to, source.getInt32(from, true), true);
+    target.setInt32(to + 4, source.getInt32(from + 4, true), true);
+    from += STEP_BYTES;
+    to += STEP_BYTES;
+  } while (to < stop);
 }
 
 /** Writes the literals `input[start, end)` and, unless `offset` is 0, a match. Returns the next output position. */
