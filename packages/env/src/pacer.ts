@@ -7,7 +7,7 @@ const MIN_WAIT_MS = 5;
 
 export class Pacer {
   readonly #env: Pick<Env, 'clock' | 'timers'>;
-  readonly #bytesPerMs: number;
+  #bytesPerMs: number;
   /** The time at which the bytes spent so far are within the rate limit. */
   #readyAtMs = 0;
   #isStopped = false;
@@ -34,6 +34,13 @@ export class Pacer {
         resolve();
       };
     });
+  }
+
+  /** Changes the rate. The bytes that were spent so far are forgotten, so the current wait ends. */
+  restart(bytesPerSecond: number): void {
+    this.#bytesPerMs = bytesPerSecond / 1000;
+    this.#readyAtMs = 0;
+    this.#endWait?.();
   }
 
   /** Ends the current wait and disables further ones. Call it when the work is canceled. */

@@ -5,7 +5,7 @@ import type { TableWriteOptions } from './compaction/background-work.ts';
 import { toFlushJob, writeFlush } from './compaction/flush-work.ts';
 import { Flusher, type FlusherOptions } from './compaction/flusher.ts';
 import { toCompactionJob, writeCompaction } from './compaction/compaction-work.ts';
-import { Compactor, type CompactorOptions } from './compaction/compactor.ts';
+import { Compactor, type CompactionRunner } from './compaction/compactor.ts';
 import { CompressionSchedule } from './compaction/compression-schedule.ts';
 import { IdleCompactionTrigger } from './compaction/idle-compaction.ts';
 import { WriteController } from './compaction/write-stall.ts';
@@ -73,7 +73,7 @@ export function assemble(resources: Resources, recovered: Recovered, flush: () =
   const onThreadStart = settings.sparesMemory ? (): void => reclaimer.watchThread() : (): void => {};
   const writeOptions = inlineWriteOptions(settings, health, tree);
   const writeController = new WriteController({ clock, timers, memtables, compactionBacklog: () => compactor.backlog });
-  const { thread, prepare, write, compact } = createBackgroundRunner(settings, health, tree, writeOptions, onThreadStart);
+  const { thread, prepare, write, compactions } = createBackgroundRunner(settings, health, tree, writeOptions, onThreadStart);
   const idleCompaction = new IdleCompactionTrigger({
     timers,
     memtables,
@@ -88,7 +88,7 @@ export function assemble(resources: Resources, recovered: Recovered, flush: () =
   health.onStop(() => compression.stop());
   const { tableBytes } = writeOptions;
   const shared = { settings, health, memtables, tree, keyspaces, compression, writeController, space };
-  const compactor: Compactor = new Compactor({ ...shared, seekCompaction, idleCompaction, tableBytes, write: compact });
+  const compactor: Compactor = new Compactor({ ...shared, seekCompaction, idleCompaction, tableBytes, runner: compactions });
   const freeze: FlusherOptions['freeze'] = async (then, isFreezing) => (commit ?? unlogged)?.freeze(then, isFreezing);
   const flusher: Flusher = new Flusher({ ...shared, compactor, sealed, write, prepare, onWrite, writeOptions, freeze });
   const { byId } = keyspaces;
@@ -123,7 +123,7 @@ interface BackgroundRunner {
   readonly thread: BackgroundThread | undefined;
   readonly prepare: FlusherOptions['prepare'];
   readonly write: FlusherOptions['write'];
-  readonly compact: CompactorOptions['write'];
+  readonly compactions: CompactionRunner;
 }
 
 /** Chooses where flushes and compactions run. `onStart` is called whenever the worker thread starts. */
@@ -142,7 +142,13 @@ function createBackgroundRunner(
       thread,
       prepare: () => {},
       write: (work) => writeFlush(work, writeOptions),
-      compact: (work) => writeCompaction(work, { ...writeOptions, afterSlice: (bytes) => pacer.spend(bytes) }),
+      compactions: {
+        write(work, bytesPerSecond) {
+          pacer.restart(bytesPerSecond);
+          return writeCompaction(work, { ...writeOptions, afterSlice: (bytes) => pacer.spend(bytes) });
+        },
+        setRate: (bytesPerSecond) => pacer.restart(bytesPerSecond),
+      },
     };
   }
   health.onStop(() => thread.cancel());
@@ -156,6 +162,9 @@ function createBackgroundRunner(
       const shouldRunInline = !thread.isStarted && work.memtable.byteLength <= SMALL_FLUSH_BYTES;
       return shouldRunInline ? writeFlush(work, writeOptions) : thread.run(toFlushJob(work, jobOptions, reserve));
     },
-    compact: (work) => thread.run(toCompactionJob(work, { ...jobOptions, bytesPerSecond: mergeBytesPerSecond }, reserve)),
+    compactions: {
+      write: (work, bytesPerSecond) => thread.run(toCompactionJob(work, { ...jobOptions, bytesPerSecond }, reserve)),
+      setRate: (bytesPerSecond) => thread.setCompactionRate(bytesPerSecond),
+    },
   };
 }

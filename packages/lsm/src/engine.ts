@@ -140,6 +140,15 @@ export interface Engine {
    */
   compact(options?: { readonly values?: boolean }): Promise<void>;
   /**
+   * Limits how many bytes per second are written by the work that only frees space: deferred compression, the removal of
+   * garbage, and {@link Engine.compact}. That work then also runs last, and {@link Engine.settle} does not wait for it.
+   * The budget does not apply while the disk is full, or while a third of the store is garbage in value files. It is
+   * `Infinity` at first. Work in progress keeps the process alive until the engine is closed.
+   *
+   * Every engine has this method. It is optional so that stubs of this type keep compiling.
+   */
+  setBackgroundBudget?(bytesPerSecond: number): void;
+  /**
    * Atomically adds SSTables that were built with {@link TableFileWriter}, bypassing the WAL and the memtable. As with
    * a batch, readers see either all of the entries or none, even after a crash. The files are fully verified and
    * copied, so the caller may delete them afterward.

@@ -161,6 +161,12 @@ class LsmEngine implements Engine {
     await this.#components.compactor.compactFully(values);
   }
 
+  setBackgroundBudget(bytesPerSecond: number): void {
+    if (!(bytesPerSecond >= 1))
+      throw new LsmError('invalid', `the background budget must be at least 1 byte per second; got ${bytesPerSecond}`);
+    this.#components.compactor.setBudget(bytesPerSecond);
+  }
+
   snapshot(): Snapshot {
     return this.#components.reader.snapshot();
   }

@@ -6,6 +6,7 @@ import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'n
 import os, { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import type { Worker } from 'node:worker_threads';
 import { setEnvironmentData } from 'node:worker_threads';
 import { seededRandom } from '@distrokv/base';
@@ -115,6 +116,20 @@ slowTest('closing cancels a compaction without losing data or leaving temporary 
   );
   engine = await open(directory);
   await assertEqual(engine, model, 600, seededRandom(1));
+  await engine.close();
+});
+
+slowTest('lifting the budget hurries the compaction that the thread is running', async (t) => {
+  const model = new Model();
+  const engine = await open(directoryFor(t), { mergeFanIn: 64 });
+  await fill(engine, model, 1, 200);
+  // At this rate, it would take hours.
+  engine.setBackgroundBudget?.(1);
+  const compacted = engine.compact();
+  while (!engine.tree().tables.some(({ isMerging }) => isMerging)) await setImmediate();
+  engine.setBackgroundBudget?.(Infinity);
+  await compacted;
+  await assertEqual(engine, model, 200, seededRandom(1));
   await engine.close();
 });
 

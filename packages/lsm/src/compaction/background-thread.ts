@@ -17,7 +17,7 @@ import type { WrittenTable } from '../table/table-writer.ts';
 const OUT_OF_FILE_HANDLES = /EMFILE|ENFILE|too many open files/i;
 
 export type Job = FlushJob | CompactionJob;
-export type JobRequest = { readonly id: number; readonly job: Job } | 'cancel';
+export type JobRequest = { readonly id: number; readonly job: Job } | { readonly bytesPerSecond: number } | 'cancel';
 export type JobResponse = { readonly id: number } & ({ readonly added: readonly WrittenTable[] } | { readonly error: SerializedError });
 
 interface PendingJob {
@@ -91,6 +91,11 @@ export class BackgroundThread {
   /** Cancels the jobs in flight. They reject with LsmError `closed` and remove their output. */
   cancel(): void {
     if (this.#pending.size > 0) this.#thread?.post('cancel');
+  }
+
+  /** Changes the rate limit of the compaction in flight. */
+  setCompactionRate(bytesPerSecond: number): void {
+    this.#thread?.post({ bytesPerSecond });
   }
 
   /** Terminates the thread. No job may be in flight. */

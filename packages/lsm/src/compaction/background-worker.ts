@@ -54,6 +54,7 @@ serveThread<JobRequest, JobResponse>((request, respond) => {
     pacer?.stop();
     return;
   }
+  if ('bytesPerSecond' in request) return pacer?.restart(request.bytesPerSecond);
   const { id, job } = request;
   const done = withBufferGc(() => run(job)).then(
     (added) => respond({ id, added }),

@@ -10,6 +10,10 @@
 // compactions that need little of it come first (low-space-compaction.ts). Garbage collection of value files
 // (value-gc.ts) and a requested full compaction (full-compaction.ts) alternate with the others.
 //
+// Work that only frees space can wait: those two, and rewriting a table for its garbage. If the owner has set a
+// *budget*, that work runs only when nothing else is due, and writes at the budget's rate. A step in progress is *hurried*
+// to its end as soon as anything has to wait for it. The budget does not apply while space is short.
+//
 // If compaction falls behind, level 0 grows. `backlog` then slows writers down (write-stall.ts), and finally
 // `stallIfBehind` holds up flushes, which leads to a write stall.
 import { type Deferred, deferred } from '@distrokv/base';
@@ -46,6 +50,17 @@ const MAX_LAZY_RANGE_TOMBSTONE_BYTES = 512 << 10;
 /** Flushes stall while level 0 has more than this multiple of the runs that trigger a compaction. */
 const L0_STALL_FACTOR = 4;
 
+/** The budget does not apply while this fraction of the store is garbage in value files. That bounds space amplification. */
+const URGENT_GARBAGE_RATIO = 1 / 3;
+
+/** Runs one compaction at a time, inline or on the background thread. */
+export interface CompactionRunner {
+  /** Writes the tables of a compaction, at an average rate of at most `bytesPerSecond`. */
+  write(work: CompactionWork, bytesPerSecond: number): Promise<readonly WrittenTable[]>;
+  /** Changes the rate of the compaction in progress. */
+  setRate(bytesPerSecond: number): void;
+}
+
 export interface CompactorOptions {
   readonly settings: Settings;
   readonly health: Health;
@@ -55,8 +70,7 @@ export interface CompactorOptions {
   readonly idleCompaction: IdleCompactionTrigger;
   readonly compression: CompressionSchedule;
   readonly tableBytes: number;
-  /** Writes the tables of a compaction, inline or on the background thread. */
-  readonly write: (work: CompactionWork) => Promise<readonly WrittenTable[]>;
+  readonly runner: CompactionRunner;
   readonly writeController: WriteController;
   readonly space: DiskSpace;
 }
@@ -85,6 +99,9 @@ export class Compactor {
   #wasFull = false;
   /** The free disk space, which is measured before each step while a full compaction is requested. */
   #freeBytes: number | undefined;
+  #budgetBytesPerSecond = Infinity;
+  /** Whether the step in progress is slowed down by the budget. */
+  #isPaced = false;
   compactions = 0;
   /** The compaction in progress. */
   current: RunningCompaction | undefined;
@@ -118,6 +135,7 @@ export class Compactor {
   }
 
   wake(): void {
+    this.#hurryIfNeeded();
     this.#loop.wake();
   }
 
@@ -126,7 +144,30 @@ export class Compactor {
    * attempt.
    */
   retry(): void {
+    this.#hurryIfNeeded();
     this.#loop.retry();
+  }
+
+  /** See `Engine.setBackgroundBudget`. A new rate applies from the next step, but `Infinity` applies at once. */
+  setBudget(bytesPerSecond: number): void {
+    this.#budgetBytesPerSecond = bytesPerSecond;
+    this.#hurryIfNeeded();
+  }
+
+  get #isBudgeted(): boolean {
+    const { tree, space } = this.#options;
+    if (this.#budgetBytesPerSecond === Infinity || space.isFull || this.#isLowOnSpace) return false;
+    return tree.valueFiles.byteLength - tree.valueFiles.liveBytes < URGENT_GARBAGE_RATIO * tree.byteLength;
+  }
+
+  /** Ends the pacing of the step in progress if level 0, readers, an exclusive task or the disk would wait for it. */
+  #hurryIfNeeded(): void {
+    if (!this.#isPaced) return;
+    const { tree, settings, seekCompaction, runner } = this.#options;
+    const isInTheWay = tree.version.level0Runs > settings.mergeFanIn || seekCompaction.isDue || this.#exclusiveTasks.length > 0;
+    if (this.#isBudgeted && !isInTheWay) return;
+    this.#isPaced = false;
+    runner.setRate(settings.mergeBytesPerSecond);
   }
 
   async stop(): Promise<void> {
@@ -135,14 +176,15 @@ export class Compactor {
   }
 
   /**
-   * Resolves when no compaction is due, including idle compactions, or when the engine has stopped. Throws LsmError
-   * `no-space` or `too-many-files` if a compaction fails; it will be retried, but that may take a long time.
+   * Resolves when no compaction is due, including idle compactions but not those under the budget, or when the engine
+   * has stopped. Throws LsmError `no-space` or `too-many-files` if a compaction fails; it will be retried, but that may
+   * take a long time.
    */
   async settle(): Promise<void> {
     this.#options.idleCompaction.assumeIdle();
     const waiter = deferred<void>();
     this.#settleWaiters.add(waiter);
-    this.#loop.retry();
+    this.retry();
     void this.#loop.idle().then(() => waiter.resolve());
     try {
       await waiter.promise;
@@ -154,7 +196,7 @@ export class Compactor {
   /** See `Engine.compact`. The engine must be writable. */
   compactFully(values: boolean): Promise<void> {
     const done = this.#full.request(values);
-    this.#loop.retry();
+    this.retry();
     return done;
   }
 
@@ -176,7 +218,7 @@ export class Compactor {
     const isBehind = (): boolean => tree.version.level0Runs > L0_STALL_FACTOR * this.#options.settings.mergeFanIn;
     // On a full disk, regular compactions wait for space, so a flush must not wait for them.
     while (isBehind() && health.isWritable && !this.#loop.isBackingOff && !space.isFull) {
-      this.#loop.wake();
+      this.wake();
       await new Promise<void>((resolve) => this.#stalledFlushes.push(resolve));
     }
   }
@@ -193,7 +235,7 @@ export class Compactor {
         return;
       }
       this.#exclusiveTasks.push({ work: () => work().then(resolve, reject), reject });
-      this.#loop.wake();
+      this.wake();
     });
   }
 
@@ -220,6 +262,7 @@ export class Compactor {
       if (compaction.isReadTriggered === true || compaction.inputs.some(({ level }) => level === 0)) seekCompaction.clear();
       if (compaction.isReadTriggered === true) idleCompaction.spend(this.bytesWritten - writtenBefore);
     } finally {
+      this.#isPaced = false;
       this.#wakeStalled();
     }
     return true;
@@ -256,8 +299,21 @@ export class Compactor {
     return (await env.fs.freeBytes?.(directory).catch(() => undefined)) ?? Infinity;
   }
 
-  /** A full compaction gets every other turn unless writers are being slowed down, and every turn if others lack space. */
   #pick(): Compaction | undefined {
+    if (!this.#isBudgeted) return this.#pickInTurn();
+    const urgent = this.#pickFromTree({ leavesGarbage: true });
+    if (urgent !== undefined) {
+      this.#wasFull = false;
+      return urgent;
+    }
+    for (const waiter of this.#settleWaiters) waiter.resolve();
+    const compaction = this.#pickInTurn();
+    this.#isPaced = compaction !== undefined;
+    return compaction;
+  }
+
+  /** A full compaction gets every other turn unless writers are being slowed down, and every turn if others lack space. */
+  #pickInTurn(): Compaction | undefined {
     const pickFull = (): Compaction | undefined => (this.#freeBytes === undefined ? undefined : this.#full.pick());
     const isFullsTurn = this.#isLowOnSpace || (!this.#wasFull && this.backlog === 0);
     const regular = isFullsTurn ? undefined : this.#pickRegular();
@@ -266,13 +322,13 @@ export class Compactor {
     return full ?? (isFullsTurn ? this.#pickRegular() : regular);
   }
 
-  #pickRegular(): Compaction | undefined {
-    const { tree, seekCompaction, idleCompaction, space } = this.#options;
+  #pickFromTree({ leavesGarbage }: { readonly leavesGarbage: boolean }): Compaction | undefined {
+    const { tree, seekCompaction, idleCompaction } = this.#options;
     const { version } = tree;
     const compaction = pickCompaction(
       version,
       this.#watermarks(),
-      this.#pickerOptions(),
+      { ...this.#pickerOptions(), leavesGarbage },
       this.#dropCheckedUpTo,
       seekCompaction.isDue || idleCompaction.isDue(version),
     );
@@ -284,12 +340,18 @@ export class Compactor {
         (last, { number }) => Math.max(last, number),
         this.#dropCheckedUpTo,
       );
+    return compaction;
+  }
+
+  #pickRegular(): Compaction | undefined {
+    const { tree, space } = this.#options;
+    const compaction = this.#pickFromTree({ leavesGarbage: false });
     if (compaction?.kind === 'drop') return compaction;
     if (space.isFull || this.#isLowOnSpace) return this.#pickForLowSpace(compaction);
     // Under sustained writes another compaction is always due, and garbage collection must not starve. It
     // yields while writers are being slowed down, which ends with the next compaction of level 0.
     const isValueGcsTurn = compaction === undefined || (!this.#wasValueGc && this.backlog === 0);
-    const valueGc = isValueGcsTurn ? this.#valueGc.pick(version, this.#options.compression.canCatchUp) : undefined;
+    const valueGc = isValueGcsTurn ? this.#valueGc.pick(tree.version, this.#options.compression.canCatchUp) : undefined;
     this.#wasValueGc = valueGc !== undefined;
     return valueGc ?? compaction;
   }
@@ -336,7 +398,8 @@ export class Compactor {
     const work = planCompaction(inputs, version, level, this.#watermarks(), this.#options.compression.encodingAt(level), above, relocate);
     this.current = { tables: new Set(tables), progress: work.progress };
     try {
-      const added = await this.#options.write(work);
+      const bytesPerSecond = Math.min(settings.mergeBytesPerSecond, this.#isPaced ? this.#budgetBytesPerSecond : Infinity);
+      const added = await this.#options.runner.write(work, bytesPerSecond);
       try {
         // A level-0 run that is rewritten in place keeps its number, and with it its position among the runs.
         const run = level === 0 ? { run: (inputs[0] as Run).number } : {};

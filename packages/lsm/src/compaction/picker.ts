@@ -68,6 +68,8 @@ export interface PickerOptions {
    */
   readonly maxRangeTombstones: number;
   readonly maxRangeTombstoneBytes: number;
+  /** Leaves out the rewrites of last-level tables that only free space. */
+  readonly leavesGarbage?: boolean;
 }
 
 export interface Compaction {
@@ -118,7 +120,7 @@ export function pickCompaction(
   if (isReadCompactionDue && version.readCompaction !== undefined)
     return { ...pickReadCompaction(version, version.readCompaction, base, options), isReadTriggered: true };
   return (
-    pickGarbageRewrite(version, watermarks) ??
+    (options.leavesGarbage === true ? undefined : pickGarbageRewrite(version, watermarks)) ??
     pickSmallTables(version, options) ??
     pickRangeTombstonePurge(version, base, watermarks, options)
   );

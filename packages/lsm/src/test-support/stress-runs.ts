@@ -332,6 +332,7 @@ class StressRun {
     const random = this.#random;
     fs.onOperation = hook;
     for (let step = 0; step < STEPS; step++) {
+      if (step % 20 === 0) this.#engine.setBackgroundBudget?.(step % 60 === 0 ? Infinity : 16 << 10);
       this.#step();
       for (let iterations = random.below(6); iterations > 0; iterations--) await this.#env.timers.yield();
       if (random.chance(0.1)) await time.advance(random.below(500));

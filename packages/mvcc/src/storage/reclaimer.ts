@@ -20,6 +20,11 @@ export class Reclaimer {
     return succeeds(this.#engine.flush().then(() => this.#engine.settle()));
   }
 
+  /** See `Engine.setBackgroundBudget`. */
+  setBudget(bytesPerSecond: number): void {
+    this.#engine.setBackgroundBudget?.(bytesPerSecond);
+  }
+
   /** See `Engine.compact`. */
   compactFully(options: { readonly values: boolean }): Promise<boolean> {
     return succeeds(this.#engine.compact(options));

@@ -5,7 +5,7 @@ import { seededRandom, utf8 } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { ServerConfig } from '../../common/config.ts';
 import { Members } from '../../test-support/members.ts';
-import { isSampled } from '../../test-support/tier.ts';
+import { isSampled, slowTest } from '../../test-support/tier.ts';
 
 const EMPTY_STORE_BYTES = 16 << 10;
 const kv = pb.KV.methods;
@@ -26,6 +26,7 @@ async function startMember(t: TestContext, settings: Partial<ServerConfig> = {})
   const put = (key: string, bytes: number) => channel.unary(kv.put, pb.PutRequest.create({ key: utf8(key), value: random.bytes(bytes) }));
   return {
     advance: (ms: number) => members.time.advance(ms),
+    nowMs: () => members.time.monotonicMs(),
     put: (sizes: readonly number[], prefix = 'k') => members.waitFor(Promise.all(sizes.map((bytes, i) => put(`${prefix}${i}`, bytes)))),
     deleteAll: () => members.waitFor(channel.unary(kv.deleteRange, { key: utf8('k'), rangeEnd: utf8('l'), prevKv: false })),
     defragment: () => members.waitFor(channel.unary(maintenance.defragment, {})),
@@ -41,6 +42,7 @@ async function startMember(t: TestContext, settings: Partial<ServerConfig> = {})
       server = await start();
       channel = members.channel('n1');
     },
+    sizeBytes: async () => Number((await status()).dbSize),
     async expectEmpty() {
       const { dbSize } = await status();
       assert.ok(dbSize < EMPTY_STORE_BYTES, `the store has ${dbSize} bytes`);
@@ -81,6 +83,29 @@ for (const [when, reclaim] of Object.entries(triggers).slice(0, isSampled ? 1 : 
     }
   });
 }
+
+/** Returns how long after the start of the full compaction that follows a history compaction its space is back. */
+async function reclaimMs(member: Member, hurry?: () => Promise<unknown>): Promise<number> {
+  const sizes = Array.from({ length: 1500 }, () => 900);
+  await member.put(sizes);
+  await member.put(sizes.slice(0, 200));
+  await member.defragment();
+  const beforeBytes = await member.sizeBytes();
+  await member.advance(1000);
+  await member.compact();
+  const startMs = member.nowMs();
+  await hurry?.();
+  while ((await member.sizeBytes()) > 0.95 * beforeBytes) await member.advance(20);
+  return member.nowMs() - startMs;
+}
+
+slowTest('only a server with plenty of space, for which nobody waits, reclaims space slowly', async (t) => {
+  const unhurriedMs = await reclaimMs(await startMember(t));
+  for (const settings of [{ isEmbedded: true }, { quotaBytes: 2_500_000 }])
+    assert.ok((await reclaimMs(await startMember(t, settings))) <= unhurriedMs - 400, JSON.stringify(settings));
+  const member = await startMember(t);
+  assert.ok((await reclaimMs(member, member.defragment)) < 400);
+});
 
 /** Starts a member whose store is at 95% of its quota. */
 async function startNearlyFull(t: TestContext, autoDisarm = true): Promise<Member> {

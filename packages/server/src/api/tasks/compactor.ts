@@ -5,11 +5,13 @@
 // followed by a full LSM compaction. That rewrites the SSTables, and therefore waits for a time in proportion to their
 // size, unless the store is nearly full. A client's request and a NOSPACE alarm *defragment* the store, which does not
 // wait, and also rewrites the value files that have too little garbage for the engine to collect.
+//
+// This task also sets the engine's budget for all work that only frees space, so that clients do not notice that work.
 import { Histogram, exponentialBounds } from '@distrokv/base';
 import type { Timer } from '@distrokv/env';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { ServiceContext } from '../handlers/context.ts';
-import { quotaOf } from '../../data-dir/storage/storage-quota.ts';
+import { quotaOf, usedFraction } from '../../data-dir/storage/storage-quota.ts';
 
 const CHECK_MS = 1000;
 /** A full compaction waits this long, plus the time that keeps its average cost at `REWRITE_BYTES_PER_MS`. */
@@ -17,6 +19,10 @@ const MIN_DELAY_MS = 5000;
 const REWRITE_BYTES_PER_MS = (1 << 20) / 1000;
 /** From this fraction of the quota, a full compaction does not wait. */
 const URGENT_QUOTA_RATIO = 0.9;
+/** Compressing to this many bytes takes about 4% of a core. */
+const BUDGET_BYTES_PER_SECOND = 2 << 20;
+/** The budget applies below this fraction of the store's capacity, which leaves time before a warning or lost history. */
+const BUDGETED_CAPACITY_RATIO = 0.5;
 
 export class Compactor {
   /** The duration of each run that reclaims space, in milliseconds. */
@@ -34,6 +40,7 @@ export class Compactor {
   /** Whether the history was compacted since the last defragmentation began. */
   #isFragmented = false;
   #runningFullCompactions = 0;
+  #runningDefragmentations = 0;
   /** After a failure, even urgent work waits until this time. */
   #retryAtMs = -Infinity;
 
@@ -46,6 +53,7 @@ export class Compactor {
     const { env, store } = this.#context;
     // The member may have stopped before it had reclaimed the space.
     if (store.state.compactRevision > 0) this.#noteGarbage();
+    this.#setBudget();
     this.#timer = env.timers.every(CHECK_MS, () => this.#check());
   }
 
@@ -62,7 +70,17 @@ export class Compactor {
   /** Frees all the space that it can. Returns false if the member stopped or ran out of resources first. */
   defragment(): Promise<boolean> {
     this.#isFragmented = false;
-    return this.#compactFully({ values: true });
+    this.#runningDefragmentations++;
+    this.#setBudget();
+    return this.#compactFully({ values: true }).finally(() => this.#runningDefragmentations--);
+  }
+
+  /** An embedded store has no budget, because unfinished work would keep its application from exiting. */
+  #setBudget(): void {
+    const { config, store } = this.#context;
+    const canWait =
+      config.isEmbedded !== true && this.#runningDefragmentations === 0 && usedFraction(this.#context) < BUDGETED_CAPACITY_RATIO;
+    store.reclaimer.setBudget(canWait ? BUDGET_BYTES_PER_SECOND : Infinity);
   }
 
   #noteGarbage(): void {
@@ -77,6 +95,7 @@ export class Compactor {
   #check(): void {
     const { env, store, memberId } = this.#context;
     const nowMs = env.clock.monotonicMs();
+    this.#setBudget();
     if (this.#runningFullCompactions > 0 || nowMs < this.#retryAtMs) return;
     if (this.#isFragmented && store.alarms.hasOwn(memberId, pb.AlarmType.NOSPACE)) return void this.defragment();
     if (this.#garbageSinceMs === undefined) return;
