@@ -1,13 +1,15 @@
 // Compares DistroKV and etcd under a Kubernetes control plane's load, through the incidents of an ordinary week.
 import { allocateAddresses, comparisonOptions, createMutualTls, pairedRounds, startCluster, startMember } from '../lib/cluster.mjs';
 import { buildGoClient } from '../lib/go-client.mjs';
+import { footprint } from '../lib/large-store.mjs';
 import { UsageError, integer, list, number } from '../lib/options.mjs';
 import { startDialog, temporaryDirectory, toFlags } from '../lib/processes.mjs';
 import { serverTotals } from '../lib/procfs.mjs';
 import { formatFailures, formatNumber, formatPair, formatTable, logProgress, serverMedians } from '../lib/report.mjs';
 import { versionOf } from '../lib/results.mjs';
 import { canCutOff, groupOf, incidents } from './fleet/incidents.mjs';
-import { GRAY_PHASES, PHASES, SLOT_MS, affectedPercent } from './fleet/phases.mjs';
+import { GRAY_PHASES, LARGE_STORE_PHASES, PHASES, SLOT_MS, affectedPercent } from './fleet/phases.mjs';
+import { preparations } from './fleet/preparations.mjs';
 
 /** Steady load before each phase, so that the previous one has settled. */
 const SETTLE_SECONDS = 3;
@@ -29,7 +31,7 @@ export const options = {
   only: list(
     'phases',
     ALL_PHASES,
-    ALL_PHASES.filter((phase) => canCutOff || !cutsOff(phase)),
+    ALL_PHASES.filter((phase) => !LARGE_STORE_PHASES.includes(phase) && (canCutOff || !cutsOff(phase))),
   ),
   rounds: integer('rounds per server', 3),
   rate: integer('requests per second', 400),
@@ -61,15 +63,19 @@ async function runPhases(server, program, settings) {
   await client.nextLine();
   await runPhase('capacity', settings.warmup);
 
+  // `first-minute` follows `steady`, and lasts until a minute has passed since `capacity`.
+  const restOfMinute = Math.max(settings.seconds, 60 - settings.seconds - 2 * SETTLE_SECONDS);
   const figures = {};
   for (const name of settings.only) {
+    await preparations[name]?.(cluster);
     await runPhase('steady', SETTLE_SECONDS);
     const endIncident = await incidents[name]?.(cluster);
     // An incident traces or ends a member, which distorts its use of resources.
     const cpuUs = () => (endIncident === undefined ? serverTotals(cluster).cpuUs : NaN);
     const beforeUs = cpuUs();
-    const result = await runPhase(name, settings.seconds);
+    const result = await runPhase(name, name === 'first-minute' ? restOfMinute : settings.seconds);
     figures[name] = { ...result, cpuUs: (cpuUs() - beforeUs) / result.requests, memoryMiB: endIncident ? NaN : cluster.memoryMiB() };
+    if (name === 'settled') figures[name].diskGB = footprint(cluster).diskGB;
     figures[name].jobSeconds = (await endIncident?.())?.jobSeconds ?? result.jobSeconds;
     await Promise.all(cluster.members.map((member) => member.ready()));
     logProgress(`${server}, ${name}: ${summarize(figures[name])}`);
@@ -77,9 +83,10 @@ async function runPhases(server, program, settings) {
   return figures;
 }
 
-function summarize({ perSecond, p99, max, failures, affected, cpuUs, jobSeconds }) {
+function summarize({ perSecond, p50, p99, max, failures, affected, cpuUs, jobSeconds }) {
   const parts = {
     '/s': perSecond,
+    ' ms p50': p50,
     ' ms p99': p99,
     ' ms longest': max,
     ' failed': failures,
@@ -110,6 +117,9 @@ const COSTS = [
   ['capacity', 'perSecond', 'Requests per second at capacity'],
   ['capacity', 'cpuUs', 'CPU time per request at capacity (µs)'],
   ['steady', 'cpuUs', 'CPU time per request under steady load (µs)'],
+  ['first-minute', 'cpuUs', 'CPU time per request in the rest of the first minute (µs)'],
+  ['settled', 'cpuUs', 'CPU time per request on the settled store (µs)'],
+  ['settled', 'diskGB', 'Disk space of the settled store (GB)'],
   ['capacity', 'memoryMiB', 'Memory at capacity (MiB)'],
   ['steady', 'memoryMiB', 'Memory under steady load (MiB)'],
   ['stream', 'jobSeconds', 'Streaming all pods three times (s)'],

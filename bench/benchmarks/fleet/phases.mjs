@@ -1,4 +1,4 @@
-// The phases of the `fleet` benchmark, which go-client/fleet/main.go knows by the same names.
+// The phases of the `fleet` benchmark, of which go-client/fleet/main.go knows those with a job of their own.
 import { serversOf } from '../../lib/report.mjs';
 import { medianOf } from '../../lib/statistics.mjs';
 
@@ -6,6 +6,9 @@ import { medianOf } from '../../lib/statistics.mjs';
 export const PHASES = {
   capacity: undefined,
   steady: ['Steady', 'load'],
+  'first-minute': undefined,
+  settled: undefined,
+  cold: undefined,
   compact: ['History', 'compaction'],
   stream: ['Streamed', 'lists'],
   relist: ['Paginated', 'lists'],
@@ -16,6 +19,9 @@ export const PHASES = {
   'kill-leader': ['Leader', 'crashes'],
   'kill-all': undefined,
 };
+
+/** These tell something only about a large store. */
+export const LARGE_STORE_PHASES = ['first-minute', 'settled', 'cold'];
 
 /** The phases in which a member is half alive. They follow the others. */
 export const GRAY_PHASES = {
