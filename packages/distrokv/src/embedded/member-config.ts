@@ -24,6 +24,7 @@ export async function memberConfig(directory: string, options: OpenOptions): Pro
   const clients = listen === undefined ? [] : [urlOf(listen, 'listen')];
   return {
     dataDirectory: resolve(directory),
+    isEmbedded: true,
     listenClientUrls: clients,
     dashboard: clients.length === 0 ? undefined : 'local',
     advertiseClientUrls: await Promise.all(clients.map(advertiseUrl)),

@@ -332,7 +332,12 @@ export interface ServerConfig {
    * @defaultValue `false`
    */
   readonly autoQuota?: boolean;
-  /** @deprecated It has no effect, because every member writes its Raft log on the thread pool. */
+  /**
+   * Whether the member runs inside an application. It then frees disk space at full speed, because unfinished work would
+   * keep the process alive.
+   *
+   * @defaultValue `false`
+   */
   readonly isEmbedded?: boolean;
   /**
    * The memory limit of the process, which is divided among the caches, queues and buffers. Values below
