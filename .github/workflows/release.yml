@@ -28,6 +28,9 @@ jobs:
       - run: npm run release -- "${GITHUB_REF_NAME#v}" --skip-soak
       - name: Check that the tagged commit had this version
         run: git diff --exit-code
-      - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "DistroKV ${GITHUB_REF_NAME#v}" --notes 'See CHANGELOG.md.' "release/${GITHUB_REF_NAME#v}"/*
+      # A version with a hyphen, such as 1.0.0-rc.1, is a prerelease.
+      - run: |
+          case "$GITHUB_REF_NAME" in *-*) prerelease=true ;; *) prerelease=false ;; esac
+          gh release create "$GITHUB_REF_NAME" --draft --prerelease="$prerelease" --verify-tag --title "DistroKV ${GITHUB_REF_NAME#v}" --notes 'See CHANGELOG.md.' "release/${GITHUB_REF_NAME#v}"/*
         env:
           GH_TOKEN: ${{ github.token }}

@@ -237,6 +237,18 @@ test('with `--enable-source-maps`, a stack trace names the TypeScript file and l
 });
 
 /** Writes more than one memtable of data, and prints the number of worker threads started and of keys stored. */
+test('source maps name no path outside the package, wherever it was built', () => {
+  const maps = fs.readdirSync(path.join(installed, 'dist')).filter((name) => name.endsWith('.js.map'));
+  const sourcesOf = (name: string): string[] =>
+    (JSON.parse(fs.readFileSync(path.join(installed, 'dist', name), 'utf8')) as { sources: string[] }).sources;
+  const sources = maps.flatMap(sourcesOf);
+  assert.ok(sources.includes('../packages/raft/src/raft.ts'));
+  assert.deepEqual(
+    sources.filter((source) => source.startsWith('../../') || source.includes(repository)),
+    [],
+  );
+});
+
 const writerProgram = `
 import { open } from 'distrokv/lsm';
 let threads = 0;
