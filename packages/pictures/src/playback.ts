@@ -22,7 +22,8 @@ export function statusAtPlayback(status: ClusterStatus, recording: LogRecording,
     const position = recording.members.indexOf(member.id);
     if (position === 0) return { ...member, log };
     const persisted = onDisk[position - 1];
-    if (persisted === undefined) return member;
+    // The leader records 0 for a member that has not responded to it yet.
+    if (persisted === undefined || persisted === 0) return member;
     // The leader does not know its followers' applied indexes, so new entries show as committed but not applied until
     // the playback ends.
     const applied = Math.min(persisted, first.log.applied);

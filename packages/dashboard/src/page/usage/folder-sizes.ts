@@ -40,7 +40,7 @@ export function FolderSizes({ prefix, sizes }: { readonly prefix: string; readon
   return h(
     Fragment,
     {},
-    h(BarSection, { title: 'Largest folders', caption: notes.join(' '), unit: 'live data', legend: ['live data', 'history'], rows }),
+    h(BarSection, { title: 'Largest folders', caption: notes.join(' '), unit: 'total', legend: ['live data', 'history'], rows }),
     h(QuotaBars, { title: 'Quotas', quotas }),
   );
 }
@@ -48,10 +48,11 @@ export function FolderSizes({ prefix, sizes }: { readonly prefix: string; readon
 function sizeRow(name: ComponentChild, usage: PrefixUsage): BarRow {
   const [keys = 0, live = 0, history = 0] = [usage.keys, usage.live_bytes, usage.history_bytes].map((text) => Number(text ?? 0));
   const count = measureText(approximate([formatNumber(keys), keys === 1 ? 'key' : 'keys'], usage.live_estimated));
+  const size = (bytes: number, isEstimate: boolean | undefined): string => measureText(approximate(formatBytes(bytes), isEstimate));
   return {
     name,
     amounts: [live, history],
-    detail: `${count}, ${measureText(approximate(formatBytes(history), usage.history_estimated))} of history`,
-    figure: approximate(formatBytes(live), usage.live_estimated),
+    detail: `${count}, ${size(live, usage.live_estimated)} of live data, ${size(history, usage.history_estimated)} of history`,
+    figure: approximate(formatBytes(live + history), usage.live_estimated === true || usage.history_estimated === true),
   };
 }

@@ -10,7 +10,7 @@
 //
 // Invariant: at most one submission of a proposal can still be applied, and `Pending.term` is its term.
 import { EMPTY, Histogram, type MemberId, type Term, assert, exponentialBounds, isYieldForced } from '@distrokv/base';
-import { type Command, type CommandResult, LogCommand, Unfinished, addsData, requestTooLarge } from '@distrokv/mvcc';
+import { type Command, type CommandResult, LogCommand, Unfinished, addsData, definitionOf, requestTooLarge } from '@distrokv/mvcc';
 import type { ProposeResult } from '@distrokv/raft';
 import { timedOut, tooManyRequests } from './errors.ts';
 import { type ProposalId, ProposalReader, ProposalWriter } from './proposal-codec.ts';
@@ -56,6 +56,11 @@ interface Pending {
 /** What remains of a proposal after it has been removed from `#pending`. */
 type Removed = Pick<Pending, 'commands' | 'waiters' | 'expiresMs'>;
 
+/** Only a client's request can be borrowed, which leaves its command undefined. */
+function isClientWrite(command: Command | undefined): boolean {
+  return command === undefined || definitionOf((command.kind === 'guarded' ? command.request : command).kind).lane === 'fair';
+}
+
 export interface ProposalsOptions {
   /** New commands are rejected beyond this size. */
   readonly maxWaitingBytes?: number | undefined;
@@ -71,7 +76,7 @@ export interface ProposalsOptions {
 }
 
 export class Proposals {
-  /** The time from flushing a proposal to responding to its clients, in seconds. */
+  /** The time from flushing a proposal with a client's write to responding to it, in seconds. */
   readonly latency: Histogram = new Histogram(exponentialBounds(0.0002, 1.35, 32));
   readonly #options: ProposalsOptions;
   /** The batch that new commands are added to. */
@@ -246,7 +251,7 @@ export class Proposals {
     }
     const { now, timeoutMs } = this.#options;
     assert(results.length === removed.waiters.length, 'every command of a proposal has a result');
-    this.latency.observe((now() - removed.expiresMs + timeoutMs) / 1000);
+    if (removed.commands.some(isClientWrite)) this.latency.observe((now() - removed.expiresMs + timeoutMs) / 1000);
     for (const [i, waiter] of removed.waiters.entries()) {
       const result = results[i];
       if (result instanceof Error) waiter.reject(result);

@@ -4,7 +4,7 @@ import { type MemberId, hexId, memberId } from '@distrokv/base';
 import { createMemoryEnv } from '@distrokv/env';
 import { GrpcError } from '@distrokv/grpc';
 import { peer as pb } from '@distrokv/proto';
-import { conditionOf, logTable, plainText, summarizeCluster } from '@distrokv/pictures';
+import { conditionOf, logTable, plainText, statusAtPlayback, summarizeCluster } from '@distrokv/pictures';
 import type { ServiceContext } from '../../api/handlers/context.ts';
 import { ClusterPoller } from './cluster-poller.ts';
 
@@ -87,4 +87,23 @@ test('a newly added member is not a voter until the configuration includes it', 
     status.members.map(({ isVoter }) => isVoter),
     [true, true, false],
   );
+});
+
+test('the log of a member that has never responded to this leader is unknown, also during playback', () => {
+  const members = [local, gone].map((id) => ({ id, name: `n${id}`, isLearner: false, peerURLs: [], clientURLs: [] }));
+  const status = { configuration: { voters: [local, gone] } };
+  const context = {
+    env: createMemoryEnv({ seed: 1 }),
+    memberId: local,
+    replica: { leader: local, term: 3, unfitMembers: [], leaderless: { currentMs: undefined }, status },
+    store: { members, alarms: { list: () => [] } },
+    space: { isFull: false },
+  } as unknown as ServiceContext;
+  const log = { lastIndex: 305, durableIndex: 305, commit: 305, applied: 305 };
+  const followers = [{ memberId: gone, match: 0, delayMicros: 0 }];
+  const response = pb.ObserveResponse.create({ leader: local, ...log, followers, film: [{ ...log, micros: 0, lacking: [305] }] });
+  const shown = new ClusterPoller(context, () => response).status();
+  assert.equal(shown.members[1]?.log, undefined);
+  assert.ok(shown.film);
+  assert.equal(statusAtPlayback(shown, shown.film, 0).members[1]?.log, undefined);
 });

@@ -172,8 +172,12 @@ function positionOf({
   return { last: lastIndex, onDisk: durableIndex, commit, applied };
 }
 
-/** Estimates the log position of a member that has not reported one from the leader's match index for it. */
-function positionFromMatch({ match }: pb.Follower, leaderResponse: pb.ObserveResponse | undefined): LogPosition {
+/**
+ * Estimates the log position of a member that has not reported one from the leader's match index for it. That index is
+ * 0 until the member has responded to this leader, which says nothing about its log.
+ */
+function positionFromMatch({ match }: pb.Follower, leaderResponse: pb.ObserveResponse | undefined): LogPosition | undefined {
+  if (match === 0) return undefined;
   const committed = Math.min(match, leaderResponse?.commit ?? 0);
   return { last: match, onDisk: match, commit: committed, applied: committed };
 }
