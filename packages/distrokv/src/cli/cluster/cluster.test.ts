@@ -75,6 +75,7 @@ test('a member process becomes ready and stops when its IPC channel closes', asy
   const done = runCluster(host, { ...options, nodes: 1, dataDirectory, basePort });
   await Promise.race([host.waitForOutput('cluster | ready to serve client requests\n'), done]);
   assert.match(host.out, new RegExp(`cluster \\| node1 serves clients on 127.0.0.1:${basePort}\n`));
+  assert.match(host.out, /^cluster \| process IDs: node1 is \d+$/m);
   assert.match(host.out, /^node1 {3}\| .*serving clients$/m);
   host.requestStop('SIGINT');
   await done;

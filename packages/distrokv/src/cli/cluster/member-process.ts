@@ -9,6 +9,8 @@ import { supervisedFlag } from '../server/command.ts';
 import { rejoinFlags } from './plan.ts';
 
 export interface MemberProcess {
+  /** Undefined if the process could not be started. */
+  readonly pid: number | undefined;
   readonly ready: Promise<void>;
   /** Resolves when the process has exited, with a description such as "exited with code 1". */
   readonly exited: Promise<string>;
@@ -43,6 +45,7 @@ export function startMemberProcess({ args, env, onLine }: MemberProcessOptions):
     });
   }
   return {
+    pid: child.pid,
     get hasLostData() {
       return hasLostData;
     },

@@ -41,6 +41,7 @@ export async function runCluster(host: Host, options: ClusterOptions): Promise<v
   });
   void Promise.all([...members.values()].map((member) => member.ready)).then(() => {
     print.cluster(plan.map(({ name, clientPort }) => `${name} serves clients on 127.0.0.1:${clientPort}`).join(', '));
+    print.cluster(`process IDs: ${[...members].map(([{ name }, { pid }]) => `${name} is ${pid}`).join(', ')}`);
     print.cluster(readyLine);
     for (const line of quickStartHints(`127.0.0.1:${plan[0]?.clientPort}`, true).trimEnd().split('\n')) print.cluster(line);
     print.cluster('press Ctrl-C to stop all members');
