@@ -29,8 +29,6 @@ export class Cluster {
   readonly #simulation: InteractiveSimulation;
   readonly #story: Story;
   readonly #views: MemberView[] = [];
-  /** What each member is, in words. A view does not tell a pre-candidate from a candidate. */
-  readonly #roles: string[] = [];
   readonly #cuts: { readonly from: number; readonly to: number }[] = [];
   readonly #events: RecordingEvent[] = [];
   readonly #requests = new Map<number, string>();
@@ -63,11 +61,7 @@ export class Cluster {
       const before = this.#views[member];
       this.#views[member] = view;
       const isChanged = before?.state !== view.state || before.role !== view.role || before.term !== view.term;
-      if (!isChanged) return;
-      // A real campaign begins with a new term, and a pre-vote does not.
-      if (before?.role !== view.role || before.term !== view.term)
-        this.#roles[member] = view.role === 'candidate' && view.term === (before?.term ?? 0) ? 'pre-candidate' : view.role;
-      tell(this.#describe(member, view), view.term === 0);
+      if (isChanged) tell(this.#describe(member, view), view.term === 0);
     } else if (event.kind === 'message') tell(`${nameOf(event.from)} → ${nameOf(event.to)}: ${event.description}`, true);
     else if (event.kind === 'invoke') {
       const request = `c${event.client + 1} at ${nameOf(event.machine ?? 0)}: ${event.text}`;
@@ -75,8 +69,7 @@ export class Cluster {
       tell(request, true);
     } else if (event.kind === 'complete') {
       const request = this.#requests.get(event.number) ?? '';
-      // The keys have names such as r1, which is also how the simulator abbreviates a revision.
-      tell(`${request} → ${event.outcome}: ${event.text.replace(/^r(\d+)/, 'revision $1:')}`, true);
+      tell(`${request} → ${event.outcome}: ${event.text}`, true);
       if (event.outcome !== 'answered') return;
       this.#uncheckedAtMs = event.atMs;
       const kind = /^\w+ at \w+: (put|get) (?!.*serializable)/.exec(request)?.[1] as 'put' | 'get' | undefined;
@@ -84,10 +77,9 @@ export class Cluster {
     } else if (event.kind === 'note' && event.source === 'check') this.#uncheckedAtMs = event.atMs;
   }
 
-  #describe(member: number, { state, term, last, onDisk, commit }: MemberView): string {
+  #describe(member: number, { state, role, term, last, onDisk, commit }: MemberView): string {
     if (state !== 'up' && state !== 'paused') return `${nameOf(member)} is ${state}`;
-    const role = `${state === 'paused' ? 'a paused ' : ''}${this.#roles[member]}`;
-    return `${nameOf(member)} is ${role} in term ${term} (last entry ${last}, on disk ${onDisk}, committed ${commit})`;
+    return `${nameOf(member)} is ${state === 'paused' ? 'a paused ' : ''}${role} in term ${term} (last entry ${last}, on disk ${onDisk}, committed ${commit})`;
   }
 
   #tell(atMs: number, text: string, isRoutine: boolean): void {
@@ -121,7 +113,7 @@ export class Cluster {
       event.kind === 'complete' && event.outcome === 'answered' && access.test(this.#requests.get(event.number) ?? '');
     this.#failedAtMs = this.#events.findLast(isAnswer)?.atMs ?? atMs;
     this.#story.endWith(new RegExp(`${access.source}.*→ answered`), 6);
-    throw new Broken(`${violation}. In a response, "${key}=0.1@7" means that the key ${key} held "0.1", which was written at revision 7.`);
+    throw new Broken(`${violation}. In a response, "rev" is the revision of the store, which grows with each write.`);
   }
 
   async #until(isDone: () => boolean, problem: string): Promise<void> {

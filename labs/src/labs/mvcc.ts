@@ -49,7 +49,7 @@ is equal to any operand, and an unknown operator is always satisfied.`,
     },
     task: `
 Some transactions return other results than etcd would, although they leave the right data behind.
-In the steps, "r5" is the revision of a response, and "a=v1@3" a value that was written at revision 3.`,
+In the steps, each result begins with the revision of the response, as in "rev 5".`,
     hints: [
       'Look at the order of the operations in the branch that ran. What should the last one see?',
       'All writes of a transaction get the next revision. At which revision do its reads run?',

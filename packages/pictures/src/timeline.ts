@@ -8,7 +8,7 @@ import { picture, type Shape, shape } from './shape.ts';
 export interface StateInterval {
   readonly fromMs: number;
   readonly toMs: number;
-  readonly state: 'leader' | 'follower' | 'candidate' | 'learner' | 'paused' | 'none';
+  readonly state: 'leader' | 'follower' | 'pre-candidate' | 'candidate' | 'learner' | 'paused' | 'none';
 }
 
 /** Log entries are drawn thick, votes dashed and heartbeats faint. */
@@ -22,6 +22,8 @@ export interface Stroke {
   readonly arrivesMs: number;
   /** When the message was lost. */
   readonly lostMs?: number | undefined;
+  /** The row that a lost message did not reach. Its cross is drawn just before that row, which is `to` by default. */
+  readonly lostBefore?: number | undefined;
   readonly kind: StrokeKind;
   readonly isChosen?: boolean;
 }
@@ -81,13 +83,20 @@ export function timeline(data: Timeline, width: number, label: string): Shape {
   );
 }
 
+/** A lost message ends between two rows, because a cross on a row would seem to be about that member. */
+function endOf({ from, to, arrivesMs, lostMs, lostBefore = to }: Stroke): { readonly ms: number; readonly y: number } {
+  if (lostMs === undefined) return { ms: arrivesMs, y: timelineRowY(to) };
+  return { ms: lostMs, y: timelineRowY(lostBefore - Math.sign(to - from) / 2) };
+}
+
 /** Returns the stroke nearest to a point, if one is within 7 pixels. */
 export function strokeAt({ fromMs, toMs, strokes }: Timeline, width: number, atX: number, atY: number): Stroke | undefined {
   const x = (ms: number): number => ((ms - fromMs) / (toMs - fromMs)) * width;
   let [nearest, minDistance]: [Stroke | undefined, number] = [undefined, 7];
   for (const stroke of strokes) {
     const [startX, startY] = [x(stroke.atMs), timelineRowY(stroke.from)];
-    const [dx, dy] = [x(stroke.arrivesMs) - startX, timelineRowY(stroke.to) - startY];
+    const end = endOf(stroke);
+    const [dx, dy] = [x(end.ms) - startX, end.y - startY];
     const fraction = Math.min(1, Math.max(0, ((atX - startX) * dx + (atY - startY) * dy) / (dx * dx + dy * dy)));
     const distance = Math.hypot(startX + fraction * dx - atX, startY + fraction * dy - atY);
     if (distance < minDistance) [nearest, minDistance] = [stroke, distance];
@@ -135,6 +144,7 @@ function cut(x: number, height: number, text: string, line: number, isFault: boo
 const LINES: Readonly<Record<StateInterval['state'], Readonly<Record<string, string | number>>>> = {
   leader: { stroke: 'var(--ink)', 'stroke-width': 6 },
   follower: { stroke: 'var(--ink)', 'stroke-width': 1.5 },
+  'pre-candidate': { stroke: 'var(--ink)', 'stroke-width': 1.5, 'stroke-dasharray': '7 4' },
   candidate: { stroke: 'var(--ink)', 'stroke-width': 4, 'stroke-dasharray': '7 4' },
   learner: { stroke: 'var(--quiet)', 'stroke-width': 1.5 },
   paused: { stroke: 'var(--warning)', 'stroke-width': 2, 'stroke-dasharray': '1 5' },
@@ -168,10 +178,11 @@ function strokesOf(strokes: readonly Stroke[], nowMs: number, x: (ms: number) =>
   const paths = new Map<string, string[]>();
   const add = (name: string, d: string): void => void (paths.get(name)?.push(d) ?? paths.set(name, [d]));
   for (const stroke of strokes) {
-    const { from, to, atMs, arrivesMs, lostMs, kind, isChosen } = stroke;
-    const endMs = Math.min(nowMs, arrivesMs, lostMs ?? Infinity);
-    const fraction = arrivesMs > atMs ? (endMs - atMs) / (arrivesMs - atMs) : 1;
-    const [startY, wholeY] = [timelineRowY(from), timelineRowY(to) - timelineRowY(from)];
+    const { from, atMs, arrivesMs, lostMs, kind, isChosen } = stroke;
+    const end = endOf(stroke);
+    const endMs = Math.min(nowMs, end.ms);
+    const fraction = end.ms > atMs ? (endMs - atMs) / (end.ms - atMs) : 1;
+    const [startY, wholeY] = [timelineRowY(from), end.y - timelineRowY(from)];
     const [endX, endY] = [x(endMs), startY + fraction * wholeY];
     const line = `M${x(atMs).toFixed(1)} ${startY}L${endX.toFixed(1)} ${endY.toFixed(1)}`;
     add(kind, line);

@@ -12,7 +12,7 @@ const MAX_MESSAGES = 200_000;
 const MAX_TRANSIT_MS = 3000;
 /** An upper bound on the duration of an operation, since clients time out. */
 const MAX_OPERATION_MS = 11_000;
-/** The transit time assumed for a message that is dropped when sent. The loss is drawn halfway. */
+/** The transit time assumed for a message that is dropped when sent. It is lost after half of that time. */
 const TYPICAL_TRANSIT_MS = 12;
 
 export interface Timestamped<T> {
@@ -23,7 +23,9 @@ export interface Timestamped<T> {
 export interface RecordedMessage extends Stroke {
   readonly number: number;
   readonly description: string;
+  readonly isProbe: boolean;
   lostMs: number | undefined;
+  lostBefore: number | undefined;
 }
 
 interface Operation {
@@ -177,16 +179,16 @@ export class Recording {
   #add(event: RecordingEvent): void {
     switch (event.kind) {
       case 'message': {
-        const { number, from, to, atMs, arrivesMs = atMs + TYPICAL_TRANSIT_MS, category, description } = event;
+        const { number, from, to, atMs, arrivesMs = atMs + TYPICAL_TRANSIT_MS, category, description, isProbe = false, lostBefore } = event;
         const lostMs = event.arrivesMs === undefined ? atMs + TYPICAL_TRANSIT_MS / 2 : undefined;
-        const sent: RecordedMessage = { number, from, to, atMs, arrivesMs, lostMs, kind: category, description };
+        const sent: RecordedMessage = { number, from, to, atMs, arrivesMs, lostMs, lostBefore, kind: category, description, isProbe };
         this.#messages.push(sent);
         this.#messagesByNumber.set(number, sent);
         return;
       }
       case 'lost': {
         const sent = this.#messagesByNumber.get(event.number);
-        if (sent) sent.lostMs = event.atMs;
+        if (sent) [sent.lostMs, sent.lostBefore] = [event.atMs, event.lostBefore];
         return;
       }
       case 'member': {

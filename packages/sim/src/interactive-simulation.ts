@@ -11,7 +11,7 @@ import { Client } from './workload/client.ts';
 import { WatchAllClient } from './workload/watch-all-client.ts';
 import { LeaseExpiryClient, type LeaseExpiryOptions } from './workload/lease-expiry-client.ts';
 import { isReadOnly } from './workload/operations.ts';
-import { type RegisterProfile, registerActions } from './workload/scripts.ts';
+import { PLAIN_KEYS, type RegisterProfile, registerActions } from './workload/scripts.ts';
 import { Nemesis } from './world/nemesis.ts';
 import { worldOf } from './world/plan-world.ts';
 import { OBSERVE_INTERVAL_MS, type World } from './world/world.ts';
@@ -50,8 +50,9 @@ export class InteractiveSimulation {
     this.#nemesis = new Nemesis(this.#world, plan);
     for (const machine of this.#world.machines) machine.start();
     const random = seededRandom(plan.seed);
+    let values = 0;
     for (const [index, profile] of clients.entries())
-      void new Client(index, this.#world, this.#history).run(registerActions(seededRandom(random.uint32()), index, profile));
+      void new Client(index, this.#world, this.#history).run(registerActions(seededRandom(random.uint32()), () => ++values, profile));
     if (guest) void new LeaseExpiryClient(this.#world, new Client(clients.length, this.#world, this.#history)).run(guest);
     if (isWatched) void new WatchAllClient(this.#world, clients.length + (guest ? 1 : 0), record).run([]);
     this.#recorder.capture();
@@ -84,7 +85,7 @@ export class InteractiveSimulation {
   }
 
   check(): CheckResult {
-    this.#world.catchViolation(() => checkRegisters(this.#history.operations));
+    this.#world.catchViolation(() => checkRegisters(this.#history.operations, (key) => PLAIN_KEYS.includes(key)));
     const answered = this.#history.operations.filter(({ outcome }) => outcome?.kind === 'answered');
     const reads = answered.filter(({ operation }) => isReadOnly(operation)).length;
     return { violation: this.#world.violation?.message, writes: answered.length - reads, reads };

@@ -63,7 +63,7 @@ export async function shrinkPlan(failing: Plan, checker: CheckerName, options: S
  * Tries to remove the whole list, then halves, quarters and so on down to single items. A removal is kept if `accept`
  * reports that the run still fails.
  */
-async function shrinkList<T>(items: readonly T[], accept: (remaining: readonly T[]) => Promise<boolean>): Promise<void> {
+export async function shrinkList<T>(items: readonly T[], accept: (remaining: readonly T[]) => Promise<boolean>): Promise<void> {
   let remaining = items;
   if (remaining.length > 0 && (await accept([]))) return;
   for (let size = Math.ceil(remaining.length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {

@@ -51,7 +51,7 @@ function Content(props: AppProps): ComponentChild {
 
 function layoutOf({ width, isNarrow }: AppProps): { readonly cells: number; readonly timelineWidth: number } {
   const cells = isNarrow ? 12 : 9;
-  return { cells, timelineWidth: Math.max(200, isNarrow ? width : width - 150 - tailWidth(cells) - 2 * 20) };
+  return { cells, timelineWidth: Math.max(200, isNarrow ? width : width - 180 - tailWidth(cells) - 2 * 20) };
 }
 
 function Simulation(props: AppProps): ComponentChild {

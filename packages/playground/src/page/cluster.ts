@@ -38,7 +38,7 @@ const nameOf = (member: number): string => `n${member + 1}`;
 
 function roleOf(view: MemberView | undefined): Role {
   if (view?.state !== 'up') return 'silent';
-  return view.role;
+  return view.role === 'pre-candidate' ? 'candidate' : view.role;
 }
 
 const STATE_LABELS: Readonly<Record<MemberView['state'], string>> = {
@@ -125,7 +125,14 @@ const MARKED_SOURCES: readonly string[] = ['fault', 'guest', 'watcher'];
 /** In a window at least this wide, heartbeats and minor messages are hidden to keep the timeline readable. */
 const CROWDED_MS = 5000;
 
-function timelineAt({ recording, atMs, windowMs, selectedMessage, isNarrow }: ClusterProps): Timeline {
+/** Probes are left out, because they are no part of Raft, and would look like the heartbeats of a leader. */
+export function timelineAt({
+  recording,
+  atMs,
+  windowMs,
+  selectedMessage,
+  isNarrow,
+}: Moment & Pick<ClusterProps, 'selectedMessage' | 'isNarrow'>): Timeline {
   const [fromMs, toMs] = [atMs - windowMs, atMs];
   const isVisible = ({ atMs: ms }: { readonly atMs: number }): boolean => ms >= fromMs && ms <= toMs;
   return {
@@ -136,7 +143,7 @@ function timelineAt({ recording, atMs, windowMs, selectedMessage, isNarrow }: Cl
     clients: recording.clients,
     strokes: recording
       .messages(fromMs, toMs)
-      .filter(({ kind }) => windowMs < CROWDED_MS || (kind !== 'heartbeat' && kind !== 'other'))
+      .filter(({ kind, isProbe }) => !isProbe && (windowMs < CROWDED_MS || (kind !== 'heartbeat' && kind !== 'other')))
       .map((sent) => (sent.number === selectedMessage ? { ...sent, isChosen: true } : sent)),
     bars: recording.bars(fromMs, toMs),
     cuts: [

@@ -7,7 +7,7 @@ export function Legend(): ComponentChild {
   const kinds: readonly (readonly [StrokeKind, string])[] = [
     ['entries', 'log entries'],
     ['vote', 'votes'],
-    ['heartbeat', 'heartbeats and probes'],
+    ['heartbeat', 'heartbeats'],
     ['snapshot', 'snapshots and handshakes'],
     ['other', 'other requests and responses'],
   ];

@@ -8,7 +8,7 @@ export const election: Lesson = {
   description:
     'Three members have just started, and there is no leader. The first member whose election timeout expires starts an election. Click a message in the timeline to inspect it.',
   answer:
-    'Each member draws its election timeout at random, and n3’s expires first. It has the votes before the others time out. (Its first round of messages is a pre-vote, which asks whether it would win and changes no state. Chapter 12 of the course explains why.)',
+    'Each member draws its election timeout at random, and n3’s expires first. It has the votes before the others time out. (Its first round of messages is a pre-vote: as a pre-candidate, it asks whether it would win, and starts no term. Chapter 12 of the course explains why.)',
   scene: { setting: { seed: 5, members: 3 }, faults: [] },
   fromMs: 975,
   speed: 0.02,

@@ -36,7 +36,7 @@ const scripts: Readonly<Record<string, Script>> = {
       await runner.until(() => runner.leader >= 0);
       await runner.advanceBy(500);
       runner.inject({ kind: 'kill', machine: runner.leader, downMs: forMs });
-      await runner.until(() => [0, 1, 2, 3].some((member) => runner.view(member)?.role === 'candidate'));
+      await runner.until(() => [0, 1, 2, 3].some((member) => runner.view(member)?.role === 'pre-candidate'));
       return runner.nowMs - 150;
     },
   },

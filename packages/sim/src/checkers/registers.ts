@@ -37,10 +37,13 @@ export const registerModel: SequentialModel<string, RegisterOperation> = {
  * Throws a Violation if any register's history is not linearizable. Returns the number of keys, and how many of them
  * were undecided.
  */
-export function checkRegisters(operations: readonly HistoryEntry[]): { readonly keys: number; readonly undecided: number } {
+export function checkRegisters(
+  operations: readonly HistoryEntry[],
+  isRegister: (key: string) => boolean = (key) => key.startsWith('r'),
+): { readonly keys: number; readonly undecided: number } {
   const byKey = new Map<string, TimedOperation<RegisterOperation>[]>();
   for (const entry of operations) {
-    const key = keyOf(entry);
+    const key = keyOf(entry, isRegister);
     const timed = key === undefined ? undefined : timedOf(entry);
     if (key === undefined || timed === undefined) continue;
     const list = byKey.get(key) ?? [];
@@ -58,10 +61,11 @@ export function checkRegisters(operations: readonly HistoryEntry[]): { readonly 
 }
 
 /** Returns the register key that an operation accesses, or undefined unless it accesses exactly one register. */
-function keyOf({ operation }: HistoryEntry): string | undefined {
+function keyOf({ operation }: HistoryEntry, isRegister: (key: string) => boolean): string | undefined {
   const steps = operation.kind === 'step' ? [operation.step] : [...operation.success, ...operation.failure];
   const [first] = steps;
-  return first?.key.startsWith('r') === true &&
+  return first !== undefined &&
+    isRegister(first.key) &&
     steps.every(({ key, ...step }) => key === first.key && !('end' in step && step.end !== undefined))
     ? first.key
     : undefined;

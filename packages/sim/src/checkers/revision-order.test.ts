@@ -125,7 +125,7 @@ describe('revision order checker', () => {
       kind: 'answered',
       answer: { revision: 2, succeeded: true, steps: [{ kind: 'range', keys: [], count: 0, more: false }] },
     };
-    await assert.rejects(store.check(), /get r0 returned r2 ∅, expected r2 r0=a@2/);
+    await assert.rejects(store.check(), /get r0 returned rev 2, not found, expected rev 2, r0 = a \(written at rev 2\)/);
   });
 });
 

@@ -7,7 +7,7 @@ export type MessageCategory = 'entries' | 'vote' | 'heartbeat' | 'snapshot' | 'o
 export interface MemberView {
   /** `not-joined`: the machine has not been added to the cluster yet. `retired`: it will never run a member again. */
   readonly state: 'not-joined' | 'down' | 'starting' | 'up' | 'paused' | 'retired';
-  readonly role: 'leader' | 'follower' | 'candidate' | 'learner';
+  readonly role: 'leader' | 'follower' | 'pre-candidate' | 'candidate' | 'learner';
   readonly term: number;
   readonly last: number;
   readonly onDisk: number;
@@ -45,9 +45,13 @@ export type RecordingEvent =
       readonly arrivesMs: number | undefined;
       readonly category: MessageCategory;
       readonly description: string;
+      /** Whether it only tests the link, as members without a leader do. */
+      readonly isProbe?: boolean;
+      /** If it is dropped, the first machine from the sender toward the receiver to which the sender's link is cut. */
+      readonly lostBefore?: number;
     }
   /** A message was in flight when its link was cut. */
-  | { readonly kind: 'lost'; readonly atMs: number; readonly number: number }
+  | { readonly kind: 'lost'; readonly atMs: number; readonly number: number; readonly lostBefore?: number }
   | { readonly kind: 'member'; readonly atMs: number; readonly member: number; readonly view: MemberView }
   | {
       readonly kind: 'invoke';

@@ -67,9 +67,7 @@ const EMPTY_VIEW: MemberView = {
 };
 
 function roleOf({ member: { raft } }: Running): MemberView['role'] {
-  if (raft.role !== 'leader' && raft.role !== 'follower') return 'candidate';
-  const isVoter = raft.role === 'leader' || raft.configuration.voters.includes(raft.id);
-  return isVoter ? raft.role : 'learner';
+  return raft.role === 'follower' && !raft.configuration.voters.includes(raft.id) ? 'learner' : raft.role;
 }
 
 /** Returns `previous` itself if nothing has changed, so that views can be compared by identity. */

@@ -36,7 +36,7 @@ export class Recorder {
     };
     world.network.observer = {
       sent: (delivery) => sink(this.#message(delivery)),
-      lost: (number) => sink({ kind: 'lost', atMs: this.#nowMs, number }),
+      lost: (number, from, to) => sink({ kind: 'lost', atMs: this.#nowMs, number, lostBefore: this.#firstCutOff(from, to) }),
     };
   }
 
@@ -97,13 +97,27 @@ export class Recorder {
     return isProbe;
   }
 
+  /** Machines are drawn in the order of their numbers, so this is where a partition lies in a picture. */
+  #firstCutOff(from: number, to: number): number {
+    let machine = from;
+    while (machine !== to && !this.#world.network.isCut(from, machine)) machine += Math.sign(to - from);
+    return machine;
+  }
+
   #message({ messages, ...delivery }: Delivery): RecordingEvent {
     for (const message of messages) if (message.kind === 'append-entries') this.#rememberTerms(delivery.to, message.entries);
     const probes = new Set(messages.filter((message) => this.#isProbe(message, delivery.from)));
     const categories = messages.map((message) => (probes.has(message) ? 'heartbeat' : categoryOf(message)));
     const category = CATEGORY_PRIORITY.find((each) => categories.includes(each)) ?? 'snapshot';
     const description = messages.map((message) => (probes.has(message) ? describeProbe(message) : describeMessage(message))).join('; ');
-    return { kind: 'message', ...delivery, category, description: description === '' ? 'snapshot or handshake' : description };
+    return {
+      kind: 'message',
+      ...delivery,
+      category,
+      description: description === '' ? 'snapshot or handshake' : description,
+      ...(probes.size > 0 && probes.size === messages.length && { isProbe: true }),
+      ...(delivery.arrivesMs === undefined && { lostBefore: this.#firstCutOff(delivery.from, delivery.to) }),
+    };
   }
 }
 

@@ -136,7 +136,9 @@ const withoutFiller = (value: string): string => value.replaceAll(/·+|«[^»]*�
 
 export function describeOperation(operation: Operation): string {
   if (operation.kind === 'step') return `${describeStep(operation.step)}${operation.serializable ? ' (serializable)' : ''}`;
-  const guards = operation.guards.map(({ key, value }) => `${key} = ${withoutFiller(value ?? '∅')}`).join(' ∧ ');
+  const guards = operation.guards
+    .map(({ key, value }) => (value === undefined ? `${key} is absent` : `${key} = ${withoutFiller(value)}`))
+    .join(' and ');
   return `if ${guards === '' ? 'true' : guards}: ${operation.success.map(describeStep).join('; ')} else: ${operation.failure.map(describeStep).join('; ')}`;
 }
 
@@ -150,7 +152,8 @@ export function describeResult(result: OperationResult): string {
   const steps = result.steps.map((step) => {
     if (step.kind === 'put') return step.previous ? `was ${withoutFiller(step.previous.value)}` : 'ok';
     if (step.kind === 'delete') return `deleted ${step.deleted}`;
-    return step.keys.length === 0 ? '∅' : step.keys.map((k) => `${k.key}=${withoutFiller(k.value)}@${k.modified}`).join(' ');
+    const keys = step.keys.map(({ key, value, modified }) => `${key} = ${withoutFiller(value)} (written at rev ${modified})`);
+    return keys.length === 0 ? 'not found' : keys.join(', ');
   });
-  return `r${result.revision}${result.succeeded ? '' : ' (guards failed)'} ${steps.join('; ')}`;
+  return `rev ${result.revision}${result.succeeded ? '' : ' (guards failed)'}, ${steps.join('; ')}`;
 }

@@ -49,7 +49,9 @@ function drawScript(random: Random, client: number, profile: Profile, durationMs
   for (let atMs = 0; atMs < durationMs;) {
     const thinkMs = 2 * profile.thinkMs * random.float();
     atMs += thinkMs;
-    const operation = random.chance(0.5) ? drawRegister(random, profile, value) : drawRows(random, profile, value);
+    const operation = random.chance(0.5)
+      ? drawRegister(random, `r${random.below(profile.registers)}`, value)
+      : drawRows(random, profile, value);
     const timeoutMs = random.chance(0.1) ? random.between(20, 1000) : 10_000;
     script.push({ thinkMs, operation, moves: random.chance(profile.moves), timeoutMs });
   }
@@ -66,22 +68,27 @@ export interface RegisterProfile {
   readonly asks: number;
 }
 
-/** Generates puts, gets, compare-and-swaps and deletes on three registers. */
+/** The registers of an interactive simulation. People read its operations, so the names are plain. */
+export const PLAIN_KEYS: readonly string[] = ['a', 'b', 'c'];
+
+/**
+ * Generates puts, gets, compare-and-swaps and deletes on `PLAIN_KEYS`. The values are v1, v2 and so on. `nextNumber`
+ * numbers them, and all clients must share it, because the checker needs unique values.
+ */
 export function* registerActions(
   random: Random,
-  client: number,
+  nextNumber: () => number,
   { thinkMs, timeoutMs, valueBytes, asks }: RegisterProfile,
 ): Iterable<ScriptAction> {
-  const profile: Profile = { registers: 3, rows: 0, thinkMs, moves: 0.1, padding: valueBytes };
   for (let sequence = 1; sequence <= asks; sequence++) {
     const waitMs = 2 * thinkMs * random.float();
-    const operation = drawRegister(random, profile, () => `${client}.${sequence}`.padEnd(valueBytes / 2, FILLER));
-    yield { thinkMs: waitMs, operation, moves: random.chance(profile.moves), timeoutMs };
+    const key = PLAIN_KEYS[random.below(PLAIN_KEYS.length)] as string;
+    const operation = drawRegister(random, key, () => `v${nextNumber()}`.padEnd(valueBytes / 2, FILLER));
+    yield { thinkMs: waitMs, operation, moves: random.chance(0.1), timeoutMs };
   }
 }
 
-function drawRegister(random: Random, { registers }: Profile, value: () => string): Operation {
-  const key = `r${random.below(registers)}`;
+function drawRegister(random: Random, key: string, value: () => string): Operation {
   const get: Step = { kind: 'range', key, end: undefined, limit: 0 };
   const put: Step = { kind: 'put', key, value: value(), wantsPrevious: random.chance(0.5) };
   const roll = random.float();

@@ -36,7 +36,7 @@ export interface Delivery {
 export interface NetworkObserver {
   sent(delivery: Delivery): void;
   /** Called when a delivery is dropped because its link was cut or reset while it was in flight. */
-  lost(number: number): void;
+  lost(number: number, from: number, to: number): void;
 }
 
 interface Link {
@@ -64,6 +64,8 @@ export interface NetworkOptions {
   readonly sockets: MemoryNetwork;
   readonly hostOf: (machine: number) => string;
 }
+
+const keyOf = (from: number, to: number): number => from * 1000 + to;
 
 export class Network {
   readonly sockets: MemoryNetwork;
@@ -109,7 +111,7 @@ export class Network {
     const { epoch } = link;
     const arrive = (isDuplicate: boolean) => (): void => {
       if (link.cuts === 0 && link.epoch === epoch) deliver(isDuplicate);
-      else if (!isDuplicate) this.observer?.lost(number);
+      else if (!isDuplicate) this.observer?.lost(number, from, to);
     };
     this.#time.timers.after(arrivalMs - now, arrive(false));
     if (!this.#random.chance(duplication)) return true;
@@ -141,7 +143,7 @@ export class Network {
   }
 
   isCut(from: number, to: number): boolean {
-    return this.#link(from, to).cuts > 0;
+    return (this.#links.get(keyOf(from, to))?.cuts ?? 0) > 0;
   }
 
   slow(from: number, to: number, byMs: number): void {
@@ -171,7 +173,7 @@ export class Network {
   }
 
   #link(from: number, to: number): Link {
-    const key = from * 1000 + to;
+    const key = keyOf(from, to);
     let link = this.#links.get(key);
     if (!link)
       this.#links.set(key, (link = { from, to, cuts: 0, healCount: 0, extraDelayMs: 0, cloggedUntilMs: 0, lastArrivalMs: 0, epoch: 0 }));
