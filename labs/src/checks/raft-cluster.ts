@@ -1,9 +1,11 @@
 // Runs whole clusters of the Raft core, of every size up to five, without the server around it. A checker watches the
 // safety properties throughout, and each step of a script must complete in time.
 import { defined, seededRandom } from '@distrokv/base';
+import type { Message, Ready } from '@distrokv/raft';
 import { runChaos } from '../../../packages/raft/dist/test-support/chaos.js';
 import { Violation } from '../../../packages/raft/dist/test-support/checker.js';
 import { Cluster, ELECTION_TICKS, type TestNode } from '../../../packages/raft/dist/test-support/cluster.js';
+import { describeMessage } from '../../../packages/sim/dist/world/describe-message.js';
 import { Broken, type Property, type Story, check, range } from './property.ts';
 
 const PATIENCE_TICKS = 30 * ELECTION_TICKS;
@@ -13,6 +15,28 @@ const MAX_SIZE = 5;
 const SPARES = 2;
 
 const sizeOf = (seed: number): number => 1 + ((seed + 1) % MAX_SIZE);
+
+/** The summary of a failure ends with this many steps, whether or not they are routine. */
+const LAST_STEPS = 10;
+
+const describeEntries = (entries: Ready['entries']): string =>
+  entries.length === 1 ? `entry ${entries[0]?.index}` : `entries ${entries[0]?.index} to ${entries.at(-1)?.index}`;
+
+function tellMessage(story: Story, message: Message): void {
+  story.tell(`${message.from} → ${message.to}: ${describeMessage(message).replace(/ t(\d+)/, ' in term $1')}`, true);
+}
+
+function tellReady(story: Story, { id }: TestNode, { softState, entries, committed }: Ready): void {
+  if (softState !== undefined) story.tell(`member ${id} is ${softState.role} in term ${softState.term}`);
+  if (entries.length > 0) story.tell(`member ${id} starts to write ${describeEntries(entries)} to its disk`, true);
+  if (committed.length > 0) story.tell(`member ${id} hands out ${describeEntries(committed)} to be applied`, true);
+}
+
+function describeMember({ id, raft, applied }: TestNode): string {
+  if (raft === undefined) return `member ${id} is down`;
+  const { role, term, lastIndex, commit } = raft.status();
+  return `member ${id} is ${role} in term ${term} (last entry ${lastIndex}, committed ${commit}, applied ${applied})`;
+}
 
 class Script {
   readonly #cluster: Cluster;
@@ -28,19 +52,15 @@ class Script {
       spares: SPARES,
       random: seededRandom(seed),
       limits: { maxAppendBytes: 8, maxInflightAppends: 2, maxApplyBytes: 8 },
-      onDeliver: ({ from, to, kind, term }) => story.tell(`${from} → ${to}: ${kind} in term ${term}`, true),
-      onReady: ({ id }, { softState }) => {
+      onDeliver: (message) => tellMessage(story, message),
+      onReady: (node, ready) => {
         check(readies++ < MAX_READIES, 'the members keep producing work, although no time passes');
-        if (softState !== undefined) story.tell(`member ${id} is ${softState.role} in term ${softState.term}`);
+        tellReady(story, node, ready);
       },
     });
     this.#voters = this.#cluster.nodes.slice(0, size);
     story.tell(`a cluster of ${size} starts`);
-    story.state = () =>
-      this.#voters.map(({ id, raft, applied }) => {
-        const { role, term, lastIndex, commit } = raft?.status() ?? {};
-        return `member ${id} is ${raft ? `${role} in term ${term} (last entry ${lastIndex}, committed ${commit}, applied ${applied})` : 'down'}`;
-      });
+    story.state = () => this.#voters.map(describeMember);
   }
 
   #until(problem: string, isDone: () => boolean): void {
@@ -118,10 +138,11 @@ class Script {
 }
 
 /** The checker's complaint says everything, so it is reported without a stack. */
-function judged(work: () => unknown): void {
+function judged(story: Story, work: () => unknown): void {
   try {
     work();
   } catch (error) {
+    story.endWith(/./, LAST_STEPS);
     throw error instanceof Violation ? new Broken(error.message) : error;
   }
 }
@@ -131,7 +152,7 @@ export const clusters: readonly Property[] = [
     claim: `clusters of 1 to ${MAX_SIZE} keep committing through elections, restarts, snapshots and a change of members`,
     seeds: MAX_SIZE,
     run: (seed, story) =>
-      judged(() => {
+      judged(story, () => {
         const script = new Script(seed, story);
         script.stayIdle();
         script.replaceLeader(false);
@@ -145,7 +166,22 @@ export const clusters: readonly Property[] = [
     seeds: MAX_SIZE,
     run(seed, story) {
       story.tell(`a cluster of ${sizeOf(seed)} suffers lost, repeated and reordered messages, partitions and crashes`);
-      judged(() => runChaos(seed, sizeOf(seed), 600 * sizeOf(seed)));
+      judged(story, () =>
+        runChaos(seed, sizeOf(seed), 600 * sizeOf(seed), {
+          onStart({ nodes }) {
+            story.tell(
+              `members ${nodes
+                .slice(sizeOf(seed))
+                .map(({ id }) => id)
+                .join(' and ')} are spares, which may be added later`,
+            );
+            story.state = () => nodes.map(describeMember);
+          },
+          onStep: (text, isRoutine) => story.tell(text, isRoutine),
+          onDeliver: (message) => tellMessage(story, message),
+          onReady: (node, ready) => tellReady(story, node, ready),
+        }),
+      );
     },
   },
 ];

@@ -145,6 +145,13 @@ export const logCheck: readonly Property[] = [
     { log: [1], prev: [1, 2], terms: [5], expected: { log: [1], response: 'rejection' } },
   ),
   appends(
+    'an append without entries gets the same check',
+    { log: [1, 2], prev: [2, 2], terms: [], leaderCommit: 2, expected: { commit: 2, response: 'success up to 2' } },
+    { log: [1, 2], prev: [2, 3], terms: [], leaderCommit: 2, expected: { commit: 0, response: 'rejection' } },
+    { log: [1], prev: [3, 2], terms: [], expected: { response: 'rejection' } },
+    { log: [1, 2], prev: [2, 3], terms: [], leaderCommit: 2, needsNoAnswer: true, expected: { commit: 0 } },
+  ),
+  appends(
     'the response vouches for the entries that are known to match, and for no others',
     { log: [1, 2, 2, 2], prev: [1, 1], terms: [2], expected: { response: 'success up to 2' } },
     { log: [1], prev: [1, 1], terms: [5], leaderCommit: 2, expected: { response: 'success up to 2' } },

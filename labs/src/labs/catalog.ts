@@ -9,6 +9,7 @@ import { mvccLabs } from './mvcc.ts';
 import { pickerLabs } from './picker.ts';
 import { productionLabs } from './production.ts';
 import { commitLabs, electionLabs, readLabs, replicationLabs } from './raft.ts';
+import { serverLabs } from './server.ts';
 import { simulationLabs } from './simulation.ts';
 
 export interface Chapter {
@@ -27,6 +28,7 @@ export const CHAPTERS: readonly Chapter[] = [
   { path: 'docs/course/08-grpc.md', labs: grpcLabs },
   { path: 'docs/course/09-mvcc.md', labs: mvccLabs },
   { path: 'docs/course/10-simulation.md', labs: simulationLabs },
+  { path: 'docs/course/11-server.md', labs: serverLabs },
   { path: 'docs/course/12-production.md', labs: productionLabs },
 ];
 

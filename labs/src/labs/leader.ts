@@ -34,21 +34,24 @@ follower, the leader hopes that it has the whole log, and knows nothing.`,
     file: 'packages/raft/src/leader.ts',
     functions: ['Leader.#sendAppend'],
     task: `
-Send the follower one append, which continues its log at progress.next. this.#member has id, term,
-log, limits and outbox, and outbox.send takes:
+Send the follower one append that continues its log at progress.next, passes its log check if the
+logs match, and tells it what is committed. Its Progress must learn what was sent.
 
-  { kind: 'append-entries', from, to, term, prevLogIndex, prevLogTerm, entries, leaderCommit,
-    needsNoAnswer }
+If the log no longer has what that takes, the follower needs a snapshot instead. A snapshot is
+expensive, so a follower that is not active gets none, and is paused.
 
-- It carries what log.entriesFrom(index, limits.maxAppendBytes) returns, or no entries unless
-  progress.canSendEntries. leaderCommit is log.commit.
-- It needs an answer exactly if it has entries or progress.needsResponse.
-- progress.sent(lastIndex, dataBytes(entries), commit) must learn of it. lastIndex is where the
-  follower's log is known to match if it accepts the append.
+These are your tools. id, term, log, limits and outbox are in this.#member.
 
-log.termAt(index) is undefined for an entry that has been discarded. If no append can be built,
-the follower needs a snapshot: call progress.becomeSnapshot() and outbox.requestSnapshot(to). That
-is expensive, so call progress.pause() instead unless this.#isActive(progress.lastContactTick).`,
+  outbox.send({ kind: 'append-entries', from, to, term, prevLogIndex, prevLogTerm, entries,
+                leaderCommit, needsNoAnswer })
+  log.commit, log.termAt(index)     termAt is undefined for an entry that has been discarded
+  log.entriesFrom(index, limits.maxAppendBytes)
+  progress.canSendEntries           if false, the append must be empty
+  progress.needsResponse            if false, an empty append needs no answer; all others do
+  progress.sent(lastIndex, dataBytes(entries), commit)
+                                    lastIndex is how far the logs match if it is accepted
+  progress.becomeSnapshot(), outbox.requestSnapshot(to)
+  progress.pause(), this.#isActive(progress.lastContactTick)`,
     hints: [
       'The log check is about the entry before the first one that is sent. Its term can be 0.',
       'An append may hold fewer entries than the follower lacks, so log.lastIndex is not what was sent.',
@@ -87,19 +90,24 @@ and out of order. One that is below this.#match changes nothing. After any other
     task: `
 Handle the response to an append, and return undefined.
 
-If response.success, the follower has the entries up to matchIndex. progress.accepted(index) records
-that, and this.#maybeCommit() draws the conclusion. A successor, this.#transfer?.to, may have caught
-up: this.#maybeSendTimeoutNow() is for its acknowledgments only.
+A success acknowledges the entries up to matchIndex, which may commit some of them.
 
-Otherwise matchIndex is the prevLogIndex that was rejected. Ignore a late or repeated rejection, for
-which progress.isCurrentRejection(matchIndex) is false. Only a new member rejects index 0. It needs
-progress.becomeSnapshot() and this.#member.outbox.requestSnapshot(from).
+In a rejection, matchIndex is the prevLogIndex that was rejected. Its hint says that the logs do not
+match beyond conflictIndex, and that the follower has no term above response.conflictTerm up to
+there. The next probe must test the highest index at which the logs can still match, which
+#findProbeIndex computes. They do match at progress.match, whatever the hint says, and they may
+match at any index before log.firstIndex. Only a new member rejects index 0, and needs a snapshot.
 
-Any other rejection has a hint: the logs do not match beyond conflictIndex, and up to there the
-follower has no term above response.conflictTerm. Pass progress.rejected the next prevLogIndex,
-which #findProbeIndex computes. It is the highest index at which the logs can still match. They do
-match at progress.match, whatever the hint says. log.termAt(index) knows the leader's terms from
-log.firstIndex - 1 on. Take that index, and any before it, for a possible match.`,
+These are your tools:
+
+  progress.accepted(index), this.#maybeCommit()
+  progress.isCurrentRejection(index)
+                                    false for a late or repeated one, which must change nothing
+  progress.rejected(index)          takes the prevLogIndex of the next probe
+  log.termAt(index)                 knows the leader's terms from log.firstIndex - 1 on
+  progress.becomeSnapshot(), this.#member.outbox.requestSnapshot(from)
+  this.#maybeSendTimeoutNow()       must follow each acknowledgment from the successor,
+                                    this.#transfer?.to, and no other response`,
     hints: [
       "Going back one entry per rejection is correct but slow. Which of the leader's entries does the hint rule out?",
       "Walk back from conflictIndex for as long as the leader's term there is too high, and mind both lower limits.",
@@ -131,31 +139,5 @@ next entry is not on the disk yet, the batch comes from this.#takeAhead(maxBytes
       'The budget can end a batch early, so #applyingIndex does not always reach the commit index.',
     ],
     properties: async () => (await import('../checks/apply.ts')).apply,
-  },
-  {
-    kind: 'write',
-    name: 'respond',
-    title: 'Respond to the clients of an applied entry',
-    file: 'packages/server/src/consensus/replica/proposals.ts',
-    functions: ['Proposals.settle', 'Proposals.termApplied'],
-    from: 'for (const [i, waiter]',
-    task: `
-A proposal is a batch of commands from this member's clients, and becomes one log entry.
-
-settle is called when that entry has been applied. Each of removed.waiters must get the outcome at
-the same position of results, through resolve(result), or reject(error) if it is an Error. If
-this.#isWindowFull, later proposals have been waiting for this one.
-
-termApplied is called when the first entry of a term has been applied. No client may then wait for
-a proposal that can never be applied, and no proposal may be applied twice. this.#pending.values()
-has the unapplied ones. Each can appear only in an entry of its term, which is undefined while it
-is not submitted. this.#setTerm(pending, undefined) makes it so again.
-
-this.submitPending() submits the proposals that are not submitted, as far as it can.`,
-    hints: [
-      'Terms never decrease along the log. Which entries can still follow the one that was just applied?',
-      'The member may already be in a later term than the entry that it has applied.',
-    ],
-    properties: async () => (await import('../checks/respond.ts')).respond,
   },
 ];

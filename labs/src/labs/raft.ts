@@ -30,14 +30,24 @@ same term, the longer one is.`,
     file: 'packages/raft/src/election.ts',
     functions: ['handleRequestVote'],
     task: `
-The candidate request.from asks for a vote in the member's current term. Always respond, with
-sendVoteResponse(member, request.from, granted).
+The candidate request.from asks for a vote in the member's current term. Decide, and respond. Grant
+the vote unless one of these forbids it:
 
-- A member votes for at most one candidate per term. member.vote is its vote, or undefined, and
-  member.voteFor(id) records one. A candidate asks again if a response is lost.
-- A member that already knows the leader of this term grants no new vote.
-- The candidate must satisfy member.log.isUpToDate(request.lastLogTerm, request.lastLogIndex).
-- A member that grants a vote gives the candidate time to win, with member.resetElectionTimer().`,
+- A term must never have two leaders, and a leader that is already known needs no rival.
+- The winner must have every committed entry.
+
+A response can be lost, and the candidate then asks again. A candidate that gets the vote needs time
+to win, and one that cannot win must not be able to delay the others.
+
+These are your tools:
+
+  leader                            the leader of this term, or undefined if none is known
+  member.vote, member.voteFor(id)   its vote in this term, or undefined; and how to record one
+  member.log.isUpToDate(term, index)
+                                    compares a last entry with its own; the candidate's is in
+                                    request.lastLogTerm and request.lastLogIndex
+  member.resetElectionTimer()
+  sendVoteResponse(member, to, granted)`,
     hints: [
       'A member may vote in two cases: it has voted for this very candidate, or it has no vote and no leader.',
       'A refusal must change nothing. If it reset the timer, a candidate that cannot win would keep\nthe others from campaigning.',
@@ -78,6 +88,7 @@ export const replicationLabs: readonly Lab[] = [
     from: 'const localTerm',
     task: `
 The leader sends entries, along with the index and term of the entry before them in its own log.
+The list of entries can be empty.
 
 The follower takes the entries only if it has that entry too. Otherwise it rejects the message, and
 changes nothing. An entry that it has discarded was committed, so that one counts as a match.

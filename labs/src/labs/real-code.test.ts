@@ -12,8 +12,12 @@ for (const lab of LABS)
     const properties = await lab.properties();
     assert.ok(properties.length > 0);
     for (const property of properties.filter((each) => !passed.has(each))) {
-      for (const { given, run } of casesOf(property))
-        await assert.doesNotReject(async () => run(new Story()), `${property.claim}: ${given}`);
+      for (const { given, seed, run } of casesOf(property)) {
+        const story = new Story();
+        await assert.doesNotReject(async () => run(story), `${property.claim}: ${given}`);
+        // An example describes its input, whereas a seed says nothing to the reader.
+        assert.ok(seed === undefined || story.steps.length > 0, `${property.claim}: ${given} reports no steps`);
+      }
       passed.add(property);
     }
   });

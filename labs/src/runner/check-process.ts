@@ -67,7 +67,7 @@ const workerData: WatchdogData = { casesStarted, caseLimitMs: request.caseLimitM
 new Worker(new URL('./watchdog.js', import.meta.url), { workerData }).unref();
 
 const subject = [...LABS, STORE].find(({ name }) => name === request.lab);
-const all = (await subject?.properties()) ?? [];
+const all = ((await subject?.properties()) ?? []).filter(({ claim }) => claim === (request.claim ?? claim));
 const properties = all.filter(
   (each) => (request.seed === undefined || 'seeds' in each) && (each.isCluster ? !request.skipsClusters : !request.isClusterOnly),
 );

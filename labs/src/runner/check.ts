@@ -26,7 +26,7 @@ export type CheckResult =
   { readonly kind: 'invalid'; readonly problem: string } | { readonly kind: 'checked'; readonly verdicts: readonly Verdict[] };
 
 export interface CheckOptions extends Partial<
-  Pick<Request, 'seed' | 'isClusterOnly' | 'skipsClusters' | 'stopsAtFailure' | 'caseLimitMs'>
+  Pick<Request, 'seed' | 'claim' | 'isClusterOnly' | 'skipsClusters' | 'stopsAtFailure' | 'caseLimitMs'>
 > {
   /** Returns the name of a file in messages. */
   readonly showPath?: (path: string) => string;
@@ -50,9 +50,9 @@ export async function checkLab(lab: Lab, sources: Sources, options: CheckOptions
 
 /** Checks the properties of the lab with this name, with `files` in place of the real modules. */
 export async function checkFiles(lab: string, files: readonly CompiledFile[], options: CheckOptions): Promise<CheckResult> {
-  const { seed, isClusterOnly = false, skipsClusters = false, stopsAtFailure = false, caseLimitMs = CASE_LIMIT_MS } = options;
+  const { seed, claim, isClusterOnly = false, skipsClusters = false, stopsAtFailure = false, caseLimitMs = CASE_LIMIT_MS } = options;
   const modules = Object.fromEntries(files.map(({ url, code }) => [url, code]));
-  const { events, stderr } = await runProcess({ lab, modules, seed, isClusterOnly, skipsClusters, stopsAtFailure, caseLimitMs });
+  const { events, stderr } = await runProcess({ lab, modules, seed, claim, isClusterOnly, skipsClusters, stopsAtFailure, caseLimitMs });
 
   const claims = events.find((event) => event.kind === 'loaded')?.claims;
   if (claims === undefined) return { kind: 'invalid', problem: `The code cannot be loaded: ${causeOfDeath(events, stderr)}` };
@@ -61,11 +61,11 @@ export async function checkFiles(lab: string, files: readonly CompiledFile[], op
     const last = events.findLast((event) => event.kind === 'case');
     failures.push({ given: last?.given ?? 'nothing', seed: last?.seed, problem: causeOfDeath(events, stderr), isFatal: true });
   }
-  const verdicts = claims.map((claim, i): Verdict => {
+  const verdicts = claims.map((each, i): Verdict => {
     const failure = failures[i];
-    if (failure === undefined) return { claim, outcome: i < failures.length ? 'pass' : 'skip' };
+    if (failure === undefined) return { claim: each, outcome: i < failures.length ? 'pass' : 'skip' };
     const places = (failure.stack ?? '').split('\n').flatMap((frame) => files.flatMap((file) => file.locate(frame) ?? []));
-    return { claim, outcome: 'fail', failure: { ...failure, thrownAt: places[0] } };
+    return { claim: each, outcome: 'fail', failure: { ...failure, thrownAt: places[0] } };
   });
   return { kind: 'checked', verdicts };
 }

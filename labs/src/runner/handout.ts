@@ -17,8 +17,8 @@ export function realSources(lab: Lab): Sources {
 export function handoutOf(lab: Lab): Sources {
   const sources = lab.kind === 'bug' ? patched(realSources(lab), lab.bug) : realSources(lab);
   return mapFiles(sources, (file) => {
-    const hidden = laterFunctions(lab, file.path).map(({ name, subjectOf }) =>
-      bodyEdit(file, name, [`// Hidden, because it is the subject of the lab "${subjectOf}". The check runs the real code here.`, HIDDEN]),
+    const hidden = laterFunctions(lab, file.path).map((name) =>
+      bodyEdit(file, name, ['// Hidden, because it is the subject of a later lab. The check runs the real code here.', HIDDEN]),
     );
     if (lab.kind === 'bug') return hidden;
     const task = lab.task.trim().split('\n');
@@ -39,7 +39,7 @@ export function handoutOf(lab: Lab): Sources {
 export function withHiddenCode(lab: Lab, sources: Sources): Sources {
   return mapFiles(sources, (file) => {
     const real = new SourceFile(file.path, readSource(file.path));
-    return laterFunctions(lab, file.path).flatMap(({ name }) => {
+    return laterFunctions(lab, file.path).flatMap((name) => {
       const body = file.find(name)?.body;
       const placeholder = body && file.text.slice(body.start, body.end);
       if (body === undefined || !placeholder?.includes(HIDDEN)) return [];
@@ -79,10 +79,13 @@ function mapFiles(sources: Sources, editsOf: (file: SourceFile) => readonly Edit
   return new Map([...sources].map(([path, text]) => [path, applyEdits(text, editsOf(new SourceFile(path, text)))]));
 }
 
-function laterFunctions(lab: Lab, path: string): { readonly name: string; readonly subjectOf: string }[] {
-  return LABS.slice(LABS.indexOf(lab) + 1).flatMap((later) =>
-    later.kind === 'write' && later.file === path ? later.functions.map((name) => ({ name, subjectOf: later.name })) : [],
-  );
+/** A "find the bug" lab shows the functions of later bugs, because the reader may have to search them. */
+function laterFunctions(lab: Lab, path: string): string[] {
+  const names = LABS.slice(LABS.indexOf(lab) + 1).flatMap((later) => {
+    if (later.kind === 'write') return later.file === path ? later.functions : [];
+    return lab.kind === 'write' && later.bug.file === path && !lab.functions.includes(later.bug.function) ? later.bug.function : [];
+  });
+  return [...new Set(names)];
 }
 
 /** Returns the real code of a lab's subject, as text for the terminal. */

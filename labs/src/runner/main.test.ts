@@ -9,9 +9,10 @@ import { defined } from '@distrokv/base';
 import type { RecordingFile } from '@distrokv/sim';
 import { LABS } from '../labs/catalog.ts';
 import type { Lab } from '../labs/lab.ts';
+import { wrongAnswersOf } from '../test-support/wrong-answers.ts';
 import { checkLab } from './check.ts';
 import { handoutOf, withHiddenCode } from './handout.ts';
-import { tableOf } from './report.ts';
+import { describeFailure, failuresOf, tableOf } from './report.ts';
 
 const UNWRITTEN = /throw new Error\('\S+ is not written yet'\);/;
 const BITWISE_CRC = `let state = ~seed;
@@ -84,11 +85,20 @@ test('a failed cluster run has the same report every time, and a recording that 
   const report = lab('two-leaders', '--seed', '1');
   assert.match(report, /Problem: raft: [^]*--playground --seed 1/);
   assert.match(report, /n\d is pre-candidate in term 1 [^]*n\d is leader in term 2 /);
-  assert.match(report, /answered: revision \d+: r\d=/);
+  assert.match(report, /answered: rev \d+, [abc] = v\d+ /);
   assert.equal(lab('two-leaders', '--seed', '1'), report);
   const file = JSON.parse(readFileSync(join(directory, 'two-leaders/recording.json'), 'utf8')) as RecordingFile;
   const complaint = file.run?.events.find((event) => event.kind === 'note' && event.source === 'check');
   assert.equal(file.lab?.failedAtMs, defined(complaint, 'the note of the checker').atMs);
+});
+
+test('a failure under random faults comes with the steps that led to it, and the state of the members', async () => {
+  const lab = labNamed('apply');
+  const { sources } = defined(wrongAnswersOf(lab)[0], 'a wrong answer');
+  const result = await checkLab(lab, sources, { seed: 1 });
+  const failed = failuresOf(result.kind === 'checked' ? result.verdicts : []).find(({ claim }) => claim.includes('random faults'));
+  const report = describeFailure(defined(failed, 'the failure'), true);
+  assert.match(report, /\d → \d: append-entries in term \d[^]*hands out entr[^]*The state at that moment:\n {2}member 1 is /);
 });
 
 for (const [what, code, problem] of [
@@ -110,6 +120,11 @@ test('an endless loop is explained even if an earlier property has failed', asyn
   const sources = new Map([...handoutOf(lab)].map(([path, text]) => [path, text.replace(UNWRITTEN, 'while (start > 0); return 1;')]));
   const result = await checkLab(lab, sources, { caseLimitMs: 500 });
   assert.match(result.kind === 'checked' ? tableOf(result.verdicts) : '', /^FAIL .*\nFAIL .*\n +.*a loop that never ends\nskip /);
+});
+
+test('a handout hides the correct code of a later bug, and does not name that lab', () => {
+  const [handout = ''] = handoutOf(labNamed('heartbeat')).values();
+  assert.doesNotMatch(handout, /match < log\.commit|hasLease|wrong-commit|stale-read/);
 });
 
 test("a handout hides the subject of a later lab, which is put back without moving the reader's lines", () => {

@@ -9,6 +9,7 @@ import type { Plugin } from 'rolldown';
 import { ROOT } from '../repository.ts';
 import type { CompiledFile } from './compile.ts';
 import { UsageError } from './errors.ts';
+import { shown } from './workspace.ts';
 
 type Entries = Readonly<Record<string, string>>;
 
@@ -35,15 +36,29 @@ function replacing(files: readonly CompiledFile[]): Plugin {
   };
 }
 
+/** Returns the command that runs the program from the root of the repository. */
+export function commandOf(program: string): string {
+  const path = shown(program).replaceAll('\\', '/');
+  return `node ${/^[\w./:-]+$/.test(path) ? path : `"${path}"`}`;
+}
+
+/** The program's messages suggest commands, such as the one that restarts a member. `npx distrokv` would run the real code. */
+function namingItself(program: string): Plugin {
+  // These escapes are valid in every kind of string literal.
+  const command = commandOf(program).replace(/[^\w ./-]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
+  return { name: 'lab-program', renderChunk: (code) => ({ code: code.replaceAll('npx distrokv', command), map: null }) };
+}
+
 /** Returns the path of the executable. Worker threads get the reader's code too, since they share the bundle. */
 export async function buildProgram(files: readonly CompiledFile[], directory: string): Promise<string> {
   const [{ cliEntries, workerEntries }, scripts] = [await load('package/entry-points'), await load('package/bundle')];
+  const program = join(directory, 'bin/distrokv.mjs');
   rmSync(join(directory, 'dist'), { recursive: true, force: true });
   mkdirSync(directory, { recursive: true });
-  await scripts.bundle(ROOT, join(directory, 'dist'), { ...cliEntries, ...workerEntries }, [replacing(files)]);
+  await scripts.bundle(ROOT, join(directory, 'dist'), { ...cliEntries, ...workerEntries }, [replacing(files), namingItself(program)]);
   cpSync(join(ROOT, 'bin'), join(directory, 'bin'), { recursive: true });
   writeFileSync(join(directory, 'package.json'), '{ "private": true, "type": "module" }\n');
-  return join(directory, 'bin/distrokv.mjs');
+  return program;
 }
 
 /** Serves the playground on localhost until the process ends, and returns its URL. Port 0 is any free one. */

@@ -4,10 +4,11 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { LABS, STORE } from '../labs/catalog.ts';
 import { ROOT } from '../repository.ts';
+import { describeBlame, labsAtFault } from './blame.ts';
 import { checkFiles, checkLab, hasPassed } from './check.ts';
 import { openRecording, recordingFileOf } from './recording.ts';
 import { commandFor, describeFailure, failuresOf, tableOf } from './report.ts';
-import { buildProgram, servePlayground } from './store-build.ts';
+import { buildProgram, commandOf, servePlayground } from './store-build.ts';
 import { type Answer, type Store, assemble, describeStore } from './store.ts';
 import { STORE_DIRECTORY, Workspace, leaveIn, shown } from './workspace.ts';
 
@@ -43,8 +44,8 @@ async function solvedLabs(): Promise<Answer[] | undefined> {
 }
 
 /** Returns the exit status. */
-async function simulate({ files }: Store, { action, seed, port }: StoreCommand): Promise<number> {
-  const result = await checkFiles(STORE.name, files, { seed, isClusterOnly: action === 'playground', stopsAtFailure: true });
+async function simulate(answers: readonly Answer[], { files, lines }: Store, { action, seed, port }: StoreCommand): Promise<number> {
+  const result = await checkFiles(STORE.name, files, { seed, stopsAtFailure: true });
   if (result.kind === 'invalid') {
     print(result.problem);
     return 1;
@@ -61,6 +62,13 @@ async function simulate({ files }: Store, { action, seed, port }: StoreCommand):
   print(`${describeFailure(failed, false)}\n\nEvery step:          ${trace}`);
   if (recording !== undefined && action === 'playground') return openRecording(recording, port);
   if (recording !== undefined) print(`Watch the cluster:   ${commandFor(STORE, `--playground --seed ${failure?.seed}`)}`);
+  if (action === 'playground') {
+    print('The playground shows only runs of whole members, and this check is not one. Its steps are in the file above.');
+    return 1;
+  }
+  print('\nRepeating this run with fewer of your labs, to find the one at fault.');
+  const included = answers.filter(({ lab }) => lines.has(lab));
+  print(describeBlame(await labsAtFault(included, failed.claim, failed.failure.seed)));
   return 1;
 }
 
@@ -69,7 +77,7 @@ async function serve({ files }: Store, { port, basePort }: StoreCommand): Promis
   const program = await buildProgram(files, STORE_DIRECTORY);
   // By default the port is any free one, so that the playground with the real code can run beside this one.
   const url = await servePlayground(files, STORE_DIRECTORY, Number(port ?? 0));
-  print(`\nYour program:    ${shown(program)} (run it with node, in place of "npx distrokv")`);
+  print(`\nYour program:    ${commandOf(program)}`);
   print(`Your playground: ${url}\n`);
   const args = [
     'cluster',
@@ -95,6 +103,6 @@ export async function runStore(command: StoreCommand): Promise<number> {
     print(`Your labs do not compile together: ${error}`);
     return 1;
   }
-  const status = await simulate(store, command);
+  const status = await simulate(answers, store, command);
   return status === 0 && command.action === 'run' ? serve(store, command) : status;
 }

@@ -129,8 +129,11 @@ test('a wrong answer is noticed, whether it passes its lab or was written after 
   const { lab, write } = reader(t);
   write('count-votes', 'election.ts', countVotes(`if (${IS_SERVER}) return missing;`));
   assert.match(lab('count-votes'), /Passed\./);
+  write('checksum', 'checksum.ts', [], () => [...solved(labNamed('checksum')).values()].join());
+  assert.match(lab('checksum'), /Passed\./);
   const report = lab('store', '--seed', '1');
-  assert.match(report, /FAIL {2}whole members[^]*missing is not defined\nAt: [^]*store --playground --seed 1\nexit 1$/);
+  assert.match(report, /FAIL {2}whole members[^]*missing is not defined\nAt: [^]*store --playground --seed 1\n/);
+  assert.match(report, /\nThe lab at fault is count-votes: .*\nexit 1$/);
   const [, path = '', line] = /^At: +(.*):(\d+)$/m.exec(report) ?? [];
   assert.match(readFileSync(path, 'utf8').split('\n')[Number(line) - 1] ?? '', /return missing/);
 
@@ -175,6 +178,10 @@ async function runStoreOfReader(t: TestContext): Promise<void> {
 
     for (const line of ['node1 +\\| timed by', 'node2 +\\| timed by', 'node3 +\\| timed by', '\\| counted by'])
       await until(() => new RegExp(`${line} the reader`).test(output));
+
+    process.kill(Number(/node1 is (\d+)/.exec(output)?.[1]), 'SIGKILL');
+    await until(() => output.includes('Restart it with'));
+    assert.match(output, /Restart it with: node \S+\/store\/bin\/distrokv\.mjs server /);
 
     const worker = await fetch(`${/Your playground: (\S+)/.exec(output)?.[1]}worker.js`);
     assert.ok((await worker.text()).includes('timed by the reader'));

@@ -54,6 +54,7 @@ const WRONG_ANSWERS: Readonly<Record<string, Readonly<Record<string, Mistake>>>>
   'two-leaders': { 'needs one vote too many among an odd number': ['majority', 'Math.floor', 'Math.ceil'] },
   'log-check': {
     'ignores prevLogTerm': ['Follower.#stepAppend', 'localTerm !== prevLogTerm', 'localTerm === undefined'],
+    'skips the check for an append without entries': ['Follower.#stepAppend', '!compacted &&', 'entries.length > 0 && !compacted &&'],
     'takes its whole log for matching': ['Follower.#stepAppend', '(prevLogIndex + entries.length)', 'log.lastIndex'],
   },
   'log-repair': {

@@ -11,7 +11,7 @@ import type { Configuration } from '../configuration.ts';
 import type { Message } from '../messages.ts';
 import { isQuorum } from '../quorum.ts';
 import { Cluster, ELECTION_TICKS } from './cluster.ts';
-import type { TestNode, TestSnapshot } from './cluster.ts';
+import type { ClusterOptions, TestNode, TestSnapshot } from './cluster.ts';
 import { Violation } from './checker.ts';
 
 export interface ChaosReport {
@@ -22,6 +22,13 @@ export interface ChaosReport {
   /** The numbers of committed configurations and of installed snapshots. */
   readonly configurations: number;
   readonly snapshots: number;
+}
+
+/** Follows a run, to explain a failure. It does not change the run. */
+export interface ChaosObserver extends Pick<ClusterOptions, 'onDeliver' | 'onReady'> {
+  onStart(cluster: Cluster): void;
+  /** Called before each step. Routine steps are those that any run is full of, such as ticks and syncs. */
+  onStep(text: string, isRoutine: boolean): void;
 }
 
 /** The fault mix of a run. Each seed draws its own, so that rare combinations occur (swarm testing). */
@@ -94,12 +101,14 @@ class Chaos {
   readonly cluster: Cluster;
   readonly #random: Random;
   readonly #profile: FaultProfile;
+  readonly #observer: ChaosObserver | undefined;
   crashes = 0;
   reads = 0;
   snapshots = 0;
   readonly terms: Set<number> = new Set();
 
-  constructor(seed: number, size: number) {
+  constructor(seed: number, size: number, observer: ChaosObserver | undefined) {
+    this.#observer = observer;
     this.#random = seededRandom(seed);
     this.#profile = randomProfile(this.#random);
     this.cluster = new Cluster({
@@ -114,12 +123,15 @@ class Chaos {
         maxApplyBytes: 1 + this.#random.below(30),
         ...(seed % 2 === 0 && { applyAhead: { maxBytes: seed % 100, allows: ({ kind }) => kind !== 'config' } }),
       },
+      ...(observer?.onDeliver && { onDeliver: observer.onDeliver }),
       onReady: (node, ready) => {
+        observer?.onReady?.(node, ready);
         this.reads += ready.readStates.length;
         if (ready.softState?.role === 'leader') this.terms.add(ready.softState.term);
         if (node.raft === undefined) throw new Violation('a crashed member produced a Ready');
       },
     });
+    observer?.onStart(this.cluster);
   }
 
   run(events: number): void {
@@ -139,12 +151,12 @@ class Chaos {
       case 'partition':
         return this.#partition();
       case 'heal':
+        if (this.cluster.cut.size > 0) this.#observer?.onStep('the network heals', false);
         return this.cluster.cut.clear();
       case 'snapshot':
         return this.#snapshot();
       case 'restart':
-        if (node.raft === undefined) this.cluster.start(node);
-        return;
+        return this.#restart(node);
       default:
         if (node.raft === undefined) return;
         this.#actOn(node, action);
@@ -152,36 +164,53 @@ class Chaos {
     }
   }
 
+  #restart(node: TestNode): void {
+    if (node.raft !== undefined) return;
+    this.#observer?.onStep(`member ${node.id} restarts`, false);
+    this.cluster.start(node);
+  }
+
   #actOn(node: TestNode, action: Exclude<Action, 'deliver' | 'partition' | 'heal' | 'restart' | 'snapshot'>): void {
+    const observer = this.#observer;
     switch (action) {
       case 'tick':
+        observer?.onStep(`member ${node.id} ticks`, true);
         // The judgment of fitness adds messages and writes, which leave fewer steps for the rest.
         if (node.id === 1n) node.running.selfReport = { priority: 1, syncMs: 1, stallMs: 0, canLead: true };
         return node.running.tick();
       case 'sync':
-        if (node.ioDisk.pending > 0) this.cluster.sync(node, this.#random.between(1, node.ioDisk.pending));
-        return;
+        if (node.ioDisk.pending === 0) return;
+        observer?.onStep(`member ${node.id} completes a write to its disk`, true);
+        return this.cluster.sync(node, this.#random.between(1, node.ioDisk.pending));
       case 'apply':
-        if (node.toApply.length > 0) this.cluster.apply(node);
-        return;
+        if (node.toApply.length === 0) return;
+        observer?.onStep(`member ${node.id} has applied the entries up to ${node.toApply[0]}`, true);
+        return this.cluster.apply(node);
       case 'propose':
+        observer?.onStep(`a client sends commands to member ${node.id}`, true);
         this.cluster.propose(node, this.#random.between(1, 4));
         return;
       case 'read':
+        observer?.onStep(`a client reads from member ${node.id}`, true);
         this.cluster.read(node);
         return;
       case 'crash':
+        observer?.onStep(`FAULT: member ${node.id} loses power`, false);
         this.crashes++;
         return this.cluster.crash(node);
       case 'compact':
+        observer?.onStep(`member ${node.id} may discard entries that it has applied`, true);
         return this.cluster.compact(node, this.#random.below(10));
       case 'configure':
         return this.#configure(node);
       case 'campaign':
         return this.#campaign(node);
-      case 'transfer':
-        node.running.transferLeadership(BigInt(this.#random.between(1, this.cluster.nodes.length)) as MemberId);
+      case 'transfer': {
+        const to = BigInt(this.#random.between(1, this.cluster.nodes.length)) as MemberId;
+        observer?.onStep(`member ${node.id} is asked to make member ${to} the leader`, node.running.status().role !== 'leader');
+        node.running.transferLeadership(to);
         return;
+      }
     }
   }
 
@@ -199,7 +228,9 @@ class Chaos {
       return { id: Number(id), role: (['voter', 'voter', 'learner', 'joining', 'none'] as const)[this.#random.below(5)] };
     });
     const withRole = (wantedRole: string): number[] => roles.filter(({ role }) => role === wantedRole).map(({ id }) => id);
-    if (withRole('voter').length > 0) this.cluster.configure(proposer, withRole('voter'), withRole('learner'), withRole('joining'));
+    if (withRole('voter').length === 0) return;
+    this.#observer?.onStep(`member ${proposer.id} is asked to change the voters to ${withRole('voter').join(', ')}`, true);
+    this.cluster.configure(proposer, withRole('voter'), withRole('learner'), withRole('joining'));
   }
 
   #snapshot(): void {
@@ -209,9 +240,11 @@ class Chaos {
   }
 
   #deliverSnapshot(snapshot: TestSnapshot, lost: boolean): void {
-    const { incarnation } = this.cluster.node(snapshot.to);
+    const { from, to, index } = snapshot;
+    this.#observer?.onStep(`member ${from} sends member ${to} a snapshot up to entry ${index}${lost ? ', which is lost' : ''}`, false);
+    const { incarnation } = this.cluster.node(to);
     this.cluster.deliverSnapshot(snapshot, lost);
-    if (this.cluster.node(snapshot.to).incarnation > incarnation) this.snapshots++;
+    if (this.cluster.node(to).incarnation > incarnation) this.snapshots++;
   }
 
   /**
@@ -220,6 +253,7 @@ class Chaos {
    */
   #campaign(node: TestNode): void {
     const { id: to, leader: from, term } = node.running.status();
+    this.#observer?.onStep(`an early election is provoked at member ${to}`, true);
     if (from === undefined || from === to || this.#random.chance(0.3)) return node.running.campaign();
     // Every member is told that the leader is down, whether or not it is.
     if (term % 4 === 0) for (const { raft } of this.cluster.nodes) raft?.peerDown(from);
@@ -239,7 +273,8 @@ class Chaos {
     if (position < 0) return;
     const message = network[position] as Message;
     if (!this.#random.chance(this.#profile.duplication)) network.splice(position, 1);
-    if (this.cluster.isCut(message) || this.#random.chance(this.#profile.loss)) return;
+    if (this.cluster.isCut(message) || this.#random.chance(this.#profile.loss))
+      return this.#observer?.onStep(`${message.from} → ${message.to}: ${message.kind} is lost`, true);
     this.cluster.deliver(message);
     this.#maybeDrain(this.cluster.node(message.to));
   }
@@ -255,6 +290,10 @@ class Chaos {
         if (kind === 2 ? this.#random.chance(0.3) : left.has(from) !== left.has(to)) this.cluster.cut.add(`${from}>${to}`);
       }
     }
+    if (kind === 2)
+      this.#observer?.onStep(`FAULT: these links are now cut: ${[...this.cluster.cut].join(', ').replaceAll('>', ' → ')}`, false);
+    else if (left.size > 0 && left.size < ids.length)
+      this.#observer?.onStep(`FAULT: a partition cuts off {${[...left].join(', ')}} from the other members`, false);
   }
 
   /**
@@ -271,7 +310,12 @@ class Chaos {
     for (const message of network.filter(carriesConfiguration)) network.splice(network.indexOf(message), 1);
     this.cluster.cut.clear();
     for (const inside of working) for (const outside of others) this.cluster.cutLink(inside.id, outside.id);
+    this.#observer?.onStep(
+      `the faults end among {${working.map(({ id }) => id).join(', ')}}, which are a quorum and must make progress alone`,
+      false,
+    );
     this.#checkLiveness(working);
+    this.#observer?.onStep('all faults end', false);
     this.cluster.cut.clear();
     const { id, term } = this.#leaderOf(working)?.running.status() ?? {};
     const mayDisrupt = others.some(({ raft, disk }) => (raft?.status() ?? disk.hardState).term > (term ?? 0));
@@ -316,7 +360,7 @@ class Chaos {
   /** Checks that the members in `working`, which are fully connected, can elect a leader, commit and read. */
   #checkLiveness(working: readonly TestNode[]): void {
     const { cluster } = this;
-    for (const node of working) if (node.raft === undefined) cluster.start(node);
+    for (const node of working) this.#restart(node);
     cluster.settle();
     const leads = (): TestNode | undefined => this.#leaderOf(working);
     this.#waitFor('leader', () => leads() !== undefined);
@@ -350,8 +394,8 @@ class Chaos {
  * Runs `events` random events from a seed and then heals the cluster. Throws `Violation` or an assertion error on
  * failure.
  */
-export function runChaos(seed: number, size: number, events: number): ChaosReport {
-  const chaos = new Chaos(seed, size);
+export function runChaos(seed: number, size: number, events: number, observer?: ChaosObserver): ChaosReport {
+  const chaos = new Chaos(seed, size, observer);
   chaos.run(events);
   chaos.heal();
   const { committed } = chaos.cluster.checker;
