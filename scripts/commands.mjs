@@ -49,6 +49,10 @@ const commands = {
     description: 'draw the pictures of the course from runs of the code',
     action: (context, args) => runScript(context, 'labs/dist/pictures/main.js', args),
   },
+  'docs:screenshots': {
+    description: 'retake the screenshots in Chromium; `-- dashboard` or `-- playground` takes only those',
+    action: (context, args) => runScript(context, 'tests/dist/support/screenshots.js', args),
+  },
   build: { description: 'install dependencies and compile changed files', action: async () => {} },
   lint: { description: 'check formatting, lint rules and import rules', action: lint },
   format: {

@@ -39,8 +39,9 @@ export const varint: readonly Property[] = [
   {
     claim: 'the real decoder reads every number back',
     seeds: 200,
-    run(seed) {
+    run(seed, story) {
       const n = Math.floor(2 ** (53 * seededRandom(seed).float()));
+      story.tell(`the number ${n} is written, and read again`);
       const into = new Uint8Array(12);
       checkEqual('the decoded number', new VarintReader(into, 0, writeVarint(into, 0, n)).varint(), n);
     },
