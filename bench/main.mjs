@@ -21,14 +21,12 @@ const summaries = {
   kubernetes: 'pause of writes while a Helm release is resized, repaired, upgraded and restored',
   'memory-peak': 'peak memory under large values, ranges, deletes and catch-up',
   app: 'starts, listings and single calls of the TypeScript API, compared with SQLite and Redis',
-  'lone-request': 'system calls, thread hops, promises and allocations of one request, beside those of bare Node',
   reloads: 'failed requests and dead or repeated jobs while the example application is reloaded',
   'exactly-once': 'errors and the final count of increments while leaders or owners are killed',
-  'write-cost': 'CPU time per write of the TypeScript API, compared with another checkout',
-  'audit-log': 'CPU time per put and throughput, with and without the audit log',
   queue: 'jobs per second compared with BullMQ, and the cost of a job after a million others',
   mechanisms: 'CPU time saved by the row cache, cached counts and the HTTP fast path',
   engine: 'the storage engine, compared with LevelDB and LMDB',
+  manual: 'all benchmarks that the README and docs/performance.md show, on one commit',
   report: 'not a benchmark: updates the tables and the chart in the docs from the saved results',
 };
 

@@ -141,9 +141,6 @@ const COLUMNS = {
   failures: 'Failures',
 };
 
-/** The entries of a row are the intervals of one run, not repetitions. */
-export const isTimeSeries = true;
-
 export function format(rows) {
   const fields = Object.keys(COLUMNS);
   const summaries = {

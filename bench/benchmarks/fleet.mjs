@@ -8,7 +8,7 @@ import { serverTotals } from '../lib/procfs.mjs';
 import { formatFailures, formatNumber, formatPair, formatTable, logProgress, serverMedians } from '../lib/report.mjs';
 import { versionOf } from '../lib/results.mjs';
 import { canCutOff, groupOf, incidents } from './fleet/incidents.mjs';
-import { GRAY_PHASES, LARGE_STORE_PHASES, PHASES, SLOT_MS, affectedPercent } from './fleet/phases.mjs';
+import { DESCRIPTIONS, GRAY_PHASES, LARGE_STORE_PHASES, PHASES, SLOT_MS, affectedPercent } from './fleet/phases.mjs';
 import { preparations } from './fleet/preparations.mjs';
 
 /** Steady load before each phase, so that the previous one has settled. */
@@ -116,12 +116,10 @@ async function startRestartableCluster(command, cleanup) {
 const COSTS = [
   ['capacity', 'perSecond', 'Requests per second at capacity'],
   ['capacity', 'cpuUs', 'CPU time per request at capacity (µs)'],
-  ['steady', 'cpuUs', 'CPU time per request under steady load (µs)'],
-  ['first-minute', 'cpuUs', 'CPU time per request in the rest of the first minute (µs)'],
+  ['steady', 'cpuUs', 'CPU time per request after the burst (µs)'],
   ['settled', 'cpuUs', 'CPU time per request on the settled store (µs)'],
-  ['settled', 'diskGB', 'Disk space of the settled store (GB)'],
-  ['capacity', 'memoryMiB', 'Memory at capacity (MiB)'],
-  ['steady', 'memoryMiB', 'Memory under steady load (MiB)'],
+  ['settled', 'diskGB', 'Disk space of a settled member (GB)'],
+  ['capacity', 'memoryMiB', 'Memory of all members at capacity (MiB)'],
   ['stream', 'jobSeconds', 'Streaming all pods three times (s)'],
   ['relist', 'jobSeconds', 'Listing all pods three times (s)'],
   ['snapshot', 'jobSeconds', 'Saving a snapshot (s)'],
@@ -132,15 +130,15 @@ export function format(rows) {
   const cell = (phase, metric) => formatPair(serverMedians(rows[phase], metric));
   const latencies = Object.keys(PHASES)
     .filter((phase) => phase in rows)
-    .map((phase) => [`\`${phase}\``, cell(phase, 'p50'), cell(phase, 'p99'), cell(phase, 'max'), formatFailures(rows[phase])]);
+    .map((phase) => [DESCRIPTIONS[phase], cell(phase, 'p50'), cell(phase, 'p99'), formatFailures(rows[phase])]);
   const costs = COSTS.filter(([phase]) => phase in rows).map(([phase, metric, label]) => [label, cell(phase, metric)]);
   const gray = Object.entries(GRAY_PHASES)
     .filter(([phase]) => phase in rows)
-    .map(([phase, what]) => [`\`${phase}\``, what, formatPair(affectedPercent(rows[phase])), formatFailures(rows[phase])]);
+    .map(([phase, what]) => [what, formatPair(affectedPercent(rows[phase])), formatFailures(rows[phase])]);
   const tables = [
-    [['Phase', 'p50 (ms)', 'p99 (ms)', 'Longest request (ms)', 'Failures'], latencies],
+    [['Phase', 'Median (ms)', 'p99 (ms)', 'Failures'], latencies],
     [['Measurement', 'Result'], costs],
-    [['Phase', 'Gray failure', 'Failed or over 250 ms (%)', 'Failures'], gray],
+    [['Gray failure', 'Failed or over 250 ms (%)', 'Failures'], gray],
   ];
   return tables.flatMap(([head, lines]) => (lines.length > 0 ? formatTable(head, lines) : [])).join('\n\n');
 }

@@ -6,7 +6,7 @@ import { comparisonOptions, membersOption, startCluster } from '../lib/cluster.m
 import { freePort, loopbackUrl, startTcpProxy } from '../lib/network.mjs';
 import { command, integer, list, number } from '../lib/options.mjs';
 import { memoryMiB } from '../lib/procfs.mjs';
-import { formatNumber, formatTable, logProgress } from '../lib/report.mjs';
+import { MISSED_TARGET, formatNumber, formatPair, formatTable, logProgress } from '../lib/report.mjs';
 import { roundsByRow, versionOf } from '../lib/results.mjs';
 import { openChannel } from '../lib/rpc.mjs';
 import { median, sum } from '../lib/statistics.mjs';
@@ -18,18 +18,22 @@ const CONNECTED_MS = 6000;
 /** Time for the previous server to finish its background work. */
 const SETTLE_MS = 100;
 const MEMORY_ROW = 'peak-rss';
+const NAMES = BURSTS.map(({ name }) => name);
+/** These time out after a minute on etcd, so they compare nothing. The cause may lie in the benchmark. */
+const TIMING_OUT_ON_ETCD = ['locks', 'elections'];
 const SERVERS = ['distrokv', 'etcd', 'baseline'];
 
 export const description = `Each method's burst runs without authentication, as root, and as a tenant within its limits. Nothing is retried. Every
 round has a new cluster for each server, and a server skips the bursts whose methods it lacks.
 
-The exit code is 1 if a burst fails on DistroKV but not on etcd, or if, without a tenant's limits, it takes more than
+The exit code is ${MISSED_TARGET} if a burst fails on DistroKV but not on etcd, or if, without a tenant's limits, it takes more than
 ${ALLOWED_RATIO} times as long as on the faster of the other servers.`;
 
 export const options = {
   only: list(
     'bursts',
-    BURSTS.map(({ name }) => name),
+    NAMES,
+    NAMES.filter((name) => !TIMING_OUT_ON_ETCD.includes(name)),
   ),
   identities: list('who makes them', IDENTITIES),
   rounds: integer('rounds', 3),
@@ -48,7 +52,7 @@ export async function run(settings, results) {
     for (const [row, figures] of Object.entries(await measure(servers, settings, i))) results.add(row, figures);
   }
   const rows = Object.entries(roundsByRow(results.rows)).filter(([row]) => row !== MEMORY_ROW);
-  if (rows.some(([row, rounds]) => missesOf(row, rounds).length > 0)) process.exitCode = 1;
+  if (rows.some(([row, rounds]) => missesOf(row, rounds).length > 0)) process.exitCode = MISSED_TARGET;
 }
 
 /**
@@ -160,4 +164,22 @@ export function format({ [MEMORY_ROW]: memory, ...rows }) {
   const peaks = servers.map((server) => formatNumber(Math.max(...figuresOf(memory, server).map(({ peakMiB }) => peakMiB))));
   const table = formatTable(['Burst', 'Anonymous', 'Root', 'Tenant', 'Target'], lines);
   return `Milliseconds for ${servers.join(' / ')}. Peak RSS: ${peaks.join(' / ')} MiB.\n\n${table}`;
+}
+
+/** The manual shows the five bursts that are slowest beside etcd, each with the identity for which it is slowest. */
+export function summarize(rows) {
+  const ratio = ([ours, theirs]) => ours / theirs;
+  const bursts = BURSTS.flatMap(({ name, label }) => {
+    const times = IDENTITIES.map((identity) => ['distrokv', 'etcd'].map((server) => timeOf(rows[`${name} ${identity}`] ?? [], server)));
+    const [worst] = times.filter((pair) => Number.isFinite(ratio(pair))).sort((a, b) => ratio(b) - ratio(a));
+    return worst === undefined ? [] : [{ label, worst }];
+  }).sort((a, b) => ratio(b.worst) - ratio(a.worst));
+  const slower = bursts.filter(({ worst }) => ratio(worst) > ALLOWED_RATIO).length;
+  const failures = sum(Object.entries(rows).map(([row, rounds]) => (row === MEMORY_ROW ? 0 : failuresOf(rounds, 'distrokv'))));
+  const lines = bursts.slice(0, 5).map(({ label, worst }) => [label, formatPair(worst)]);
+  return [
+    `On DistroKV, ${failures} calls failed. Of the ${bursts.length} bursts that etcd serves too, ${slower} took over ${ALLOWED_RATIO} times as long as there\n` +
+      'for at least one kind of user. These were furthest behind:',
+    formatTable(['Burst', 'Time (ms)'], lines),
+  ].join('\n\n');
 }

@@ -16,6 +16,12 @@ const COMPARISONS = {
   bullmq: { sides: ['distrokv', 'bullmq'], title: 'DistroKV / BullMQ' },
   aged: { sides: ['aged', 'new'], title: 'Aged queue / new queue' },
 };
+const SCENARIOS = {
+  backlog: 'A backlog on a new server',
+  'backlog-warm': 'A backlog on a warmed-up server',
+  stream: 'Jobs that arrive meanwhile',
+  single: 'One job at a time',
+};
 /** The aged queue is filled and drained in waves of this many jobs. */
 const WAVE_JOBS = 100_000;
 /** The `single` scenario runs this fraction of `--jobs`, because each of its jobs waits for the disk twice. */
@@ -32,7 +38,7 @@ worker, and includes its start. "backlog-warm" is a backlog on a server that has
 
 export const options = {
   only: list('comparisons', Object.keys(COMPARISONS)),
-  scenarios: list('scenarios', ['backlog', 'backlog-warm', 'stream', 'single']),
+  scenarios: list('scenarios', Object.keys(SCENARIOS)),
   jobs: integer('jobs per measurement', 30_000, { min: 10 }),
   concurrency: integer("the worker's concurrency", 50),
   history: integer('jobs that the aged queue runs first', 1_000_000),
@@ -103,7 +109,7 @@ export function format(rows) {
     const cell = (rounds, metric) => formatPair(sides.map((side) => medianOf(rounds, (round) => round[side][metric])));
     const lines = Object.entries(rows)
       .filter(([row]) => row.startsWith(`${comparison} `))
-      .map(([row, rounds]) => [`\`${row.split(' ')[1]}\``, ...Object.keys(metrics).map((metric) => cell(rounds, metric))]);
+      .map(([row, rounds]) => [SCENARIOS[row.split(' ')[1]], ...Object.keys(metrics).map((metric) => cell(rounds, metric))]);
     return lines.length === 0 ? [] : [formatTable([title, ...Object.values(metrics)], lines)];
   });
   return tables.join('\n\n');

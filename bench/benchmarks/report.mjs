@@ -5,7 +5,8 @@ import { logProgress } from '../lib/report.mjs';
 import { readResults, roundsByRow } from '../lib/results.mjs';
 import { renderChart } from './fleet/chart.mjs';
 import { formatHeadline } from './fleet/headline.mjs';
-import { describeRuns, summarizeRun } from './report/runs.mjs';
+import { PARTS } from './manual.mjs';
+import { describeMachines, describeRuns, summarizeRun } from './report/runs.mjs';
 
 const PAGES = ['README.md', 'docs/performance.md'];
 const CHART = 'docs/pictures/fleet.svg';
@@ -37,7 +38,7 @@ export async function run({ check }) {
 
 async function fillBlocks(page, hasChart) {
   const contents = {};
-  for (const [, name] of page.matchAll(BLOCK)) contents[name] = name === 'headline' ? headline() : await tablesOf(name);
+  for (const [, name] of page.matchAll(BLOCK)) contents[name] = await ({ headline, machines }[name] ?? tablesOf)(name);
   if (hasChart) contents.fleet?.unshift(CHART_IMAGE);
   return page.replace(BLOCK, (_, name) => {
     const paragraphs = contents[name].map((paragraph) => `\n${paragraph}\n`).join('');
@@ -49,8 +50,13 @@ async function fillBlocks(page, hasChart) {
 async function tablesOf(name) {
   const rows = readResults(name);
   if (Object.keys(rows).length === 0) return [];
-  const { format, isTimeSeries } = await import(`./${name}.mjs`);
-  return [format(roundsByRow(rows)), describeRuns(rows, { isTimeSeries })];
+  const { format, summarize = format } = await import(`./${name}.mjs`);
+  return [summarize(roundsByRow(rows)), describeRuns(rows)];
+}
+
+function machines() {
+  const runs = Object.keys(PARTS).flatMap((name) => Object.values(readResults(name)).map(({ run: each }) => each));
+  return runs.length === 0 ? [] : [describeMachines(runs)];
 }
 
 function headline() {

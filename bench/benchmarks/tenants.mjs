@@ -7,7 +7,7 @@ import { distrokvOption, startCluster } from '../lib/cluster.mjs';
 import { command, list, number } from '../lib/options.mjs';
 import { startDialog, temporaryDirectory } from '../lib/processes.mjs';
 import { memoryMiB, resetPeakMemory } from '../lib/procfs.mjs';
-import { continueOnFailure, formatNumber, formatTable, logProgress } from '../lib/report.mjs';
+import { MISSED_TARGET, continueOnFailure, formatNumber, formatTable, logProgress } from '../lib/report.mjs';
 import { roundsByRow } from '../lib/results.mjs';
 import { readMetric } from '../lib/rpc.mjs';
 import { median, sum } from '../lib/statistics.mjs';
@@ -25,7 +25,7 @@ export const description = `Three members run with authentication and the audit 
 rate on all members: first alone, and then beside each careless tenant in turn, which loads the leader from another
 process. A round takes about seven minutes.
 
-The exit code is 1 unless the quiet tenant has no failure, the p99 latency of each of its operations is at most
+The exit code is ${MISSED_TARGET} unless the quiet tenant has no failure, the p99 latency of each of its operations is at most
 ${MAX_P99_MS} ms, and every member stays within its memory limit.`;
 
 export const options = {
@@ -45,7 +45,7 @@ export const options = {
 
 export async function run(settings, results) {
   for (let round = 0; round < settings.rounds; round++) await runRound(settings, results);
-  if (Object.values(roundsByRow(results.rows)).some((rounds) => missesOf(combined(rounds)).length > 0)) process.exitCode = 1;
+  if (Object.values(roundsByRow(results.rows)).some((rounds) => missesOf(combined(rounds)).length > 0)) process.exitCode ||= MISSED_TARGET;
 }
 
 async function runRound(settings, results) {
@@ -177,4 +177,20 @@ export function format(rows) {
     'Target',
   ];
   return formatTable(header, lines);
+}
+
+/** The manual shows the five tenants that slow the quiet one down most. */
+export function summarize(rows) {
+  const rounds = Object.entries(rows).map(([kind, each]) => ({ label: kinds[kind].label, ...combined(each) }));
+  const worstMs = (round) => round.beside.p99[worstOperation(round)];
+  const lines = rounds
+    .toSorted((a, b) => worstMs(b) - worstMs(a))
+    .slice(0, 5)
+    .map((round) => [round.label, worstOperation(round), round.alone.p99[worstOperation(round)], worstMs(round)]);
+  const missing = (requirement) => rounds.filter((round) => missesOf(round).includes(requirement)).length;
+  return [
+    `Of ${rounds.length} careless tenants, ${missing('failures')} made a call of the quiet one fail, ${missing('memory')} took a member over its memory limit,\n` +
+      `and ${missing('latency')} raised the p99 latency of one of its operations above ${MAX_P99_MS} ms. These slowed it down most:`,
+    formatTable(['The careless tenant', 'Slowest quiet operation', 'Its p99 alone (ms)', 'Beside the tenant (ms)'], lines),
+  ].join('\n\n');
 }

@@ -4,7 +4,7 @@ import { buildGoClient, loadDataset, runWorkload } from '../lib/go-client.mjs';
 import { integer, list, number, string } from '../lib/options.mjs';
 import { continueOnFailure, formatFailures, formatNumber, formatPair, formatTable, logProgress, serverMedians } from '../lib/report.mjs';
 import { versionOf } from '../lib/results.mjs';
-import { workloads } from './workloads/catalog.mjs';
+import { descriptions, workloads } from './workloads/catalog.mjs';
 
 export const description = `Measures typical workloads through etcd's Go client, with one request in flight per caller. Every round starts each
 server on an empty data directory and loads the workload's data set. The results are medians over the rounds. CPU time
@@ -33,16 +33,15 @@ export async function run(settings, results) {
 export function format(rows) {
   const metrics = {
     perSecond: 'Operations/s',
-    p50: 'p50 (ms)',
     p99: 'p99 (ms)',
-    cpuUs: 'CPU per op (µs)',
-    writtenBytes: 'Disk bytes per op',
+    cpuUs: 'CPU per operation (µs)',
+    writtenBytes: 'Bytes written per operation',
   };
   const cells = (rounds) => [...Object.keys(metrics).map((metric) => formatPair(serverMedians(rounds, metric))), formatFailures(rounds)];
   const names = Object.keys(workloads).filter((name) => name in rows);
   return formatTable(
     ['Workload', ...Object.values(metrics), 'Failures'],
-    names.map((name) => [`\`${name}\``, ...cells(rows[name])]),
+    names.map((name) => [descriptions[name], ...cells(rows[name])]),
   );
 }
 

@@ -2,6 +2,9 @@
 import os from 'node:os';
 import { median, medianOf, sum } from './statistics.mjs';
 
+/** The exit code of a benchmark that has measured everything, but missed a target. */
+export const MISSED_TARGET = 3;
+
 export function logProgress(line) {
   console.error(line);
 }

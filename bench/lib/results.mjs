@@ -31,6 +31,8 @@ export function readResults(name) {
   return rows;
 }
 
+export const removeResults = (name) => fs.rmSync(fileOf(name), { force: true });
+
 /** Maps the name of each row to its rounds, which is what a benchmark's `format` takes. */
 export const roundsByRow = (rows) => Object.fromEntries(Object.entries(rows).map(([row, { rounds }]) => [row, rounds]));
 
@@ -81,7 +83,7 @@ export function commitOf(checkout) {
   try {
     return { commit: git('rev-parse', '--short=8', 'HEAD'), isDirty: git('status', '--porcelain', '--', ...SOURCES) !== '' };
   } catch (error) {
-    throw new UsageError(`--save records the commit, so ${checkout} must be a Git checkout: ${error.message.trim()}`);
+    throw new UsageError(`saved results record their commit, so ${checkout} must be a Git checkout: ${error.message.trim()}`);
   }
 }
 

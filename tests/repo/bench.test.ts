@@ -48,7 +48,7 @@ test('the engine benchmark fills and reads a store', () => {
   assert.match(output, /^\| getSync, hot +\| +[\d.]+[kM]\/s \|$/m);
 });
 
-/** Takes the place of the benchmark `audit-log`, and needs no servers. */
+/** Takes the place of the benchmark `migration`, and needs no servers. */
 const INSTANT_BENCHMARK = `
 import { integer, list } from '../lib/options.mjs';
 export const options = { only: list('rows', ['callers', 'pipelined']), rounds: integer('rounds', 1) };
@@ -62,7 +62,7 @@ export const format = (rows) => JSON.stringify(rows);
 function copyBenchmarks(checkout: string): void {
   for (const file of ['bench/main.mjs', 'bench/lib', 'bench/benchmarks', 'README.md', 'docs/performance.md'])
     fs.cpSync(path.join(repository, file), path.join(checkout, file), { recursive: true });
-  fs.writeFileSync(path.join(checkout, 'bench/benchmarks/audit-log.mjs'), INSTANT_BENCHMARK);
+  fs.writeFileSync(path.join(checkout, 'bench/benchmarks/migration.mjs'), INSTANT_BENCHMARK);
   for (const name of ['node_modules', 'bin']) fs.symlinkSync(path.join(repository, name), path.join(checkout, name));
   fs.mkdirSync(path.join(checkout, 'docs/pictures'));
   const git = (args: string): unknown => execFileSync('git', args.split(' '), { cwd: checkout, stdio: 'pipe' });
@@ -97,16 +97,23 @@ describe('on Linux with Node 24', { skip: !isSupported && 'the server benchmarks
     bench('report', 0, checkout);
     assert.doesNotMatch(read('docs/performance.md') + read('README.md'), /at commit|fleet\.svg/);
 
-    bench('audit-log --save --rounds 1', 0, checkout);
+    bench('migration --save --rounds 1', 0, checkout);
     fs.appendFileSync(path.join(checkout, 'bench/main.mjs'), '\n');
-    bench('audit-log --save --rounds 2 --only pipelined', 0, checkout);
+    bench('migration --save --rounds 2 --only pipelined', 0, checkout);
     assert.match(bench('report --check', 1, checkout), /^docs\/performance\.md does not match/);
     bench('report', 0, checkout);
     bench('report --check', 0, checkout);
     const page = read('docs/performance.md').replace(/\s+/g, ' ');
     assert.ok(page.includes(JSON.stringify({ callers: [{ figure: 0.33333 }], pipelined: [{ figure: 0.33333 }, { figure: 0.66667 }] })));
-    assert.match(page, /For `callers`: One round of `npm run bench -- audit-log --rounds 1`, at commit \w{8} on /);
+    assert.match(page, /For `callers`: One round of `npm run bench -- migration --rounds 1`, at commit \w{8} on /);
     assert.match(page, /For `pipelined`: Medians of 2 rounds of `[^`]* --only pipelined`, at commit \w{8} with uncommitted changes /);
+  });
+
+  test('one command measures every table of the manual', () => {
+    const page = fs.readFileSync(path.join(repository, 'docs/performance.md'), 'utf8');
+    const shown = [...page.matchAll(/^<!-- begin: results of (\S+)/gm)].map(([, name]) => name).filter((name) => name !== 'machines');
+    const measured = [...bench('manual --list').matchAll(/npm run bench -- (\S+)/g)].map(([, name]) => name);
+    assert.deepEqual(measured, shown);
   });
 
   test('the throughput benchmark puts load on a member without errors', () => {

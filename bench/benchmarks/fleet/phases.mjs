@@ -20,6 +20,24 @@ export const PHASES = {
   'kill-all': undefined,
 };
 
+/** What happens in each of those phases. Except in `capacity`, requests arrive at a fixed rate. */
+export const DESCRIPTIONS = {
+  capacity: 'A burst of 500 callers at full speed',
+  steady: 'The first 10 s after the burst',
+  'first-minute': 'The rest of the first minute',
+  settled: 'After all background work has ended',
+  cold: 'With nothing in the page cache',
+  compact: 'The history is compacted',
+  stream: 'A client streams all pods three times',
+  relist: 'A client lists all pods three times, in pages',
+  snapshot: 'A client saves an etcd snapshot',
+  'slow-follower': "A follower's syncs take 200 ms longer",
+  'slow-leader': "The leader's syncs take 200 ms longer",
+  'restart-leader': 'The leader is stopped and started',
+  'kill-leader': 'The leader crashes',
+  'kill-all': 'All members crash and start again',
+};
+
 /** These tell something only about a large store. */
 export const LARGE_STORE_PHASES = ['first-minute', 'settled', 'cold'];
 

@@ -3,14 +3,11 @@
 const NOTABLE_STOLEN_SHARE = 0.02;
 
 const LINE_LENGTH = 120;
-/** A run with more rows than this, and more than all others together, does not list them. */
-const MAX_NAMED_ROWS = 20;
 
 /** Returns a paragraph for each run that the rows come from. It names the rows unless they all come from one. */
-export function describeRuns(rows, { isTimeSeries = false } = {}) {
-  const groups = Map.groupBy(Object.keys(rows), (name) => describe(rows[name].run, isTimeSeries ? 1 : rows[name].rounds.length));
-  const isMain = (names) => names.length > Math.max(MAX_NAMED_ROWS, Object.keys(rows).length / 2);
-  const listOf = (names) => (isMain(names) ? 'most rows' : names.map((name) => `\`${name}\``).join(', '));
+export function describeRuns(rows) {
+  const groups = Map.groupBy(Object.keys(rows), (name) => describe(rows[name].run, rows[name].rounds.length));
+  const listOf = (names) => (names.length > Object.keys(rows).length / 2 ? 'most rows' : names.map((name) => `\`${name}\``).join(', '));
   const prefixOf = (names) => (groups.size === 1 ? '' : `For ${listOf(names)}: `);
   return [...groups].map(([text, names]) => wrap(prefixOf(names) + text)).join('\n\n');
 }
@@ -22,13 +19,21 @@ export function summarizeRun({ run: { command, versions }, rounds }) {
 
 const countOf = (rounds) => (rounds === 1 ? 'One round' : `Medians of ${rounds} rounds`);
 
-function describe({ command, commit, isDirty, date, hardware, versions, stolenShare }, rounds) {
-  const programs = Object.entries(versions).map(([program, version]) => `${program} ${version}`);
-  return (
-    `${countOf(rounds)} of \`${command}\`, ` +
-    `at commit ${commit}${isDirty ? ' with uncommitted changes' : ''} on ${date.slice(0, 10)}. ` +
-    `${hardware.system} with ${hardware.cores} cores (${hardware.cpu}) and ${hardware.memoryGiB} GiB of memory; ${programs.join(', ')}.` +
-    (stolenShare >= NOTABLE_STOLEN_SHARE ? ` Other virtual machines took ${Math.round(100 * stolenShare)}% of the CPU time.` : '')
+function describe({ command, commit, isDirty, date }, rounds) {
+  return `${countOf(rounds)} of \`${command}\`, at commit ${commit}${isDirty ? ' with uncommitted changes' : ''} on ${date.slice(0, 10)}.`;
+}
+
+/** Returns one paragraph about the machines and the programs of all runs. */
+export function describeMachines(runs) {
+  const distinct = (texts) => [...new Set(texts)];
+  const machines = distinct(
+    runs.map(({ hardware: { system, cores, cpu, memoryGiB } }) => `${system} with ${cores} cores (${cpu}) and ${memoryGiB} GiB of memory`),
+  );
+  const programs = distinct(runs.flatMap(({ versions }) => Object.entries(versions).map((entry) => entry.join(' '))));
+  const stolenShare = Math.max(...runs.map((run) => run.stolenShare ?? 0));
+  return wrap(
+    `The benchmarks ran on ${machines.join(', and on ')}. They used ${programs.join(', ')}.` +
+      (stolenShare >= NOTABLE_STOLEN_SHARE ? ` Other virtual machines took up to ${Math.round(100 * stolenShare)}% of the CPU time.` : ''),
   );
 }
 

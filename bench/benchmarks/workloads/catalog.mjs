@@ -33,3 +33,21 @@ export const workloads = {
     beside: { operation: 'list', callers: 16, connections: 16 },
   },
 };
+
+export const descriptions = {
+  kubernetes: '64 callers get, update and list objects of 4 KiB, under three watches',
+  'put-4k': '64 callers put 4 KiB',
+  'put-100k': '16 callers put 100 KiB',
+  'put-lone': 'One caller puts 1 KiB',
+  'get-4k': '64 callers get 4 KiB',
+  'get-100k': '16 callers get 100 KiB',
+  list: 'Four callers list pages of 500 keys',
+  'list-aged': 'Four callers list pages of 500 keys that have ten versions each',
+  'count-aged': 'Four callers count 3,000 keys that have ten versions each',
+  'queue-aged': 'Four callers read the first key after 50,000 deleted ones',
+  fanout: 'Eight callers put a key that 100 watches receive',
+  leases: '64 callers renew leases',
+  lock: '16 callers take turns with one lock',
+  neighbor: 'One caller puts, beside a client with 1,000 puts in flight',
+  'neighbor-lists': 'One caller puts, beside 16 clients that list 5 MB each',
+};

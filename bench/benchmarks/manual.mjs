@@ -1,0 +1,64 @@
+// Measures every table of the README and of docs/performance.md on one commit, and can resume.
+import { spawnSync } from 'node:child_process';
+import fs from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { UsageError, flag } from '../lib/options.mjs';
+import { MISSED_TARGET, logProgress } from '../lib/report.mjs';
+import { commitOf, removeResults } from '../lib/results.mjs';
+
+const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+/** `fleet` cuts members off only in a network namespace of its own. */
+const ISOLATED = ['unshare', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'];
+
+/** The benchmarks that the manual shows, with their arguments. */
+export const PARTS = {
+  'large-fleet': [],
+  fleet: ['--warmup', '20'],
+  workloads: ['--warmup', '14', '--seconds', '4', '--only', 'kubernetes,put-4k,put-lone,get-4k,get-100k,list-aged,fanout,leases,lock'],
+  tenants: ['--nice', '19', '--seconds', '3', '--warmup', '8'],
+  honest: [],
+  app: ['--only', 'open,connect,indexes'],
+  queue: ['--only', 'bullmq', '--scenarios', 'backlog,backlog-warm'],
+  'wide-area': [],
+  migration: [],
+};
+
+export const description = `Runs each benchmark that the manual shows with --save, and then "report". Commit the source first, and run nothing
+else on the machine. It needs root, and everything that those benchmarks need.
+
+If it is interrupted or a benchmark fails, the same command goes on with those that have not finished on this commit.`;
+
+export const options = {
+  list: flag('print the benchmarks, their commands and which have finished, and run nothing'),
+};
+
+export function run({ list }) {
+  const { commit, isDirty } = commitOf(ROOT);
+  if (isDirty && !list) throw new UsageError('the source has uncommitted changes; commit them, so that the figures belong to one commit');
+  const records = `${ROOT}.cache/bench/finished-${commit}`;
+  const failed = [];
+  for (const [name, args] of Object.entries(PARTS)) {
+    const isFinished = fs.existsSync(`${records}/${name}`);
+    const line = `${isFinished ? 'finished' : 'to do   '}  ${['npm run bench --', name, ...args].join(' ')}`;
+    if (list) console.log(line);
+    else logProgress(line);
+    if (list || isFinished) continue;
+    removeResults(name);
+    if (bench(name, [...args, '--save'])) {
+      fs.mkdirSync(records, { recursive: true });
+      fs.writeFileSync(`${records}/${name}`, '');
+    } else failed.push(name);
+  }
+  if (list) return;
+  if (failed.length > 0) logProgress(`these benchmarks failed, and the same command repeats them: ${failed.join(', ')}`);
+  if (failed.length > 0 || !bench('report', [])) process.exitCode = 1;
+}
+
+/** Returns whether the benchmark has measured everything, whether or not it met its own targets. */
+function bench(name, args) {
+  const [program, ...rest] = [...(name === 'fleet' ? ISOLATED : []), process.execPath, `${ROOT}bench/main.mjs`, name, ...args];
+  const { status, error } = spawnSync(program, rest, { stdio: 'inherit' });
+  if (error) throw error;
+  if (status === null || status > 128) throw new UsageError(`${name} was interrupted; the same command resumes the run`);
+  return status === 0 || status === MISSED_TARGET;
+}
