@@ -1,6 +1,7 @@
 // The entry point of `npm run lab`.
 import { parseArgs } from 'node:util';
 import { messageOf } from '@distrokv/base';
+import { type DesignCommand, INVITATION, isDesign, runDesign } from '../design/command.ts';
 import { LABS, STORE } from '../labs/catalog.ts';
 import type { Lab } from '../labs/lab.ts';
 import { type Verdict, checkLab, hasPassed } from './check.ts';
@@ -26,6 +27,10 @@ Usage:
   npm run lab -- store                build a member from all your solved labs, simulate it, and start three;
                                       takes --base-port for the members, and --port for their playground
   npm run lab -- store --check        stop after the simulator; takes --seed and --playground as a lab does
+
+  npm run lab -- raft                 write Raft from a blank file; checks its four stages in order
+  npm run lab -- raft-STAGE           check only elections, replication, persistence or snapshots;
+                                      both take --task, --reset and --seed
 
 Set DISTROKV_LAB_DIR to keep your work somewhere else.
 Exit status: 0 on success, 1 if the check failed, 2 for invalid arguments.`;
@@ -53,7 +58,7 @@ interface Command {
 
 const print = (text: string): void => void process.stdout.write(`${text}\n`);
 
-function parse(): Command | StoreCommand | 'help' | 'list' {
+function parse(): Command | StoreCommand | DesignCommand | 'help' | 'list' {
   let parsed;
   try {
     parsed = parseArgs({ options: OPTIONS, allowPositionals: true });
@@ -77,6 +82,7 @@ function parse(): Command | StoreCommand | 'help' | 'list' {
   const settings = { seed: seed === undefined ? undefined : Number(seed), port };
   if (name !== STORE.name) {
     if (basePort !== undefined) throw new UsageError(`--base-port is only for ${commandFor(STORE)}`);
+    if (isDesign(name)) return { design: name, action: action ?? 'check', seed: settings.seed };
     return { lab: labNamed(name), action: action ?? 'check', ...settings };
   }
   if (action !== undefined && action !== 'playground')
@@ -167,7 +173,8 @@ async function run(command: Command): Promise<number> {
 try {
   const command = parse();
   if (command === 'help') print(HELP);
-  else if (command === 'list') print(listOfLabs(process.stdout.isTTY));
+  else if (command === 'list') print(process.stdout.isTTY ? `${listOfLabs(true)}\n${INVITATION}` : listOfLabs(false));
+  else if ('design' in command) process.exitCode = await runDesign(command);
   else process.exitCode = await ('lab' in command ? run(command) : runStore(command));
 } catch (error) {
   const isFileError = error instanceof Error && 'syscall' in error;
