@@ -17,6 +17,7 @@ export const slowUnitTests = [
   'packages/lsm/src/size-limits.test.ts',
   'packages/lsm/src/space-reclamation.test.ts',
   'packages/lsm/src/table/buffer-pool.test.ts',
+  'packages/server/src/blocking-reads.test.ts',
   'packages/server/src/handover.test.ts',
   'packages/server/src/mixed-limits.test.ts',
   'packages/server/src/poison-entries.test.ts',

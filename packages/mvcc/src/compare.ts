@@ -31,7 +31,7 @@ export interface CompareContext {
   readonly headOf?: (key: Uint8Array) => RecordHead | undefined;
   readonly gaps: Gaps;
   /** Returns the changes after a revision and up to `at`, or undefined if the history no longer has them. */
-  readonly changesSince?: (revision: number) => Iterable<Change> | undefined;
+  readonly changesSince?: (revision: number, nonBlocking: boolean) => Iterable<Change | Promise<unknown>> | undefined;
 }
 
 /** See `CompareScan` in keys.proto. */
@@ -120,12 +120,16 @@ function* validate(context: CompareContext, compare: pb.Compare, range: KeyRange
       (yield* evaluateKey(context, compare, earlier.key)) ?? (yield* scan(context, compare, { ...range, from: earlier.key })).holds;
     return holds ? undefined : false;
   }
-  const changes = context.changesSince?.(earlier.revision);
+  const changes = context.changesSince?.(earlier.revision, context.nonBlocking);
   if (changes === undefined) return undefined;
   let hasKeys = false;
   const work = new StepWork();
-  for (const { key } of changes) {
-    const holds = isInRange(range, key) ? yield* evaluateKey(context, compare, key) : undefined;
+  for (const change of changes) {
+    if (change instanceof Promise) {
+      yield change;
+      continue;
+    }
+    const holds = isInRange(range, change.key) ? yield* evaluateKey(context, compare, change.key) : undefined;
     if (holds === false) return false;
     hasKeys ||= holds === true;
     if (work.add(0)) yield;

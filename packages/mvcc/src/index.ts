@@ -28,6 +28,7 @@ export { LEVEL, LEVELS, OWN_LEVEL } from './feature-levels.ts';
 export { MAX_RANGE_BYTES, keyValueBytes, responseTooLarge } from './response-size-limit.ts';
 export { type RangeChunks, type RangeResult, type RoomCheck, isInKeyOrder } from './read/range.ts';
 export type { Membership } from './storage/cluster.ts';
+export { PREFETCHES_AT_ONCE, type Prefetch, allOf } from './storage/prefetch.ts';
 export * from './storage/state.ts';
 export { type FolderLevel, MAX_FOLDER_BYTES, folderLength } from './read/folders.ts';
 export type { UsageByFolder } from './read/prefix-usage.ts';

@@ -44,6 +44,7 @@ import { RecentDigests } from './state/digest.ts';
 import { ReplicatedState } from './state/replicated-state.ts';
 import { type Steps, type Work, isSteps, runSteps } from './steps.ts';
 import type { Membership } from './storage/cluster.ts';
+import { type Prefetch, allOf } from './storage/prefetch.ts';
 import { Reclaimer } from './storage/reclaimer.ts';
 import { STATE_KEY, type StoreState, decodeState, encodeState, freshState } from './storage/state.ts';
 import { StoreCounts } from './store-counts.ts';
@@ -105,6 +106,7 @@ export class Store extends ReplicatedState {
       compactRevision: () => state.compactRevision,
       revisionBytes: answerBytes,
       retain: () => this.#retention.hold(),
+      isDiskSlow: () => this.isDiskSlow,
       incomplete: () => this.deletions.pending,
     });
     this.#retention = new Retention(this.spaces.kv, state.compactRevision, () => this.#onCompact());
@@ -126,13 +128,17 @@ export class Store extends ReplicatedState {
     const { access, counts, deletions, reads } = this;
     const writes = new CommandWrites(this, access, turnover, metadataCache, counts, {
       hasWatchers: () => this.watches.isWatched,
+      isPreviousWatched: (key) => this.watches.wantsPrevious(key),
       // An atomic write must end for a checkpoint, and holds only a few compactions.
       mayDefer: () => deletions.hasRunner && this.#writeEnd === undefined && state.compactRevision <= this.#historyTrimmedTo,
     });
     const deletes = new KeyDeletes({ state: this, writes, deletions, gaps: reads.caches.gaps, counts });
     [this.#writes, this.#deletes] = [writes, deletes];
     const onTick = (): void => this.#onTick();
-    this.#machine = new StateMachine(this, { state, reads, writes, deletes, deletions, counts, onTick }, access, this.#retention);
+    const prefetchCompaction = (revision: number): Prefetch =>
+      allOf([history.prefetchForget(this.#changesKeptFrom, Math.max(0, revision)), this.authors.prefetch(0)]);
+    const context = { state, reads, writes, deletes, deletions, counts, onTick, prefetchCompaction };
+    this.#machine = new StateMachine(this, context, access, this.#retention);
   }
 
   /** False until `bootstrap` has written the initial members. */
@@ -179,6 +185,19 @@ export class Store extends ReplicatedState {
   applyLogged(slice: LogSlice, proposed: Command | undefined, isAwaited: boolean): Work<CommandResult> {
     this.#isEntryOpen = this.internals.isEntryOpen = true;
     return this.#machine.applyLogged(slice, proposed, isAwaited);
+  }
+
+  /** Whether synchronous reads are likely to block the event loop. See storage/prefetch.ts. */
+  get isDiskSlow(): boolean {
+    return this.spaces.kv.isDiskSlow();
+  }
+
+  /**
+   * Starts to load what a later command will read, as the result is iterated over. Commands are applied one at a time, so
+   * they would otherwise wait for a slow disk one at a time. Throws like `decodeCommand`.
+   */
+  prefetch(slice: LogSlice): Iterable<Prefetch> {
+    return this.#machine.prefetch(slice);
   }
 
   /** Whoever gives `deletions` a runner must call this after each command that has returned steps, even if they threw. */

@@ -13,6 +13,9 @@
 //
 // Synchronous reads may take at most 5 ms of one event-loop iteration. Further reads wait for the next iteration, so
 // that other events are not starved.
+//
+// The synchronous API has no such choice, but its point reads are timed too. Its callers ask `isDiskSlow`, and prefetch
+// what they are about to read.
 import { isYieldForced } from '@distrokv/base';
 import type { Clock, Timers } from '@distrokv/env';
 
@@ -33,6 +36,8 @@ const EXPIRY_FACTOR = 100;
 const MAX_UNEXPLAINED_SLOW_READS = 8;
 /** The time that synchronous reads may take in one event-loop iteration. */
 const ITERATION_BUDGET_MS = 5;
+/** The disk counts as slow for at least this long after a slow read. */
+const SLOW_DISK_MS = 10_000;
 
 /**
  * How to do a read: synchronously `now`, by calling `begin` again in the `next-iteration`, or in the `background` on
@@ -49,8 +54,11 @@ export class DiskReadPolicy {
   /** The number of reads that must still go to the thread pool. */
   #backgroundReadsLeft = 0;
   #backgroundUntilMs = 0;
+  #slowUntilMs: number | undefined;
   #unexplainedSlowReads = 0;
   #startMs = 0;
+  /** Whether the current read began with `beginBlocking`. */
+  #isBlocking = false;
   /** The time spent in synchronous reads during this iteration, or undefined before the first one. */
   #blockedMs: number | undefined;
   #nextIteration: Promise<void> | undefined;
@@ -73,29 +81,48 @@ export class DiskReadPolicy {
       this.#backgroundReadsLeft--;
       return 'background';
     }
-    if (this.#blockedMs === undefined) {
-      this.#blockedMs = 0;
-      // The count is that of the whole process, so an older one would blame this read for a compaction's.
-      this.#lastDiskReads = this.#diskReads() ?? 0;
-      this.#timers.defer(() => {
-        this.#blockedMs = undefined;
-        this.#nextIteration = undefined;
-      });
-    }
-    if (this.#blockedMs >= ITERATION_BUDGET_MS) return 'next-iteration';
+    if (this.#enterIteration() >= ITERATION_BUDGET_MS) return 'next-iteration';
     this.#startMs = this.#clock.monotonicMs();
     return 'now';
+  }
+
+  /** Like `begin`, for a read that cannot wait. It takes nothing from the budget of the iteration. */
+  beginBlocking(): 'now' {
+    this.#enterIteration();
+    this.#isBlocking = true;
+    this.#startMs = this.#clock.monotonicMs();
+    return 'now';
+  }
+
+  /** Returns the time that reads have taken in this iteration. */
+  #enterIteration(): number {
+    this.#isBlocking = false;
+    if (this.#blockedMs !== undefined) return this.#blockedMs;
+    // The count is that of the whole process, so an older one would blame this read for a compaction's.
+    this.#lastDiskReads = this.#diskReads() ?? 0;
+    this.#timers.defer(() => {
+      this.#blockedMs = undefined;
+      this.#nextIteration = undefined;
+    });
+    return (this.#blockedMs = 0);
   }
 
   /** `bytes` is the size of what was read, after decompression. It may be omitted for an ordinary block. */
   end(bytes = 0): void {
     const elapsedMs = this.#clock.monotonicMs() - this.#startMs;
-    this.#blockedMs = (this.#blockedMs ?? 0) + elapsedMs;
+    if (!this.#isBlocking) this.#blockedMs = (this.#blockedMs ?? 0) + elapsedMs;
     if (elapsedMs < SLOW_READ_MS + bytes * DECODE_MS_PER_BYTE) this.#unexplainedSlowReads = 0;
     else if (this.#wasDiskRead()) {
       this.#backgroundReadsLeft = Math.min(MAX_BACKGROUND_READS, Math.ceil(elapsedMs * BACKGROUND_READS_PER_SLOW_MS));
       this.#backgroundUntilMs = this.#startMs + EXPIRY_FACTOR * elapsedMs;
+      this.#slowUntilMs = Math.max(this.#backgroundUntilMs, this.#startMs + SLOW_DISK_MS);
     }
+  }
+
+  /** Whether a recent read was slow. Otherwise this call does not even read the clock. */
+  isDiskSlow(): boolean {
+    if (this.#slowUntilMs !== undefined && this.#clock.monotonicMs() >= this.#slowUntilMs) this.#slowUntilMs = undefined;
+    return this.#slowUntilMs !== undefined || isYieldForced('disk-read');
   }
 
   /** Resolves when a read that got `next-iteration` should call `begin` again. All waiters share one promise. */

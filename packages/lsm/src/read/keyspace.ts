@@ -71,6 +71,21 @@ export class EngineKeyspace extends KeyspaceState implements Keyspace {
     return this.#checkedReader().getEntry(this.#prepareLookup(key, at, snapshot));
   }
 
+  isDiskSlow(): boolean {
+    return this.#reader?.isDiskSlow() === true;
+  }
+
+  prefetch(key: Uint8Array, at?: number, isPrefixEnough = false): Promise<void> | undefined {
+    try {
+      const lookup = this.#prepareLookup(key, at, undefined);
+      return this.#checkedReader()
+        .prefetch(isPrefixEnough ? forPrefix(lookup) : lookup)
+        ?.catch(() => {});
+    } catch {
+      return undefined; // The read that follows meets the same error, and reports it.
+    }
+  }
+
   async getMany(keys: readonly Uint8Array[], at?: number, snapshot?: Snapshot): Promise<(Uint8Array | undefined)[]> {
     const values: (Uint8Array | undefined)[] = [];
     const missing: Promise<void>[] = [];

@@ -150,6 +150,15 @@ export class Reader {
     return this.#read(lookup, this.#copyEntry);
   }
 
+  /** Like `get`, but only leaves the result in the caches. */
+  prefetch(lookup: PointLookup): Promise<undefined> | undefined {
+    return this.#read<undefined>(lookup, () => undefined);
+  }
+
+  isDiskSlow(): boolean {
+    return this.#policy.isDiskSlow();
+  }
+
   /** `copy` builds the caller's result from `#found`. */
   #read<T>(lookup: PointLookup, copy: () => T | undefined): T | undefined | Promise<T | undefined> {
     const mode = this.#find(lookup, true, true);
@@ -278,10 +287,10 @@ export class Reader {
       let block = search.next();
       const needsLoad = block === undefined && !search.isDone;
       if (needsLoad) {
-        const mode = isNonBlocking ? this.#policy.begin() : 'now';
+        const mode = isNonBlocking ? this.#policy.begin() : this.#policy.beginBlocking();
         if (mode !== 'now') return mode;
         block = search.loadSync(1);
-        if (isNonBlocking) this.#policy.end();
+        this.#policy.end();
       }
       if (block !== undefined && this.#resolveFromBlock(block, needsLoad, version, lookup, fillRowCache)) break;
     }
@@ -301,10 +310,10 @@ export class Reader {
     const file = this.#tree.valueFiles.get(handle.file);
     let value = file.cached(handle);
     if (value === undefined) {
-      const mode = isNonBlocking ? this.#policy.begin() : 'now';
+      const mode = isNonBlocking ? this.#policy.begin() : this.#policy.beginBlocking();
       if (mode !== 'now') return mode;
       value = file.readSync(handle, true);
-      if (isNonBlocking) this.#policy.end(handle.valueBytes);
+      this.#policy.end(handle.valueBytes);
     }
     this.#setFoundValue(value);
     return undefined;

@@ -21,6 +21,7 @@ import type { BorrowedTxn } from '../fast-path/compare-and-swap.ts';
 import { type PlannedPut, QuotaCheck } from '../quotas/quota-check.ts';
 import type { Quotas } from '../quotas/quotas.ts';
 import { keyValue } from '../read/range.ts';
+import { type Prefetch, allOf } from '../storage/prefetch.ts';
 import { RecordHead } from '../storage/record.ts';
 import type { ReplicatedState } from '../state/replicated-state.ts';
 import type { Steps, Work } from '../steps.ts';
@@ -53,6 +54,13 @@ export const NO_CHANGES: Changes = { list: [], missedFrom: Infinity };
 type PreviousValueOptions = Pick<pb.PutRequest, 'key' | 'prevKv' | 'ignoreValue'>;
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
+
+export interface CommandWritesOptions {
+  readonly hasWatchers: () => boolean;
+  /** Whether a watcher wants the previous values of a key. */
+  readonly isPreviousWatched: (key: Uint8Array) => boolean;
+  readonly mayDefer: () => boolean;
+}
 
 export class CommandWrites {
   readonly #spaces: StoreKeyspaces;
@@ -94,6 +102,7 @@ export class CommandWrites {
     restEnd: 0,
   };
   readonly #hasWatchers: () => boolean;
+  readonly #isPreviousWatched: (key: Uint8Array) => boolean;
   readonly mayDefer: () => boolean;
   /** What the current command leaves to be done in the background. */
   deletion: Deletion | undefined;
@@ -104,7 +113,7 @@ export class CommandWrites {
     turnover: Turnover,
     cache: KeyMetadataCache,
     counts: StoreCounts,
-    { hasWatchers, mayDefer }: { readonly hasWatchers: () => boolean; readonly mayDefer: () => boolean },
+    { hasWatchers, isPreviousWatched, mayDefer }: CommandWritesOptions,
   ) {
     this.mayDefer = mayDefer;
     this.#cache = cache;
@@ -118,6 +127,7 @@ export class CommandWrites {
     this.#history = keys.history;
     this.#turnover = turnover;
     this.#hasWatchers = hasWatchers;
+    this.#isPreviousWatched = isPreviousWatched;
   }
 
   begin(before: Revision): void {
@@ -161,18 +171,7 @@ export class CommandWrites {
       this.#bufferedBytes = 0;
       return { list, missedFrom };
     }
-    return this.#hasWatchers() ? this.#changesSince(first) : NO_CHANGES;
-  }
-
-  #changesSince(first: number): Changes {
-    const list: Change[] = [];
-    let bytes = 0;
-    for (const change of this.#history.between(first, this.visibleRevision)) {
-      if (!canBuffer(list, bytes)) return { list, missedFrom: change.revision };
-      bytes += change.key.length;
-      list.push(change);
-    }
-    return { list, missedFrom: Infinity };
+    return this.#hasWatchers() ? { list: [], missedFrom: first } : NO_CHANGES;
   }
 
   /** Whether there have been no changes since the last `take`. */
@@ -196,6 +195,16 @@ export class CommandWrites {
   plan(path: TxnPath, nonBlocking: boolean, morePuts?: () => PlannedPut[]): Work<void> {
     this.#isPlanned = true;
     return this.#quotaCheck.txn(path, nonBlocking, morePuts);
+  }
+
+  /**
+   * Loads what a change of the key reads: its deadline, and its header or, with `needsValue`, its whole record. It also
+   * loads the value for a watcher, which would otherwise fall behind with every write.
+   */
+  prefetch(key: Uint8Array, needsValue: boolean): Prefetch {
+    const isHeadEnough = !needsValue && !this.#isPreviousWatched(key);
+    const isCached = isHeadEnough && this.#cache.find(key, 0, key.length) !== NOT_CACHED;
+    return allOf([isCached ? undefined : this.#spaces.kv.prefetch(key, undefined, isHeadEnough), this.#expiries.prefetch(key)]);
   }
 
   /** Throws ApiError `quota-exceeded`, having changed nothing, unless the command has called `plan`. */

@@ -9,6 +9,7 @@ import { keyValue } from '../read/range.ts';
 import { type ResponseSizeLimit, keyValueBytes } from '../response-size-limit.ts';
 import type { StateParts } from '../state/replicated-state.ts';
 import { StepWork, type Steps, type Work, isSteps } from '../steps.ts';
+import type { Prefetch } from '../storage/prefetch.ts';
 import type { StoreCounts } from '../store-counts.ts';
 import { revisionHeader } from '../txn.ts';
 import type { CommandWrites } from './command-writes.ts';
@@ -19,7 +20,7 @@ import { Removal } from './removal.ts';
 const MAX_STEPS = 2;
 
 export interface KeyDeletesOptions {
-  readonly state: Pick<StateParts, 'authors' | 'leases' | 'quotas' | 'spaces'>;
+  readonly state: Pick<StateParts, 'authors' | 'expiries' | 'leases' | 'quotas' | 'spaces'>;
   readonly writes: CommandWrites;
   readonly deletions: Deletions;
   readonly gaps: Gaps;
@@ -75,16 +76,25 @@ export class KeyDeletes {
     const [at, { user }] = [writes.nextRevision, state.authors];
     const removal = this.onRemoval && new Removal(lease);
     const report = (): void => void (removal?.count && this.onRemoval?.(removal, at, user));
+    // The lease index has no sizes, so the record is read, but only if a quota needs it.
+    const needsSize = (key: Uint8Array): boolean => state.quotas.find(key, 0, key.length) !== undefined;
+    const prefetch = (key: Uint8Array): Prefetch =>
+      nonBlocking && needsSize(key) && state.spaces.kv.isDiskSlow() ? writes.prefetch(key, false) : undefined;
     function* sweep(deleteKey: DeleteKey): Steps<void> {
-      yield* state.leases.eachKeyOf(lease, (key) => {
+      const visit = (key: Uint8Array): Promise<void> | undefined => {
         removal?.add(key);
-        // The lease index has no sizes, so the record is read, but only if a quota needs it.
-        deleteKey(key, lease, state.quotas.find(key, 0, key.length) === undefined ? 0 : writes.valueBytesOf(key));
+        deleteKey(key, lease, needsSize(key) ? writes.valueBytesOf(key) : 0);
         return writes.spill(nonBlocking);
-      });
+      };
+      yield* state.leases.eachKeyOf(lease, visit, nonBlocking, prefetch);
       report();
     }
-    yield* this.#run(sweep, nonBlocking, () => state.leases.rangeOf(lease));
+    yield* this.#run(
+      sweep,
+      nonBlocking,
+      () => state.leases.rangeOf(lease),
+      () => state.leases.prefetchRange(lease),
+    );
   }
 
   /** Runs a sweep until it ends or is worth deferring. `rangeLeft` covers the keys that it has yet to delete. */
@@ -92,6 +102,7 @@ export class KeyDeletes {
     start: (deleteKey: DeleteKey, isFirst: boolean) => Steps<void>,
     nonBlocking: boolean,
     rangeLeft: () => KeyRange | undefined,
+    prefetchRangeLeft?: () => Prefetch,
   ): Steps<void> {
     const { writes } = this.#options;
     let { deletion } = writes;
@@ -104,6 +115,8 @@ export class KeyDeletes {
 
     for (;;) {
       const isLong = writes.count > 0 && (this.#steps >= MAX_STEPS || isYieldForced('slice'));
+      const loading = isLong && nonBlocking && writes.mayDefer() ? prefetchRangeLeft?.() : undefined;
+      if (loading !== undefined) yield loading;
       const left = deletion !== undefined || (isLong && nonBlocking && writes.mayDefer()) ? rangeLeft() : undefined;
       if (left !== undefined) {
         deletion = writes.defer(left, sweep);
@@ -145,6 +158,8 @@ export class KeyDeletes {
           yield* has;
           continue;
         }
+        const loading = nonBlocking ? state.expiries.prefetch(keys.key) : undefined;
+        if (loading !== undefined) yield loading;
         const read = sizeLimit === undefined || sizeLimit.isOver ? keys.header() : keys.record();
         const record = isSteps(read) ? yield* read : read;
         const key = Buffer.from(keys.key);

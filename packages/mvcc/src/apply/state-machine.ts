@@ -1,6 +1,7 @@
 // Applies commands. Each one passes the same stages, which its row in the command table fills in:
 //
-//   earlier deletions → feature level → authorization → write session → alarms → effect (whose puts check prefix quotas) → new revision
+//   earlier deletions → prefetch (on a slow disk) → feature level → authorization → write session → alarms
+//   → effect (whose puts check prefix quotas) → new revision
 import { type Deferred, deferred, revision } from '@distrokv/base';
 import type { keyspb } from '@distrokv/proto';
 import type { Span } from '../auth/allowed-keys.ts';
@@ -15,6 +16,7 @@ import { LEVEL, readLevel, writeLevel } from '../feature-levels.ts';
 import type { Retention } from '../read/retention.ts';
 import type { StateParts } from '../state/replicated-state.ts';
 import { type Steps, type Work, after, afterWait } from '../steps.ts';
+import { type Prefetch, inBatches } from '../storage/prefetch.ts';
 import { type LogSlice, WriteIdReader, decodeCommand, unguarded } from './command.ts';
 import { Remainder } from './remainder.ts';
 
@@ -75,6 +77,12 @@ export class StateMachine {
     return this.#run(definitionOf(kind), request, command.kind === 'guarded' ? command.by : undefined, writeId, options);
   }
 
+  /** See `Store.prefetch`. */
+  prefetch({ data, start, end }: LogSlice): Iterable<Prefetch> {
+    const { kind, request } = unguarded(decodeCommand(data, start, end));
+    return definitionOf(kind).prefetch?.(this.#context, request) ?? [];
+  }
+
   /** See `Store.takeRemainder`. */
   takeRemainder(): Remainder | undefined {
     const remainder = this.#remainder;
@@ -89,9 +97,21 @@ export class StateMachine {
     id: keyspb.WriteId | undefined,
     options: ApplyOptions,
   ): Work<R> {
-    const { deletions } = this.#context;
+    const { deletions, spaces } = this.#context;
     const affecting = deletions.pending.length === 0 ? deletions.pending : deletions.affecting(row.scope(request), row.addedBytes(request));
     if (affecting.length > 0) return after(deletions.finish(affecting), () => this.#run(row, request, caller, id, options));
+    if (row.prefetch === undefined || !options.patient || !spaces.kv.isDiskSlow())
+      return this.#runLoaded(row, request, caller, id, options);
+    return after(inBatches(row.prefetch(this.#context, request)), () => this.#runLoaded(row, request, caller, id, options));
+  }
+
+  #runLoaded<Q, R>(
+    row: CommandDefinition<Q, R>,
+    request: Q,
+    caller: Caller | undefined,
+    id: keyspb.WriteId | undefined,
+    options: ApplyOptions,
+  ): Work<R> {
     this.#raiseLevel(Math.max(row.level, caller === undefined ? LEVEL.first : LEVEL.auth, id === undefined ? LEVEL.first : LEVEL.sessions));
     this.#context.authors.user = caller?.name;
     this.#context.sessions.user = caller?.name ?? '';

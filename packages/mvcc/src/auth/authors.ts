@@ -6,8 +6,10 @@
 // Each names exactly the revisions that it covers. A revision that an older version applied therefore has no author,
 // and never a wrong one. packages/mvcc/FORMAT.md specifies the bytes.
 import { MAX_VARINT_BYTES, VarintReader, fromUtf8, utf8, writeVarint } from '@distrokv/base';
+import type { RangeOptions } from '@distrokv/lsm';
 import { StoreError } from '../errors.ts';
 import type { StoreKeyspaces } from '../storage/keyspaces.ts';
+import { type Prefetch, prefetchFirst } from '../storage/prefetch.ts';
 
 const PREFIX = utf8('author/');
 
@@ -71,15 +73,24 @@ export class Authors {
     if (oldest < revision) this.#spaces.writer.deleteRange(this.#spaces.meta, recordKey(oldest), recordKey(revision));
   }
 
+  /** Loads what `of` reads for a revision, or what `forget` reads for 0. */
+  prefetch(revision: number): Prefetch {
+    return prefetchFirst(this.#spaces.meta, firstFrom(revision));
+  }
+
   /** Returns the runs of the first record that ends at or after `revision`. */
   #recordFrom(revision: number): Run[] {
-    const records = this.#spaces.meta.iterator({ gte: recordKey(revision), lte: recordKey(Number.MAX_SAFE_INTEGER), limit: 1 });
+    const records = this.#spaces.meta.iterator(firstFrom(revision));
     try {
       return records.next() ? decodeRuns(Number(Buffer.from(records.key).readBigUInt64BE(PREFIX.length)), records.value) : [];
     } finally {
       records.close();
     }
   }
+}
+
+function firstFrom(revision: number): RangeOptions {
+  return { gte: recordKey(revision), lte: recordKey(Number.MAX_SAFE_INTEGER), limit: 1 };
 }
 
 function decodeRuns(lastOfEntry: number, value: Uint8Array): Run[] {

@@ -135,6 +135,7 @@ export const adminCommands: {
     addedBytes: () => 0,
     ifCorrupt: 'reject',
     scope: everything,
+    prefetch: (context, { revision: to }) => [context.prefetchCompaction(Math.min(to, MAX_RAISED_REVISION))],
     apply: raiseRevision,
   },
 };

@@ -8,9 +8,10 @@ import type { CallerCheck } from '../auth/check-caller.ts';
 import type { Reads } from '../read/reads.ts';
 import type { StateParts } from '../state/replicated-state.ts';
 import type { Work } from '../steps.ts';
+import type { Prefetch } from '../storage/prefetch.ts';
 import type { StoreCounts } from '../store-counts.ts';
 
-/** Members of all versions must apply a command alike, so a released row may change only its `lane` and `scope`. */
+/** Members of all versions must apply a command alike, so a released row may change only its `lane`, `scope` and `prefetch`. */
 export interface CommandDefinition<Request, Result> {
   /** The first byte of the command in the log. Tags are never reused. */
   readonly tag: number;
@@ -34,6 +35,11 @@ export interface CommandDefinition<Request, Result> {
   readonly ifCorrupt: 'reject' | 'apply';
   /** The keys that it depends on, apart from those of leases. It waits for the deletions that affect them (apply/deletions.ts). */
   readonly scope: (request: Request) => Scope;
+  /**
+   * Loads what `apply` and the entry's commit read synchronously, while the disk is slow. It must change nothing, because
+   * it also runs ahead of earlier commands and of authorization.
+   */
+  readonly prefetch?: (context: ApplyContext, request: Request) => Iterable<Prefetch>;
   /** Must be deterministic, and may throw `ApiError` only before it changes anything. Its key changes form one revision. */
   readonly apply: (context: ApplyContext, request: Request, options: ApplyOptions) => Work<Result>;
   /** What a write session remembers. Without this, the command is rejected if it has a number. */
@@ -52,6 +58,8 @@ export interface ApplyContext extends StateParts {
   readonly addToRemainder: Remainder['add'];
   /** Makes the key changes so far visible, before the command ends. */
   readonly endRevision: () => void;
+  /** Loads what the commit of a history compaction reads. */
+  readonly prefetchCompaction: (revision: number) => Prefetch;
   /** Called after each lease tick that was not ignored. */
   readonly onTick: () => void;
 }

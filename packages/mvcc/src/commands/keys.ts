@@ -10,10 +10,11 @@ import { LEVEL } from '../feature-levels.ts';
 import { type ClockReadings, type Deadline, MAX_DEADLINE_MS, msUntil } from '../leases/expiries.ts';
 import type { PlannedPut } from '../quotas/quota-check.ts';
 import { StepWork, type Steps, type Work, after, isSteps } from '../steps.ts';
+import type { Prefetch } from '../storage/prefetch.ts';
 import { decodeRecord } from '../storage/record.ts';
 import { revisionHeader } from '../txn.ts';
 import type { ApplyContext, ApplyOptions, CommandDefinition } from './definition.ts';
-import { PUT_OVERHEAD_BYTES, prepareTxn, runTxn, txnBytes, withScans } from './kv.ts';
+import { PUT_OVERHEAD_BYTES, prefetchTxn, prepareTxn, runTxn, txnBytes, withScans } from './kv.ts';
 
 const { INCREMENT, TOUCH } = keyspb.KeyChangeKind;
 /** A sign and the 16 digits of the largest safe integer. */
@@ -50,6 +51,7 @@ export const keysCommands: {
     addedBytes: writeBytes,
     ifCorrupt: 'reject',
     scope: writeScope,
+    prefetch: prefetchWrite,
     apply: write,
     outcome,
   },
@@ -62,6 +64,7 @@ export const keysCommands: {
     addedBytes: () => 0,
     ifCorrupt: 'reject',
     scope: writeScope,
+    prefetch: prefetchWrite,
     apply: writeTouches,
     outcome,
   },
@@ -74,6 +77,7 @@ export const keysCommands: {
     addedBytes: () => 0,
     ifCorrupt: 'reject',
     scope: ({ keys }) => keys.map(({ key }) => keyRange(key, EMPTY)),
+    prefetch: prefetchExpire,
     apply: expire,
   },
 };
@@ -84,6 +88,15 @@ export function withTxn(command: keyspb.WriteCommand, txn: pb.TxnRequest): keysp
 
 function writeScope({ request }: keyspb.WriteCommand): KeyRange[] {
   return request === undefined ? [] : rangesOfWrite(request);
+}
+
+function* prefetchWrite(context: ApplyContext, { request }: keyspb.WriteCommand): Iterable<Prefetch> {
+  yield* prefetchTxn(context, request?.txn ?? NO_TXN);
+  for (const { kind, key } of request?.changes ?? []) yield context.writes.prefetch(key, kind === INCREMENT || kind === TOUCH);
+}
+
+function* prefetchExpire({ writes }: ApplyContext, { keys }: keyspb.ExpireCommand): Iterable<Prefetch> {
+  for (const { key } of keys) yield writes.prefetch(key, false);
 }
 
 /** Even a write without a put is rejected under a NOSPACE alarm. */

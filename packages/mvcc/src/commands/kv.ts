@@ -13,6 +13,7 @@ import { rangesOfTxn } from '../txn-parts.ts';
 import { LEVEL } from '../feature-levels.ts';
 import { type ResponseSizeLimit, responseTooLarge } from '../response-size-limit.ts';
 import { type Work, after } from '../steps.ts';
+import type { Prefetch } from '../storage/prefetch.ts';
 import { type TxnPath, forEachOp, revisionHeader, runPath } from '../txn.ts';
 import { type ApplyOptions, type ApplyContext, type CommandDefinition, everything } from './definition.ts';
 
@@ -35,6 +36,7 @@ export const kvCommands: {
     addedBytes: (request) => PUT_OVERHEAD_BYTES + putBytes(request),
     ifCorrupt: 'reject',
     scope: ({ key }) => [keyRange(key, EMPTY)],
+    prefetch: (context, request) => [prefetchPut(context, request)],
     apply: put,
     outcome: putSummary,
   },
@@ -47,6 +49,7 @@ export const kvCommands: {
     addedBytes: () => 0,
     ifCorrupt: 'reject',
     scope: ({ key, rangeEnd }) => [keyRange(key, rangeEnd)],
+    prefetch: (context, request) => [prefetchDelete(context, request)],
     apply: deleteRange,
     outcome: deleteSummary,
   },
@@ -63,6 +66,7 @@ export const kvCommands: {
     addedBytes: txnBytes,
     ifCorrupt: 'reject',
     scope: rangesOfTxn,
+    prefetch: prefetchTxn,
     apply: txn,
     outcome: txnSummary,
   },
@@ -75,6 +79,7 @@ export const kvCommands: {
     addedBytes: () => 0,
     ifCorrupt: 'reject',
     scope: everything,
+    prefetch: (context, { revision }) => [context.prefetchCompaction(revision)],
     apply: compact,
   },
 };
@@ -100,6 +105,24 @@ export function withScans<T>(
       return scanned === undefined || scanned === plain ? request : withTxn(request, scanned);
     },
   };
+}
+
+function prefetchPut({ writes }: ApplyContext, { key, prevKv, ignoreValue, ignoreLease }: pb.PutRequest): Prefetch {
+  return writes.prefetch(key, prevKv || ignoreValue || ignoreLease);
+}
+
+/** A range is scanned without blocking. */
+function prefetchDelete({ writes }: ApplyContext, { key, rangeEnd, prevKv }: pb.DeleteRangeRequest): Prefetch {
+  return rangeEnd.length === 0 ? writes.prefetch(key, prevKv) : undefined;
+}
+
+/** Covers the writes of both branches. Compares and ranges do not block. */
+export function* prefetchTxn(context: ApplyContext, request: pb.TxnRequest): Iterable<Prefetch> {
+  for (const { request: op } of request instanceof BorrowedTxn ? request.success : [...request.success, ...request.failure]) {
+    if (op?.case === 'requestPut') yield prefetchPut(context, op.value);
+    if (op?.case === 'requestDeleteRange') yield prefetchDelete(context, op.value);
+    if (op?.case === 'requestTxn') yield* prefetchTxn(context, op.value);
+  }
 }
 
 function put(context: ApplyContext, request: pb.PutRequest, { isAwaited }: ApplyOptions): pb.PutResponse {

@@ -32,12 +32,15 @@ class SortedRun implements HeapItem {
   }
 
   /** Moves on to the next key; returns false at the end of the run. */
-  advance(history: History, revision: number): boolean {
+  *advance(history: History, revision: number): Steps<boolean> {
     this.keys.shift();
     if (++this.next === this.end) return false;
     if (this.keys.length > 0) return true;
     this.#bufferedBytes = 0;
-    for (const key of history.keysFrom(revision, this.next)) if (this.next + this.keys.length === this.end || !this.buffer(key)) break;
+    for (const change of history.changesFrom(revision, this.next, true)) {
+      if (change instanceof Promise) yield change;
+      else if (this.next + this.keys.length === this.end || !this.buffer(change.key)) break;
+    }
     return this.keys.length > 0;
   }
 }
@@ -50,7 +53,12 @@ export function* keyRanksIn(history: History, revision: number, work: StepWork):
   const runs = new Heap<SortedRun>((a, b) => compareBytes(a.keys[0] as Uint8Array, b.keys[0] as Uint8Array));
   let count = 0;
   let last: { readonly run: SortedRun; readonly key: Uint8Array } | undefined;
-  for (const key of history.keysFrom(revision, 0)) {
+  for (const change of history.changesFrom(revision, 0, true)) {
+    if (change instanceof Promise) {
+      yield change;
+      continue;
+    }
+    const { key } = change;
     const run = last !== undefined && compareBytes(last.key, key) < 0 ? last.run : new SortedRun(count);
     run.buffer(key);
     run.end = ++count;
@@ -64,7 +72,7 @@ export function* keyRanksIn(history: History, revision: number, work: StepWork):
     const keyBytes = (run.keys[0] as Uint8Array).length;
     // Take the run out of the heap while it advances, because it may have no key left to compare.
     runs.remove(run);
-    if (run.advance(history, revision)) runs.add(run);
+    if (yield* run.advance(history, revision)) runs.add(run);
     if (work.add(keyBytes)) yield;
   }
   return ranks;

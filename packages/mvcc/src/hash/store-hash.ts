@@ -96,7 +96,11 @@ class ChangeChecksums {
     const isUnsorted = new Uint8Array(offsets.length);
     let [first, count, end] = [from, 0, to + 1];
     let last: Change | undefined;
-    for (const change of history.between(from, to)) {
+    for (const change of history.between(from, to, true)) {
+      if (change instanceof Promise) {
+        yield change;
+        continue;
+      }
       const { revision, key } = change;
       if (last === undefined) first = revision;
       const at = revision - first;

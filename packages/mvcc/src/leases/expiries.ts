@@ -24,6 +24,7 @@ import { StoreError } from '../errors.ts';
 import { type KeyRange, latin1 } from '../key-range.ts';
 import { StepWork, type Steps } from '../steps.ts';
 import type { StoreKeyspaces } from '../storage/keyspaces.ts';
+import type { Prefetch } from '../storage/prefetch.ts';
 import { decodeRecord, varints } from '../storage/record.ts';
 import { type Check, leaseOf, scan, scanLeases } from '../storage/scan.ts';
 import { LOST_EXPIRY_SECONDS } from './leases.ts';
@@ -131,6 +132,12 @@ export class Expiries {
   get(key: Uint8Array): Deadline | undefined {
     const stored = this.size === 0 ? undefined : this.#spaces.expiries.getSync(lookupKey(key));
     return stored && decodeDeadline(stored);
+  }
+
+  /** Loads what `get` and `remove` read, if the disk is slow. */
+  prefetch(key: Uint8Array): Prefetch {
+    const { expiries } = this.#spaces;
+    return this.size > 0 && expiries.isDiskSlow() ? expiries.prefetch(lookupKey(key)) : undefined;
   }
 
   /** Gives a deadline to a key that has none. */

@@ -31,6 +31,7 @@ import type { Span } from '../auth/allowed-keys.ts';
 import { StoreError } from '../errors.ts';
 import { type KeyRange, keyAfter } from '../key-range.ts';
 import type { StoreKeyspaces } from '../storage/keyspaces.ts';
+import { type Prefetch, allOf, prefetchFirst } from '../storage/prefetch.ts';
 import { varints } from '../storage/record.ts';
 import { type Check, leaseOf, scan, scanLeases } from '../storage/scan.ts';
 import { StepWork, type Steps } from '../steps.ts';
@@ -198,9 +199,14 @@ export class Leases {
 
   /**
    * Calls `visit` for each key that is attached to the lease at the first step. `visit` may detach the key, and may
-   * return a promise to wait for.
+   * return a promise to wait for. `prefetch` loads what `visit` reads.
    */
-  *eachKeyOf(id: bigint, visit: (key: Uint8Array) => Promise<void> | void, nonBlocking = false): Steps<void> {
+  *eachKeyOf(
+    id: bigint,
+    visit: (key: Uint8Array) => Promise<void> | void,
+    nonBlocking = false,
+    prefetch?: (key: Uint8Array) => Prefetch,
+  ): Steps<void> {
     const work = new StepWork(2);
     const attached = this.#spaces.leaseKeys.iterator({ prefix: idBytes(id), patient: nonBlocking });
     try {
@@ -210,6 +216,8 @@ export class Leases {
           continue;
         }
         const key = Buffer.from(attached.key.subarray(ID_BYTES));
+        const loading = prefetch?.(key);
+        if (loading !== undefined) yield loading;
         const pending = visit(key);
         if (pending instanceof Promise) yield pending;
         else if (work.add(key.length)) yield;
@@ -251,6 +259,13 @@ export class Leases {
       }
     });
     return from && last && { single: false, from, to: keyAfter(last) };
+  }
+
+  /** Loads what `rangeOf` reads, if the disk is slow. */
+  prefetchRange(id: bigint): Prefetch {
+    const { leaseKeys } = this.#spaces;
+    if (!leaseKeys.isDiskSlow()) return undefined;
+    return allOf([false, true].map((reverse) => prefetchFirst(leaseKeys, { prefix: idBytes(id), reverse })));
   }
 
   /** Removes a lease. The caller is responsible for deleting and detaching its keys. */

@@ -15,7 +15,7 @@ import { type CompareContext, scanCompares } from '../compare.ts';
 import { keyRange } from '../key-range.ts';
 import { rangesOfTxn } from '../txn-parts.ts';
 import { type StoreHash, hashStore } from '../hash/store-hash.ts';
-import type { Change, History } from '../storage/history.ts';
+import type { Change, History, Scan } from '../storage/history.ts';
 import type { StoreCounts } from '../store-counts.ts';
 import { countKeys, hasFewKeys } from './range-cost.ts';
 import { RangeSummaries } from './range-summaries.ts';
@@ -408,11 +408,11 @@ export class Reads {
     return choosePath({ kv: this.#kv, at: this.#state.revision, nonBlocking, headOf, gaps, changesSince: this.#changesSince }, request);
   }
 
-  readonly #changesSince = (since: number): Iterable<Change> | undefined => {
+  readonly #changesSince = (since: number, nonBlocking: boolean): Scan<Change> | undefined => {
     const { history } = this.#options;
     if (since < this.#state.compactRevision || since > this.#state.revision) return undefined;
     history.endEntry(); // Makes the changes of the current log entry readable.
-    return history.between(since + 1, this.#state.revision);
+    return history.between(since + 1, this.#state.revision, nonBlocking);
   };
 
   /** Like `rangeToApply`, once the command has ended. The caller must have kept revision `at` readable. */

@@ -1,8 +1,11 @@
 // The stored members and identity of the cluster. They are replicated through the log and stored alongside the keys, but
 // are not part of their history. Changes become a part of the log entry that is committed next.
+//
+// The records are few and small, so they are also kept in memory, and no request waits for the disk to read them.
 import { EMPTY, type LogIndex, VarintReader, concatBytes, crc32Pure, logIndex, utf8 } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { StoreError } from '../errors.ts';
+import { latin1 } from '../key-range.ts';
 import type { StoreKeyspaces } from './keyspaces.ts';
 import { varints } from './record.ts';
 import { scan } from './scan.ts';
@@ -26,20 +29,29 @@ export class Cluster {
   /** A checksum of the current and the removed members. */
   sum = 0;
   readonly #spaces: StoreKeyspaces;
+  /** The stored records, by the `latin1` form of their keys. */
+  readonly #records = new Map<string, Uint8Array>();
   #removed = new Set<bigint>();
 
   constructor(spaces: StoreKeyspaces) {
     this.#spaces = spaces;
+    for (const prefix of [MEMBER_PREFIX, REMOVED_PREFIX])
+      for (const { key, value } of scan(spaces.meta, prefix)) this.#records.set(latin1(key), value);
+    for (const key of [MEMBERSHIP_KEY, UUID_KEY, INITIAL_DIGEST_KEY, TIMELINE_KEY]) {
+      const value = spaces.meta.getSync(key);
+      if (value !== undefined) this.#records.set(latin1(key), value);
+    }
     this.#load();
   }
 
   #load(): void {
-    const { meta } = this.#spaces;
-    this.members = Array.from(scan(meta, MEMBER_PREFIX), ({ value }) => pb.Member.decode(value));
-    this.#removed = new Set(Array.from(scan(meta, REMOVED_PREFIX), ({ key }) => Buffer.from(key).readBigUInt64BE(REMOVED_PREFIX.length)));
+    const records = [...this.#records].sort(([a], [b]) => (a < b ? -1 : 1));
+    const under = (prefix: Uint8Array): typeof records => records.filter(([key]) => key.startsWith(latin1(prefix)));
+    this.members = under(MEMBER_PREFIX).map(([, value]) => pb.Member.decode(value));
+    this.#removed = new Set(under(REMOVED_PREFIX).map(([key]) => Buffer.from(key, 'latin1').readBigUInt64BE(REMOVED_PREFIX.length)));
     // Each member takes the initial peer URLs from its own flags, which may list them in any order.
-    const records = this.members.map((member) => pb.Member.encode({ ...member, peerURLs: member.peerURLs.toSorted() }));
-    this.sum = crc32Pure(concatBytes([...records, utf8([...this.#removed].join())]));
+    const members = this.members.map((member) => pb.Member.encode({ ...member, peerURLs: member.peerURLs.toSorted() }));
+    this.sum = crc32Pure(concatBytes([...members, utf8([...this.#removed].join())]));
   }
 
   /** The ID of a removed member is never reused. */
@@ -49,7 +61,7 @@ export class Cluster {
 
   /** Undefined before the first membership change. Throws `StoreError` with code `corrupt` on a malformed record. */
   get membership(): Membership | undefined {
-    const bytes = this.#spaces.meta.getSync(MEMBERSHIP_KEY);
+    const bytes = this.#get(MEMBERSHIP_KEY);
     if (!bytes) return undefined;
     const reader = new VarintReader(bytes);
     const index = reader.varint();
@@ -67,6 +79,7 @@ export class Cluster {
     }
     for (const id of existing.keys()) {
       this.#spaces.writer.delete(this.#spaces.meta, memberKey(id));
+      this.#records.delete(latin1(memberKey(id)));
       this.#put(memberKey(id, REMOVED_PREFIX), EMPTY);
     }
     this.#put(MEMBERSHIP_KEY, concatBytes([varints(index), configuration]));
@@ -89,7 +102,7 @@ export class Cluster {
    * is applied, and in a cluster that the first release created.
    */
   get uuid(): Uint8Array | undefined {
-    return this.#spaces.meta.getSync(UUID_KEY);
+    return this.#get(UUID_KEY);
   }
 
   setUuid(uuid: Uint8Array): void {
@@ -98,7 +111,7 @@ export class Cluster {
 
   /** The digest of the state that a restore produced, or 0 if none was recorded. Peers compare it in their handshake. */
   get initialDigest(): number {
-    return new VarintReader(this.#spaces.meta.getSync(INITIAL_DIGEST_KEY) ?? varints(0)).varint();
+    return new VarintReader(this.#get(INITIAL_DIGEST_KEY) ?? varints(0)).varint();
   }
 
   setInitialDigest(digest: number): void {
@@ -107,14 +120,19 @@ export class Cluster {
 
   /** The server's backup timeline record, or undefined if the cluster has never changed its timeline. */
   get timeline(): Uint8Array | undefined {
-    return this.#spaces.meta.getSync(TIMELINE_KEY);
+    return this.#get(TIMELINE_KEY);
   }
 
   setTimeline(record: Uint8Array): undefined {
     this.#put(TIMELINE_KEY, record);
   }
 
+  #get(key: Uint8Array): Uint8Array | undefined {
+    return this.#records.get(latin1(key))?.slice();
+  }
+
   #put(key: Uint8Array, value: Uint8Array): void {
+    this.#records.set(latin1(key), new Uint8Array(value));
     this.#spaces.writer.put(this.#spaces.meta, key, value);
   }
 }

@@ -6,10 +6,12 @@
 // starts at the last record whose key is at or before the target. Members may differ in where their records end.
 // packages/mvcc/FORMAT.md specifies the bytes.
 import { MAX_VARINT_BYTES, type Revision, VarintReader, compareBytes, revision, writeVarint } from '@distrokv/base';
+import type { KeyIterator, RangeOptions } from '@distrokv/lsm';
 import type { mvccpb } from '@distrokv/proto';
 import { StoreError } from '../errors.ts';
 import type { StoreKeyspaces } from './keyspaces.ts';
 import { keyValue } from '../read/range.ts';
+import { type Prefetch, allOf, prefetchFirst } from './prefetch.ts';
 import { decodeRecord } from './record.ts';
 
 /** Identifies a put or delete of one key at one revision. */
@@ -17,6 +19,15 @@ export interface Change {
   readonly revision: Revision;
   readonly key: Uint8Array;
 }
+
+/** A changed key, and the number of earlier changes in its revision. */
+export interface NumberedKey {
+  readonly position: number;
+  readonly key: Uint8Array;
+}
+
+/** The items of a non-blocking scan, and between them the reads that its caller must wait for. Those never reject. */
+export type Scan<T> = Generator<T | Promise<unknown>, void, undefined>;
 
 /** A record is written out once it reaches this size. */
 const RECORD_BYTES = 4096;
@@ -67,42 +78,56 @@ export class History {
 
   /**
    * Yields the changes of revisions `from` to `to` inclusive, in order, from a view of the history taken at the first
-   * iteration. Throws `StoreError` with code `corrupt` on a malformed record.
+   * iteration. With `nonBlocking`, it also yields promises, which the caller must wait for. Throws `StoreError` with code
+   * `corrupt` on a malformed record.
    */
-  *between(from: number, to: number): Generator<Change, void, undefined> {
-    const records = this.#spaces.changes.iterator({ gte: this.#recordOf(from), lt: recordKey(to + 1, 0) });
-    try {
-      while (records.next()) {
-        for (const change of changesIn(records.key, records.value)) {
+  between(from: number, to: number): Generator<Change, void, undefined>;
+  between(from: number, to: number, nonBlocking: boolean): Scan<Change>;
+  *between(from: number, to: number, nonBlocking = false): Scan<Change> {
+    for (const record of this.#records(recordKey(from, 0), to, nonBlocking)) {
+      if (record instanceof Promise) yield record;
+      else
+        for (const change of changesIn(record.key, record.value)) {
           if (change.revision > to) return;
           if (change.revision >= from) yield change;
         }
-      }
-    } finally {
-      records.close();
     }
   }
 
   /**
-   * Yields the keys that revision `at` changed, in order, starting at `subRevision`. Throws `StoreError` with code
-   * `corrupt` on a malformed record.
+   * Like `between`, for the keys that revision `at` changed, starting at `subRevision`. Each comes with its sub-revision.
+   * A revision that etcd has compacted may skip some.
    */
-  *keysFrom(at: number, subRevision: number): Generator<Uint8Array, void, undefined> {
-    for (const { key } of this.changesFrom(at, subRevision)) yield key;
+  changesFrom(at: number, subRevision: number): Generator<NumberedKey, void, undefined>;
+  changesFrom(at: number, subRevision: number, nonBlocking: boolean): Scan<NumberedKey>;
+  *changesFrom(at: number, subRevision: number, nonBlocking = false): Scan<NumberedKey> {
+    for (const record of this.#records(recordKey(at, subRevision), at, nonBlocking)) {
+      if (record instanceof Promise) {
+        yield record;
+        continue;
+      }
+      const key = Buffer.from(record.key);
+      // A record that starts in an earlier revision holds this revision from its first change.
+      let next = key.readBigUInt64BE(0) === BigInt(at) ? key.readUInt32BE(8) : 0;
+      for (const change of changesIn(key, record.value))
+        if (change.revision === at && next++ >= subRevision) yield { position: next - 1, key: change.key };
+    }
   }
 
-  /** Like `keysFrom`, with the sub-revision of each key. A revision that etcd has compacted may skip some. */
-  *changesFrom(at: number, subRevision: number): Generator<{ readonly position: number; readonly key: Uint8Array }, void, undefined> {
-    const records = this.#spaces.changes.iterator({ gte: this.#recordOf(at, subRevision), lt: recordKey(at + 1, 0) });
+  /** Yields an iterator that is on each record in turn, from the one that covers the key `start` up to revision `to`. */
+  *#records(start: Uint8Array, to: number, patient: boolean): Scan<KeyIterator> {
+    const { changes } = this.#spaces;
+    // Both are opened before the first wait, during which a history compaction may delete the records.
+    const before = changes.iterator({ ...lastUpTo(start), patient });
+    const records = changes.iterator({ lt: recordKey(to + 1, 0), patient });
     try {
-      while (records.next()) {
-        const key = Buffer.from(records.key);
-        // A record that starts in an earlier revision holds this revision from its first change.
-        let next = key.readBigUInt64BE(0) === BigInt(at) ? key.readUInt32BE(8) : 0;
-        for (const change of changesIn(key, records.value))
-          if (change.revision === at && next++ >= subRevision) yield { position: next - 1, key: change.key };
-      }
+      let has = before.advance();
+      for (; typeof has !== 'boolean'; has = before.advance()) if (has !== undefined) yield has;
+      records.seek(has ? before.key : start);
+      before.close();
+      for (has = records.advance(); has !== false; has = records.advance()) if (has !== undefined) yield has === true ? records : has;
     } finally {
+      before.close();
       records.close();
     }
   }
@@ -136,6 +161,12 @@ export class History {
     return { type: record ? 0 : 1, kv, prevKv };
   }
 
+  /** Loads what `event` reads. */
+  prefetchEvent({ revision: at, key }: Change, withPrevious: boolean): Prefetch {
+    const { kv } = this.#spaces;
+    return allOf([kv.prefetch(key, at), withPrevious ? kv.prefetch(key, at - 1) : undefined]);
+  }
+
   #versionAt(key: Uint8Array, at: number): mvccpb.KeyValue | undefined {
     const found = this.#spaces.kv.getEntrySync(key, at);
     return found && keyValue(key, found.version, decodeRecord(found.value));
@@ -150,16 +181,25 @@ export class History {
     if (compareBytes(start, end) < 0) this.#spaces.writer.deleteRange(this.#spaces.changes, start, end);
   }
 
-  /** Returns the key of the record at which a scan for this revision and sub-revision must start. */
-  #recordOf(at: number, subRevision = 0): Uint8Array {
-    const bound = recordKey(at, subRevision);
-    const before = this.#spaces.changes.iterator({ lte: bound, reverse: true, limit: 1 });
+  /** Loads what `forget` reads. */
+  prefetchForget(from: number, to: number): Prefetch {
+    return allOf([from, to].map((at) => prefetchFirst(this.#spaces.changes, lastUpTo(recordKey(at, 0)))));
+  }
+
+  /** Returns the key of the record at which a scan for this revision must start. */
+  #recordOf(at: number): Uint8Array {
+    const bound = recordKey(at, 0);
+    const before = this.#spaces.changes.iterator(lastUpTo(bound));
     try {
       return before.next() ? Buffer.from(before.key) : bound;
     } finally {
       before.close();
     }
   }
+}
+
+function lastUpTo(key: Uint8Array): RangeOptions {
+  return { lte: key, reverse: true, limit: 1 };
 }
 
 /** Decodes the changes in a history record. Throws `StoreError` with code `corrupt` if it is malformed. */

@@ -23,13 +23,16 @@ export interface StoreEngineOptions extends Omit<EngineOptions, 'keyspaces' | 'w
  */
 export async function openStoreEngine({ separateValueBytes = SEPARATE_VALUE_BYTES, ...options }: StoreEngineOptions): Promise<Engine> {
   const opened: { meta?: Keyspace } = {};
+  // The level never falls, so flushes and compactions stop reading it once it is high enough.
+  let hasValueFiles = false;
+  const mayWriteValueFiles = (): boolean => (hasValueFiles ||= opened.meta !== undefined && readLevel(opened.meta) >= LEVEL.valueFiles);
   const engine = await openEngine({
     ...options,
     keyspaces: storeKeyspaces,
     wal: 'none',
     codecs: CODECS,
     defersCompression: true,
-    separateValueBytes: () => (opened.meta && readLevel(opened.meta) >= LEVEL.valueFiles ? separateValueBytes : Infinity),
+    separateValueBytes: () => (mayWriteValueFiles() ? separateValueBytes : Infinity),
   });
   opened.meta = engine.keyspace('meta');
   return engine;

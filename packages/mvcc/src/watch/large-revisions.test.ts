@@ -83,7 +83,7 @@ test('for a sink that cannot stream, a large revision is delivered atomically, i
   await f.del(del('k', { end: 'l' }));
   const { revision } = f.store.state;
   watches.create(watch(all, { prevKv: true, startRevision: revision }), sink);
-  for (let i = 0; i < 3; i++) watches.step();
+  for (let i = 0; i < 3; i++) void watches.step();
   await f.put(put('elsewhere'));
   await f.compact(revision + 1);
   while (watches.step());
@@ -176,7 +176,7 @@ for (const Sink of [RecordingSink, StreamingSink])
       if (stepsBefore === undefined) await f.apply(rewrite, ...compaction(revision + 1));
       else {
         await f.apply(rewrite);
-        for (let i = 0; i < stepsBefore; i++) watches.step();
+        for (let i = 0; i < stepsBefore; i++) void watches.step();
         await f.apply(...compaction(revision + 1));
       }
       await f.apply(...compaction(revision + 2));
@@ -262,7 +262,7 @@ for (const seed of isSoak ? [1, 2] : [1])
         if (random.chance(0.1)) sink.hasRoom = false;
         else if (!sink.hasRoom && random.chance(0.4)) sink.resume();
       }
-      for (let n = random.below(12); n > 0; n--) watches.step();
+      for (let n = random.below(12); n > 0; n--) void watches.step();
     }
     for (const { sink } of watchers) sink.resume();
     while (watches.step());

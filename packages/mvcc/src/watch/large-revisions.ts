@@ -11,6 +11,7 @@ import type { mvccpb } from '@distrokv/proto';
 import { isInRange } from '../key-range.ts';
 import { ResponseSizeLimit } from '../response-size-limit.ts';
 import type { History } from '../storage/history.ts';
+import { PREFETCHES_AT_ONCE, type Prefetch, allOf } from '../storage/prefetch.ts';
 import type { KeptHistory } from './deferred-watchers.ts';
 import { EventBatch, eventBytes } from './event-batch.ts';
 import type { RevisionPart, StreamableRevision, WatchGroup } from './watcher.ts';
@@ -27,6 +28,7 @@ export interface LargeRevisionsOptions {
   readonly revisionBytes: number;
   /** Keeps the versions that are readable now, until the result is disposed of. */
   readonly retain: () => Disposable;
+  readonly isDiskSlow: () => boolean;
 }
 
 /** The events of one revision for one watch group. */
@@ -44,6 +46,8 @@ export class LargeRevision implements StreamableRevision {
   /** Both passes must agree on whether previous values have been compacted. */
   readonly #compactRevision: number;
   #measuredTo = 0;
+  /** The changes before this position have been prefetched for `measure`. */
+  #prefetchedTo = 0;
 
   constructor(owner: LargeRevisions, group: WatchGroup, revision: number, kept: KeptHistory | undefined) {
     this.#owner = owner;
@@ -66,13 +70,44 @@ export class LargeRevision implements StreamableRevision {
     return this.retention !== undefined;
   }
 
+  /** Loads what the next call of `measure` reads, if the disk is slow. */
+  prefetchNext(): Prefetch {
+    const from = this.#measuredTo;
+    if (from === Infinity || from < this.#prefetchedTo || !this.#owner.options.isDiskSlow()) return undefined;
+    this.#prefetchedTo = from + PART.changes;
+    return this.#prefetch(from, this.#prefetchedTo);
+  }
+
+  prefetch(part: RevisionPart): Prefetch {
+    return this.#owner.cache.has(part) || !this.#owner.options.isDiskSlow() ? undefined : this.#prefetch(part.from, part.to);
+  }
+
+  async #prefetch(from: number, to: number): Promise<void> {
+    const { history } = this.#owner.options;
+    const { range, prevKv } = this.group;
+    const batch: Prefetch[] = [];
+    try {
+      for (const change of history.changesFrom(this.revision, from, true)) {
+        if (change instanceof Promise) await change;
+        else if (change.position >= to || this.references === 0) break;
+        else if (isInRange(range, change.key))
+          batch.push(history.prefetchEvent({ revision: asRevision(this.revision), key: change.key }, prevKv));
+        if (batch.length === PREFETCHES_AT_ONCE) await allOf(batch.splice(0));
+      }
+    } catch {
+      // The read that follows meets the same error, and reports it.
+    }
+    await allOf(batch);
+  }
+
   /** Measures one more part, and returns whether all have been measured. */
   measure(): boolean {
     const from = this.#measuredTo;
     if (from === Infinity) return true;
     let bytes = 0;
     const events: mvccpb.Event[] = [];
-    const isFull = (position: number): boolean => bytes >= PART.bytes || position - from >= PART.changes || isYieldForced('step');
+    const end = from < this.#prefetchedTo ? this.#prefetchedTo : from + PART.changes;
+    const isFull = (position: number): boolean => bytes >= PART.bytes || position >= end || isYieldForced('step');
     const to = this.#scan(from, isFull, (event) => {
       events.push(event);
       bytes += eventBytes(event);
@@ -187,6 +222,10 @@ class PartCache {
       if (this.#bytes <= this.capacityBytes || oldest === part) return;
       this.take(oldest);
     }
+  }
+
+  has(part: RevisionPart): boolean {
+    return this.#parts.has(part);
   }
 
   take(part: RevisionPart): Uint8Array | undefined {

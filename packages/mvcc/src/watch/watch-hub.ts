@@ -4,11 +4,11 @@
 //
 // As in etcd, each watcher is in one of two states. A synced watcher receives the changes of each log entry when the
 // entry is committed. A watcher is behind (etcd's "unsynced") if it starts in the past, if its sink applies
-// backpressure, or if an entry is too expensive to deliver at once. Such a watcher keeps only its next revision, and
-// `step` reads the history for it, one slice at a time, until it catches up. A slow watcher therefore needs no event
-// buffer and never blocks a writer. The price is that it is canceled if a history compaction overtakes it, unless only
-// the hub has held it back (deferred-watchers.ts). Flows (users or connections) catch up round-robin, so a client with
-// many lagging watchers mostly delays itself.
+// backpressure, or if an entry is too expensive to deliver at once or needs a read of a slow disk. Such a watcher keeps
+// only its next revision, and `step` reads the history for it, one slice at a time, until it catches up. A slow watcher
+// therefore needs no event buffer and never blocks a writer. The price is that it is canceled if a history compaction
+// overtakes it, unless only the hub has held it back (deferred-watchers.ts). Flows (users or connections) catch up
+// round-robin, so a client with many lagging watchers mostly delays itself.
 //
 // The hub provides these guarantees (see etcd's "API guarantees"):
 // 1. Ordered and unique: a watcher's `next` revision only increases, and no event before it is delivered.
@@ -20,7 +20,8 @@
 import { FairQueue, assert, isYieldForced } from '@distrokv/base';
 import type { mvccpb } from '@distrokv/proto';
 import { type Changes, NO_CHANGES } from '../apply/command-writes.ts';
-import type { Change } from '../storage/history.ts';
+import type { Change, Scan } from '../storage/history.ts';
+import { PREFETCHES_AT_ONCE, type Prefetch, allOf } from '../storage/prefetch.ts';
 import type { KeyRange } from '../key-range.ts';
 import type { Steps } from '../steps.ts';
 import { DeferredWatchers } from './deferred-watchers.ts';
@@ -92,6 +93,13 @@ export class WatchHub {
   /** Whether there is any synced watcher. */
   get isWatched(): boolean {
     return this.#syncedCount > 0;
+  }
+
+  /** Whether any watcher wants the previous values of a key. */
+  wantsPrevious(key: Uint8Array): boolean {
+    let isWanted = false;
+    if (this.#size > 0) this.#groups.find(key, (group) => void (isWanted ||= group.prevKv));
+    return isWanted;
   }
 
   /** The number of watchers. */
@@ -189,8 +197,10 @@ export class WatchHub {
       for (const group of this.#groups.all()) if (group.hasSynced && overlaps(group)) collectorOf(group).miss(revision);
     }
     let cost = 0;
+    const isDiskSlow = this.#options.isDiskSlow();
     for (const change of list) {
-      if (cost >= ENTRY_COST) {
+      if (cost >= ENTRY_COST || (isDiskSlow && this.#prefetchEvent(change, hasSynced) !== undefined)) {
+        cost += ENTRY_COST / PREFETCHES_AT_ONCE;
         this.#groups.find(change.key, (group) => void (group.hasSynced && collectorOf(group).miss(change.revision)));
         continue;
       }
@@ -312,16 +322,29 @@ export class WatchHub {
         : (withoutPrevKv ??= history.event(change, false, compactRevision));
   }
 
+  /** Loads what it takes to build the event of a change for the groups that `isServed` selects. */
+  #prefetchEvent(change: Change, isServed: (group: WatchGroup) => boolean): Prefetch {
+    const groups: WatchGroup[] = [];
+    this.#groups.find(change.key, (group) => void (isServed(group) && groups.push(group)));
+    const withPrevious = groups.some(({ prevKv }) => prevKv);
+    return groups.length === 0 ? undefined : this.#options.history.prefetchEvent(change, withPrevious);
+  }
+
   // --- Catch-up from the history. ---
 
-  /** Runs one step of catch-up for the watchers that are behind. Returns false if there is nothing to do. */
-  step(): boolean {
+  /**
+   * Runs one step of catch-up for the watchers that are behind. Returns false if there is nothing to do, and a
+   * promise if the next step must wait for the disk. The promise never rejects.
+   */
+  step(): boolean | Promise<unknown> {
     if (this.#catchUpSteps === undefined) {
       const first = this.#queue.next();
       if (!first) return false;
       this.#catchUpSteps = this.#serve(first);
     }
-    if (this.#catchUpSteps.next().done === true) this.#catchUpSteps = undefined;
+    const step = this.#catchUpSteps.next();
+    if (step.done !== true) return step.value ?? true;
+    this.#catchUpSteps = undefined;
     return true;
   }
 
@@ -333,7 +356,7 @@ export class WatchHub {
     first.isQueued = false;
     if (first.state !== 'behind') return;
     const large = this.#measuring.get(first);
-    if (large !== undefined) return this.#measure(first, large);
+    if (large !== undefined) return yield* this.#measure(first, large);
     const compacted = this.#compactRevisionOf(first);
     if (first.next < compacted) {
       this.remove(first);
@@ -343,7 +366,10 @@ export class WatchHub {
     else this.#park(first);
   }
 
-  #measure(watcher: Watcher, large: LargeRevision): void {
+  *#measure(watcher: Watcher, large: LargeRevision): Steps<void> {
+    const loading = large.prefetchNext();
+    if (loading !== undefined) yield loading;
+    if (isEnded(watcher)) return;
     if (!large.measure()) return this.#enqueue(watcher);
     this.#measuring.delete(watcher);
     watcher.givenAt = this.#revision;
@@ -396,20 +422,27 @@ export class WatchHub {
     const to = Math.min(this.#revision, from + SLICE_REVISIONS - 1);
     let revision = 0;
     let [cost, costOfStep, totalBytes] = [0, 0, 0];
-    for (const change of this.#options.history.between(from, to)) {
+    const isWanted = (): boolean => watchers.some(({ state, group }) => state === 'behind' && groups.get(group)?.missedFrom === Infinity);
+    for (const change of this.#prefetched(from, to, (group) => groups.get(group)?.missedFrom === Infinity)) {
+      if (change instanceof Promise) {
+        yield change;
+        if (!isWanted()) break;
+        continue;
+      }
       if (change.revision !== revision && (cost >= SLICE_COST || totalBytes >= maxBytes)) return endAll(groups, change.revision);
       revision = change.revision;
       if (costOfStep >= SLICE_COST) {
         yield;
         costOfStep = 0;
-        if (!watchers.some(({ state, group }) => state === 'behind' && groups.get(group)?.missedFrom === Infinity)) break;
-        // A revision that was compacted between steps cannot be read to its end.
-        if (revision < this.#compactRevisionOf(first)) {
-          for (const collector of groups.values()) collector.miss(revision);
-          return endAll(groups, revision);
-        }
+        if (!isWanted()) break;
       }
-      const event = this.#eventOf(change, this.#compactRevisionOf(first));
+      // A revision that was compacted between steps cannot be read to its end.
+      const compactRevision = this.#compactRevisionOf(first);
+      if (revision < compactRevision) {
+        for (const collector of groups.values()) collector.miss(revision);
+        return endAll(groups, revision);
+      }
+      const event = this.#eventOf(change, compactRevision);
       let bytes = 0;
       this.#groups.find(change.key, (group) => {
         const collector = groups.get(group);
@@ -424,6 +457,30 @@ export class WatchHub {
       costOfStep += costOfChange;
     }
     return endAll(groups, to + 1);
+  }
+
+  /**
+   * Like `History.between`. On a slow disk, it loads the events of a batch of changes before it yields them. The
+   * batches grow, because large values end a slice after a few changes.
+   */
+  *#prefetched(from: number, to: number, isServed: (group: WatchGroup) => boolean): Scan<Change> {
+    const { history, isDiskSlow } = this.#options;
+    const batch: Change[] = [];
+    let size = 4;
+    for (const change of history.between(from, to, true)) {
+      if (change instanceof Promise || (batch.length === 0 && !isDiskSlow())) yield change;
+      else if (batch.push(change) === size) {
+        yield* this.#whenLoaded(batch.splice(0), isServed);
+        size = Math.min(2 * size, PREFETCHES_AT_ONCE);
+      }
+    }
+    yield* this.#whenLoaded(batch, isServed);
+  }
+
+  *#whenLoaded(changes: readonly Change[], isServed: (group: WatchGroup) => boolean): Scan<Change> {
+    const loading = allOf(changes.map((change) => this.#prefetchEvent(change, isServed)));
+    if (loading !== undefined) yield loading;
+    yield* changes;
   }
 
   /**
@@ -488,6 +545,10 @@ function streamedBytesOf(sink: WatchSink): number {
   if (sink.stream === undefined) return Infinity;
   if (isYieldForced('backpressure')) return 0;
   return sink.prefersSmallBatches === true ? SMALL.streamedBytes : STREAMED_BYTES;
+}
+
+function hasSynced(group: WatchGroup): boolean {
+  return group.hasSynced;
 }
 
 function isEnded({ state }: Watcher): boolean {

@@ -1,7 +1,7 @@
 // Tests the watch guarantees under backpressure, catch-up and history compaction.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Random, logIndex, seededRandom, term, utf8 } from '@distrokv/base';
+import { type Random, forceYields, logIndex, seededRandom, term, utf8 } from '@distrokv/base';
 import { type KeyRange, isEmptyRange, isInRange, keyRange } from '../key-range.ts';
 import { StoreFixture } from '../test-support/fixture.ts';
 import { compare, del, put, txn } from '../test-support/requests.ts';
@@ -44,11 +44,42 @@ test('a compaction between any two catch-up steps never makes a watcher skip eve
     for (const name of ['a', 'other', 'other', 'a']) await f.put(put(name, 'v')); // revisions 2 to 5
     const sink = new RecordingSink(f.store.watches);
     f.store.watches.create(watch(key('a'), { startRevision: 2 }), sink);
-    for (let i = 0; i < stepsBefore; i++) f.store.watches.step();
+    for (let i = 0; i < stepsBefore; i++) void f.store.watches.step();
     await f.apply({ kind: 'compact', request: { revision: 4, physical: false } });
     catchUp(f);
     const expected = sink.compactedAt === undefined ? ['2 put a=v', '5 put a=v'] : [];
     assert.deepEqual(sink.all.map(showEvent), expected, `compaction after ${stepsBefore} steps`);
+  }
+});
+
+test('a compaction or a cancellation during any wait for the disk never makes a watcher skip events', async (t) => {
+  t.after(() => forceYields(undefined));
+  const expected = Array.from({ length: 12 }, (_, i) => `${i + 2} put a=${i}${i > 0 ? ` (${i - 1})` : ''}`);
+  for (let waitsBefore = 0, isInterrupted = true; isInterrupted; waitsBefore++) {
+    const f = await StoreFixture.open();
+    const { watches } = f.store;
+    for (const i of expected.keys()) await f.put(put('a', String(i)));
+    const [sink, canceled] = [new RecordingSink(watches), new RecordingSink(watches)];
+    const options = watch(key('a'), { startRevision: 2, prevKv: true });
+    const first = watches.create(options, canceled);
+    watches.create(options, sink);
+    const random = seededRandom(1);
+    forceYields((point) => point === 'disk-read' && random.chance(0.5));
+    let waits = 0;
+    for (let step = watches.step(); step !== false; step = watches.step()) {
+      if (step === true) continue;
+      await step;
+      if (waits++ !== waitsBefore) continue;
+      watches.remove(first);
+      await f.compact(8);
+    }
+    forceYields(undefined);
+    isInterrupted = waits > waitsBefore;
+    assert.ok(waits > 0);
+    // A previous value from before the compaction revision is omitted.
+    const seen = sink.all.map(showEvent).map((event) => (event === '8 put a=6' ? expected[6] : event));
+    assert.deepEqual(seen, sink.compactedAt === undefined ? expected : expected.slice(0, seen.length), `after ${waitsBefore} waits`);
+    if (isInterrupted) assert.deepEqual(canceled.all, []);
   }
 });
 
@@ -62,6 +93,7 @@ test('a watcher created in the middle of an entry receives all of its events, ev
   f.store.apply({ kind: 'compact', request: { revision: 4, physical: false } });
   f.store.apply({ kind: 'put', request: put('b', '2') });
   await f.store.commit(logIndex(2), term(1));
+  catchUp(f);
   assert.deepEqual(
     late.responses.map((r) => r.events.map(showEvent)),
     [['3 put a=1', '4 put b=1', '5 put b=2']],
@@ -162,7 +194,7 @@ async function runRandomWatchers(seed: number): Promise<void> {
       if (random.chance(0.05)) sink.hasRoom = false;
       else if (!sink.hasRoom && random.chance(0.2)) sink.resume();
     }
-    for (let n = random.below(4); n > 0; n--) f.store.watches.step();
+    for (let n = random.below(4); n > 0; n--) void f.store.watches.step();
     if (random.chance(0.02)) await f.flush();
     if (random.chance(0.02)) await f.compact(Math.max(f.store.state.compactRevision + 1, f.store.state.revision - random.below(60)));
   }
@@ -244,7 +276,7 @@ async function runSharedSinks(seed: number): Promise<void> {
   for (let i = 0; i < 150; i++) {
     await f.put(put(random.chance(0.9) ? 'k' : 'elsewhere', String(i)));
     for (const sink of sinks) if (random.chance(0.5)) sink.resume(random.below(2 * tags));
-    for (let n = random.below(3); n > 0; n--) watches.step();
+    for (let n = random.below(3); n > 0; n--) void watches.step();
     const left = random.chance(0.2) ? joined[random.below(joined.length)] : undefined;
     if (!left || left.to < Infinity) continue;
     watches.remove(left.watcher);

@@ -5,6 +5,7 @@
 import { assert } from '@distrokv/base';
 import type { mvccpb } from '@distrokv/proto';
 import { type KeyRange, latin1 } from '../key-range.ts';
+import type { Prefetch } from '../storage/prefetch.ts';
 import type { EventBatch } from './event-batch.ts';
 import type { EventCollector } from './event-collector.ts';
 import { UNBOUNDED } from './range-index.ts';
@@ -36,6 +37,8 @@ export interface StreamableRevision {
   readonly isOverSizeLimit: boolean;
   /** Whether the history has been compacted up to this revision, so that it keeps space from being reclaimed. */
   readonly delaysCompaction: boolean;
+  /** Loads what `read` reads, if the disk is slow. The revision may be released during the wait. */
+  prefetch(part: RevisionPart): Prefetch;
   /** Returns the encoded events of a part, which must not be modified. */
   read(part: RevisionPart): Uint8Array;
   release(): void;

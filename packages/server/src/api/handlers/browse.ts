@@ -40,6 +40,7 @@ async function authorOf(
   const { steps, toResponse } = store.reads.rangeSteps(request);
   const { header: storeHeader, kvs } = toResponse(await admission.runAsync(steps, call));
   const modRevision = kvs[0]?.modRevision ?? 0;
+  await store.authors.prefetch(modRevision);
   return { header: header(context, storeHeader?.revision ?? 0), modRevision, user: store.authors.of(modRevision) ?? '' };
 }
 

@@ -39,6 +39,11 @@ export function keysHandlers(context: ServiceContext, expiry: ExpiryTask): Servi
     const found: keyspb.KeyExpiry[] = [];
     let { now } = expiry;
     for (const key of keys) {
+      const loading = store.expiries.prefetch(key);
+      if (loading !== undefined) {
+        yield loading;
+        now = expiry.now;
+      }
       for (; store.deletions.covers(key); now = expiry.now) yield store.deletions.pending[0]?.ended;
       const deadline = store.expiries.get(key);
       const remainingMs = deadline === undefined ? 0 : Math.max(1, msUntil(deadline, now));

@@ -1,6 +1,6 @@
 // Produces the responses of one watcher for a revision that is too large to hold, a chunk at a time. They are one gRPC
 // message, or fragments if the watcher accepts them.
-import type { RevisionPart, StreamableRevision } from '@distrokv/mvcc';
+import type { Prefetch, RevisionPart, StreamableRevision } from '@distrokv/mvcc';
 
 /** The compression flag and the length that precede a gRPC message. */
 const PREFIX_BYTES = 5;
@@ -31,6 +31,12 @@ export class StreamedRevision {
   /** Whether it is one message that is worth sending in parts. */
   get isOneLongMessage(): boolean {
     return this.#fragmentBytes === Infinity && this.events.parts.length > 1;
+  }
+
+  /** Loads what `part(index)` reads, or without an index, what `next` reads. */
+  prefetch(index: number = this.#part + 1): Prefetch {
+    const part = this.events.parts[index - 1];
+    return part && this.events.prefetch(part);
   }
 
   /** Returns a part of the one message: its other fields at index 0, and then its events. */

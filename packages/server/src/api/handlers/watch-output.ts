@@ -192,7 +192,7 @@ export class WatchOutput implements Output, Waiter {
   }
 
   *#readPart(revision: StreamedRevision, index: number): Steps<Uint8Array> {
-    yield;
+    yield this.#isClosed ? undefined : revision.prefetch(index);
     if (this.#isClosed) throw new GrpcError('cancelled', 'the watch stream has ended');
     const part = revision.part(index);
     this.#sentBytes += part.length;
@@ -215,6 +215,8 @@ export class WatchOutput implements Output, Waiter {
             },
           }),
         );
+      const loading = this.#isClosed ? undefined : revision.prefetch();
+      if (loading !== undefined) yield loading;
       if (this.#isClosed) return;
       yield this.#sendChunk(revision) ? undefined : call.writable();
     }

@@ -162,7 +162,10 @@ export class WatchService {
     try {
       await env.timers.yield();
       const slice = new TimeSlice(env, SLICE_MS);
-      while (store.watches.step()) if (slice.isOver()) await slice.next();
+      for (let step = store.watches.step(); step !== false; step = store.watches.step()) {
+        if (step !== true) await step;
+        if (slice.isOver()) await slice.next();
+      }
     } catch (error) {
       onFatal(error);
     } finally {

@@ -123,8 +123,9 @@ export class ExpiryTask {
       return false;
     if (ranges === undefined || ranges.length > MAX_LOOKUPS) return true;
     return ranges.some(({ single, from }) => {
-      const deadline = single ? store.expiries.get(from) : undefined;
-      return !single || (deadline !== undefined && msUntil(deadline, this.now) <= 0);
+      if (!single || store.expiries.prefetch(from) !== undefined) return true;
+      const deadline = store.expiries.get(from);
+      return deadline !== undefined && msUntil(deadline, this.now) <= 0;
     });
   }
 

@@ -2,7 +2,18 @@
 // command does not block the event loop.
 import { Histogram, type LogIndex, type MemberId, type Term, defined, exponentialBounds } from '@distrokv/base';
 import { type Env, TimeSlice } from '@distrokv/env';
-import { ApiError, type CommandResult, type Steps, type Store, StoreLimitError, Unfinished, isSteps } from '@distrokv/mvcc';
+import {
+  ApiError,
+  type CommandResult,
+  PREFETCHES_AT_ONCE,
+  type Prefetch,
+  type Steps,
+  type Store,
+  StoreLimitError,
+  Unfinished,
+  allOf,
+  isSteps,
+} from '@distrokv/mvcc';
 import type { Entry } from '@distrokv/raft';
 import { SLICE_MS, runInSlices } from '../../common/time-slices.ts';
 import { applyConfiguration } from './membership.ts';
@@ -70,6 +81,8 @@ export class Applier {
   /** The large deletes that are finishing in the background. */
   readonly #deletions = new Set<Promise<void>>();
   #queue: (readonly Entry[])[] = [];
+  /** The entries that were taken from the queue last. */
+  #current: readonly Entry[] = [];
   #running: Promise<void> | undefined;
   #term: Term;
   #level: number;
@@ -123,6 +136,7 @@ export class Applier {
       this.#slice.begin();
       let startMs = this.#slice.sinceMs;
       for (let entries = this.#queue.shift(); entries && !this.#stopped; entries = this.#queue.shift()) {
+        this.#current = entries;
         for (const entry of entries) {
           const hasUuid = entry.kind === 'noop' && entry.data.length > 0;
           if (hasUuid) this.#options.store.cluster.setUuid(entry.data);
@@ -151,6 +165,7 @@ export class Applier {
       this.#fail(error);
     } finally {
       this.#running = undefined;
+      this.#current = [];
     }
   }
 
@@ -185,7 +200,7 @@ export class Applier {
     const localCommands = this.#options.proposals.commandsOf(proposal);
     if (localCommands === undefined) this.meter?.onRemoteProposal(proposal.origin);
     // Results are collected only for local proposals. Other members compute the results for their own clients.
-    const applied = { proposal, localCommands, results: localCommands && [] };
+    const applied = { index: entry.index, proposal, localCommands, results: localCommands && [] };
     this.#isTimed = this.meter?.isOn(startMs) === true;
     this.#commandStartMs = startMs;
     return this.#applyRemaining(applied);
@@ -219,7 +234,7 @@ export class Applier {
    * command that has started runs to completion even if the member is stopping.
    */
   async #applyLong(applied: EntryProgress, steps: Steps<CommandResult>, wait: Promise<unknown> | undefined): Promise<EntryProgress> {
-    let step: ReturnType<typeof runStep> = wait;
+    let step: ReturnType<typeof runStep> = wait && this.#options.store.isDiskSlow ? allOf([wait, this.#prefetchAfter(applied)]) : wait;
     while (step === undefined || step instanceof Promise) {
       if (step !== undefined) {
         await step;
@@ -229,6 +244,29 @@ export class Applier {
     }
     this.#endLong(applied, step.value);
     return this.#applyRemaining(applied);
+  }
+
+  /** Loads what the next commands will read, so that they share the current command's wait for a slow disk. */
+  #prefetchAfter(applied: EntryProgress): Prefetch {
+    const started: Prefetch[] = [];
+    try {
+      for (const prefetch of this.#prefetchesAfter(applied)) if (started.push(prefetch) === PREFETCHES_AT_ONCE) break;
+    } catch {
+      // A malformed command stops the member when its turn comes.
+    }
+    return allOf(started);
+  }
+
+  *#prefetchesAfter({ index, proposal: { count } }: EntryProgress): Iterable<Prefetch> {
+    for (const entries of [this.#current, ...this.#queue.slice(0, PREFETCHES_AT_ONCE)])
+      for (const entry of entries) {
+        if (entry.kind !== 'command' || entry.index < index) continue;
+        for (const proposal = new ProposalReader(entry.data); proposal.next();) {
+          if (entry.index === index && proposal.count <= count) continue;
+          yield undefined; // A command that reads nothing counts toward the limit too.
+          yield* this.#options.store.prefetch(proposal);
+        }
+      }
   }
 
   /** Ends a command that has run in steps. */
@@ -270,6 +308,7 @@ export class Applier {
 }
 
 interface EntryProgress {
+  readonly index: LogIndex;
   readonly proposal: ProposalReader;
   readonly localCommands: ReturnType<Proposals['commandsOf']>;
   /** Set only for a local proposal whose clients are waiting. */
