@@ -18,23 +18,23 @@ export const storeKeyspaces: readonly KeyspaceOptions[] = [
 ];
 
 export interface StoreKeyspaces {
-  readonly kv: Keyspace;
+  readonly kv: Required<Keyspace>;
   readonly changes: Keyspace;
   readonly meta: Keyspace;
   readonly leases: Keyspace;
-  readonly leaseKeys: Keyspace;
-  readonly expiries: Keyspace;
+  readonly leaseKeys: Required<Keyspace>;
+  readonly expiries: Required<Keyspace>;
   readonly writer: UnloggedWriter;
 }
 
 export function keyspacesOf(engine: Engine): StoreKeyspaces {
   return {
-    kv: engine.keyspace('kv'),
+    kv: engine.keyspace('kv') as Required<Keyspace>,
     changes: engine.keyspace('changes'),
     meta: engine.keyspace('meta'),
     leases: engine.keyspace('leases'),
-    leaseKeys: engine.keyspace('lease-keys'),
-    expiries: engine.keyspace('expiries'),
+    leaseKeys: engine.keyspace('lease-keys') as Required<Keyspace>,
+    expiries: engine.keyspace('expiries') as Required<Keyspace>,
     writer: engine.unlogged(),
   };
 }

@@ -9,7 +9,7 @@ import type { Storage } from '@distrokv/server';
 import { Violation } from '../violation.ts';
 
 type Store = Storage['store'];
-type Keyspace = Store['internals']['spaces']['kv'];
+type Keyspace = Store['internals']['spaces']['meta'];
 
 interface Metadata {
   readonly createRevision: number;
