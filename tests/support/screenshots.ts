@@ -58,7 +58,7 @@ async function runLoad(client: Client, forMs: number): Promise<void> {
 async function takeDashboard(browser: Browser): Promise<void> {
   await using cluster = await TestCluster.start(3, STEADY_LEADER);
   const { endpoints } = cluster;
-  await using client = createClient({ endpoints });
+  await using client = createClient({ endpoints, requestTimeoutMs: MINUTE_MS });
   await fill(client);
   // The burst above leaves the charts, which show two minutes.
   await runLoad(client, MINUTE_MS + 10_000);

@@ -70,9 +70,9 @@ export class Checker {
   #checkLog(member: ObservedMember, { entries }: Ready, status: RaftStatus): void {
     const first = entries[0];
     if (first !== undefined) {
-      require(first.index <= member.view.length + 1, `${member.id} leaves a gap before ${first.index}`);
+      require(first.index <= member.view.length + 1, `member ${member.id} leaves a gap in its log before entry ${first.index}`);
       const appendOnly = member.leaderTerm === undefined || member.leaderTerm !== status.term || first.index === member.view.length + 1;
-      require(appendOnly, `leader append-only: ${member.id} replaces entry ${first.index} in its own term`);
+      require(appendOnly, `leader append-only: member ${member.id} replaces entry ${first.index} in its own term`);
     }
     overwrite(member.view, entries);
     for (const entry of entries) {
@@ -81,13 +81,14 @@ export class Checker {
       if (known === undefined) this.#entries.set(`${entry.index}/${entry.term}`, { entry, termBefore });
       else
         require(sameEntry(known.entry, entry) &&
-          known.termBefore === termBefore, `log matching: entry ${entry.index} of term ${entry.term} differs`);
+          known.termBefore ===
+            termBefore, `log matching: entry ${entry.index} of term ${entry.term} differs between two logs, or follows different entries`);
     }
   }
 
   /** Checks that committed entries are durable on a quorum and identical on all members. */
   #checkCommit(member: ObservedMember, { commit }: RaftStatus): void {
-    require(commit <= member.view.length, `${member.id} commits ${commit} beyond its log`);
+    require(commit <= member.view.length, `member ${member.id} commits entry ${commit}, which is beyond its log`);
     for (let i = member.commitSeen; i < commit; i++) {
       const entry = member.view[i] as Entry;
       if (i === this.committed.length) {
@@ -96,7 +97,7 @@ export class Checker {
         require(hasQuorum, `entry ${i + 1} is committed, but durable on members ${[...replicas].join()} only`);
         this.committed.push(entry);
       }
-      require(sameEntry(this.committed[i], entry), `state machine safety: ${member.id} commits a different entry at index ${i + 1}`);
+      require(sameEntry(this.committed[i], entry), `state machine safety: member ${member.id} commits a different entry at index ${i + 1}`);
     }
     member.commitSeen = commit;
   }
@@ -122,14 +123,17 @@ export class Checker {
     const previousLeaderTerm = member.leaderTerm;
     member.leaderTerm = role === 'leader' ? term : undefined;
     if (role !== 'leader' || previousLeaderTerm === term) return;
-    const name = `${member.id}, incarnation ${member.incarnation}`;
+    const name = `member ${member.id} (start ${member.incarnation})`;
     // A sole member leads before its vote is durable, so it may lead that term again after a crash. No peer can tell.
-    const isSoleAgain = configuration.addresses.size === 1 && this.#leaders.get(term)?.startsWith(`${member.id},`) === true;
+    const isSoleAgain = configuration.addresses.size === 1 && this.#leaders.get(term)?.startsWith(`member ${member.id} `) === true;
     require(isSoleAgain ||
       (this.#leaders.get(term) ?? name) === name, `election safety: ${name} and ${this.#leaders.get(term)} lead term ${term}`);
     this.#leaders.set(term, name);
     for (const entry of this.committed) {
-      require(sameEntry(member.view[entry.index - 1], entry), `leader completeness: ${name} lacks entry ${entry.index} in term ${term}`);
+      require(sameEntry(
+        member.view[entry.index - 1],
+        entry,
+      ), `leader completeness: ${name} leads term ${term} without the committed entry ${entry.index}`);
     }
   }
 
@@ -139,13 +143,15 @@ export class Checker {
    */
   #checkApply(member: ObservedMember, { committed }: Ready): void {
     for (const entry of committed) {
-      require(entry.index === member.applyingIndex + 1, `${member.id} applies ${entry.index} after ${member.applyingIndex}`);
+      require(entry.index ===
+        member.applyingIndex +
+          1, `member ${member.id} hands out entry ${entry.index} to be applied, but entry ${member.applyingIndex + 1} is next`);
       require(sameEntry(
         this.committed[entry.index - 1],
         entry,
-      ), `state machine safety: ${member.id} applies a different entry at index ${entry.index}`);
+      ), `state machine safety: member ${member.id} applies a different entry at index ${entry.index}`);
       const onDisk = member.disk.log[entry.index - 1] ?? (member.appliesAhead ? entry : undefined);
-      require(sameEntry(onDisk, entry), `${member.id} applies entry ${entry.index}, which is not on its disk`);
+      require(sameEntry(onDisk, entry), `member ${member.id} applies entry ${entry.index}, which is not on its disk`);
       member.applyingIndex = entry.index;
     }
   }
@@ -157,14 +163,15 @@ export class Checker {
     if (message.kind !== 'request-vote' && !(message.kind === 'request-vote-response' && message.granted)) return;
     const voted = message.kind === 'request-vote' ? message.from : message.to;
     const before = this.#votes.get(`${message.from}/${message.term}`);
-    require(before === undefined || before === voted, `${message.from} votes for ${before} and ${voted} in term ${message.term}`);
+    require(before === undefined ||
+      before === voted, `member ${message.from} votes for both ${before} and ${voted} in term ${message.term}`);
     this.#votes.set(`${message.from}/${message.term}`, voted);
   }
 
   /** Checks the read index of a read that was issued when the commit index was `committedAtRequest`. */
   read(reader: MemberId, committedAtRequest: number, readIndex: LogIndex): void {
     require(readIndex >=
-      committedAtRequest, `stale read: ${reader} got read index ${readIndex}, but ${committedAtRequest} was committed before the request`);
-    require(readIndex <= this.committed.length, `${reader} got read index ${readIndex}, which is not committed`);
+      committedAtRequest, `stale read: member ${reader} got read index ${readIndex}, but ${committedAtRequest} was committed before the request`);
+    require(readIndex <= this.committed.length, `member ${reader} got read index ${readIndex}, which is not committed`);
   }
 }
