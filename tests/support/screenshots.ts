@@ -1,5 +1,5 @@
 // `npm run docs:screenshots`: retakes the screenshots in docs/pictures/. The dashboard shows real latencies, so run it on
-// an idle machine. It takes about three minutes, because the dashboard's charts must fill.
+// an idle machine. It takes about two minutes, because the dashboard's charts must fill.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
@@ -59,9 +59,7 @@ async function takeDashboard(browser: Browser): Promise<void> {
   await using cluster = await TestCluster.start(3, STEADY_LEADER);
   const { endpoints } = cluster;
   await using client = createClient({ endpoints, requestTimeoutMs: MINUTE_MS });
-  await fill(client);
-  // The burst above leaves the charts, which show two minutes.
-  await runLoad(client, MINUTE_MS + 10_000);
+  await runLoad(client, 20_000);
   for (const endpoint of endpoints) {
     const response = await fetch(`http://${endpoint}/v3/maintenance/status`, { method: 'POST', body: '{}' });
     const { leader, header } = (await response.json()) as { leader: string; header: { member_id: string } };
@@ -70,16 +68,19 @@ async function takeDashboard(browser: Browser): Promise<void> {
     break;
   }
   await runLoad(client, MINUTE_MS);
-  const pictures = async (): Promise<void> => {
+  const takeClusterPage = async (): Promise<Page> => {
     const page = await browser.open(`http://${cluster.endpoint(0)}/`);
     await page.waitForText(/The cluster is healthy[^]*Write latency/);
     await sleep(3000);
     await save(page, 'dashboard', `[...document.querySelectorAll('main section')].at(-1)`);
-    await page.evaluate('location.hash = "#usage"');
-    await page.waitForText(/Quotas[^]*Busiest clients/);
-    await save(page, 'dashboard-usage', `document.querySelector('[aria-label=Quotas]').lastElementChild`);
+    return page;
   };
-  await Promise.all([pictures(), runLoad(client, 20_000)]);
+  const [page] = await Promise.all([takeClusterPage(), runLoad(client, 20_000)]);
+  // This burst would stretch the axes of the charts, so it comes after their picture.
+  await fill(client);
+  await page.evaluate('location.hash = "#usage"');
+  await page.waitForText(/Largest folders[^]*Quotas[^]*Busiest clients/);
+  await save(page, 'dashboard-usage', `document.querySelector('[aria-label=Quotas]').lastElementChild`);
 }
 
 await using browser = Browser.start();
