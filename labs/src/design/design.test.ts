@@ -6,8 +6,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { defined } from '@distrokv/base';
-import { Story, casesOf } from '../checks/property.ts';
-import type { CreateMember } from './interface.ts';
+import { Story, casesOf, range } from '../checks/property.ts';
+import type { Message } from '@distrokv/raft';
+import type { CreateMember, Host } from './interface.ts';
+import { snapshotBeforeStaleTail } from './plots.ts';
 import { CHECKS, type StageName, propertiesOf, trialOf } from './properties.ts';
 import { realRaft } from './real-raft.ts';
 import { checkTrial, runTrial } from './trial.ts';
@@ -83,6 +85,49 @@ for (const stage of STAGE_NAMES) {
       assert.doesNotMatch(problem, /ReferenceError|TypeError/);
     });
 }
+
+/**
+ * Returns the real Raft with two changes: a rejection sends the leader back to the start of the log, which is only slow,
+ * and a follower responds to a snapshot. It acknowledges either the snapshot or its whole log.
+ */
+const acknowledging =
+  (what: 'snapshot' | 'log'): CreateMember =>
+  (host, saved) => {
+    let lastIndex = 0;
+    const noHint = { conflictIndex: 0, conflictTerm: 0 };
+    const save: Host['save'] = (state) => {
+      lastIndex = (state as { entries: { index: number }[] }).entries.at(-1)?.index ?? 0;
+      host.save(state);
+    };
+    const send: Host['send'] = (to, envelope) => {
+      const { message } = envelope as { message?: Message };
+      host.send(to, message?.kind === 'append-entries-response' ? { message: { ...message, ...noHint } } : envelope);
+    };
+    const member = realRaft()({ ...host, save, send }, saved);
+    const receive = member.receive.bind(member);
+    member.receive = (from, envelope) => {
+      receive(from, envelope);
+      const { snapshot } = envelope as { snapshot?: { index: number } };
+      if (snapshot === undefined) return;
+      const matchIndex = Math.max(snapshot.index, what === 'log' ? lastIndex : 0);
+      const { term } = member.status();
+      send(from, {
+        message: { kind: 'append-entries-response', from: BigInt(host.id), to: BigInt(from), term, success: true, matchIndex },
+      });
+    };
+    return member;
+  };
+
+test('a follower that acknowledges its whole log after a snapshot is rejected', () => {
+  const check = defined(
+    CHECKS.snapshots.find(({ plot }) => plot === snapshotBeforeStaleTail),
+    'the check',
+  );
+  const violationsOf = (create: CreateMember): string[] =>
+    range(check.seeds).flatMap((i) => runTrial(trialOf(check, create, i + 1)).violation?.message ?? []);
+  assert.deepEqual(violationsOf(acknowledging('snapshot')), []);
+  assert.match(violationsOf(acknowledging('log')).join('\n'), /State Machine Safety/);
+});
 
 test('members that share a variable, or use Math.random, are rejected', async () => {
   checkIsolation(realRaft());

@@ -156,3 +156,26 @@ export const lateSnapshot: Plot = (director, n1, n2, n3) => {
   director.deliver(...late);
   takeOver(director, n3, [n2]);
 };
+
+/**
+ * A follower has the last entry of a snapshot, and stale entries after it. A leader that backs up by a whole term sends
+ * it that snapshot, and must not take the response for a match of the stale entries.
+ */
+export const snapshotBeforeStaleTail: Plot = (director, n1, n2, n3) => {
+  takeOver(director, n1, [n2, n3]);
+  director.propose(n1);
+  const shared = `c${director.cluster.proposals}`;
+  director.runTimer(n1);
+  director.deliver(...director.take(n1, n2));
+  director.propose(n1, 6);
+  takeOver(director, n2, [n3]);
+  // With pre-vote, a member that still leads would refuse its vote.
+  director.act(n2, { kind: 'restart' });
+  takeOver(director, n3, [n2]);
+  const index = director.cluster.safety.committed.findIndex(({ command }) => command === shared) + 1;
+  director.act(n3, { kind: 'snapshot', lag: Math.max(0, n3.applied - index) });
+  // With these, the leader's log is the longer one, so it cannot tell that an acknowledgment is false.
+  director.propose(n3, 6);
+  director.replicate(n3, [n1], 8, director.nextCommit());
+  takeOver(director, n2, [n1]);
+};

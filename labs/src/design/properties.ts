@@ -15,6 +15,7 @@ import {
   lateVotes,
   needlessSnapshot,
   secondVote,
+  snapshotBeforeStaleTail,
   staleTail,
 } from './plots.ts';
 import { Violation } from './safety.ts';
@@ -149,9 +150,7 @@ export const CHECKS: Readonly<Record<StageName, readonly Check[]>> = {
       sizes: [3, 5, 1, 2, 4],
       script: (network) => [1, 1, 5].forEach((count) => network.commit(count)),
     },
-    { claim: 'a majority commits, and the logs of the others are repaired later', seeds: 10, sizes: [3, 5], script: repairsLogs },
-    { claim: 'commands are committed although messages are lost', seeds: 10, sizes: [3, 5], script: overLossyNetwork(repairsLogs) },
-    { claim: 'a repaired log keeps nothing of its stale end', seeds: 4, sizes: [5], plot: staleTail, script: commits },
+    // The plots come before the long scripts, which meet the same mistakes but give a longer history or only a stall.
     { claim: 'an append that arrives late removes nothing', seeds: 4, sizes: [3], plot: lateAppend, script: commits },
     {
       claim: 'an entry that a later leader can overwrite is not applied (figure 8)',
@@ -161,6 +160,9 @@ export const CHECKS: Readonly<Record<StageName, readonly Check[]>> = {
       script: commits,
     },
     { claim: 'a leader is not misled by what it learned in an earlier term', seeds: 4, sizes: [5], plot: comeback, script: commits },
+    { claim: 'a repaired log keeps nothing of its stale end', seeds: 4, sizes: [5], plot: staleTail, script: commits },
+    { claim: 'a majority commits, and the logs of the others are repaired later', seeds: 10, sizes: [3, 5], script: repairsLogs },
+    { claim: 'commands are committed although messages are lost', seeds: 10, sizes: [3, 5], script: overLossyNetwork(repairsLogs) },
     {
       claim: 'all members apply the same commands, whatever messages and clocks do',
       seeds: 300,
@@ -200,6 +202,7 @@ export const CHECKS: Readonly<Record<StageName, readonly Check[]>> = {
     { claim: 'a follower may have discarded entries that it is sent again', seeds: 4, sizes: [3], plot: earlySnapshot, script: commits },
     { claim: 'a snapshot does not take a state machine back', seeds: 4, sizes: [3], plot: needlessSnapshot, script: commits },
     { claim: 'a snapshot that arrives late removes no later entry', seeds: 4, sizes: [3], plot: lateSnapshot, script: commits },
+    { claim: 'a snapshot proves no match of the entries after it', seeds: 4, sizes: [3], plot: snapshotBeforeStaleTail, script: commits },
     {
       claim: 'snapshots lose nothing and undo nothing, whenever they are taken or arrive',
       seeds: 300,

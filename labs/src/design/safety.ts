@@ -54,7 +54,10 @@ export class Safety {
     this.#leaders.set(term, id);
     const voters = [...this.#highestTerms.values()].filter((each) => each >= term).length;
     if (voters < this.#majority)
-      throw new Violation('Election Safety', `n${id} leads term ${term}, but no majority has reached that term, so none has voted in it`);
+      throw new Violation(
+        'Election Safety',
+        `n${id} leads term ${term}, but too few members have reached that term, so no majority voted for it`,
+      );
   }
 
   proposed(command: string, moment: number): void {

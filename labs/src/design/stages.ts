@@ -24,7 +24,8 @@ The state, the messages and the timers are yours. These rules apply in every sta
 - Draw election timeouts from a range at least 100 ms wide, between 150 and 1,000 ms. Send
   heartbeats every 10 to 100 ms.
 - Be safe whatever messages and clocks do. Once a majority is connected and clocks are true, it has
-  20 s to elect a leader, and 20 s to apply a new command on all of its members.`,
+  20 s to elect a leader, and 20 s to apply a new command on all of its members. That holds even if
+  a tenth of the messages are lost.`,
 };
 
 const stage = (name: StageName, task: string): WriteLab => ({
