@@ -34,6 +34,10 @@ const commands = {
     description: 'run the long tests from a fresh seed, in parts that can resume; a release needs them',
     action: runSoak,
   },
+  guest: {
+    description: 'run the systemd unit, the image, Compose and the Helm chart in a QEMU guest; a release needs this',
+    action: (context, args) => runScript(context, 'scripts/guest/main.mjs', args),
+  },
   dev: { description: 'rebuild and rerun tests when a source file changes', action: dev },
   coverage: { description: 'run tests and report line coverage; takes the arguments of `test`', action: runCoverage },
   bench: {

@@ -1,0 +1,90 @@
+// What the guest's trials share on the host: paths, the log, and child processes.
+import { spawn } from 'node:child_process';
+import fs from 'node:fs';
+import os from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+
+export const root = fileURLToPath(new URL('../..', import.meta.url));
+export const cache = join(process.env.XDG_CACHE_HOME || join(os.homedir(), '.cache'), 'distrokv-guest');
+/** Holds the logs and the disk of the current run. */
+export const work = join(cache, 'run');
+
+/** Only a hang reaches this deadline, even under emulation. */
+const HANG_MS = 900_000;
+
+/** @param {string} file A path in the repository. */
+export const read = (file) => fs.readFileSync(join(root, file), 'utf8');
+
+/**
+ * Runs a program, logs its output, and resolves to its standard output. Rejects if it fails.
+ *
+ * @param {string[]} command
+ * @param {string | Uint8Array} [input]
+ * @returns {Promise<string>}
+ */
+export function exec([program, ...args], input = '') {
+  const log = (text) => fs.appendFileSync(join(work, 'commands.log'), text);
+  log(`\n${new Date().toISOString()} ${program}: ${args.at(-1)}\n`);
+  const child = spawn(program, args, { cwd: work });
+  let [stdout, output] = ['', ''];
+  child.stdout.setEncoding('utf8').on('data', (text) => (stdout += text));
+  for (const stream of [child.stdout, child.stderr.setEncoding('utf8')]) stream.on('data', log).on('data', (text) => (output += text));
+  // A program that exits without reading its input reports its own failure.
+  child.stdin.on('error', () => {}).end(input);
+  return new Promise((resolve, reject) => {
+    child.on('error', reject).on('close', (code) => {
+      if (code === 0) resolve(stdout.trim());
+      else reject(new Error(`${args.at(-1)}\nexited with ${code}: ${output.slice(-2000)}`));
+    });
+  });
+}
+
+/** @type {(script: string, input?: string | Uint8Array) => Promise<string>} */
+export const sh = (script, input) => exec(['bash', '-euo', 'pipefail', '-c', script], input);
+
+/**
+ * Starts a program that runs until it is killed, with a log file of its own.
+ *
+ * @param {string} name
+ * @param {string[]} command
+ */
+export function start(name, [program, ...args]) {
+  const log = fs.openSync(join(work, `${name}.log`), 'a');
+  const child = spawn(program, args, { cwd: work, stdio: ['ignore', log, log] });
+  fs.closeSync(log);
+  const exited = new Promise((resolve) => child.on('exit', resolve));
+  return { exited, kill: () => Promise.all([child.kill('SIGKILL'), exited]) };
+}
+
+/**
+ * Calls `condition` until it neither throws nor returns false. It pauses for long, to leave the CPU to the guest.
+ *
+ * @param {string} what Completes the sentence "timed out waiting until …".
+ * @param {() => Promise<unknown>} condition
+ */
+export async function until(what, condition) {
+  let cause;
+  for (const startMs = performance.now(); performance.now() - startMs < HANG_MS; await sleep(3000)) {
+    try {
+      if ((await condition()) !== false) return;
+    } catch (error) {
+      cause = error;
+    }
+  }
+  throw new Error(`timed out waiting until ${what}: ${cause?.message ?? 'it stayed false'}`);
+}
+
+/**
+ * Returns the code blocks under a heading of a page in docs/operations/.
+ *
+ * @type {(page: string, heading: string, language?: string) => string[]}
+ */
+export function manual(page, heading, language = 'sh') {
+  const sections = read(`docs/operations/${page}.md`).split(/^#{2,} /m);
+  const section = sections.find((each) => each.startsWith(`${heading}\n`)) ?? '';
+  const found = [...section.matchAll(new RegExp(`^( *)\`\`\`${language}\\n(.*?)^ *\`\`\``, 'gms'))];
+  if (found.length === 0) throw new Error(`${page}.md has no ${language} block under "${heading}"`);
+  return found.map(([, indent, code]) => code.replaceAll(new RegExp(`^${indent}`, 'gm'), ''));
+}

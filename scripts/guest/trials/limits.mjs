@@ -1,0 +1,42 @@
+// A member under a container's memory limit, with more data than fits in it. The trial `helm` has the CPU limit.
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { GUEST } from '../guest.mjs';
+import { connect } from '../writes.mjs';
+import { member, runMember } from './container.mjs';
+
+export { withImages as disk } from '../disks.mjs';
+
+const MIB = 2 ** 20;
+const [WRITERS, READERS, VALUES_PER_LIST] = [16, 4, 32];
+
+/** @type {(guest: import('../guest.mjs').Guest, limitMib: number, expectedMib: number) => Promise<string>} */
+async function underLimit(guest, limitMib, expectedMib) {
+  await guest.sh('systemctl start docker && docker rm -f member && docker volume rm -f data');
+  await runMember(guest, `--memory=${limitMib}m --memory-swap=${limitMib}m`);
+  const [, ownLimit] = /^distrokv_memory_limit_bytes (\S+)/m.exec(await (await fetch(`http://${GUEST}:2379/metrics`)).text());
+  assert.equal(Math.round(Number(ownLimit) / MIB), expectedMib);
+
+  const client = connect({ ...member, requestTimeoutMs: 600_000 });
+  const values = 1.25 * limitMib;
+  let [written, lists] = [0, 0];
+  const write = async () => {
+    while (written < values) await client.put(`${Math.floor(written / VALUES_PER_LIST)}/${written++}`, randomBytes(MIB));
+  };
+  const list = async () => {
+    while (written < values) await client.get(`${lists++ % Math.ceil(written / VALUES_PER_LIST)}/`, { prefix: true });
+  };
+  await Promise.all([...Array.from({ length: WRITERS }, write), ...Array.from({ length: READERS }, list)]);
+  assert.equal(Number((await client.get('', { prefix: true, countOnly: true })).count), values);
+  await client.close();
+
+  assert.match(await guest.sh('docker exec member cat /sys/fs/cgroup/memory.events'), /^oom_kill 0$/m);
+  const [, peakKib] = /VmHWM:\s*(\d+)/.exec(await guest.sh('docker exec member cat /proc/1/status'));
+  return `${values} puts of 1 MiB, ${lists} lists, peak RSS ${Math.round(Number(peakKib) / 1024)} MiB`;
+}
+
+/** @type {import('../main.mjs').Steps} */
+export const steps = {
+  '256 MiB': (guest) => underLimit(guest, 256, 230),
+  '1 GiB': (guest) => underLimit(guest, 1024, 608),
+};
