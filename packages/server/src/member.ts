@@ -14,7 +14,6 @@ import type { ContinuousBackup } from './operations/backup/continuous-backup.ts'
 import type { Tokens } from './api/auth/tokens.ts';
 import { type ServerConfig, serverDefaults } from './common/config.ts';
 import { dataPath } from './common/data-files.ts';
-import { DeferredLog } from './data-dir/storage/deferred-log.ts';
 import { DiskSpace } from './data-dir/storage/disk-space.ts';
 import { retryWhileDiskFull } from './common/files.ts';
 import { BootstrapCheck } from './consensus/membership/bootstrap-check.ts';
@@ -91,7 +90,6 @@ export class Member {
   readonly #services: Services;
   readonly #space: DiskSpace;
   readonly #trimmer: LogTruncator;
-  readonly #deferredLog: DeferredLog;
   readonly #bootstrapCheck: BootstrapCheck;
   readonly #integrity: IntegrityChecks;
   #backups: ContinuousBackup | undefined;
@@ -182,13 +180,8 @@ export class Member {
         this.#integrity.onConfiguration(configuration);
       },
       onRemoved,
-      onSnapshotNeeded: (to) => {
-        // The deferred segments may have what the follower needs. A failed transfer makes Raft look at the log again.
-        if (this.#deferredLog.isPending) void this.#deferredLog.read().then(() => this.#replica.snapshotSent(to, undefined));
-        else this.#sender.send(to);
-      },
+      onSnapshotNeeded: (to) => this.#sender.send(to),
     });
-    this.#deferredLog = new DeferredLog({ env, log, onFatal });
     this.#sender = new SnapshotSender({
       env,
       logger,
@@ -328,7 +321,6 @@ export class Member {
     await this.#services.serveHttp(this.#clients);
     await this.#peers.listen();
     const addresses = await this.#clients.listen();
-    if (this.#addresses.addresses(this.#replica.status.configuration).length > 0) this.#deferredLog.start();
     this.#replica.start();
     void this.#startParticipating();
     this.#services.start();
@@ -435,7 +427,6 @@ export class Member {
   async stop(graceMs: number): Promise<void> {
     this.#stopped = true;
     this.#bootstrapCheck.stop();
-    this.#deferredLog.stop();
     this.#backups?.prepareStop();
     await this.#integrity.stop();
     this.#trimmer.stop();

@@ -226,8 +226,7 @@ class ServerLifecycle {
       this.#harness.join?.(config) ??
       (await import('./consensus/membership/join.ts')).joinCluster({ ...options, config });
     const { storage, transport } = await awaitStorageAndTransport(
-      // A later start may follow corruption in the deferred part of the log, which it must find again to recover from it.
-      openStorageWithRecovery({ ...options, join, borrow, onFatal, defersLog: generation === 1 }),
+      openStorageWithRecovery({ ...options, join, borrow, onFatal }),
       this.#harness.transport((http2) => grpcTransport({ ...options, http2 })),
     );
     let member: Member | undefined;

@@ -28,15 +28,6 @@ export class LogState {
     return this.#unread > 0;
   }
 
-  get unreadSegments(): readonly Segment[] {
-    return this.#segments.slice(0, this.#unread);
-  }
-
-  /** The oldest segment whose entries were read. */
-  get first(): Segment {
-    return defined(this.#segments[this.#unread], 'the first segment');
-  }
-
   /** Whether no segment has been read yet. */
   get isEmpty(): boolean {
     return this.#segments.length === this.#unread;
@@ -51,7 +42,7 @@ export class LogState {
   }
 
   get firstIndex(): LogIndex {
-    return logIndex(this.first.header.previousIndex + 1);
+    return logIndex(defined(this.#segments[this.#unread], 'the first segment').header.previousIndex + 1);
   }
 
   get lastIndex(): LogIndex {
@@ -72,16 +63,6 @@ export class LogState {
   addUnread(segment: Segment): void {
     assert(this.isEmpty, 'unread segments precede all others');
     this.#unread = this.#segments.push(segment);
-  }
-
-  /** Extends the log backward by `earlier`, which holds the last of the unread segments and leads up to `first`. */
-  prepend(earlier: LogState): void {
-    if (earlier.isEmpty) return;
-    assert(earlier.current.sequence === this.first.sequence - 1, 'the earlier segments directly precede the first one');
-    this.#unread -= earlier.segments.length;
-    this.#segments.splice(this.#unread, earlier.segments.length, ...earlier.segments);
-    earlier.#terms.continueWith(this.#terms);
-    this.#terms = earlier.#terms;
   }
 
   /** Appends a segment. Entries after the `previousIndex` of its header are overwritten. */

@@ -531,26 +531,3 @@ test('a short read while recovering a long segment fails the recovery without tr
   assert.equal(found.lastIndex(), 40);
   await found.close();
 });
-
-test('segments that were left unread can be added while the log is written, and a truncation waits for that', async () => {
-  let skipped = 0;
-  for (let seed = 1; seed <= 20; seed++) {
-    const [env, random] = [createMemoryEnv({ seed }), seededRandom(seed)];
-    const writes = randomWrites(random, 70);
-    const first = await openLog(env);
-    await run(first, writes.slice(0, 60), random, () => {});
-    await first.close();
-    // Like a flushed entry, this one is never overwritten.
-    const upTo = Math.min(first.lastIndex(), ...writes.slice(60).map(({ entries }) => (entries[0]?.index ?? Infinity) - 1));
-    const options = { env, logger: silentLogger, directory: '/raft', identity, segmentBytes: 600, onFatal: assert.ifError };
-    const log = await RaftLog.open({ ...options, unneededUpTo: () => Promise.resolve(upTo) });
-    if (log.hasUnread) skipped++;
-    const truncatedUpTo = logIndex(seed % 2 === 0 ? 0 : upTo >> 1);
-    await Promise.all([log.readUnread(), log.compact(truncatedUpTo), run(log, writes.slice(60), random, () => {})]);
-    assert.ok(log.firstIndex() <= truncatedUpTo + 1);
-    const { entries, hardState } = expected(writes);
-    assert.deepEqual(comparable(contents(log)), comparable({ entries: entries.slice(log.firstIndex() - 1), hardState }));
-    await log.close();
-  }
-  assert.ok(skipped > 10);
-});

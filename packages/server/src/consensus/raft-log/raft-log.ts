@@ -39,7 +39,7 @@ import type { Entry, HardState, LogStorage } from '@distrokv/raft';
 import { type BatchRecord, type LogIdentity, type SegmentHeader, encodeBatch } from './codec.ts';
 import { type LogWrite, joinWrites } from './join-writes.ts';
 import { LogState } from './log-state.ts';
-import { type SpareFile, type UnneededUpTo, createSegment, hasSegment, readUnreadSegments, recoverSegments } from './recovery.ts';
+import { type SpareFile, type UnneededUpTo, createSegment, hasSegment, recoverSegments } from './recovery.ts';
 import { Preallocator, isDiskFull } from './preallocation.ts';
 import type { RecordLocation } from './segment.ts';
 import { SpareSegments } from './spare-segments.ts';
@@ -67,7 +67,7 @@ export interface RaftLogOptions {
   readonly start?: Pick<SegmentHeader, 'previousIndex' | 'previousTerm' | 'hardState'>;
   /**
    * Lets the log begin at a later segment, which makes opening it quicker. The earlier segments stay on disk until
-   * `compact` deletes them as usual, and `readUnread` can add them later.
+   * `compact` deletes them as usual.
    */
   readonly unneededUpTo?: UnneededUpTo | undefined;
   /** The size at which a new segment is started. Defaults to 64 MiB. */
@@ -121,8 +121,6 @@ export class RaftLog implements LogStorage {
   #writing: Promise<void> | undefined;
   #groupStartMs = 0;
   #removing: Promise<void> | undefined;
-  /** Set while `readUnread` reads. It never rejects. */
-  #reading: Promise<void> | undefined;
   /** Set while `topUp` writes. It never rejects. */
   #toppingUp: Promise<void> | undefined;
   #stopped = false;
@@ -173,18 +171,6 @@ export class RaftLog implements LogStorage {
   /** Whether the files hold entries before `firstIndex`. See `RaftLogOptions.unneededUpTo`. */
   get hasUnread(): boolean {
     return this.#state.hasUnread;
-  }
-
-  /**
-   * Verifies the segments that `open` has left unread, and lowers `firstIndex` to include them. Throws the same errors as
-   * `open`. Calls must not overlap.
-   */
-  async readUnread(): Promise<void> {
-    if (this.#stopped) return;
-    const reading = readUnreadSegments(this.#directory, this.#state, () => this.#stopped);
-    const end = (): void => (this.#reading = undefined);
-    this.#reading = reading.then(end, end);
-    await reading;
   }
 
   /** Whether a write is in flight or queued, in which case a new write waits for a later sync. */
@@ -323,7 +309,6 @@ export class RaftLog implements LogStorage {
    * while to become new segments, so call this periodically. Calls must not overlap.
    */
   compact(upTo: LogIndex, { recycle = false }: { readonly recycle?: boolean } = {}): Promise<void> {
-    if (this.#reading) return this.#reading.then(() => (this.#stopped ? undefined : this.compact(upTo, { recycle })));
     const removing = this.#spares.retire(this.#state.takeBefore(upTo), recycle && !this.#preallocator.isFull);
     this.#removing = removing.catch(() => {});
     return removing;
@@ -337,7 +322,6 @@ export class RaftLog implements LogStorage {
     this.#stopped = true;
     await this.#toppingUp;
     await this.#writing;
-    if (this.#reading) await this.#reading;
     // Deletions must finish first, because another log with the same file names may replace this one.
     await this.#removing;
     for (const segment of this.#state.segments) if (segment !== this.#state.current) await segment.file.close();

@@ -1,6 +1,6 @@
 // Creates, deletes and recovers the segments of the Raft log. Recovery reads the segments in order, verifies every
 // batch, and truncates a torn write at the end. Of leading segments that the caller has no use for, it reads only the
-// headers, until `readUnreadSegments` is called.
+// headers.
 import { messageOf } from '@distrokv/base';
 import type { Env, File, FileSystem } from '@distrokv/env';
 import {
@@ -19,7 +19,7 @@ import { DamageError, REJOIN_FLAGS, ServerError } from '../../common/errors.ts';
 import { listDirectory } from '../../common/files.ts';
 import { SECTOR_BYTES, isReadError, readAroundBadSectors } from './bad-sectors.ts';
 import { type BatchRecord, type LogIdentity, type LogRecord, type SegmentHeader, decodeRecord, encodeHeader } from './codec.ts';
-import { LogState } from './log-state.ts';
+import type { LogState } from './log-state.ts';
 import { Segment } from './segment.ts';
 
 export const RAFT_LOG: LogKind = { magic: 'DKVRAFTL', format: 2 };
@@ -134,11 +134,18 @@ async function recoverInto(
   for (const segment of unread) state.addUnread(segment);
   for (let i = unread.length; i < sequences.length; i++) {
     const [sequence, file] = [sequences[i] as number, opened[i] as File];
+    const { path } = file;
     // Later entries would evict all but the end of the older segments from the cache, so the rest is not copied into it. The
     // size of the newest file says little about its entries.
     const olderBytes = opened.slice(i, -1).reduce((sum, each) => sum + each.size(), 0);
     const { contents, leftovers } = await loadSegment(state, sequence, file, olderBytes - CACHE_MARGIN * state.recent.maxBytes);
-    checkComplete(state, sequence, file, sequence !== newest ? contents : undefined);
+    if (sequence !== newest && !contents.hasZeroTail)
+      throw new ServerError(
+        'corrupt',
+        `${path}: torn record at offset ${contents.end} in a segment that is not the last: nothing was changed`,
+      );
+    if (state.segments.at(-1)?.sequence !== sequence)
+      throw new ServerError('corrupt', `${path}: missing segment header record: nothing was changed`);
     await removeSegments(env.fs, directory, leftovers);
     if (sequence !== newest) continue;
     // A killed process may not have synced the directory entry of its last segment, which this member is about to rely
@@ -147,37 +154,6 @@ async function recoverInto(
     return await LogWriter.resume(file, contents, preallocatedBytes);
   }
   return undefined;
-}
-
-/** Checks that a loaded segment had a header. `sealed` is given for a segment that is not the last, and may not be torn. */
-function checkComplete(state: LogState, sequence: number, { path }: File, sealed: ScannedLog | undefined): void {
-  if (sealed?.hasZeroTail === false)
-    throw new ServerError('corrupt', `${path}: torn record at offset ${sealed.end} in a segment that is not the last: nothing was changed`);
-  if (state.segments.at(-1)?.sequence !== sequence)
-    throw new ServerError('corrupt', `${path}: missing segment header record: nothing was changed`);
-}
-
-/**
- * Reads the segments that recovery has left unread, with the same checks and errors, and extends `state` backward by them.
- * The log may be appended to meanwhile, but not truncated. Changes nothing if `isCanceled` becomes true.
- */
-export async function readUnreadSegments(directory: string, state: LogState, isCanceled: () => boolean): Promise<void> {
-  const earlier = new LogState(0);
-  try {
-    for (const { sequence, file } of state.unreadSegments) {
-      const { contents } = await loadSegment(earlier, sequence, file, Infinity);
-      checkComplete(earlier, sequence, file, contents);
-      if (isCanceled()) return;
-    }
-    const { header, path } = state.first;
-    // Leftovers stay unread, and the next truncation deletes them.
-    earlier.takeLeftovers(header.previousIndex);
-    const problem = checkContinuity(earlier, { kind: 'header', ...header });
-    if (problem !== undefined) throw new ServerError('corrupt', `${path}: ${problem}: nothing was changed`);
-  } catch (error) {
-    throw error instanceof ServerError && error.code === 'corrupt' ? withRemedy(error, directory) : error;
-  }
-  state.prepend(earlier);
 }
 
 /** Returns the segments before the last one that starts at an unneeded entry, or none if a header is unreadable. */

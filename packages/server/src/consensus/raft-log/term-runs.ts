@@ -36,11 +36,6 @@ export class TermRuns {
     return undefined;
   }
 
-  /** Sets the terms of `later`, which starts at an index of these runs, and replaces them from there on. */
-  continueWith(later: TermRuns): void {
-    later.#firsts.forEach((first, i) => this.set(first as LogIndex, later.#terms[i] as Term));
-  }
-
   /** Discards the terms before `index`. */
   dropBefore(index: LogIndex): void {
     while (this.#firsts.length > 1 && (this.#firsts[1] as number) <= index) {

@@ -10,7 +10,7 @@
 //
 // The only member of a cluster reads no entries that its store has flushed, unless a backup may need them. Its start
 // therefore skips the segments that hold only those. A stop deletes none of them, because a repair can rebuild a corrupt
-// store from the log. A member with peers starts without those segments too, but reads them later (`deferred-log.ts`).
+// store from the log.
 //
 // Opening is crash-safe. The VERSION file is written last at a first start, and the next start completes whatever an
 // interrupted one left. A received Raft snapshot is also installed here, while the store is closed
@@ -100,8 +100,6 @@ export interface StorageOptions {
    * `initialClusterState` is `existing`. Rejects with `ServerError`.
    */
   readonly join?: () => Promise<LogIdentity>;
-  /** Lets a member with peers leave the flushed segments of its log unread. The caller must then run a `DeferredLog`. */
-  readonly defersLog?: boolean;
   /** Called when the storage engine or the Raft log hits an unrecoverable disk error. */
   readonly onFatal: (error: unknown) => void;
 }
@@ -305,14 +303,14 @@ async function openStore(
 }
 
 async function openLog(
-  { config, env, logger, sizes, onFatal, skipsFlushedLog, defersLog }: OpenOptions,
+  { config, env, logger, sizes, onFatal, skipsFlushedLog }: OpenOptions,
   { raft }: DataDirectory,
   identity: RaftLogOptions['identity'],
   opened: OpenedParts,
 ): Promise<RaftLog> {
   const unneededUpTo = async (of: LogIdentity): Promise<number | undefined> => {
     const witness = await readWitness(env.fs, config.dataDirectory, of);
-    return defersLog === true || witness?.members === 1 ? witness?.flushed?.appliedIndex : undefined;
+    return witness?.members === 1 ? witness.flushed?.appliedIndex : undefined;
   };
   return (opened.log = await RaftLog.open({
     env,
