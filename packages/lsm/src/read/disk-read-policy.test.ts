@@ -26,6 +26,7 @@ function setUp(diskReads: () => number | undefined = () => undefined) {
       policy.end();
       return true;
     },
+    isDiskSlow: () => policy.isDiskSlow(),
     wait: (ms: number) => void (nowMs += ms),
     endIteration: () => {
       const callbacks = deferred;
@@ -44,6 +45,21 @@ test('fast reads run synchronously for up to 5 ms per event-loop iteration', () 
     assert.equal(blocked, 1280);
     endIteration();
   }
+});
+
+test('the disk counts as slow after a read of a millisecond, but not after the slow reads of a busy machine', () => {
+  const { read, wait, endIteration, isDiskSlow } = setUp(() => 0);
+  const readAlone = (ms: number): void => {
+    wait(1000);
+    assert.ok(read(ms));
+    endIteration();
+  };
+  for (let i = 0; i < 20; i++) readAlone(0.2);
+  assert.equal(isDiskSlow(), false);
+  readAlone(1);
+  assert.equal(isDiskSlow(), true);
+  wait(10_000);
+  assert.equal(isDiskSlow(), false);
 });
 
 test('a slow read sends the following reads to the background, in proportion to its duration', () => {

@@ -36,7 +36,9 @@ const EXPIRY_FACTOR = 100;
 const MAX_UNEXPLAINED_SLOW_READS = 8;
 /** The time that synchronous reads may take in one event-loop iteration. */
 const ITERATION_BUDGET_MS = 5;
-/** The disk counts as slow for at least this long after a slow read. */
+/** A read that takes this long shows a slow disk. On a busy machine, one from the page cache can take a third as long. */
+const SLOW_DISK_READ_MS = 0.5;
+/** The disk counts as slow for at least this long after such a read. */
 const SLOW_DISK_MS = 10_000;
 
 /**
@@ -111,11 +113,12 @@ export class DiskReadPolicy {
   end(bytes = 0): void {
     const elapsedMs = this.#clock.monotonicMs() - this.#startMs;
     if (!this.#isBlocking) this.#blockedMs = (this.#blockedMs ?? 0) + elapsedMs;
-    if (elapsedMs < SLOW_READ_MS + bytes * DECODE_MS_PER_BYTE) this.#unexplainedSlowReads = 0;
+    const waitedMs = elapsedMs - bytes * DECODE_MS_PER_BYTE;
+    if (waitedMs < SLOW_READ_MS) this.#unexplainedSlowReads = 0;
     else if (this.#wasDiskRead()) {
       this.#backgroundReadsLeft = Math.min(MAX_BACKGROUND_READS, Math.ceil(elapsedMs * BACKGROUND_READS_PER_SLOW_MS));
       this.#backgroundUntilMs = this.#startMs + EXPIRY_FACTOR * elapsedMs;
-      this.#slowUntilMs = Math.max(this.#backgroundUntilMs, this.#startMs + SLOW_DISK_MS);
+      if (waitedMs >= SLOW_DISK_READ_MS) this.#slowUntilMs = Math.max(this.#backgroundUntilMs, this.#startMs + SLOW_DISK_MS);
     }
   }
 

@@ -195,6 +195,8 @@ slowTest('calls that wait for a large delete hold up no call that concerns other
   const revoked = fixture.send('a', leaseRevoke, { id: 1n });
   await members.time.advance(200);
 
+  // Not even on a slow disk may the member assume that a lease has keys in the range.
+  Object.defineProperty(members.machine('n1').store, 'isDiskSlow', { value: true });
   await members.waitFor(Promise.all(readEachKind('a/other')));
   await fixture.call('b', put, { key: utf8('b/1') });
   assert.equal((await fixture.call('b', leaseTimeToLive, { id: 2n, keys: true })).keys.length, 1);

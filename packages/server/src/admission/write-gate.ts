@@ -33,7 +33,7 @@ import type { WaitingWrite, WriteCall, WriteQueues } from './write-queues.ts';
 const NONE: readonly never[] = [];
 
 export interface WriteGateOptions {
-  readonly store: Pick<Store, 'deletions' | 'isDiskSlow' | 'leases' | 'reads'>;
+  readonly store: Pick<Store, 'deletions' | 'leases' | 'reads'>;
   readonly queues: WriteQueues;
   readonly run: <T>(steps: Steps<T>, sender: Sender, signal: AbortSignal) => Promise<T>;
 }
@@ -169,9 +169,7 @@ export class WriteGate {
     return blocker?.ended;
   }
 
-  /** It cannot wait for a slow disk, and then assumes that the lease has such a key. */
   #hasKeyIn(lease: bigint, ranges: readonly KeyRange[]): boolean {
-    if (this.#options.store.isDiskSlow) return true;
     try {
       return runSteps(this.#options.store.leases.hasKeyIn(lease, ranges, false, true));
     } catch {

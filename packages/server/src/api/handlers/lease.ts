@@ -12,7 +12,7 @@
 // A granted TTL is at least one and a half election timeouts, so that a lease can survive a leader change.
 import { EMPTY } from '@distrokv/base';
 import type { Encoded, ServerCall } from '@distrokv/grpc';
-import { ApiError, type Lease, type Span, type Steps, secondsLeft } from '@distrokv/mvcc';
+import { ApiError, type Lease, type Steps, secondsLeft } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { type ReadMemory, heapBytesOf } from '../../admission/read-queue.ts';
 import type { Sender } from '../../admission/sender.ts';
@@ -167,21 +167,15 @@ export class LeaseService {
 
   /** Returns a promise if keys of the lease may be being deleted. */
   #deleteOf(id: bigint): Promise<unknown> | undefined {
-    const { deletions, state } = this.#context.store;
-    return deletions.pending.length === 0 ? undefined : deletions.waitFor(this.#spansOf(id), state.revision);
-  }
-
-  /** Covers the keys of the lease. It cannot wait for a slow disk, and then covers all keys. */
-  #spansOf(id: bigint): Span[] {
-    const { store } = this.#context;
-    return store.isDiskSlow ? [{ from: EMPTY, to: undefined }] : [store.leases.rangeOf(id) ?? []].flat();
+    const { deletions, leases, state } = this.#context.store;
+    return deletions.pending.length === 0 ? undefined : deletions.waitFor([leases.rangeOf(id) ?? []].flat(), state.revision);
   }
 
   /** The lease and its keys are read in one state, and permission is checked on the very keys that are returned. */
   *#describeWithKeys(request: pb.LeaseTimeToLiveRequest, call: ServerCall, memory: ReadMemory): Steps<pb.LeaseTimeToLiveResponse> {
     const { store } = this.#context;
     const { id } = request;
-    yield* store.betweenCommands(() => this.#spansOf(id));
+    yield* store.betweenCommands(() => [store.leases.rangeOf(id) ?? []].flat());
     const response = this.#describe(id);
     const principal = authorize(this.#context, leaseRows.leaseTimeToLive, request, call);
     const size = store.reads.newRoom();
