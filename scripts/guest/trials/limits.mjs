@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { GUEST } from '../guest.mjs';
+import { until } from '../host.mjs';
 import { connect } from '../writes.mjs';
 import { member, runMember } from './container.mjs';
 
@@ -21,7 +22,11 @@ async function underLimit(guest, limitMib, expectedMib) {
   const values = 1.25 * limitMib;
   let [written, lists] = [0, 0];
   const write = async () => {
-    while (written < values) await client.put(`${Math.floor(written / VALUES_PER_LIST)}/${written++}`, randomBytes(MIB));
+    while (written < values) {
+      const key = `${Math.floor(written / VALUES_PER_LIST)}/${written++}`;
+      // Under emulation, a put can outlast the member's own timeout.
+      await until('a put succeeds', () => client.put(key, randomBytes(MIB)));
+    }
   };
   const list = async () => {
     while (written < values) await client.get(`${lists++ % Math.ceil(written / VALUES_PER_LIST)}/`, { prefix: true });
