@@ -6,15 +6,17 @@ import { status } from '../../lib/rpc.mjs';
 
 /** Longer than one step of a member's background work. */
 const QUIET_MS = 15_000;
+/** The clock of the leases changes a store by much less than this. */
+const QUIET_BYTES = 1 << 20;
 
 export const preparations = {
   /** Waits until no member's store changes its size any more. */
   async settled({ members }) {
-    let before;
+    let sizes = [];
     const isUnchanged = async () => {
-      const last = before;
-      before = (await Promise.all(members.map(sizeOf))).join();
-      return before === last;
+      const last = sizes;
+      sizes = await Promise.all(members.map(sizeOf));
+      return sizes.every((size, i) => Math.abs(size - last[i]) < QUIET_BYTES);
     };
     await waitFor('the stores to settle', isUnchanged, { intervalMs: QUIET_MS, timeoutMs: 3_600_000 });
   },
@@ -25,5 +27,5 @@ export const preparations = {
 
 async function sizeOf(member) {
   using channel = member.connect();
-  return (await status(channel)).dbSize;
+  return Number((await status(channel)).dbSize);
 }
