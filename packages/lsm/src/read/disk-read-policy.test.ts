@@ -47,16 +47,16 @@ test('fast reads run synchronously for up to 5 ms per event-loop iteration', () 
   }
 });
 
-test('the disk counts as slow after a read of a millisecond, but not after the slow reads of a busy machine', () => {
+test('the disk counts as slow after reads of a millisecond, but not after the slow or descheduled reads of a busy machine', () => {
   const { read, wait, endIteration, isDiskSlow } = setUp(() => 0);
   const readAlone = (ms: number): void => {
     wait(1000);
     assert.ok(read(ms));
     endIteration();
   };
-  for (let i = 0; i < 20; i++) readAlone(0.2);
+  for (let i = 0; i < 20; i++) readAlone(i % 3 === 0 ? 4 : 0.2);
   assert.equal(isDiskSlow(), false);
-  readAlone(1);
+  for (let i = 0; i < 8; i++) readAlone(1);
   assert.equal(isDiskSlow(), true);
   wait(10_000);
   assert.equal(isDiskSlow(), false);

@@ -58,6 +58,8 @@ export class DiskReadPolicy {
   #backgroundUntilMs = 0;
   #slowUntilMs: number | undefined;
   #unexplainedSlowReads = 0;
+  /** The number of consecutive reads that took at least `SLOW_DISK_READ_MS`. */
+  #longReadsInARow = 0;
   #startMs = 0;
   /** Whether the current read began with `beginBlocking`. */
   #isBlocking = false;
@@ -114,12 +116,18 @@ export class DiskReadPolicy {
     const elapsedMs = this.#clock.monotonicMs() - this.#startMs;
     if (!this.#isBlocking) this.#blockedMs = (this.#blockedMs ?? 0) + elapsedMs;
     const waitedMs = elapsedMs - bytes * DECODE_MS_PER_BYTE;
-    if (waitedMs < SLOW_READ_MS) this.#unexplainedSlowReads = 0;
-    else if (this.#wasDiskRead()) {
-      this.#backgroundReadsLeft = Math.min(MAX_BACKGROUND_READS, Math.ceil(elapsedMs * BACKGROUND_READS_PER_SLOW_MS));
-      this.#backgroundUntilMs = this.#startMs + EXPIRY_FACTOR * elapsedMs;
-      if (waitedMs >= SLOW_DISK_READ_MS) this.#slowUntilMs = Math.max(this.#backgroundUntilMs, this.#startMs + SLOW_DISK_MS);
+    this.#longReadsInARow = waitedMs < SLOW_DISK_READ_MS ? 0 : this.#longReadsInARow + 1;
+    if (waitedMs < SLOW_READ_MS) {
+      this.#unexplainedSlowReads = 0;
+      return;
     }
+    const isCounted = this.#wasCountedAsDiskRead();
+    if (!isCounted && ++this.#unexplainedSlowReads < MAX_UNEXPLAINED_SLOW_READS) return;
+    this.#backgroundReadsLeft = Math.min(MAX_BACKGROUND_READS, Math.ceil(elapsedMs * BACKGROUND_READS_PER_SLOW_MS));
+    this.#backgroundUntilMs = this.#startMs + EXPIRY_FACTOR * elapsedMs;
+    // A busy machine deschedules some reads, and prefetching would then cost it a fifth of its throughput.
+    if (this.#longReadsInARow >= (isCounted ? 1 : MAX_UNEXPLAINED_SLOW_READS))
+      this.#slowUntilMs = Math.max(this.#backgroundUntilMs, this.#startMs + SLOW_DISK_MS);
   }
 
   /** Whether a recent read was slow. Otherwise this call does not even read the clock. */
@@ -138,12 +146,11 @@ export class DiskReadPolicy {
     return this.#timers.yield();
   }
 
-  #wasDiskRead(): boolean {
+  /** Without a count from the OS, every slow read counts. */
+  #wasCountedAsDiskRead(): boolean {
     const reads = this.#diskReads();
-    if (reads === undefined || reads > this.#lastDiskReads) {
-      this.#lastDiskReads = reads ?? 0;
-      return true;
-    }
-    return ++this.#unexplainedSlowReads >= MAX_UNEXPLAINED_SLOW_READS;
+    if (reads !== undefined && reads <= this.#lastDiskReads) return false;
+    this.#lastDiskReads = reads ?? 0;
+    return true;
   }
 }
