@@ -47,8 +47,8 @@ test('fast reads run synchronously for up to 5 ms per event-loop iteration', () 
   }
 });
 
-test('the disk counts as slow after reads of a millisecond, but not after the slow or descheduled reads of a busy machine', () => {
-  const { read, wait, endIteration, isDiskSlow } = setUp(() => 0);
+test('the disk counts as slow after reads of a millisecond, but not after the single long reads of a fast disk or a busy machine', () => {
+  const { read, wait, endIteration, isDiskSlow } = setUp();
   const readAlone = (ms: number): void => {
     wait(1000);
     assert.ok(read(ms));
@@ -56,7 +56,7 @@ test('the disk counts as slow after reads of a millisecond, but not after the sl
   };
   for (let i = 0; i < 20; i++) readAlone(i % 3 === 0 ? 4 : 0.2);
   assert.equal(isDiskSlow(), false);
-  for (let i = 0; i < 8; i++) readAlone(1);
+  for (let i = 0; i < 20; i++) readAlone(1);
   assert.equal(isDiskSlow(), true);
   wait(10_000);
   assert.equal(isDiskSlow(), false);

@@ -36,9 +36,13 @@ const EXPIRY_FACTOR = 100;
 const MAX_UNEXPLAINED_SLOW_READS = 8;
 /** The time that synchronous reads may take in one event-loop iteration. */
 const ITERATION_BUDGET_MS = 5;
-/** A read that takes this long shows a slow disk. On a busy machine, one from the page cache can take a third as long. */
-const SLOW_DISK_READ_MS = 0.5;
-/** The disk counts as slow for at least this long after such a read. */
+/**
+ * A disk is slow once consecutive long reads have blocked for this time in all. A fast SSD or a busy machine has single
+ * long reads too, and prefetching would cost it more than it saves.
+ */
+const SLOW_DISK_BLOCKED_MS = 20;
+const LONG_READ_MS = 0.5;
+/** The disk counts as slow for at least this long after the last of those reads. */
 const SLOW_DISK_MS = 10_000;
 
 /**
@@ -58,8 +62,8 @@ export class DiskReadPolicy {
   #backgroundUntilMs = 0;
   #slowUntilMs: number | undefined;
   #unexplainedSlowReads = 0;
-  /** The number of consecutive reads that took at least `SLOW_DISK_READ_MS`. */
-  #longReadsInARow = 0;
+  /** The time of the long reads since the last slow read that was not long. Reads from the page cache do not reset it. */
+  #longReadsMs = 0;
   #startMs = 0;
   /** Whether the current read began with `beginBlocking`. */
   #isBlocking = false;
@@ -116,18 +120,15 @@ export class DiskReadPolicy {
     const elapsedMs = this.#clock.monotonicMs() - this.#startMs;
     if (!this.#isBlocking) this.#blockedMs = (this.#blockedMs ?? 0) + elapsedMs;
     const waitedMs = elapsedMs - bytes * DECODE_MS_PER_BYTE;
-    this.#longReadsInARow = waitedMs < SLOW_DISK_READ_MS ? 0 : this.#longReadsInARow + 1;
     if (waitedMs < SLOW_READ_MS) {
       this.#unexplainedSlowReads = 0;
       return;
     }
-    const isCounted = this.#wasCountedAsDiskRead();
-    if (!isCounted && ++this.#unexplainedSlowReads < MAX_UNEXPLAINED_SLOW_READS) return;
+    this.#longReadsMs = waitedMs < LONG_READ_MS ? 0 : this.#longReadsMs + waitedMs;
+    if (!this.#wasCountedAsDiskRead() && ++this.#unexplainedSlowReads < MAX_UNEXPLAINED_SLOW_READS) return;
     this.#backgroundReadsLeft = Math.min(MAX_BACKGROUND_READS, Math.ceil(elapsedMs * BACKGROUND_READS_PER_SLOW_MS));
     this.#backgroundUntilMs = this.#startMs + EXPIRY_FACTOR * elapsedMs;
-    // A busy machine deschedules some reads, and prefetching would then cost it a fifth of its throughput.
-    if (this.#longReadsInARow >= (isCounted ? 1 : MAX_UNEXPLAINED_SLOW_READS))
-      this.#slowUntilMs = Math.max(this.#backgroundUntilMs, this.#startMs + SLOW_DISK_MS);
+    if (this.#longReadsMs >= SLOW_DISK_BLOCKED_MS) this.#slowUntilMs = Math.max(this.#backgroundUntilMs, this.#startMs + SLOW_DISK_MS);
   }
 
   /** Whether a recent read was slow. Otherwise this call does not even read the clock. */
