@@ -13,8 +13,8 @@ export function describeRuns(rows) {
 }
 
 /** One line about a row, for a page that links to the details. */
-export function summarizeRun({ run: { command, versions }, rounds }) {
-  return `${countOf(rounds.length)} of \`${command}\`, beside etcd ${versions.etcd}.`;
+export function summarizeRun(name, { run: { versions }, rounds }) {
+  return `${countOf(rounds.length)} of \`npm run bench -- ${name}\`, beside etcd ${versions.etcd}.`;
 }
 
 const countOf = (rounds) => (rounds === 1 ? 'One round' : `Medians of ${rounds} rounds`);
