@@ -35,6 +35,8 @@ const put = (key: Uint8Array, fields: Partial<pb.PutRequest> = {}): pb.PutReques
 const putOp = (value: pb.PutRequest): pb.RequestOp => ({ request: { case: 'requestPut', value } });
 const change = (key: Uint8Array, fields: Partial<keyspb.KeyChange>): keyspb.KeyChange => keyspb.KeyChange.create({ key, ...fields });
 const [KEY, LEASED, EXPIRING] = [keyOf('k', 400), keyOf('l', 400), keyOf('e', 400)];
+/** The engine needs four slow reads to notice a slow disk. */
+const PROBES = [700, 720, 740, 760].map((i) => keyOf('k', i));
 
 function deleteOp(fields: Partial<pb.DeleteRangeRequest>): pb.RequestOp {
   return { request: { case: 'requestDeleteRange', value: pb.DeleteRangeRequest.create(fields) } };
@@ -189,8 +191,8 @@ test('no command blocks on a slow disk', async (t) => {
           const deletions: Promise<void>[] = [];
           store.deletions.runWith((steps) => void deletions.push(Promise.resolve(steps).then(runToEnd)));
           disk.evict();
-          await apply(store, { kind: 'put', request: put(keyOf('k', 700)) });
-          assert.ok(disk.blockingReads.splice(0).length > 0 && store.isDiskSlow, 'a write is enough to notice the slow disk');
+          for (const key of PROBES) await apply(store, { kind: 'put', request: put(key, { prevKv: true }) });
+          assert.ok(disk.blockingReads.splice(0).length > 0 && store.isDiskSlow, 'writes are enough to notice the slow disk');
           await apply(store, { kind, request: typeof request === 'function' ? request(store) : request } as Unguarded);
           await Promise.all(deletions);
           assertNoBlockingRead(disk);
@@ -208,8 +210,12 @@ async function withMember(use: (member: Member, disk: SlowDisk) => Promise<unkno
   const disk = new SlowDisk(fs, member.members.machine('a').clock);
   await member.start();
   disk.evict();
-  await member.call(pb.KV.methods.range, { key: keyOf('k', 700) });
-  assert.ok(disk.blockingReads.splice(0).length > 0, 'the first read finds the disk slow');
+  for (const key of PROBES) {
+    // After a slow read, gets go to the thread pool for a while.
+    if (disk.blockingReads.length > 0) disk.skipTime(11_000);
+    await member.call(pb.KV.methods.range, { key });
+  }
+  assert.ok(disk.blockingReads.splice(0).length > 0, 'the first reads find the disk slow');
   await use(member, disk);
   await member.stop();
   assertNoBlockingRead(disk);

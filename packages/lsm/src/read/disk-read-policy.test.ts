@@ -50,12 +50,14 @@ test('fast reads run synchronously for up to 5 ms per event-loop iteration', () 
 test('the disk counts as slow after reads of a millisecond, but not after the single long reads of a fast disk or a busy machine', () => {
   const { read, wait, endIteration, isDiskSlow } = setUp();
   const readAlone = (ms: number): void => {
-    wait(1000);
+    wait(9000);
     assert.ok(read(ms));
     endIteration();
   };
-  for (let i = 0; i < 20; i++) readAlone(i % 3 === 0 ? 4 : 0.2);
-  assert.equal(isDiskSlow(), false);
+  for (let i = 0; i < 20; i++) {
+    readAlone(i % 4 < 3 ? 70 : 0.2);
+    assert.equal(isDiskSlow(), false);
+  }
   for (let i = 0; i < 20; i++) readAlone(1);
   assert.equal(isDiskSlow(), true);
   wait(10_000);

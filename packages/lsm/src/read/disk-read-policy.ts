@@ -42,6 +42,8 @@ const ITERATION_BUDGET_MS = 5;
  */
 const SLOW_DISK_BLOCKED_MS = 20;
 const LONG_READ_MS = 0.5;
+/** One read counts for at most this time, because on a busy machine it may have waited for a CPU much longer. */
+const MAX_COUNTED_READ_MS = 5;
 /** The disk counts as slow for at least this long after the last of those reads. */
 const SLOW_DISK_MS = 10_000;
 
@@ -124,7 +126,7 @@ export class DiskReadPolicy {
       this.#unexplainedSlowReads = 0;
       return;
     }
-    this.#longReadsMs = waitedMs < LONG_READ_MS ? 0 : this.#longReadsMs + waitedMs;
+    this.#longReadsMs = waitedMs < LONG_READ_MS ? 0 : this.#longReadsMs + Math.min(waitedMs, MAX_COUNTED_READ_MS);
     if (!this.#wasCountedAsDiskRead() && ++this.#unexplainedSlowReads < MAX_UNEXPLAINED_SLOW_READS) return;
     this.#backgroundReadsLeft = Math.min(MAX_BACKGROUND_READS, Math.ceil(elapsedMs * BACKGROUND_READS_PER_SLOW_MS));
     this.#backgroundUntilMs = this.#startMs + EXPIRY_FACTOR * elapsedMs;

@@ -30,6 +30,11 @@ export class SlowDisk {
     this.#cached.clear();
   }
 
+  /** Advances the clock, as a blocking read does. */
+  skipTime(ms: number): void {
+    this.#blockedMs += ms;
+  }
+
   #observe(file: File): File {
     const [read, readSync] = [file.read.bind(file), file.readSync.bind(file)];
     file.read = async (into, position) => {
