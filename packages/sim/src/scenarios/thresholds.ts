@@ -86,7 +86,10 @@ export async function thresholdsScenario(world: World, seed: number): Promise<vo
 
   shapeLinksTo(world, lagging, FAST_BYTES_PER_SECOND);
   await untilHealthy(world);
+  // Forced yields can make a watcher that is behind read one revision at a time, which no deadline allows for.
+  world.yields.stop();
   for (const writer of writers) await writer.finish();
+  world.yields.start();
   await bulk.readAndDelete(far, lagging);
   await Promise.all([near.close(), far.close()]);
 }
