@@ -49,6 +49,10 @@ for (const size of [1, 3, 5]) {
   });
 }
 
+test('delayed votes may elect a leader that lacks what a later term has committed', () => {
+  assert.ok(runChaos(122_553_655, 5, 5 * eventsPerMember).committed > 24);
+});
+
 test('the same seed produces the same run', () => {
   assert.deepEqual(runChaos(7, 3, 3000), runChaos(7, 3, 3000));
 });

@@ -49,6 +49,8 @@ export class Checker {
   readonly #entries: Map<string, { readonly entry: Entry; readonly termBefore: Term }> = new Map();
   /** Every entry that any member has ever committed. `committed[i]` holds index i + 1. */
   readonly committed: Entry[] = [];
+  /** For each committed entry, the term of the member that reported it first. */
+  readonly #commitTerms: Term[] = [];
 
   constructor(members: readonly ObservedMember[], initial: Configuration) {
     this.#members = members;
@@ -87,7 +89,7 @@ export class Checker {
   }
 
   /** Checks that committed entries are durable on a quorum and identical on all members. */
-  #checkCommit(member: ObservedMember, { commit }: RaftStatus): void {
+  #checkCommit(member: ObservedMember, { commit, term }: RaftStatus): void {
     require(commit <= member.view.length, `member ${member.id} commits entry ${commit}, which is beyond its log`);
     for (let i = member.commitSeen; i < commit; i++) {
       const entry = member.view[i] as Entry;
@@ -96,6 +98,7 @@ export class Checker {
         const hasQuorum = this.#configurationsFrom(member.view, i + 1).some((configuration) => holdsQuorum(configuration, replicas));
         require(hasQuorum, `entry ${i + 1} is committed, but durable on members ${[...replicas].join()} only`);
         this.committed.push(entry);
+        this.#commitTerms.push(term);
       }
       require(sameEntry(this.committed[i], entry), `state machine safety: member ${member.id} commits a different entry at index ${i + 1}`);
     }
@@ -116,8 +119,8 @@ export class Checker {
   }
 
   /**
-   * Checks Election Safety (at most one leader per term) and Leader Completeness (a new leader has every committed
-   * entry).
+   * Checks Election Safety (at most one leader per term) and Leader Completeness (a new leader has every entry that
+   * was committed up to its term). Delayed votes can elect a leader after a later term has committed more.
    */
   #checkLeader(member: ObservedMember, { role, term, configuration }: RaftStatus): void {
     const previousLeaderTerm = member.leaderTerm;
@@ -129,7 +132,7 @@ export class Checker {
     require(isSoleAgain ||
       (this.#leaders.get(term) ?? name) === name, `election safety: ${name} and ${this.#leaders.get(term)} lead term ${term}`);
     this.#leaders.set(term, name);
-    for (const entry of this.committed) {
+    for (const entry of this.committed.filter((_, i) => (this.#commitTerms[i] as Term) <= term)) {
       require(sameEntry(
         member.view[entry.index - 1],
         entry,
