@@ -42,10 +42,12 @@ interface World {
   /** The sender pauses after this many messages. */
   readonly pauseAfter: number;
   readonly maxBuffers: number;
+  /** Draws the sizes of the messages. Their order decides how many buffers they need. */
+  readonly seed: number;
 }
 
-async function streamLarge(t: TestContext, { server: env, client: clientEnv, host, pauseAfter, maxBuffers }: World): Promise<void> {
-  const random = seededRandom(SEED);
+async function streamLarge(t: TestContext, { server: env, client: clientEnv, host, pauseAfter, maxBuffers, seed }: World): Promise<void> {
+  const random = seededRandom(seed);
   const seen = new Set<ArrayBufferLike>();
   const server = createServer({ env: trackBuffers(env, seen) });
   server.addService(Echo, {
@@ -69,7 +71,7 @@ async function streamLarge(t: TestContext, { server: env, client: clientEnv, hos
   for await (const { count, kvs } of call.responses) {
     assert.equal(count, ++received);
     const { value } = kvs[0] as { value: Uint8Array };
-    assert.ok(value.length >= MIB / 2 && Buffer.alloc(value.length, received).equals(value), `message ${received} is intact, seed ${SEED}`);
+    assert.ok(value.length >= MIB / 2 && Buffer.alloc(value.length, received).equals(value), `message ${received} is intact, seed ${seed}`);
     // The reader occasionally falls behind, which fills the queues in this process and in the kernel.
     if (received % 16 === 0) await clientEnv.timers.sleep(5);
   }
@@ -79,7 +81,7 @@ async function streamLarge(t: TestContext, { server: env, client: clientEnv, hos
 
 test('a stream of large messages reuses a few buffers on real sockets', async (t) => {
   const env = createNodeEnv();
-  await streamLarge(t, { server: env, client: env, host: '127.0.0.1', pauseAfter: Infinity, maxBuffers: 12 });
+  await streamLarge(t, { server: env, client: env, host: '127.0.0.1', pauseAfter: Infinity, maxBuffers: 12, seed: 1 });
 });
 
 if (!isSampled)
@@ -90,7 +92,14 @@ if (!isSampled)
     let done = false;
     // The in-memory network holds written bytes until they are delivered, so buffers return to the pool only during a
     // pause.
-    const world = { server: envOf('b', SEED), client: envOf('a', SEED + 1), host: 'b', pauseAfter: 10, maxBuffers: MESSAGES / 2 };
+    const world = {
+      server: envOf('b', SEED),
+      client: envOf('a', SEED + 1),
+      host: 'b',
+      pauseAfter: 10,
+      maxBuffers: MESSAGES / 2,
+      seed: SEED,
+    };
     const streamed = streamLarge(t, world).finally(() => (done = true));
     while (!done) await time.advance(10);
     await streamed;

@@ -95,7 +95,7 @@ export class MessageGenerator {
   #value(field: protobuf.Field, depth: number): ValuePair {
     if (field.resolvedType instanceof protobuf.Type) return this.message(field.resolvedType, depth + 1);
     if (field.resolvedType instanceof protobuf.Enum)
-      return same(this.#random.chance(0.1) ? -this.#random.below(1000) : this.#random.below(6));
+      return same(this.#random.chance(0.1) ? -1 - this.#random.below(1000) : this.#random.below(6));
     switch (field.type) {
       case 'bool':
         return same(this.#random.chance(0.5));
