@@ -15,7 +15,6 @@ const SAMPLE = [
 const SOAK_SAMPLE = [
   { namePrefix: 'watch events are dropped under backpressure', from: 39, checker: 'watch' },
   { namePrefix: 'thresholds: renewals wait', from: 17, checker: 'lease' },
-  { namePrefix: 'thresholds: a step of automatic membership', from: 3, checker: 'fail-stop' },
 ];
 
 test('every mutation matches the compiled code exactly once', () => {

@@ -12,6 +12,7 @@ import { listDirectory, writeFileAtomically } from '../common/files.ts';
 import type { RunningServer } from '../running-server.ts';
 import { Members } from '../test-support/members.ts';
 import { slowTest } from '../test-support/tier.ts';
+import { Reconciler } from './reconciler.ts';
 
 const SECRET = 'the secret of this test\n';
 const KEY = utf8('key');
@@ -99,6 +100,25 @@ test('the mode is rejected without a way to authenticate peers, with manual sett
   await rejects(listOf('a'), { secret: 'short' }, /^peer-secret-file: .* shorter than 16 bytes/);
   await rejects(listOf('a'), { initialClusterState: 'existing' }, /replaces --initial-cluster/);
   await rejects('a', {}, /^members-file: \/etc\/members: line 1: /);
+});
+
+test('a step ends with its member, which stops to install a snapshot', async (t) => {
+  const step = t.mock.method(Reconciler.prototype, 'step');
+  const members = new Managed(3);
+  await members.launchAll(['a', 'b']);
+  await members.time.advance(10_000);
+  const calls = step.mock.calls.map((call) => ({
+    reconciler: call.this as Reconciler,
+    member: call.arguments[0],
+    stopped: call.arguments[1],
+  }));
+  const running = new Map(calls.map(({ member }) => [member.replica.id, member]));
+  for (const { member, stopped } of calls) assert.equal(stopped.aborted, running.get(member.replica.id) !== member);
+
+  const { reconciler, member, stopped } = calls.find((call) => call.stopped.aborted) ?? assert.fail('no member has been replaced');
+  t.mock.getter(member.store, 'members', () => assert.fail('the member has stopped'));
+  assert.equal(await members.waitFor(reconciler.step(member, stopped)), undefined);
+  await assert.rejects(members.waitFor(reconciler.step(member, new AbortController().signal)), /the member has stopped/);
 });
 
 test('a waiting process is alive but not ready, tells clients why, and stops cleanly', async () => {

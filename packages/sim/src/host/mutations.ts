@@ -455,11 +455,4 @@ export const mutations: readonly Mutation[] = [
     replace: 'auth',
     scenario: 'thresholds',
   },
-  {
-    name: 'thresholds: a step of automatic membership outlives its member',
-    file: 'server/dist/auto-membership/managed-server.js',
-    find: 'this.#memberStopped.abort();',
-    replace: '',
-    scenario: 'thresholds',
-  },
 ];
