@@ -64,6 +64,17 @@ test('the disk counts as slow after reads of a millisecond, but not after the si
   assert.equal(isDiskSlow(), false);
 });
 
+test('a slow disk is noticed although most reads come from the page cache and are not fast', () => {
+  let diskReads = 0;
+  const { read, wait, endIteration, isDiskSlow } = setUp(() => diskReads);
+  for (let i = 0; i < 50; i++) {
+    wait(1000);
+    assert.ok(i % 5 === 0 ? read(2, () => diskReads++) : read(0.1));
+    endIteration();
+  }
+  assert.equal(isDiskSlow(), true);
+});
+
 test('a slow read sends the following reads to the background, in proportion to its duration', () => {
   for (const [ms, expected] of [
     [0.04, 0],

@@ -43,7 +43,7 @@ const ITERATION_BUDGET_MS = 5;
 const SLOW_DISK_BLOCKED_MS = 20;
 const LONG_READ_MS = 0.5;
 /** One read counts for at most this time, because on a busy machine it may have waited for a CPU much longer. */
-const MAX_COUNTED_READ_MS = 5;
+const MAX_LONG_READ_MS = 5;
 /** The disk counts as slow for at least this long after the last of those reads. */
 const SLOW_DISK_MS = 10_000;
 
@@ -64,8 +64,10 @@ export class DiskReadPolicy {
   #backgroundUntilMs = 0;
   #slowUntilMs: number | undefined;
   #unexplainedSlowReads = 0;
-  /** The time of the long reads since the last slow read that was not long. Reads from the page cache do not reset it. */
+  /** The time of the long reads since the last slow read that was not long. It serves disks whose reads the OS does not count. */
   #longReadsMs = 0;
+  /** The same for the reads that the OS has counted, so that a slow read from the page cache does not reset it. */
+  #longDiskReadsMs = 0;
   #startMs = 0;
   /** Whether the current read began with `beginBlocking`. */
   #isBlocking = false;
@@ -126,11 +128,13 @@ export class DiskReadPolicy {
       this.#unexplainedSlowReads = 0;
       return;
     }
-    this.#longReadsMs = waitedMs < LONG_READ_MS ? 0 : this.#longReadsMs + Math.min(waitedMs, MAX_COUNTED_READ_MS);
-    if (!this.#wasCountedAsDiskRead() && ++this.#unexplainedSlowReads < MAX_UNEXPLAINED_SLOW_READS) return;
+    this.#longReadsMs = extendRun(this.#longReadsMs, waitedMs);
+    if (this.#wasCountedAsDiskRead()) this.#longDiskReadsMs = extendRun(this.#longDiskReadsMs, waitedMs);
+    else if (++this.#unexplainedSlowReads < MAX_UNEXPLAINED_SLOW_READS) return;
     this.#backgroundReadsLeft = Math.min(MAX_BACKGROUND_READS, Math.ceil(elapsedMs * BACKGROUND_READS_PER_SLOW_MS));
     this.#backgroundUntilMs = this.#startMs + EXPIRY_FACTOR * elapsedMs;
-    if (this.#longReadsMs >= SLOW_DISK_BLOCKED_MS) this.#slowUntilMs = Math.max(this.#backgroundUntilMs, this.#startMs + SLOW_DISK_MS);
+    if (waitedMs >= LONG_READ_MS && Math.max(this.#longReadsMs, this.#longDiskReadsMs) >= SLOW_DISK_BLOCKED_MS)
+      this.#slowUntilMs = Math.max(this.#backgroundUntilMs, this.#startMs + SLOW_DISK_MS);
   }
 
   /** Whether a recent read was slow. Otherwise this call does not even read the clock. */
@@ -156,4 +160,9 @@ export class DiskReadPolicy {
     this.#lastDiskReads = reads ?? 0;
     return true;
   }
+}
+
+/** Returns the time of a run of long reads after one more read, which ends the run unless it is long. */
+function extendRun(runMs: number, waitedMs: number): number {
+  return waitedMs < LONG_READ_MS ? 0 : runMs + Math.min(waitedMs, MAX_LONG_READ_MS);
 }
