@@ -73,6 +73,12 @@ test('a slow disk is noticed although most reads come from the page cache and ar
     endIteration();
   }
   assert.equal(isDiskSlow(), true);
+  for (let i = 0; i < 20; i++) {
+    wait(1000);
+    assert.ok(read(i % 2 === 0 ? 2 : 0.1));
+    endIteration();
+  }
+  assert.equal(isDiskSlow(), false, 'reads from the page cache do not keep it slow');
 });
 
 test('a slow read sends the following reads to the background, in proportion to its duration', () => {

@@ -129,11 +129,12 @@ export class DiskReadPolicy {
       return;
     }
     this.#longReadsMs = extendRun(this.#longReadsMs, waitedMs);
-    if (this.#wasCountedAsDiskRead()) this.#longDiskReadsMs = extendRun(this.#longDiskReadsMs, waitedMs);
+    const wasCounted = this.#wasCountedAsDiskRead();
+    if (wasCounted) this.#longDiskReadsMs = extendRun(this.#longDiskReadsMs, waitedMs);
     else if (++this.#unexplainedSlowReads < MAX_UNEXPLAINED_SLOW_READS) return;
     this.#backgroundReadsLeft = Math.min(MAX_BACKGROUND_READS, Math.ceil(elapsedMs * BACKGROUND_READS_PER_SLOW_MS));
     this.#backgroundUntilMs = this.#startMs + EXPIRY_FACTOR * elapsedMs;
-    if (waitedMs >= LONG_READ_MS && Math.max(this.#longReadsMs, this.#longDiskReadsMs) >= SLOW_DISK_BLOCKED_MS)
+    if (Math.max(this.#longReadsMs, wasCounted ? this.#longDiskReadsMs : 0) >= SLOW_DISK_BLOCKED_MS)
       this.#slowUntilMs = Math.max(this.#backgroundUntilMs, this.#startMs + SLOW_DISK_MS);
   }
 
