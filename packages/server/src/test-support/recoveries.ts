@@ -146,6 +146,11 @@ export class Scene {
     return clockRevision(this.#fixture.env);
   }
 
+  async sleepUntil(wallMs: number): Promise<void> {
+    const { members, env } = this.#fixture;
+    await members.time.advance(Math.max(0, wallMs - env.clock.wallMs()));
+  }
+
   /** Runs a cluster, new or on `disk`, until it is lost. `seen` is the last revision that its clients have seen. */
   async live(disk?: MemoryFileSystem): Promise<{ readonly remains: Remains; readonly seen: number }> {
     const t = this.#fixture;
