@@ -62,5 +62,5 @@ function machines() {
 function headline() {
   const rows = readResults('large-fleet');
   const table = formatHeadline(roundsByRow(rows));
-  return table === undefined ? [] : [table, summarizeRun('large-fleet', Object.values(rows)[0])];
+  return table === undefined ? [] : [table, summarizeRun('large-fleet', rows)];
 }

@@ -2,30 +2,24 @@
 import { execFileSync } from 'node:child_process';
 import { waitFor } from '../../lib/async.mjs';
 import { buildGoClient } from '../../lib/go-client.mjs';
-import { status } from '../../lib/rpc.mjs';
+import { readFields } from '../../lib/procfs.mjs';
 
-/** Longer than one step of a member's background work. */
 const QUIET_MS = 15_000;
-/** The clock of the leases changes a store by much less than this. */
-const QUIET_BYTES = 1 << 20;
+/** The clock of the leases writes less than this in that time, and background work many times as much. */
+const QUIET_BYTES = 2 << 20;
 
 export const preparations = {
-  /** Waits until no member's store changes its size any more. */
+  /** Waits until no member writes any more. The size of a store would not tell, because it changes only after a long step. */
   async settled({ members }) {
-    let sizes = [];
-    const isUnchanged = async () => {
-      const last = sizes;
-      sizes = await Promise.all(members.map(sizeOf));
-      return sizes.every((size, i) => Math.abs(size - last[i]) < QUIET_BYTES);
+    let written = [];
+    const isQuiet = () => {
+      const last = written;
+      written = members.map(({ pid }) => readFields(`/proc/${pid}/io`).wchar);
+      return written.every((bytes, i) => bytes - last[i] < QUIET_BYTES);
     };
-    await waitFor('the stores to settle', isUnchanged, { intervalMs: QUIET_MS, timeoutMs: 3_600_000 });
+    await waitFor('the stores to settle', isQuiet, { intervalMs: QUIET_MS, timeoutMs: 3_600_000 });
   },
   cold({ directory, members }) {
     execFileSync(buildGoClient('evict'), [directory, ...members.map(({ pid }) => String(pid))], { stdio: 'inherit' });
   },
 };
-
-async function sizeOf(member) {
-  using channel = member.connect();
-  return Number((await status(channel)).dbSize);
-}

@@ -12,9 +12,11 @@ export function describeRuns(rows) {
   return [...groups].map(([text, names]) => wrap(prefixOf(names) + text)).join('\n\n');
 }
 
-/** One line about a row, for a page that links to the details. */
-export function summarizeRun(name, { run: { versions }, rounds }) {
-  return `${countOf(rounds.length)} of \`npm run bench -- ${name}\`, beside etcd ${versions.etcd}.`;
+/** One line about all rows, for a page that links to the details. */
+export function summarizeRun(name, rows) {
+  const counts = new Set(Object.values(rows).map(({ rounds }) => rounds.length));
+  const count = countOf(counts.size === 1 ? Math.max(...counts) : `${Math.min(...counts)} to ${Math.max(...counts)}`);
+  return `${count} of \`npm run bench -- ${name}\`, beside etcd ${Object.values(rows)[0].run.versions.etcd}.`;
 }
 
 const countOf = (rounds) => (rounds === 1 ? 'One round' : `Medians of ${rounds} rounds`);
