@@ -86,7 +86,11 @@ export async function buildFixture(variant: Variant): Promise<Fixture> {
   // The log is truncated, the backup catches up, and the witness is rewritten. Only ticks of the clocks follow it.
   await site.within(11_000, () => false);
   if (variant.size > 1 && variant.hasAuth) await writer.updateWitnesses();
-  if (!variant.crashes) await site.stop();
+  if (!variant.crashes) {
+    await site.stop();
+    // Otherwise the inputs of the last LSM compaction would come back, and even a start that refuses would remove them.
+    for (const { disk } of site.machines) await site.finish(disk.fs.syncDirectory(`${DATA}/db`));
+  }
   const disks = site.machines.map(({ disk }) => disk.fs.crash('lost', seededRandom(1)).kill());
   const backups = site.backups.copy(seededRandom(1));
   await site.stop().catch(() => {});
