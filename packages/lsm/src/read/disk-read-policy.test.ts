@@ -58,7 +58,9 @@ test('the disk counts as slow after reads of a millisecond, but not after the si
     readAlone(i % 4 < 3 ? 70 : 0.2);
     assert.equal(isDiskSlow(), false);
   }
-  for (let i = 0; i < 20; i++) readAlone(1);
+  for (let i = 0; i < 20; i++) readAlone(i < 19 ? 8 : 0.2);
+  assert.equal(isDiskSlow(), false);
+  for (let i = 0; i < 32; i++) readAlone(1);
   assert.equal(isDiskSlow(), true);
   wait(10_000);
   assert.equal(isDiskSlow(), false);
@@ -67,7 +69,7 @@ test('the disk counts as slow after reads of a millisecond, but not after the si
 test('a slow disk is noticed although most reads come from the page cache and are not fast', () => {
   let diskReads = 0;
   const { read, wait, endIteration, isDiskSlow } = setUp(() => diskReads);
-  for (let i = 0; i < 50; i++) {
+  for (let i = 0; i < 160; i++) {
     wait(1000);
     assert.ok(i % 5 === 0 ? read(2, () => diskReads++) : read(0.1));
     endIteration();

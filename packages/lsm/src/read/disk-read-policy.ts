@@ -37,13 +37,13 @@ const MAX_UNEXPLAINED_SLOW_READS = 8;
 /** The time that synchronous reads may take in one event-loop iteration. */
 const ITERATION_BUDGET_MS = 5;
 /**
- * A disk is slow once consecutive long reads have blocked for this time in all. A fast SSD or a busy machine has single
- * long reads too, and prefetching would cost it more than it saves.
+ * A disk is slow after this many long reads in a row. On a busy machine, a fast SSD has shorter runs of them, because a
+ * read also waits for a CPU. Prefetching would cost it a third of its throughput.
  */
-const SLOW_DISK_BLOCKED_MS = 20;
+const SLOW_DISK_READS = 32;
 const LONG_READ_MS = 0.5;
-/** One read counts for at most this time, because on a busy machine it may have waited for a CPU much longer. */
-const MAX_LONG_READ_MS = 5;
+/** Four reads of this duration are enough. */
+const VERY_LONG_READ_MS = 50;
 /** The disk counts as slow for at least this long after the last of those reads. */
 const SLOW_DISK_MS = 10_000;
 
@@ -64,10 +64,10 @@ export class DiskReadPolicy {
   #backgroundUntilMs = 0;
   #slowUntilMs: number | undefined;
   #unexplainedSlowReads = 0;
-  /** The time of the long reads since the last slow read that was not long. It serves disks whose reads the OS does not count. */
-  #longReadsMs = 0;
+  /** The number of long reads since the last slow read that was not long. It serves disks whose reads the OS does not count. */
+  #longReads = 0;
   /** The same for the reads that the OS has counted, so that a slow read from the page cache does not reset it. */
-  #longDiskReadsMs = 0;
+  #longDiskReads = 0;
   #startMs = 0;
   /** Whether the current read began with `beginBlocking`. */
   #isBlocking = false;
@@ -128,13 +128,13 @@ export class DiskReadPolicy {
       this.#unexplainedSlowReads = 0;
       return;
     }
-    this.#longReadsMs = extendRun(this.#longReadsMs, waitedMs);
+    this.#longReads = extendRun(this.#longReads, waitedMs);
     const wasCounted = this.#wasCountedAsDiskRead();
-    if (wasCounted) this.#longDiskReadsMs = extendRun(this.#longDiskReadsMs, waitedMs);
+    if (wasCounted) this.#longDiskReads = extendRun(this.#longDiskReads, waitedMs);
     else if (++this.#unexplainedSlowReads < MAX_UNEXPLAINED_SLOW_READS) return;
     this.#backgroundReadsLeft = Math.min(MAX_BACKGROUND_READS, Math.ceil(elapsedMs * BACKGROUND_READS_PER_SLOW_MS));
     this.#backgroundUntilMs = this.#startMs + EXPIRY_FACTOR * elapsedMs;
-    if (Math.max(this.#longReadsMs, wasCounted ? this.#longDiskReadsMs : 0) >= SLOW_DISK_BLOCKED_MS)
+    if (Math.max(this.#longReads, wasCounted ? this.#longDiskReads : 0) >= SLOW_DISK_READS)
       this.#slowUntilMs = Math.max(this.#backgroundUntilMs, this.#startMs + SLOW_DISK_MS);
   }
 
@@ -163,7 +163,8 @@ export class DiskReadPolicy {
   }
 }
 
-/** Returns the time of a run of long reads after one more read, which ends the run unless it is long. */
-function extendRun(runMs: number, waitedMs: number): number {
-  return waitedMs < LONG_READ_MS ? 0 : runMs + Math.min(waitedMs, MAX_LONG_READ_MS);
+/** Returns the length of a run of long reads after one more read, which ends the run unless it is long. */
+function extendRun(length: number, waitedMs: number): number {
+  if (waitedMs < LONG_READ_MS) return 0;
+  return length + (waitedMs < VERY_LONG_READ_MS ? 1 : SLOW_DISK_READS / 4);
 }
