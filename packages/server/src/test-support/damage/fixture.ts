@@ -41,6 +41,8 @@ export interface Acknowledged {
 export interface Fixture {
   readonly variant: Variant;
   readonly disks: readonly MemoryFileSystem[];
+  /** The names in each member's store. Its disk can have more, because it has lost the unsynced removals of obsolete files. */
+  readonly storeFiles: readonly (readonly string[])[];
   readonly backups: MemoryFileSystem;
   readonly endMs: number;
   readonly acknowledged: Acknowledged;
@@ -86,18 +88,15 @@ export async function buildFixture(variant: Variant): Promise<Fixture> {
   // The log is truncated, the backup catches up, and the witness is rewritten. Only ticks of the clocks follow it.
   await site.within(11_000, () => false);
   if (variant.size > 1 && variant.hasAuth) await writer.updateWitnesses();
-  if (!variant.crashes) {
-    await site.stop();
-    // Otherwise the inputs of the last LSM compaction would come back, and even a start that refuses would remove them.
-    for (const { disk } of site.machines) await site.finish(disk.fs.syncDirectory(`${DATA}/db`));
-  }
+  if (!variant.crashes) await site.stop();
   const disks = site.machines.map(({ disk }) => disk.fs.crash('lost', seededRandom(1)).kill());
+  const storeFiles = await Promise.all(site.machines.map(({ disk }) => disk.fs.copy(seededRandom(1)).readDirectory(`${DATA}/db`)));
   const backups = site.backups.copy(seededRandom(1));
   await site.stop().catch(() => {});
   if (!variant.hasWitness) for (const disk of disks) await removeMarkers(disk, DATA, 'WITNESS');
   const { changedAt } = writer;
   const unflushed = new Set([...changedAt].flatMap(([key, at]) => (variant.crashes && at > flushedRevision ? key : [])));
-  return { variant, disks, backups, endMs: site.world.time.monotonicMs(), acknowledged, changedAt, unflushed };
+  return { variant, disks, storeFiles, backups, endMs: site.world.time.monotonicMs(), acknowledged, changedAt, unflushed };
 }
 
 /** Returns a site on which the fixture's disks are mounted. No member is running. */

@@ -32,7 +32,7 @@ export interface Scene {
 }
 
 /** Runs a command, and returns whether it succeeded. If it refuses, it must have changed nothing. */
-async function attempt({ machine }: Scene, command: () => Promise<unknown>, files?: RegExp): Promise<boolean> {
+async function attempt({ machine, fixture }: Scene, command: () => Promise<unknown>, files?: RegExp): Promise<boolean> {
   const before = await fingerprint(machine.disk.fs, files);
   try {
     await command();
@@ -40,6 +40,9 @@ async function attempt({ machine }: Scene, command: () => Promise<unknown>, file
   } catch (error) {
     expectRefusal(error);
     const after = await fingerprint(machine.disk.fs, files);
+    // A start may have removed obsolete files.
+    const isObsolete = (path: string): boolean => !fixture.storeFiles[machine.index]?.some((name) => path.endsWith(`/${name}`));
+    if (files === IMMUTABLE_FILES) for (const path of before.keys()) if (!after.has(path) && isObsolete(path)) before.delete(path);
     // The storage engine may have completed an LSM compaction. The next step shows that it lost nothing.
     const hasCompacted = files === IMMUTABLE_FILES && [...after.keys()].some((path) => !before.has(path));
     if (!hasCompacted) assert.deepEqual(after, before, 'a refusal changes nothing');
