@@ -1,7 +1,7 @@
 // A shared store within one process, as a development server that reloads its modules opens it.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { mkdirSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { connect as connectSocket } from 'node:net';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -102,7 +102,9 @@ test('a store whose directory was removed reports that it has stopped, whether o
   const check = async (isShared: boolean): Promise<void> => {
     const directory = join(root, `removed-${isShared}`);
     await using kv = await open(directory, { shared: isShared });
-    rmSync(directory, { recursive: true });
+    // Renaming is atomic. Removing the files in place would race with the store, which goes on creating some.
+    renameSync(directory, `${directory}.gone`);
+    rmSync(`${directory}.gone`, { recursive: true });
     let error: KvError | undefined;
     await waitUntil(async () => {
       await kv.set('a', '').catch((failure: KvError) => (error = failure));
