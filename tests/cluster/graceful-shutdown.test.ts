@@ -101,3 +101,24 @@ test('a member exits although nothing reads its log', { skip: process.platform =
   server.kill('SIGTERM');
   assert.deepEqual(await once(server, 'exit'), [0, null]);
 });
+
+for (const isSupervised of [true, false]) {
+  const behavior = isSupervised ? 'of `distrokv cluster` stops' : 'that another program forks and leaves goes on';
+  test(`a member ${behavior} if its parent disconnects while it starts`, { timeout: 120_000 }, async (t) => {
+    const directory = temporaryDirectory();
+    const [client, peer] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`) as [string, string];
+    const flags = ['--data-dir', directory, '--listen-client-urls', client, '--listen-peer-urls', peer];
+    const args = [distrokv, 'server', ...flags, ...(isSupervised ? ['--supervised'] : [])];
+    const server = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'ignore', 'ipc'] });
+    const exited = once(server, 'exit');
+    t.after(async () => {
+      server.kill('SIGKILL');
+      await exited;
+      fs.rmSync(directory, { recursive: true });
+    });
+    server.disconnect();
+    if (isSupervised) return assert.deepEqual(await exited, [0, null]);
+    await once(server.stdout ?? assert.fail(), 'data');
+    await assertKeysExist(new URL(client).host, []);
+  });
+}

@@ -55,8 +55,10 @@ export interface Host {
   /**
    * Calls `listener` once: on the first SIGINT or SIGTERM, when the controlling terminal closes, or when the parent
    * process closes the IPC channel. A second signal ends the process without waiting for the command.
+   * With `needsParent`, a channel that was closed before this call counts too. Other parents close it early in order to
+   * leave the process running.
    */
-  onStopRequest(listener: StopListener): void;
+  onStopRequest(listener: StopListener, options?: { readonly needsParent: boolean }): void;
   /**
    * Runs a program that inherits the standard streams and the environment, plus `variables`. Resolves to its exit code.
    * Throws CommandError if it cannot be started. A server passes `ignore` for the streams, because a child that inherits

@@ -77,8 +77,8 @@ export function createProcessHost(): ProcessHost {
       (process.getBuiltinModule('node:module') as { flushCompileCache?: () => void }).flushCompileCache?.();
       for (const flag of gcFlags(process.versions.v8, memoryLimitBytes)) setFlagsFromString(flag);
     },
-    onStopRequest: (listener) =>
-      onStopRequest((reason) => {
+    onStopRequest: (listener, options) =>
+      onStopRequest(options?.needsParent === true, (reason) => {
         stopRequested.resolve();
         listener(reason);
       }),
@@ -188,7 +188,7 @@ function isDetachedFromTerminal(): boolean {
   return !streams.some((fd) => isatty(fd));
 }
 
-function onStopRequest(listener: StopListener): void {
+function onStopRequest(needsParent: boolean, listener: StopListener): void {
   let firstAtMs: number | undefined;
   const request = (reason: string): void => {
     if (firstAtMs === undefined) {
@@ -201,5 +201,7 @@ function onStopRequest(listener: StopListener): void {
   // Windows never delivers SIGTERM. There, a parent asks a process group to stop with Ctrl-Break, which is SIGBREAK.
   const signals = ['SIGINT', 'SIGTERM', 'SIGBREAK', ...(isDetachedFromTerminal() ? [] : ['SIGHUP'])];
   for (const signal of signals) process.on(signal, () => request(signal));
-  process.once('disconnect', () => request('the parent process is gone'));
+  const onParentGone = (): void => request('the parent process is gone');
+  if (needsParent && process.connected === false) onParentGone();
+  else process.once('disconnect', onParentGone);
 }

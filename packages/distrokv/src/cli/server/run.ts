@@ -56,7 +56,7 @@ export async function runServer(host: Host, command: ServerCommand, start: Start
   const manager = command.supervised ? undefined : new ServiceManager(host, env.timers, logger);
   const announcer = command.supervised ? logAnnouncer(logger, 'serving clients') : announcerFor(host, format, log, loggerTo);
   try {
-    await serve(host, { config, env, logger }, { announcer, manager }, start);
+    await serve(host, { config, env, logger }, { announcer, manager, hasParent: command.supervised }, start);
   } catch (error) {
     if (error instanceof Error && settings.configFile !== undefined) error.message += configFileHint(error.message, settings.configFile);
     throw error;
@@ -103,12 +103,14 @@ function both(first: Announcer, second: Announcer): Announcer {
 interface Observers {
   readonly announcer: Announcer;
   readonly manager: ServiceManager | undefined;
+  readonly hasParent: boolean;
 }
 
-async function serve(host: Host, options: StartOptions, { announcer, manager }: Observers, start: StartServer): Promise<void> {
+async function serve(host: Host, options: StartOptions, observers: Observers, start: StartServer): Promise<void> {
+  const { announcer, manager, hasParent } = observers;
   const { config, logger } = options;
   host.enterServerMode((error) => logger.fatal('server crashed', { error }), config.memoryLimitBytes);
-  const stopRequested = new Promise<string>((resolve) => host.onStopRequest(resolve));
+  const stopRequested = new Promise<string>((resolve) => host.onStopRequest(resolve, { needsParent: hasParent }));
   const running = await unlessAbandoned(start(options), stopRequested, options.env.timers);
   if (running === undefined) return logger.info('stopped before the start had finished', { why: await stopRequested });
   host.tuneGc(config.memoryLimitBytes);
