@@ -10,7 +10,7 @@ const HELP = `npm run soak -- [OPTION…]   run the parts of the soak that have 
 
   --list          print the parts, their commands and which have passed, and run nothing
   --only TEXT     run only the parts whose name contains TEXT
-  --from N        first seed (default: that of the last soak of this commit, or a random one)
+  --from N        first seed (default: that of this commit's soak, or a random one); a commit records only one seed
   --seeds N       number of simulator seeds (default ${defaultSizes.seeds})
   --calls N       number of slices of the sweep of calls against failures, which has 24 (default ${defaultSizes.calls})
   --leaks N       repetitions of each call and ending in the leak sweep (default ${defaultSizes.leaks})
@@ -20,6 +20,9 @@ const HELP = `npm run soak -- [OPTION…]   run the parts of the soak that have 
 
 A size of 0 omits those parts. A release needs every part at its default size. A failed part does not stop the others.
 `;
+
+/** A variable that is left over from debugging would shrink a part, which would still be recorded at its full size. */
+const UNSET = Object.fromEntries(['SEED', 'SEEDS', 'SCALE', 'SWEEP'].map((name) => [`DISTROKV_TEST_${name}`, undefined]));
 
 export async function runSoak({ root, node }, args) {
   if (args.includes('--help')) {
@@ -36,7 +39,8 @@ export async function runSoak({ root, node }, args) {
 
   // A commit or an edit during the run changes what the remaining parts test.
   const save = (passed) => {
-    if (commit === undefined || cleanCommit(root) !== commit) log('the files differ from the commit, so nothing is recorded');
+    if (from !== (record.from ?? from)) log(`the soak of this commit has seed ${record.from}, so nothing is recorded for ${from}`);
+    else if (commit === undefined || cleanCommit(root) !== commit) log('the files differ from the commit, so nothing is recorded');
     else writeRecord(root, commit, { from, passed: { ...readRecord(root, commit).passed, ...passed } });
   };
   save({});
@@ -54,7 +58,7 @@ export async function runSoak({ root, node }, args) {
     }
     log(`${title}: ${command}`);
     const started = performance.now();
-    const env = { ...process.env, ...part.env };
+    const env = { ...process.env, ...UNSET, ...part.env };
     const { code, signal } = await run(node, [`${root}/scripts/run.mjs`, part.script, ...part.args], { cwd: root, env });
     if (isInterrupted || signal !== null) throw new Failure(`${part.name} was interrupted; the same command resumes the soak`);
     if (code === 0) save({ [command]: Math.round((performance.now() - started) / 1_000) });

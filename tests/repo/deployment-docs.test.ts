@@ -7,6 +7,7 @@ import { test } from 'node:test';
 import { repository } from '../support/cluster.ts';
 import { MACHINES, Machines, type Shell } from '../support/machines.ts';
 import { packCommand } from '../support/package.ts';
+import { isSoak } from '../support/tier.ts';
 import { waitUntil } from '../support/wait.ts';
 
 const read = (file: string): string => fs.readFileSync(path.join(repository, file), 'utf8');
@@ -60,14 +61,13 @@ test('an operator installs, backs up, restores and secures a cluster as the manu
   const asMember = (heading: string): Promise<string> => machines.run(1, user, `${variables}${blocks('backup-and-restore', heading)[0]}`);
   await eventually(() => machines.run(1, user, 'ls /backups/*/head /backups/*/copy/*/files'), /head/);
   // recovery-docs.test.ts runs these commands too, although not as the member's user.
-  const isFullRun = MACHINES.length > 1;
-  if (isFullRun) {
+  if (isSoak) {
     await eventually(() => asMember('Check a backup'), /has the same hash/);
     await eventually(() => asMember('Save a snapshot'), /Snapshot saved/);
   }
   await Promise.all(members.map((member) => member.kill()));
   const [newDirectory] = blocks('backup-and-restore', 'Restore a cluster', 'sh root');
-  for (const heading of ['Restore a cluster', ...(isFullRun ? ['Restore a snapshot'] : [])]) {
+  for (const heading of ['Restore a cluster', ...(isSoak ? ['Restore a snapshot'] : [])]) {
     await asRoot(1, newDirectory);
     await asMember(heading);
     await asRoot(1, 'test -d /var/lib/distrokv-new/db; rm -r /var/lib/distrokv-new');

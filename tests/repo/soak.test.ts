@@ -13,7 +13,7 @@ const { requireSoak } = (await import(urlOf('record.mjs'))) as { readonly requir
 /** `FAIL` names an argument of the parts that fail, and `INTERRUPT` one of the part that ends normally after a signal. */
 const PART = `import fs from 'node:fs';
 fs.appendFileSync('ran.log', process.argv.slice(2).join(' ') + '\\n');
-if (process.argv.includes(process.env.FAIL)) process.exitCode = 1;
+if (process.argv.includes(process.env.FAIL) || process.env.DISTROKV_TEST_SWEEP === 'one run') process.exitCode = 1;
 if (process.argv.includes(process.env.INTERRUPT)) {
   const timer = setInterval(() => {}, 1000);
   process.on('SIGINT', () => clearInterval(timer));
@@ -57,7 +57,9 @@ test('the soak resumes with the parts that have not passed, and only a commit th
     ran: [...first.ran.filter((line) => /--sweep|--mutations/.test(line)), 'bench clients --rounds 1'],
   });
   assert.throws(() => requireSoak(root), /soak: clients;/);
-  assert.equal(soak({}).ran.length, 1);
+  assert.deepEqual(soak({ DISTROKV_TEST_SWEEP: 'one run' }), { status: 0, ran: ['bench clients --rounds 5'] });
+  requireSoak(root);
+  assert.deepEqual(soak({}, '--only', 'seeds', '--seeds', '1', '--from', '7').ran, ['sim --from 7 --seeds 1']);
   requireSoak(root);
 
   fs.writeFileSync(path.join(root, 'changed'), '');

@@ -7,9 +7,10 @@ import { once } from 'node:events';
 import fs from 'node:fs';
 import path from 'node:path';
 import { temporaryDirectory } from './cluster.ts';
+import { isSoak } from './tier.ts';
 
-/** Each machine costs about ten CPU seconds, so there are three only if DISTROKV_TEST_SCALE is 3 or more. */
-export const MACHINES: readonly number[] = Number(process.env['DISTROKV_TEST_SCALE'] ?? 1) >= 3 ? [1, 2, 3] : [1];
+/** Each machine costs about ten CPU seconds, so there are three only in the soak. */
+export const MACHINES: readonly number[] = isSoak ? [1, 2, 3] : [1];
 
 const NAMESPACES = ['--mount', '--net', '--pid', '--fork', '--kill-child'];
 const PATH = '/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';

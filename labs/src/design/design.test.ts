@@ -16,7 +16,8 @@ import { checkTrial, runTrial } from './trial.ts';
 import { loadRaft, wrongVariants } from './wrong-variants.ts';
 
 const STAGE_NAMES = Object.keys(CHECKS) as StageName[];
-const MAX_SEEDS = process.env['DISTROKV_TEST_TIER'] === 'soak' ? Infinity : 5;
+const isSoak = process.env['DISTROKV_TEST_TIER'] === 'soak';
+const MAX_SEEDS = isSoak ? Infinity : 5;
 
 /**
  * The variants that each stage must reject. The others are correct as far as the interface goes: they only cost time,

@@ -14,7 +14,7 @@ import type { SnapshotSource } from '../peers/transport.ts';
 import { listDirectory } from '../../common/files.ts';
 import { type ReceivedSnapshot, SnapshotReceiver } from '../../data-dir/snapshot/receiver.ts';
 import { SnapshotSender } from './sender.ts';
-import { slowTest } from '../../test-support/tier.ts';
+import { isSoak, slowTest } from '../../test-support/tier.ts';
 
 const NAME = 'n1';
 const url = parseEndpointUrl('http://n1:2380', 'peer');
@@ -346,7 +346,7 @@ async function installedWithCrash(seed: number, operations: number): Promise<{ r
 
 slowTest('a power failure at any point of an installation leaves the old or the new state, and preserves the vote', async (t) => {
   const outcomes = { old: 0, new: 0 };
-  const step = Math.min(6, Math.max(1, Math.round(6 / Number(process.env['DISTROKV_TEST_SCALE'] ?? 1))));
+  const step = isSoak ? 1 : 6;
   for (let operations = 0; ; operations += step) {
     const { storage, finished } = await installedWithCrash(1000 + operations, operations);
     const { log, store } = storage;
