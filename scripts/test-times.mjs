@@ -8,7 +8,7 @@ import { join } from 'node:path';
 const BUDGETS = 'scripts/test-budgets.json';
 /** The budget of a file that is not listed. */
 const SMALL = { cpu: 3, wall: 6 };
-/** A file or a run is far above its budget if it takes this many times as much CPU time. */
+/** A file is far above its budget if it takes this many times as much CPU time. */
 const FAR_ABOVE = 2.5;
 
 const readAllBudgets = (root) => JSON.parse(readFileSync(join(root, BUDGETS), 'utf8'));
@@ -55,8 +55,8 @@ export function budgetWarnings(times, budgets) {
 }
 
 /** Saves the times of a run, and returns the path of the file. */
-export function saveTimes(root, tier, times) {
-  const path = `.cache/test-times-${tier}.txt`;
+export function saveTimes(root, name, times) {
+  const path = `.cache/test-times-${name}.txt`;
   mkdirSync(join(root, '.cache'), { recursive: true });
   writeFileSync(join(root, path), `${formatTimes(times, Infinity).join('\n')}\n`);
   return path;

@@ -79,7 +79,7 @@ export async function runTests({ root, node }, args) {
   }
   reportTimes(
     root,
-    args,
+    { args, names },
     results.flatMap(({ times }) => times),
   );
   const skips = results.map((each) => each.skips).join('');
@@ -92,10 +92,10 @@ export async function runTests({ root, node }, args) {
   log(`${selected.length} test files passed in ${seconds} s${isSampled(tier) ? '; `npm test -- --all` runs every test' : ''}`);
 }
 
-function reportTimes(root, args, times) {
+function reportTimes(root, { args, names }, times) {
   const tier = process.env.DISTROKV_TEST_TIER;
   for (const line of formatTimes(times, args.includes('--cpu') ? Infinity : 10)) log(line);
-  log(`${saveTimes(root, tier, times)} has the time of every file`);
+  log(`${saveTimes(root, names.length > 0 ? 'named' : tier, times)} has the time of every file`);
   if (args.includes('--update-budgets')) updateBudgets(root, tier, times);
   else if (tier !== 'soak') for (const line of budgetWarnings(times, readBudgets(root, tier))) log(line);
 }
@@ -128,7 +128,8 @@ export function parseArguments(root, args) {
   const files = testSources(root)
     .filter((file) => names.length === 0 || names.some((name) => matches(file, name)))
     .filter(tiers[tier === 'quick' && names.length > 0 ? 'default' : tier]);
-  if (files.length === 0) throw new Failure(`no test file has ${names.join(' or ')} in its path`);
+  const unmatched = names.filter((name) => !files.some((file) => matches(file, name)));
+  if (unmatched.length > 0) throw new Failure(`no test file has ${unmatched.join(' or ')} in its path`);
   return { tier, names, options, files };
 }
 
