@@ -16,7 +16,6 @@ test(
   { timeout: HANG_MS },
   async (t) => {
     const directory = temporaryDirectory();
-    t.after(() => rmSync(directory, { recursive: true, force: true }));
     const markerFile = join(directory, 'full');
     const [client, peer] = (await freePorts(2)) as [number, number];
     const peerUrl = `http://127.0.0.1:${peer}`;
@@ -30,7 +29,7 @@ test(
     ];
     const NODE_OPTIONS = `${process.env['NODE_OPTIONS'] ?? ''} --import=${new URL('../support/full-disk.js', import.meta.url).href}`;
     const member = new Distrokv(args, { env: { NODE_OPTIONS, DISTROKV_TEST_FULL: markerFile } });
-    t.after(() => member.kill());
+    t.after(() => member.kill().then(() => rmSync(directory, { recursive: true })));
     await member.waitForOutput(READY);
 
     const run = async (...commandArgs: string[]): Promise<string> => {

@@ -55,10 +55,10 @@ for (const [name, bumpKind] of isFullRun ? FIRST_RECOVERIES : FIRST_RECOVERIES.s
     const bump = { no: 0, 'the usual': USUAL_BUMP, "the clock's": scene.clockRevision + 2 * USUAL_BUMP }[bumpKind];
     const { disk, warnings } = await scene.recover(run, original.remains, bump);
     const successor = await scene.live(disk);
+    const seen = Math.max(original.seen, successor.seen);
+    await checkSecondRecoveries(scene, successor.remains, seen, 'the successor');
     // A recovery that is ahead of the clock says until when no other may start from older data.
     const until = /^until (\S+), another recovery/m.exec(warnings.join('\n'))?.[1];
     if (until !== undefined) await scene.sleepUntil(Date.parse(until) + 1000);
-    const seen = Math.max(original.seen, successor.seen);
     await checkSecondRecoveries(scene, original.remains, seen, 'the original');
-    await checkSecondRecoveries(scene, successor.remains, seen, 'the successor');
   });
