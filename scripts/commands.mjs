@@ -107,7 +107,7 @@ export async function main([name, ...args]) {
   await command.action({ root, node: chooseNode(root) }, args);
 }
 
-/** Runs the `distrokv` CLI as a child process that stops when this process exits, even after SIGKILL. */
+/** Runs the `distrokv` CLI as a child process. Once it has loaded its code, it stops when this one exits, even after SIGKILL. */
 async function runCli({ root, node }, args) {
   propagateExit(await run(node, [`${root}/packages/distrokv/bin/distrokv.mjs`, ...args], { stopsWithParent: true }));
 }
