@@ -173,9 +173,8 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'canceling a watch also cancels watch 0',
     file: 'server/dist/api/handlers/watch.js',
-    find: '// An unknown ID gets no response, as in etcd.',
-    replace:
-      'this.#context.store.watches.remove(watch.watcher);\n        if (this.#watches.has(0)) this.#context.store.watches.remove(this.#watches.get(0));',
+    find: 'watchId: id, canceled: true });',
+    replace: 'watchId: id, canceled: true }); if (this.#watches.has(0)) this.#context.store.watches.remove(this.#watches.get(0));',
   },
   // --- Leases ---
   // The last two are scenarios 37 and 38.
@@ -219,6 +218,8 @@ export const mutations: readonly Mutation[] = [
     file: 'server/dist/api/handlers/wait-queue.js',
     find: 'await this.first(at)',
     replace: 'await this.first(0)',
+    // With this feature, every plan has clients of the whole API, which include the observers.
+    features: ['ttl'],
   },
   // --- Locks and queues of the typed API ---
   {
