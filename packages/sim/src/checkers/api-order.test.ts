@@ -13,6 +13,7 @@ import { fromApiHistory } from './api-operation.ts';
 
 const put = (value: string): Call => ({ kind: 'put', request: pb.PutRequest.create({ key: bytesOf('k'), value: bytesOf(value) }) });
 const get = (revision = 0): Call => ({ kind: 'range', request: pb.RangeRequest.create({ key: bytesOf('k'), revision }) });
+const all = pb.RangeRequest.create({ key: bytesOf('k'), rangeEnd: bytesOf('l') });
 const compact = (revision: number): Call => ({ kind: 'compact', request: { revision, physical: false } });
 const renew: Call = { kind: 'lease-keep-alive', request: { id: 1n } };
 
@@ -21,7 +22,7 @@ class Fixture {
   readonly history: ApiHistory;
   readonly #order: History = new History();
   readonly committed: CommittedCommand[] = [];
-  readonly #model = new ApiModel();
+  readonly model: ApiModel = new ApiModel();
 
   constructor() {
     this.history = new ApiHistory(this.#order);
@@ -30,7 +31,7 @@ class Fixture {
   /** Executes a call and records the given outcome. Passing a `Reply` substitutes it for the model's reply. */
   invoke(call: Call, outcome: 'answered' | 'unknown' | 'refused' | Reply = 'answered', commits = call.kind !== 'range'): void {
     const entry = this.history.begin(call, 0);
-    const reply = this.#model.apply(call);
+    const reply = this.model.apply(call);
     if (commits) this.committed.push({ command: call, seenOrder: this.#order.next(), seenMs: 0 });
     if (outcome === 'answered') this.history.end(entry, { kind: 'answered', reply }, 0);
     else if (typeof outcome === 'string') this.history.end(entry, { kind: outcome, why: 'lost' }, 0);
@@ -66,6 +67,24 @@ describe('API order checker', () => {
     fixture.invoke(get(9));
     fixture.invoke(compact(3));
     assert.equal(fixture.check(), 9);
+  });
+
+  test('checks a transaction that reads between two leases that expire in one command', () => {
+    const read: Call = { kind: 'txn', request: pb.TxnRequest.create({ success: [{ request: { case: 'requestRange', value: all } }] }) };
+    const check = (expiredFirst: bigint): number => {
+      const fixture = new Fixture();
+      for (const id of [1n, 2n]) {
+        fixture.invoke({ kind: 'lease-grant', request: { id, ttl: 2 } });
+        fixture.invoke({ kind: 'put', request: pb.PutRequest.create({ key: bytesOf(`k${id}`), lease: id }) });
+      }
+      for (const fromMs of [0, 1000, 2000])
+        fixture.committed.push({ command: { kind: 'tick', fromMs, toMs: fromMs + 1000 }, seenOrder: Infinity, seenMs: 0 });
+      fixture.model.expire(expiredFirst);
+      fixture.invoke(read, 'answered', false);
+      return fixture.check();
+    };
+    assert.equal(check(1n), 5);
+    assert.throws(() => check(2n), /matches no position/);
   });
 
   test('accepts a transaction that bypassed the log, although an equal one was committed later', () => {

@@ -7,7 +7,7 @@
 //   position where the store was at the revision in its header.
 // - Every committed call corresponds to a distinct client request, and every acknowledged write is in the log.
 // - The order respects real time: an operation that ended before another one started took effect no later than it.
-import { etcdserverpb as pb } from '@distrokv/proto';
+import type { etcdserverpb as pb } from '@distrokv/proto';
 import { isIssuedByService } from '../api/lock-election-calls.ts';
 import { type Call, type Reply, describeCall, describeReply, isWrite, canonicalJson } from '../api/calls.ts';
 import { NO_SPACE, OLD_AUTH_REVISION, type Replay, type ReplayStep } from '../api/replay.ts';
@@ -79,15 +79,12 @@ export class ApiOrderChecker {
     }
   }
 
-  /** One command can expire several leases, each in a revision of its own, and a range may be read between two of them. */
+  /** One command can expire several leases, each in a revision of its own, and keys may be read between two of them. */
   #checkReadsWithinStep({ model }: Replay, revision: number, position: number): void {
     for (const read of this.#reads.get(revision) ?? []) {
-      if (read.call.kind !== 'range') continue;
-      const { request } = read.call;
-      const reply = model.apply({ ...read.call, request: { ...request, revision: request.revision > 0 ? request.revision : revision } });
-      if (reply.kind !== 'response') continue;
-      const response = { ...reply.response, header: pb.ResponseHeader.create({ revision }) };
-      if (read.matches({ ...reply, response })) append(this.#positions, read, { from: position, to: position });
+      if (read.call.kind !== 'range' && read.call.kind !== 'txn') continue;
+      const reply = model.peekAt(revision, read.call);
+      if (reply?.kind === 'response' && read.matches(reply)) append(this.#positions, read, { from: position, to: position });
     }
   }
 
