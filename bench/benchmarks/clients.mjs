@@ -9,11 +9,12 @@ import { FAILURES } from './clients/failures.mjs';
 import { install, rerunInOwnNetwork } from './clients/host.mjs';
 import { formatFailure, formatMatrix } from './clients/tables.mjs';
 import { runTrials } from './clients/trial.mjs';
-import { worseCells } from './clients/verdict.mjs';
+import { undocumentedCells } from './clients/verdict.mjs';
 import { canCutOff } from './fleet/incidents.mjs';
 
 export const description = `Each client writes, reads, watches and renews a lease on three members, while one member fails. The exit code
-is 1 if a client fares worse than on etcd. The first run installs the clients. It needs root on Debian 12.`;
+is 1 if a client fares worse than on etcd in a way that the manual does not list.
+The first run installs the clients. It needs root on Debian 12.`;
 
 export const options = {
   ...comparisonOptions,
@@ -21,7 +22,7 @@ export const options = {
   clients: list('clients to run, all at once', Object.keys(CLIENTS)),
   failures: list('failures to inject, each in a new cluster', Object.keys(FAILURES)),
   rounds: integer('most rounds of a failure; it is repeated only while a cell is worse than on etcd', 3),
-  parallel: integer('clusters that run at the same time', 2),
+  parallel: integer('clusters that run at the same time, except for a restart', 2),
   logs: string('DIR', 'keep the logs of the members and the clients, and the figures of each trial'),
 };
 
@@ -54,13 +55,13 @@ export async function run(settings, results) {
     for (let i = 0; i < pending.length; i += failuresAtOnce) {
       const group = pending.slice(i, i + failuresAtOnce);
       const plans = group.flatMap((failure) => servers.map((server) => plan(failure, server)));
-      const outcomes = await runTrials(plans, parallel);
+      const outcomes = await runTrials(plans, group.some((failure) => FAILURES[failure].runsAlone) ? 1 : parallel);
       for (const failure of group) {
         results.add(failure, Object.fromEntries(servers.map((server) => [server, outcomes.shift()])));
         logProgress(`${formatFailure(failure, results.rows[failure].rounds)}\n`);
       }
     }
-    pending = pending.filter((failure) => worseCells(results.rows[failure].rounds).length > 0);
+    pending = pending.filter((failure) => undocumentedCells(failure, results.rows[failure].rounds).length > 0);
   }
   if (pending.length > 0) process.exitCode = 1;
 }

@@ -43,3 +43,14 @@ test('a bad round is outvoted by two good ones, or excused by a bad round of etc
   assert.equal(await verdict([lost, {}], [{}, {}], [lost, {}]), 'worse');
   assert.equal(await verdict([lost, {}], [lost, lost]), 'same');
 });
+
+test('a documented difference excuses only its own figures, of its own client and failure', async () => {
+  const url = pathToFileURL(join(repository, 'bench/benchmarks/clients/verdict.mjs'));
+  const { undocumentedCells } = (await import(url.href)) as { undocumentedCells: (failure: string, rounds: object[]) => string[] };
+  const failing = (failure: string, cell: string, harm: Harm): string[] =>
+    undocumentedCells(failure, [{ distrokv: { [cell]: { ...unharmed, ...harm } }, etcd: { [cell]: unharmed } }]);
+  assert.deepEqual(failing('cut-follower', 'nginx:3', { failedCalls: 9 }), []);
+  assert.deepEqual(failing('cut-follower', 'nginx:3', { failedCalls: 9, lostLeases: 1 }), ['nginx:3']);
+  assert.deepEqual(failing('cut-follower', 'go:3', { failedCalls: 9 }), ['go:3']);
+  assert.deepEqual(failing('cut-leader', 'nginx:3', { failedCalls: 9 }), ['nginx:3']);
+});

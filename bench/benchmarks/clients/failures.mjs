@@ -11,7 +11,7 @@ const STARVATION = { stoppedMs: 130, runningMs: 50 };
 
 /**
  * @typedef {import('./members.mjs').Members} Members
- * @typedef {{ needs: string[], inject: (cluster: Members) => Promise<void> }} Kind
+ * @typedef {{ needs: string[], runsAlone?: boolean, inject: (cluster: Members) => Promise<void> }} Kind
  * @type {Record<string, Kind>}
  */
 const KINDS = {
@@ -20,7 +20,8 @@ const KINDS = {
   starved: { needs: [], inject: ({ target }) => endAfter(FAILURE_MS, starve(target, STARVATION)) },
   loss: { needs: ['nftables', 'iproute2'], inject: (cluster) => dropPackets(cluster, 700) },
   cut: { needs: ['nftables', 'iproute2'], inject: (cluster) => dropPackets(cluster, FAILURE_MS) },
-  restart: { needs: [], inject: (cluster) => cluster.restartTarget('SIGTERM', 0) },
+  // On two cores, the clients of a second cluster would delay the member's start.
+  restart: { needs: [], runsAlone: true, inject: (cluster) => cluster.restartTarget('SIGTERM', 0) },
   // Between two calls. Otherwise a race with the first call decides whether the kernel closes a connection or resets it.
   kill: { needs: [], inject: (cluster) => sleep(TICK_MS / 2).then(() => cluster.restartTarget('SIGKILL', DOWN_MS)) },
 };

@@ -47,3 +47,24 @@ export const cellNames = (rounds) => Object.keys(Object.values(rounds[0])[0]);
 
 /** @param {Round[]} rounds */
 export const worseCells = (rounds) => cellNames(rounds).filter((cell) => verdictOf(rounds, cell) === 'worse');
+
+/** The exceptions under "Clients during a failure" in docs/reference/etcd-compatibility.md, and the figures that they affect. */
+const DOCUMENTED = [
+  { failures: /^cut-leader$/, cells: /^patroni-.*:1$/, figures: { failedCalls: 0, demotions: 0 } },
+  { failures: /^cut-follower$/, cells: /^nginx:3$/, figures: { failedCalls: 0 } },
+  { failures: /^kill-/, cells: /^jetcd:3$/, figures: { missedEvents: 0, hasLostWatch: false } },
+];
+
+/**
+ * Returns the cells that are still worse without the figures that the manual lists as worse.
+ *
+ * @param {string} failure
+ * @param {Round[]} rounds
+ */
+export function undocumentedCells(failure, rounds) {
+  return worseCells(rounds).filter((cell) => {
+    const { figures } = DOCUMENTED.find(({ failures, cells }) => failures.test(failure) && cells.test(cell)) ?? {};
+    const excused = rounds.map((round) => ({ ...round, distrokv: { [cell]: { ...round.distrokv[cell], ...figures } } }));
+    return verdictOf(excused, cell) === 'worse';
+  });
+}
