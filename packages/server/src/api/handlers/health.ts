@@ -45,6 +45,8 @@ export function healthHandlers(
       };
       call.signal.addEventListener('abort', onCancel);
       stopping.addEventListener('abort', onStop);
+      // The deadline can pass between the arrival of the request and the start of this handler.
+      if (call.signal.aborted) onCancel();
       return ended.promise.finally(() => {
         watchers.delete(call);
         call.signal.removeEventListener('abort', onCancel);
