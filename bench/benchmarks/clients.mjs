@@ -13,7 +13,7 @@ import { undocumentedCells } from './clients/verdict.mjs';
 import { canCutOff } from './fleet/incidents.mjs';
 
 export const description = `Each client writes, reads, watches and renews a lease on three members, while one member fails. The exit code
-is 1 if a client fares worse than on etcd in a way that the manual does not list.
+is 1 if a client fares worse than on etcd in a way that the manual does not list for an idle machine.
 The first run installs the clients. It needs root on Debian 12.`;
 
 export const options = {

@@ -52,5 +52,7 @@ test('a documented difference excuses only its own figures, of its own client an
   assert.deepEqual(failing('cut-follower', 'nginx:3', { failedCalls: 9 }), []);
   assert.deepEqual(failing('cut-follower', 'nginx:3', { failedCalls: 9, lostLeases: 1 }), ['nginx:3']);
   assert.deepEqual(failing('cut-follower', 'go:3', { failedCalls: 9 }), ['go:3']);
+  assert.deepEqual(failing('kill-leader', 'jetcd:3', { missedEvents: 5, hasLostWatch: true }), []);
+  assert.deepEqual(failing('kill-leader', 'jetcd:3', { missedEvents: 5 }), ['jetcd:3']);
   assert.deepEqual(failing('cut-leader', 'nginx:3', { failedCalls: 9 }), ['nginx:3']);
 });

@@ -48,11 +48,15 @@ export const cellNames = (rounds) => Object.keys(Object.values(rounds[0])[0]);
 /** @param {Round[]} rounds */
 export const worseCells = (rounds) => cellNames(rounds).filter((cell) => verdictOf(rounds, cell) === 'worse');
 
-/** The exceptions under "Clients during a failure" in docs/reference/etcd-compatibility.md, and the figures that they affect. */
+/**
+ * The exceptions under "Clients during a failure" in docs/reference/etcd-compatibility.md. `excuse` returns the figures
+ * that replace the measured ones. A slow restart is not among them, because it needs a saturated machine.
+ */
 const DOCUMENTED = [
-  { failures: /^cut-leader$/, cells: /^patroni-.*:1$/, figures: { failedCalls: 0, demotions: 0 } },
-  { failures: /^cut-follower$/, cells: /^nginx:3$/, figures: { failedCalls: 0 } },
-  { failures: /^kill-/, cells: /^jetcd:3$/, figures: { missedEvents: 0, hasLostWatch: false } },
+  { failures: /^cut-leader$/, cells: /^patroni-.*:1$/, excuse: () => ({ failedCalls: 0, demotions: 0 }) },
+  { failures: /^cut-follower$/, cells: /^nginx:3$/, excuse: () => ({ failedCalls: 0 }) },
+  // A watch that stays open must not miss an event.
+  { failures: /^kill-/, cells: /^jetcd:/, excuse: ({ hasLostWatch }) => hasLostWatch && { missedEvents: 0, hasLostWatch: false } },
 ];
 
 /**
@@ -63,8 +67,11 @@ const DOCUMENTED = [
  */
 export function undocumentedCells(failure, rounds) {
   return worseCells(rounds).filter((cell) => {
-    const { figures } = DOCUMENTED.find(({ failures, cells }) => failures.test(failure) && cells.test(cell)) ?? {};
-    const excused = rounds.map((round) => ({ ...round, distrokv: { [cell]: { ...round.distrokv[cell], ...figures } } }));
+    const { excuse } = DOCUMENTED.find(({ failures, cells }) => failures.test(failure) && cells.test(cell)) ?? {};
+    const excused = rounds.map((round) => ({
+      ...round,
+      distrokv: { [cell]: { ...round.distrokv[cell], ...excuse?.(round.distrokv[cell]) } },
+    }));
     return verdictOf(excused, cell) === 'worse';
   });
 }
