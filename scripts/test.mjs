@@ -129,7 +129,8 @@ export function parseArguments(root, args) {
     .filter((file) => names.length === 0 || names.some((name) => matches(file, name)))
     .filter(tiers[tier === 'quick' && names.length > 0 ? 'default' : tier]);
   const unmatched = names.filter((name) => !files.some((file) => matches(file, name)));
-  if (unmatched.length > 0) throw new Failure(`no test file has ${unmatched.join(' or ')} in its path`);
+  const candidates = tier === 'quick' ? 'test file that --quick includes' : 'test file';
+  if (unmatched.length > 0) throw new Failure(`no ${candidates} has ${unmatched.join(' or ')} in its path`);
   return { tier, names, options, files };
 }
 

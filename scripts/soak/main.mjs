@@ -22,7 +22,7 @@ A size of 0 omits those parts. A release needs every part at its default size. A
 `;
 
 /** A variable that is left over from debugging would shrink a part, which would still be recorded at its full size. */
-const UNSET = Object.fromEntries(['SEED', 'SEEDS', 'SCALE', 'SWEEP'].map((name) => [`DISTROKV_TEST_${name}`, undefined]));
+const DEBUG_VARIABLES = /^(DISTROKV_TEST_(SEEDS?|SCALE|SWEEP)|RAFT_(SEEDS|FIRST_SEED)|SEED)$/;
 
 export async function runSoak({ root, node }, args) {
   if (args.includes('--help')) {
@@ -39,7 +39,8 @@ export async function runSoak({ root, node }, args) {
 
   // A commit or an edit during the run changes what the remaining parts test.
   const save = (passed) => {
-    if (from !== (record.from ?? from)) log(`the soak of this commit has seed ${record.from}, so nothing is recorded for ${from}`);
+    if (from !== (record.from ?? from))
+      log(`the soak of this commit has seed ${record.from}, so nothing is recorded; omit --from to go on with it`);
     else if (commit === undefined || cleanCommit(root) !== commit) log('the files differ from the commit, so nothing is recorded');
     else writeRecord(root, commit, { from, passed: { ...readRecord(root, commit).passed, ...passed } });
   };
@@ -48,6 +49,7 @@ export async function runSoak({ root, node }, args) {
   let isInterrupted = false;
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => (isInterrupted = true));
 
+  const inherited = Object.fromEntries(Object.entries(process.env).filter(([name]) => !DEBUG_VARIABLES.test(name)));
   const failed = [];
   for (const [i, part] of parts.entries()) {
     const command = commandOf(part);
@@ -58,7 +60,7 @@ export async function runSoak({ root, node }, args) {
     }
     log(`${title}: ${command}`);
     const started = performance.now();
-    const env = { ...process.env, ...UNSET, ...part.env };
+    const env = { ...inherited, ...part.env };
     const { code, signal } = await run(node, [`${root}/scripts/run.mjs`, part.script, ...part.args], { cwd: root, env });
     if (isInterrupted || signal !== null) throw new Failure(`${part.name} was interrupted; the same command resumes the soak`);
     if (code === 0) save({ [command]: Math.round((performance.now() - started) / 1_000) });

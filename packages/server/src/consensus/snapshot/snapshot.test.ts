@@ -1,5 +1,5 @@
 // Tests Raft snapshots without a network: chunked transfer, resumption, corruption, and installation with a power
-// failure at each disk operation. By default every sixth operation is tested; DISTROKV_TEST_SCALE=6 tests all of them.
+// failure at each disk operation. By default every sixth operation is tested; the soak tests all of them.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type MemberId, logIndex, memberId, seededRandom, term, utf8 } from '@distrokv/base';
