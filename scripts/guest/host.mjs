@@ -8,8 +8,8 @@ import { fileURLToPath } from 'node:url';
 
 export const root = fileURLToPath(new URL('../..', import.meta.url));
 export const cache = join(process.env.XDG_CACHE_HOME || join(os.homedir(), '.cache'), 'distrokv-guest');
-/** Holds the logs and the disk of the current run. */
-export const work = join(cache, 'run');
+/** Holds the logs and the disk of the current trial. Outside a trial, it is the parent of these directories. */
+export const work = join(cache, 'run', process.env.GUEST_TRIAL ?? '');
 
 /** Only a hang reaches this deadline, even under emulation. */
 const HANG_MS = 900_000;

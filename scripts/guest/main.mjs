@@ -1,78 +1,64 @@
-// `npm run guest`: runs the systemd unit, the image, the Compose file and the Helm chart in a QEMU guest. See README.md.
-import { execFileSync, spawnSync } from 'node:child_process';
+// `npm run guest`: runs the systemd unit, the image, the Compose file and the Helm chart in QEMU guests. See README.md.
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import fs from 'node:fs';
+import os from 'node:os';
 import { parseArgs } from 'node:util';
 import { formatTable } from '../../bench/lib/report.mjs';
-import { log } from '../processes.mjs';
 import { debian, previousRelease, programs, slimDebian } from './downloads.mjs';
-import { Guest, createNetwork, hasKvm } from './guest.mjs';
+import { hasKvm } from './guest.mjs';
 import { cache, root, work } from './host.mjs';
 
-/**
- * The steps of a trial, which run in order on a guest of their own. A step may return a remark for the table.
- *
- * @typedef {Record<string, (guest: Guest) => Promise<string | void>>} Steps
- */
-
-const TRIALS = ['systemd', 'container', 'compose', 'helm', 'limits', 'image'];
+/** The longest trials come first, so that those that run side by side end at about the same time. */
+const TRIALS = ['helm', 'image', 'compose', 'limits', 'systemd', 'container'];
 const PROGRAMS = ['qemu-system-x86_64', 'qemu-img', 'mmdebstrap', 'mke2fs', 'ssh', 'ip', 'micromamba'];
+const BYTES_PER_GUEST = 7 * 2 ** 30;
 
-const { only, isolated } = parseArgs({ options: { only: { type: 'string' }, isolated: { type: 'boolean' } } }).values;
-const chosen = only?.split(',') ?? TRIALS;
-process.exit(isolated ? await runTrials() : await downloadAndIsolate());
+const { only } = parseArgs({ options: { only: { type: 'string' } } }).values;
+const chosen = [...new Set(only?.split(',') ?? TRIALS)];
+const problems = [
+  ...chosen.filter((name) => !TRIALS.includes(name)).map((name) => `unknown trial "${name}": choose from ${TRIALS.join(', ')}`),
+  ...PROGRAMS.filter((name) => spawnSync('which', [name]).status !== 0).map((name) => `install ${name} (see scripts/guest/README.md)`),
+  ...(process.getuid?.() === 0 && process.platform === 'linux' && process.arch === 'x64' ? [] : ['run this as root, on Linux for x64']),
+];
+for (const problem of problems) console.error(`error: ${problem}`);
+if (problems.length > 0) process.exit(1);
 
-/** Runs this script again in new namespaces. It has no network there, and none of its processes can outlive it. */
-async function downloadAndIsolate() {
-  const problems = [
-    ...chosen.filter((name) => !TRIALS.includes(name)).map((name) => `unknown trial "${name}": choose from ${TRIALS.join(', ')}`),
-    ...PROGRAMS.filter((name) => spawnSync('which', [name]).status !== 0).map((name) => `install ${name} (see scripts/guest/README.md)`),
-    ...(process.getuid?.() === 0 && process.platform === 'linux' && process.arch === 'x64' ? [] : ['run this as root, on Linux for x64']),
-  ];
-  for (const problem of problems) console.error(`error: ${problem}`);
-  if (problems.length > 0) return 1;
-  fs.rmSync(work, { recursive: true, force: true });
-  fs.mkdirSync(work, { recursive: true });
-  for (const download of [debian, slimDebian, programs, previousRelease]) await download();
+const commit = execFileSync('git', ['describe', '--always', '--dirty'], { cwd: root, encoding: 'utf8' }).trim();
+const resultsOf = (name) => `${work}/${name}/results-${commit}.json`;
+/** @type {(name: string) => string[][]} */
+const rowsOf = (name) =>
+  fs.existsSync(resultsOf(name)) ? JSON.parse(fs.readFileSync(resultsOf(name), 'utf8')) : [[name, 'FAILED', '', 'no result: see above']];
+const hasPassed = (name) => rowsOf(name).every(([, result]) => result === 'passed');
+const pending = chosen.filter((name) => only !== undefined || commit.endsWith('-dirty') || !hasPassed(name));
+
+fs.mkdirSync(work, { recursive: true });
+for (const download of [debian, slimDebian, programs, previousRelease]) await download();
+// The trials share their disks, so these are built before any trial starts.
+for (const name of pending) {
+  fs.rmSync(`${work}/${name}`, { recursive: true, force: true });
+  fs.mkdirSync(`${work}/${name}`);
+  if ((await isolated(name, [])) !== 0) process.exit(1);
+}
+const guests = Math.min(os.availableParallelism() / (hasKvm ? 2 : 1), os.totalmem() / BYTES_PER_GUEST);
+await Promise.all(
+  Array.from({ length: Math.max(1, Math.floor(guests)) }, async () => {
+    for (let name = pending.shift(); name !== undefined; name = pending.shift()) await isolated(name, [resultsOf(name)]);
+  }),
+);
+console.log(`${commit}, ${hasKvm ? 'with KVM' : 'under emulation'}. The logs are in ${work}.\n`);
+console.log(formatTable(['step', 'result', 'seconds', 'remark'], chosen.flatMap(rowsOf)));
+process.exitCode = chosen.every(hasPassed) ? 0 : 1;
+
+/**
+ * Runs trial.mjs in new namespaces, and resolves to its exit code. It has no network there, and none of its processes
+ * can outlive this one.
+ *
+ * @type {(name: string, args: string[]) => Promise<number | null>}
+ */
+async function isolated(name, args) {
   const unshare = '--pdeathsig=KILL unshare --net --mount --pid --mount-proc --kill-child'.split(' ');
-  return spawnSync('setpriv', [...unshare, process.execPath, ...process.argv.slice(1), '--isolated'], { stdio: 'inherit' }).status ?? 1;
-}
-
-async function runTrials() {
-  await createNetwork();
-  const commit = execFileSync('git', ['describe', '--always', '--dirty'], { cwd: root, encoding: 'utf8' }).trim();
-  const rows = [];
-  for (const name of chosen) {
-    const record = `${cache}/passed/${commit}-${name}.json`;
-    const hasPassed = only === undefined && !commit.endsWith('-dirty') && fs.existsSync(record);
-    const results = hasPassed ? JSON.parse(fs.readFileSync(record, 'utf8')) : await runTrial(name);
-    fs.mkdirSync(`${cache}/passed`, { recursive: true });
-    if (results.every(([, result]) => result === 'passed')) fs.writeFileSync(record, JSON.stringify(results));
-    else fs.rmSync(record, { force: true });
-    rows.push(...results);
-  }
-  console.log(`${commit}, ${hasKvm ? 'with KVM' : 'under emulation'}. The logs are in ${work}.\n`);
-  console.log(formatTable(['step', 'result', 'seconds', 'remark'], rows));
-  return rows.every(([, result]) => result === 'passed') ? 0 : 1;
-}
-
-/** Returns a row of the table for each step. @param {string} name */
-async function runTrial(name) {
-  const { disk, steps } = await import(`./trials/${name}.mjs`);
-  const guest = await Guest.boot(await disk());
-  const rows = [];
-  for (const [title, step] of Object.entries(steps)) {
-    const [label, startMs] = [`${name}: ${title}`, performance.now()];
-    let [result, remark] = ['not run', ''];
-    try {
-      if (rows.every((row) => row[1] === 'passed')) [result, remark] = ['passed', (await step(guest)) ?? ''];
-    } catch (error) {
-      result = 'FAILED';
-      console.error(error);
-      await guest.sh('journalctl -n 300; tail -n 50 /var/log/pods/*/*/* /var/lib/docker/containers/*/*.log').catch(() => {});
-    }
-    rows.push([label, result, Math.round((performance.now() - startMs) / 1000), remark]);
-    log(rows.at(-1).join(', '));
-  }
-  await guest.powerOff();
-  return rows;
+  const env = { ...process.env, GUEST_TRIAL: name };
+  const child = spawn('setpriv', [...unshare, process.execPath, `${root}/scripts/guest/trial.mjs`, ...args], { env, stdio: 'inherit' });
+  return (await once(child, 'exit'))[0];
 }

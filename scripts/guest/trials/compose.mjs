@@ -44,7 +44,7 @@ const resize = (guest, size) =>
     await untilVoters(client, size);
   });
 
-/** @type {import('../main.mjs').Steps} */
+/** @type {import('../trial.mjs').Steps} */
 export const steps = {
   async 'start the previous release'(guest) {
     await guest.sh('systemctl enable --now docker');

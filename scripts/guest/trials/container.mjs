@@ -19,7 +19,7 @@ export async function runMember(guest, flags = '', tag = 'latest') {
   await until('it is healthy', async () => (await guest.sh('docker inspect -f {{.State.Health.Status}} member')) === 'healthy');
 }
 
-/** @type {import('../main.mjs').Steps} */
+/** @type {import('../trial.mjs').Steps} */
 export const steps = {
   async 'run the previous release'(guest) {
     await guest.sh('systemctl enable --now docker');

@@ -82,7 +82,7 @@ const evict = (name) =>
     JSON.stringify({ apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name } }),
   );
 
-/** @type {import('../main.mjs').Steps} */
+/** @type {import('../trial.mjs').Steps} */
 export const steps = {
   async 'start Kubernetes'(guest) {
     await guest.sh(`systemctl start docker

@@ -11,7 +11,7 @@ import { runMember } from './container.mjs';
 
 export { withBaseImage as disk } from '../disks.mjs';
 
-/** @type {import('../main.mjs').Steps} */
+/** @type {import('../trial.mjs').Steps} */
 export const steps = {
   async 'build both stages'(guest) {
     await guest.unpack(`git -C '${root}' ls-files -z | tar -c -C '${root}' --null -T -`, 'clone');

@@ -40,7 +40,7 @@ async function underLimit(guest, limitMib, expectedMib) {
   return `${values} puts of 1 MiB, ${lists} lists, peak RSS ${Math.round(Number(peakKib) / 1024)} MiB`;
 }
 
-/** @type {import('../main.mjs').Steps} */
+/** @type {import('../trial.mjs').Steps} */
 export const steps = {
   '256 MiB': (guest) => underLimit(guest, 256, 230),
   '1 GiB': (guest) => underLimit(guest, 1024, 608),

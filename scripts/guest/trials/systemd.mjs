@@ -10,7 +10,7 @@ const member = { endpoints: [`${GUEST}:2379`] };
 const property = (guest, name) => guest.sh(`systemctl show distrokv --value -p ${name}`);
 const install = () => manual('deploy', 'Install', 'sh root')[0].replace(/distrokv-[\d.]+tgz/, 'distrokv.tgz');
 
-/** @type {import('../main.mjs').Steps} */
+/** @type {import('../trial.mjs').Steps} */
 export const steps = {
   async 'install the previous release'(guest) {
     await guest.sh(`cd previous\n${install()}${manual('backup-and-restore', 'Turn backups on', 'sh root')[0]}`);
