@@ -45,6 +45,12 @@ test('the audit log is off by default, and is kept on the volume of each member'
   assert.match(render('--set=auditLog.enabled=true'), /- --audit-log-dir=\/data\/audit\n[^]*mountPath: \/data\b/);
 });
 
+test('the probes that restart a member wait 15 s for its response', { skip: unless('helm') }, () => {
+  // Kubernetes' default is 1 s.
+  for (const probe of ['startupProbe', 'livenessProbe'])
+    assert.match(render(), new RegExp(`${probe}:\\n( {12}.*\\n)* {12}timeoutSeconds: 15\\n`));
+});
+
 test('numbers keep their digits', { skip: unless('helm') }, () => {
   const output = render('--set-json=image.tag=20260301', '--set-json=args=["--quota-backend-bytes",8589934592]');
   assert.match(output, /"distrokv:20260301"[^]*- "8589934592"/);

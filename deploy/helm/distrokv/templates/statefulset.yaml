@@ -100,16 +100,18 @@ spec:
             - { name: client, containerPort: 2379 }
             - { name: peer, containerPort: 2380 }
             - { name: metrics, containerPort: 2381 }
-          # /livez does not depend on other members, so a loss of quorum restarts no pod.
+          # /livez does not depend on other members, so a loss of quorum restarts no pod. A member that is short of CPU
+          # responds late, and a restart would only cost it more, so the timeouts are those that kubeadm gives etcd.
           startupProbe:
             httpGet: { path: /livez, port: metrics }
             periodSeconds: 2
+            timeoutSeconds: 15
             failureThreshold: 1800
           livenessProbe:
             httpGet: { path: /livez, port: metrics }
             periodSeconds: 10
-            timeoutSeconds: 5
-            failureThreshold: 6
+            timeoutSeconds: 15
+            failureThreshold: 8
           readinessProbe:
             httpGet: { path: /readyz, port: metrics }
             periodSeconds: 5
