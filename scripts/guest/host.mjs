@@ -12,7 +12,7 @@ export const cache = join(process.env.XDG_CACHE_HOME || join(os.homedir(), '.cac
 export const work = join(cache, 'run', process.env.GUEST_TRIAL ?? '');
 
 /** Only a hang reaches this deadline, even under emulation. */
-const HANG_MS = 900_000;
+const HANG_MS = 1_800_000;
 
 /** @param {string} file A path in the repository. */
 export const read = (file) => fs.readFileSync(join(root, file), 'utf8');

@@ -25,7 +25,7 @@ export async function whileWriting(guest, options, operation) {
   const client = connect(options);
   const serving = () => until('a write succeeds', () => client.put('probe', ''));
   await serving();
-  const { acknowledged, failed, longestPauseMs } = await underLoad(client, { writers: 1, restMs: 300 }, async () => {
+  const { acknowledged, failed, longestPauseMs } = await underLoad(client, { writers: 1, restMs: 1000 }, async () => {
     // The operation should meet writes that have only just been acknowledged.
     await sleep(2000);
     await operation(client);

@@ -21,7 +21,7 @@ export async function writeFiles(guest, size) {
   let [file, members] = [read('deploy/compose/compose.yaml'), read('deploy/compose/membership/members')];
   const withFourth = (third) => third + third.replaceAll('n3', 'n4').replace('32379', '42379');
   if (size === 4) [file, members] = [file.replaceAll(/^ {2}n3:\n( {4}.*\n)*/gm, withFourth), members.replace(/^n3.*\n/m, withFourth)];
-  const timeouts = '$&    DISTROKV_HEARTBEAT_INTERVAL: 500\n    DISTROKV_ELECTION_TIMEOUT: 5000\n';
+  const timeouts = '$&    DISTROKV_HEARTBEAT_INTERVAL: 1000\n    DISTROKV_ELECTION_TIMEOUT: 10000\n';
   if (!hasKvm) file = file.replace('  environment:\n', timeouts).replace(/start_period: .*/, 'start_period: 10m');
   await guest.write(`${DIRECTORY}/compose.yaml`, file);
   await guest.write(`${DIRECTORY}/membership/members`, members);

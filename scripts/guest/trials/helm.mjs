@@ -25,7 +25,7 @@ const values = {
   copies: { claim: 'copies', schedule: '0 0 29 2 *' },
   // All members must fit on the one small node.
   resources: { requests: { cpu: '100m', memory: '256Mi' } },
-  args: ['--auto-compaction-retention=1h', ...(hasKvm ? [] : ['--heartbeat-interval=500', '--election-timeout=5000'])],
+  args: ['--auto-compaction-retention=1h', ...(hasKvm ? [] : ['--heartbeat-interval=1000', '--election-timeout=10000', '--bcrypt-cost=4'])],
 };
 
 /** Returns the options of a client that uses the service of a release. */
@@ -55,14 +55,18 @@ async function createSecretsAndClaims() {
 
 const pods = async (release) => JSON.parse(await sh(`kubectl get pods -l app.kubernetes.io/instance=${release} -o json`)).items;
 
-/** Waits until a release has `size` ready pods of its latest revision, and checks that no container has restarted. */
-async function settled(release, size) {
-  await until(`${release} has ${size} ready pods`, async () => {
+/** Waits until a release has `size` ready pods of its latest revision. */
+const untilReady = (release, size) =>
+  until(`${release} has ${size} ready pods`, async () => {
     const { metadata, status } = JSON.parse(await sh(`kubectl get statefulset ${release} -o json`));
     const counts = [status.replicas, status.readyReplicas, status.updatedReplicas];
     const isLeaving = (await pods(release)).some((pod) => pod.metadata.deletionTimestamp !== undefined);
     return status.observedGeneration === metadata.generation && counts.every((count) => count === size) && !isLeaving;
   });
+
+/** Also checks that no container has restarted. */
+async function settled(release, size) {
+  await untilReady(release, size);
   for (const { metadata, status } of await pods(release))
     assert.equal(status.containerStatuses[0].restartCount, 0, `${metadata.name} has restarted`);
 }
@@ -96,7 +100,8 @@ export const steps = {
     fs.writeFileSync(`${work}/values.json`, JSON.stringify(values));
     await sh(`git -C '${root}' archive ${releases.at(-1)} deploy/helm | tar -x
       helm install store deploy/helm/distrokv -f values.json --set image.tag=previous`);
-    await settled('store', 3);
+    // The probes of an earlier chart may restart a member that is short of CPU.
+    await untilReady('store', 3);
   },
   'rolling upgrade': (guest) => operate(guest, 3, () => upgrade('image.tag=latest')),
   'evict a pod against the disruption budget, and delete its volume': (guest) =>
@@ -109,11 +114,15 @@ export const steps = {
       await until('the claim has a new volume', async () => ![before, ''].includes(await volume()));
     }),
   'scale down to 1 member': (guest) => operate(guest, 1, () => upgrade('members=1')),
-  async 'save a snapshot'() {
-    await sh('kubectl create job copy --from=cronjob/store-copies && kubectl wait job/copy --for=condition=Complete --timeout=10m');
-  },
+  'run the CLI in a pod, and save a snapshot': (guest) =>
+    operate(guest, 1, async () => {
+      assert.match(await sh(`${manual('kubernetes', 'Install')[1].trim()} --command-timeout=1m`), /\| true +\|/);
+      await sh('kubectl create job copy --from=cronjob/store-copies && kubectl wait job/copy --for=condition=Complete --timeout=10m');
+    }),
   async 'restore the backup into a new release'(guest) {
     const release = `restored ${CHART} -f values.json --set image.tag=latest,members=1,backup.to=/backups/restored`;
+    const verify = 'kubectl exec store-0 -- distrokv backup verify /backups/store --command-timeout=1m';
+    assert.match(await sh(verify), /has the same hash/);
     await sh('helm uninstall store');
     await until('the old members have stopped', async () => (await pods('store')).length === 0);
     await sh(`helm install ${release} --wait --wait-for-jobs --timeout 15m --set restoreFrom.backup=/backups/store
@@ -123,8 +132,8 @@ export const steps = {
   },
   async 'the probes spare a busy member with a CPU limit'() {
     const client = connect(service('restored'));
-    // Failed liveness probes would restart the container after a minute.
-    const { acknowledged, failed } = await underLoad(client, { writers: 64, restMs: 0 }, () => sleep(90_000));
+    // Failed liveness probes would restart the container within two minutes.
+    const { acknowledged, failed } = await underLoad(client, { writers: 64, restMs: 0 }, () => sleep(150_000));
     await client.close();
     const [, periods] = /^nr_throttled (\d+)/m.exec(await sh('kubectl exec restored-0 -- cat /sys/fs/cgroup/cpu.stat'));
     assert.ok(Number(periods) > 0, 'the limit has never applied');

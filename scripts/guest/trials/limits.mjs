@@ -9,7 +9,7 @@ import { member, runMember } from './container.mjs';
 export { withImages as disk } from '../disks.mjs';
 
 const MIB = 2 ** 20;
-const [WRITERS, READERS, VALUES_PER_LIST] = [16, 4, 32];
+const [WRITERS, READERS, PUTS_BESIDE_LISTS] = [16, 4, 32];
 
 /** @type {(guest: import('../guest.mjs').Guest, limitMib: number, expectedMib: number) => Promise<string>} */
 async function underLimit(guest, limitMib, expectedMib) {
@@ -18,26 +18,30 @@ async function underLimit(guest, limitMib, expectedMib) {
   const [, ownLimit] = /^distrokv_memory_limit_bytes (\S+)/m.exec(await (await fetch(`http://${GUEST}:2379/metrics`)).text());
   assert.equal(Math.round(Number(ownLimit) / MIB), expectedMib);
 
-  const client = connect({ ...member, requestTimeoutMs: 600_000 });
-  const values = 1.25 * limitMib;
-  let [written, lists] = [0, 0];
-  const write = async () => {
-    while (written < values) {
-      const key = `${Math.floor(written / VALUES_PER_LIST)}/${written++}`;
-      // Under emulation, a put can outlast the member's own timeout.
-      await until('a put succeeds', () => client.put(key, randomBytes(MIB)));
-    }
-  };
-  const list = async () => {
-    while (written < values) await client.get(`${lists++ % Math.ceil(written / VALUES_PER_LIST)}/`, { prefix: true });
-  };
-  await Promise.all([...Array.from({ length: WRITERS }, write), ...Array.from({ length: READERS }, list)]);
-  assert.equal(Number((await client.get('', { prefix: true, countOnly: true })).count), values);
+  const client = connect({ ...member, requestTimeoutMs: 1_800_000 });
+  const values = 1.125 * limitMib;
+  let written = 0;
+  const writeUpTo = (count) =>
+    Array.from({ length: WRITERS }, async () => {
+      while (written < count) {
+        const key = `${written % READERS}/${written++}`;
+        // Under emulation, a put can outlast the member's own timeout.
+        await until('a put succeeds', () => client.put(key, randomBytes(MIB)));
+      }
+    });
+  await Promise.all(writeUpTo(values));
+  // Together, the responses exceed the limit.
+  const lists = Array.from({ length: READERS }, async (_, reader) => {
+    const { kvs } = await client.get(`${reader}/`, { prefix: true });
+    assert.ok(kvs.length >= values / READERS && kvs.every(({ value }) => value.length === MIB), `list ${reader} is incomplete`);
+  });
+  await Promise.all([...lists, ...writeUpTo(values + PUTS_BESIDE_LISTS)]);
+  assert.equal(Number((await client.get('', { prefix: true, countOnly: true })).count), written);
   await client.close();
 
   assert.match(await guest.sh('docker exec member cat /sys/fs/cgroup/memory.events'), /^oom_kill 0$/m);
   const [, peakKib] = /VmHWM:\s*(\d+)/.exec(await guest.sh('docker exec member cat /proc/1/status'));
-  return `${values} puts of 1 MiB, ${lists} lists, peak RSS ${Math.round(Number(peakKib) / 1024)} MiB`;
+  return `${written} puts of 1 MiB, ${READERS} lists of ${values / READERS} MiB at once, peak RSS ${Math.round(Number(peakKib) / 1024)} MiB`;
 }
 
 /** @type {import('../trial.mjs').Steps} */

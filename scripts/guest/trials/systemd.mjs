@@ -47,6 +47,11 @@ export const steps = {
     assert.equal(await property(guest, 'NRestarts'), '1');
     return remark;
   },
+  'a member that hangs is restarted': (guest) =>
+    whileWriting(guest, member, async () => {
+      await guest.sh('systemctl kill --signal=STOP distrokv');
+      await until('the watchdog has restarted it', async () => (await property(guest, 'NRestarts')) === '2');
+    }),
   'power cut': (guest) => whileWriting(guest, member, () => guest.cutPower()),
   async stop(guest) {
     await guest.sh('systemctl disable --now distrokv');
