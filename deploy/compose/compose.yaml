@@ -30,7 +30,13 @@ x-member: &member
     DISTROKV_PEER_SECRET_FILE: /secret/peer
     DISTROKV_AUTO_COMPACTION_RETENTION: 1h
   healthcheck:
-    test: [CMD, bash, -c, "exec 3<>/dev/tcp/127.0.0.1/2381 && printf 'GET /readyz HTTP/1.0\\r\\n\\r\\n' >&3 && grep -q '^HTTP/1.. 200' <&3"]
+    test:
+      [
+        CMD,
+        bash,
+        -c,
+        "exec 3<>/dev/tcp/127.0.0.1/2381 && printf 'GET /readyz HTTP/1.0\\r\\n\\r\\n' >&3 && exec grep -q '^HTTP/1.. 200' <&3",
+      ]
     interval: 5s
     timeout: 5s
     start_period: 60s

@@ -1,13 +1,14 @@
 // Checks the files in deploy/ for mistakes that would otherwise show up only in `npm run guest`, or at deployment.
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { createServer } from 'node:http';
+import { type RequestListener, createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { matchesGlob } from 'node:path';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { parse } from 'yaml';
+import { waitUntil } from '../support/wait.ts';
 
 const read = (path: string): string => readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8');
 
@@ -42,20 +43,34 @@ test('the systemd unit confines the member, but leaves it the JIT compiler, /pro
 
 const skip = process.platform !== 'linux' && 'the health checks run in Linux containers';
 
-test('the health checks of the image and of Compose follow their probes, without a second Node', { skip }, async (t) => {
+/** Starts a server, and returns a function for each probe that starts its health check against that server. */
+async function healthChecks(t: TestContext, listener: RequestListener): Promise<[string, () => ChildProcess][]> {
   const [, image = ''] = /^HEALTHCHECK .*\n +CMD (.*)$/m.exec(read('deploy/container/Containerfile')) ?? [];
   const compose = parse(read('deploy/compose/compose.yaml')) as { 'x-member': { healthcheck: { test: string[] } } };
   const checks = { '/livez': JSON.parse(image) as string[], '/readyz': compose['x-member'].healthcheck.test.slice(1) };
-  let passing = '';
-  const server = createServer(({ url }, response) => response.writeHead(url === passing ? 200 : 503).end()).listen(0, '127.0.0.1');
-  t.after(() => server.close());
+  const server = createServer(listener).listen(0, '127.0.0.1');
+  t.after(() => server.close().closeAllConnections());
   await once(server, 'listening');
   const port = String((server.address() as AddressInfo).port);
-  for (passing of Object.keys(checks))
-    for (const [probe, [program = '', ...args]] of Object.entries(checks)) {
-      // Node takes tens of MiB of the member's memory limit, and more than the check's timeout under a CPU limit.
-      assert.notEqual(program, 'node');
-      const onPort = args.map((each) => each.replace('2381', port));
-      assert.deepEqual(await once(spawn(program, onPort, { stdio: 'ignore' }), 'exit'), [probe === passing ? 0 : 1, null]);
-    }
+  return Object.entries(checks).map(([probe, [program = '', ...args]]) => {
+    // Node takes tens of MiB of the member's memory limit, and more than the check's timeout under a CPU limit.
+    assert.notEqual(program, 'node');
+    const onPort = args.map((each) => each.replace('2381', port));
+    return [probe, () => spawn(program, onPort, { stdio: 'ignore' })];
+  });
+}
+
+test('the health checks of the image and of Compose follow their probes, without a second Node', { skip }, async (t) => {
+  let passing = '';
+  const checks = await healthChecks(t, ({ url }, response) => response.writeHead(url === passing ? 200 : 503).end());
+  for ([passing] of checks)
+    for (const [probe, start] of checks) assert.deepEqual(await once(start(), 'exit'), [probe === passing ? 0 : 1, null]);
+});
+
+test('a health check waits in its own process, so that one that times out leaves no zombie', { skip }, async (t) => {
+  for (const [probe, start] of await healthChecks(t, () => {})) {
+    const check = start();
+    await waitUntil(`grep has replaced the shell that checks ${probe}`, () => readFileSync(`/proc/${check.pid}/comm`, 'utf8') === 'grep\n');
+    assert.ok(check.kill('SIGKILL'));
+  }
 });
