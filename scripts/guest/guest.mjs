@@ -1,4 +1,4 @@
-// A running QEMU guest. Its only network is a tap device in the command's own network namespace, which has no route out.
+// A running QEMU guest. Its only network is a tap device in the trial's own network namespace, which has no route out.
 import fs from 'node:fs';
 import { cache, exec, sh, start, until, work } from './host.mjs';
 

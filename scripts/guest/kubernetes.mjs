@@ -1,5 +1,5 @@
 // A Kubernetes cluster of one node. The kubelet, containerd and kube-proxy run in the guest. The control plane and
-// CoreDNS run on the host, at full speed. Nothing outside the command's network namespace can reach them.
+// CoreDNS run on the host, at full speed. Nothing outside the trial's network namespace can reach them.
 import { generateKeyPairSync, randomUUID } from 'node:crypto';
 import fs from 'node:fs';
 import { programs } from './downloads.mjs';
@@ -19,7 +19,7 @@ export async function startKubernetes(guest) {
   Object.assign(process.env, { PATH, KUBECONFIG: `${work}/kubeconfig`, KUBECACHEDIR: `${work}/kube-cache` });
   await startControlPlane(guest);
   await startNode(guest);
-  // The client on the host resolves and reaches services as a pod does. The mount is private to this command.
+  // The client on the host resolves and reaches services as a pod does. The mount is private to this trial.
   await sh(`ip route add ${PODS} via ${GUEST} && ip route add ${SERVICES} via ${GUEST}
     printf 'nameserver ${HOST}\\nsearch cluster.local\\noptions ndots:5\\n' >resolv.conf && mount --bind resolv.conf /etc/resolv.conf`);
   await until('the node is ready', () => sh('kubectl wait node/guest --for=condition=Ready'));

@@ -22,7 +22,8 @@ export async function writeFiles(guest, size) {
   const withFourth = (third) => third + third.replaceAll('n3', 'n4').replace('32379', '42379');
   if (size === 4) [file, members] = [file.replaceAll(/^ {2}n3:\n( {4}.*\n)*/gm, withFourth), members.replace(/^n3.*\n/m, withFourth)];
   const timeouts = '$&    DISTROKV_HEARTBEAT_INTERVAL: 1000\n    DISTROKV_ELECTION_TIMEOUT: 10000\n';
-  if (!hasKvm) file = file.replace('  environment:\n', timeouts).replace(/start_period: .*/, 'start_period: 10m');
+  const healthCheck = 'interval: 20s\n    timeout: 1m\n    start_period: 10m';
+  if (!hasKvm) file = file.replace('  environment:\n', timeouts).replace(/interval: [^]*?start_period: .*/, healthCheck);
   await guest.write(`${DIRECTORY}/compose.yaml`, file);
   await guest.write(`${DIRECTORY}/membership/members`, members);
 }
