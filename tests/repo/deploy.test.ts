@@ -33,9 +33,14 @@ test('the systemd unit uses its writable state directory as the working director
   assert.match(unit, new RegExp(`^WorkingDirectory=%S/${state}$`, 'm'));
 });
 
-test('the systemd unit confines the member, but leaves it the JIT compiler, /proc and its sockets', () => {
+test('the systemd unit confines the member, but leaves it the JIT compiler, /proc, its sockets and low ports', () => {
   const unit = read('deploy/systemd/distrokv.service');
-  const needed = ['CapabilityBoundingSet=', 'RestrictNamespaces=yes', 'SystemCallFilter=@system-service', 'SystemCallErrorNumber=EPERM'];
+  const needed = [
+    'CapabilityBoundingSet=CAP_NET_BIND_SERVICE',
+    'RestrictNamespaces=yes',
+    'SystemCallFilter=@system-service',
+    'SystemCallErrorNumber=EPERM',
+  ];
   for (const line of [...needed, 'RestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX AF_NETLINK'])
     assert.ok(unit.split('\n').includes(line), line);
   assert.doesNotMatch(unit, /^(MemoryDenyWriteExecute|ProtectProc|ProcSubset|PrivateNetwork)=/m);
