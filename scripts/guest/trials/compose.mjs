@@ -40,8 +40,10 @@ const untilHealthy = (guest) =>
 
 const resize = (guest, size) =>
   whileWriting(guest, cluster, async (client) => {
+    const before = await compose(guest, 'ps -q n1 n2 n3');
     await writeFiles(guest, size);
     await compose(guest, 'up --wait --remove-orphans');
+    assert.equal(await compose(guest, 'ps -q n1 n2 n3'), before, 'the resize has replaced running members');
     await untilVoters(client, size);
   });
 
@@ -56,7 +58,7 @@ export const steps = {
   'rolling upgrade': (guest) =>
     whileWriting(guest, cluster, async () => {
       await tag(guest, 'latest');
-      for (const name of ['n1', 'n2', 'n3']) await compose(guest, `up --wait --no-deps ${name}`);
+      for (const name of ['n1', 'n2', 'n3']) await compose(guest, `up --wait ${name}`);
       assert.equal(await guest.sh('docker ps -q -f ancestor=distrokv:latest | wc -l'), '3');
     }),
   'kill the leader': (guest) =>
