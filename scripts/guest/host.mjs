@@ -13,6 +13,8 @@ export const work = join(cache, 'run', process.env.GUEST_TRIAL ?? '');
 
 /** Only a hang reaches this deadline, even under emulation. */
 const HANG_MS = 1_800_000;
+/** The image's build is the longest command. */
+const LONGEST_COMMAND_MS = 4 * HANG_MS;
 
 /** @param {string} file A path in the repository. */
 export const read = (file) => fs.readFileSync(join(root, file), 'utf8');
@@ -27,16 +29,16 @@ export const read = (file) => fs.readFileSync(join(root, file), 'utf8');
 export function exec([program, ...args], input = '') {
   const log = (text) => fs.appendFileSync(join(work, 'commands.log'), text);
   log(`\n${new Date().toISOString()} ${program}: ${args.at(-1)}\n`);
-  const child = spawn(program, args, { cwd: work });
+  const child = spawn(program, args, { cwd: work, timeout: LONGEST_COMMAND_MS });
   let [stdout, output] = ['', ''];
   child.stdout.setEncoding('utf8').on('data', (text) => (stdout += text));
   for (const stream of [child.stdout, child.stderr.setEncoding('utf8')]) stream.on('data', log).on('data', (text) => (output += text));
   // A program that exits without reading its input reports its own failure.
   child.stdin.on('error', () => {}).end(input);
   return new Promise((resolve, reject) => {
-    child.on('error', reject).on('close', (code) => {
+    child.on('error', reject).on('close', (code, signal) => {
       if (code === 0) resolve(stdout.trim());
-      else reject(new Error(`${args.at(-1)}\nexited with ${code}: ${output.slice(-2000)}`));
+      else reject(new Error(`${args.at(-1)}\nexited with ${code ?? signal}: ${output.slice(-2000)}`));
     });
   });
 }
