@@ -28,7 +28,7 @@ export function addGlobalOptions(program: Command): void {
   program.addOption(new Option('--password-file <file>', 'file whose first line is the password for --user'));
   program.addOption(new Option('--auth-jwt-token <token>', 'authenticate with a JSON Web Token instead of --user'));
   program.addOption(new Option('--insecure-transport [bool]', 'if false, endpoints without a scheme use https').hideHelp());
-  program.addOption(new Option('--dial-timeout <time>', 'ignored, for etcdctl compatibility: connecting has 5s, within --command-timeout'));
+  program.addOption(new Option('--dial-timeout <time>', 'ignored, for etcdctl compatibility: connecting may take at most 5s'));
   for (const flag of ['--keepalive-time <time>', '--keepalive-timeout <time>', '--max-recv-bytes <n>', '--insecure-discovery [bool]'])
     program.addOption(new Option(flag, 'accepted for etcdctl compatibility').hideHelp());
 }
