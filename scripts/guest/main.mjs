@@ -7,7 +7,7 @@ import { parseArgs } from 'node:util';
 import { formatTable } from '../../bench/lib/report.mjs';
 import { debian, previousRelease, programs, slimDebian } from './downloads.mjs';
 import { hasKvm } from './guest.mjs';
-import { cache, root, work } from './host.mjs';
+import { root, work } from './host.mjs';
 
 /** The longest trials come first, so that those that run side by side end at about the same time. */
 const TRIALS = ['helm', 'image', 'compose', 'limits', 'systemd', 'container'];
