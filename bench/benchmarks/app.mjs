@@ -14,27 +14,27 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const APPLICATION = fileURLToPath(new URL('app/application.mjs', import.meta.url));
 const RECORDS = fileURLToPath(new URL('app/records.mjs', import.meta.url));
 const COMPARISONS = {
-  open: { sides: ['open', 'sqlite'], title: '`open` / `node:sqlite`' },
-  connect: { sides: ['connect', 'redis'], title: '`connect` / Redis' },
+  open: { sides: ['open', 'sqlite'], title: 'Embedded / SQLite' },
+  connect: { sides: ['connect', 'redis'], title: 'Client of a server / Redis' },
 };
 const METRICS = {
   startMs: 'Process start to first read (ms)',
   get1: 'Gets/s, 1 caller',
   get64: 'Gets/s, 64 callers',
-  list: 'Listings of 100/s',
+  list: 'Lists/s, of 100 records each',
   set1: 'Sets/s, 1 caller',
   set64: 'Sets/s, 64 callers',
   transfer1: 'Transfers/s, 1 caller',
   transfer64: 'Transfers/s, 64 callers',
   load: 'Bulk load (keys/s)',
-  stallMs: 'Its longest stall (ms)',
-  startMiB: 'RSS at start (MiB)',
-  endMiB: 'RSS after the run (MiB)',
+  stallMs: 'Longest event-loop pause during that load (ms)',
+  startMiB: "The application's memory at its start (MiB)",
+  endMiB: "The application's memory at its end (MiB)",
 };
 const INDEX_METRICS = {
-  find: 'Lookups by a unique field/s',
-  page: 'Pages of 100 by an index/s',
-  write64: 'Writes that change both indexes/s, 64 callers',
+  find: 'Lookups/s, by a unique field',
+  page: 'Pages/s, of 100 records each',
+  write64: 'Writes/s that change both indexes, 64 callers',
   backfillS: 'Building both indexes (s)',
 };
 const BACKFILL_METRICS = { backfillS: 'Time (s)', backfillCpuS: 'CPU time (s)', backfillMiB: 'Peak RSS (MiB)' };

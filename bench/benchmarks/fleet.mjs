@@ -114,12 +114,12 @@ async function startRestartableCluster(command, cleanup) {
 
 /** The rows of the second table: a phase, a metric and a label. */
 const COSTS = [
-  ['capacity', 'perSecond', 'Requests per second at capacity'],
-  ['capacity', 'cpuUs', 'CPU time per request at capacity (µs)'],
+  ['capacity', 'perSecond', 'Requests per second during the burst'],
+  ['capacity', 'cpuUs', 'CPU time per request during the burst (µs)'],
   ['steady', 'cpuUs', 'CPU time per request after the burst (µs)'],
-  ['settled', 'cpuUs', 'CPU time per request on the settled store (µs)'],
-  ['settled', 'diskGB', 'Disk space of a settled member (GB)'],
-  ['capacity', 'memoryMiB', 'Memory of all members at capacity (MiB)'],
+  ['settled', 'cpuUs', 'CPU time per request once settled (µs)'],
+  ['settled', 'diskGB', 'Disk space of a member once settled (GB)'],
+  ['capacity', 'memoryMiB', 'Memory of all members after the burst (MiB)'],
   ['stream', 'jobSeconds', 'Streaming all pods three times (s)'],
   ['relist', 'jobSeconds', 'Listing all pods three times (s)'],
   ['snapshot', 'jobSeconds', 'Saving a snapshot (s)'],
@@ -138,7 +138,7 @@ export function format(rows) {
   const tables = [
     [['Phase', 'Median (ms)', 'p99 (ms)', 'Failures'], latencies],
     [['Measurement', 'Result'], costs],
-    [['Gray failure', 'Failed or over 250 ms (%)', 'Failures'], gray],
+    [['Partial failure of a member', 'Failed or over 250 ms (%)', 'Failures'], gray],
   ];
   return tables.flatMap(([head, lines]) => (lines.length > 0 ? formatTable(head, lines) : [])).join('\n\n');
 }

@@ -179,7 +179,7 @@ export function summarize(rows) {
   const lines = bursts.slice(0, 5).map(({ label, worst }) => [label, formatPair(worst)]);
   return [
     `On DistroKV, ${failures} calls failed. Of the ${bursts.length} bursts that etcd serves too, ${slower} took over ${ALLOWED_RATIO} times as long as there\n` +
-      'for at least one kind of user. These were furthest behind:',
+      'for at least one kind of user. These were furthest behind, each for its worst kind:',
     formatTable(['Burst', 'Time (ms)'], lines),
   ].join('\n\n');
 }

@@ -19,7 +19,6 @@ export const PARTS = {
   honest: [],
   app: ['--only', 'open,connect,indexes'],
   queue: ['--only', 'bullmq', '--scenarios', 'backlog,backlog-warm'],
-  'wide-area': [],
   migration: [],
 };
 

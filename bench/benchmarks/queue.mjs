@@ -104,7 +104,7 @@ async function measure(server, { library, queue, scenario, jobs, concurrency }) 
 }
 
 export function format(rows) {
-  const metrics = { perSecond: 'Jobs/s', totalUs: 'CPU per job (µs)', serverUs: 'Of which server', clientUs: 'Of which application' };
+  const metrics = { perSecond: 'Jobs/s', totalUs: 'CPU per job (µs)', serverUs: 'In the server', clientUs: 'In the worker' };
   const tables = Object.entries(COMPARISONS).flatMap(([comparison, { sides, title }]) => {
     const cell = (rounds, metric) => formatPair(sides.map((side) => medianOf(rounds, (round) => round[side][metric])));
     const lines = Object.entries(rows)

@@ -190,7 +190,7 @@ export function summarize(rows) {
   const missing = (requirement) => rounds.filter((round) => missesOf(round).includes(requirement)).length;
   return [
     `Of ${rounds.length} careless tenants, ${missing('failures')} made a call of the quiet one fail, ${missing('memory')} took a member over its memory limit,\n` +
-      `and ${missing('latency')} raised the p99 latency of one of its operations above ${MAX_P99_MS} ms. These slowed it down most:`,
-    formatTable(['The careless tenant', 'Slowest quiet operation', 'Its p99 alone (ms)', 'Beside the tenant (ms)'], lines),
+      `and ${missing('latency')} raised the p99 latency of one of its calls above ${MAX_P99_MS} ms. These slowed it down most:`,
+    formatTable(['The careless tenant', "The quiet one's slowest call", 'Its p99 alone (ms)', 'Beside the tenant (ms)'], lines),
   ].join('\n\n');
 }

@@ -35,7 +35,7 @@ export function format(rows) {
     perSecond: 'Operations/s',
     p99: 'p99 (ms)',
     cpuUs: 'CPU per operation (µs)',
-    writtenBytes: 'Bytes written per operation',
+    writtenBytes: 'Disk writes per operation (bytes)',
   };
   const cells = (rounds) => [...Object.keys(metrics).map((metric) => formatPair(serverMedians(rounds, metric))), formatFailures(rounds)];
   const names = Object.keys(workloads).filter((name) => name in rows);

@@ -25,10 +25,10 @@ export const DESCRIPTIONS = {
   capacity: 'A burst of 500 callers at full speed',
   steady: 'The first 10 s after the burst',
   'first-minute': 'The rest of the first minute',
-  settled: 'After all background work has ended',
+  settled: 'Settled: all background work has ended',
   cold: 'With nothing in the page cache',
   compact: 'The history is compacted',
-  stream: 'A client streams all pods three times',
+  stream: 'A client lists all pods three times, as a stream',
   relist: 'A client lists all pods three times, in pages',
   snapshot: 'A client saves an etcd snapshot',
   'slow-follower': "A follower's syncs take 200 ms longer",
@@ -45,8 +45,8 @@ export const LARGE_STORE_PHASES = ['first-minute', 'settled', 'cold'];
 export const GRAY_PHASES = {
   'hung-follower': "A follower's disk hangs",
   'hung-leader': "The leader's disk hangs",
-  'cut-follower': 'A follower loses its peers',
-  'cut-leader': 'The leader loses its peers',
+  'cut-follower': 'A follower is cut off from the other members',
+  'cut-leader': 'The leader is cut off from the other members',
   'starved-follower': 'A follower gets 5% of a CPU',
   'starved-leader': 'The leader gets 5% of a CPU',
 };
