@@ -47,7 +47,7 @@ export const descriptions = {
   'queue-aged': 'Four callers read the first key after 50,000 deleted ones',
   fanout: 'Eight callers put a key that 100 watches receive',
   leases: '64 callers renew leases',
-  lock: '16 callers take turns with one lock',
+  lock: '16 callers contend for one lock',
   neighbor: 'One caller puts, beside a client with 1,000 puts in flight',
   'neighbor-lists': 'One caller puts, beside 16 clients that list 5 MB each',
 };
