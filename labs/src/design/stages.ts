@@ -22,7 +22,7 @@ The state, the messages and the timers are yours. These rules apply in every sta
   or promise.
 - Messages and saved states are data without cycles. They are copied, and lose their methods.
 - Draw election timeouts from a range at least 100 ms wide, between 150 and 1,000 ms. Send
-  heartbeats every 10 to 100 ms.
+  heartbeats every 10 to 100 ms, and at least three within your shortest election timeout.
 - Be safe whatever messages and clocks do. Once a majority is connected and clocks are true, it has
   20 s to elect a leader, and 20 s to apply a new command on all of its members. That holds even if
   a tenth of the messages are lost.`,
