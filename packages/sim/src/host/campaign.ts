@@ -94,8 +94,9 @@ export async function runCampaign(options: CampaignOptions): Promise<Summary> {
 function runWorker(entry: URL, nextRequest: () => WorkerRequest | undefined, onReport: (report: SeedReport) => void): Promise<void> {
   return new Promise((resolve, reject) => {
     const worker = new Worker(entry);
+    let request: WorkerRequest | undefined;
     const runNext = (): void => {
-      const request = nextRequest();
+      request = nextRequest();
       if (request) worker.postMessage(request);
       else void worker.terminate().then(() => resolve());
     };
@@ -103,7 +104,7 @@ function runWorker(entry: URL, nextRequest: () => WorkerRequest | undefined, onR
       onReport(report);
       runNext();
     });
-    worker.on('error', reject);
+    worker.on('error', (cause) => reject(new Error(`seed ${request?.seed} crashed its worker: ${String(cause)}`, { cause })));
     runNext();
   });
 }

@@ -29,6 +29,7 @@ interface Context {
   readonly random: Random;
   readonly orchestrator: Orchestrator;
   readonly checker: MembershipChecker;
+  readonly endWitness?: () => Promise<void>;
   /** The members when the episode began. */
   readonly members: readonly Machine[];
   /** The members that may have a new ID after the episode. Any other member that stays listed must keep its ID. */
@@ -186,12 +187,20 @@ const EPISODES: Readonly<Record<string, Episode>> = {
   },
 };
 
-export async function membershipScenario(cluster: World): Promise<void> {
+export async function membershipScenario(cluster: World, _seed: number, endWitness: () => Promise<void>): Promise<void> {
   const { trace } = cluster;
   const random = seededRandom(cluster.random.uint32());
   const orchestrator = new Orchestrator(cluster, pick(random, [1, 3, 3, 3, 5]), random.chance(0.5));
   const checker = new MembershipChecker(cluster);
-  const contextOf = (): Context => ({ cluster, random, orchestrator, checker, members: orchestrator.desired.members, replaced: new Set() });
+  const contextOf = (): Context => ({
+    cluster,
+    random,
+    orchestrator,
+    checker,
+    endWitness,
+    members: orchestrator.desired.members,
+    replaced: new Set(),
+  });
   await bootstrap(contextOf());
   let ids = await checker.converge(orchestrator.desired.members);
   for (let i = 0; i < EPISODES_PER_RUN; i++) {
@@ -316,6 +325,7 @@ async function disaster(context: Context, victims: readonly Machine[], obstacle:
   orchestrator.apply({ bootstrap: true, restore: isToldInAdvance }, 0);
   await cluster.sleep(4000);
   checker.isPaused = true;
+  await context.endWitness?.();
   await cluster.sleep(orchestrator.backup ? BACKUP_LAG_MS : 2000);
   for (const machine of victims) loseDisk(context, machine);
   for (const machine of members) replaced.add(machine);

@@ -11,6 +11,8 @@ const isFullRun = process.env['DISTROKV_TEST_TIER'] !== 'default';
 /** A scenario runs with the first seed of a campaign that selects it, and with these. */
 const MORE_SEEDS: Readonly<Partial<Record<ScenarioName, readonly number[]>>> = {
   access: [7],
+  // Every disk is lost while the witness would still be writing.
+  membership: [770_979_551],
   records: isSoak ? range(10).map((i) => i + 1) : [],
   // With seed 17, these reach the bugs of the scenario's three mutations.
   thresholds: [1, 3],

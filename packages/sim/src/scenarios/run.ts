@@ -80,7 +80,10 @@ export type ScenarioName =
   | 'thresholds'
   | 'wide-area';
 
-const SCENARIOS: Readonly<Record<ScenarioName, (cluster: World, seed: number) => Promise<void>>> = {
+/** A scenario calls `endWitness` before it lets the cluster lose recent writes. */
+type Scenario = (cluster: World, seed: number, endWitness: () => Promise<void>) => Promise<void>;
+
+const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   access: accessScenario,
   audit: auditScenario,
   'auto-recovery': autoRecoveryScenario,
@@ -188,9 +191,14 @@ export async function runScenario(name: ScenarioName, seed: number, keepsLines =
   await world.run(async () => {
     let isOver = false;
     const witnessed = UNWITNESSED.includes(name) ? undefined : witness(world, () => isOver);
-    await SCENARIOS[name](world, seed);
-    isOver = true;
-    await witnessed;
+    // The witness may find a violation long before anything awaits it.
+    world.spawn(async () => witnessed);
+    const endWitness = async (): Promise<void> => {
+      isOver = true;
+      await witnessed;
+    };
+    await SCENARIOS[name](world, seed, endWitness);
+    await endWitness();
     world.yields.stop();
     await checkIndexes(world.machines.filter(({ disk }) => !disk.isCorrupt));
   });
