@@ -113,6 +113,7 @@ export class LivenessPhase {
   #heal(): void {
     const { world, nemesis, plan } = this.#options;
     world.isHealing = true;
+    world.operator.forgetLogins();
     world.network.conditions = { ...plan.weather, loss: 0, duplication: 0 };
     const rest = world.machines.filter((machine) => !this.#core.includes(machine));
     const diskErrors = new Map(rest.map((machine) => [machine, machine.disk.errorInjection]));

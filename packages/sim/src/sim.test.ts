@@ -17,7 +17,7 @@ const longTest = (title: string, run: () => Promise<void>): void => void (isFull
 /** With the next ones, these plans have every kind of fault. If a new kind is missing from them, add a seed that draws it. */
 const COVERING_SEEDS = [6, 15, 26, 126];
 /** Each of these has found a bug, or reaches that of a rarely triggered mutation. */
-const REGRESSION_SEEDS = [7, 12, 39, 90, 109, 160, 168, 225];
+const REGRESSION_SEEDS = [7, 12, 39, 90, 109, 160, 168, 225, 770_979_695, 770_979_745];
 
 const plainPlan = (seed: number, durationMs?: number): Plan => drawPlan(seed, durationMs, undefined, []);
 

@@ -196,6 +196,10 @@ export class Nemesis {
       setListed(this.#world.machines, machine, true);
       return machine.start();
     }
+    // As in the flags that `member add` prints, because every initial member may have been removed.
+    const added = this.#world.machines.filter(({ isSpare }) => !isSpare);
+    const initialCluster = added.map(({ name, config }) => ({ name, peerUrls: config.initialAdvertisePeerUrls }));
+    machine.config = { ...machine.config, initialCluster };
     this.#reconfigure(this.#call(pb.Cluster.methods.memberAdd, { peerURLs: machine.peerUrls, isLearner }), () => machine.start());
   }
 
