@@ -20,7 +20,7 @@ import type { Machine } from './world/machine.ts';
 import { statusesOf } from './world/health.ts';
 import { linksOf } from './world/partition-links.ts';
 import type { Nemesis } from './world/nemesis.ts';
-import { ignoreStatus } from './world/session.ts';
+import { Session, ignoreStatus } from './world/session.ts';
 import type { World } from './world/world.ts';
 
 /**
@@ -113,7 +113,6 @@ export class LivenessPhase {
   #heal(): void {
     const { world, nemesis, plan } = this.#options;
     world.isHealing = true;
-    world.operator.forgetLogins();
     world.network.conditions = { ...plan.weather, loss: 0, duplication: 0 };
     const rest = world.machines.filter((machine) => !this.#core.includes(machine));
     const diskErrors = new Map(rest.map((machine) => [machine, machine.disk.errorInjection]));
@@ -215,7 +214,10 @@ export class LivenessPhase {
    * is down, has a corrupt disk, or was removed in the meantime.
    */
   async #probeWithAllClients(): Promise<void> {
-    await Promise.all(this.#options.clients.map((client, index) => this.#probe(client, index)));
+    // The operator has no rate limit. Its own session may have a login in flight, with an earlier call's short deadline.
+    const session = new Session();
+    session.credentials = this.#options.world.operator.credentials;
+    await Promise.all(this.#options.clients.map((client, index) => this.#probe(client, index, session)));
   }
 
   /** A member refuses a write that would exceed the quota, so its store may be slightly smaller. */
@@ -223,13 +225,11 @@ export class LivenessPhase {
     return (process?.running?.storage.store.sizeBytes ?? 0) >= 0.9 * config.quotaBytes;
   }
 
-  async #probe(client: Client, index: number): Promise<void> {
+  async #probe(client: Client, index: number, session: Session): Promise<void> {
     const { world } = this.#options;
     for (let i = 0; i < OPERATIONS_PER_CLIENT; i++) {
       const machine = this.#voters[(index + i) % Math.max(1, this.#voters.length)] ?? (this.#core[0] as Machine);
-      // The operator has no rate limit.
-      const send = (): ReturnType<Client['send']> =>
-        client.send(probeOperation(index, i), machine, RESPONSE_DEADLINE_MS, { session: world.operator });
+      const send = (): ReturnType<Client['send']> => client.send(probeOperation(index, i), machine, RESPONSE_DEADLINE_MS, { session });
       let { outcome } = await send();
       // Programs that work off their backlog can fill the small quota of `low-space` again. The space must then come back.
       if (outcome?.kind !== 'answered' && outcome?.why.includes('space exceeded') === true && this.#isAtQuota(machine)) {

@@ -196,7 +196,7 @@ export class Nemesis {
       setListed(this.#world.machines, machine, true);
       return machine.start();
     }
-    // As in the flags that `member add` prints, because every initial member may have been removed.
+    // Every initial member may have been removed, so the new one gets the address of each that was ever added.
     const added = this.#world.machines.filter(({ isSpare }) => !isSpare);
     const initialCluster = added.map(({ name, config }) => ({ name, peerUrls: config.initialAdvertisePeerUrls }));
     machine.config = { ...machine.config, initialCluster };

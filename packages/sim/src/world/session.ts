@@ -50,11 +50,6 @@ export class Session {
     return this.credentials ? { metadata: { token: await this.#logIn(machine, this.credentials, DEFAULT_TIMEOUT_MS) } } : {};
   }
 
-  /** Keeps later calls from sharing the logins in flight, whose messages may have been lost. */
-  forgetLogins(): void {
-    this.#logins.clear();
-  }
-
   #logIn(machine: Machine, credentials: pb.AuthenticateRequest, timeoutMs: number): Promise<string> {
     let login = this.#logins.get(machine);
     if (login === undefined) {
