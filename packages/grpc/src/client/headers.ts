@@ -5,7 +5,7 @@ import { ACCEPT_ENCODING } from '../wire/compression.ts';
 import { formatTimeout } from '../wire/timeout.ts';
 
 const MAX_BLOCKS = 256;
-const USER_AGENT = 'grpc-typescript-distrokv/0.4.0';
+const USER_AGENT = 'grpc-typescript-distrokv/0.5.0';
 
 export class RequestHeaders {
   readonly #authority: string;
