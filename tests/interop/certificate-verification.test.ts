@@ -145,12 +145,15 @@ const runtime = pathToFileURL(path.join(repository, 'scripts/runtime.mjs')).href
 const { systemNode } = (await import(runtime)) as { readonly systemNode: (node: string) => { readonly path: string } | undefined };
 const otherNode = systemNode(process.execPath)?.path;
 
-checkAll('a member', [process.execPath, distrokv, 'server'], '');
+// The timeouts of dials grow with the election timeout. On a busy machine, a dial that timed out would count as a refusal.
+const server = [distrokv, 'server', '--election-timeout=50000'];
+
+checkAll('a member', [process.execPath, ...server], '');
 // Versions of Node differ in how they build certificate chains, which is the subject of the first setup.
 const otherSetups = isSoak ? setups : setups.slice(0, 1);
 checkAll(
   'a member on the system Node',
-  otherNode ? [otherNode, distrokv, 'server'] : undefined,
+  otherNode ? [otherNode, ...server] : undefined,
   'no second version of Node is installed',
   otherSetups,
 );
