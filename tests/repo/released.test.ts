@@ -7,6 +7,7 @@ import path from 'node:path';
 import { after, test } from 'node:test';
 import { type OpenOptions, type Store, connect, open } from 'distrokv';
 import { checkContents as check53872517 } from '../released/53872517/check.ts';
+import { checkContents as check7d983a64 } from '../released/7d983a64/check.ts';
 import { checkContents as check949cfac7, checkLargeValues } from '../released/949cfac7/check.ts';
 import { checkContents as checkAc9578ca } from '../released/ac9578ca/check.ts';
 import { checkContents as checkD720c1df } from '../released/d720c1df/check.ts';
@@ -31,6 +32,7 @@ for (const [release, file] of [
   ['d720c1df', 'd720c1df/interface.txt'],
   ['f964c899', 'f964c899/interface.txt'],
   ['949cfac7', '949cfac7/interface.txt'],
+  ['7d983a64', '7d983a64/interface.txt'],
 ] as const)
   test(`${release}: every export, command and flag still exists`, async () => {
     const current = await readInterface(repository);
@@ -64,7 +66,7 @@ async function statusOf(url: string, request: RequestInit): Promise<number> {
 }
 
 test('every released HTTP route and metric still exists', async () => {
-  const lists = ['53872517', 'ac9578ca', 'd720c1df', 'f964c899', '949cfac7'].map((release) => readList(`${release}/http.txt`));
+  const lists = ['53872517', 'ac9578ca', 'd720c1df', 'f964c899', '949cfac7', '7d983a64'].map((release) => readList(`${release}/http.txt`));
   const namesOf = (title: string): Set<string> =>
     new Set(lists.flatMap((list) => [...(list.get(title) ?? assert.fail(`http.txt has no section ${title}`))]));
   await withServer('new', path.join(temporary, 'routes'), ['--enable-pprof'], async (url) => {
@@ -136,6 +138,7 @@ const samples: readonly Sample[] = [
   },
   { release: 'f964c899', checkContents: checkF964c899, checkSettings: checkRunningJob, snapshot: 'snapshot.db' },
   { release: '949cfac7', checkContents: check949cfac7, checkSettings: checkLargeValues, snapshot: 'snapshot.db' },
+  { release: '7d983a64', checkContents: check7d983a64, snapshot: 'snapshot.db' },
 ];
 
 for (const { release, checkContents, checkSettings, user = 'app', openOptions, backupKey, snapshot } of samples) {

@@ -198,13 +198,15 @@ class SignatureChecks {
   }
 
   #call({ released }: Subject, id: string, callee: string, signature: Signature, self?: { parameters: string[]; type: string }): void {
+    // The API declares `this` only to reject a call, so no released program has one.
+    if (signature.params.some((param) => 'name' in param && param.name === 'this')) return;
     const print = (type: ESTree.TSTypeAnnotation): string =>
       this.#print(released, type.typeAnnotation).replace(/\bthis\b(?!:)/g, () => self?.type ?? 'this');
     const own = this.#generics(released, signature);
-    const params = signature.params.flatMap((param, i) => {
+    const params = signature.params.map((param, i) => {
       const { typeAnnotation, optional, name } = param as { typeAnnotation: ESTree.TSTypeAnnotation; optional?: boolean; name?: string };
       const arg = `${param.type === 'RestElement' ? '...' : ''}${name ?? `arg${i}`}`;
-      return name === 'this' ? [] : [{ arg, declaration: `${arg}${optional === true ? '?' : ''}: ${print(typeAnnotation)}` }];
+      return { arg, declaration: `${arg}${optional === true ? '?' : ''}: ${print(typeAnnotation)}` };
     });
     const declarations = [...(self ? [`self: ${self.type}`] : []), ...params.map(({ declaration }) => declaration)];
     const result = signature.returnType ? print(signature.returnType) : 'unknown';
