@@ -9,6 +9,7 @@ import { after, before, describe, test } from 'node:test';
 import { fromUtf8 } from '@distrokv/base';
 import { KEY_EXPIRY_LEASE, createAuthClient, createClient } from '@distrokv/client';
 import { type KvError, type Pair, type Store, bytes, connect, json, sessionStore, text } from '@distrokv/kv';
+import { z } from 'zod';
 import { TestCluster } from '../support/cluster.ts';
 import { RealEtcd } from '../support/etcd.ts';
 import { installHint } from '../support/programs.ts';
@@ -65,6 +66,19 @@ for (const kind of ['distrokv', 'etcd'] as const) {
       const { value, version } = await kv.space(prefix, json<number>()).entry('n');
       assert.deepEqual([value, version], [200, 4]);
       assert.equal(await kv.increment(`${prefix}n`, -250), -50);
+    });
+
+    testWithPrefix('two processes stop at the bound of a schema, also with a hundred counters in a transaction', async (prefix) => {
+      const spaces = [kv, other].map((store) => store.space(prefix, json(z.number().min(0))));
+      for (const count of [1, 100]) {
+        await kv.setMany(range(count).map((i) => [`${prefix}${i}`, '12']));
+        const orders = spaces.flatMap((space) => [
+          ...range(count === 1 ? 5 : 0).map(() => space.increment('0', -2)),
+          ...range(5).map(() => space.transaction(async (tx) => range(count).forEach((i) => tx.increment(`${i}`, -2)))),
+        ]);
+        const accepted = (await Promise.allSettled(orders)).filter(({ status }) => status === 'fulfilled');
+        assert.deepEqual([accepted.length, await kv.get(`${prefix}${count - 1}`)], [6, '0']);
+      }
     });
 
     testWithPrefix('the TTL of an increment applies only when the key is created', async (prefix) => {

@@ -255,7 +255,7 @@ test('a schema whose output cannot be stored still strips fields, and its defaul
   }
 });
 
-test('increments under a schema do not conflict, and need no read if the schema accepts their amount', async (t) => {
+test('increments away from the bounds of a schema do not conflict, and need no read', async (t) => {
   const paths: string[] = [];
   const { kv } = await setUp(t, (path, send) => {
     paths.push(path);
@@ -276,4 +276,71 @@ test('increments under a schema do not conflict, and need no read if the schema 
   await Promise.all([addToAll(-1), addToAll(-1)]);
   await assert.rejects(addToAll(-1), /does not read -1 back/);
   assert.deepEqual([runs, await counters.getMany(['0', '199'])], [5, [1, 0]]);
+});
+
+const BOUNDED_INCREMENTS = Object.entries({
+  increment: (space: Space<number>, by: number) => space.increment('n', by),
+  'tx.increment': (space: Space<number>, by: number) => space.transaction(async (tx) => tx.increment('n', by)),
+});
+
+test('concurrent increments stop at either bound of a schema, also those of two stores', async (t) => {
+  const { kv, connect } = await setUp(t);
+  const spaces = [kv, connect()].map((store) => store.space('c/', json(z.number().min(0).max(20))));
+  for (const [name, increment] of BOUNDED_INCREMENTS)
+    for (const by of [-1, 1]) {
+      await kv.set('c/n', '10');
+      const results = await Promise.allSettled(Array.from({ length: 30 }, (_, i) => increment(spaces[i % 2] as Space<number>, by)));
+      const accepted = results.filter(({ status }) => status === 'fulfilled').length;
+      assert.deepEqual([accepted, await spaces[0]?.get('n')], [10, 10 + 10 * by], `${name}(${by})`);
+    }
+});
+
+test('a count that is out of bounds can move back, but no further out', async (t) => {
+  const { kv } = await setUp(t);
+  const rows = [
+    [z.number().min(0), -20, 1],
+    [z.number().min(0).max(100), -20, 1],
+    [z.number().min(0).max(100), 120, -1],
+    [z.number().min(1).max(100), 120, -5],
+    [z.number().min(10), 5, 1],
+  ] as const;
+  for (const [name, increment] of BOUNDED_INCREMENTS)
+    for (const [schema, count, back] of rows) {
+      const space = kv.space('c/', json(schema));
+      await kv.set('c/n', `${count}`);
+      await assert.rejects(increment(space, -back), TypeError, `${name}, ${count}`);
+      await increment(space, back);
+      assert.equal(await kv.get('c/n'), `${count + back}`, name);
+    }
+});
+
+test('a bounded count that goes up and down shares commits', async (t) => {
+  const { kv } = await setUp(t);
+  const gauge = kv.space('c/', json(z.number().min(0)));
+  const counts = await Promise.all(Array.from({ length: 200 }, (_, i) => gauge.increment('n', i % 2 === 0 ? 1 : -1)));
+  assert.deepEqual([counts.join(''), (await gauge.entry('n')).version], ['10'.repeat(100), 2]);
+});
+
+test('a decrement under a lower bound is not starved by increments, and still stops at the bound', async (t) => {
+  let meanwhile: (() => Promise<unknown>) | undefined;
+  let commits = 0;
+  const { kv, connect } = await setUp(t, async (path, send) => {
+    if (path.endsWith('Keys/Write')) await (commits++, meanwhile?.());
+    return send();
+  });
+  const [space, other] = [kv.space('c/', json(z.number().min(0))), connect()];
+  for (const [name, increment] of BOUNDED_INCREMENTS) {
+    await other.set('c/n', '5000');
+    [commits, meanwhile] = [0, () => other.increment('c/n')];
+    await increment(space, -250);
+    assert.deepEqual([commits, await space.get('n')], [1, 4751], name);
+    // Each count differs from 5000 in another way, and only some can still spare 250.
+    for (const count of [5, 50, 249, 250, 499, 500, 501, 5009, 60, -5000, undefined]) {
+      await other.set('c/n', '5000');
+      meanwhile = () => ((meanwhile = undefined), count === undefined ? other.delete('c/n') : other.set('c/n', `${count}`));
+      await increment(space, -250).catch((error: unknown) => assert.ok(error instanceof TypeError));
+      const left = count === undefined ? undefined : `${count >= 250 ? count - 250 : count}`;
+      assert.equal(await kv.get('c/n'), left, `${name}, ${count}`);
+    }
+  }
 });

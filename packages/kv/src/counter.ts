@@ -32,31 +32,46 @@ export function encodeCounter(value: number): Uint8Array {
   return utf8(String(value));
 }
 
+/** An increment, and the codec of the space that it was called on. */
+export interface CodecIncrement {
+  readonly key: Uint8Array;
+  readonly by: number;
+  readonly codec: Codec<unknown>;
+}
+
 /**
- * Returns an error if `codec` would not read `count` back. The server knows no codec, and reading every counter first would
- * double the cost of an increment. Callers therefore check the amount, and read the counter only if the codec rejects that.
+ * Returns whether an increment could reach a count that its codec does not read. The server knows no codec, so the client must
+ * then check the sum, and the server add under a condition (decisions/0027-rules-for-values.md).
  */
-export function misreading<V>(codec: Codec<V>, count: number): TypeError | undefined {
+export function isBounded({ by, codec }: CodecIncrement): boolean {
+  return !reads(codec, by) || !reads(codec, extremeOf(by));
+}
+
+/** Like `addToCounter`, but also throws if the codec would not read the sum, unless that is on its way back into the bounds. */
+export function addChecked({ key, by, codec }: CodecIncrement, stored: Uint8Array | undefined): number {
+  const count = addToCounter(key, stored, by);
+  const fault = misreading(codec, count);
+  if (fault === undefined) return count;
+  // A schema does not reveal its bounds, so this looks for a valid count further on.
+  const isValidAhead = (other: number): boolean => (other - count) * by > 0 && reads(codec, other);
+  if (stored !== undefined && !reads(codec, count - by) && [0, by, -by, extremeOf(by)].some(isValidAhead)) return count;
+  const problem = `increment: a counter is decimal text, and this space's codec does not read ${count} back (${messageOf(fault.cause)})`;
+  throw new TypeError(`${problem}; keep counters in a space of json(), or call update`, fault);
+}
+
+export const extremeOf = (by: number): number => Math.sign(by) * Number.MAX_SAFE_INTEGER;
+export const reads = (codec: Codec<unknown>, count: number): boolean => misreading(codec, count) === undefined;
+
+/** Returns the reason why `codec` would not read `count` back, if there is one. */
+function misreading(codec: Codec<unknown>, count: number): { readonly cause: unknown } | undefined {
   try {
     const stored = encodeCounter(count);
     const read = decodeBorrowed(codec, stored);
     if (typeof read === 'object' ? equalBytes(encodeWith(codec, read), stored) : String(read) === String(count)) return undefined;
-    throw new TypeError(`it would return ${String(read)}`);
+    return { cause: new TypeError(`it would return ${String(read)}`) };
   } catch (cause) {
-    const problem = `increment: a counter is decimal text, and this space's codec does not read ${count} back (${messageOf(cause)})`;
-    return new TypeError(`${problem}; keep counters in a space of json(), or call update`, { cause });
+    return { cause };
   }
-}
-
-/** Like `addToCounter`, but also throws if `codec` would not read the sum. */
-export function addChecked(
-  { key, by, codec }: { key: Uint8Array; by: number; codec: Codec<unknown> },
-  stored: Uint8Array | undefined,
-): Uint8Array {
-  const count = addToCounter(key, stored, by);
-  const error = misreading(codec, count);
-  if (error !== undefined) throw error;
-  return encodeCounter(count);
 }
 
 export function notACounter(key: Uint8Array): KvError {

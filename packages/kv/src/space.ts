@@ -77,12 +77,13 @@ export interface Space<V, K = string, In = never> {
   setMany(pairs: Iterable<Pair<K, Written<V, In>>>, options?: SetManyOptions): Promise<number>;
   /**
    * Atomically adds an integer, by default 1, to a counter. A missing key counts as 0. The counter is stored as decimal
-   * text, which the codecs {@link json} and {@link text} both read. If the codec would read neither the amount nor the
-   * sum, as `cbor` never does, the call rejects with a `TypeError`. To enforce the bounds of a schema, call {@link Space.update}.
+   * text, which the codecs {@link json} and {@link text} both read. If the codec would not read the sum, as `cbor` never
+   * does, the call rejects with a `TypeError`. An increment toward a bound of a schema is checked against the stored count,
+   * and can conflict like {@link Space.update}. Any other is added on the server.
    *
    * @returns The new value.
    * @throws {@link KvError} `unreadable` if the key holds something else, `too-large` if the result is not a safe integer,
-   * `lost` if `holding` is no longer held, or, against etcd, `conflict` if conflicts persist for 10 s.
+   * `lost` if `holding` is no longer held, or, toward a bound or against etcd, `conflict` if conflicts persist for 10 s.
    * @example
    * ```ts
    * await kv.increment('downloads/today', 1, { ttl: '1d' }); // 1
@@ -440,8 +441,8 @@ export interface Transaction<V, K = string, In = never> {
   /** Buffers a write. For `ttl`, see {@link SetOptions.ttl}. */
   set(key: K, value: Written<V, In>, options?: { readonly ttl?: Ttl | 'keep' | undefined }): void;
   /**
-   * Buffers an increment; see {@link Space.increment}. The key does not count as read, so it does not conflict with other
-   * increments.
+   * Buffers an increment; see {@link Space.increment}. The key does not count as read, so it conflicts with other increments
+   * only if it moves toward a bound of its schema.
    */
   increment(key: K, by?: number, options?: { readonly ttl?: Ttl | undefined }): void;
   /** Buffers the deletion of a key. */

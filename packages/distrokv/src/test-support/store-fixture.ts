@@ -12,6 +12,8 @@ export interface Fixture {
   readonly kv: Store;
   /** The client under `kv`. */
   readonly client: Client;
+  /** Returns another store on the same member, as a second process would have. */
+  readonly connect: () => Store;
   /** The third party. */
   readonly admin: Client;
   /** Calls the member directly. */
@@ -72,6 +74,7 @@ export async function setUp(t: TestContext, interceptor?: Interceptor): Promise<
   return {
     kv,
     client,
+    connect: () => storeOn(admin, { env, close: () => Promise.resolve() }),
     admin,
     channel: server.connect('memory'),
     warnings,

@@ -47,6 +47,13 @@ export interface Increment {
   readonly by: number;
   /** Applies only if the key is created. */
   readonly expiry: Expiry | undefined;
+  readonly guard?: CounterGuard | undefined;
+}
+
+/** Two alternatives that each keep an increment within the bounds of a schema. `loose` conflicts less, but may be longer. */
+export interface CounterGuard {
+  readonly loose: readonly Condition[];
+  readonly exact: Condition;
 }
 
 /** The result of an increment. */
@@ -165,14 +172,22 @@ export async function commit(
     const request = toTxn(conditions, others);
     return outcomeOf(conditions, await session.write(call, (signal) => session.client.txn(request, signal)));
   }
-  const txn = conditions.length + others.length === 0 ? undefined : toTxn(conditions, others);
+  const guarded = withGuards(conditions, writes);
+  const txn = guarded.length + others.length === 0 ? undefined : toTxn(guarded, others);
   const response = await session.keys.write({ txn, changes }, call);
   if (response === undefined) return commitWithSwaps(session, conditions, writes, call, retries);
-  if (!response.succeeded) return explainFailure(conditions, response);
+  if (!response.succeeded) return explainFailure(guarded, response);
   const counters = response.results
     .filter((_, i) => changes[i]?.kind === keyspb.KeyChangeKind.INCREMENT)
     .map(({ value, remainingMs }) => ({ value, remainingMs: remainingMs === 0 ? undefined : remainingMs }));
   return { response, counters };
+}
+
+/** A transaction can increment more keys than it can compare. A concurrent increment then goes unchecked. */
+function withGuards(conditions: readonly Condition[], writes: readonly Write[]): readonly Condition[] {
+  const guards = writes.flatMap((write) => ('by' in write && write.guard) || []);
+  const alternatives = [guards.flatMap(({ loose }) => loose), guards.map(({ exact }) => exact)];
+  return [...conditions, ...(alternatives.find(({ length }) => conditions.length + length < MAX_TXN_OPS) ?? [])];
 }
 
 export function keyChange(
@@ -205,6 +220,12 @@ async function commitWithSwaps(
       0,
       call,
     );
+    // The swap requires the counter to be as it was read here, so its guard needs no compare.
+    for (const [i, { guard }] of increments.entries()) {
+      const [condition, found] = [guard?.loose[0], stored.slice(i, i + 1).filter((pair) => pair !== undefined)];
+      const error = condition?.diagnose(found);
+      if (error !== undefined) return { error, condition, found };
+    }
     const swaps = increments.map(({ key, by, expiry }, i) => {
       const pair = stored[i];
       const value = addToCounter(key, pair?.value, by);

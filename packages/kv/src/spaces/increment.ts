@@ -1,51 +1,85 @@
 // `Space.increment`. Concurrent increments of one key in one process are sent as their sum, and each caller gets the
-// value that it would have got alone.
+// value that it would have got alone. If one of them moves toward a bound of its schema, the counter is read and compared.
 import { quote } from '@distrokv/base';
 import type { Guard } from '../call.ts';
-import type { Codec } from '../codecs/codec.ts';
-import { addAmounts, addChecked, checkAmount, misreading } from '../counter.ts';
+import { ConflictRetries } from '../conflict-retries.ts';
+import { type CodecIncrement, addAmounts, addChecked, checkAmount, encodeCounter, isBounded } from '../counter.ts';
 import { KvError } from '../errors.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
 import type { BatchedCall } from '../order/pipeline.ts';
 import type { Session } from '../session.ts';
 import type { IncrementOptions } from '../space.ts';
-import { type Counter, type Increment, claimConditions, commit } from './commit.ts';
+import { type Counter, type CounterGuard, type Increment, claimConditions, commit } from './commit.ts';
+import { guardOf } from './counter-guard.ts';
 import type { Namespace } from './namespace.ts';
 import { readLatest } from './reads.ts';
 
 const INCREMENT_OPTIONS: OptionNames<IncrementOptions> = { ttl: true, holding: true, signal: true };
 
-export type CheckedIncrement = Increment & { readonly codec: Codec<unknown> };
+export type CheckedIncrement = Increment & CodecIncrement;
 type IncrementCall = BatchedCall<CheckedIncrement, number>;
 
 export async function increment<V, K>(ns: Namespace<V, K>, key: K, by: number, options: IncrementOptions): Promise<number> {
   const { ttl } = checkOptions('increment', options, INCREMENT_OPTIONS);
   const write = { key: ns.encodeKey(key), by: checkAmount(by), expiry: ns.session.expiryOf(ttl), codec: ns.values };
   const { session } = ns;
-  return session.order.add(write.key, write, options, { kind: 'increment', run: (calls, shared) => commitSum(session, calls, shared) });
+  // Both directions are one kind, or a count that goes up and down would take a commit for each call.
+  return session.order.add(write.key, write, options, { kind: 'increment', run: (calls, shared) => commitAll(session, calls, shared) });
 }
 
-/** Rejects the calls whose counts the codec would not read, judging by the counter as it is now, and returns the others. */
-async function withoutMisread(session: Session, calls: readonly IncrementCall[], options: Guard): Promise<IncrementCall[]> {
-  let stored = (await readLatest(session, [(calls[0] as IncrementCall).input.key], options))[0]?.value;
-  return calls.filter((call) => {
+async function commitAll(session: Session, calls: readonly IncrementCall[], options: Guard): Promise<void> {
+  if (!calls.some(({ input }) => isBounded(input))) {
+    const error = await commitSum(session, calls, options);
+    if (error !== undefined) throw error;
+    return;
+  }
+  using retries = new ConflictRetries(session);
+  await retries.lockKey((calls[0] as IncrementCall).input.key, options.signal);
+  for (;;) {
+    const error = await commitChecked(session, calls, options, retries);
+    if (error === undefined) return;
+    if (error.code !== 'conflict' || !(await retries.next(options.signal))) throw error;
+  }
+}
+
+/** Commits the calls whose counts are valid. The others are rejected only afterward, because their counts depend on that commit. */
+async function commitChecked(
+  session: Session,
+  calls: readonly IncrementCall[],
+  options: Guard,
+  retries: ConflictRetries,
+): Promise<KvError | undefined> {
+  const { key } = (calls[0] as IncrementCall).input;
+  const [stored] = await readLatest(session, [key], options);
+  const [valid, invalid, steps] = [[] as IncrementCall[], new Map<IncrementCall, unknown>(), [] as CodecIncrement[]];
+  let value = stored?.value;
+  for (const call of calls.filter(({ isSettled }) => !isSettled))
     try {
-      if (!call.isSettled) stored = addChecked(call.input, stored);
+      value = encodeCounter(addChecked(call.input, value));
+      valid.push(call);
+      steps.push({ ...call.input, by: (steps.at(-1)?.by ?? 0) + call.input.by });
     } catch (error) {
-      call.reject(error);
+      invalid.set(call, error);
     }
-    return !call.isSettled;
-  });
+  const error =
+    valid[0] && (await commitSum(session, valid, options, guardOf(key, stored, invalid.size === 0 ? steps : undefined), retries));
+  if (error === undefined) for (const [call, reason] of invalid) call.reject(reason);
+  return error;
 }
 
-async function commitSum(session: Session, all: readonly IncrementCall[], options: Guard): Promise<void> {
-  const calls = all.some(({ input }) => misreading(input.codec, input.by)) ? await withoutMisread(session, all, options) : all;
-  if (calls[0] === undefined) return;
+/** Returns the reason why nothing was written, or else settles the calls. */
+async function commitSum(
+  session: Session,
+  calls: readonly IncrementCall[],
+  options: Guard,
+  guard?: CounterGuard,
+  retries?: ConflictRetries,
+): Promise<KvError | undefined> {
   // Only the first increment can create the key, so only its TTL matters.
-  const { key, expiry } = calls[0].input;
+  const { key, expiry } = (calls[0] as IncrementCall).input;
   const by = calls.reduce((sum, { input }) => addAmounts(key, sum, input.by), 0);
-  const outcome = await commit(session, claimConditions(options.holding), [{ key, by, expiry }], options);
-  if (outcome.error) throw outcome.error;
+  const outcome = await commit(session, claimConditions(options.holding), [{ key, by, expiry, guard }], options, false, retries);
+  if (outcome.error) return outcome.error;
   const { value: total } = outcome.counters[0] as Counter;
   // Amounts of both signs can leave the range of safe integers on the way to a total within it.
   let value = BigInt(total) - BigInt(by);
@@ -61,4 +95,5 @@ async function commitSum(session: Session, all: readonly IncrementCall[], option
         ),
       );
   }
+  return undefined;
 }

@@ -8,7 +8,7 @@
 // The read set and the writes must each fit within the server's limit on operations per transaction.
 import { compareBytes, equalBytes } from '@distrokv/base';
 import { mvccpb } from '@distrokv/proto';
-import { addAmounts, addChecked, addToCounter, checkAmount, encodeCounter, misreading } from '../counter.ts';
+import { addAmounts, addChecked, addToCounter, checkAmount, encodeCounter, isBounded } from '../counter.ts';
 import { KvError, orRolledBack } from '../errors.ts';
 import { type BufferedRecord, planBuffered } from '../indexes/buffered.ts';
 import { type DeclaredIndex, INDEX_BOUND_OPTIONS, type IndexBounds } from '../indexes/declared-index.ts';
@@ -36,6 +36,7 @@ import {
   nothingNewer,
   unchanged,
 } from './commit.ts';
+import { guardOf } from './counter-guard.ts';
 import type { CheckedIncrement } from './increment.ts';
 import { type Chunk, limitOf, pages } from './listing.ts';
 import { BOUND_OPTIONS, type Namespace, namespaceOf } from './namespace.ts';
@@ -103,8 +104,8 @@ class Attempt {
       await checkClaim(this.#session, this.#options);
       return { result };
     }
-    const doubtful = [...this.#writes.values()].filter((write) => 'by' in write).filter(({ codec, by }) => misreading(codec, by));
-    if (doubtful.length > 0) await this.#checkCounters(doubtful);
+    const bounded = [...this.#writes.values()].filter((write) => 'by' in write).filter(isBounded);
+    if (bounded.length > 0) await this.#guardCounters(bounded);
     const sends = this.#jobs.size === 0 ? [] : await this.#planSends();
     const conditions = [...claimConditions(this.#options.holding), ...this.#keysRead.values(), ...this.#rangesRead];
     for (const send of sends) conditions.push(...send.conditions);
@@ -233,11 +234,14 @@ class Attempt {
     return pair;
   }
 
-  /** The counters do not join the read set, so they cause no conflict, and a concurrent increment goes unchecked. */
-  async #checkCounters(counters: readonly CheckedIncrement[]): Promise<void> {
+  /** The function never sees these counts, so they need not come from its snapshot. */
+  async #guardCounters(counters: readonly CheckedIncrement[]): Promise<void> {
     const keys = counters.map(({ key }) => key);
     const stored = await readLatest(this.#session, keys, this.#options);
-    for (const [i, counter] of counters.entries()) addChecked(counter, stored[i]?.value);
+    for (const [i, counter] of counters.entries()) {
+      addChecked(counter, stored[i]?.value);
+      this.#writes.set(mapKeyOf(counter.key), { ...counter, guard: guardOf(counter.key, stored[i], [counter]) });
+    }
   }
 
   /** The latest value of a key is also its value at this attempt's revision, unless it was written after that. */
@@ -323,7 +327,7 @@ function followedBy(earlier: Write | undefined, increment: CheckedIncrement): Wr
   if (earlier === undefined) return increment;
   if ('by' in earlier) return { ...earlier, by: addAmounts(key, earlier.by, by) };
   const put = 'deleteRange' in earlier ? { key, value: undefined, expiry } : earlier;
-  return { ...put, value: addChecked(increment, put.value) };
+  return { ...put, value: encodeCounter(addChecked(increment, put.value)) };
 }
 
 /** Presents a buffered write as a stored key-value pair. An increment is added to `stored`. */
