@@ -1,7 +1,6 @@
 // Where today's TypeScript API is meant to differ from an earlier release. Any other difference fails the comparison.
+import type { Version } from './builds.ts';
 import type { Seen } from './run.ts';
-
-export type Version = '0.3.0' | '0.4.0';
 
 /** `accepts` and `rejects` say what today's code does with a write on which the release did the opposite. */
 export type Aspect = 'accepts' | 'rejects' | Exclude<keyof Seen, 'write'>;
@@ -31,7 +30,6 @@ export const INTENDED_DIFFERENCES: readonly Difference[] = [
   ['0.4.0', ['accepts'], ['json', ['error with a code', 'error with a function', 'Uint8Array', 'Float32Array']], 'json stores their properties.'],
   ['0.4.0', ['accepts'], ['cbor', ['ArrayBuffer', 'DataView', 'Map of a class', 'toJSON']], 'cbor stores their contents.'],
   ['0.4.0', ['read', 'result'], ['json', 'made a secret'], "The result of toJSON was stored instead of the input of a schema's instance."],
-  ['0.4.0', ['storesUndeclared'], [['made a secret', 'made a model']], 'An instance may hold any field of the input, so none is stripped.'],
+  ['0.4.0', ['storesUndeclared'], [['made a secret']], 'An instance with private state may hold any field of the input, so none is stripped.'],
   ['0.4.0', ['storesUndeclared', 'isStable'], ['made a URL'], 'An output with a URL is data, even if the codec cannot write it.'],
-  ['0.4.0', ['accepts'], ['json', 'counter', 'upper bound'], 'An increment whose amount the schema accepts does not read the counter.'],
 ];

@@ -4,26 +4,16 @@
 //
 // DISTROKV_TEST_SEED selects another seed, and DISTROKV_TEST_SCALE multiplies the number of cases.
 import assert from 'node:assert/strict';
-import { type TestContext, test } from 'node:test';
+import { test } from 'node:test';
 import fc from 'fast-check';
-import { repository } from '../../support/cluster.ts';
-import { type Release, buildRelease, missingReason } from '../../support/released.ts';
-import { type Aspect, type Difference, INTENDED_DIFFERENCES, type Version } from './intended-differences.ts';
-import { type Build, type Case, type Seen, cases, load, readStored, run, traitsOf } from './run.ts';
+import { type Build, type Version, skip, start } from './builds.ts';
+import { type Aspect, type Difference, INTENDED_DIFFERENCES } from './intended-differences.ts';
+import { type Case, type Seen, cases, readStored, run, traitsOf } from './run.ts';
 
 const DEFAULT_SEED = 1;
 const SEED = Number(process.env['DISTROKV_TEST_SEED'] ?? DEFAULT_SEED);
 const SCALE = Number(process.env['DISTROKV_TEST_SCALE'] ?? 1);
 const CASES = 1000;
-
-const RELEASES: Readonly<Record<Version, Release>> = { '0.3.0': 'f964c899', '0.4.0': '949cfac7' };
-const skip = Object.values(RELEASES).map(missingReason).find(Boolean) ?? false;
-
-async function start(t: TestContext, version: Version | 'today'): Promise<Build> {
-  const build = await load(version === 'today' ? repository : buildRelease(RELEASES[version]));
-  t.after(() => build.kv.close());
-  return build;
-}
 
 function differences(old: Seen, now: Seen): Aspect[] {
   const [before, after] = [old.write.split(','), now.write.split(',')];

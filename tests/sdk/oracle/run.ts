@@ -1,10 +1,9 @@
 // Generates cases, runs one on a build of the TypeScript API, and records what an application would see.
-import path from 'node:path';
 import { setImmediate } from 'node:timers/promises';
-import { pathToFileURL } from 'node:url';
 import { inspect } from 'node:util';
-import type { Codec, Space, StandardSchemaV1, Store } from '@distrokv/kv';
+import type { Space } from '@distrokv/kv';
 import fc from 'fast-check';
+import type { Build, CodecName } from './builds.ts';
 import {
   type CountSchema,
   GENERATED_ID,
@@ -17,23 +16,7 @@ import {
 } from './schemas.ts';
 import { type Shape, extraCalls, namesOf, rowOf, shapes, specimensIn, valueOf } from './values.ts';
 
-type CodecName = 'json' | 'cbor';
 type Values = Space<unknown>;
-
-export interface Build extends Record<CodecName, (schema?: StandardSchemaV1) => Codec<unknown>> {
-  readonly kv: Store;
-  readonly bytes: Codec<Uint8Array>;
-}
-
-/** Starts a store in memory from the compiled packages in `directory`. */
-export async function load(directory: string): Promise<Build> {
-  const modules = ['kv/dist/index.js', 'kv/dist/codecs/cbor.js', 'distrokv/dist/testing/index.js'];
-  const loaded = await Promise.all(
-    modules.map((file) => import(pathToFileURL(path.join(directory, 'packages', file)).href) as Promise<object>),
-  );
-  const api = Object.assign({}, ...loaded) as Omit<Build, 'kv'> & { memoryStore(options: object): Promise<Store> };
-  return { ...api, kv: await api.memoryStore({ runsTwice: false }) };
-}
 
 const WRITES: Readonly<Record<string, (space: Values, value: unknown) => Promise<unknown>>> = {
   set: (space, value) => space.set('a', value),

@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { Model, Secret, namesOf, rowOf } from './values.ts';
 
 /** The parts are composed at run time, so their static types are of no use. */
-interface Library {
+export interface Library {
   readonly string: Schema;
   readonly number: Schema;
   readonly unknown: Schema;
@@ -21,7 +21,7 @@ interface Library {
   array(item: Schema): Schema;
 }
 
-const LIBRARIES: Readonly<Record<string, Library>> = {
+export const LIBRARIES: Readonly<Record<string, Library>> = {
   zod: {
     ...{ string: z.string(), number: z.number(), unknown: z.unknown(), coercedNumber: z.coerce.number(), coercedDate: z.coerce.date() },
     transform: (schema, change) => (schema as z.ZodType<never>).transform(change),

@@ -116,7 +116,13 @@ test('a field that a schema strips is not stored, and a transformation is applie
     }
 });
 
-test('an instance that a schema makes is not stored, and no field that it may hold is stripped', () => {
+test('a result whose issues are null is a success', () => {
+  const schema = { '~standard': { version: 1, vendor: 'test', validate: (value: unknown) => ({ value, issues: null }) } };
+  const codec = (json as (schema: unknown) => Codec<unknown>)(schema);
+  assert.equal(codec.decode(codec.encode(1)), 1);
+});
+
+test('an instance with private state is not stored, and no field that it may hold is stripped', () => {
   class Money {
     readonly #currency: string;
     readonly amount: number;

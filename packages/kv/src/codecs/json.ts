@@ -44,10 +44,11 @@ export function json(): Codec<unknown>;
 export function json<T extends Json<T>>(): Codec<T>;
 /**
  * Returns a JSON codec that validates every write and read with a synchronous Standard Schema, such as one from Zod,
- * Valibot or ArkType. A write stores the schema's output, with its defaults and without the fields that it strips. If a
- * read would change that output again, the write stores the input with the same fields. If the output contains an instance of a
- * class, it stores the whole input with the defaults. A write accepts the schema's input, so it can omit the fields with defaults.
- * If the schema does not declare the type of its input, a write accepts only its output.
+ * Valibot or ArkType. A write stores the schema's output, an instance as its `toJSON`, if that reads back equal field by
+ * field. Otherwise, or if an instance has private state, it stores what you passed, with the defaults.
+ *
+ * A write accepts the schema's input, so it can omit the fields with defaults. If the schema does not declare the type of its
+ * input, a write accepts only its output.
  *
  * The schema's output must also be valid input, so that a value can be read, modified and written back. Use a schema
  * that keeps unknown fields, such as `z.looseObject`. Otherwise an older version of the application strips the fields
