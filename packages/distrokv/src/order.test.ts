@@ -54,16 +54,18 @@ slowTest('writes keep their order when they take several frames, or fill a flow-
   }
 });
 
-test('a set that keeps its TTL waits for the response to its predecessor', async (t) => {
-  let [inFlight, most] = [0, 0];
-  const { kv } = await setUp(t, (_path, send) => {
-    most = Math.max(most, ++inFlight);
-    return send().finally(() => inFlight--);
+test('sets that keep their TTL are pipelined once one of the batch has replaced the stored value', async (t) => {
+  const inFlight: number[] = [];
+  let count = 0;
+  const { kv } = await setUp(t, (path, send) => {
+    if (path.endsWith('/Txn')) inFlight.push(count);
+    count++;
+    return send().finally(() => count--);
   });
   await kv.set('a', '0');
-  most = 0;
-  const revisions = await Promise.all(['1', '2', '3', '4'].map((value) => kv.set('a', value, { ttl: 'keep' })));
-  assert.deepEqual([most, revisions], [1, [3, 4, 5, 6]]);
+  const revisions = await Promise.all(['1', '2', '3', '4', '5'].map((value) => kv.set('a', value, { ttl: 'keep' })));
+  // The first finds the key idle, and the second begins the batch.
+  assert.deepEqual([inFlight.join(''), revisions], ['00012', [3, 4, 5, 6, 7]]);
 });
 
 test('a write that is held up in the client is not overtaken', async (t) => {
