@@ -228,7 +228,7 @@ test('a leaked lock is released with a warning when it is garbage collected', as
   assert.match((await warned)[0].message, /the lock locks\/forgotten was never released/);
 });
 
-test('a lock is held for as long as anything that it has handed out may be in use', async (t) => {
+test('a lock is held for as long as anything that it has handed out may be in use, and a leadership even without that', async (t) => {
   const own = await connect(cluster.endpoints);
   t.after(() => own.close({ timeout: '1ms' }));
   const parts = await Promise.all([
@@ -236,7 +236,7 @@ test('a lock is held for as long as anything that it has handed out may be in us
     own.lock('kept/dispose').then((lock) => Reflect.get(lock, Symbol.asyncDispose)),
     own.lock('kept/signal').then(({ signal }) => signal),
     own.lock('kept/listener').then(({ signal }) => signal.addEventListener('abort', () => undefined)),
-    own.elect('kept/proclaim', 'me').then((lead) => Reflect.get(lead, 'proclaim')),
+    own.elect('kept/leader', 'me').then(({ fence }) => fence),
     own.semaphore('kept/slot', 1).then((lock) => Reflect.get(lock, 'release')),
   ]);
   const held = await kv.count({ prefix: 'kept/' });

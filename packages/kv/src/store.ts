@@ -177,7 +177,7 @@ export interface Lock extends Claim, AsyncDisposable {
   release(): Promise<void>;
 }
 
-/** The leadership of an election, as returned by {@link Store.elect}. Release it to resign. */
+/** The leadership of an election, as returned by {@link Store.elect}. Release it to resign. Garbage collection does not end it. */
 export interface Lead extends Lock {
   /**
    * Changes the value that observers see, without a new election.

@@ -1,5 +1,5 @@
-// Creates the handle that the application gets for a lock, a leadership or a semaphore slot. A claim that nobody can
-// use or release any more is released with a warning. That is when the handle and its functions have been garbage collected,
+// Creates the handle that the application gets for a lock, a leadership or a semaphore slot. A lock or a slot that cannot be
+// used or released any more is released with a warning. That is when the handle and its functions have been garbage collected,
 // and the application has never taken its signal: listeners and derived signals can depend on that without referring to it.
 import type { Held } from '@distrokv/client';
 import { allowManyListeners } from '@distrokv/env';
@@ -26,7 +26,10 @@ function releaseLeaked({ label, ownership, warn }: LeakRecord): void {
   ownership.release().catch(() => undefined); // If this fails, the lease expires.
 }
 
-/** `isHeldForLife` marks a claim that applications keep until they exit, so that `close` does not wait for its release. */
+/**
+ * `isHeldForLife` marks a claim that applications keep until they exit, often without a reference to it. A garbage collection
+ * never ends it, and `close` does not wait for its release.
+ */
 export function createLockHandle<Extra extends object>(
   session: Session,
   label: string,
@@ -65,9 +68,8 @@ export function createLockHandle<Extra extends object>(
     [Symbol.asyncDispose]: releaseByHolder,
     ...extra,
   };
-  for (const member of [releaseByHolder, ...Object.values(extra as Record<string, unknown>)])
-    if (typeof member === 'function') handles.set(member, handle);
-  leakDetector.register(handle, { label, ownership, warn: session.env.warn }, stop);
+  handles.set(releaseByHolder, handle);
+  if (!isHeldForLife) leakDetector.register(handle, { label, ownership, warn: session.env.warn }, stop);
   // Closing the store releases the lock, so that waiters need not wait for the lease to expire.
   const { claims, criticalSections } = session.shutdown;
   const hold = async (): Promise<void> => {
