@@ -66,3 +66,23 @@ test('against etcd, indexes are built, kept, repaired and read serializably, and
   assert.deepEqual([await users.by.tag.count({ key: 'A' }), await users.by.tag.clear({ lte: 'B' })], [106, 106]);
   assert.deepEqual(await users.verify(), { records: 1, missing: 0, stale: 0, errors: [] });
 });
+
+test('a start asks etcd for the end of a range only if that is short, because etcd sorts all of it', async (t) => {
+  await using etcd = await RealEtcd.start();
+  if (etcd === undefined) return t.skip(installHint('etcd'));
+  const client = createClient({ endpoints: etcd.endpoints, requestTimeoutMs: 60_000 });
+  t.after(() => client.close());
+  const get = t.mock.method(client, 'get');
+  await using kv = await connect(client);
+  const users = indexed(kv.space('users/', json<User>()), { version: 1, indexes: { email: { key: ({ email }) => email } } });
+  await users.migrate();
+  const reversed: number[] = [];
+  for (const count of [100, 1100]) {
+    for (let first = 0; first < count; first += 50)
+      await users.setMany(Array.from({ length: 50 }, (_, i) => [`${first + i}`, { email: `${first + i}@`, tags: [] }]));
+    get.mock.resetCalls();
+    await users.migrate();
+    reversed.push(get.mock.calls.filter((call) => call.arguments[1]?.sort?.descending === true).length);
+  }
+  assert.deepEqual(reversed, [2, 0]);
+});

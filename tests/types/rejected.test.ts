@@ -21,6 +21,11 @@ const ROWS: readonly (readonly [code: string, error?: string])[] = [
   ['indexed(space, { version: 1, indexes: { a: { keys: (task) => [task.due], unique: false } } });'],
   ['indexed(space, { version: 1, indexes: { a: { key: (task) => task.titel } } });', 'titel'],
   ['indexed(space, { version: 1, indexes: {}, rewite: (task: Task) => task });', 'rewite'],
+  [
+    "const a = { key: (task: Task) => [task.status, task.due] }; indexed(space, { version: 1, indexes: { a } }).by.a.list({ prefix: ['open'] });",
+  ],
+  ['tasks.migrate({ dryRun: due > new Date() }).then((result) => result?.errors.length);'],
+  ['tasks.migrate({ signal: undefined }) satisfies Promise<void>;'],
   ["tasks.increment('a');", 'call update or set'],
   ["tasks.space('inner/', text);", 'use a separate prefix'],
   ["tasks.transaction(async (tx) => tx.increment('a'));", 'call update or set'],

@@ -6,6 +6,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { type Deferred, deferred } from '@distrokv/base';
 import { type IndexDefinition, type MigrateProgress, type Space, indexed, json } from '@distrokv/kv';
+import { quotapb } from '@distrokv/proto';
 import { CLEAN, INDEXES, type User, ids, setUpUsers, user } from './test-support/indexed-users.ts';
 import { setUp, track } from './test-support/store-fixture.ts';
 
@@ -297,6 +298,57 @@ test('a start repairs the indexes after an import, but not again for a duplicate
   await users.migrate();
   assert.equal(warnings.length, 1);
   assert.match(warnings[0] as string, /lacked entries, .* could not add all: .*"users\/2"/);
+});
+
+test('a start that cannot repair the indexes reads the whole space once, and later ones only warn', async (t) => {
+  let requests = 0;
+  const { users, plain, warnings, count } = await setUpUsers(t, (_path, send) => (requests++, send()));
+  const requestsOfStart = async (): Promise<number> => {
+    requests = 0;
+    await users.migrate();
+    return requests;
+  };
+  await fill(users, 500);
+  const healthy = await requestsOfStart();
+  await plain.set('2', user('appended'));
+  await plain.set('1250', user('changed'));
+  assert.ok((await requestsOfStart()) > healthy + 10);
+  assert.ok((await requestsOfStart()) <= healthy + 2);
+  assert.deepEqual(
+    warnings.map((warning) => /"users\/2".*verify/.test(warning)),
+    [true, true],
+  );
+  await users.verify({ repair: true });
+  assert.equal(await count('users.index/unrepaired'), 0);
+  await plain.set('3', user('imported'));
+  await users.migrate();
+  assert.equal((await users.by.email.find('imported'))?.[0], '3');
+});
+
+test('a start reads few records if they are large', async (t) => {
+  const { users, kv } = await setUpUsers(t);
+  for (let i = 0; i < 40; i++) await users.set(`${i}`, { ...user(`${i}@`), photo: 'x'.repeat(300_000) } as User);
+  const decoded = new Set<string>();
+  const codec = json<User>();
+  const decode = (bytes: Uint8Array): User => (decoded.add(codec.decode(bytes).email), codec.decode(bytes));
+  await indexed(kv.space('users/', { encode: (value: User) => codec.encode(value), decode }), { version: 1, indexes: INDEXES }).migrate();
+  assert.ok(decoded.size > 0 && decoded.size <= 4, `${decoded.size} records`);
+});
+
+test('a migration that meets a quota is undone, unless that would repeat its rewrite', async (t) => {
+  const { users, plain, channel, count } = await setUpUsers(t);
+  const setQuota = (maxKeys: number): Promise<unknown> =>
+    channel.unary(quotapb.Quotas.methods.setQuota, { prefix: Buffer.from('users'), maxKeys, maxBytes: 0 });
+  await fill(users, 200);
+  await setQuota(520);
+  await assert.rejects(indexed(plain, { version: 2, indexes: RANKED }).migrate(), { reason: 'quota-exceeded' });
+  assert.equal(await count('users'), 401);
+  const rewrite = (value: User): User => ({ ...value, rank: value.rank + 1000 });
+  const next = indexed(plain, { version: 2, indexes: RANKED, rewrite });
+  await assert.rejects(next.migrate(), { reason: 'quota-exceeded' });
+  await setQuota(1000);
+  await next.migrate();
+  assert.equal(await next.by.rank.count({ gte: 1000, lt: 1200 }), 200);
 });
 
 test('concurrent writes and a reused key raise no alarm', async (t) => {

@@ -3,6 +3,7 @@
 // Indexes live in the client, as in FoundationDB's Record Layer. An entry is an ordinary key that names a record, and is written
 // in the record's transaction (plan.ts). A stored definition says which indexes exist and which are complete (state.ts). Every
 // write compares its revision, so a process learns of a new index before it could damage it. ../../FORMAT.md has the keys.
+import type { TuplePart } from '../codecs/tuple.ts';
 import type { Space } from '../space.ts';
 import { createSpace } from '../spaces/create-space.ts';
 import { namespaceOf, registerSpace } from '../spaces/namespace.ts';
@@ -17,11 +18,20 @@ import { update } from './update.ts';
 import { verify } from './verify.ts';
 import { clear, remove, set, setMany, touch } from './writes.ts';
 
+/** In a constant without a type, the compiler takes a composite key for an array of any length. */
+type Definition<V> =
+  | IndexDefinition<V>
+  | {
+      readonly key: (value: V) => readonly (TuplePart | Date)[] | null | undefined;
+      readonly keys?: never;
+      readonly unique?: boolean | undefined;
+    };
+
 /**
  * Lets the compiler infer `I` from the indexes, but check them against the plain type. Against `I`, it would accept a misspelled
  * option, because that is part of what it has inferred. The condition always holds.
  */
-type CheckedIndexes<V, I> = [I] extends [object] ? Readonly<Record<string, IndexDefinition<V>>> : I;
+type CheckedIndexes<V, I> = [I] extends [object] ? Readonly<Record<string, Definition<V>>> : I;
 
 /**
  * Returns a handle to `space` whose writes keep the declared indexes. This makes no request. Call
@@ -40,7 +50,7 @@ type CheckedIndexes<V, I> = [I] extends [object] ? Readonly<Record<string, Index
  * await users.by.email.find('ada@example.com'); // ['ada', { email: 'ada@example.com' }]
  * ```
  */
-export function indexed<V, K, I extends Readonly<Record<string, IndexDefinition<V>>>, In = never>(
+export function indexed<V, K, I extends Readonly<Record<string, Definition<V>>>, In = never>(
   space: Space<V, K, In>,
   options: IndexedOptions<NoInfer<V>, CheckedIndexes<NoInfer<V>, I>>,
 ): IndexedSpace<V, K, I, In>;

@@ -12,8 +12,8 @@
 // unfinished (`Table.loadWritable`). So an index cannot become complete with entries missing, and a library that knows nothing
 // of undoing is still fenced by `indexes` and `minVersion`.
 //
-// A migrator undoes step 1 if a record makes it fail. The previous version undoes it once no migrator is alive (migrators.ts),
-// and waits until then, so it cannot starve one.
+// A migrator undoes step 1 if a record or a quota makes it fail. The previous version undoes it once no migrator is alive
+// (migrators.ts), and waits until then, so it cannot starve one.
 import { quote } from '@distrokv/base';
 import type { Call } from '../call.ts';
 import { KvError, isPassing } from '../errors.ts';
@@ -27,10 +27,10 @@ import { entriesPrefix } from './declared-index.ts';
 import { faultsOf } from './dry-run.ts';
 import { Mismatches } from './mismatches.ts';
 import { Position } from './position.ts';
+import { checkAtStart } from './start-check.ts';
 import { type State, canWrite, finished, isUnfinished, started, undone, withoutRetiring } from './state.ts';
 import type { Table, View } from './table.ts';
 import type { DryRunResult, MigrateOptions } from './types.ts';
-import { verify } from './verify.ts';
 
 /** A crash repeats at most this many records. */
 const CHUNK = { mostKeys: 2000, isLatest: true } as const;
@@ -87,12 +87,12 @@ class Migration<V, K> {
     }
     // If this undoes an abandoned migration, that may leave work for this version.
     if (state.version > table.version)
-      return view.isWritable ? this.#checkSample(view).then(() => 'done') : table.loadWritable(this.#call).then(() => 'more');
+      return view.isWritable ? checkAtStart(table, view, this.#call).then(() => 'done') : table.loadWritable(this.#call).then(() => 'more');
     this.#checkDeclared(view, state);
     if (state.previous !== undefined) await this.#join();
     if (state.dropping.length > 0) await this.#drop(view, state);
     else if (isUnfinished(state)) await this.#backfill(view, state).catch((error: unknown) => this.#giveUp(view, state, error));
-    else return this.#checkSample(view).then(() => 'done');
+    else return checkAtStart(table, view, this.#call).then(() => 'done');
     return 'more';
   }
 
@@ -186,10 +186,13 @@ class Migration<V, K> {
     await this.#store(view, finished(state));
   }
 
-  /** Undoes the migration if a record is at fault. After any other error, a later call can resume it. */
+  /**
+   * Undoes the migration if a record is at fault, or if its entries fill a quota that the previous version needs. After any other
+   * error, a later call can resume it. So it can after a rewrite has met a quota, because undoing would forget its position.
+   */
   async #giveUp(view: View<V>, state: State, error: unknown): Promise<never> {
-    if (error instanceof KvError && concernsRecord(error)) {
-      // If this fails too, the migration is abandoned, and the record's error is still the one to report.
+    if (error instanceof KvError && (concernsRecord(error) || (error.reason === 'quota-exceeded' && !state.rewriting))) {
+      // If this fails too, the migration is abandoned, and the first error is still the one to report.
       await this.#undo(view, state).catch(() => undefined);
     }
     throw error as Error;
@@ -199,28 +202,6 @@ class Migration<V, K> {
     if (!(await this.#store(view, undone(state)))) return;
     const restored = await this.#table.load(this.#call);
     if (restored.state !== undefined) await this.#drop(restored, restored.state);
-  }
-
-  /**
-   * Repairs the indexes if they only lack entries. It never deletes one, because it may belong to another key function, with which
-   * the running release still reads and writes.
-   */
-  async #checkSample(view: View<V>): Promise<void> {
-    const table = this.#table;
-    const { missing: found, surplus } = await new Mismatches(table, view, this.#call).sample();
-    if (found?.isChanged === true) throw found.error;
-    if (found === undefined || surplus !== undefined) return surplus && table.session.env.warn?.(surplus.error.message);
-    const warn = (outcome: string): void =>
-      table.session.env.warn?.(`the index ${found.error.index} of ${quote(table.prefix)} lacked entries, as after an import; ${outcome}`);
-    try {
-      if ((await verify(table, this.#call)).stale > 0) return table.session.env.warn?.(found.error.message);
-      const { missing, errors } = await verify(table, { repair: true, ...this.#call });
-      warn(`migrate has found ${missing} and ${errors[0] === undefined ? 'added them' : `could not add all: ${errors[0].message}`}`);
-    } catch (error) {
-      // A process that may only read, or whose store is full, can still start.
-      if (!(error instanceof KvError && error.code === 'refused')) throw error;
-      warn(`call verify({ repair: true }), which has failed here: ${error.message}`);
-    }
   }
 
   #skips(error: KvError): boolean {

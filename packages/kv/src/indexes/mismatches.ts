@@ -6,7 +6,7 @@
 import { equalBytes, quote } from '@distrokv/base';
 import type { Call } from '../call.ts';
 import { mapKeyOf, prefixRange, type Range } from '../key-range.ts';
-import { scanRange } from '../spaces/listing.ts';
+import { nextPageSize, scanRange } from '../spaces/listing.ts';
 import { type Stored, readKeys, readLatest } from '../spaces/reads.ts';
 import { Superseded } from './backfill.ts';
 import type { DeclaredIndex } from './declared-index.ts';
@@ -14,8 +14,10 @@ import { IndexError } from './index-error.ts';
 import { type Entry, entriesOf } from './plan.ts';
 import type { Table, View } from './table.ts';
 
-/** A sample has this many keys from each end of a range. */
+/** A sample has this many keys from each end of a range, or as many as make a page if the records are large. */
 const SAMPLE_KEYS = 32;
+/** The longest range that etcd is asked to sort, in samples. */
+const SORTED_SAMPLES = 32;
 const CHUNK = { mostKeys: 1000, isLatest: true } as const;
 /** Long enough for `Date.now()` to change. */
 const TICK_MS = 2;
@@ -75,9 +77,10 @@ export class Mismatches<V, K> {
   /** Compares the records at both ends of the space and of each complete index. */
   async sample(): Promise<Sample> {
     const [table, { complete }] = [this.#table, this.#view];
-    const ends = complete.length === 0 ? [] : await this.#ends(table.range({}));
-    if (ends.length === 0) return {};
-    const entries = await Promise.all(complete.map(({ prefix }) => this.#ends(prefixRange(prefix))));
+    const size = complete.length === 0 ? 0 : await this.#sampleSize();
+    if (size === 0) return {};
+    const ranges = [table.range({}), ...complete.map(({ prefix }) => prefixRange(prefix))];
+    const [ends = [], ...entries] = await Promise.all(ranges.map((range) => this.#ends(range, size)));
     const records = new Map(ends.map((record) => [mapKeyOf(record.key), record]));
     const named = new Map(entries.flat().map(({ value }) => [mapKeyOf(table.keyOf(value)), table.keyOf(value)]));
     const unread = [...named].flatMap(([name, key]) => (records.has(name) ? [] : [key]));
@@ -122,7 +125,7 @@ export class Mismatches<V, K> {
   async checkDeterministic(rewrites: boolean): Promise<void> {
     const { session, indexes } = this.#table;
     const building = indexes.filter((index) => !this.#view.complete.includes(index));
-    const ends = building.length === 0 ? [] : await this.#ends(this.#table.range({}));
+    const ends = building.length === 0 ? [] : await this.#ends(this.#table.range({}), SAMPLE_KEYS);
     if (ends.length === 0) return;
     const records = ends.map((record) => (rewrites ? this.#rewritten(record) : record));
     const first = records.map((record) => this.#entriesOf(record, building));
@@ -158,12 +161,22 @@ export class Mismatches<V, K> {
     }
   }
 
-  async #ends(range: Range | undefined): Promise<Stored[]> {
+  /** Judges by the first record. Returns 0 if there is none. */
+  async #sampleSize(): Promise<number> {
+    const { value } = await scanRange(this.#table.session, this.#table.range({}), { limit: 1, ...this.#call }, CHUNK).next();
+    return value === undefined || value.pairs.length === 0 ? 0 : Math.min(SAMPLE_KEYS, nextPageSize(value.pairs));
+  }
+
+  /** To read a range in reverse, etcd loads and sorts all of it. So of a long range, it is asked only for the start. */
+  async #ends(range: Range | undefined, limit: number): Promise<Stored[]> {
     const found: Stored[] = [];
     for (const reverse of [false, true]) {
-      const options = { limit: SAMPLE_KEYS, reverse, signal: this.#call.signal };
-      for await (const { pairs } of scanRange(this.#table.session, range, options, CHUNK)) found.push(...pairs);
-      if (found.length < SAMPLE_KEYS) break;
+      let isLong = false;
+      for await (const { pairs, counted = 0 } of scanRange(this.#table.session, range, { limit, reverse, ...this.#call }, CHUNK)) {
+        found.push(...pairs);
+        isLong ||= counted > SORTED_SAMPLES * limit;
+      }
+      if (found.length < limit || isLong) break;
     }
     return found;
   }

@@ -67,6 +67,12 @@ export interface IndexedSpace<V, K, I, In = never> extends Space<V, K, In> {
    * @throws {@link KvError} `unreadable` if a record cannot be decoded and there is no `onUnreadable`.
    */
   migrate(options?: MigrateOptions): Promise<void>;
+  /** Makes a dry run or migrates, as a flag says. */
+  migrate<Stub = false>(
+    options: { readonly dryRun: boolean | undefined } & MigrateOptions,
+  ): Promise<Stub extends false ? DryRunResult | undefined : void>;
+  /** Repeats the usual form, because `ReturnType` and the libraries for mocks see only the last. */
+  migrate(options?: MigrateOptions): Promise<void>;
   /** Compares the complete indexes with the records, and optionally repairs them. It is safe beside writers. */
   verify(options?: VerifyOptions): Promise<VerifyResult>;
   /** Like {@link Space.transaction}, with a handle that can also read the indexes. */

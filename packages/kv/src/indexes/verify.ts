@@ -73,6 +73,8 @@ class Verification<V, K> {
       const lacking = await this.#checkRecords(chunk);
       await backfill?.run(lacking);
     }
+    if (onCommit !== undefined && (await readLatest(table.session, [table.unrepairedKey], call))[0] !== undefined)
+      await commit(table.session, [], [{ deleteRange: singleKeyRange(table.unrepairedKey) }], call);
     return this.#result;
   }
 

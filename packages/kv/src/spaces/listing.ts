@@ -186,6 +186,8 @@ export interface Chunk<R = mvccpb.KeyValue> {
   readonly revision: number;
   /** Whether the range has further keys. */
   readonly more: boolean;
+  /** The number of keys that the server has counted. etcd counts the rest of the range, and DistroKV stops at the limit. */
+  readonly counted?: number;
 }
 
 type ScanOptions = Pick<ListOptions<unknown>, 'limit' | 'reverse' | 'at' | 'signal'>;
@@ -231,9 +233,9 @@ export async function* scanRange(
       pageSize = FALLBACK_PAGE_KEYS;
       continue;
     }
-    const { kvs, more, header } = page;
+    const { kvs, more, header, count: counted } = page;
     if (revision === 0) revision = header?.revision ?? 0;
-    yield { pairs: kvs, revision, more };
+    yield { pairs: kvs, revision, more, counted };
     if (isLatest) revision = 0;
     remaining -= kvs.length;
     const last = kvs.at(-1);
@@ -249,7 +251,8 @@ export function limitOf({ limit = Infinity }: { readonly limit?: number | undefi
   return limit;
 }
 
-function nextPageSize(pairs: readonly mvccpb.KeyValue[]): number {
+/** Returns how many pairs like these make a page. */
+export function nextPageSize(pairs: readonly mvccpb.KeyValue[]): number {
   let bytes = 0;
   for (const { key, value } of pairs) bytes += key.length + value.length;
   return Math.max(1, Math.floor((TARGET_PAGE_BYTES * pairs.length) / bytes));
