@@ -48,18 +48,26 @@ function manualLookups() {
   return { lookups, bypasses, ask, takeAnswers: () => settle().then(() => answers.splice(0)) };
 }
 
-test('a name takes one thread however often it is looked up, and never waits for the lookup of another', async (t) => {
+test('a name takes one thread however often it is looked up, and the names that have timed out take one together', async (t) => {
   t.mock.timers.enable({ apis: ['setInterval'] });
   const { lookups, bypasses, ask, takeAnswers } = manualLookups();
+  const started = async (): Promise<string> => (await settle(), lookups.map(({ name }) => name).join());
   ask('a', 'a', 'b');
-  assert.equal(lookups.length, 2);
+  assert.equal(await started(), 'a,b');
   for (const lookup of lookups.splice(0)) lookup.end('EAI_AGAIN');
   assert.deepEqual(await takeAnswers(), ['a EAI_AGAIN', 'a EAI_AGAIN', 'b EAI_AGAIN']);
-  ask('a', 'b');
-  lookups[1]?.end();
-  assert.deepEqual(await takeAnswers(), ['b found']);
+  ask('a', 'b', 'healthy');
+  assert.equal(await started(), 'healthy,a');
+  // A name that has come back does not wait for the thread.
   t.mock.timers.tick(1000);
-  assert.equal(bypasses.map(({ name }) => name).join(), 'a');
+  bypasses.find(({ name }) => name === 'b')?.answer();
+  assert.deepEqual(await takeAnswers(), ['b found']);
+  for (const lookup of lookups.splice(0)) lookup.end();
+  assert.equal(await started(), 'b');
+  lookups.pop()?.end();
+  await takeAnswers();
+  ask('a', 'b');
+  assert.equal(await started(), 'a,b');
 });
 
 test('the callers of a lookup that is a second old ask again in another process, at most once a second', async (t) => {

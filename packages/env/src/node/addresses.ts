@@ -12,12 +12,16 @@ const BYPASS_INTERVAL_MS = 1000;
 
 /**
  * Keeps names that get no answer from delaying the others. libuv runs only two lookups at a time and cannot cancel one, so
- * all callers share one lookup per name. That lookup may wait behind two others, or for a reply that was lost. Once it is a
- * second old, its callers therefore also ask `bypass`, at most once a second, and take the first answer.
+ * all callers share one lookup per name, and the names whose last lookup timed out share one thread. The other is left to the
+ * application. A lookup may thus wait behind others, or for a reply that was lost. Once it is a second old, its callers
+ * therefore also ask `bypass`, at most once a second, and take the first answer.
  */
 export function sharingLookups(resolve: Resolve, bypass: typeof getent = getent): Resolve {
   /** For each running lookup, the function that adds a caller to it. */
   const running = new Map<string, (callback: Callback) => void>();
+  const timedOut = new Set<string>();
+  /** Resolves when the latest lookup of a name in `timedOut` has ended. */
+  let sharedThread: Promise<void> = Promise.resolve();
   const start = (key: string, name: string, options: LookupAllOptions): ((callback: Callback) => void) => {
     const waiting: Callback[] = [];
     const ended = new AbortController();
@@ -36,15 +40,20 @@ export function sharingLookups(resolve: Resolve, bypass: typeof getent = getent)
       bypassIfDue();
     }, BYPASS_INTERVAL_MS);
     const end: Callback = (error, addresses) => {
+      if (error?.code === 'EAI_AGAIN') timedOut.add(name);
+      else timedOut.delete(name);
       running.delete(key);
       clearInterval(timer);
       ended.abort();
       answer(error, addresses);
     };
-    promisify(resolve)(name, options).then(
-      (addresses) => end(null, addresses),
-      (error: NodeJS.ErrnoException) => end(error, []),
-    );
+    const lookUp = (): Promise<void> =>
+      promisify(resolve)(name, options).then(
+        (addresses) => end(null, addresses),
+        (error: NodeJS.ErrnoException) => end(error, []),
+      );
+    if (timedOut.has(name)) sharedThread = sharedThread.then(lookUp, lookUp);
+    else void lookUp();
     return (callback) => {
       waiting.push(callback);
       hasNewCaller = true;
