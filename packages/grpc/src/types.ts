@@ -92,7 +92,7 @@ export interface CallConnection {
   readonly peer: string;
   /** Whether the client's first bytes held no request. */
   readonly hasAwaitedHandshake: boolean;
-  /** The shortest timeout of its calls in the last minute or two of its use, or Infinity if none had one. */
+  /** The shortest timeout of its calls in the last minute or two of its use, apart from its first second, or else Infinity. */
   readonly shortestTimeoutMs: number;
   /** Sends GOAWAY. The client starts no further calls on the connection, which closes when those in flight have ended. */
   drain(): void;

@@ -35,6 +35,8 @@ import { UnaryCall } from './unary-call.ts';
 const FIRST_BYTES_TIMEOUT_MS = 10_000;
 /** A call with an unusually short timeout is forgotten after two of these periods. */
 const TIMEOUT_PERIOD_MS = 60_000;
+/** The first calls on a connection may have spent most of their timeouts waiting for it. */
+const FIRST_CALLS_MS = 1000;
 
 /** The server state that its connections share. */
 export interface ConnectionHost extends TransportHost {
@@ -160,6 +162,7 @@ export class ServerConnection implements ConnectionHandler<StreamContext>, CallH
   #shortestTimeoutMs = Infinity;
   #earlierTimeoutMs = Infinity;
   #periodStartMs: number;
+  readonly #settledMs: number;
   #owner: ConnectionOwner | undefined;
   readonly #host: ConnectionHost;
   readonly #address: AddressState;
@@ -185,6 +188,7 @@ export class ServerConnection implements ConnectionHandler<StreamContext>, CallH
     this.uploads = host.uploads;
     this.#connection = createServerConnection<StreamContext>(this, host.http2, address);
     this.#periodStartMs = this.busyMs = host.env.clock.monotonicMs();
+    this.#settledMs = this.busyMs + FIRST_CALLS_MS;
     this.#connection.tick(this.busyMs);
     this.#transport = new Transport(socket, this.#connection, host, () => this.#onSocketClosed(), address);
     host.connections.add(this);
@@ -211,7 +215,8 @@ export class ServerConnection implements ConnectionHandler<StreamContext>, CallH
     this.#hasHadCall = true;
     const request = this.#requestOf(headers);
     const { rejection, route, timeoutMs } = request;
-    if (timeoutMs !== undefined && timeoutMs < this.#shortestTimeoutMs) this.#shortestTimeoutMs = timeoutMs;
+    if (timeoutMs !== undefined && timeoutMs < this.#shortestTimeoutMs && this.#host.env.clock.monotonicMs() >= this.#settledMs)
+      this.#shortestTimeoutMs = timeoutMs;
     if (rejection !== undefined || route === undefined) this.#handleUnrouted(stream, request, headers, endStream);
     else if (route.kind === 'unary') {
       const call = new UnaryCall(this, request, stream, route);

@@ -37,7 +37,7 @@ import { etcdserverpb as pb } from '@distrokv/proto';
 import type { Principal } from '../auth/principal.ts';
 import type { TrackedCall } from '../auth/revocations.ts';
 import { serverDefaults } from '../../common/config.ts';
-import { noLeader, serverStopped } from '../../consensus/replica/errors.ts';
+import { serverStopped } from '../../consensus/replica/errors.ts';
 import { type ServiceContext, header, isReplaced } from './context.ts';
 import { SLICE_MS } from '../../common/time-slices.ts';
 import type { ServiceHandlers } from '../pipeline/chain.ts';
@@ -263,7 +263,7 @@ class WatchStream implements WatchSink {
   }
 
   leaderLost(): void {
-    if (this.#requiresLeader) this.end(noLeader());
+    if (this.#requiresLeader) this.end(this.#context.replica.outages.streamError());
   }
 
   /** Ends the stream here, so that it goes on once a member is ready. Its client notices nothing. */

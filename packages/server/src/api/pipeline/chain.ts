@@ -204,12 +204,14 @@ export class Chain {
     return waitsOutOutage(call) && valueOf(endpoint.dependsOn, request) === 'cluster' ? 'recheck' : 'none';
   }
 
-  #checkMember({ isUnary, servedBy }: Endpoint, request: unknown, call: ServerCall): void {
+  #checkMember({ isUnary, path, servedBy }: Endpoint, request: unknown, call: ServerCall): void {
     const { replica } = this.#context;
     if (replica.isLearner && valueOf(servedBy, request) === 'voters') throw notSupportedForLearner();
     if (replica.leader !== undefined || servedBy === 'always' || !requiresLeader(call)) return;
-    // etcd's Go client gives a watch up on this error, so a new stream sits out an election, as an open one does.
-    if (isUnary || replica.outages.isLeaderless) throw noLeader();
+    // etcd's Go client logs in for each new stream, so a login shares their error.
+    if (isUnary) throw path === pb.Auth.methods.authenticate.path ? replica.outages.streamError() : noLeader();
+    // A new stream sits out an election, as an open one does.
+    if (replica.outages.isLeaderless) throw replica.outages.streamError();
   }
 
   /** Returns a promise if the leader is behind with deleting an expired key that the request could observe. */

@@ -187,6 +187,61 @@ test('a write to a member that has restarted without a leader waits for one', as
   assert.equal(await members.waitFor(put), undefined);
 });
 
+test('until a member has had a leader, it ends no stream with the error on which the Go client gives up', async (t) => {
+  const fixture = await Fixture.start(t);
+  const { members } = fixture;
+  await fixture.call(fixture.channel(), pb.Auth.methods.roleAdd, { name: 'role' });
+  await fixture.cutOff(500);
+  members.machine(fixture.victim).crash('killed');
+  members.machine(fixture.victim).start();
+  await members.time.advance(15_000);
+  const channel = fixture.channel(fixture.victim, GO);
+  const calls = CALLS.filter(({ method }) => method.kind !== 'unary' || method === pb.Auth.methods.authenticate);
+  const errors = await members.waitFor(Promise.all(calls.map(({ method, request }) => errorOf(channel, method, request, HAS_LEADER))));
+  assert.deepEqual(
+    errors.filter((error) => /no leader$/.test(String(error))),
+    [],
+  );
+  assert.ok(errors.filter((error) => /use another member/.test(String(error))).length >= 4);
+  await assert.rejects(fixture.call(channel, pb.KV.methods.put, { key: KEY }, HAS_LEADER), /no leader$/);
+});
+
+/** Starts a put, and returns whether the member has asked for a new connection in response. */
+async function isDrainedByPut({ members }: Fixture, channel: Channel, timeoutMs = 10_000): Promise<boolean> {
+  await members.waitFor(channel.ready());
+  void channel.unary(pb.KV.methods.put, pb.PutRequest.create({ key: KEY }), { timeoutMs }).catch(() => undefined);
+  await members.time.advance(100);
+  return !channel.isReady;
+}
+
+test('a connection that was kept on a slow member is drained once the member is cut off', async (t) => {
+  const fixture = await Fixture.start(t);
+  const channel = fixture.channel(fixture.victim, GO);
+  await fixture.hangDisk();
+  // The second call has less of its timeout left, as if it had waited for the hold.
+  assert.deepEqual([await isDrainedByPut(fixture, channel), await isDrainedByPut(fixture, channel, 9000)], [true, false]);
+  assert.equal(await isDrainedByPut(fixture, channel), false);
+  await fixture.cutOff();
+  assert.equal(await isDrainedByPut(fixture, channel), true);
+});
+
+test('a short call stops steering only on a member that can serve it, and not if it was among the first', async (t) => {
+  for (const [failure, waitMs, isSteered] of [
+    ['cutOff', 2000, true],
+    ['hangDisk', 0, true],
+    ['hangDisk', 2000, false],
+  ] as const) {
+    const fixture = await Fixture.start(t);
+    const channel = fixture.channel(fixture.victim, GO);
+    await fixture.members.waitFor(channel.ready());
+    await fixture.members.time.advance(waitMs);
+    await fixture.call(channel, pb.KV.methods.put, { key: KEY }, { timeoutMs: 400 });
+    await fixture[failure]();
+    if (failure === 'cutOff') assert.equal(await isDrainedByPut(fixture, channel, 400), false, 'a call that has no time for a hold');
+    assert.equal(await isDrainedByPut(fixture, channel), isSteered, `${failure}, ${waitMs} ms`);
+  }
+});
+
 test("DistroKV's client with one endpoint is held once, and then keeps its connection", async (t) => {
   const fixture = await Fixture.start(t);
   const channel = fixture.channel();

@@ -53,6 +53,8 @@ interface ConnectionState {
   /** The connections that it may replace, until its first call. */
   predecessors: readonly Drain[];
   keptUntilMs: number;
+  /** Whether it was kept because the member could serve. That reason ends when the member no longer can. */
+  isKeptToServe?: boolean;
   readonly wasHeld: boolean;
 }
 
@@ -121,13 +123,15 @@ export class Redirector {
     state.predecessors = [];
     // A call that has waited for the connection has less of its timeout left than the one before the hold had.
     const isFresh = sendsRemainingTimeout(call) && predecessors.some((drain) => Math.abs(drain.timeoutMs - timeoutMs) < REACTION_MS / 2);
-    if (predecessors.length > 0 && !isFresh && (fitness.canServe || !needsCluster)) state.keptUntilMs = nowMs + KEEP_MS;
+    if (predecessors.length > 0 && !isFresh && (fitness.canServe || !needsCluster)) {
+      state.keptUntilMs = nowMs + KEEP_MS;
+      state.isKeptToServe = fitness.canServe;
+    }
     if (!needsCluster || this.#isKept(connection) || leadership.isQuorumDown) return;
 
-    const shortestTimeoutMs = Math.min(
-      connection.shortestTimeoutMs,
-      ...(isFresh ? predecessors.map((each) => each.shortestTimeoutMs) : []),
-    );
+    // On a member that cannot serve, a shorter call would fail with or without a hold.
+    const recent = fitness.canServe ? [connection, ...(isFresh ? predecessors : [])] : [];
+    const shortestTimeoutMs = Math.min(timeoutMs, ...recent.map((each) => each.shortestTimeoutMs));
     const maxHoldMs = shortestTimeoutMs === Infinity ? BLIND_HOLD_MS : MAX_HOLD_MS;
     const isDrained = this.#drain(connection, maxHoldMs, shortestTimeoutMs, timeoutMs);
     if (!isDrained || fitness.canServe || state.wasHeld || !isOwnClient(call)) return;
@@ -171,7 +175,9 @@ export class Redirector {
   }
 
   #isKept(connection: CallConnection): boolean {
-    return this.#context.env.clock.monotonicMs() < (this.#states.get(connection)?.keptUntilMs ?? -Infinity);
+    const { env, replica } = this.#context;
+    const { keptUntilMs = -Infinity, isKeptToServe = false } = this.#states.get(connection) ?? {};
+    return env.clock.monotonicMs() < keptUntilMs && (replica.fitness.canServe || !isKeptToServe);
   }
 
   #track(call: ServerCall, mayEnd: boolean, end: () => void): Disposable {

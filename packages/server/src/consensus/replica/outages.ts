@@ -1,5 +1,7 @@
 // Decides when a member gives up on the requests that wait for the cluster.
 import type { LogIndex } from '@distrokv/base';
+import type { GrpcError } from '@distrokv/grpc';
+import { noLeader, steppedAside } from './errors.ts';
 import { LEADERLESS_ELECTIONS, STRANDED_ELECTIONS } from './limits.ts';
 
 export class Outages {
@@ -7,6 +9,7 @@ export class Outages {
   isStranded = false;
   /** Whether there had been no leader for `LEADERLESS_ELECTIONS` at the last tick. */
   isLeaderless = false;
+  #hasHadLeader = false;
   readonly #electionMs: number;
   #leaderSeenMs = 0;
   #stuckSinceMs = Infinity;
@@ -28,9 +31,18 @@ export class Outages {
     this.#strandedListeners.push(listener);
   }
 
+  /**
+   * Returns the error for a stream that requires a leader. etcd's Go client gives a stream up for good on `noLeader`. etcd accepts
+   * no client before its first leader, so until then this is an error on which the client tries again.
+   */
+  streamError(): GrpcError {
+    return this.#hasHadLeader ? noLeader() : steppedAside('has had no leader since it started', false);
+  }
+
   /** A member is stuck while it is left behind by a majority that is up, and its applied index stands still. */
   tick(sinceStartMs: number, hasLeader: boolean, isLeftBehind: boolean, applied: LogIndex): void {
     if (hasLeader) this.#leaderSeenMs = sinceStartMs;
+    this.#hasHadLeader ||= hasLeader;
     if (!isLeftBehind || applied !== this.#applied) this.#stuckSinceMs = Infinity;
     if (isLeftBehind) this.#stuckSinceMs = Math.min(this.#stuckSinceMs, sinceStartMs);
     this.#applied = applied;
