@@ -65,12 +65,30 @@ test('an operator installs, backs up, restores and secures a cluster as the manu
     await eventually(() => asMember('Check a backup'), /has the same hash/);
     await eventually(() => asMember('Save a snapshot'), /Snapshot saved/);
   }
+  const written = await machines.run(
+    1,
+    user,
+    'for value in good bad; do distrokv --endpoints 10.0.0.1:2379 put app/config $value -w json; done',
+  );
+  const revision = Number([...written.matchAll(/"revision":(\d+)/g)].at(-1)?.[1]);
+  const at = new Date().toISOString();
+  await eventually(() => machines.run(1, user, `${variables}distrokv restore /backups --dry-run --at ${at}`), /would/);
   await Promise.all(members.map((member) => member.kill()));
   const [newDirectory] = blocks('backup-and-restore', 'Restore a cluster', 'sh root');
   for (const heading of ['Restore a cluster', ...(isSoak ? ['Restore a snapshot'] : [])]) {
     await asRoot(1, newDirectory);
     await asMember(heading);
     await asRoot(1, 'test -d /var/lib/distrokv-new/db; rm -r /var/lib/distrokv-new');
+  }
+  const pointFlags = [...read('docs/operations/backup-and-restore.md').matchAll(/^\| `(--[a-z-]+) (TIME|N|KEY)`/gm)];
+  assert.ok(pointFlags.length >= 4);
+  const values: Readonly<Record<string, unknown>> = { TIME: at, N: revision, KEY: 'app/config' };
+  const flagSets = pointFlags.map(([, flag, kind = '']) => `${flag} ${String(values[kind])}`);
+  for (const flags of [...flagSets, '--allow-incomplete --bump-revision 1000000000 --mark-compacted']) {
+    await asRoot(1, newDirectory);
+    const restore = `${blocks('backup-and-restore', 'Restore a cluster')[0]?.trimEnd()} ${flags}`;
+    assert.match(await machines.run(1, user, `${variables}${restore} --dry-run\n${restore}`), /^would restore .*^restored revision/ms);
+    await asRoot(1, 'rm -r /var/lib/distrokv-new');
   }
 
   const [certificates, server, status = ''] = blocks('security', 'TLS');

@@ -315,6 +315,13 @@ esc/f
     assert.deepEqual(await Promise.all([leader.code, next.code, listener.code]), [0, 0, 0]);
   });
 
+  test('defrag names an endpoint that it cannot reach once', async () => {
+    const stopped = await startRealServer();
+    await stopped.close();
+    const { code, err } = await run(['--endpoints', stopped.endpoint, '--dial-timeout', '100ms', 'defrag']);
+    assert.deepEqual([code, err.split(stopped.endpoint.replace(/^.*:/, ':')).length - 1], [1, 1], err);
+  });
+
   test('alarm, defrag, endpoint hashkv', async () => {
     assert.equal(await ok('alarm', 'list'), '');
     assert.equal(await ok('alarm', 'disarm'), '');

@@ -34,7 +34,7 @@ export function warnOfRevision(
   // Whole billions keep the advice the same while the target still grows.
   const bump = (Math.round((highest.revision - revision) / REVISION_BUMP) + 1) * REVISION_BUMP;
   logger?.warn(
-    `timeline ${highest.timeline} reached revision ${highest.revision}, but the restored cluster continues at revision ${next}${isLowerBound ? ' or later' : ''}: ` +
+    `timeline ${highest.timeline} reached revision ${highest.revision}, but the restored cluster ${isLowerBound ? 'may continue below it' : `continues at revision ${next}`}: ` +
       `if its clients will use this cluster, restore with the same flags on every member: --bump-revision ${bump} --mark-compacted`,
   );
 }

@@ -3,9 +3,9 @@ import { type Client, ClientError, etcdserverpb as pb } from '@distrokv/client';
 import { CommandError } from '../errors.ts';
 import type { Host } from '../host.ts';
 import type { OutputRecord } from '../output/record.ts';
-import { formatError } from '../client/error-advice.ts';
 import { type Globals, withClient } from '../client/globals.ts';
 import { diagnostic, orLocally } from './diagnostic.ts';
+import { endpointError } from './endpoints.ts';
 import { integerFlag, decimalArgument } from '../kv/kv.ts';
 
 export async function runCompaction(host: Host, globals: Globals, revision: string | undefined, flags: { physical?: true }): Promise<void> {
@@ -103,8 +103,7 @@ async function forEachEndpoint(globals: Globals, action: (client: Client, endpoi
       try {
         await action(client, endpoint);
       } catch (error) {
-        if (!(error instanceof ClientError)) throw error;
-        failed.push(`${endpoint}: ${formatError(error)}`);
+        failed.push(`${endpoint}: ${endpointError(error, endpoint).message}`);
       }
     }
   });

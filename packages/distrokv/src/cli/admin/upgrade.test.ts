@@ -32,6 +32,12 @@ test('an unreachable, lagging or failing member blocks the upgrade', () => {
   assert.deepEqual(problems, ['n2 does not answer', 'no space', 'n3 is 4900 entries behind']);
 });
 
+test("a member that does not answer because it is catching up gets the leader's explanation", () => {
+  const warnings = ['member n3 has a slow disk', 'member n2 is catching up, and may accept no connection until it has: wait'];
+  const { problems } = upgradeOrder([member(1n, { warnings }), member(2n, undefined), member(3n, {})]);
+  assert.deepEqual(problems, ['n2 does not answer', warnings[1]]);
+});
+
 test('a broken link blocks the upgrade only if the members that remain would need it for a majority', () => {
   const three = [member(1n, {}), member(2n, { unreachablePeers: ['n3'] }), member(3n, {})];
   const link = 'member n2 cannot reach n3: check that both ends are running, and the network between their peer ports';

@@ -63,9 +63,12 @@ export interface UpgradeOrder {
 export function upgradeOrder(members: readonly MemberState[], isRollback = false): UpgradeOrder {
   const statuses = members.flatMap(({ status }) => status ?? []);
   const applied = Math.max(0, ...statuses.map(({ raftAppliedIndex }) => raftAppliedIndex));
+  const reports = statuses.flatMap(({ warnings }) => warnings);
   const problems = members.flatMap(({ name, status, unstartedPeerUrls }) => {
     if (unstartedPeerUrls !== undefined) return [`${name} was added at ${unstartedPeerUrls}, and has not started yet`];
-    if (status === undefined) return [`${name} does not answer`];
+    // A member that is catching up accepts no connection, and a restart would make it start over. Only the leader can tell.
+    if (status === undefined)
+      return [`${name} does not answer`, ...reports.filter((each) => each.startsWith(`member ${name} is catching up`))];
     const lag = applied - status.raftAppliedIndex;
     return [...status.errors, ...(lag > MAX_LAG_ENTRIES ? [`${name} is ${lag} entries behind`] : [])];
   });

@@ -66,6 +66,8 @@ describe('the restore and backup commands', () => {
     const advice = /^Warning: .* (--bump-revision \d+ --mark-compacted)$/m.exec((await dryRun()).err)?.[1] ?? assert.fail('no warning');
     assert.equal(advice, '--bump-revision 1000000000 --mark-compacted');
     assert.equal((await dryRun(...advice.split(' '))).err, '');
+    // Only a replay would find the revision at a position or a time, so the warning names none.
+    assert.match((await run('restore', join(root, 'backup'), '--dry-run', '--position', '6')).err, /cluster may continue below it: /);
   });
 
   slowTest('put keeps a lease that still exists, and reports keys whose leases have expired', async () => {

@@ -12,7 +12,8 @@ import {
   restoreBackup,
   baseBackupSize,
 } from '@distrokv/server';
-import { dirname } from 'node:path';
+import { access, constants } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { textToBytes } from '../byte-text.ts';
 import { CommandError, usage } from '../errors.ts';
 import type { Host } from '../host.ts';
@@ -87,8 +88,8 @@ async function runStandby(host: Host, source: Source, target: NewMember, flags: 
 }
 
 /**
- * Finds the log position just before the last change to `key`. The search replays the backup next to the data
- * directory, because that disk must have space for the store anyway.
+ * Finds the log position just before the last change to `key`. The search replays the backup where the restore must be able
+ * to write a whole store anyway: in the data directory, or beside it if that is still to be created.
  */
 async function beforeChange(
   host: Host,
@@ -96,8 +97,12 @@ async function beforeChange(
   upTo: RestorePoint,
   { key, dataDirectory }: { readonly key: string; readonly dataDirectory: string },
 ): Promise<RestorePoint> {
-  await source.env.fs.makeDirectory(dirname(dataDirectory));
-  const search = { watched: textToBytes(key), prefix: `${dataDirectory}.search-` };
+  const isUsable = await access(dataDirectory, constants.W_OK).then(
+    () => true,
+    () => false,
+  );
+  if (!isUsable) await source.env.fs.makeDirectory(dirname(dataDirectory));
+  const search = { watched: textToBytes(key), prefix: isUsable ? join(dataDirectory, 'search-') : `${dataDirectory}.search-` };
   const found = findLastChange(source.archive, upTo, (plan) =>
     withRebuiltStore(host, source, { plan, ...search }, (point) => Promise.resolve(point)),
   );

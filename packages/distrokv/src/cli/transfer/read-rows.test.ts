@@ -92,3 +92,17 @@ test('import keeps a row of totals in a CSV file, and warns of it', async () => 
   await read('{"key":"Total","value":"1"}', 'utf-8', warnings);
   assert.deepEqual(warnings, [`3: "Total" is taken as a key: if this is a spreadsheet's row of totals, remove it`]);
 });
+
+test('a dump of etcd or Consul is refused while its data is in base64, and read once it is decoded', async () => {
+  const etcd = (key: string, value: string): object => ({ key, create_revision: 2, mod_revision: 2, version: 1, value });
+  const consul = (key: string, value: string): object => ({ key, flags: 0, value });
+  await assert.rejects(read(JSON.stringify([etcd('L2FwcC9h', 'b25l')])), /dump of etcd, .*key_base64: \.key/);
+  await assert.rejects(read(JSON.stringify([consul('app/', ''), consul('app/db', '/w==')])), /dump of Consul, .*\{key, value_base64/);
+  const readable = [
+    [etcd('/app/db1', 'main')],
+    [etcd('L2FwcC9h', 'b25l'), etcd('/app/name', 'Ada')],
+    [consul('app/debug', 'true'), consul('app/port', '8080'), consul('app/', '')],
+    [{ key: 'token', value: 'bWFpbg==' }],
+  ];
+  for (const rows of readable) assert.equal((await read(JSON.stringify(rows))).length, rows.length);
+});

@@ -1,5 +1,6 @@
 // Reads the rows of an import file. The format is detected from the contents, because names are unreliable and standard
 // input has none.
+import { ForeignDump } from './foreign-dump.ts';
 import { readCsv } from './read-csv.ts';
 import { readJson } from './read-json.ts';
 import { FIELDS, LineError, type RawRow, type Row, parseRow } from './row.ts';
@@ -25,9 +26,11 @@ export async function* readRows(
   }
   const isJson = /^\s*(\{|\[\s*[[{\]"\d]|\[?\s*$)/.test(start);
   const ignored = new Set<string>();
+  const dump = new ForeignDump();
   let [hasRounded, hasTotal] = [false, false];
   for await (const raw of isJson ? readJson(whole()) : readCsv(start, text)) {
     const row = parseRow(raw);
+    dump.add(raw);
     for (const name of unknownFields(raw)) {
       if (!ignored.has(name)) warn(raw.line, `ignoring the field ${JSON.stringify(name)}`);
       ignored.add(name);
@@ -42,6 +45,7 @@ export async function* readRows(
     }
     yield { ...row, line: raw.line };
   }
+  dump.check();
 }
 
 /** Throws LineError for a field that seems to be an expiry, because ignoring it would keep the key forever. */
