@@ -110,12 +110,13 @@ function slotsOf(
   return slots.map((each, i) => each ?? (slots[i + 1] === undefined ? undefined : slots[i - 1]));
 }
 
-function leaderTerms(state: ClusterState, timeWindow: TimeWindow): LeaderTerm[] {
-  const { leaders } = state;
+export function leaderTerms(state: Pick<ClusterState, 'leaders' | 'status'>, timeWindow: TimeWindow): LeaderTerm[] {
+  const { leaders, status } = state;
   return leaders.flatMap(({ id, term, atMs }, i) => {
     const next = leaders[i + 1];
-    const to = next === undefined ? 1 : positionOf(next.atMs - next.pauseMs, timeWindow);
-    return to <= 0 ? [] : [{ name: nameOf(state, id), term, from: Math.max(0, positionOf(atMs, timeWindow)), to }];
+    const lostMs = next ? next.atMs - next.pauseMs : status.leaderlessMs === undefined ? Infinity : status.atMs - status.leaderlessMs;
+    const to = Math.min(1, positionOf(lostMs, timeWindow));
+    return to <= 0 ? [] : [{ name: nameOf(state, id), term, from: Math.min(to, Math.max(0, positionOf(atMs, timeWindow))), to }];
   });
 }
 
@@ -129,13 +130,16 @@ function leaderlessPeriods(leaders: readonly LeaderChange[], timeWindow: TimeWin
 }
 
 /** Falls back to the ID for a member that has been removed. */
-function nameOf({ status }: ClusterState, id: string): string {
+function nameOf({ status }: Pick<ClusterState, 'status'>, id: string): string {
   return status.members.find((member) => member.id === id)?.name ?? id;
 }
 
 function describeLeader(state: ClusterState): string {
   const last = state.leaders.at(-1);
-  return last === undefined ? 'no leader yet' : `${nameOf(state, last.id)} has been the leader since ${formatClockTime(last.atMs)}`;
+  if (last === undefined) return 'no leader yet';
+  return state.status.leaderlessMs !== undefined
+    ? 'no leader now'
+    : `${nameOf(state, last.id)} has been the leader since ${formatClockTime(last.atMs)}`;
 }
 
 function formatClockTime(atMs: number, withSeconds = false): string {
