@@ -116,7 +116,13 @@ async function startClients(cells, job, cleanup) {
 }
 
 /** Repeats a call to a member that does not fail, which may have to wait for a new leader. */
-const persist = (what, call) => waitFor(what, () => call({ timeoutMs: 1000 }).catch(() => false), { timeoutMs: 60_000, intervalMs: 100 });
+async function persist(what, call) {
+  let cause;
+  const attempt = () => call({ timeoutMs: 1000 }).catch((error) => void (cause = error));
+  return waitFor(what, attempt, { timeoutMs: 60_000, intervalMs: 100 }).catch(({ message }) => {
+    throw new Error(`${message}; the last attempt failed with: ${cause?.message}`, { cause });
+  });
+}
 
 /** Writes the same events in every trial, however long the cluster is without a leader. */
 const writeEvents = (channel) =>

@@ -53,7 +53,9 @@ export function assemble(resources: Resources, recovered: Recovered, flush: () =
   const seekCompaction = new SeekCompactionTrigger(() => compactor.wake(), flush);
   const rows = new RowCache(cache, memtables);
   memtables.onFreeze(() => rows.clear());
-  const reader = new Reader(memtables, rows, tree, health, seekCompaction, new DiskReadPolicy(clock, timers, () => fs.diskReads()));
+  const onSlowDisk = (): void => settings.logger.info('reads from disk are slow, so large operations now prefetch what they read', {});
+  const policy = new DiskReadPolicy(clock, timers, () => fs.diskReads(), onSlowDisk);
+  const reader = new Reader(memtables, rows, tree, health, seekCompaction, policy);
   const reads = (): number => reader.reads;
   keyspaces.attach(reader);
   const flushUnlessDiskFull = (): void => (space.isFull ? undefined : flush());

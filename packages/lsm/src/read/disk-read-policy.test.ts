@@ -8,7 +8,7 @@ import { DiskReadPolicy } from './disk-read-policy.ts';
 /**
  * Creates a policy with a fake clock. The test sets the duration of each read and ends event-loop iterations by hand.
  */
-function setUp(diskReads: () => number | undefined = () => undefined) {
+function setUp(diskReads: () => number | undefined = () => undefined, onFirstSlowDisk?: () => void) {
   let nowMs = 0;
   let deferred: (() => void)[] = [];
   const { timers } = createNodeEnv();
@@ -16,6 +16,7 @@ function setUp(diskReads: () => number | undefined = () => undefined) {
     { monotonicMs: () => nowMs, wallMs: () => 0 },
     { ...timers, defer: (callback) => void deferred.push(callback) },
     diskReads,
+    onFirstSlowDisk,
   );
   return {
     /** Returns whether the read ran synchronously. */
@@ -64,6 +65,18 @@ test('the disk counts as slow after reads of a millisecond, but not after the si
   assert.equal(isDiskSlow(), true);
   wait(10_000);
   assert.equal(isDiskSlow(), false);
+});
+
+test('a slow disk is reported once', (t) => {
+  const report = t.mock.fn();
+  const { read, wait, endIteration } = setUp(undefined, report);
+  const counts = Array.from({ length: 6 }, () => {
+    read(60);
+    wait(60_000);
+    endIteration();
+    return report.mock.callCount();
+  });
+  assert.deepEqual(counts, [0, 0, 0, 1, 1, 1]);
 });
 
 test('a slow disk is noticed although most reads come from the page cache and are not fast', () => {

@@ -57,6 +57,7 @@ export class DiskReadPolicy {
   readonly #clock: Clock;
   readonly #timers: Timers;
   readonly #diskReads: () => number | undefined;
+  #onFirstSlowDisk: (() => void) | undefined;
   /** The last value that `#diskReads` returned. */
   #lastDiskReads = 0;
   /** The number of reads that must still go to the thread pool. */
@@ -69,7 +70,7 @@ export class DiskReadPolicy {
   /** The same for the reads that the OS has counted, so that a slow read from the page cache does not reset it. */
   #longDiskReads = 0;
   #startMs = 0;
-  /** Whether the current read began with `beginBlocking`. */
+  /** Whether the current read cannot wait, and so takes nothing from the budget of the iteration. */
   #isBlocking = false;
   /** The time spent in synchronous reads during this iteration, or undefined before the first one. */
   #blockedMs: number | undefined;
@@ -78,7 +79,8 @@ export class DiskReadPolicy {
   /**
    * `diskReads` returns the OS's count of disk reads, or undefined if it is unavailable; see `FileSystem.diskReads`.
    */
-  constructor(clock: Clock, timers: Timers, diskReads: () => number | undefined) {
+  constructor(clock: Clock, timers: Timers, diskReads: () => number | undefined, onFirstSlowDisk?: () => void) {
+    this.#onFirstSlowDisk = onFirstSlowDisk;
     this.#clock = clock;
     this.#timers = timers;
     this.#diskReads = diskReads;
@@ -134,8 +136,10 @@ export class DiskReadPolicy {
     else if (++this.#unexplainedSlowReads < MAX_UNEXPLAINED_SLOW_READS) return;
     this.#backgroundReadsLeft = Math.min(MAX_BACKGROUND_READS, Math.ceil(elapsedMs * BACKGROUND_READS_PER_SLOW_MS));
     this.#backgroundUntilMs = this.#startMs + EXPIRY_FACTOR * elapsedMs;
-    if (Math.max(this.#longReads, wasCounted ? this.#longDiskReads : 0) >= SLOW_DISK_READS)
-      this.#slowUntilMs = Math.max(this.#backgroundUntilMs, this.#startMs + SLOW_DISK_MS);
+    if (Math.max(this.#longReads, wasCounted ? this.#longDiskReads : 0) < SLOW_DISK_READS) return;
+    this.#slowUntilMs = Math.max(this.#backgroundUntilMs, this.#startMs + SLOW_DISK_MS);
+    this.#onFirstSlowDisk?.();
+    this.#onFirstSlowDisk = undefined;
   }
 
   /** Whether a recent read was slow. Otherwise this call does not even read the clock. */
