@@ -13,16 +13,16 @@ import type { DeclaredIndex } from './declared-index.ts';
 import { migrate } from './migrate.ts';
 import { find, list } from './reads.ts';
 import { Table, rejectIncrement } from './table.ts';
-import type { Index, IndexDefinition, IndexedOptions, IndexedSpace, MigrateOptions } from './types.ts';
+import type { Index, IndexDefinition, IndexKey, IndexedOptions, IndexedSpace, MigrateOptions } from './types.ts';
 import { update } from './update.ts';
 import { verify } from './verify.ts';
 import { clear, remove, set, setMany, touch } from './writes.ts';
 
 /** In a constant without a type, the compiler takes a composite key for an array of any length. */
 type Definition<V> =
-  | IndexDefinition<V>
+  | Exclude<IndexDefinition<V>, { readonly keys?: never }>
   | {
-      readonly key: (value: V) => readonly (TuplePart | Date)[] | null | undefined;
+      readonly key: (value: V) => IndexKey | readonly (TuplePart | Date)[] | null | undefined;
       readonly keys?: never;
       readonly unique?: boolean | undefined;
     };
