@@ -1,12 +1,9 @@
-// The task of the track, and its four stages. All stages check the same file.
+// The task of the track, and its four stages.
 import type { WriteLab } from '../labs/lab.ts';
+import type { Track } from '../labs/track.ts';
 import type { StageName } from './properties.ts';
 
-export const CHAPTER = 'docs/course/14-your-raft.md';
-export const INTERFACE = 'labs/src/design/interface.ts';
-
-/** It has no functions to remove, so the reader gets the file as it is. */
-export const TRACK: WriteLab = {
+const LAB: WriteLab = {
   kind: 'write',
   name: 'raft',
   title: 'Design your own Raft',
@@ -29,14 +26,14 @@ The state, the messages and the timers are yours. These rules apply in every sta
 };
 
 const stage = (name: StageName, task: string): WriteLab => ({
-  ...TRACK,
-  name: `${TRACK.name}-${name}`,
+  ...LAB,
+  name: `${LAB.name}-${name}`,
   title: name,
   task,
   properties: async () => (await import('./properties.ts')).propertiesOf(name, (await import('./raft.ts')).createMember),
 });
 
-export const STAGES: readonly WriteLab[] = [
+const STAGES: readonly WriteLab[] = [
   stage(
     'elections',
     `Write tick, receive and status (sections 5.1 and 5.2). A term has at most one leader. Connected
@@ -58,3 +55,11 @@ any moment, and nothing that any of them has applied may be lost.`,
 the saved state, and send the snapshot, in one piece if you like, to a member that needs it.`,
   ),
 ];
+
+export const RAFT_TRACK: Track = {
+  lab: LAB,
+  stages: STAGES,
+  chapter: 'docs/course/14-your-raft.md',
+  interfaceFile: 'labs/src/design/interface.ts',
+  realFile: 'packages/raft/src/raft.ts',
+};

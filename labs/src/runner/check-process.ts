@@ -8,8 +8,8 @@ import { json } from 'node:stream/consumers';
 import { format, inspect } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { Broken, NOT_WRITTEN, type Property, Story, casesOf } from '../checks/property.ts';
-import { STAGES } from '../design/stages.ts';
 import { LABS, STORE } from '../labs/catalog.ts';
+import { TRACKS } from '../labs/tracks.ts';
 import * as hooks from './module-hooks.ts';
 import { type CheckEvent, EVENTS_FD, type Failure, type Request } from './protocol.ts';
 import type { WatchdogData } from './watchdog.ts';
@@ -67,7 +67,7 @@ for (const method of ['log', 'info', 'warn', 'error', 'debug'] as const)
 const workerData: WatchdogData = { casesStarted, caseLimitMs: request.caseLimitMs };
 new Worker(new URL('./watchdog.js', import.meta.url), { workerData }).unref();
 
-const subject = [...LABS, STORE, ...STAGES].find(({ name }) => name === request.lab);
+const subject = [...LABS, STORE, ...TRACKS.flatMap(({ stages }) => stages)].find(({ name }) => name === request.lab);
 const all = ((await subject?.properties()) ?? []).filter(({ claim }) => claim === (request.claim ?? claim));
 const properties = all.filter(
   (each) => (request.seed === undefined || 'seeds' in each) && (each.isCluster ? !request.skipsClusters : !request.isClusterOnly),

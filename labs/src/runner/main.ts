@@ -1,15 +1,16 @@
 // The entry point of `npm run lab`.
 import { parseArgs } from 'node:util';
 import { messageOf } from '@distrokv/base';
-import { type DesignCommand, INVITATION, isDesign, runDesign } from '../design/command.ts';
 import { LABS, STORE } from '../labs/catalog.ts';
 import type { Lab } from '../labs/lab.ts';
+import { trackOf } from '../labs/tracks.ts';
 import { type Verdict, checkLab, hasPassed } from './check.ts';
 import { UsageError } from './errors.ts';
 import { solutionOf } from './handout.ts';
 import { openRecording, recordingFileOf } from './recording.ts';
 import { commandFor, describeFailure, failuresOf, listOfLabs, nextStep, tableOf, taskOf, unwrittenFunction } from './report.ts';
 import { type StoreCommand, runStore } from './store-command.ts';
+import { INVITATION, type TrackCommand, runTrack } from './track-command.ts';
 import { Workspace } from './workspace.ts';
 
 const HELP = `The labs of the course in docs/course/. You edit copies of the real source in lab-work/.
@@ -58,7 +59,7 @@ interface Command {
 
 const print = (text: string): void => void process.stdout.write(`${text}\n`);
 
-function parse(): Command | StoreCommand | DesignCommand | 'help' | 'list' {
+function parse(): Command | StoreCommand | TrackCommand | 'help' | 'list' {
   let parsed;
   try {
     parsed = parseArgs({ options: OPTIONS, allowPositionals: true });
@@ -82,7 +83,8 @@ function parse(): Command | StoreCommand | DesignCommand | 'help' | 'list' {
   const settings = { seed: seed === undefined ? undefined : Number(seed), port };
   if (name !== STORE.name) {
     if (basePort !== undefined) throw new UsageError(`--base-port is only for ${commandFor(STORE)}`);
-    if (isDesign(name)) return { design: name, action: action ?? 'check', seed: settings.seed };
+    const track = trackOf(name);
+    if (track !== undefined) return { track, name, action: action ?? 'check', seed: settings.seed };
     return { lab: labNamed(name), action: action ?? 'check', ...settings };
   }
   if (action !== undefined && action !== 'playground')
@@ -174,7 +176,7 @@ try {
   const command = parse();
   if (command === 'help') print(HELP);
   else if (command === 'list') print(process.stdout.isTTY ? `${listOfLabs(true)}\n${INVITATION}` : listOfLabs(false));
-  else if ('design' in command) process.exitCode = await runDesign(command);
+  else if ('track' in command) process.exitCode = await runTrack(command);
   else process.exitCode = await ('lab' in command ? run(command) : runStore(command));
 } catch (error) {
   const isFileError = error instanceof Error && 'syscall' in error;
