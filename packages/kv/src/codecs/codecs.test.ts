@@ -142,6 +142,38 @@ test('an instance with private state is not stored, and no field that it may hol
   }
 });
 
+test('a field that an instance keeps out of sight is not stripped', () => {
+  type Fields = { name: string; token?: string };
+  const [tokens, TOKEN] = [new WeakMap<object, unknown>(), Symbol('token')];
+  // This is what compilers make of a private field.
+  const setPrivate = (instance: object, value: unknown): unknown => tokens.set(instance, value);
+  class Named {
+    readonly name: string;
+    constructor({ name }: Fields) {
+      this.name = name;
+    }
+  }
+  class Compiled extends Named {
+    constructor(fields: Fields) {
+      super(fields);
+      setPrivate(this, fields.token);
+    }
+  }
+  const makers: Record<string, (fields: Fields) => object> = {
+    'a WeakMap': (fields) => new Compiled(fields),
+    'a symbol': (fields) => Object.assign(new Named(fields), { [TOKEN]: fields.token }),
+    'a closure': (fields) => Object.assign(new Named(fields), { token: () => fields.token }),
+    'a property that is not enumerable': (fields) => Object.defineProperty(new Named(fields), 'token', { value: fields.token }),
+    'the message of an error': ({ name, token }) => Object.assign(new Error(token), { name }),
+  };
+  for (const [name, make] of Object.entries(makers)) {
+    const codec = (json as (schema: unknown) => Codec<unknown>)({
+      '~standard': { version: 1, vendor: 'test', validate: (fields: Fields) => ({ value: make(fields) }) },
+    });
+    assert.deepEqual(json().decode(codec.encode({ name: 'Ada', token: 'T' })), { name: 'Ada', token: 'T' }, name);
+  }
+});
+
 test('a generated default is stored once, whatever else the output has', () => {
   class Model {
     constructor(fields: object) {

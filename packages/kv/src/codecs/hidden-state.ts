@@ -11,7 +11,24 @@ export function describeIfOpaque(value: object): string | undefined {
 
 /** Only the source of a class shows that it has private fields. */
 export function hasPrivateFields(value: object): boolean {
+  return sourceOf(value).includes('this.#');
+}
+
+/**
+ * Returns whether an instance may have state that its properties do not show: in private fields, closures or a WeakMap. A compiler
+ * turns private fields into the last, so it is suspect to pass `this` on with a value, unless a `toJSON` speaks for the instance.
+ */
+export function mayHideState(value: object, hasToJson: boolean): boolean {
+  const properties = Object.entries<{ get?: unknown; value?: unknown }>(Object.getOwnPropertyDescriptors(value));
+  const hasClosure = properties.some(([name, each]) => name !== 'constructor' && typeof (each.get ?? each.value) === 'function');
+  if (properties.length === 0 || hasClosure || hasPrivateFields(value)) return true;
+  return !hasToJson && /(?<!Object\.\w+)\(this,/.test(sourceOf(value));
+}
+
+/** Returns the source of an instance's class and of its ancestors. */
+function sourceOf(value: object): string {
+  let source = '';
   for (let type: unknown = value.constructor; typeof type === 'function'; type = Object.getPrototypeOf(type))
-    if (Function.prototype.toString.call(type).includes('this.#')) return true;
-  return false;
+    source += Function.prototype.toString.call(type);
+  return source;
 }
