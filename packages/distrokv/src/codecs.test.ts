@@ -16,6 +16,7 @@ import {
   text,
   tuple,
 } from '@distrokv/kv';
+import fc from 'fast-check';
 import { z } from 'zod';
 import { setUp } from './test-support/store-fixture.ts';
 import { slowTest } from './test-support/tier.ts';
@@ -303,6 +304,8 @@ test('a count that is out of bounds can move back, but no further out', async (t
     [z.number().min(0).max(100), 120, -1],
     [z.number().min(1).max(100), 120, -5],
     [z.number().min(10), 5, 1],
+    [z.number().min(10).max(100), 150, -1],
+    [z.number().min(10).max(100), 3, 1],
   ] as const;
   for (const [name, increment] of BOUNDED_INCREMENTS)
     for (const [schema, count, back] of rows) {
@@ -325,7 +328,10 @@ test('a decrement under a lower bound is not starved by increments, and still st
   let meanwhile: (() => Promise<unknown>) | undefined;
   let commits = 0;
   const { kv, connect } = await setUp(t, async (path, send) => {
-    if (path.endsWith('Keys/Write')) await (commits++, meanwhile?.());
+    if (path.endsWith('Keys/Write')) {
+      commits++;
+      await meanwhile?.();
+    }
     return send();
   });
   const [space, other] = [kv.space('c/', json(z.number().min(0))), connect()];
@@ -337,10 +343,59 @@ test('a decrement under a lower bound is not starved by increments, and still st
     // Each count differs from 5000 in another way, and only some can still spare 250.
     for (const count of [5, 50, 249, 250, 499, 500, 501, 5009, 60, -5000, undefined]) {
       await other.set('c/n', '5000');
-      meanwhile = () => ((meanwhile = undefined), count === undefined ? other.delete('c/n') : other.set('c/n', `${count}`));
+      meanwhile = () => {
+        meanwhile = undefined;
+        return count === undefined ? other.delete('c/n') : other.set('c/n', `${count}`);
+      };
       await increment(space, -250).catch((error: unknown) => assert.ok(error instanceof TypeError));
       const left = count === undefined ? undefined : `${count >= 250 ? count - 250 : count}`;
       assert.equal(await kv.get('c/n'), left, `${name}, ${count}`);
     }
   }
+});
+
+test('whatever another process makes of a counter meanwhile, an increment keeps the bounds, and conflicts only near them', async (t) => {
+  let meanwhile: (() => Promise<unknown>) | undefined;
+  let commits = 0;
+  const { kv, connect } = await setUp(t, async (path, send) => {
+    if (path.endsWith('Keys/Write')) {
+      commits++;
+      await meanwhile?.();
+      meanwhile = undefined;
+    }
+    return send();
+  });
+  const other = connect();
+  const run = async (space: Space<number>, count: number, later: number, amounts: readonly number[]): Promise<boolean[]> => {
+    await other.set('c/n', `${count}`);
+    [commits, meanwhile] = [0, () => other.set('c/n', `${later}`)];
+    // The calls share a batch behind this one.
+    const first = space.update('n', () => assert.fail()).catch(() => undefined);
+    const results = await Promise.allSettled(amounts.map((by) => space.increment('n', by)));
+    await first;
+    return results.map(({ status }) => status === 'fulfilled');
+  };
+  const number = fc.oneof(fc.integer({ min: -30, max: 30 }), fc.integer({ min: -2500, max: 2500 }));
+  for (const [counts, amounts] of fc.sample(
+    fc.tuple(fc.array(number, { minLength: 4, maxLength: 4 }), fc.array(number, { minLength: 1, maxLength: 3 })),
+    { seed: 1, numRuns: 150 },
+  )) {
+    const [min, a, b, max] = counts.toSorted((x, y) => x - y) as [number, number, number, number];
+    const space = kv.space('c/', json(z.number().min(min).max(max)));
+    for (const [count, later] of [
+      [a, b],
+      [b, a],
+      [a, min],
+      [b, max],
+    ] as const) {
+      const accepted = await run(space, count, later, amounts);
+      let value = meanwhile === undefined ? later : count;
+      for (const [i, by] of amounts.entries())
+        if (accepted[i]) assert.ok((value += by) >= min && value <= max, JSON.stringify([counts, amounts]));
+      assert.equal(await space.get('n'), value);
+    }
+  }
+  const views = kv.space('c/', json(z.uint32()));
+  assert.deepEqual([await run(views, 12_000, 19_000, [1]), commits], [[true], 1]);
+  assert.deepEqual([await run(kv.space('c/', json(z.int().min(0))), 3, 7, [1, -1000, 1]), commits], [[true, false, true], 1]);
 });

@@ -54,18 +54,24 @@ slowTest('writes keep their order when they take several frames, or fill a flow-
   }
 });
 
-test('sets that keep their TTL are pipelined once one of the batch has replaced the stored value', async (t) => {
-  const inFlight: number[] = [];
-  let count = 0;
+test('sets that keep their TTL are pipelined, and stay in order among large values', async (t) => {
+  let [inFlight, most] = [0, 0];
+  const paths = new Set<string>();
   const { kv } = await setUp(t, (path, send) => {
-    if (path.endsWith('/Txn')) inFlight.push(count);
-    count++;
-    return send().finally(() => count--);
+    most = Math.max(most, ++inFlight);
+    if (inFlight > 1) paths.add(path);
+    return send().finally(() => inFlight--);
   });
-  await kv.set('a', '0');
-  const revisions = await Promise.all(['1', '2', '3', '4', '5'].map((value) => kv.set('a', value, { ttl: 'keep' })));
-  // The first finds the key idle, and the second begins the batch.
-  assert.deepEqual([inFlight.join(''), revisions], ['00012', [3, 4, 5, 6, 7]]);
+  await kv.set('a', '0', { ttl: '1h' });
+  const sizes = Array.from({ length: 12 }, (_, i) => [5, 130_000, 66_000, 5][i % 4] as number);
+  const revisions = await Promise.all(sizes.map((size) => kv.set('a', 'x'.repeat(size), { ttl: 'keep' })));
+  assert.deepEqual(
+    revisions,
+    sizes.map((_, i) => i + 3),
+  );
+  // Only this call goes to the log without a read.
+  assert.deepEqual([most > 1, [...paths]], [true, ['/distrokv.Keys/Write']]);
+  assert.notEqual((await kv.entry('a')).expires, undefined);
 });
 
 test('a write that is held up in the client is not overtaken', async (t) => {

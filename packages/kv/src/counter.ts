@@ -44,7 +44,7 @@ export interface CodecIncrement {
  * then check the sum, and the server add under a condition (decisions/0027-rules-for-values.md).
  */
 export function isBounded({ by, codec }: CodecIncrement): boolean {
-  return !reads(codec, by) || !reads(codec, extremeOf(by));
+  return !reads(codec, by) || !reads(codec, Math.sign(by) * Number.MAX_SAFE_INTEGER);
 }
 
 /** Like `addToCounter`, but also throws if the codec would not read the sum, unless that is on its way back into the bounds. */
@@ -52,18 +52,25 @@ export function addChecked({ key, by, codec }: CodecIncrement, stored: Uint8Arra
   const count = addToCounter(key, stored, by);
   const fault = misreading(codec, count);
   if (fault === undefined) return count;
-  // A schema does not reveal its bounds, so this looks for a valid count further on.
-  const isValidAhead = (other: number): boolean => (other - count) * by > 0 && reads(codec, other);
-  if (stored !== undefined && !reads(codec, count - by) && [0, by, -by, extremeOf(by)].some(isValidAhead)) return count;
+  if (stored !== undefined && !reads(codec, count - by) && hasValidAhead(codec, count, Math.sign(by))) return count;
   const problem = `increment: a counter is decimal text, and this space's codec does not read ${count} back (${messageOf(fault.cause)})`;
   throw new TypeError(`${problem}; keep counters in a space of json(), or call update`, fault);
 }
 
-export const extremeOf = (by: number): number => Math.sign(by) * Number.MAX_SAFE_INTEGER;
+/** A schema does not reveal its bounds, so this tries counts at doubling distances from `count` and from zero. */
+function hasValidAhead(codec: Codec<unknown>, count: number, direction: number): boolean {
+  const others = Array.from({ length: 53 }, (_, i) => 2 ** i).flatMap((distance) => [
+    count + direction * distance,
+    distance - 1,
+    -distance,
+  ]);
+  return others.some((other) => (other - count) * direction > 0 && reads(codec, other));
+}
+
 export const reads = (codec: Codec<unknown>, count: number): boolean => misreading(codec, count) === undefined;
 
 /** Returns the reason why `codec` would not read `count` back, if there is one. */
-function misreading(codec: Codec<unknown>, count: number): { readonly cause: unknown } | undefined {
+function misreading<V>(codec: Codec<V>, count: number): { readonly cause: unknown } | undefined {
   try {
     const stored = encodeCounter(count);
     const read = decodeBorrowed(codec, stored);

@@ -99,7 +99,7 @@ export class KeyOrder {
 
   /** Runs a write in its turn. Writes of the same `kind` are pipelined, so each must be a single request. */
   write<A>(key: Uint8Array, options: Guard, send: Send<A>, kind?: string): Promise<A> {
-    return this.add(key, send, options, { kind, run: (calls, shared) => pipeline<A>(calls, shared, kind) });
+    return this.add(key, send, options, { kind, run: pipeline } as Batch<Send<A>, A>);
   }
 
   /** Runs a call in its turn, in one batch with its neighbors that have the same `batch` and `holding`. */

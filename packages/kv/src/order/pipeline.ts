@@ -34,19 +34,13 @@ export interface WriteCall extends Guard {
 export type Send<A> = (call: WriteCall) => Promise<A>;
 
 /**
- * The kind of a write for which the server first reads the stored value. A later write can pass while it reads a large one. So
- * the others follow only once the first of the batch has replaced that value, and was small enough to be sent whole.
- */
-export const READS_FIRST = 'reads first';
-
-/**
  * Sends the writes on one connection, and each only once. A write leaves when all of its predecessor is in the output of that
  * connection. If flow control holds a part back, or the server may reorder requests, the rest return to the line.
  *
  * So do those that had no effect, unless a later one was applied or may have been. They then fail, because sending them again
  * would reverse the order.
  */
-export async function pipeline<A>(calls: readonly BatchedCall<Send<A>, A>[], options: WriteCall, kind?: string): Promise<unknown> {
+export async function pipeline<A>(calls: readonly BatchedCall<Send<A>, A>[], options: WriteCall): Promise<unknown> {
   const [first] = calls;
   if (first !== undefined && calls.length === 1) return first.resolve(await first.input(options));
   const shared: Pipeline = {};
@@ -63,7 +57,6 @@ export async function pipeline<A>(calls: readonly BatchedCall<Send<A>, A>[], opt
       );
     });
     if (!mayFollow) break;
-    if (kind === READS_FIRST && writes.length === 1 && (await Promise.allSettled(writes))[0]?.status === 'rejected') break;
   }
   const results = await Promise.allSettled(writes);
   const lastApplied = results.findLastIndex((result) => result.status === 'fulfilled' || (result.reason as KvError).maybeApplied);

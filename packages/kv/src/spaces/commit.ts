@@ -10,6 +10,7 @@ import { ConflictRetries } from '../conflict-retries.ts';
 import { addToCounter, encodeCounter } from '../counter.ts';
 import { KvError } from '../errors.ts';
 import type { Range } from '../key-range.ts';
+import type { WriteCall } from '../order/pipeline.ts';
 import type { Session } from '../session.ts';
 import type { Call, Claim, Guard } from '../call.ts';
 import type { Expiry } from '../ttl.ts';
@@ -156,7 +157,7 @@ export async function commit(
   session: Session,
   conditions: readonly Condition[],
   writes: readonly Write[],
-  call: Call,
+  call: WriteCall,
   isBulk = false,
   retries?: ConflictRetries,
 ): Promise<Outcome> {
@@ -168,13 +169,15 @@ export async function commit(
       changes.push(keyChange(keyspb.KeyChangeKind.PUT, write, write.expiry));
     else others.push(write);
   }
-  if (changes.length === 0) {
+  // The server reads for a transaction of the etcd API before it logs it, and a later write can pass while it reads a large value.
+  const mustNotRead = call.pipeline !== undefined && others.some((write) => 'expiry' in write && write.expiry === 'keep');
+  if (changes.length === 0 && !mustNotRead) {
     const request = toTxn(conditions, others);
     return outcomeOf(conditions, await session.write(call, (signal) => session.client.txn(request, signal)));
   }
-  const guarded = withGuards(conditions, writes);
-  const txn = guarded.length + others.length === 0 ? undefined : toTxn(guarded, others);
-  const response = await session.keys.write({ txn, changes }, call);
+  const { guarded, response } = await withGuards(conditions, writes, (all) =>
+    session.keys.write({ txn: all.length + others.length === 0 ? undefined : toTxn(all, others), changes }, call),
+  );
   if (response === undefined) return commitWithSwaps(session, conditions, writes, call, retries);
   if (!response.succeeded) return explainFailure(guarded, response);
   const counters = response.results
@@ -183,11 +186,21 @@ export async function commit(
   return { response, counters };
 }
 
-/** A transaction can increment more keys than it can compare. A concurrent increment then goes unchecked. */
-function withGuards(conditions: readonly Condition[], writes: readonly Write[]): readonly Condition[] {
+/** If the server refuses so many compares, it sends the shorter guards, and then none. A concurrent increment then goes unchecked. */
+async function withGuards<A>(
+  conditions: readonly Condition[],
+  writes: readonly Write[],
+  send: (conditions: readonly Condition[]) => Promise<A>,
+): Promise<{ readonly guarded: readonly Condition[]; readonly response: A }> {
   const guards = writes.flatMap((write) => ('by' in write && write.guard) || []);
-  const alternatives = [guards.flatMap(({ loose }) => loose), guards.map(({ exact }) => exact)];
-  return [...conditions, ...(alternatives.find(({ length }) => conditions.length + length < MAX_TXN_OPS) ?? [])];
+  for (const added of guards.length === 0 ? [] : [guards.flatMap(({ loose }) => loose), guards.map(({ exact }) => exact)])
+    try {
+      const guarded = [...conditions, ...added];
+      return { guarded, response: await send(guarded) };
+    } catch (error) {
+      if (!(error instanceof KvError && error.reason === 'operation-count')) throw error;
+    }
+  return { guarded: conditions, response: await send(conditions) };
 }
 
 export function keyChange(

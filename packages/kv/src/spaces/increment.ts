@@ -3,7 +3,7 @@
 import { quote } from '@distrokv/base';
 import type { Guard } from '../call.ts';
 import { ConflictRetries } from '../conflict-retries.ts';
-import { type CodecIncrement, addAmounts, addChecked, checkAmount, encodeCounter, isBounded } from '../counter.ts';
+import { type CodecIncrement, addAmounts, addChecked, addToCounter, checkAmount, encodeCounter, isBounded, reads } from '../counter.ts';
 import { KvError } from '../errors.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
 import type { BatchedCall } from '../order/pipeline.ts';
@@ -52,19 +52,30 @@ async function commitChecked(
   const { key } = (calls[0] as IncrementCall).input;
   const [stored] = await readLatest(session, [key], options);
   const [valid, invalid, steps] = [[] as IncrementCall[], new Map<IncrementCall, unknown>(), [] as CodecIncrement[]];
-  let value = stored?.value;
-  for (const call of calls.filter(({ isSettled }) => !isSettled))
+  let [value, sum, needsExact] = [stored?.value, 0, false];
+  for (const call of calls.filter(({ isSettled }) => !isSettled)) {
+    const { codec, by } = call.input;
     try {
       value = encodeCounter(addChecked(call.input, value));
       valid.push(call);
-      steps.push({ ...call.input, by: (steps.at(-1)?.by ?? 0) + call.input.by });
+      sum += by;
+      if (isBounded(call.input)) steps.push({ key, codec, by: sum });
     } catch (error) {
       invalid.set(call, error);
+      // Only the earlier calls have made this one invalid.
+      needsExact ||= valid.length > 0 && reads(codec, addToCounter(key, stored?.value, 0) + by);
     }
-  const error =
-    valid[0] && (await commitSum(session, valid, options, guardOf(key, stored, invalid.size === 0 ? steps : undefined), retries));
+  }
+  const guard = needsExact || steps.length > 0 ? guardOf(key, stored, needsExact ? undefined : farthestOf(steps)) : undefined;
+  const error = valid[0] && (await commitSum(session, valid, options, guard, retries));
   if (error === undefined) for (const [call, reason] of invalid) call.reject(reason);
   return error;
+}
+
+/** Between the lowest and the highest count of a codec, all are within its bounds. */
+function farthestOf(steps: readonly CodecIncrement[]): CodecIncrement[] {
+  const sorted = steps.toSorted((a, b) => a.by - b.by);
+  return sorted.filter(({ codec }, i) => sorted[i - 1]?.codec !== codec || sorted[i + 1]?.codec !== codec);
 }
 
 /** Returns the reason why nothing was written, or else settles the calls. */

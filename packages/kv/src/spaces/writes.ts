@@ -2,7 +2,6 @@
 import { keyspb, etcdserverpb as pb } from '@distrokv/proto';
 import { type Range, mapKeyOf, singleKeyRange } from '../key-range.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
-import { READS_FIRST } from '../order/pipeline.ts';
 import type { Session } from '../session.ts';
 import type { Call, Guard } from '../call.ts';
 import type { Bounds, Pair, SetManyOptions, SetOptions } from '../space.ts';
@@ -53,8 +52,7 @@ function sendPut(session: Session, conditions: readonly Condition[], write: Put,
 }
 
 /** Writes of one kind take the same path through the server, so they stay in order when they are pipelined. */
-export function kindOf(method: 'set' | 'delete' | 'touch', expiry: Put['expiry'], ifRevision?: number): string | undefined {
-  if (expiry === 'keep') return ifRevision === undefined ? READS_FIRST : undefined;
+export function kindOf(method: 'set' | 'delete' | 'touch', expiry: Put['expiry'], ifRevision?: number): string {
   if (method !== 'touch' && expiry === undefined && ifRevision === undefined) return 'plain';
   return `${method} ${ifRevision} ${typeof expiry}`;
 }
