@@ -31,7 +31,9 @@ type Definition<V> =
  * Lets the compiler infer `I` from the indexes, but check them against the plain type. Against `I`, it would accept a misspelled
  * option, because that is part of what it has inferred. The condition always holds.
  */
-type CheckedIndexes<V, I> = [I] extends [object] ? Readonly<Record<string, Definition<V>>> : I;
+type CheckedIndexes<V, I> = [I] extends [object]
+  ? Readonly<Record<string, [I] extends [Readonly<Record<string, IndexDefinition<V>>>] ? IndexDefinition<V> : Definition<V>>>
+  : I;
 
 /**
  * Returns a handle to `space` whose writes keep the declared indexes. This makes no request. Call

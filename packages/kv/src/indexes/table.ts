@@ -38,8 +38,8 @@ export class Table<V, K> extends Namespace<V, K> {
   readonly rewrite: ((value: V) => V) | undefined;
   readonly stateKey: Uint8Array;
   readonly progressKey: Uint8Array;
-  /** Exists from a start that could not repair the indexes until the next repair by `verify`. */
-  readonly unrepairedKey: Uint8Array;
+  /** Names the stale entry that last kept a start from repairing the indexes. */
+  readonly staleKey: Uint8Array;
   /** The prefix of the entries of all indexes. */
   readonly allEntries: Uint8Array;
   readonly migrators: Migrators;
@@ -66,7 +66,7 @@ export class Table<V, K> extends Namespace<V, K> {
     this.rewrite = rewrite;
     this.stateKey = own('state');
     this.progressKey = own('progress');
-    this.unrepairedKey = own('unrepaired');
+    this.staleKey = own('stale');
     this.allEntries = own('by/');
     this.migrators = new Migrators(session, own('running/'));
     this.indexes = Object.entries(indexes).map(([name, definition]) => new DeclaredIndex(name, definition, this.allEntries));

@@ -4,7 +4,7 @@ import { equalBytes } from '@distrokv/base';
 import { KEY_EXPIRY_LEASE } from '@distrokv/proto';
 import type { Call } from '../call.ts';
 import { KvError, orRolledBack } from '../errors.ts';
-import { prefixRange, singleKeyRange } from '../key-range.ts';
+import { narrow, prefixRange, singleKeyRange, successor } from '../key-range.ts';
 import { checkOptions } from '../options.ts';
 import { commit, unchanged } from '../spaces/commit.ts';
 import { type Chunk, scanRange } from '../spaces/listing.ts';
@@ -32,6 +32,11 @@ export async function verify<V, K>(table: Table<V, K>, options: VerifyOptions): 
       view = latest;
     }
   });
+}
+
+/** Returns the key of the first stale entry, or only checks the entry `only`. */
+export function findStale<V, K>(table: Table<V, K>, view: View<V>, call: Call, only?: Uint8Array): Promise<Uint8Array | undefined> {
+  return new Verification(table, view, call, undefined).findStale(only);
 }
 
 /** A repair changes no record, so a version that `migrate` has refused can make it without declaring every stored index. */
@@ -73,21 +78,34 @@ class Verification<V, K> {
       const lacking = await this.#checkRecords(chunk);
       await backfill?.run(lacking);
     }
-    if (onCommit !== undefined && (await readLatest(table.session, [table.unrepairedKey], call))[0] !== undefined)
-      await commit(table.session, [], [{ deleteRange: singleKeyRange(table.unrepairedKey) }], call);
     return this.#result;
   }
 
-  async #checkEntries(index: DeclaredIndex<V>, { pairs, revision }: Chunk): Promise<void> {
+  async findStale(only: Uint8Array | undefined): Promise<Uint8Array | undefined> {
+    for (const index of this.#indexes) {
+      const range = narrow(prefixRange(index.prefix), only, only && successor(only));
+      for await (const chunk of scanRange(this.#table.session, range, this.#call, CHUNK)) {
+        const [entry] = await this.#staleOf(index, chunk);
+        if (entry !== undefined) return entry.key;
+      }
+    }
+    return undefined;
+  }
+
+  async #staleOf(index: DeclaredIndex<V>, { pairs, revision }: Chunk): Promise<Stored[]> {
     const records = await this.#readAt(
       pairs.map(({ value }) => this.#table.keyOf(value)),
       revision,
     );
-    const stale = pairs.filter((entry, i) => {
+    return pairs.filter((entry, i) => {
       // The entry's own record has expired, and another has taken its key.
       const isReused = entry.lease === KEY_EXPIRY_LEASE && (records[i]?.createRevision ?? 0) > entry.modRevision;
       return !isReused && this.#isStale(index, entry, records[i]);
     });
+  }
+
+  async #checkEntries(index: DeclaredIndex<V>, chunk: Chunk): Promise<void> {
+    const stale = await this.#staleOf(index, chunk);
     this.#result.stale += stale.length;
     while (this.#onCommit !== undefined && stale.length > 0) {
       const results = await Promise.allSettled(stale.splice(0, CONCURRENT_DELETIONS).map(({ key }) => this.#deleteIfStale(index, key)));
