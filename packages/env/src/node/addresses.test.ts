@@ -51,7 +51,7 @@ function manualLookups() {
 test('a name takes one thread however often it is looked up, and the names that have timed out take one together', async (t) => {
   t.mock.timers.enable({ apis: ['setInterval'] });
   const { lookups, bypasses, ask, takeAnswers } = manualLookups();
-  const started = async (): Promise<string> => (await settle(), lookups.map(({ name }) => name).join());
+  const started = (): Promise<string> => settle().then(() => lookups.map(({ name }) => name).join());
   ask('a', 'a', 'b');
   assert.equal(await started(), 'a,b');
   for (const lookup of lookups.splice(0)) lookup.end('EAI_AGAIN');

@@ -5,7 +5,7 @@ import { CommandError } from '../errors.ts';
 import type { Host } from '../host.ts';
 import type { FormatName } from '../output/format.ts';
 import type { EndpointHealth } from '../output/formatter.ts';
-import { formatError } from '../client/error-advice.ts';
+import { endpointError } from '../client/error-advice.ts';
 import { type Globals, withClient } from '../client/globals.ts';
 import { diagnostic, listMembers } from './diagnostic.ts';
 import { isSerializable } from '../kv/kv.ts';
@@ -65,14 +65,4 @@ export async function runMemberList(host: Host, globals: Globals, flags: { reado
     const list = flags.consistency === undefined ? listMembers(host, client) : client.memberList({ serializable });
     host.stdout.write(format.memberList(await list));
   });
-}
-
-/**
- * Converts a ClientError to an Error without the leading endpoint, which the caller prints anyway. Any other error is a
- * bug and is rethrown.
- */
-export function endpointError(error: unknown, endpoint: string): Error {
-  if (!(error instanceof ClientError)) throw error;
-  const [text, name] = [formatError(error), `${endpoint.replace(/^https?:\/\//, '')}: `];
-  return new Error(text.startsWith(name) ? text.slice(name.length) : text, { cause: error });
 }

@@ -5,7 +5,7 @@ import type { Host } from '../host.ts';
 import type { OutputRecord } from '../output/record.ts';
 import { type Globals, withClient } from '../client/globals.ts';
 import { diagnostic, orLocally } from './diagnostic.ts';
-import { endpointError } from './endpoints.ts';
+import { endpointError } from '../client/error-advice.ts';
 import { integerFlag, decimalArgument } from '../kv/kv.ts';
 
 export async function runCompaction(host: Host, globals: Globals, revision: string | undefined, flags: { physical?: true }): Promise<void> {

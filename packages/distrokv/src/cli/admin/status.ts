@@ -4,10 +4,10 @@ import { type Client, ClientError } from '@distrokv/client';
 import { CommandError } from '../errors.ts';
 import type { Host } from '../host.ts';
 import type { EndpointStatus } from '../output/formatter.ts';
-import { NO_HANDSHAKE_ADVICE, withRemedy } from '../client/error-advice.ts';
+import { NO_HANDSHAKE_ADVICE, endpointError, withRemedy } from '../client/error-advice.ts';
 import { type Globals, withClient } from '../client/globals.ts';
 import { diagnostic } from './diagnostic.ts';
-import { defaultFormat, endpointError } from './endpoints.ts';
+import { defaultFormat } from './endpoints.ts';
 import { printStorageTable } from './storage.ts';
 
 export async function runEndpointStatus(host: Host, globals: Globals): Promise<void> {

@@ -1,7 +1,6 @@
 // Queries the Usage service of every endpoint, for `status --memory` and `status --storage`.
 import { ClientError, type memoryOf } from '@distrokv/client';
-import { endpointError } from './endpoints.ts';
-import { withRemedy } from '../client/error-advice.ts';
+import { endpointError, withRemedy } from '../client/error-advice.ts';
 import { type Globals, readConnection } from '../client/globals.ts';
 import { diagnostic } from './diagnostic.ts';
 

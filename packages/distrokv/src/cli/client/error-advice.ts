@@ -1,6 +1,6 @@
 // Formats a ClientError as one line for the terminal and, for well-known failures, appends what the user can do about
 // it.
-import type { ClientError } from '@distrokv/client';
+import { ClientError } from '@distrokv/client';
 import { messageLine } from '../output/terminal.ts';
 
 /** Remedies for server errors, keyed by a fragment of the server's message. The first match wins. */
@@ -51,4 +51,14 @@ export function formatErrorWithRemedy(error: ClientError, commandName?: string):
   if (commandName === 'migrate') return `cannot reach ${formatError(error)}: check that etcd runs at the endpoints of --from`;
   if (reasons.includes('handshake-timeout')) return `cannot reach ${formatError(error)}: ${NO_HANDSHAKE_ADVICE}`;
   return `cannot reach ${formatError(error)}: start a server with "distrokv server", or specify one with --endpoints HOST:PORT`;
+}
+
+/**
+ * Converts a ClientError to an Error without the leading endpoint, which the caller prints anyway. Any other error is a
+ * bug and is rethrown.
+ */
+export function endpointError(error: unknown, endpoint: string): Error {
+  if (!(error instanceof ClientError)) throw error;
+  const [text, name] = [formatError(error), `${endpoint.replace(/^https?:\/\//, '')}: `];
+  return new Error(text.startsWith(name) ? text.slice(name.length) : text, { cause: error });
 }

@@ -10,20 +10,28 @@ const DUMPS = [
   { store: 'Consul', marker: 'flags', encoded: ['value'], filter: '{key, value_base64: .value}' },
 ] as const;
 
+const decode = (field: unknown): Buffer => Buffer.from(typeof field === 'string' ? field : '', 'base64');
+
 export class ForeignDump {
   #candidates: readonly (typeof DUMPS)[number][] = DUMPS;
   /** The first line whose base64 is padded, or decodes to text. */
   #line: number | undefined;
 
+  /** etcdctl wraps its rows in `kvs`, and omits an empty value. */
   add({ line, fields }: RawRow): void {
-    const decode = (name: string): Buffer => Buffer.from(String(fields[name]), 'base64');
-    const isBase64 = (name: string): boolean => decode(name).toString('base64') === fields[name];
-    const looksEncoded = (name: string): boolean => fields[name] !== '' && (String(fields[name]).endsWith('=') || isUtf8(decode(name)));
+    if (Array.isArray(fields['kvs'])) for (const each of fields['kvs']) this.#addFields(line, Object(each) as RawRow['fields']);
+    else this.#addFields(line, fields);
+  }
+
+  #addFields(line: number, fields: RawRow['fields']): void {
+    const isBase64 = (name: string): boolean => decode(fields[name]).toString('base64') === (fields[name] ?? '');
+    const looksEncoded = (name: string): boolean =>
+      Boolean(fields[name]) && (String(fields[name]).endsWith('=') || isUtf8(decode(fields[name])));
     this.#candidates = this.#candidates.filter(({ marker, encoded }) => marker in fields && encoded.every(isBase64));
     if (this.#candidates[0]?.encoded.some(looksEncoded) === true) this.#line ??= line;
   }
 
-  /** Call it after the last row. Throws LineError. */
+  /** Call it after the last row, or at one that lacks a field. Throws LineError. */
   check(): void {
     const [dump] = this.#candidates;
     if (dump === undefined || this.#line === undefined) return;

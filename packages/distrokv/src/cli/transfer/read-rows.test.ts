@@ -98,6 +98,8 @@ test('a dump of etcd or Consul is refused while its data is in base64, and read 
   const consul = (key: string, value: string): object => ({ key, flags: 0, value });
   await assert.rejects(read(JSON.stringify([etcd('L2FwcC9h', 'b25l')])), /dump of etcd, .*key_base64: \.key/);
   await assert.rejects(read(JSON.stringify([consul('app/', ''), consul('app/db', '/w==')])), /dump of Consul, .*\{key, value_base64/);
+  await assert.rejects(read(JSON.stringify({ header: {}, kvs: [etcd('L2FwcC9h', 'b25l')] })), /dump of etcd/);
+  await assert.rejects(read('{"key":"L2FwcC9h","mod_revision":2}'), /dump of etcd/);
   const readable = [
     [etcd('/app/db1', 'main')],
     [etcd('L2FwcC9h', 'b25l'), etcd('/app/name', 'Ada')],

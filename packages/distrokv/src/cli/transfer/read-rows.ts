@@ -29,8 +29,9 @@ export async function* readRows(
   const dump = new ForeignDump();
   let [hasRounded, hasTotal] = [false, false];
   for await (const raw of isJson ? readJson(whole()) : readCsv(start, text)) {
+    if (isJson) dump.add(raw);
+    if (raw.fields['value'] === undefined) dump.check();
     const row = parseRow(raw);
-    dump.add(raw);
     for (const name of unknownFields(raw)) {
       if (!ignored.has(name)) warn(raw.line, `ignoring the field ${JSON.stringify(name)}`);
       ignored.add(name);

@@ -199,7 +199,7 @@ test('until a member has had a leader, it ends no stream with the error on which
   const calls = CALLS.filter(({ method }) => method.kind !== 'unary' || method === pb.Auth.methods.authenticate);
   const errors = await members.waitFor(Promise.all(calls.map(({ method, request }) => errorOf(channel, method, request, HAS_LEADER))));
   assert.deepEqual(
-    errors.filter((error) => /no leader$/.test(String(error))),
+    errors.filter((error) => String(error).endsWith('no leader')),
     [],
   );
   assert.ok(errors.filter((error) => /use another member/.test(String(error))).length >= 4);
