@@ -9,9 +9,7 @@ const VERSION = String.raw`\d+\.\d+\.\d+(?:-[0-9A-Za-z]+(?:\.[0-9]+)?)?`;
 const PLACES = [
   [/^(docs|deploy)\/|^README\.md$/, String.raw`distrokv-(?=\S+\.tgz)|/distrokv:|^DistroKV (?=\S+ \(etcd API)|This is version `],
   [/^deploy\/helm\/distrokv\/(Chart|values)\.yaml$/, String.raw`^version: |^appVersion: |^  tag: `],
-  [/^packages\/distrokv\/src\/version\.ts$|^tests\/types\/reports\//, String.raw`const version = ['"]`],
-  [/^packages\/base\/src\/release\.ts$/, "const RELEASE = '"],
-  [/^packages\/grpc\/src\/client\/headers\.ts$/, 'grpc-typescript-distrokv/'],
+  [/^packages\/base\/src\/release\.ts$|^tests\/types\/reports\//, String.raw`const RELEASE = ['"]`],
 ];
 
 const MANIFEST = /^(packages\/[^/]+\/|scripts\/)?package\.json$/;

@@ -1,11 +1,12 @@
 // Caches the request headers of a channel. Calls with the same method and timeout share one HeaderBlock, so that HTTP/2
 // can reuse its validation and encoding.
+import { RELEASE } from '@distrokv/base';
 import { HeaderBlock } from '@distrokv/http2';
 import { ACCEPT_ENCODING } from '../wire/compression.ts';
 import { formatTimeout } from '../wire/timeout.ts';
 
 const MAX_BLOCKS = 256;
-const USER_AGENT = 'grpc-typescript-distrokv/0.5.0';
+const USER_AGENT = `grpc-typescript-distrokv/${RELEASE}`;
 
 export class RequestHeaders {
   readonly #authority: string;
