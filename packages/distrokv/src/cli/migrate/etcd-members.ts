@@ -4,11 +4,7 @@ import { CodedError, messageOf } from '@distrokv/base';
 import { type Client, ClientError, type ClientOptions, createClient, type etcdserverpb as pb } from '@distrokv/client';
 
 /** A member is `unreachable`, or `accepts-writes`. A running copy reports either, and goes on following etcd. */
-export class FenceError extends CodedError<'unreachable' | 'accepts-writes'> {
-  constructor(code: FenceError['code'], message: string) {
-    super(code, message);
-  }
-}
+export class FenceError extends CodedError<'unreachable' | 'accepts-writes'> {}
 
 export interface ReachedMember {
   readonly name: string;

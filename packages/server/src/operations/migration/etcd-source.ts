@@ -46,11 +46,7 @@ export interface EtcdSource {
  * the cutover, or the migration was `interrupted`.
  * @internal
  */
-export class MigrationError extends CodedError<'differs' | 'modified' | 'interrupted'> {
-  constructor(code: MigrationError['code'], message: string) {
-    super(code, message);
-  }
-}
+export class MigrationError extends CodedError<'differs' | 'modified' | 'interrupted'> {}
 
 export function differs(difference: string): MigrationError {
   return new MigrationError(
