@@ -50,8 +50,6 @@ export class Scrubber {
   #lastFetchError = '';
   /** The reason why the last pass failed. Repeats of the same reason are not logged. */
   #lastPassError = '';
-  /** The total size of the tables scrubbed so far. */
-  checkedBytes = 0;
 
   constructor(options: ScrubberOptions) {
     this.#options = options;
@@ -114,8 +112,7 @@ export class Scrubber {
     const { logger, engine } = this.#options;
     const { signal } = this.#stopping;
     try {
-      const { faults, tableBytes } = await engine.verify({ signal, bytesPerSecond: BYTES_PER_SECOND, checksumsOnly: true });
-      this.checkedBytes += tableBytes;
+      const { faults } = await engine.verify({ signal, bytesPerSecond: BYTES_PER_SECOND, checksumsOnly: true });
       this.#lastPassError = '';
       return faults.find(({ kind }) => kind !== 'newer-format');
     } catch (error) {
