@@ -96,8 +96,6 @@ export interface CallConnection {
   readonly shortestTimeoutMs: number;
   /** Sends GOAWAY. The client starts no further calls on the connection, which closes when those in flight have ended. */
   drain(): void;
-  /** Closes the connection at once. Its calls are canceled. */
-  drop(): void;
   /** Stops reading from the client, until the result is called. */
   pause(): () => void;
   /** Whether it has no calls. */

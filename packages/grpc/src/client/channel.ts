@@ -47,7 +47,6 @@ export function createChannel(target: string | readonly string[], options: Chann
 }
 
 interface Endpoint {
-  readonly text: string;
   readonly host: string;
   readonly port: number;
   readonly headers: RequestHeaders;
@@ -329,11 +328,11 @@ function parseTarget(text: string, options: ChannelOptions): Endpoint {
   const scheme = options.tls === undefined ? 'http' : 'https';
   // By gRPC's convention, the authority of a Unix socket is "localhost".
   if (socketPathOf(text))
-    return { text, host: text, port: 0, headers: new RequestHeaders(options.authority ?? 'localhost', scheme, options.userAgent) };
+    return { host: text, port: 0, headers: new RequestHeaders(options.authority ?? 'localhost', scheme, options.userAgent) };
   const match = /^(?:\[([0-9a-fA-F:.%]+)\]|([^:[\]]+)):(\d{1,5})$/.exec(text);
   const port = Number(match?.[3]);
   if (match === null || port > 65_535)
     throw new GrpcError('invalid-argument', `invalid target ${JSON.stringify(text)}: expected host:port or unix:path`);
   const headers = new RequestHeaders(options.authority ?? text, scheme, options.userAgent);
-  return { text, host: (match[1] ?? match[2]) as string, port, headers };
+  return { host: (match[1] ?? match[2]) as string, port, headers };
 }

@@ -51,11 +51,6 @@ export class AddressLimiter {
     this.#admit = admit;
   }
 
-  /** The number of tracked addresses. */
-  get size(): number {
-    return this.#addresses.size;
-  }
-
   accept(socket: Socket): void {
     const key = addressOf(socket.remote);
     let address = this.#addresses.get(key);
