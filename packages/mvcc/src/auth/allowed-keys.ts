@@ -1,6 +1,6 @@
 // The set of keys that a user may read, or may write. It is the union of the user's permission ranges, stored as sorted
 // spans that neither overlap nor touch. A request is allowed if the union covers it, even if no single permission does.
-import { EMPTY, compareBytes } from '@distrokv/base';
+import { EMPTY, compareBytes, partitionPoint } from '@distrokv/base';
 import type { authpb } from '@distrokv/proto';
 
 /** The half-open key interval [from, to). An undefined `to` means that there is no upper bound. */
@@ -77,14 +77,6 @@ export class AllowedKeys {
 
   /** Returns the last span that starts at or before `key`. */
   #floorSpan(key: Uint8Array): Span | undefined {
-    const spans = this.#spans;
-    let low = 0;
-    let high = spans.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (compareBytes((spans[middle] as Span).from, key) <= 0) low = middle + 1;
-      else high = middle;
-    }
-    return spans[low - 1];
+    return this.#spans[partitionPoint(this.#spans, ({ from }) => compareBytes(from, key) <= 0) - 1];
   }
 }

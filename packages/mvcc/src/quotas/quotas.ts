@@ -10,7 +10,7 @@
 // Invariants:
 // 1. The usage of a quota is that of the live keys that start with its prefix and sort before its `uncountedFrom`.
 // 2. After `endEntry`, the engine holds the same quotas and usage as memory.
-import { EMPTY, compareBytes, compareRanges, equalBytes, prefixEnd } from '@distrokv/base';
+import { EMPTY, compareBytes, compareRanges, equalBytes, partitionPoint, prefixEnd } from '@distrokv/base';
 import type { Keyspace } from '@distrokv/lsm';
 import type { quotapb } from '@distrokv/proto';
 import { ApiError } from '../api-errors.ts';
@@ -165,16 +165,9 @@ export class Quotas {
 
   /** Returns the quota of exactly this prefix, and the position that it has or would have. */
   #search(prefix: Uint8Array): { readonly position: number; readonly quota: PrefixQuota | undefined } {
-    let [low, high] = [0, this.#all.length];
-    while (low < high) {
-      const position = (low + high) >>> 1;
-      const quota = this.#all[position] as PrefixQuota;
-      const order = compareBytes(quota.prefix, prefix);
-      if (order === 0) return { position, quota };
-      if (order < 0) low = position + 1;
-      else high = position;
-    }
-    return { position: low, quota: undefined };
+    const position = partitionPoint(this.#all, (quota) => compareBytes(quota.prefix, prefix) < 0);
+    const quota = this.#all[position];
+    return { position, quota: quota !== undefined && equalBytes(quota.prefix, prefix) ? quota : undefined };
   }
 
   /** Notes that an insertion or a removal has changed the positions `[from, to)`. */

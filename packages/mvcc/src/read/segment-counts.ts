@@ -9,7 +9,7 @@
 // corrected by the keys that were created and deleted since (turnover.ts).
 //
 // Invariant: the segments are sorted and disjoint, and each `count` includes every change that the turnover log has seen.
-import { type Revision, assert, compareBytes, compareRanges, equalBytes, isYieldForced } from '@distrokv/base';
+import { type Revision, assert, compareBytes, compareRanges, equalBytes, isYieldForced, partitionPoint } from '@distrokv/base';
 import { StepWork, type Steps } from '../steps.ts';
 import type { KeyScan } from './key-scan.ts';
 import type { Turnover } from './turnover.ts';
@@ -160,13 +160,6 @@ export class SegmentCounts {
 
   /** Returns the position of the segment that contains the key `bytes[start, end)`, or else of the next one. */
   #firstEndingAfter(bytes: Uint8Array, start: number, end: number): number {
-    let [low, high] = [0, this.#segments.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      const { to } = this.#segments[middle] as Segment;
-      if (compareRanges(bytes, start, end, to, 0, to.length) >= 0) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return partitionPoint(this.#segments, ({ to }) => compareRanges(bytes, start, end, to, 0, to.length) >= 0);
   }
 }
