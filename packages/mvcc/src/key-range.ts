@@ -14,7 +14,7 @@ export interface KeyRange {
   readonly to: Uint8Array | undefined;
 }
 
-const isZeroByte = (bytes: Uint8Array): boolean => bytes.length === 1 && bytes[0] === 0;
+export const isZeroByte = (bytes: Uint8Array): boolean => bytes.length === 1 && bytes[0] === 0;
 
 export function keyRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
   if (rangeEnd.length === 0) return { single: true, from: key, to: undefined };

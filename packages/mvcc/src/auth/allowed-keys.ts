@@ -2,6 +2,7 @@
 // spans that neither overlap nor touch. A request is allowed if the union covers it, even if no single permission does.
 import { EMPTY, compareBytes, partitionPoint } from '@distrokv/base';
 import type { authpb } from '@distrokv/proto';
+import { isZeroByte, keyAfter } from '../key-range.ts';
 
 /** The half-open key interval [from, to). An undefined `to` means that there is no upper bound. */
 export interface Span {
@@ -9,18 +10,14 @@ export interface Span {
   readonly to: Uint8Array | undefined;
 }
 
-const isZeroByte = (bytes: Uint8Array): boolean => bytes.length === 1 && bytes[0] === 0;
-
 /**
  * Returns the exclusive end of a range in etcd's notation: an empty `rangeEnd` selects `key` alone, and a single zero
  * byte means no upper bound.
  */
 function endOf(key: Uint8Array, rangeEnd: Uint8Array): Uint8Array | undefined {
-  if (rangeEnd.length === 0) return Buffer.concat([key, ZERO]);
+  if (rangeEnd.length === 0) return keyAfter(key);
   return isZeroByte(rangeEnd) ? undefined : rangeEnd;
 }
-
-const ZERO = Uint8Array.of(0);
 
 /** Returns the smaller of two exclusive ends, where undefined is unbounded. */
 function minEnd(a: Uint8Array | undefined, b: Uint8Array | undefined): Uint8Array | undefined {

@@ -1,6 +1,7 @@
 // Finds the changes in the history whose versions a repair has lost. The history does not say whether a change is a put
 // or a delete, so a watcher or an etcd snapshot would take a lost put for a delete.
 import { LsmError } from '@distrokv/lsm';
+import { latin1 } from '../key-range.ts';
 import { type Change, History, changesIn, recordKey } from './history.ts';
 import type { StoreKeyspaces } from './keyspaces.ts';
 import { varints } from './record.ts';
@@ -40,8 +41,8 @@ export function lastLostChanges(spaces: StoreKeyspaces): Change[] {
   const lost = new Map<string, Change>();
   for (const { key, value } of scan(spaces.changes))
     for (const change of changesIn(key, value)) {
-      if (isLost(change)) lost.set(nameOf(change.key), change);
-      else lost.delete(nameOf(change.key));
+      if (isLost(change)) lost.set(latin1(change.key), change);
+      else lost.delete(latin1(change.key));
     }
   return [...lost.values()];
 }
@@ -63,7 +64,7 @@ function lossDetector(spaces: StoreKeyspaces): (change: Change) => boolean {
     // A real delete follows a put, which may have been compacted or may be in the same revision.
     if (at === oldest || kv.prefixes.getEntrySync(key, at - 1)) return false;
     if (repeated.at !== at) repeated = { at, names: repeatedNames(history.between(at, at)) };
-    return !repeated.names.has(nameOf(key));
+    return !repeated.names.has(latin1(key));
   };
   return (change) => {
     try {
@@ -78,8 +79,6 @@ function lossDetector(spaces: StoreKeyspaces): (change: Change) => boolean {
 
 function repeatedNames(changes: Iterable<Change>): Set<string> {
   const [seen, repeated] = [new Set<string>(), new Set<string>()];
-  for (const { key } of changes) (seen.has(nameOf(key)) ? repeated : seen).add(nameOf(key));
+  for (const { key } of changes) (seen.has(latin1(key)) ? repeated : seen).add(latin1(key));
   return repeated;
 }
-
-const nameOf = (key: Uint8Array): string => Buffer.from(key).toString('latin1');
