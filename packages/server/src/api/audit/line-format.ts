@@ -3,7 +3,8 @@
 // Keys, names and paths come from clients, including anonymous ones. They are always quoted and escaped, so that they
 // can neither forge a line nor control a terminal, and they are truncated, so that a line has a bounded size.
 import { createHash } from 'node:crypto';
-import { utf8 } from '@distrokv/base';
+import { fromUtf8Strict, utf8 } from '@distrokv/base';
+import { latin1 } from '@distrokv/mvcc';
 import { mayHaveSecret, secretOffset } from './secret-keys.ts';
 
 /** Longer keys and names are truncated. */
@@ -95,7 +96,6 @@ function formatKeys(keys: readonly KeyOperation[], maxBytes: number): string {
 const PLAIN = /^[ !#-[\]-~]*$/;
 /** Characters that `JSON.stringify` does not escape, but that are invisible, reorder text or can end a line. */
 const INVISIBLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
-const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /** Cuts a key before a secret. Someone who knows the key can still find its lines by the digest. */
 function keyField(name: string, key: Uint8Array): string {
@@ -104,10 +104,6 @@ function keyField(name: string, key: Uint8Array): string {
   if (offset === undefined || offset >= MAX_TEXT_BYTES) return textField(name, key);
   const digest = createHash('sha256').update(key).digest('hex');
   return `${textField(name, key.subarray(0, offset))},"${name}Length":${key.length},"${name}Sha256":"${digest}"`;
-}
-
-function latin1(bytes: Uint8Array): string {
-  return Reflect.apply(String.fromCharCode, undefined, bytes) as string;
 }
 
 function textField(name: string, value: string | Uint8Array): string {
@@ -119,7 +115,7 @@ function textField(name: string, value: string | Uint8Array): string {
   const kept = truncate(bytes);
   const length = kept.length < bytes.length ? `,"${name}Length":${bytes.length}` : '';
   try {
-    return `,"${name}":${JSON.stringify(strictUtf8.decode(kept)).replace(INVISIBLE, escape)}${length}`;
+    return `,"${name}":${JSON.stringify(fromUtf8Strict(kept)).replace(INVISIBLE, escape)}${length}`;
   } catch {
     return `,"${name}Base64":"${Buffer.from(kept).toString('base64')}"${length}`;
   }

@@ -9,12 +9,13 @@
 // not block the event loop.
 import type { Env } from '@distrokv/env';
 import { GrpcError, type LocalCall, type LocalServer, StatusCode } from '@distrokv/grpc';
+import { latin1 } from '@distrokv/mvcc';
 import { needsBrokenConnection } from '../../common/clients.ts';
 import { brokenBody } from '../../common/http-responses.ts';
 import type { HttpHandler, HttpRequest, HttpResponse } from '../../common/http-types.ts';
 import { runInSlices } from '../../common/time-slices.ts';
 import { JsonToWire } from './json-to-wire.ts';
-import { checkValueCount, latin1, skipSpace } from './json-syntax.ts';
+import { checkValueCount, skipSpace } from './json-syntax.ts';
 import { metadataOf, userAgentOf } from './metadata.ts';
 import { splitRequests } from './request-splitter.ts';
 import { routes } from './routes.ts';

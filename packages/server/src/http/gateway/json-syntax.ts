@@ -15,10 +15,6 @@ export function invalidArgument(message: string): GrpcError {
   return new GrpcError('invalid-argument', message, { isAnswer: true });
 }
 
-export function latin1({ buffer, byteOffset, byteLength }: Uint8Array): string {
-  return Buffer.from(buffer, byteOffset, byteLength).toString('latin1');
-}
-
 /**
  * Throws GrpcError `resource-exhausted` if `text` has too many values. Counting commas is a good estimate, because they
  * separate values and never occur in base64.

@@ -1,7 +1,8 @@
 // Splits a byte stream into JSON requests. As in etcd, the boundaries of HTTP chunks and WebSocket messages are
 // ignored: each may carry several requests, or part of one.
 import { GrpcError } from '@distrokv/grpc';
-import { latin1, skipSpace } from './json-syntax.ts';
+import { latin1 } from '@distrokv/mvcc';
+import { skipSpace } from './json-syntax.ts';
 
 /**
  * Yields each request as soon as it is complete, one character per byte. It does not validate: text that cannot be a

@@ -1,7 +1,7 @@
 // A stable external merge sort, for more rows than fit in memory. Rows accumulate in a buffer. Each full buffer is
 // sorted and spilled to a temporary file as a run, and the runs are merged as they are read back. No file is created if
 // all rows fit in one run.
-import { assert, partitionPoint } from '@distrokv/base';
+import { assert, compareRanges, partitionPoint } from '@distrokv/base';
 import type { Env, File } from '@distrokv/env';
 import { removeGradually } from '../../common/files.ts';
 import { Appender } from './appender.ts';
@@ -224,13 +224,8 @@ function keyPrefixOf(bytes: Buffer, row: number, shared: number): number {
 /** Compares in a loop, because the overhead of calling `Buffer.compare` exceeds the cost of comparing a typical key. */
 function compareRows(bytes: Buffer, a: number, b: number): number {
   const [aLength, bLength] = [bytes.readUInt32LE(a), bytes.readUInt32LE(b)];
-  const length = Math.min(aLength, bLength);
   const [aKey, bKey] = [a + HEADER_BYTES, b + HEADER_BYTES];
-  for (let i = 0; i < length; i++) {
-    const difference = (bytes[aKey + i] as number) - (bytes[bKey + i] as number);
-    if (difference !== 0) return difference;
-  }
-  return aLength - bLength || orderOf(bytes, a) - orderOf(bytes, b);
+  return compareRanges(bytes, aKey, aKey + aLength, bytes, bKey, bKey + bLength) || orderOf(bytes, a) - orderOf(bytes, b);
 }
 
 function orderOf(bytes: Buffer, row: number): number {

@@ -2,6 +2,7 @@
 // which differs from that of a DistroKV member.
 import { utf8 } from '@distrokv/base';
 import type { Env } from '@distrokv/env';
+import { latin1 } from '@distrokv/mvcc';
 import { ServerError } from '../../common/errors.ts';
 import { crc32c } from './crc32c.ts';
 import { EtcdSnapshotReader, type SnapshotRow, type OnProgress } from './reader.ts';
@@ -49,8 +50,8 @@ export async function etcdSnapshotHash(env: Env, path: string, revision: number,
     await forEachRow(snapshot, onProgress, 0, (row) => {
       last = Math.max(last, row.revision);
       if (compactRevision < 0 || (revision > 0 && row.revision > revision)) return;
-      if (row.isDeletion) newest.delete(keyString(row.kv.key));
-      else newest.set(keyString(row.kv.key), row.revision);
+      if (row.isDeletion) newest.delete(latin1(row.kv.key));
+      else newest.set(latin1(row.kv.key), row.revision);
     });
     if (revision > last)
       throw new ServerError('invalid-config', `${path}: revision ${revision} is a future revision: the latest revision is ${last}`);
@@ -58,7 +59,7 @@ export async function etcdSnapshotHash(env: Env, path: string, revision: number,
     let hash = crc32c(utf8('key'));
     await forEachRow(snapshot, onProgress, 0.5, (row, key, value) => {
       if (row.revision > to || (row.revision === compactRevision && row.isDeletion)) return;
-      const isSuperseded = row.revision <= compactRevision && newest.size > 0 && newest.get(keyString(row.kv.key)) !== row.revision;
+      const isSuperseded = row.revision <= compactRevision && newest.size > 0 && newest.get(latin1(row.kv.key)) !== row.revision;
       if (!isSuperseded) hash = crc32c(value, crc32c(key, hash));
     });
     return { hash, revision: to, compactRevision };
@@ -66,8 +67,6 @@ export async function etcdSnapshotHash(env: Env, path: string, revision: number,
     await snapshot.close();
   }
 }
-
-const keyString = (key: Uint8Array): string => Buffer.from(key).toString('latin1');
 
 /**
  * Makes one of the two passes over the `key` bucket. `progressOffset` is the fraction of the total work done before
