@@ -495,9 +495,6 @@ export const serverDefaults = {
  * @throws ServerError `invalid-config` with a message that names the setting.
  */
 export function checkConfig(config: ServerConfig): void {
-  const invalid = (message: string): never => {
-    throw new ServerError('invalid-config', message);
-  };
   checkTls(config);
   checkAutoMembership(config);
   checkAuditLog(config);
@@ -526,9 +523,6 @@ export function checkConfig(config: ServerConfig): void {
 export function checkFirstStart(
   config: Pick<ServerConfig, 'name' | 'initialCluster' | 'initialAdvertisePeerUrls'> & Partial<Pick<ServerConfig, 'dataDirectory'>>,
 ): void {
-  const invalid = (message: string): never => {
-    throw new ServerError('invalid-config', message);
-  };
   // Only a shell expands "~" to the home directory, and only at the beginning of a word.
   if (config.dataDirectory?.split('/').includes('~') === true)
     invalid(`data-dir: ${config.dataDirectory} contains an unexpanded "~": use the full path of your home directory`);
@@ -561,15 +555,14 @@ export function checkFirstStart(
 
 function checkAutoMembership({ autoMembership, listenPeerUrls, peerTls, ...config }: ServerConfig): void {
   if (autoMembership === undefined) return;
-  const invalid = (message: string): never => {
-    throw new ServerError('invalid-config', `members-file: ${message}`);
-  };
   if (config.initialCluster.length > 1 || config.initialClusterState !== 'new' || config.rejoin === true)
-    invalid('replaces --initial-cluster, --initial-cluster-state and --rejoin: remove them');
-  if (listenPeerUrls.length === 0) invalid('requires a peer port: set --listen-peer-urls');
+    invalid('members-file: replaces --initial-cluster, --initial-cluster-state and --rejoin: remove them');
+  if (listenPeerUrls.length === 0) invalid('members-file: requires a peer port: set --listen-peer-urls');
   const isMutualTls = listenPeerUrls.every((url) => url.isSecure) && peerTls?.trustedCaFile !== undefined && peerTls.isSelfSigned !== true;
   if (!isMutualTls && autoMembership.secretFile === undefined)
-    invalid('a peer must prove that it belongs to the cluster: set --peer-secret-file, or use https peer URLs with --peer-trusted-ca-file');
+    invalid(
+      'members-file: a peer must prove that it belongs to the cluster: set --peer-secret-file, or use https peer URLs with --peer-trusted-ca-file',
+    );
 }
 
 function checkAuditLog({ auditLog }: ServerConfig): void {
@@ -594,4 +587,8 @@ function checkTls({ clientTls, peerTls, ...config }: ServerConfig): void {
   check(config.listenClientHttpUrls ?? [], clientTls, 'listen-client-http-urls', '');
   check(config.listenMetricsUrls ?? [], clientTls, 'listen-metrics-urls', '');
   check(config.listenPeerUrls, peerTls, 'listen-peer-urls', 'peer-');
+}
+
+function invalid(message: string): never {
+  throw new ServerError('invalid-config', message);
 }
