@@ -39,6 +39,13 @@ export function writeVarint(into: Uint8Array, at: number, n: number): number {
   return at;
 }
 
+/** Encodes consecutive varints, which is the format of most small records. */
+export function varints(...numbers: number[]): Uint8Array {
+  const bytes = new Uint8Array(numbers.length * MAX_VARINT_BYTES);
+  const end = numbers.reduce((at, n) => writeVarint(bytes, at, n), 0);
+  return bytes.subarray(0, end);
+}
+
 /**
  * Reads consecutive varints from untrusted bytes, such as a file or a peer's message. A varint that is truncated or
  * exceeds a safe integer reads as 0 and sets `ok` to false, so the caller only needs to check `ok` once per record.

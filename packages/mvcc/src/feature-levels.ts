@@ -2,7 +2,7 @@
 // of DistroKV understands. Each member announces its level in the peer handshake (`PeerHello` in peer.proto), and a
 // command is not proposed until every member understands it. This is what makes rolling upgrades safe.
 // decisions/0007-feature-levels.md explains how to add a command or a format.
-import { VarintReader, utf8, varintLength, writeVarint } from '@distrokv/base';
+import { VarintReader, utf8, varints } from '@distrokv/base';
 import type { Keyspace, UnloggedWriter } from '@distrokv/lsm';
 import { StoreError } from './errors.ts';
 
@@ -61,7 +61,5 @@ export function readLevel(meta: Keyspace): number {
 }
 
 export function writeLevel(writer: UnloggedWriter, meta: Keyspace, level: number): void {
-  const record = new Uint8Array(varintLength(level));
-  writeVarint(record, 0, level);
-  writer.put(meta, LEVEL_KEY, record);
+  writer.put(meta, LEVEL_KEY, varints(level));
 }

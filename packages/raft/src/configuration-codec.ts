@@ -5,7 +5,7 @@
 //   configuration = format (1) | member count | member*
 //   member        = id | roles | address count | (length | UTF-8 address)*
 //   roles         = bit set: 1 voter, 2 learner, 4 outgoing voter, 8 joining
-import { fromUtf8, memberId, utf8, VarintReader, varintLength, writeVarint } from '@distrokv/base';
+import { concatBytes, fromUtf8, memberId, utf8, VarintReader, varints } from '@distrokv/base';
 import type { MemberId } from '@distrokv/base';
 import { faultOf } from './configuration.ts';
 import type { Configuration } from './configuration.ts';
@@ -17,27 +17,16 @@ const OUTGOING = 4;
 const JOINING = 8;
 
 export function encodeConfiguration({ voters, learners, joining, outgoing, addresses }: Configuration): Uint8Array {
-  const varint = (n: number): Uint8Array => {
-    const bytes = new Uint8Array(varintLength(n));
-    writeVarint(bytes, 0, n);
-    return bytes;
-  };
-  const parts: Uint8Array[] = [varint(FORMAT), varint(addresses.size)];
+  const parts: Uint8Array[] = [varints(FORMAT, addresses.size)];
   for (const [id, urls] of addresses) {
     const idBytes = new Uint8Array(8);
     new DataView(idBytes.buffer).setBigUint64(0, id);
     const bit = (list: readonly MemberId[], role: number): number => (list.includes(id) ? role : 0);
     const roles = bit(voters, VOTER) + bit(learners, LEARNER) + bit(outgoing, OUTGOING) + bit(joining, JOINING);
-    parts.push(idBytes, varint(roles), varint(urls.length));
-    for (const url of urls.map(utf8)) parts.push(varint(url.length), url);
+    parts.push(idBytes, varints(roles, urls.length));
+    for (const url of urls.map(utf8)) parts.push(varints(url.length), url);
   }
-  const out = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
-  let at = 0;
-  for (const part of parts) {
-    out.set(part, at);
-    at += part.length;
-  }
-  return out;
+  return concatBytes(parts);
 }
 
 /** Returns undefined if the bytes are malformed or the configuration violates its invariants. */

@@ -16,16 +16,7 @@
 // Every block and page, the root and the properties end in a five-byte trailer: a codec byte, and a CRC-32 of the
 // payload and that byte. The checksum is seeded with the block's file offset, so it also detects a block that the disk
 // wrote to the wrong offset.
-import {
-  MAX_VARINT_BYTES,
-  VarintReader,
-  compareRanges,
-  concatBytes,
-  crc32Pure,
-  readUint32,
-  writeUint32,
-  writeVarint,
-} from '@distrokv/base';
+import { VarintReader, compareRanges, concatBytes, crc32Pure, readUint32, varints, writeUint32 } from '@distrokv/base';
 import { crc32 } from '@distrokv/env';
 import { CODEC_NONE, decompress } from './compression.ts';
 import type { TableSummary } from '../engine.ts';
@@ -208,17 +199,10 @@ export function encodeProperties(p: TableProperties): Uint8Array {
   for (const { keyspace, bytes, lastVersion, garbageBytes, garbageVersion } of p.shares)
     numbers.push(keyspace, bytes, lastVersion, garbageBytes, garbageVersion);
   numbers.push(p.largestVersion, p.smallestKey.length, p.largestKey.length);
-  const parts = [varints(numbers), p.smallestKey, p.largestKey];
+  const parts = [varints(...numbers), p.smallestKey, p.largestKey];
   if (!p.valueRefs.isEmpty)
-    parts.push(varints([p.separatedBytes, ...p.shares.map(({ firstGarbageVersion }) => firstGarbageVersion)]), p.valueRefs.encoded);
+    parts.push(varints(p.separatedBytes, ...p.shares.map(({ firstGarbageVersion }) => firstGarbageVersion)), p.valueRefs.encoded);
   return concatBytes(parts);
-}
-
-function varints(numbers: readonly number[]): Uint8Array {
-  const bytes = new Uint8Array(numbers.length * MAX_VARINT_BYTES);
-  let at = 0;
-  for (const n of numbers) at = writeVarint(bytes, at, n);
-  return bytes.subarray(0, at);
 }
 
 export function decodeProperties(payload: Uint8Array, path: string, offset: number): TableProperties {

@@ -1,12 +1,11 @@
 // The storage format of users and roles. The records are etcd's own protobuf messages, so they can be copied to and
 // from etcd snapshots unchanged.
-import { EMPTY, VarintReader, fromUtf8, utf8 } from '@distrokv/base';
+import { EMPTY, VarintReader, fromUtf8, utf8, varints } from '@distrokv/base';
 import type { Keyspace, UnloggedWriter } from '@distrokv/lsm';
 import { authpb } from '@distrokv/proto';
 import { requestTooLarge } from '../api-errors.ts';
 import { StoreError } from '../errors.ts';
 import type { StoreKeyspaces } from '../storage/keyspaces.ts';
-import { varints } from '../storage/record.ts';
 import { scan } from '../storage/scan.ts';
 
 /** The contents of etcd's `auth`, `authUsers` and `authRoles` buckets. */

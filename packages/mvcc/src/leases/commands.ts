@@ -1,8 +1,7 @@
 // The lease commands that members propose on their own, rather than for a client: advancing the lease clock and
 // expiring leases. See leases.ts for the protocol.
-import { VarintReader, concatBytes, varintLength, writeVarint } from '@distrokv/base';
+import { VarintReader, concatBytes, varintLength, varints, writeVarint } from '@distrokv/base';
 import { StoreError } from '../errors.ts';
-import { varints } from '../storage/record.ts';
 import { ID_BYTES, type Lease, decodeLease, idBytes } from './leases.ts';
 
 /** Advances the lease clock, unless another tick was applied first. */

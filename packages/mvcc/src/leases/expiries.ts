@@ -17,7 +17,7 @@
 // together with the deadlines that it saw, so a touch that wins the race keeps its key.
 //
 // Invariant: a key has a deadline here exactly if its latest record has the lease `KEY_EXPIRY_LEASE`.
-import { EMPTY, VarintReader, crc32Pure, equalBytes } from '@distrokv/base';
+import { EMPTY, VarintReader, crc32Pure, equalBytes, varints } from '@distrokv/base';
 import type { KeyIterator, PointReads } from '@distrokv/lsm';
 import { KEY_EXPIRY_LEASE, type keyspb } from '@distrokv/proto';
 import { StoreError } from '../errors.ts';
@@ -25,7 +25,7 @@ import { type KeyRange, latin1 } from '../key-range.ts';
 import { StepWork, type Steps } from '../steps.ts';
 import type { StoreKeyspaces } from '../storage/keyspaces.ts';
 import type { Prefetch } from '../storage/prefetch.ts';
-import { decodeRecord, varints } from '../storage/record.ts';
+import { decodeRecord } from '../storage/record.ts';
 import { type Check, leaseOf, scan, scanLeases } from '../storage/scan.ts';
 import { LOST_EXPIRY_SECONDS } from './leases.ts';
 

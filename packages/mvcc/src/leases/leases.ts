@@ -23,7 +23,7 @@
 //
 // The clock pauses while there is no leader, and a new leader resumes where the old one stopped. A leader change
 // therefore neither shortens a lease nor resets its TTL.
-import { Heap, type HeapItem, VarintReader, assert, concatBytes, crc32Pure, fromUtf8, utf8 } from '@distrokv/base';
+import { Heap, type HeapItem, VarintReader, assert, concatBytes, crc32Pure, fromUtf8, utf8, varints } from '@distrokv/base';
 import { ResponseSizeLimit, responseTooLarge } from '../response-size-limit.ts';
 import { KEY_EXPIRY_LEASE } from '@distrokv/proto';
 import { ApiError } from '../api-errors.ts';
@@ -32,7 +32,6 @@ import { StoreError } from '../errors.ts';
 import { type KeyRange, keyAfter } from '../key-range.ts';
 import type { StoreKeyspaces } from '../storage/keyspaces.ts';
 import { type Prefetch, allOf, prefetchFirst } from '../storage/prefetch.ts';
-import { varints } from '../storage/record.ts';
 import { type Check, leaseOf, scan, scanLeases } from '../storage/scan.ts';
 import { StepWork, type Steps } from '../steps.ts';
 

@@ -6,10 +6,9 @@
 // stored once it is complete, so a restart or a Raft snapshot forgets less than `RUN_BYTES` per user. Members may thus
 // differ slightly, and no command depends on these records. They need no feature level, because an older version
 // ignores them. packages/mvcc/FORMAT.md specifies the bytes.
-import { VarintReader, concatBytes, fromUtf8, utf8 } from '@distrokv/base';
+import { VarintReader, concatBytes, fromUtf8, utf8, varints } from '@distrokv/base';
 import { StoreError } from '../errors.ts';
 import type { StoreKeyspaces } from '../storage/keyspaces.ts';
-import { varints } from '../storage/record.ts';
 import { scan } from '../storage/scan.ts';
 
 const PREFIX = utf8('written/');

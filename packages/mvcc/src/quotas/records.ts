@@ -3,13 +3,12 @@
 //
 // The usage of a quota changes with nearly every log entry, and one entry may touch many quotas. It is therefore stored
 // apart from the limits, in pages that each hold the counters of several quotas, so that an entry writes few records.
-import { EMPTY, MAX_VARINT_BYTES, VarintReader, concatBytes, crc32Pure, fromUtf8, utf8, writeVarint } from '@distrokv/base';
+import { EMPTY, MAX_VARINT_BYTES, VarintReader, concatBytes, crc32Pure, fromUtf8, utf8, varints, writeVarint } from '@distrokv/base';
 import type { Keyspace } from '@distrokv/lsm';
 import type { quotapb } from '@distrokv/proto';
 import { hasUser } from '../auth/records.ts';
 import { StoreError } from '../errors.ts';
 import type { StoreKeyspaces } from '../storage/keyspaces.ts';
-import { varints } from '../storage/record.ts';
 import { type Check, scan } from '../storage/scan.ts';
 import { PrefixQuota } from './prefix-quota.ts';
 

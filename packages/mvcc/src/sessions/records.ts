@@ -1,11 +1,10 @@
 // The storage format of write sessions, in the `meta` keyspace. packages/mvcc/FORMAT.md specifies the bytes.
 //
 // Slots are stored in pages, so that a log entry with many writes of one client changes few records.
-import { MAX_VARINT_BYTES, VarintReader, concatBytes, crc32Pure, fromUtf8, utf8, writeVarint } from '@distrokv/base';
+import { MAX_VARINT_BYTES, VarintReader, concatBytes, crc32Pure, fromUtf8, utf8, varints, writeVarint } from '@distrokv/base';
 import type { Keyspace } from '@distrokv/lsm';
 import { StoreError } from '../errors.ts';
 import type { StoreKeyspaces } from '../storage/keyspaces.ts';
-import { varints } from '../storage/record.ts';
 import { type Check, scan } from '../storage/scan.ts';
 
 export const SLOTS_PER_PAGE = 16;

@@ -2,12 +2,11 @@
 // are not part of their history. Changes become a part of the log entry that is committed next.
 //
 // The records are few and small, so they are also kept in memory, and no request waits for the disk to read them.
-import { EMPTY, type LogIndex, VarintReader, concatBytes, crc32Pure, logIndex, utf8 } from '@distrokv/base';
+import { EMPTY, type LogIndex, VarintReader, concatBytes, crc32Pure, logIndex, utf8, varints } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { StoreError } from '../errors.ts';
 import { latin1 } from '../key-range.ts';
 import type { StoreKeyspaces } from './keyspaces.ts';
-import { varints } from './record.ts';
 import { scan } from './scan.ts';
 
 const MEMBER_PREFIX = utf8('member/');

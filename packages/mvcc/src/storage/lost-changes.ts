@@ -1,10 +1,10 @@
 // Finds the changes in the history whose versions a repair has lost. The history does not say whether a change is a put
 // or a delete, so a watcher or an etcd snapshot would take a lost put for a delete.
+import { varints } from '@distrokv/base';
 import { LsmError } from '@distrokv/lsm';
 import { latin1 } from '../key-range.ts';
 import { type Change, History, changesIn, recordKey } from './history.ts';
 import type { StoreKeyspaces } from './keyspaces.ts';
-import { varints } from './record.ts';
 import { type Check, scan } from './scan.ts';
 import { STATE_KEY, decodeState } from './state.ts';
 

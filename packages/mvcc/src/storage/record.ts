@@ -84,10 +84,3 @@ export function decodeRecord(bytes: Uint8Array, start = 0, end: number = bytes.l
 export function valueBytesOf({ valuePrefix, valueLength }: Pick<KeyIterator, 'valuePrefix' | 'valueLength'>): number {
   return valueLength - head.read(valuePrefix, 0, valuePrefix.length);
 }
-
-/** Encodes consecutive varints, which is the format of most other records. */
-export function varints(...numbers: number[]): Uint8Array {
-  const bytes = new Uint8Array(numbers.length * MAX_VARINT_BYTES);
-  const end = numbers.reduce((at, n) => writeVarint(bytes, at, n), 0);
-  return bytes.subarray(0, end);
-}

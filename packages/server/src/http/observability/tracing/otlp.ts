@@ -1,6 +1,6 @@
 // Encodes spans for an OpenTelemetry collector (OTLP 1 over gRPC, opentelemetry.proto.collector.trace.v1). It
 // implements only the fields that server spans need.
-import { concatBytes, utf8, varintLength, writeVarint } from '@distrokv/base';
+import { concatBytes, utf8, varints } from '@distrokv/base';
 import { StatusCode } from '@distrokv/grpc';
 import type { Method } from '@distrokv/proto';
 
@@ -26,20 +26,14 @@ const SERVER_ERRORS: readonly number[] = (
   ['unknown', 'deadline-exceeded', 'unimplemented', 'internal', 'unavailable', 'data-loss'] as const
 ).map((name) => StatusCode[name]);
 
-function varint(n: number): Uint8Array {
-  const bytes = new Uint8Array(varintLength(n));
-  writeVarint(bytes, 0, n);
-  return bytes;
-}
-
 /** Encodes a length-delimited protobuf field from the concatenation of `contents`. */
 function field(number: number, ...contents: readonly (Uint8Array | string)[]): Uint8Array {
   const parts = contents.map((part) => (typeof part === 'string' ? utf8(part) : part));
   const length = parts.reduce((sum, part) => sum + part.length, 0);
-  return concatBytes([varint(number * 8 + 2), varint(length), ...parts]);
+  return concatBytes([varints(number * 8 + 2, length), ...parts]);
 }
 
-const integer = (number: number, value: number): Uint8Array => concatBytes([varint(number * 8), varint(value)]);
+const integer = (number: number, value: number): Uint8Array => varints(number * 8, value);
 
 function time(number: number, ms: number): Uint8Array {
   const bytes = new Uint8Array(9);
