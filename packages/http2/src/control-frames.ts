@@ -45,15 +45,15 @@ export class ControlFrames<Context> {
   // SETTINGS (§6.5)
 
   onSettings(flags: number, id: number, bytes: Uint8Array, from: number, to: number, decoder: HpackDecoder): void {
-    if (id !== 0) throw connectionError(ErrorCode.protocolError, 'SETTINGS frame with a nonzero stream ID');
+    if (id !== 0) throw Http2Error.protocol(ErrorCode.protocolError, 'SETTINGS frame with a nonzero stream ID');
     if ((flags & Flag.ack) !== 0) {
-      if (to > from) throw connectionError(ErrorCode.frameSizeError, 'SETTINGS ACK with a nonempty payload');
+      if (to > from) throw Http2Error.protocol(ErrorCode.frameSizeError, 'SETTINGS ACK with a nonempty payload');
       if (this.#core.settingsAcked) this.#core.chargeFor('SETTINGS ACK frames');
       this.#core.settingsAcked = true;
       decoder.setLimit(this.#core.limits.headerTableBytes);
       return;
     }
-    if ((to - from) % 6 !== 0) throw connectionError(ErrorCode.frameSizeError, `invalid SETTINGS frame length ${to - from}`);
+    if ((to - from) % 6 !== 0) throw Http2Error.protocol(ErrorCode.frameSizeError, `invalid SETTINGS frame length ${to - from}`);
     this.#core.chargeFor('SETTINGS frames');
     this.#applySettings(bytes, from, to);
     this.settingsReceived = true;
@@ -87,19 +87,20 @@ export class ControlFrames<Context> {
         break;
       case Setting.enablePush:
         if (value > 1 || (value === 1 && !isServer))
-          throw connectionError(ErrorCode.protocolError, `invalid SETTINGS_ENABLE_PUSH value ${value}`);
+          throw Http2Error.protocol(ErrorCode.protocolError, `invalid SETTINGS_ENABLE_PUSH value ${value}`);
         peer.enablePush = value === 1;
         break;
       case Setting.maxConcurrentStreams:
         peer.maxConcurrentStreams = value;
         break;
       case Setting.initialWindowSize:
-        if (value > MAX_WINDOW) throw connectionError(ErrorCode.flowControlError, `invalid SETTINGS_INITIAL_WINDOW_SIZE value ${value}`);
+        if (value > MAX_WINDOW)
+          throw Http2Error.protocol(ErrorCode.flowControlError, `invalid SETTINGS_INITIAL_WINDOW_SIZE value ${value}`);
         peer.initialWindowSize = value;
         break;
       case Setting.maxFrameSize:
         if (value < MIN_MAX_FRAME_SIZE || value > MAX_MAX_FRAME_SIZE) {
-          throw connectionError(ErrorCode.protocolError, `invalid SETTINGS_MAX_FRAME_SIZE value ${value}`);
+          throw Http2Error.protocol(ErrorCode.protocolError, `invalid SETTINGS_MAX_FRAME_SIZE value ${value}`);
         }
         peer.maxFrameSize = value;
         break;
@@ -113,21 +114,21 @@ export class ControlFrames<Context> {
   // WINDOW_UPDATE (§6.9)
 
   #onWindowUpdate(id: number, bytes: Uint8Array, from: number, to: number): void {
-    if (to - from !== 4) throw connectionError(ErrorCode.frameSizeError, `invalid WINDOW_UPDATE frame length ${to - from}`);
+    if (to - from !== 4) throw Http2Error.protocol(ErrorCode.frameSizeError, `invalid WINDOW_UPDATE frame length ${to - from}`);
     const core = this.#core;
     const increment = uint32(bytes, from) & MAX_WINDOW;
     if (!core.abuseLimiter.takeExpectedUpdate()) core.chargeFor('WINDOW_UPDATE frames');
     if (id === 0) {
-      if (increment === 0) throw connectionError(ErrorCode.protocolError, 'WINDOW_UPDATE with an increment of 0');
+      if (increment === 0) throw Http2Error.protocol(ErrorCode.protocolError, 'WINDOW_UPDATE with an increment of 0');
       core.sender.window += increment;
       if (core.sender.window > MAX_WINDOW)
-        throw connectionError(ErrorCode.flowControlError, 'connection flow-control window exceeds 2^31 - 1');
+        throw Http2Error.protocol(ErrorCode.flowControlError, 'connection flow-control window exceeds 2^31 - 1');
       core.sender.pump();
       return;
     }
     const stream = core.streams.get(id);
     if (stream === undefined) {
-      if (core.streams.isIdle(id)) throw connectionError(ErrorCode.protocolError, `WINDOW_UPDATE on idle stream ${id}`);
+      if (core.streams.isIdle(id)) throw Http2Error.protocol(ErrorCode.protocolError, `WINDOW_UPDATE on idle stream ${id}`);
       return; // The peer may not have learned yet that the stream is closed.
     }
     if (increment === 0) core.streamError(stream, ErrorCode.protocolError, 'WINDOW_UPDATE with an increment of 0');
@@ -143,9 +144,9 @@ export class ControlFrames<Context> {
   // RST_STREAM (§6.4)
 
   #onReset(id: number, bytes: Uint8Array, from: number, to: number): void {
-    if (to - from !== 4) throw connectionError(ErrorCode.frameSizeError, `invalid RST_STREAM frame length ${to - from}`);
+    if (to - from !== 4) throw Http2Error.protocol(ErrorCode.frameSizeError, `invalid RST_STREAM frame length ${to - from}`);
     const core = this.#core;
-    if (id === 0 || core.streams.isIdle(id)) throw connectionError(ErrorCode.protocolError, `RST_STREAM on idle stream ${id}`);
+    if (id === 0 || core.streams.isIdle(id)) throw Http2Error.protocol(ErrorCode.protocolError, `RST_STREAM on idle stream ${id}`);
     const stream = core.streams.get(id);
     if (stream !== undefined) core.onPeerReset(stream, uint32(bytes, from));
     // A client does not charge for resets, because its own requests bound their number. A server does, because a reset
@@ -160,8 +161,8 @@ export class ControlFrames<Context> {
   // PING (§6.7)
 
   #onPing(flags: number, id: number, bytes: Uint8Array, from: number, to: number): void {
-    if (id !== 0) throw connectionError(ErrorCode.protocolError, 'PING frame with a nonzero stream ID');
-    if (to - from !== 8) throw connectionError(ErrorCode.frameSizeError, `invalid PING frame length ${to - from}`);
+    if (id !== 0) throw Http2Error.protocol(ErrorCode.protocolError, 'PING frame with a nonzero stream ID');
+    if (to - from !== 8) throw Http2Error.protocol(ErrorCode.frameSizeError, `invalid PING frame length ${to - from}`);
     if ((flags & Flag.ack) !== 0) {
       if (!this.#keepalive.onPong(bytes, from)) this.#core.chargeFor('unsolicited PING ACK frames');
       return;
@@ -174,12 +175,12 @@ export class ControlFrames<Context> {
   // GOAWAY (§6.8)
 
   #onGoaway(id: number, bytes: Uint8Array, from: number, to: number): void {
-    if (id !== 0) throw connectionError(ErrorCode.protocolError, 'GOAWAY frame with a nonzero stream ID');
-    if (to - from < 8) throw connectionError(ErrorCode.frameSizeError, `invalid GOAWAY frame length ${to - from}`);
+    if (id !== 0) throw Http2Error.protocol(ErrorCode.protocolError, 'GOAWAY frame with a nonzero stream ID');
+    if (to - from < 8) throw Http2Error.protocol(ErrorCode.frameSizeError, `invalid GOAWAY frame length ${to - from}`);
     const core = this.#core;
     const lastStreamId = uint32(bytes, from) & MAX_WINDOW;
     const code = uint32(bytes, from + 4);
-    if (lastStreamId > core.peerLastAcceptedId) throw connectionError(ErrorCode.protocolError, 'GOAWAY increased the last stream ID');
+    if (lastStreamId > core.peerLastAcceptedId) throw Http2Error.protocol(ErrorCode.protocolError, 'GOAWAY increased the last stream ID');
     core.chargeFor('GOAWAY frames');
     const debug = bytes.slice(from + 8, to);
     this.#keepalive.onGoaway(code, debug);
@@ -193,17 +194,13 @@ export class ControlFrames<Context> {
   // PRIORITY (§6.3) is deprecated. The frame is validated and then ignored.
 
   #onPriority(id: number, length: number): void {
-    if (id === 0) throw connectionError(ErrorCode.protocolError, 'PRIORITY on stream 0');
+    if (id === 0) throw Http2Error.protocol(ErrorCode.protocolError, 'PRIORITY on stream 0');
     this.#core.chargeFor('PRIORITY frames');
     if (length === 5) return;
     const stream = this.#core.streams.get(id);
-    if (stream === undefined) throw connectionError(ErrorCode.frameSizeError, `invalid PRIORITY frame length ${length}`);
+    if (stream === undefined) throw Http2Error.protocol(ErrorCode.frameSizeError, `invalid PRIORITY frame length ${length}`);
     this.#core.streamError(stream, ErrorCode.frameSizeError, `invalid PRIORITY frame length ${length}`);
   }
-}
-
-function connectionError(code: ErrorCode, message: string): Http2Error {
-  return Http2Error.protocol(code, message);
 }
 
 function uint32(bytes: Uint8Array, at: number): number {

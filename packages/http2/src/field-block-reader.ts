@@ -3,6 +3,7 @@
 //
 // Most requests of a gRPC client have identical headers, so recently decoded blocks are cached. A block with the same
 // bytes as a cached one skips decoding and validation, provided that the HPACK dynamic table has not changed since.
+import { equalRanges } from '@distrokv/base';
 import { ErrorCode } from './constants.ts';
 import { Http2Error } from './errors.ts';
 import { checkHeaderList, type HeaderCheck, type HeaderKind } from './header-validation.ts';
@@ -78,8 +79,10 @@ export class FieldBlockReader {
 
   #decode(bytes: Uint8Array, from: number, to: number, kind: HeaderKind): FieldBlock {
     const version = this.decoder.version;
+    // `equalRanges` compares backward, and the fields that differ between requests usually come last.
     for (const cached of this.#cache) {
-      if (cached.version === version && cached.kind === kind && matches(cached.bytes, bytes, from, to)) return cached.block;
+      if (cached.version === version && cached.kind === kind && equalRanges(cached.bytes, 0, cached.bytes.length, bytes, from, to))
+        return cached.block;
     }
     const list = this.decoder.decode(bytes, from, to);
     const { tooLarge, listBytes } = this.decoder;
@@ -98,13 +101,6 @@ export class FieldBlockReader {
     this.#nextHashSlot = (this.#nextHashSlot + 1) % CACHE_ENTRIES;
     return false;
   }
-}
-
-function matches(cached: Uint8Array, bytes: Uint8Array, from: number, to: number): boolean {
-  if (cached.length !== to - from) return false;
-  // Compare backward, because the fields that differ between requests usually come last.
-  for (let i = cached.length - 1; i >= 0; i--) if (cached[i] !== bytes[from + i]) return false;
-  return true;
 }
 
 /** Computes the 32-bit FNV-1a hash. */

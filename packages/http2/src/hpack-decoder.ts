@@ -20,10 +20,8 @@
 // also expand enormously (an "HPACK bomb"). Once a list exceeds its limits, the decoder keeps updating the table but
 // stops collecting fields.
 import { assert } from '@distrokv/base';
-import { ErrorCode } from './constants.ts';
-import { Http2Error } from './errors.ts';
 import { FIELD_OVERHEAD, INITIAL_TABLE_BYTES, STATIC_FIELDS, staticNames, staticValues } from './hpack-static-table.ts';
-import { huffmanDecode } from './huffman.ts';
+import { compressionError, huffmanDecode } from './huffman.ts';
 import type { HeaderList } from './header-list.ts';
 
 /** An upper bound for any valid integer: the block size bounds lengths, and the table bounds indexes and sizes. */
@@ -260,8 +258,4 @@ function latin1(bytes: Uint8Array, from: number, to: number): string {
   for (; to - from >= 8; from += 8) text += String.fromCharCode(char(0), char(1), char(2), char(3), char(4), char(5), char(6), char(7));
   for (; from < to; from++) text += characters[bytes[from] as number];
   return text;
-}
-
-function compressionError(message: string): Http2Error {
-  return Http2Error.protocol(ErrorCode.compressionError, message);
 }

@@ -139,6 +139,6 @@ export function huffmanDecode(bytes: Uint8Array, from: number, to: number, out: 
   return n;
 }
 
-function compressionError(message: string): Http2Error {
+export function compressionError(message: string): Http2Error {
   return Http2Error.protocol(ErrorCode.compressionError, message);
 }
