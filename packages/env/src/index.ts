@@ -7,6 +7,7 @@ export { type FileActivity, FileWatch, HUNG_MS, type Hang, type Patience, descri
 export * from './logger.ts';
 export * from './net.ts';
 export { Pacer } from './pacer.ts';
+export { interruptibleSleep } from './sleep.ts';
 export { TimeSlice } from './time-slice.ts';
 export * from './tls-limits.ts';
 export { NO_DNS_ANSWER, NetError, type TlsFailure } from './net-error.ts';

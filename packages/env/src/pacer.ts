@@ -1,6 +1,7 @@
 // A rate limiter for background work, measured in bytes per second. It leaves disk bandwidth and CPU time for
 // foreground requests.
 import type { Env } from './env.ts';
+import { interruptibleSleep } from './sleep.ts';
 
 /** Shorter waits accumulate until they reach this length, because a timer for each would cost too much. */
 const MIN_WAIT_MS = 5;
@@ -27,13 +28,7 @@ export class Pacer {
     this.#readyAtMs = Math.max(this.#readyAtMs, now) + bytes / this.#bytesPerMs;
     const waitMs = this.#readyAtMs - now;
     if (waitMs < MIN_WAIT_MS || this.#isStopped) return;
-    await new Promise<void>((resolve) => {
-      const timer = this.#env.timers.after(Math.ceil(waitMs), resolve);
-      this.#endWait = () => {
-        timer.cancel();
-        resolve();
-      };
-    });
+    await interruptibleSleep(this.#env.timers, Math.ceil(waitMs), (interrupt) => (this.#endWait = interrupt));
   }
 
   /** Changes the rate. The bytes that were spent so far are forgotten, so the current wait ends. */

@@ -1,7 +1,7 @@
 // A loop that runs background work one step at a time. Once woken, it runs until nothing is due. It retries transient
 // failures, such as a full disk, with exponential backoff. Any other failure is fatal to the engine.
 import { messageOf } from '@distrokv/base';
-import type { Env, FsError, Logger } from '@distrokv/env';
+import { type Env, type FsError, type Logger, interruptibleSleep } from '@distrokv/env';
 import { isTransient } from '@distrokv/log-file';
 import type { LsmError } from '../errors.ts';
 import { type Health } from '../fail-stop.ts';
@@ -94,13 +94,7 @@ export class WorkLoop {
     logger.warn(`${name} failed; retrying in ${delayMs} ms`, { error: messageOf(error), attempt: this.#failures });
     this.#woken = true;
     this.#options.onBackoff?.(error);
-    await new Promise<void>((resolve) => {
-      const timer = env.timers.after(delayMs, resolve);
-      this.#cancelBackoff = () => {
-        timer.cancel();
-        resolve();
-      };
-    });
+    await interruptibleSleep(env.timers, delayMs, (interrupt) => (this.#cancelBackoff = interrupt));
     this.#cancelBackoff = undefined;
   }
 }

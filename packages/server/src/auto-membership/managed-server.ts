@@ -19,7 +19,7 @@
 //
 // decisions/0017-automatic-membership.md explains the design, and the one case that invariant 4 cannot cover.
 import { type Deferred, clusterId, deferred, memberId, messageOf } from '@distrokv/base';
-import { silentLogger } from '@distrokv/env';
+import { interruptibleSleep, silentLogger } from '@distrokv/env';
 import { GrpcError } from '@distrokv/grpc';
 import { peer as pb } from '@distrokv/proto';
 import { type AutoMembershipConfig, serverDefaults } from '../common/config.ts';
@@ -279,13 +279,7 @@ class ManagedServer implements MembershipManager, RoleHost {
     const { clock, timers } = this.#options.env;
     const { startMs, isComplete } = this.#lastSurvey;
     const remainingMs = isBusy && isComplete ? 0 : startMs + SURVEY_INTERVAL_MS - clock.monotonicMs();
-    return new Promise((resolve) => {
-      const timer = timers.after(Math.max(BUSY_SURVEY_INTERVAL_MS, remainingMs), resolve);
-      this.#wake = () => {
-        timer.cancel();
-        resolve();
-      };
-    });
+    return interruptibleSleep(timers, Math.max(BUSY_SURVEY_INTERVAL_MS, remainingMs), (interrupt) => (this.#wake = interrupt));
   }
 
   publish({ progress = [], warnings = [], absentVoters = 0 }: Parameters<RoleHost['publish']>[0]): void {

@@ -2,7 +2,7 @@
 // handshake, and reconnects with exponential backoff when the stream breaks. `outbound.ts` decides which of a peer's
 // links carries the messages.
 import { deferred, hexId, messageOf } from '@distrokv/base';
-import { type ClientTls, type Env, type Logger, NetError, type Timer } from '@distrokv/env';
+import { type ClientTls, type Env, type Logger, NetError, type Timer, interruptibleSleep } from '@distrokv/env';
 import { GrpcError, type Channel, type ClientStream } from '@distrokv/grpc';
 import { peer as pb } from '@distrokv/proto';
 import { dial } from './address.ts';
@@ -156,19 +156,9 @@ export class PeerLink {
       else next++;
       const waitMs = this.#backoffMs;
       this.#backoffMs = Math.min(2 * waitMs, MAX_BACKOFF_MS);
-      if (!this.#closed) await this.#backOff(waitMs);
+      if (!this.#closed) await interruptibleSleep(this.#options.env.timers, waitMs, (interrupt) => (this.#endBackoff = interrupt));
     }
     this.#closeReplaced();
-  }
-
-  #backOff(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = this.#options.env.timers.after(ms, resolve);
-      this.#endBackoff = () => {
-        timer.cancel();
-        resolve();
-      };
-    });
   }
 
   /** Connects to `target` and resolves when the stream has ended. Returns whether the handshake succeeded. */

@@ -4,7 +4,7 @@
 // configuration is still current. The conditions that the plan checked therefore still hold, whichever member made it,
 // and the proposal can safely be retried.
 import type { LogIndex } from '@distrokv/base';
-import type { Timers } from '@distrokv/env';
+import { type Timers, interruptibleSleep } from '@distrokv/env';
 import { type Configuration, type ConfigurationResult, type TargetConfiguration, configurationOf, isJoint } from '@distrokv/raft';
 import { timedOut } from './errors.ts';
 import { type AppliedConfiguration, matchesTarget } from './membership.ts';
@@ -91,12 +91,6 @@ export class MembershipChanges {
   async #waitForChange(deadlineMs: number): Promise<void> {
     const { now, timers } = this.#options;
     if (now() >= deadlineMs) throw timedOut();
-    await new Promise<void>((resolve) => {
-      const timer = timers.after(RETRY_MS, resolve);
-      this.#waiters.push(() => {
-        timer.cancel();
-        resolve();
-      });
-    });
+    await interruptibleSleep(timers, RETRY_MS, (interrupt) => this.#waiters.push(interrupt));
   }
 }

@@ -2,7 +2,7 @@
 // member keeps serving while it fetches a Raft snapshot from a peer, and then restarts on that snapshot, like a
 // follower that has fallen far behind.
 import { type LogIndex, messageOf } from '@distrokv/base';
-import { type Env, FsError, type Logger } from '@distrokv/env';
+import { type Env, FsError, type Logger, interruptibleSleep } from '@distrokv/env';
 import { CorruptError, type Engine, type Fault } from '@distrokv/lsm';
 import type { LentSnapshot, PeerAddress, SnapshotSource } from '../../consensus/peers/transport.ts';
 
@@ -154,12 +154,6 @@ export class Scrubber {
 
   async #pause(ms: number): Promise<void> {
     if (this.#stopping.signal.aborted) return;
-    await new Promise<void>((resolve) => {
-      const timer = this.#options.env.timers.after(ms, resolve);
-      this.#endPause = () => {
-        timer.cancel();
-        resolve();
-      };
-    });
+    await interruptibleSleep(this.#options.env.timers, ms, (interrupt) => (this.#endPause = interrupt));
   }
 }
