@@ -3,15 +3,10 @@
 import { sortByName, formatList, type MemberStatus, roleOf } from '@distrokv/pictures';
 import { h, type JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import type { Connection, ClusterState } from './connection.ts';
+import type { PageProps } from './page-props.ts';
 import { errorMessage } from './text.ts';
 
-interface MembersProps {
-  readonly state: ClusterState;
-  readonly connection: Connection;
-}
-
-export function Members({ state, connection }: MembersProps): JSX.Element {
+export function Members({ state, connection }: PageProps): JSX.Element {
   const [isOpen, setOpen] = useState(false);
   const [message, setMessage] = useState<JSX.Element | string>('');
   const { history, status } = state;

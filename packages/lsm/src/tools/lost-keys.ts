@@ -1,6 +1,7 @@
 // Collects the keys whose values a repair cannot read, and determines which of those values were still current.
 import { EMPTY, compareBytes } from '@distrokv/base';
 import { type Cursor, NEWEST } from '../keys/cursor.ts';
+import type { RangeTombstone } from '../keys/range-tombstones.ts';
 import type { ManifestState } from '../log/manifest.ts';
 
 /** A key whose newest value was lost. It is now absent, or has an older value. */
@@ -10,12 +11,6 @@ export interface LostKey {
   /** The key, without a keyspace prefix. */
   readonly key: Uint8Array;
   /** The version of the lost value. In a member's store, this is its revision. */
-  readonly version: number;
-}
-
-interface RangeDelete {
-  readonly start: Uint8Array;
-  readonly end: Uint8Array;
   readonly version: number;
 }
 
@@ -42,11 +37,11 @@ export class LostKeys {
   }
 
   /** Returns the keys in order, except those that were deleted with a range or with their keyspace. */
-  list({ keyspaces, dropped }: ManifestState, rangeDeletes: readonly RangeDelete[]): LostKey[] {
+  list({ keyspaces, dropped }: ManifestState, rangeDeletes: readonly RangeTombstone[]): LostKey[] {
     return [...this.#versions.keys()].sort().flatMap((name) => {
       const [key, version] = [Buffer.from(name, 'latin1'), this.#versions.get(name) as number];
       const keyspace = keyspaces.get(key[0] as number);
-      const hides = (range: RangeDelete): boolean =>
+      const hides = (range: RangeTombstone): boolean =>
         range.version > version && compareBytes(range.start, key) <= 0 && compareBytes(key, range.end) < 0;
       if (keyspace === undefined || dropped.has(keyspace.id) || rangeDeletes.some(hides)) return [];
       return [{ keyspace: keyspace.name, key: new Uint8Array(key.subarray(1)), version }];
