@@ -1,8 +1,9 @@
 // This member's verdict on its own health. Its status, the dashboards of all members and the metrics report it, in the
 // words of packages/pictures/src/problems.ts.
-import { hexId, memberId } from '@distrokv/base';
+import { memberId } from '@distrokv/base';
 import { type Problem, problemOf } from '@distrokv/pictures';
 import { etcdserverpb as pb } from '@distrokv/proto';
+import { memberName } from '../../consensus/replica/membership.ts';
 import { isAtQuota } from '../../data-dir/storage/storage-quota.ts';
 import { activeAlarms } from './alarms.ts';
 import type { ServiceContext } from './context.ts';
@@ -23,7 +24,7 @@ export function problemsOf(context: ServiceContext): Problem[] {
 
 function alarmProblems(context: ServiceContext, { alarm, memberID }: pb.AlarmMember): Problem[] {
   const isOwn = memberID === context.memberId;
-  const name = isOwn ? context.config.name : memberName(context, memberID);
+  const name = isOwn ? context.config.name : memberName(context.store.members, memberID);
   if (alarm === pb.AlarmType.CORRUPT) return [problemOf('corrupt-alarm', name)];
   if (alarm !== pb.AlarmType.NOSPACE || (isOwn && context.space.isFull)) return [];
   return [problemOf(isOwn && isAtQuota(context) ? 'quota' : 'nospace-alarm', name)];
@@ -33,9 +34,4 @@ function alarmProblems(context: ServiceContext, { alarm, memberID }: pb.AlarmMem
 export function unreachablePeers({ memberId: localId, peers, store }: ServiceContext): string[] {
   const started = store.members.filter(({ id, name }) => id !== localId && name !== '');
   return started.filter(({ id }) => peers.connectedSinceMs(memberId(id)) === undefined).map(({ name }) => name);
-}
-
-/** An alarm may name an ID that belongs to no member. */
-function memberName({ store }: Pick<ServiceContext, 'store'>, id: bigint): string {
-  return store.members.find((member) => member.id === id)?.name || hexId(id);
 }

@@ -12,6 +12,7 @@ import type { Configuration } from '@distrokv/raft';
 import { type EndpointUrl, type ServerConfig, parseEndpointUrl } from '../../common/config.ts';
 import { targetOf, urlOf } from '../peers/address.ts';
 import type { MovedPeer, PeerAddress, PeerDirectory, PeerTransport } from '../peers/transport.ts';
+import { memberName } from '../replica/membership.ts';
 import type { ListedMember, MembershipManager } from './manager.ts';
 
 const CHECK_INTERVAL_MS = 5000;
@@ -76,7 +77,7 @@ export class MemberAddresses implements PeerDirectory {
     const others = [...addresses].filter(([id]) => id !== this.#options.memberId);
     return others.map(([id, urls]) => {
       const isVacated = hasClusterMoved && initial.get(id)?.join() === urls.join();
-      const named = listed.filter(({ name }) => name === this.#nameOf(id));
+      const named = listed.filter(({ name }) => name === memberName(this.#options.members(), id));
       // The members may have new names too. The handshake then finds out which one is where.
       const candidates = isVacated && named.length === 0 ? listed : named;
       return { id, targets: urls.map(targetOf), elsewhere: candidates.flatMap(({ peerUrls }) => peerUrls.map(targetOf)), isVacated };
@@ -137,10 +138,6 @@ export class MemberAddresses implements PeerDirectory {
     return this.#options.configuration().addresses.size === 0 ? this.#isolationProblems()[0] : undefined;
   }
 
-  #nameOf(id: MemberId): string {
-    return this.#options.members().find((member) => member.id === id)?.name || hexId(id);
-  }
-
   #localUrlProblems(): string[] {
     const { config, memberId: selfId, configuration } = this.#options;
     const { addresses } = configuration();
@@ -158,7 +155,7 @@ export class MemberAddresses implements PeerDirectory {
   }
 
   #describe({ id, at, listed }: MovedPeer): string {
-    return this.#describeMismatch(`member ${this.#nameOf(id)}`, id, listed.map(urlOf), [urlOf(at)]);
+    return this.#describeMismatch(`member ${memberName(this.#options.members(), id)}`, id, listed.map(urlOf), [urlOf(at)]);
   }
 
   /** Formats an address mismatch with both addresses and both remedies. */
@@ -186,7 +183,7 @@ export class MemberAddresses implements PeerDirectory {
     const peerList = this.addresses(configuration())
       .map(
         ({ id, targets, elsewhere = [], isVacated = false }) =>
-          `${this.#nameOf(id)} at ${(isVacated ? elsewhere : targets).map(urlOf).join()}`,
+          `${memberName(this.#options.members(), id)} at ${(isVacated ? elsewhere : targets).map(urlOf).join()}`,
       )
       .join(', ');
     const list = this.#options.manager === undefined ? 'an --initial-cluster' : 'a members file';

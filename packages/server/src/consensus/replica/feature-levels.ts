@@ -6,11 +6,12 @@
 //
 // Once a command of some level has been applied, that level needs no further check, because no member can be downgraded
 // below it (decisions/0007-feature-levels.md).
-import { type MemberId, RELEASE, hexId, isEarlierRelease } from '@distrokv/base';
+import { type MemberId, RELEASE, isEarlierRelease } from '@distrokv/base';
 import type { Logger } from '@distrokv/env';
 import { OWN_LEVEL, type Store } from '@distrokv/mvcc';
 import type { Configuration } from '@distrokv/raft';
 import { MemberNotConnected, featureLevelHeld, olderMember } from './errors.ts';
+import { memberName } from './membership.ts';
 import type { ReplicaOptions } from './options.ts';
 
 /** Only versions of this level or above give a new cluster a UUID. */
@@ -49,7 +50,8 @@ export class FeatureLevels {
     if (this.#options.isHeld && needed > this.#initialLevel) return featureLevelHeld();
     const outdated = this.#members().find(({ id, level }) => (level ?? this.#assumedLevel(id)) < needed);
     if (outdated === undefined) return undefined;
-    return outdated.level === undefined ? new MemberNotConnected(this.#nameOf(outdated.id)) : olderMember(this.#nameOf(outdated.id));
+    const name = memberName(this.#options.store.members, outdated.id);
+    return outdated.level === undefined ? new MemberNotConnected(name) : olderMember(name);
   }
 
   /** The names of the connected members that run an older version than this one. Two releases can have one level. */
@@ -57,7 +59,7 @@ export class FeatureLevels {
     const older = this.#members().filter(
       ({ id, level = OWN_LEVEL }) => level < OWN_LEVEL || isEarlierRelease(this.#options.peers.releaseOf?.(id) ?? RELEASE, RELEASE),
     );
-    return older.map(({ id }) => this.#nameOf(id));
+    return older.map(({ id }) => memberName(this.#options.store.members, id));
   }
 
   /**
@@ -93,9 +95,5 @@ export class FeatureLevels {
     const ids = [...configuration().addresses.keys()];
     if (ids.length === 0) return [{ id: localId, level: undefined }]; // Still joining: the members are not known yet.
     return ids.map((id) => ({ id, level: id === localId ? OWN_LEVEL : peers.levelOf?.(id) }));
-  }
-
-  #nameOf(id: MemberId): string {
-    return this.#options.store.members.find((member) => member.id === id)?.name || hexId(id);
   }
 }

@@ -1,9 +1,10 @@
 // Moves leadership away from this member: on request, before it stops, when its disk is full, and when the Raft core
 // finds a better leader (packages/raft/src/placement.ts). It also tells the core what it cannot measure itself.
-import { type MemberId, hexId } from '@distrokv/base';
+import type { MemberId } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { DEFAULT_PRIORITY, type Handover, type Raft, type TransferResult, isQuorum } from '@distrokv/raft';
 import { badLeaderTransferee, notLeader, timedOutLeaderTransfer } from './errors.ts';
+import { memberName } from './membership.ts';
 import type { ReplicaOptions } from './options.ts';
 
 /** The interval for checking whether a leadership transfer has completed. */
@@ -80,7 +81,8 @@ export class Leadership {
     const { raft, logger, transfer } = this.#options;
     const handover = raft.takeHandover();
     if (handover === undefined) return;
-    logger.info(`transferring leadership to ${BETTER_MEMBER[handover.reason]}`, { to: this.#nameOf(handover.to) });
+    const to = memberName(this.#options.store.members, handover.to);
+    logger.info(`transferring leadership to ${BETTER_MEMBER[handover.reason]}`, { to });
     transfer(handover.to);
   }
 
@@ -102,7 +104,7 @@ export class Leadership {
 
   /** The members whose disks stay much slower than a voter's. Only the leader knows them. */
   get slowDisks(): { readonly name: string; readonly syncMs: number }[] {
-    return this.#options.raft.slowDisks.map(({ id, syncMs }) => ({ name: this.#nameOf(id), syncMs }));
+    return this.#options.raft.slowDisks.map(({ id, syncMs }) => ({ name: memberName(this.#options.store.members, id), syncMs }));
   }
 
   /** The warnings for this member's status. */
@@ -112,7 +114,8 @@ export class Leadership {
     );
     // Such a member may be unable to speak for itself.
     const behind = this.#options.raft.laggingFollowers.map(
-      (id) => `member ${this.#nameOf(id)} is catching up, and may accept no connection until it has: wait, or check its disk, CPU and link`,
+      (id) =>
+        `member ${memberName(this.#options.store.members, id)} is catching up, and may accept no connection until it has: wait, or check its disk, CPU and link`,
     );
     return [...slow, ...behind];
   }
@@ -157,10 +160,6 @@ export class Leadership {
 
   #diskFullMembers(): ReadonlySet<MemberId> {
     return new Set(this.#options.store.alarms.list(pb.AlarmType.NOSPACE).map(({ memberID }) => memberID as MemberId));
-  }
-
-  #nameOf(member: MemberId): string {
-    return this.#options.store.members.find(({ id }) => id === member)?.name || hexId(member);
   }
 
   async #waitFor(isDone: () => boolean, timeoutMs: number): Promise<boolean> {

@@ -2,7 +2,7 @@
 //
 // The core reads configurations from the log. The store keeps the last applied configuration, from which a member
 // resumes after a restart or a snapshot installation, and the member list that clients see.
-import { type LogIndex, type MemberId, defined, logIndex, memberId } from '@distrokv/base';
+import { type LogIndex, type MemberId, defined, hexId, logIndex, memberId } from '@distrokv/base';
 import { type Store, StoreError } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import {
@@ -51,4 +51,9 @@ export function matchesTarget(configuration: Configuration, target: TargetConfig
   const serialize = ({ voters, learners, joining, addresses }: TargetConfiguration): string =>
     [voters.join(), learners.join(), joining.join(), ...[...addresses].map(([id, urls]) => `${id}=${urls.join()}`)].join(';');
   return configuration.outgoing.length === 0 && serialize(configuration) === serialize(target);
+}
+
+/** Returns the name of a member for a message, or its ID if it has not started yet or is no member. */
+export function memberName(members: readonly Pick<pb.Member, 'id' | 'name'>[], id: bigint): string {
+  return members.find((member) => member.id === id)?.name || hexId(id);
 }
