@@ -72,8 +72,9 @@ export interface RebuiltPoint extends Rebuilt {
 export async function rebuildStore(options: RebuildOptions): Promise<RebuiltPoint> {
   const { env, watched, onProgress } = options;
   const archive = new Archive(options.place, { env });
+  const { moment, end } = options.plan;
   // Bound the restore by the planned end, because the backup may grow in the meantime.
-  const restorePoint: RestorePoint = { position: { index: options.plan.end.index }, ...definedBounds(options.plan.moment) };
+  const restorePoint: RestorePoint = { ...moment, position: moment.position ?? { index: end.index } };
   const { plan, engine, digest, fraction, damage } = await loadBaseBackup(options, archive, restorePoint);
   try {
     const replayer = new LogReplayer({ archive, engine, restorePoint, digest, timeMs: plan.copy.timeMs, watched });
@@ -99,10 +100,6 @@ export async function rebuildStore(options: RebuildOptions): Promise<RebuiltPoin
   } finally {
     await engine.close();
   }
-}
-
-function definedBounds({ position, ...rest }: RestorePoint): RestorePoint {
-  return position === undefined ? rest : { ...rest, position };
 }
 
 /**
