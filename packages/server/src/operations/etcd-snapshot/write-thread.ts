@@ -1,12 +1,9 @@
 // Writes an etcd snapshot on a dedicated worker thread, which exits afterward.
 import { type FileSystem, resolveWorkerEntry } from '@distrokv/env';
 import { runInThread } from '../../common/threads.ts';
+import type { WriteEtcdSnapshotOptions } from './write.ts';
 
-export interface SnapshotJob {
-  readonly checkpoint: string;
-  readonly path: string;
-  readonly sortBytes?: number | undefined;
-}
+export type SnapshotJob = Pick<WriteEtcdSnapshotOptions, 'checkpoint' | 'path' | 'sortBytes'>;
 
 /**
  * Resolves to the size of the snapshot in bytes. If `signal` aborts, the thread is stopped and the caller must remove
