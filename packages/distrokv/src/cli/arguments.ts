@@ -3,8 +3,7 @@
 // parses. Unknown flags pass through unchanged, so that commander reports them.
 import type { Command, Option } from 'commander';
 import { moveCommandFirst } from './find-command.ts';
-import { usage } from './errors.ts';
-import { parseBoolean } from './boolean.ts';
+import { parseBooleanFlag } from './boolean.ts';
 
 /** Rewrites a command line for `program`. Throws CommandError `usage` if a boolean flag has an invalid value. */
 export function normalizeArguments(rawArgv: readonly string[], program: Command): string[] {
@@ -80,10 +79,4 @@ function isParentFlag(value: string, { parent }: Command): boolean {
   if (parent === null) return false;
   const isFlag = ({ long, short }: Option): boolean => value.split('=')[0] === long || (short !== undefined && value.startsWith(short));
   return parent.options.some(isFlag) || isParentFlag(value, parent);
-}
-
-function parseBooleanFlag(text: string, name: string): boolean {
-  const parsed = parseBoolean(text);
-  if (parsed === undefined) throw usage(`${name}: invalid value ${JSON.stringify(text)}: expected true or false`);
-  return parsed;
 }

@@ -8,7 +8,7 @@ import type { GivenPassword } from '../auth/password.ts';
 import { usage } from '../errors.ts';
 import { tryParseDuration, parseDuration } from '../duration.ts';
 import type { Host } from '../host.ts';
-import { parseBoolean } from '../boolean.ts';
+import { parseBooleanFlag } from '../boolean.ts';
 import type { GlobalVariable } from './variables.ts';
 import { type FormatName, loadFormat, parseFormatName } from '../output/format.ts';
 import type { Format } from '../output/formatter.ts';
@@ -117,10 +117,7 @@ export function readGlobals(command: Command, host: Host): Globals {
 }
 
 function booleanOf(setting: { readonly text: string; readonly source: string } | undefined): boolean | undefined {
-  if (setting === undefined) return undefined;
-  const parsed = parseBoolean(setting.text);
-  if (parsed === undefined) throw usage(`${setting.source}: invalid value ${JSON.stringify(setting.text)}: expected true or false`);
-  return parsed;
+  return setting && parseBooleanFlag(setting.text, setting.source);
 }
 
 /**
