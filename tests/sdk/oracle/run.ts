@@ -129,7 +129,8 @@ export function run(build: Build, each: Case): Promise<Run> {
       isStable: read === again,
       storesUndeclared: Buffer.from(stored ?? []).includes(UNDECLARED),
     };
-    return { seen, stored };
+    const isReadable = ![read, again].some((each) => each.startsWith('rejected with'));
+    return { seen, stored, faults: isReadable ? [] : ['cannot read what it has accepted'] };
   });
 }
 
@@ -140,7 +141,7 @@ export async function readStored(build: Build, each: Case, stored: Uint8Array): 
 }
 
 /** Takes unhandled rejections away from the test runner, because the releases have some. */
-async function watched<T>(work: () => Promise<T>): Promise<T & { readonly faults: readonly string[] }> {
+async function watched(work: () => Promise<Run>): Promise<Run> {
   const faults: string[] = [];
   const listeners = process.listeners('unhandledRejection');
   process.removeAllListeners('unhandledRejection').on('unhandledRejection', () => faults.push('leaves an unhandled rejection'));
@@ -148,7 +149,7 @@ async function watched<T>(work: () => Promise<T>): Promise<T & { readonly faults
   try {
     const result = await work();
     await setImmediate();
-    return { ...result, faults: [...faults, ...extraCalls.map((call) => `calls ${call}`)] };
+    return { ...result, faults: [...result.faults, ...faults, ...extraCalls.map((call) => `calls ${call}`)] };
   } finally {
     process.removeAllListeners('unhandledRejection');
     for (const listener of listeners) process.on('unhandledRejection', listener);

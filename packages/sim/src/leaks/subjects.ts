@@ -1,5 +1,5 @@
 // All subjects of the leak sweep, by name.
-import { ROWS } from '../sweep/sweep.ts';
+import { ROWS } from '../sweep/rows.ts';
 import { CLIENT_SUBJECTS } from './client-subjects.ts';
 import { ITERATOR_SUBJECTS } from './iterator-subjects.ts';
 import { METHOD_SUBJECTS } from './method-subjects.ts';

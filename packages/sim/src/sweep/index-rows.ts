@@ -43,6 +43,19 @@ const IN_ORDER = { effects: marksUnder('records/'), isOrdered: true } as const;
 /** After a timeout, a listing tries once more with a small page. */
 const LISTING = { isBulk: true, timeouts: 2 } as const;
 
+function toVersion2(variant: string, rewrite: ((value: string) => string) | undefined): Row {
+  return {
+    variant,
+    kind: 'write',
+    ...LISTING,
+    async prepare({ kv, other, call }) {
+      await spaceOf(other).setMany(PAIRS);
+      await recordsOf(other).migrate();
+      return () => indexed(spaceOf(kv), { version: 2, indexes: INDEXES, rewrite }).migrate(call);
+    },
+  };
+}
+
 export const PAGE_ROWS: RowsOf<PagedListing<unknown>, 'toArray'> = {
   page: [
     row('read', async (records, call) => expect((await records.list({ limit: 2, ...call }).page()).items, PAIRS.slice(0, 2)), LISTING),
@@ -113,6 +126,22 @@ export const INDEXED_SPACE_ROWS: RowsOf<Records, Inherited> = {
       ...LISTING,
       async prepare({ kv, other, call }) {
         await spaceOf(other).setMany(PAIRS);
+        return () => recordsOf(kv).migrate(call);
+      },
+    },
+    row('read', (records, call) => records.migrate(call), { ...LISTING, variant: 'with nothing to do' }),
+    toVersion2('to a higher version', undefined),
+    toVersion2('with a rewrite', (value) => value.toUpperCase()),
+    {
+      variant: 'after writes past the index',
+      kind: 'read',
+      ...LISTING,
+      async prepare({ kv, other, call }) {
+        await spaceOf(other).setMany(PAIRS);
+        await recordsOf(other).migrate();
+        await spaceOf(other).set('added', 'value');
+        await spaceOf(other).delete('id1');
+        await recordsOf(other).migrate();
         return () => recordsOf(kv).migrate(call);
       },
     },

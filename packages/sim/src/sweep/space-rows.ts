@@ -1,5 +1,5 @@
 // The rows for the calls on keys: those of a space, a transaction, a live map and the store for sessions.
-import { type Live, type Space, type Transaction, sessionStore, text } from '@distrokv/kv';
+import { type Live, type Space, type StandardSchemaV1, type Transaction, json, sessionStore, text } from '@distrokv/kv';
 import { range } from '../random-choice.ts';
 import { APP, type Row, type RowsOf, type Scene, counterAt, expect, mark, marksUnder } from './row.ts';
 
@@ -42,6 +42,46 @@ function transaction(
 
 /** The client checks that such a codec reads the amount. */
 const CHECKED = { encode: (value: string) => text.encode(value), decode: (stored: Uint8Array) => text.decode(stored) };
+const schemaOf = <T>(validate: StandardSchemaV1<T>['~standard']['validate']): StandardSchemaV1<T> => ({
+  '~standard': { version: 1, vendor: 'sweep', validate },
+});
+const STOCK = json(schemaOf<number>((value) => (Number(value) >= 0 ? { value: Number(value) } : { issues: [{ message: 'sold out' }] })));
+
+/** Each call takes one of three items, and returns whether there was one. */
+function takeFromStock(take: (stock: Space<number>, call: Scene['call']) => Promise<unknown>): Row {
+  const isSoldOut = (error: unknown): Promise<false> =>
+    error instanceof TypeError ? Promise.resolve(false) : Promise.reject(error as Error);
+  return write(({ kv, call }) => take(kv.space(APP, STOCK), call).then(() => true, isSoldOut), {
+    variant: 'toward a bound',
+    initial: '3',
+    errors: ['conflict'],
+    timeouts: 2,
+    isOverwritten: true,
+    effects(changes) {
+      expect(changes.filter(({ value }) => Number(value) < 0).length, 0);
+      return changes.length;
+    },
+  });
+}
+
+class Price {
+  readonly cents: number;
+  constructor(price: unknown) {
+    this.cents = Math.round(100 * Number(price));
+  }
+  toJSON(): string {
+    return (this.cents / 100).toFixed(2);
+  }
+}
+
+/** It strips every other field. */
+const PRODUCT = json<unknown, unknown>(
+  schemaOf<unknown>((value) => {
+    const { name, price } = value as Record<string, unknown>;
+    return { value: { name, price: new Price(price) } };
+  }),
+);
+
 const IN_ORDER = { effects: marksUnder('key'), isOrdered: true } as const;
 /** After a timeout, a listing tries once more with a small page. */
 const LISTING = { isBulk: true, timeouts: 2 } as const;
@@ -58,6 +98,11 @@ export const SPACE_ROWS: RowsOf<Space<string>, 'space'> = {
   set: [
     write(({ kv, call }, i) => kv.set(KEY, mark(i), call), { ...IN_ORDER, isCold: true }),
     write(({ kv, call }, i) => kv.set(KEY, mark(i), { ttl: '1h', ...call }), { ...IN_ORDER, variant: 'with a TTL' }),
+    write(({ kv, call }, i) => kv.set(KEY, mark(i), { ttl: 'keep', ...call }), { ...IN_ORDER, variant: 'keeping its TTL' }),
+    write(({ kv, call }, i) => kv.space(APP, PRODUCT).set('key', { name: mark(i), price: '1.5', password: 'secret' }, call), {
+      ...IN_ORDER,
+      variant: 'with a schema that makes an instance',
+    }),
     write(({ kv, call }, i) => kv.set(KEY, mark(i), { ifAbsent: true, ...call }), {
       ...IN_ORDER,
       variant: 'if absent',
@@ -85,6 +130,7 @@ export const SPACE_ROWS: RowsOf<Space<string>, 'space'> = {
       variant: 'with a custom codec',
       effects: counterAt('key'),
     }),
+    takeFromStock((stock, call) => stock.increment('key', -1, call)),
   ],
   update: [write(({ kv, call }, i) => kv.update(KEY, (old = '') => old + mark(i), call), IN_ORDER)],
   delete: [write(({ kv, call }) => kv.delete(KEY, call), { initial: '' })],
@@ -125,7 +171,10 @@ export const TRANSACTION_ROWS: RowsOf<Transaction<string>, 'set' | 'delete' | 'i
       timeouts: 4,
     },
   ],
-  increment: [transaction(async (tx) => tx.increment(KEY), counterAt('key'))],
+  increment: [
+    transaction(async (tx) => tx.increment(KEY), counterAt('key')),
+    takeFromStock((stock, call) => stock.transaction(async (tx) => tx.increment('key', -1), call)),
+  ],
   send: [
     transaction(async (tx, i, { kv }) => tx.send(kv.queue(`${APP}queue`, text), mark(i)), marksUnder('queue/todo/')),
     {

@@ -6,34 +6,8 @@ import { messageOf } from '@distrokv/base';
 import { hashOf, range } from '../random-choice.ts';
 import { type Cell, type CellReport, runCell } from './cell.ts';
 import { FAILURES, TOPICS, type Topic } from './failures.ts';
-import { INDEXED_SPACE_ROWS, INDEX_ROWS, PAGE_ROWS, TRANSACTION_INDEX_ROWS } from './index-rows.ts';
-import { DEAD_LETTER_ROWS, JOB_ROWS, QUEUE_ROWS } from './queue-rows.ts';
 import type { Row } from './row.ts';
-import { LIVE_ROWS, SESSION_STORE_ROWS, SPACE_ROWS, TRANSACTION_ROWS } from './space-rows.ts';
-import { LEAD_ROWS, STORE_ROWS } from './store-rows.ts';
-
-const TABLES: Readonly<Record<string, Readonly<Record<string, readonly Row[]>>>> = {
-  kv: { ...SPACE_ROWS, ...STORE_ROWS },
-  tx: TRANSACTION_ROWS,
-  live: LIVE_ROWS,
-  sessions: SESSION_STORE_ROWS,
-  lead: LEAD_ROWS,
-  queue: QUEUE_ROWS,
-  dead: DEAD_LETTER_ROWS,
-  job: JOB_ROWS,
-  listing: PAGE_ROWS,
-  indexed: INDEXED_SPACE_ROWS,
-  index: INDEX_ROWS,
-  'tx.index': TRANSACTION_INDEX_ROWS,
-};
-
-export const ROWS: ReadonlyMap<string, Row> = new Map(
-  Object.entries(TABLES).flatMap(([object, table]) =>
-    Object.entries(table).flatMap(([method, rows]) =>
-      rows.map((row) => [`${object}.${method}${row.variant ? ` ${row.variant}` : ''}`, row] as const),
-    ),
-  ),
-);
+import { ROWS } from './rows.ts';
 
 const MANY = 100;
 /** Of the requests of many calls, the failure strikes at each that one call alone has, and at these fractions of all. */
