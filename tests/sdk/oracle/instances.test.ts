@@ -89,9 +89,5 @@ test('a schema that makes an instance keeps all that held on any release', { ski
         for (const each of new Set(wanted)) if (!now.includes(each)) lost.push(`${library}, ${name} beside ${neighbor}: ${each}`);
       }
     }
-  // The one price of the rule (decisions/0027-rules-for-values.md): a private field may hold any field of the input, so none is stripped.
-  const known = Object.keys(LIBRARIES).map(
-    (each) => `${each}, a class that redacts a private field beside a multiplied field: stores no secret`,
-  );
-  assert.deepEqual(lost, known);
+  assert.deepEqual(lost, []);
 });

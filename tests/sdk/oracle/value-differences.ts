@@ -59,6 +59,6 @@ export const VALUE_DIFFERENCES: readonly Difference[] = [
   ['0.4.0', ['reads another value', 'returns another result'], ['json', 'made a secret'], hidden('The mask of a toJSON replaced the data.')],
   ['0.4.0', ['stores a stripped field'], ['made a secret'], hidden('A field that an instance held in private was stripped.')],
   ['0.4.0', ['strips a field', 'reads the same twice'], ['made a URL'], libraries('An output with a URL switched the schema off.')],
-  ['0.5.0', ['strips a field', 'reads the same twice'], ['made a model'], libraries('An instance switched the schema off.')],
+  ['0.5.0', ['strips a field', 'reads the same twice'], [['made a model', 'made a secret']], libraries('An instance switched the schema off.')],
   ['0.5.0', ['rejects'], ['counter', 'upper bound'], bounds('An increment passed an upper bound, and left an unreadable count.')],
 ];

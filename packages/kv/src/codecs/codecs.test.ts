@@ -159,8 +159,31 @@ test('a field that an instance keeps out of sight is not stripped', () => {
       setPrivate(this, fields.token);
     }
   }
+  class Viewer extends Named {
+    static of(fields: Fields): Viewer {
+      const viewer = new Viewer(fields);
+      tokens.set(viewer, fields.token);
+      return viewer;
+    }
+    get token(): unknown {
+      return tokens.get(this);
+    }
+  }
+  class Wrapper extends Named {
+    readonly #fields: Fields;
+    constructor(fields: Fields) {
+      super(fields);
+      this.#fields = fields;
+    }
+    get token(): unknown {
+      return this.#fields.token;
+    }
+  }
   const makers: Record<string, (fields: Fields) => object> = {
     'a WeakMap': (fields) => new Compiled(fields),
+    'a WeakMap that a factory fills': (fields) => Viewer.of(fields),
+    'a method of a plain object': ({ name, token }) => ({ name, reveal: () => token }),
+    'the input itself': (fields) => new Wrapper(fields),
     'a symbol': (fields) => Object.assign(new Named(fields), { [TOKEN]: fields.token }),
     'a closure': (fields) => Object.assign(new Named(fields), { token: () => fields.token }),
     'a property that is not enumerable': (fields) => Object.defineProperty(new Named(fields), 'token', { value: fields.token }),

@@ -14,15 +14,20 @@ export function hasPrivateFields(value: object): boolean {
   return sourceOf(value).includes('this.#');
 }
 
+/** An instance without properties must keep its state elsewhere, as in a WeakMap. */
+export function isPrivate(value: object): boolean {
+  return typeof value === 'object' && (Object.keys(value).length === 0 || hasPrivateFields(value));
+}
+
 /**
- * Returns whether an instance may have state that its properties do not show: in private fields, closures or a WeakMap. A compiler
- * turns private fields into the last, so it is suspect to pass `this` on with a value, unless a `toJSON` speaks for the instance.
+ * Returns whether an object may have state that its properties do not show: in private fields, closures or a WeakMap. A compiler
+ * turns private fields into the last, so it is suspect to pass `this` on, unless a `toJSON` speaks for the instance. With a string
+ * after `this`, a compiler only names a class or defines a public field.
  */
 export function mayHideState(value: object, hasToJson: boolean): boolean {
-  const properties = Object.entries<{ get?: unknown; value?: unknown }>(Object.getOwnPropertyDescriptors(value));
-  const hasClosure = properties.some(([name, each]) => name !== 'constructor' && typeof (each.get ?? each.value) === 'function');
-  if (properties.length === 0 || hasClosure || hasPrivateFields(value)) return true;
-  return !hasToJson && /(?<!Object\.\w+)\(this,/.test(sourceOf(value));
+  const hasGetter = Reflect.ownKeys(value).some((name) => 'get' in (Object.getOwnPropertyDescriptor(value, name) ?? {}));
+  if (typeof value === 'function' || hasGetter || isPrivate(value)) return true;
+  return !hasToJson && /(?<!Object\.\w+)\(\s*this\s*(\)|,(?!\s*"))/.test(sourceOf(value));
 }
 
 /** Returns the source of an instance's class and of its ancestors. */
