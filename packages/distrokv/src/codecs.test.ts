@@ -317,6 +317,15 @@ test('a count that is out of bounds can move back, but no further out', async (t
     }
 });
 
+test('a bound holds in a transaction that also increments the key without the schema', async (t) => {
+  const { kv } = await setUp(t);
+  const take = kv.space('c/', json(z.number().min(0))).transaction(async (tx) => {
+    tx.in(kv).increment('c/n');
+    tx.increment('n', -10);
+  });
+  await assert.rejects(take, TypeError);
+});
+
 test('a bounded count that goes up and down shares commits', async (t) => {
   const { kv } = await setUp(t);
   const gauge = kv.space('c/', json(z.number().min(0)));

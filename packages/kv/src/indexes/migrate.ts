@@ -215,7 +215,8 @@ class Migration<V, K> {
   async #leaveNow(): Promise<void> {
     const leave = this.#leave;
     this.#leave = undefined;
-    await leave?.();
+    // A signal ends only the wait. The key expires in any case.
+    if (leave !== undefined) await this.#table.session.awaitShared(leave(), this.#call).catch(() => undefined);
   }
 
   /** Only `onProgress` needs it. */

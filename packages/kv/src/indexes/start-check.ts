@@ -32,6 +32,7 @@ async function hasStale<V, K>(table: Table<V, K>, view: View<V>, call: Call): Pr
   const [known] = await readLatest(table.session, [table.staleKey], call);
   if (known !== undefined && (await findStale(table, view, call, known.value)) !== undefined) return true;
   const value = await findStale(table, view, call);
-  if (value !== undefined) await commit(table.session, [], [{ key: table.staleKey, value }], call);
+  // The hint only saves work, so a process that may not write does without it.
+  if (value !== undefined) await commit(table.session, [], [{ key: table.staleKey, value }], call).catch(() => undefined);
   return value !== undefined;
 }

@@ -15,7 +15,8 @@ export function guardOf(key: Uint8Array, stored: Stored | undefined, steps: read
   const text = stored === undefined ? '' : fromUtf8(stored.value);
   for (let length = text.startsWith('-') ? 2 : 1; length < text.length; length++) {
     const digits = text.slice(0, length);
-    if (steps?.every((step) => isSafeAfter(digits, Number(text), step))) return { exact, loose: startsWith(key, digits) };
+    if (steps?.every((step) => reads(step.codec, Number(text)) && isSafeAfter(digits, Number(text), step)))
+      return { exact, loose: startsWith(key, digits) };
   }
   return { exact, loose: [exact] };
 }

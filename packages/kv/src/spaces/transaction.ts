@@ -325,7 +325,11 @@ function keyOf(write: Write): Uint8Array {
 function followedBy(earlier: Write | undefined, increment: CheckedIncrement): Write {
   const { key, by, expiry } = increment;
   if (earlier === undefined) return increment;
-  if ('by' in earlier) return { ...earlier, by: addAmounts(key, earlier.by, by) };
+  if ('by' in earlier) {
+    const sum = { ...earlier, by: addAmounts(key, earlier.by, by) };
+    // The two may come from spaces with different codecs.
+    return isBounded(sum) ? sum : { ...sum, codec: increment.codec };
+  }
   const put = 'deleteRange' in earlier ? { key, value: undefined, expiry } : earlier;
   return { ...put, value: encodeCounter(addChecked(increment, put.value)) };
 }

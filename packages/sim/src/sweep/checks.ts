@@ -100,7 +100,8 @@ function checkEffects(row: Row, { calls, changes: byCluster }: Observed): void {
   else if (row.kind !== 'background') {
     // The key of a waiter for a lock comes and goes with its lease.
     const onLeases = new Set(changes.filter(({ lease }) => lease !== 0n && lease !== KEY_EXPIRY_LEASE).map(({ key }) => key));
-    const lasting = changes.find(({ key }) => !(row.takesLeases && onLeases.has(key)));
+    // So does the key by which a migrator shows that it is alive.
+    const lasting = changes.find(({ key }) => !(row.takesLeases && onLeases.has(key)) && !key.includes('.index/running/'));
     if (lasting !== undefined && (row.kind === 'read' || possible.length === 0))
       fail(`${lasting.key} was changed, although no call may have had an effect`);
     if (changes.length === 0 && row.kind === 'write' && succeeded.length > 0 && !row.isInvisible)

@@ -28,6 +28,7 @@ test('a sample of the calls meets a sample of the failures', async () => {
 
 /** Each has shown a fault that no other test covers. */
 const REGRESSIONS = [
+  'indexed.migrate with a rewrite on DistroKV, alone, cancellation at request 18',
   'kv.keys on DistroKV, alone, restore',
   'kv.rateLimit on etcd, alone, crash of the only member',
   'kv.rateLimit on etcd, alone, no leader',
