@@ -88,8 +88,8 @@ async function runStandby(host: Host, source: Source, target: NewMember, flags: 
 }
 
 /**
- * Finds the log position just before the last change to `key`. The search replays the backup where the restore must be able
- * to write a whole store anyway: in the data directory, or beside it if that is still to be created.
+ * Finds the log position just before the last change to `key`. The search replays the backup beside the data directory,
+ * where what a crash leaves behind blocks no later restore. A member's user often cannot write there, and then it goes inside.
  */
 async function beforeChange(
   host: Host,
@@ -97,12 +97,13 @@ async function beforeChange(
   upTo: RestorePoint,
   { key, dataDirectory }: { readonly key: string; readonly dataDirectory: string },
 ): Promise<RestorePoint> {
-  const isUsable = await access(dataDirectory, constants.W_OK).then(
-    () => true,
-    () => false,
+  const parent = dirname(dataDirectory);
+  await source.env.fs.makeDirectory(parent);
+  const prefix = await access(parent, constants.W_OK).then(
+    () => `${dataDirectory}.search-`,
+    () => join(dataDirectory, 'search-'),
   );
-  if (!isUsable) await source.env.fs.makeDirectory(dirname(dataDirectory));
-  const search = { watched: textToBytes(key), prefix: isUsable ? join(dataDirectory, 'search-') : `${dataDirectory}.search-` };
+  const search = { watched: textToBytes(key), prefix };
   const found = findLastChange(source.archive, upTo, (plan) =>
     withRebuiltStore(host, source, { plan, ...search }, (point) => Promise.resolve(point)),
   );

@@ -30,7 +30,7 @@ export async function* readRows(
   let [hasRounded, hasTotal] = [false, false];
   for await (const raw of isJson ? readJson(whole()) : readCsv(start, text)) {
     if (isJson) dump.add(raw);
-    if (raw.fields['value'] === undefined) dump.check();
+    if (!('value' in raw.fields || 'value_base64' in raw.fields)) dump.check();
     const row = parseRow(raw);
     for (const name of unknownFields(raw)) {
       if (!ignored.has(name)) warn(raw.line, `ignoring the field ${JSON.stringify(name)}`);
