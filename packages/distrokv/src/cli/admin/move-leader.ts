@@ -9,7 +9,7 @@ import { parseMemberId } from './members.ts';
 export async function runMoveLeader(host: Host, globals: Globals, text: string): Promise<void> {
   const to = parseMemberId(text);
   const format = await loadFormat(globals.format ?? 'simple', globals);
-  const from = await moveLeader({ ...(await readConnection(globals)), requestTimeoutMs: globals.requestTimeoutMs, to });
+  const from = await moveLeader({ ...(await readConnection(globals)), to });
   // As in etcd, the response has no header and no fields.
   host.stdout.write(format.record({ text: `Leadership transferred from ${hexId(from)} to ${hexId(to)}\n`, header: undefined, fields: [] }));
 }

@@ -11,7 +11,7 @@ export async function queryUsage<T extends object>(
   globals: Globals,
   query: (...args: Parameters<typeof memoryOf>) => Promise<T>,
 ): Promise<{ readonly reports: EndpointReport<T>[]; readonly failures: string[] }> {
-  const options = { ...(await readConnection(diagnostic(globals))), requestTimeoutMs: globals.requestTimeoutMs };
+  const options = await readConnection(diagnostic(globals));
   const queryOne = (endpoint: string): Promise<EndpointReport<T> | string> =>
     query(endpoint, options).then(
       (report) => ({ endpoint, ...report }),

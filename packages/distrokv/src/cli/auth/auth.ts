@@ -35,7 +35,7 @@ interface AuthResponse {
 /** Runs `request` with a new auth client and prints the result. */
 async function run(host: Host, globals: Globals, request: (client: AuthClient) => Promise<OutputRecord>): Promise<void> {
   const format = await loadFormat(globals.format ?? 'simple', globals);
-  await using client = createAuthClient({ ...(await readConnection(globals)), requestTimeoutMs: globals.requestTimeoutMs });
+  await using client = createAuthClient(await readConnection(globals));
   host.stdout.write(format.record(await request(client)));
 }
 

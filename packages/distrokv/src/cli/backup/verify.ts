@@ -77,7 +77,7 @@ interface LiveDigest {
 
 /** Members of older versions have no digests. Other failures recur in `liveHash`, which reports them. */
 async function liveDigest(globals: Globals, timeline: string, index: number): Promise<LiveDigest | undefined> {
-  const options = { ...(await readConnection(globals)), requestTimeoutMs: globals.requestTimeoutMs };
+  const options = await readConnection(globals);
   for (const endpoint of options.endpoints) {
     const digest = await digestAt(endpoint, { timeline, index }, { ...options, endpoints: [endpoint] }).catch(() => 0);
     if (digest !== 0) return { endpoint, digest };

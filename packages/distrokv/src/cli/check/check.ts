@@ -68,7 +68,7 @@ export async function withLoad<T>(
       `--load: invalid value ${JSON.stringify(load)}: expected one of ${loadSizes.map(({ names: [short] }) => short).join(', ')}`,
     );
   if (prefix === '') throw usage('--prefix must not be empty, because all keys with this prefix are deleted after the check');
-  const options = { ...(await readConnection(globals)), requestTimeoutMs: globals.requestTimeoutMs };
+  const options = await readConnection(globals);
   const clients = Array.from({ length: size.clients }, () => createClient(options));
   const [first] = clients as [Client];
   const signal = stopSignal(host);

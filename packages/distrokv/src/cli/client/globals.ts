@@ -150,7 +150,7 @@ export async function withClient<T>(
   work: (client: Client, format: Format) => Promise<T>,
 ): Promise<T> {
   const format = await loadFormat(globals.format ?? fallback, globals);
-  const client = createClient({ ...(await readConnection(globals)), requestTimeoutMs: globals.requestTimeoutMs });
+  const client = createClient(await readConnection(globals));
   try {
     return await work(client, format);
   } finally {
@@ -158,7 +158,7 @@ export async function withClient<T>(
   }
 }
 
-export type Connection = Pick<ClientOptions, 'endpoints' | 'tls' | 'username' | 'password' | 'token' | 'isDiagnostic'>;
+export type Connection = Pick<ClientOptions, 'endpoints' | 'tls' | 'username' | 'password' | 'token' | 'isDiagnostic' | 'requestTimeoutMs'>;
 
 /**
  * Builds the client's connection options: reads the TLS files and prompts for a missing password. Throws CommandError
@@ -168,6 +168,7 @@ export async function readConnection(globals: Globals): Promise<Connection> {
   const { login, token, isDiagnostic, requestTimeoutMs } = globals;
   const connection = {
     ...(await readAddresses(globals)),
+    requestTimeoutMs,
     ...(token !== undefined && { token }),
     ...(isDiagnostic === true && { isDiagnostic }),
   };
@@ -175,7 +176,7 @@ export async function readConnection(globals: Globals): Promise<Connection> {
   const { password, verbatim } = await login.password();
   const plain = { ...connection, username: login.username, password };
   // Only the cluster knows in which of the two forms the password was stored.
-  return password === verbatim || (await canLogIn({ ...plain, requestTimeoutMs })) ? plain : { ...plain, password: verbatim };
+  return password === verbatim || (await canLogIn(plain)) ? plain : { ...plain, password: verbatim };
 }
 
 async function canLogIn(options: ClientOptions): Promise<boolean> {

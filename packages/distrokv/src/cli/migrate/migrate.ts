@@ -25,7 +25,7 @@ const REPORT_INTERVAL_MS = 5000;
 export async function runMigrate(host: Host, globals: Globals, flags: MigrateFlags): Promise<void> {
   const endpoints = parseSource(flags);
   const { member } = newMember(flags);
-  const options = { ...(await readConnection({ ...globals, endpoints })), requestTimeoutMs: globals.requestTimeoutMs };
+  const options = await readConnection({ ...globals, endpoints });
   const [signal, isJson] = [stopSignal(host), globals.format === 'json'];
   const print: Print = (fields, text) => host.stdout.write(`${isJson ? JSON.stringify(fields) : text}\n`);
   await using source = new EtcdConnection(options, signal);

@@ -31,13 +31,9 @@ const REPORT_INTERVAL_MS = 10_000;
 
 export async function runMirrorFrom(host: Host, globals: Globals, flags: MirrorFromFlags): Promise<void> {
   if (!flags.from) throw usage('--from is required: specify the source cluster as --from HOST:2379');
-  const { requestTimeoutMs } = globals;
   const signal = stopSignal(host);
-  await using source = createClient({
-    ...(await readConnection(remoteGlobals(host, globals, flags.from, flags, 'from'))),
-    requestTimeoutMs,
-  });
-  const targetOptions = { ...(await readConnection(globals)), requestTimeoutMs };
+  await using source = createClient(await readConnection(remoteGlobals(host, globals, flags.from, flags, 'from')));
+  const targetOptions = await readConnection(globals);
   await using target = createClient(targetOptions);
   const { header } = await firstRemoteRequest(source.get('foo', { limit: 1 }), 'from');
   await checkOrigin(target, String(header?.clusterId ?? 0n));

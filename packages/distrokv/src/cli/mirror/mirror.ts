@@ -34,12 +34,8 @@ export async function runMirror(host: Host, globals: Globals, destination: strin
   const maxOperations = integerFlag(flags.maxTxnOps ?? '128', '--max-txn-ops');
   if (maxOperations === 0) throw usage('--max-txn-ops must be at least 1');
   const startRevision = integerFlag(flags.rev ?? '0', '--rev');
-  const { requestTimeoutMs } = globals;
-  await using source = createClient({ ...(await readConnection(globals)), requestTimeoutMs });
-  await using target = createClient({
-    ...(await readConnection(remoteGlobals(host, globals, destination, flags, 'dest'))),
-    requestTimeoutMs,
-  });
+  await using source = createClient(await readConnection(globals));
+  await using target = createClient(await readConnection(remoteGlobals(host, globals, destination, flags, 'dest')));
   const signal = stopSignal(host);
   // The first requests are not retried, so that a wrong address fails immediately. Later failures are treated as
   // outages.

@@ -12,7 +12,6 @@ export interface Registration {
   readonly id: string;
   /** This member's name and peer URLs, in the format of `--initial-cluster`. */
   readonly member: string;
-  readonly timeoutMs: number;
 }
 
 interface Entry {
@@ -26,10 +25,10 @@ interface Entry {
  * `--initial-cluster`. Throws CommandError `failed`.
  */
 export async function registerMember(connection: ClientOptions, registration: Registration, logger: Logger): Promise<string> {
-  const { token, id, member: self, timeoutMs } = registration;
+  const { token, id, member: self } = registration;
   const directory = `/_etcd/registry/${token}`;
   const key = `${directory}/members/${id}`;
-  await using client = createClient({ ...connection, requestTimeoutMs: timeoutMs });
+  await using client = createClient(connection);
   const retry = <T>(call: () => Promise<T>): Promise<T> => retryWithBackoff(call, logger);
   const [stored] = (await retry(() => client.get(`${directory}/_config/size`))).kvs;
   const size = Number(stored && fromUtf8(stored.value));

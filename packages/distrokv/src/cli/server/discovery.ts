@@ -26,7 +26,7 @@ export async function discover(
   const member = config.initialAdvertisePeerUrls.map(({ text }) => `${config.name}=${text}`).join();
   const login = parseLogin(host, registry.user, registry.password);
   const connection = await readConnection({ ...registry, login, format: undefined, hex: false, env: host.env });
-  const found = await registerMember(connection, { token, id: hexId(memberId), member, timeoutMs: registry.requestTimeoutMs }, logger);
+  const found = await registerMember(connection, { token, id: hexId(memberId), member }, logger);
   logger.info('discovered the members of the new cluster', { members: found });
   return { ...config, initialCluster: parseInitialCluster(found), initialClusterToken: token };
 }

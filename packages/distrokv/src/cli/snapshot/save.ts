@@ -23,7 +23,7 @@ export async function runSave(host: Host, globals: Globals, path: string): Promi
   try {
     await file.truncate(0);
     version = await withProgress(host, timers, `${path} was not written`, async (onProgress, signal) => {
-      const chunks = snapshot({ ...(await readConnection(globals)), requestTimeoutMs: globals.requestTimeoutMs, signal });
+      const chunks = snapshot({ ...(await readConnection(globals)), signal });
       const silence = timers.every(SILENCE_MS, () => {
         if (file.size() === 0) host.stderr.write('still waiting for the member to create the snapshot; its log names a hung disk\n');
       });

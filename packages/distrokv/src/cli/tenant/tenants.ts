@@ -37,7 +37,7 @@ export interface Clients {
 }
 
 export async function withClients(globals: Globals, work: (clients: Clients) => Promise<void>): Promise<void> {
-  const options = { ...(await readConnection(globals)), requestTimeoutMs: globals.requestTimeoutMs };
+  const options = await readConnection(globals);
   await using client = createClient(options);
   await using auth = createAuthClient(options);
   await work({ client, auth });
