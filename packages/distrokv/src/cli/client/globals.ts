@@ -150,12 +150,8 @@ export async function withClient<T>(
   work: (client: Client, format: Format) => Promise<T>,
 ): Promise<T> {
   const format = await loadFormat(globals.format ?? fallback, globals);
-  const client = createClient(await readConnection(globals));
-  try {
-    return await work(client, format);
-  } finally {
-    await client.close();
-  }
+  await using client = createClient(await readConnection(globals));
+  return await work(client, format);
 }
 
 export type Connection = Pick<ClientOptions, 'endpoints' | 'tls' | 'username' | 'password' | 'token' | 'isDiagnostic' | 'requestTimeoutMs'>;
@@ -180,14 +176,12 @@ export async function readConnection(globals: Globals): Promise<Connection> {
 }
 
 async function canLogIn(options: ClientOptions): Promise<boolean> {
-  const client = createClient(options);
+  await using client = createClient(options);
   try {
     await client.memberList({ serializable: true });
     return true;
   } catch {
     return false;
-  } finally {
-    await client.close();
   }
 }
 

@@ -25,14 +25,12 @@ export async function runLegacyClient(host: Host, flags: LegacyClientFlags): Pro
     );
   if (!flags.key) throw usage('-key is required');
   const useColor = usesColor(host.stdout, host.env);
-  const client = createKvServiceClient({ endpoints: [flags.addr] });
+  await using client = createKvServiceClient({ endpoints: [flags.addr] });
   try {
     host.stdout.write(`${await perform(client, operation, flags.key, flags.val ?? '', useColor)}\n`, STYLED);
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     throw new CommandError('failed', `${operation.toUpperCase()} failed: ${formatErrorWithRemedy(error)}`, { cause: error });
-  } finally {
-    await client.close();
   }
 }
 
