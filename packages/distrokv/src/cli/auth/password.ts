@@ -4,7 +4,7 @@ import { fromUtf8, messageOf, textFileLines } from '@distrokv/base';
 import { textToBytes } from '../byte-text.ts';
 import { usage } from '../errors.ts';
 import type { Host } from '../host.ts';
-import { parseBoolean } from '../boolean.ts';
+import { parseBooleanFlag } from '../boolean.ts';
 
 export interface GivenPassword {
   readonly password: string;
@@ -22,9 +22,7 @@ export interface NewPasswordFlags {
  * CommandError `usage`.
  */
 export function isInteractive({ interactive = true }: NewPasswordFlags): boolean {
-  const parsed = interactive === true || parseBoolean(interactive);
-  if (parsed === undefined) throw usage(`--interactive: invalid value ${JSON.stringify(interactive)}: expected true or false`);
-  return parsed;
+  return interactive === true || parseBooleanFlag(interactive, '--interactive');
 }
 
 /** Prompts for the password of an existing user. Without a terminal, reads it from standard input. */

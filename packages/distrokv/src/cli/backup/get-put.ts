@@ -1,7 +1,7 @@
 // Implements `backup get` and `backup put`, which recover a key or a prefix from a backup. Both first rebuild the
 // entire store in a temporary directory.
-import { EMPTY, equalBytes, hex, prefixEnd } from '@distrokv/base';
-import { type Client, etcdserverpb as pb, type mvccpb } from '@distrokv/client';
+import { EMPTY, equalBytes, hex } from '@distrokv/base';
+import { type Client, etcdserverpb as pb, keyRange, type mvccpb } from '@distrokv/client';
 import { type Pair, type Space, bytes as rawBytes, storeOn } from '@distrokv/kv';
 import { forEachStorePage, readStoreRange } from '@distrokv/server';
 import { textToBytes } from '../byte-text.ts';
@@ -24,12 +24,11 @@ export interface KeyArguments {
 
 type ExpiryLookup = (key: Uint8Array) => number | undefined;
 
-const ZERO = Uint8Array.of(0);
 /** The size of one transaction. It stays within the server's default --max-txn-ops and --max-request-bytes. */
 const TXN_LIMITS = { operations: 128, bytes: 512 << 10 } as const;
 
 export async function runBackupGet(host: Host, globals: Globals, args: KeyArguments, flags: KeyFlags): Promise<void> {
-  const { key, rangeEnd } = rangeOf(args.key, flags);
+  const { key, rangeEnd } = keyRange(textToBytes(args.key), flags);
   const found = await withStore(host, args, flags, ({ env }, directory) => readStoreRange(env, directory, key, rangeEnd));
   if (found.kvs.length === 0) throw notFound(flags);
   if (flags.prefix || globals.format !== undefined) {
@@ -48,7 +47,8 @@ export async function runBackupPut(host: Host, globals: Globals, args: KeyArgume
     withClient(globals, 'simple', async (client) => {
       await using store = storeOn(client, { env, close: async () => undefined });
       await using writer = new KeyWriter(client, store.space(EMPTY, rawBytes, rawBytes), flags.dropLeases === true);
-      await forEachStorePage(env, directory, rangeOf(args.key, flags), (kvs, expiresAtMs) => writer.write(kvs, expiresAtMs), timeMs);
+      const range = keyRange(textToBytes(args.key), flags);
+      await forEachStorePage(env, directory, range, (kvs, expiresAtMs) => writer.write(kvs, expiresAtMs), timeMs);
       await writer.finish();
       return writer.counts;
     }),
@@ -170,9 +170,4 @@ function notFound({ prefix }: KeyFlags): CommandError {
     'failed',
     prefix ? 'no keys with this prefix existed at the restore point' : 'the key did not exist at the restore point',
   );
-}
-
-function rangeOf(text: string, { prefix }: KeyFlags): Pick<pb.RangeRequest, 'key' | 'rangeEnd'> {
-  const key = textToBytes(text);
-  return prefix ? { key: key.length === 0 ? ZERO : key, rangeEnd: prefixEnd(key) ?? ZERO } : { key, rangeEnd: EMPTY };
 }

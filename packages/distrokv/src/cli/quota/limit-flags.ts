@@ -19,7 +19,7 @@ export function positive(text: string, name: string): number {
   return n;
 }
 
-function size(text: string, name: string): number {
+export function positiveSize(text: string, name: string): number {
   const bytes = parseByteSize(text);
   if (!bytes) throw usage(`${name}: invalid value ${JSON.stringify(text)}: expected a size of at least 1 byte, such as 512MiB`);
   return bytes;
@@ -32,7 +32,7 @@ function limit(parse: (text: string, name: string) => number): Parser {
 }
 
 export const countLimit: Parser = limit(positive);
-export const sizeLimit: Parser = limit(size);
+export const sizeLimit: Parser = limit(positiveSize);
 const secondsLimit = limit((text, name) => Math.ceil(parseDuration(text, name, Number.MAX_SAFE_INTEGER) / 1000));
 
 /** Returns only the limits that the flags name. */

@@ -1,7 +1,6 @@
 // Handlers of the `quota` and `rate-limit` commands.
 import { utf8 } from '@distrokv/base';
 import type { Client, quotapb } from '@distrokv/client';
-import { parseByteSize } from '../../byte-size.ts';
 import { defaultFormat } from '../admin/endpoints.ts';
 import { textToBytes } from '../byte-text.ts';
 import { type Globals, withClient } from '../client/globals.ts';
@@ -9,7 +8,7 @@ import { CommandError, usage } from '../errors.ts';
 import type { Host } from '../host.ts';
 import { escapeBytes, goQuote } from '../output/escape.ts';
 import type { OutputRecord, RecordField } from '../output/record.ts';
-import { type UserLimitFlags, positive, userLimitsOf } from './limit-flags.ts';
+import { type UserLimitFlags, positive, positiveSize, userLimitsOf } from './limit-flags.ts';
 
 export interface QuotaFlags {
   readonly bytes?: string;
@@ -24,9 +23,7 @@ type Words = readonly string[];
 
 export async function runQuotaSet(host: Host, globals: Globals, [prefix = '']: Words, { bytes, keys }: QuotaFlags): Promise<void> {
   if (bytes === undefined && keys === undefined) throw usage('quota set needs --bytes, --keys or both');
-  const maxBytes = bytes === undefined ? 0 : parseByteSize(bytes);
-  if (maxBytes === undefined || (bytes !== undefined && maxBytes === 0))
-    throw usage(`--bytes: invalid value ${JSON.stringify(bytes)}: expected a size of at least 1 byte, such as 512MiB`);
+  const maxBytes = bytes === undefined ? 0 : positiveSize(bytes, '--bytes');
   const maxKeys = keys === undefined ? 0 : positive(keys, '--keys');
   await change(host, globals, async (client) => {
     const { header, quota } = await client.setQuota(textToBytes(prefix), { maxBytes, maxKeys });
