@@ -1,7 +1,7 @@
 // The `watch` command. It prints events until it is interrupted, and can run a program for each event. With -i, it
 // reads watch requests from standard input.
 import { messageOf } from '@distrokv/base';
-import { type Client, ClientError, etcdserverpb } from '@distrokv/client';
+import { type Client, ClientError, etcdserverpb, type mvccpb } from '@distrokv/client';
 import { textToBytes, isWellFormed } from '../byte-text.ts';
 import { usage } from '../errors.ts';
 import type { Host } from '../host.ts';
@@ -133,10 +133,7 @@ async function* withCancelResponse(responses: AsyncIterable<etcdserverpb.WatchRe
 }
 
 /** Returns the environment variables that describe an event to the program. As in etcdctl, strings are quoted. */
-function eventEnv(
-  { type, kv }: { type: number; kv: KeyAndValue | undefined },
-  { header }: etcdserverpb.WatchResponse,
-): Record<string, string> {
+function eventEnv({ type, kv }: mvccpb.Event, { header }: etcdserverpb.WatchResponse): Record<string, string> {
   const quoted = (bytes: Uint8Array | undefined): string => goQuote(bytes ?? new Uint8Array(0));
   return {
     ETCD_WATCH_REVISION: String(header?.revision ?? 0),
@@ -144,11 +141,6 @@ function eventEnv(
     ETCD_WATCH_KEY: quoted(kv?.key),
     ETCD_WATCH_VALUE: quoted(kv?.value),
   };
-}
-
-interface KeyAndValue {
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
 }
 
 /**

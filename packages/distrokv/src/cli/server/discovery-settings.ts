@@ -1,4 +1,5 @@
 // Parses the discovery flags, which specify how a new member finds its peers.
+import type { TlsFlags } from '../client/globals.ts';
 import { usage } from '../errors.ts';
 import type { SettingsReader } from './settings-reader.ts';
 
@@ -13,14 +14,7 @@ export interface Registry {
   readonly user: string | undefined;
   readonly password: string | undefined;
   /** The paths of the TLS files, or undefined for a plaintext connection. */
-  readonly tls:
-    | {
-        readonly ca: string | undefined;
-        readonly cert: string | undefined;
-        readonly key: string | undefined;
-        readonly insecureSkipVerify: boolean;
-      }
-    | undefined;
+  readonly tls: TlsFlags | undefined;
 }
 
 /** Returns undefined if discovery is not configured. Throws CommandError `usage`. */
