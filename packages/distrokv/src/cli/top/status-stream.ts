@@ -36,7 +36,7 @@ export async function* statusEvents(
       'failed',
       `${endpoint} does not serve the dashboard: it runs with --dashboard=off, or is etcd or an older version of DistroKV`,
     );
-  if (response.statusCode !== 200) throw new CommandError('failed', `${endpoint}: ${await readErrorMessage(response)}`);
+  if (response.statusCode !== 200) throw new CommandError('failed', `${endpoint}: ${parseErrorMessage(await readBody(response))}`);
   try {
     for await (const line of linesOf(response as AsyncIterable<Uint8Array>)) if (line.endsWith('\n')) yield JSON.parse(line) as StatusEvent;
   } catch (error) {
@@ -87,10 +87,6 @@ async function readBody(response: http.IncomingMessage): Promise<string> {
   let text = '';
   for await (const chunk of response.setEncoding('utf8') as AsyncIterable<string>) if (text.length < MAX_ERROR_BYTES) text += chunk;
   return text;
-}
-
-async function readErrorMessage(response: http.IncomingMessage): Promise<string> {
-  return parseErrorMessage(await readBody(response));
 }
 
 function parseErrorMessage(text: string): string {
