@@ -8,6 +8,6 @@ export { decodeConfiguration, encodeConfiguration } from './configuration-codec.
 export { FIT } from './fitness.ts';
 export type * from './messages.ts';
 export { DEFAULT_PRIORITY } from './placement.ts';
-export { isQuorum } from './quorum.ts';
+export { isQuorum, majority } from './quorum.ts';
 export { Raft } from './raft.ts';
 export type * from './types.ts';

@@ -1,8 +1,7 @@
 // Chooses the next change of a running cluster, as a pure function of its configuration and one survey. The leader
 // carries the change out. The other members compute the same plan only to report progress.
 import { type MemberId, memberId } from '@distrokv/base';
-import type { Configuration } from '@distrokv/raft';
-import { majorityOf } from '../api/handlers/reconfig-checks.ts';
+import { type Configuration, majority } from '@distrokv/raft';
 import { type Seat, addressOf, isListed, listText } from './members-file.ts';
 import { isApplicant, isQuorum, isSameCluster, reportOf } from './reports.ts';
 import type { Report, Survey } from './survey.ts';
@@ -55,7 +54,7 @@ function agreedList({ configuration: { voters }, own, survey }: ClusterView): re
     reports.some((report) => isLeaving(report, list)) && lists.every((other) => listText(other) === listText(list));
   const supports = (report: Report, list: readonly Seat[]): boolean =>
     report.isStopping ? isLeaving(report, list) || isScaleDown(list) : listText(report.desired) === listText(list);
-  return lists.find((list) => reports.filter((report) => supports(report, list)).length >= majorityOf(voters.length));
+  return lists.find((list) => reports.filter((report) => supports(report, list)).length >= majority(voters.length));
 }
 
 /** Whether the process can be added under its ID. It may be a member already if its addition was rolled back. */

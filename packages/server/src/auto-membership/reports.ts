@@ -1,7 +1,6 @@
 // Questions about the reports of a survey that several decisions share.
 import { type MemberId, equalBytes } from '@distrokv/base';
-import type { Configuration } from '@distrokv/raft';
-import { majorityOf } from '../api/handlers/reconfig-checks.ts';
+import { type Configuration, majority } from '@distrokv/raft';
 import { addressOf } from './members-file.ts';
 import type { Report, Survey } from './survey.ts';
 
@@ -24,7 +23,7 @@ export function reportOf(id: MemberId, own: Report, { reports }: Survey): Report
 
 /** Whether the members that satisfy `counts` are a quorum, which during joint consensus means two majorities. */
 export function isQuorum({ voters, outgoing }: Pick<Configuration, 'voters' | 'outgoing'>, counts: (id: MemberId) => boolean): boolean {
-  return [voters, outgoing].every((ids) => ids.length === 0 || ids.filter(counts).length >= majorityOf(ids.length));
+  return [voters, outgoing].every((ids) => ids.length === 0 || ids.filter(counts).length >= majority(ids.length));
 }
 
 /**

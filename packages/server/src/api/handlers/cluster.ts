@@ -6,13 +6,13 @@ import { type MemberId, hexId, memberId, messageOf } from '@distrokv/base';
 import { GrpcError } from '@distrokv/grpc';
 import { ApiError, requestTooLarge } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import type { Configuration, TargetConfiguration } from '@distrokv/raft';
+import { type Configuration, type TargetConfiguration, majority } from '@distrokv/raft';
 import { parseEndpointUrl, serverDefaults } from '../../common/config.ts';
 import { toListedUrls } from '../../common/peer-urls.ts';
 import { afterEffect, noLeader } from '../../consensus/replica/errors.ts';
 import type { JoinedAs } from '../../consensus/peers/transport.ts';
 import { type ServiceContext, header } from './context.ts';
-import { countActiveVoters, hasStartedQuorum, majorityOf } from './reconfig-checks.ts';
+import { countActiveVoters, hasStartedQuorum } from './reconfig-checks.ts';
 import { peerErrorMarkers } from '../../common/peer-errors.ts';
 import type { ServiceHandlers } from '../pipeline/chain.ts';
 
@@ -240,7 +240,7 @@ export class ClusterService {
     if (!this.#isStrict) return;
     if (!isLearner) this.#checkMayVote(current);
     const count = current.voters.length;
-    if (count > 1 && countActiveVoters(this.#context, current.voters) < majorityOf(count + 1)) throw new ApiError('unhealthy');
+    if (count > 1 && countActiveVoters(this.#context, current.voters) < majority(count + 1)) throw new ApiError('unhealthy');
   }
 
   #checkMayVote(current: Configuration): void {
@@ -256,7 +256,7 @@ export class ClusterService {
     // The member is down, so no quorum depends on it.
     if (id !== self && peers.connectedSinceMs(id) === undefined) return;
     const active = countActiveVoters(this.#context, remaining);
-    if (active < majorityOf(remaining.length)) throw new ApiError('unhealthy');
+    if (active < majority(remaining.length)) throw new ApiError('unhealthy');
   }
 }
 
