@@ -19,7 +19,7 @@ import { useEffect, useState } from 'preact/hooks';
 import type { Connection } from './connection.ts';
 import { ResponsiveSvg } from './svg.ts';
 import type { PageProps } from './page-props.ts';
-import { Summary } from './summary.ts';
+import { Summary, plainSummary } from './summary.ts';
 import { Figure, errorMessage } from './text.ts';
 
 const POLL_INTERVAL_MS = 1_000;
@@ -30,8 +30,7 @@ export function StoragePage({ state, connection }: PageProps): JSX.Element | nul
   const [result, setResult] = useState<PollResult>();
   useEffect(() => pollStorage(connection, setResult), [connection]);
   if (result === undefined) return null;
-  if (typeof result === 'string')
-    return h(Summary, { summary: { headline: [{ text: 'Storage details are unavailable.' }], detail: [{ text: result }], steps: [] } });
+  if (typeof result === 'string') return h(Summary, { summary: plainSummary('Storage details are unavailable.', result) });
   const { report, isLagging } = result;
   return h(
     'div',

@@ -18,7 +18,7 @@ import { h, type JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { ResponsiveSvg } from '../svg.ts';
 import type { PageProps } from '../page-props.ts';
-import { Summary } from '../summary.ts';
+import { Summary, plainSummary } from '../summary.ts';
 import { Figure } from '../text.ts';
 import { chapters } from './chapters.ts';
 import { Stages } from './stages.ts';
@@ -75,18 +75,13 @@ export function WritePathPage({ state: { history, status, recording }, connectio
 
 function emptySummary({ members }: ClusterStatus): HealthSummary {
   const leader = members.find((member) => roleOf(member) === 'leader');
-  const makeSummary = (headline: string, detail: HealthSummary['detail']): HealthSummary => ({
-    headline: [{ text: headline }],
-    detail,
-    steps: [],
-  });
   if (leader !== undefined && leader.log === undefined)
-    return makeSummary(`${leader.name} does not report write timings.`, [{ text: 'It is the leader and runs an older version.' }]);
-  return makeSummary('No writes recorded yet.', [
-    { text: 'Run ' },
-    { text: 'distrokv put hello world', tone: 'code' },
-    { text: 'to see the latency breakdown of a write.' },
-  ]);
+    return plainSummary(`${leader.name} does not report write timings.`, 'It is the leader and runs an older version.');
+  return {
+    headline: [{ text: 'No writes recorded yet.' }],
+    detail: [{ text: 'Run ' }, { text: 'distrokv put hello world', tone: 'code' }, { text: 'to see the latency breakdown of a write.' }],
+    steps: [],
+  };
 }
 
 function summarize(
