@@ -3,11 +3,8 @@ import { type Shape, shape } from './shape.ts';
 
 export type Role = 'leader' | 'follower' | 'candidate' | 'learner' | 'silent';
 
-/**
- * Draws an 18 by 18 pixel icon with its top left corner at the origin. `votes` is the fraction of votes that a
- * candidate has received, which gradually closes its ring.
- */
-export function roleMark(role: Role, votes = 0): Shape {
+/** Draws an 18 by 18 pixel icon with its top left corner at the origin. */
+export function roleMark(role: Role): Shape {
   const line = { fill: 'none', stroke: 'var(--ink)', 'stroke-width': 2 };
   switch (role) {
     case 'leader':
@@ -21,7 +18,7 @@ export function roleMark(role: Role, votes = 0): Shape {
       return shape('circle', { cx: 9, cy: 9, r: 7, ...line });
     case 'candidate': {
       // A candidate's ring always keeps a gap at the top right.
-      const closed = 0.7 + 0.2 * Math.min(1, Math.max(0, votes));
+      const closed = 0.7;
       const round = 2 * Math.PI * 7;
       return shape('circle', { cx: 9, cy: 9, r: 7, ...line, 'stroke-dasharray': `${(round * closed).toFixed(1)} ${round.toFixed(1)}` });
     }
