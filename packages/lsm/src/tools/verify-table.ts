@@ -148,14 +148,11 @@ class TableChecker {
     const counted = [this.#blocks, this.#entries, this.#tombstones, this.#keyBytes, this.#valueBytes];
     const recorded = [properties.blocks, properties.entries, properties.tombstones, properties.keyBytes, properties.valueBytes];
     if (this.#faults.length === 0 && counted.join() !== recorded.join())
-      this.#faults.push(
-        faultOf(
-          corrupt(
-            path,
-            byteLength,
-            `the properties record ${recorded.join(', ')} (blocks, entries, tombstones, key bytes, value bytes), but the table holds ${counted.join(', ')}`,
-          ),
+      this.#addFault(
+        corrupt(
           path,
+          byteLength,
+          `the properties record ${recorded.join(', ')} (blocks, entries, tombstones, key bytes, value bytes), but the table holds ${counted.join(', ')}`,
         ),
       );
     if (this.#faults.length === 0 && [...this.#valueRefs.values()].some(({ referencedBytes }) => referencedBytes !== 0))
