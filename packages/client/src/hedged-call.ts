@@ -14,7 +14,7 @@
 //
 // Otherwise each endpoint gets at most one attempt, and all attempts share one deadline. Losing attempts are not cancelled; their
 // results are ignored.
-import type { Clock, Timers } from '@distrokv/env';
+import type { Clock } from '@distrokv/env';
 import { type CallOptions, type CallSequence, type Channel, GrpcError } from '@distrokv/grpc';
 import type { ClientError } from './errors.ts';
 import { type CallKind, cancelledError, closedError, connectTimeoutError, toClientError } from './outcome.ts';
@@ -26,7 +26,6 @@ import type { ConnectionRace } from './connection-race.ts';
 /** The part of the pool that a hedged call uses. */
 export interface Dispatcher {
   readonly clock: Clock;
-  readonly timers: Timers;
   readonly hedgeTimer: HedgeTimer;
   readonly isClosed: boolean;
   readonly endpoints: readonly string[];
