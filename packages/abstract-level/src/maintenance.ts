@@ -1,6 +1,5 @@
 // Destroying and repairing a closed database. Both operations hold the database's lock while they run.
-import type { Env, FileLock } from '@distrokv/env';
-import { FsError } from '@distrokv/env';
+import { type Env, FsError } from '@distrokv/env';
 import { type RepairReport, destroyStore, repairStore } from '@distrokv/lsm';
 
 /** Removes the database, and its directory if that holds nothing else. A missing database is not an error. */
@@ -23,19 +22,13 @@ export async function repair(env: Env, location: string): Promise<RepairReport> 
 }
 
 async function withLock<T>(env: Env, location: string, work: () => Promise<T>): Promise<T> {
-  const lock = await takeLock(env, location);
+  const lock = await env.fs.lock(`${location}/LOCK`).catch((error: unknown) => {
+    throw asLevelError(error);
+  });
   try {
     return await work();
   } finally {
     await lock.release();
-  }
-}
-
-async function takeLock(env: Env, location: string): Promise<FileLock> {
-  try {
-    return await env.fs.lock(`${location}/LOCK`);
-  } catch (error) {
-    throw asLevelError(error);
   }
 }
 
