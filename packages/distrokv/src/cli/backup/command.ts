@@ -1,6 +1,7 @@
 // Defines the `restore` and `backup` commands, which read the continuous backup that `server --backup-to` writes. Each
 // command imports its implementation only when it runs.
 import type { Command } from 'commander';
+import { globalsOf } from '../client/commands.ts';
 import type { Globals } from '../client/globals.ts';
 import type { Host } from '../host.ts';
 import { addMemberOptions } from '../snapshot/command.ts';
@@ -52,10 +53,6 @@ export function addBackupCommands(program: Command, host: Host): void {
   addPromoteCommand(backup, host);
   // `copy get` and `copy put` are the released names of `backup get` and `backup put`.
   addKeyCommands(program.command('copy', { hidden: true }).description('deprecated alias of "distrokv backup"'), host);
-}
-
-async function globalsOf(command: Command, host: Host): Promise<Globals> {
-  return (await import('../client/globals.ts')).readGlobals(command, host);
 }
 
 function addMaintenanceCommands(backup: Command, host: Host): void {

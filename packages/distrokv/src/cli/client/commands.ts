@@ -8,6 +8,10 @@ import type * as lease from '../kv/lease.ts';
 import type * as maintenance from '../admin/maintenance.ts';
 import type { WatchFlags } from '../kv/watch.ts';
 
+export async function globalsOf(command: Command, host: Host): Promise<Globals> {
+  return (await import('./globals.ts')).readGlobals(command, host);
+}
+
 export function addGlobalOptions(program: Command): void {
   program.optionsGroup('Connection and output options (before or after a client command):');
   program.addOption(new Option('--endpoints <list>', 'comma-separated server endpoints (default: 127.0.0.1:2379)'));
@@ -326,8 +330,6 @@ Examples:
 
 export function addLeaseCommands(program: Command, host: Host): void {
   const parent = program.command('lease').description('manage leases, which give keys a time to live (TTL)');
-  type Globals = Awaited<ReturnType<typeof globalsOf>>;
-  const globalsOf = async (command: Command) => (await import('./globals.ts')).readGlobals(command, host);
   const add = <F>(
     name: string,
     description: string,
@@ -336,7 +338,7 @@ export function addLeaseCommands(program: Command, host: Host): void {
     const command = parent.command(name).description(description);
     command.action(async (...args: unknown[]) => {
       const [id, flags] = (args.length > 2 ? args : ['', ...args]) as [string, F];
-      await run(await import('../kv/lease.ts'), await globalsOf(command), id, flags);
+      await run(await import('../kv/lease.ts'), await globalsOf(command, host), id, flags);
     });
     return command;
   };
@@ -391,7 +393,6 @@ export function addLockCommands(program: Command, host: Host): void {
 }
 
 export function addMaintenanceCommands(program: Command, host: Host): void {
-  const globalsOf = async (command: Command) => (await import('./globals.ts')).readGlobals(command, host);
   const compaction = program
     .command('compaction')
     .alias('compact')
@@ -399,7 +400,7 @@ export function addMaintenanceCommands(program: Command, host: Host): void {
     .argument('[revision]', 'oldest revision to keep readable (default: the latest)')
     .option('--physical', 'wait until the disk space has been reclaimed');
   compaction.action(async (revision: string | undefined, flags: { physical?: true }) =>
-    (await import('../admin/maintenance.ts')).runCompaction(host, await globalsOf(compaction), revision, flags),
+    (await import('../admin/maintenance.ts')).runCompaction(host, await globalsOf(compaction, host), revision, flags),
   );
   const add = (
     parent: Command,
@@ -408,7 +409,7 @@ export function addMaintenanceCommands(program: Command, host: Host): void {
     selectHandler: (handlers: typeof maintenance) => typeof maintenance.runAlarmList,
   ): void => {
     const command = parent.command(name).description(description);
-    command.action(async () => selectHandler(await import('../admin/maintenance.ts'))(host, await globalsOf(command)));
+    command.action(async () => selectHandler(await import('../admin/maintenance.ts'))(host, await globalsOf(command, host)));
   };
   const alarm = program.command('alarm').description('list and disarm alarms (NOSPACE, CORRUPT), which make the cluster reject writes');
   add(alarm, 'list', 'list the active alarms', (handlers) => handlers.runAlarmList);

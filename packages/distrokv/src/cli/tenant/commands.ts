@@ -1,5 +1,6 @@
 // Defines the `tenant` command. Handlers are imported on demand.
 import { type Command, Option } from 'commander';
+import { globalsOf } from '../client/commands.ts';
 import type { Host } from '../host.ts';
 import type { TenantFlags } from './add.ts';
 
@@ -25,7 +26,6 @@ Examples:
 `;
 
 export function addTenantCommands(program: Command, host: Host): void {
-  const globalsOf = async (command: Command) => (await import('../client/globals.ts')).readGlobals(command, host);
   const tenant = program.command('tenant').description('give a team its own user, prefix, quota and limits');
   tenant
     .command('add')
@@ -45,18 +45,18 @@ export function addTenantCommands(program: Command, host: Host): void {
     .addOption(new Option('--interactive [BOOL]', 'if false, read the password from the first line of standard input, even on a terminal'))
     .addHelpText('after', addHelp)
     .action(async (name: string, flags: TenantFlags, command: Command) =>
-      (await import('./add.ts')).runTenantAdd(host, await globalsOf(command), name, flags, DEFAULTS),
+      (await import('./add.ts')).runTenantAdd(host, await globalsOf(command, host), name, flags, DEFAULTS),
     );
   tenant
     .command('list')
     .description('list the tenants with their usage and limits')
-    .action(async (_flags: object, command: Command) => (await import('./list.ts')).runTenantList(host, await globalsOf(command)));
+    .action(async (_flags: object, command: Command) => (await import('./list.ts')).runTenantList(host, await globalsOf(command, host)));
   tenant
     .command('remove')
     .description('remove the user, role, quota and limits of a tenant, but keep its keys')
     .argument('<name>', 'name of the tenant')
     .option('--delete-data', 'also delete all keys under its prefix')
     .action(async (name: string, flags: { deleteData?: true }, command: Command) =>
-      (await import('./remove.ts')).runTenantRemove(host, await globalsOf(command), name, flags),
+      (await import('./remove.ts')).runTenantRemove(host, await globalsOf(command, host), name, flags),
     );
 }
