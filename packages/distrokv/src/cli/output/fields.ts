@@ -4,7 +4,7 @@ import type { etcdserverpb, mvccpb } from '@distrokv/client';
 import { formatElapsed } from '../duration.ts';
 import { goQuote } from './escape.ts';
 import type { EndpointHealth, Format } from './formatter.ts';
-import { type RecordField, type RecordValue, isRows } from './record.ts';
+import { type RecordField, isList, isRows } from './record.ts';
 
 type Field = readonly [name: string, value: string | number | bigint | boolean];
 
@@ -124,10 +124,6 @@ function healthFields({ endpoint, tookMs, error }: EndpointHealth): Field[] {
     ['Took', formatElapsed(tookMs)],
     ['Error', error ? messageOf(error) : ''],
   ];
-}
-
-function isList(value: RecordValue): value is readonly Uint8Array[] | readonly bigint[] | readonly string[] {
-  return Array.isArray(value);
 }
 
 function lines(fields: readonly Field[]): string {

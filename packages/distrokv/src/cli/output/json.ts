@@ -4,7 +4,7 @@
 import type { etcdserverpb, mvccpb } from '@distrokv/client';
 import { formatElapsed } from '../duration.ts';
 import type { Format, MemberChange } from './formatter.ts';
-import { type RecordField, isRows } from './record.ts';
+import { type RecordField, isList, isRows } from './record.ts';
 
 type Json = string | number | bigint | boolean | Uint8Array | readonly Json[] | JsonObject;
 interface JsonObject {
@@ -144,8 +144,4 @@ function stringify(value: Json): string {
     field === undefined ? [] : [`${JSON.stringify(name)}:${stringify(field)}`],
   );
   return `{${fields.join()}}`;
-}
-
-function isList(value: readonly Json[] | JsonObject): value is readonly Json[] {
-  return Array.isArray(value);
 }

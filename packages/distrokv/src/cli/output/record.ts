@@ -28,6 +28,10 @@ export interface OutputRecord {
   readonly encode?: () => Uint8Array;
 }
 
+export function isList(value: unknown): value is readonly unknown[] {
+  return Array.isArray(value);
+}
+
 export function isRows(value: RecordValue): value is Rows {
   return typeof value === 'object' && 'rows' in value;
 }
