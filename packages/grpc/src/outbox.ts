@@ -3,7 +3,7 @@
 // is reached, and the sender must then await `writable`.
 import type { GrpcError } from './status.ts';
 
-interface Waiter {
+export interface Waiter {
   readonly resolve: () => void;
   readonly reject: (error: GrpcError) => void;
 }

@@ -15,6 +15,7 @@
 import { messageOf } from '@distrokv/base';
 import { type Env, NO_DNS_ANSWER, type Socket, type Timer, createNodeEnv, socketPathOf } from '@distrokv/env';
 import type { ConnectionOptions } from '@distrokv/http2';
+import type { Waiter } from '../outbox.ts';
 import { GrpcError } from '../status.ts';
 import type { Channel, ChannelOptions } from '../types.ts';
 import { BufferPool } from '../wire/buffer-pool.ts';
@@ -50,11 +51,6 @@ interface Endpoint {
   readonly host: string;
   readonly port: number;
   readonly headers: RequestHeaders;
-}
-
-interface Waiter {
-  readonly resolve: () => void;
-  readonly reject: (error: GrpcError) => void;
 }
 
 /**
