@@ -1,5 +1,5 @@
 // Converts abstract-level's range options to the engine's.
-import { EMPTY, compareBytes } from '@distrokv/base';
+import { EMPTY, compareBytes, successor } from '@distrokv/base';
 import type { RangeOptions } from '@distrokv/lsm';
 import type { DistroSnapshot } from './snapshot.ts';
 
@@ -27,14 +27,7 @@ export function rangeOf({ gt, gte, lt, lte, reverse, snapshot }: Range): RangeOp
 
 /** Returns the range as the half-open interval `[from, to)`. `to` is undefined if there is no upper bound. */
 export function boundsOf({ gt, gte, lt, lte }: Range): { readonly from: Uint8Array; readonly to: Uint8Array | undefined } {
-  return { from: gte ?? (gt === undefined ? EMPTY : successorOf(gt)), to: lte === undefined ? lt : successorOf(lte) };
-}
-
-/** Returns the smallest key that is greater than `key`. */
-function successorOf(key: Uint8Array): Uint8Array {
-  const next = new Uint8Array(key.length + 1);
-  next.set(key);
-  return next;
+  return { from: gte ?? (gt === undefined ? EMPTY : successor(gt)), to: lte === undefined ? lt : successor(lte) };
 }
 
 export function isWithin(key: Uint8Array, { gt, gte, lt, lte }: RangeOptions): boolean {

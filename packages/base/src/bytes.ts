@@ -86,6 +86,13 @@ export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   return out;
 }
 
+/** Returns the smallest key that is greater than `key`. */
+export function successor(key: Uint8Array): Uint8Array {
+  const next = new Uint8Array(key.length + 1);
+  next.set(key);
+  return next;
+}
+
 /**
  * Returns the exclusive end of a prefix range: the smallest key greater than every key that starts with `prefix`.
  * Returns undefined if there is no such key, because the prefix is empty or consists only of 0xff bytes.

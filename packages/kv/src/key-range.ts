@@ -1,5 +1,7 @@
 // Keys and key ranges as bytes.
-import { EMPTY, compareBytes, concatBytes, equalBytes, prefixEnd } from '@distrokv/base';
+import { EMPTY, compareBytes, equalBytes, prefixEnd } from '@distrokv/base';
+
+export { successor } from '@distrokv/base';
 
 /** A half-open key range, in the form of the etcd API. */
 export interface Range {
@@ -9,11 +11,6 @@ export interface Range {
 
 /** In the etcd API, a single zero byte is the smallest possible key, and means "no upper bound" as a range end. */
 export const ZERO: Uint8Array = Uint8Array.of(0);
-
-/** Returns the smallest key that is greater than `key`. */
-export function successor(key: Uint8Array): Uint8Array {
-  return concatBytes([key, ZERO]);
-}
 
 export function singleKeyRange(key: Uint8Array): Range {
   return { key, rangeEnd: EMPTY };
