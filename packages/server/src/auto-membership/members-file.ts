@@ -10,16 +10,14 @@ import type { FileSystem } from '@distrokv/env';
 import { TIMELINE_ID } from '../operations/backup/timelines.ts';
 import { parseInitialCluster } from '../common/config.ts';
 import { ServerError } from '../common/errors.ts';
+import type { ListedMember } from '../consensus/membership/manager.ts';
 
 const MAX_FILE_BYTES = 64 << 10;
 /** Every member surveys every other, and a Raft cluster gains nothing from more voters. */
 export const MAX_LISTED_MEMBERS = 15;
 
 /** A place for a member. It is identified by its peer URLs, because the member ID changes with the disk. */
-export interface Seat {
-  readonly name: string;
-  readonly peerUrls: readonly string[];
-}
+export type Seat = ListedMember;
 
 export interface DesiredMembership {
   /** Never empty. Only the first member creates or restores a cluster. */
