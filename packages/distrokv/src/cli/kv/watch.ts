@@ -106,8 +106,7 @@ async function watchOne(
     ...(progress && { onCreated: progress.onCreated }),
   };
   for await (const response of withCancelResponse(client.watch(textToBytes(key), options))) {
-    if (response.canceled) host.stdout.write(format.watch(response));
-    else if (response.events.length === 0) host.stdout.write(`progress notify: ${response.header?.revision ?? 0}\n`);
+    if (!response.canceled && response.events.length === 0) host.stdout.write(`progress notify: ${response.header?.revision ?? 0}\n`);
     else host.stdout.write(format.watch(response));
     const [name, ...args] = program;
     if (name === undefined) continue;
