@@ -55,10 +55,14 @@ async function firstFailure(property: Property): Promise<Failure | undefined> {
   return undefined;
 }
 
-function describe(error: unknown): Pick<Failure, 'problem' | 'stack'> {
+function describe(error: unknown): Pick<Failure, 'problem' | 'stack' | 'rule'> {
   if (!(error instanceof Error)) return { problem: `the code threw ${inspect(error)}` };
-  if (error instanceof Broken) return { problem: error.message, stack: error.cause instanceof Error ? error.cause.stack : undefined };
-  return { problem: `the code threw ${error.name}: ${error.message}`, stack: error.stack };
+  if (!(error instanceof Broken)) return { problem: `the code threw ${error.name}: ${error.message}`, stack: error.stack };
+  const stack = error.cause instanceof Error ? error.cause.stack : undefined;
+  // The violations of a track name their rule, and may say what it demands.
+  const { rule: name, demand, message } = error as Broken & { rule?: string; demand?: string };
+  if (name === undefined) return { problem: message, stack };
+  return { rule: { name, demand }, problem: message.startsWith(`${name}: `) ? message.slice(name.length + 2) : message, stack };
 }
 
 replaceModules();

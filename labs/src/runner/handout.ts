@@ -57,7 +57,8 @@ export function patched(sources: Sources, { file: path, function: name, edits, e
   });
 }
 
-function replaced(original: string, replacements: readonly Replacement[], where: string): string {
+/** `where` names the text in the error that is thrown if a replacement does not fit. */
+export function replaced(original: string, replacements: readonly Replacement[], where: string): string {
   return replacements.reduce((text, [find, replace]) => {
     const pattern = new RegExp(find.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&').replace(/\s+/g, '\\s+'));
     if (text.split(pattern).length !== 2) throw new Error(`${where} must contain this exactly once; update the lab: ${find}`);

@@ -1,10 +1,8 @@
 // Uses `npm run lab` as a reader does.
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type TestContext, test } from 'node:test';
+import { test } from 'node:test';
 import { defined } from '@distrokv/base';
 import type { RecordingFile } from '@distrokv/sim';
 import { LABS } from '../labs/catalog.ts';
@@ -13,6 +11,7 @@ import { wrongAnswersOf } from '../test-support/wrong-answers.ts';
 import { checkLab } from './check.ts';
 import { handoutOf, withHiddenCode } from './handout.ts';
 import { describeFailure, failuresOf, tableOf } from './report.ts';
+import { reader } from './test-support/reader.ts';
 
 const UNWRITTEN = /throw new Error\('\S+ is not written yet'\);/;
 const BITWISE_CRC = `let state = ~seed;
@@ -27,20 +26,6 @@ const labNamed = (name: string): Lab =>
     LABS.find((each) => each.name === name),
     name,
   );
-
-function reader(t: TestContext): { directory: string; lab: (...args: string[]) => string } {
-  const directory = mkdtempSync(join(tmpdir(), 'distrokv-lab-'));
-  t.after(() => rmSync(directory, { recursive: true }));
-  const lab = (...args: string[]): string => {
-    const env = { ...process.env, DISTROKV_LAB_DIR: directory };
-    const { status, stdout, stderr } = spawnSync(process.execPath, [join(import.meta.dirname, 'main.js'), ...args], {
-      env,
-      encoding: 'utf8',
-    });
-    return `${stdout}${stderr}exit ${status}`;
-  };
-  return { directory, lab };
-}
 
 test('a lab is prepared, checked and reset, and the work of the reader is never overwritten', (t) => {
   const { directory, lab } = reader(t);

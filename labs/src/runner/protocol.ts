@@ -23,6 +23,8 @@ export interface Request {
 export interface Failure {
   readonly given: string;
   readonly problem: string;
+  /** The rule that broke, if the claim of the property is only a scenario in which several can. */
+  readonly rule?: { readonly name: string; readonly demand?: string | undefined } | undefined;
   readonly seed?: number | undefined;
   /** Whether it ended the process of the check, as an endless loop does. */
   readonly isFatal?: boolean;

@@ -63,20 +63,20 @@ export const unwrittenFunction = ({ failure }: FailedVerdict): string | undefine
 export function tableOf(verdicts: readonly Verdict[]): string {
   const [first] = failuresOf(verdicts);
   const row = ({ outcome, claim, failure }: Verdict): string =>
-    `${outcome === 'fail' ? 'FAIL' : outcome}  ${claim}${failure?.isFatal && failure !== first?.failure ? `\n      ${failure.problem}` : ''}`;
+    `${outcome === 'fail' ? 'FAIL' : outcome}  ${claim}${failure?.rule ? `: breaks ${failure.rule.name}` : ''}${failure?.isFatal && failure !== first?.failure ? `\n      ${failure.problem}` : ''}`;
   return verdicts.map(row).join('\n');
 }
 
 /** With `isWhole`, no step is left out. */
 export function describeFailure({ claim, failure }: FailedVerdict, isWhole: boolean): string {
-  const { given, problem, thrownAt, steps = [], state = [], output = [] } = failure;
+  const { rule, given, problem, thrownAt, steps = [], state = [], output = [] } = failure;
   const notable = steps.filter(({ isRoutine }, i) => !isRoutine || i === steps.length - 1);
   const shown = isWhole ? steps : notable.slice(-SUMMARY_STEPS);
   const section = (title: string, lines: readonly string[]): string[] =>
     lines.length === 0 ? [] : ['', title, ...lines.map((line) => `  ${line}`)];
   return [
-    `Broken:  ${claim}`,
-    `Given:   ${given}`,
+    `Broken:  ${rule === undefined ? claim : [rule.name, rule.demand ?? []].flat().join(': ')}`,
+    `Given:   ${rule === undefined ? given : `${claim}; ${given}`}`,
     `Problem: ${problem}`,
     ...(thrownAt === undefined ? [] : [`At:      ${thrownAt}`]),
     ...section(
