@@ -2,11 +2,12 @@
 //
 // The cluster has no network and no clock of its own. A driver (director.ts or network.ts) chooses each step, and the
 // cluster records it. A step names its message by the step that sent it, so any part of a record can be run again: a
-// step whose message is no longer sent is skipped. shrink.ts relies on that.
+// step whose message is no longer sent is skipped. Shrinking relies on that.
 import { type Random, defined, messageOf, seededRandom } from '@distrokv/base';
 import { range } from '../checks/property.ts';
 import { copy, show } from './data.ts';
 import type { CreateMember, Host, Member } from './interface.ts';
+import { Line } from './line.ts';
 import { Safety, Violation, nameOf, snapshotAt } from './safety.ts';
 
 export const TICK_MS = 10;
@@ -66,12 +67,6 @@ export interface Setup {
   readonly seed: number;
 }
 
-export interface Line {
-  text: string;
-  /** Whether the step changed no term, leader or state machine. */
-  isRoutine: boolean;
-}
-
 export class Cluster {
   readonly nodes: readonly Node[];
   readonly safety: Safety;
@@ -111,7 +106,7 @@ export class Cluster {
   start(): void {
     for (const node of this.nodes) {
       this.#sends.fill(0);
-      this.#history?.push({ text: `n${node.id} starts`, isRoutine: true });
+      this.#history?.push(new Line('start', () => `n${node.id} starts`));
       this.#boot(node, ++this.#lastId);
     }
   }
@@ -122,7 +117,7 @@ export class Cluster {
 
   /** Adds a line to the history. */
   note(text: string): void {
-    this.#history?.push({ text, isRoutine: false });
+    this.#history?.push(new Line('note', () => text));
   }
 
   act({ id: member }: Node, action: Action, crashesAtSave = false): void {
@@ -141,7 +136,9 @@ export class Cluster {
       case 'deliver': {
         const packet = this.#packets.get(action.key);
         if (packet === undefined) return;
-        this.#begin(step, () => `n${node.id} gets from n${packet.from} ${show(packet.message)}`, true);
+        this.#begin(step, () => `n${node.id} gets from n${packet.from} ${show(packet.message)}`, 'message');
+        const line = this.#history?.at(-1);
+        if (line !== undefined) line.members = [packet.from, packet.to];
         for (let i = 0; i < node.heardAt.length; i++) node.heardAt[i] = Math.max(node.heardAt[i] ?? 0, packet.heardAt[i] ?? 0);
         return void this.#call(node, step, () => node.member?.receive(packet.from, copy(packet.message)));
       }
@@ -168,26 +165,23 @@ export class Cluster {
     }
   }
 
-  #begin(step: Step, describe: () => string, isRoutine = false): void {
+  #begin(step: Step, describe: () => string, kind: Line['kind'] = 'event'): void {
+    this.#history?.push(new Line(kind, describe, this.record.length));
     this.record.push(step);
-    this.#history?.push({ text: describe(), isRoutine });
   }
 
   /** Adds an effect to the line of the current step. */
   #effect(describe: () => string): void {
-    const line = this.#history?.at(-1);
-    if (line === undefined) return;
-    line.text += `${line.text.includes(' => ') ? ',' : ' =>'} ${describe()}`;
-    line.isRoutine = false;
+    this.#history?.at(-1)?.effects.push(describe());
   }
 
   #passTime(node: Node, step: Step, limit: number): void {
     const recorded = { id: step.id, member: step.member, action: step.action, crashesAtSave: step.crashesAtSave, isQuiet: false };
-    this.#begin(recorded, () => '', true);
-    const line = this.#history?.at(-1);
+    let ticks = 0;
+    this.#begin(recorded, () => `${ticks * TICK_MS} ms pass on n${node.id}`, 'time');
     const tick = (): void => node.member?.tick();
-    for (let ticks = 1; ticks <= limit; ticks++) {
-      if (line) line.text = `${ticks * TICK_MS} ms pass on n${node.id}`;
+    while (ticks < limit) {
+      ticks++;
       if (this.#call(node, step, tick)) return;
     }
     recorded.isQuiet = true;

@@ -1,164 +1,139 @@
-// Shows that the checks accept the real Raft, reject its known wrong variants, and explain a failure briefly.
+// Shows that the checks accept right Rafts, reject the known mistakes under the right rule, and explain a failure
+// briefly.
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { defined } from '@distrokv/base';
-import { Story, casesOf, range } from '../checks/property.ts';
-import type { Message } from '@distrokv/raft';
-import type { CreateMember, Host } from './interface.ts';
-import { snapshotBeforeStaleTail } from './plots.ts';
+import { Story, casesOf } from '../checks/property.ts';
+import { createMember as model } from '../model/raft.ts';
+import { readSource } from '../repository.ts';
+import { reader } from '../runner/test-support/reader.ts';
+import { Cluster } from './cluster.ts';
+import { Director } from './director.ts';
+import { edited } from './edits.ts';
+import type { CreateMember } from './interface.ts';
+import { Prober } from './probe.ts';
 import { CHECKS, type StageName, propertiesOf, trialOf } from './properties.ts';
 import { realRaft } from './real-raft.ts';
-import { checkTrial, runTrial } from './trial.ts';
-import { loadRaft, wrongVariants } from './wrong-variants.ts';
+import { MODEL_RAFT, RIGHT_RAFTS, loadRaft } from './right-variants.ts';
+import { Violation } from './safety.ts';
+import { checkTrial } from './trial.ts';
+import { WRONG_RAFTS } from './wrong-variants.ts';
 
 const STAGE_NAMES = Object.keys(CHECKS) as StageName[];
 const isSoak = process.env['DISTROKV_TEST_TIER'] === 'soak';
-const MAX_SEEDS = isSoak ? Infinity : 5;
+/** A stall of a wrong variant is then found in a tenth of the time. */
+const HURRIED = isSoak ? {} : { patience: { deadlineMs: 5000, maxMessages: 4000 } };
 
-/**
- * The variants that each stage must reject. The others are correct as far as the interface goes: they only cost time,
- * or concern reads, membership, fitness or a state machine that lags.
- */
-const REJECTED: Readonly<Record<StageName, readonly string[]>> = {
-  elections: [
-    'treats half of the voters as a quorum',
-    'keeps entries that conflict with the leader',
-    'heartbeats commit beyond the match index of the follower',
-    'two-leaders: the bug',
-    'two-leaders: needs one vote too many among an odd number',
-    'up-to-date: accepts any longer log',
-    "campaign: sends its own term as the log's",
-    'heartbeat: sends one per election timeout',
-    'terms: takes the sender of a later term for its leader',
-  ],
-  replication: [
-    'ignores prevLogTerm',
-    'a lost append is never retransmitted',
-    'terms: keeps a candidate that has lost',
-    'log-check: ignores prevLogTerm',
-    'log-check: skips the check for an append without entries',
-    'log-check: takes its whole log for matching',
-    'log-repair: always truncates',
-    'new-leader: assumes that followers match',
-    'send-append: takes term 0 for a discarded entry',
-    'quorum: takes the upper median',
-    'commit-rule: commits an entry of an earlier term',
-    'wrong-commit: the bug',
-    'wrong-commit: commits whatever the follower has',
-  ],
-  persistence: [
-    'acknowledges an append before it is durable',
-    'a leader counts its own entries before they are durable',
-    'lost-entry: the bug',
-    'mystery: the bug',
-  ],
-  snapshots: ['snapshot: compares only the length of the log', 'after-snapshot: takes the report for an acknowledgment'],
-};
-
-/** Tries each seed with every check before the next seed, which finds a failure sooner than the order of a report. */
-function problemOf(stage: StageName, create: CreateMember, maxSeeds = Infinity): string | undefined {
-  for (let seed = 1; seed <= maxSeeds && CHECKS[stage].some(({ seeds }) => seed <= seeds); seed++)
-    for (const check of CHECKS[stage].filter(({ seeds }) => seed <= seeds)) {
-      const { violation } = runTrial(trialOf(check, create, seed));
-      if (violation !== undefined) return `${check.claim}, seed ${seed}: ${violation.message}`;
-    }
-  return undefined;
+interface Report {
+  readonly violation: Violation;
+  readonly history: string;
 }
 
-function checkIsolation(create: CreateMember): void {
-  for (const { run } of casesOf(defined(propertiesOf('snapshots', create)[0], 'the first property'), 1)) run(new Story());
+/** Checks a stage in the order of the command, and returns its first failure. */
+function reportOf(stage: StageName, create: CreateMember, maxSeeds = Infinity, options = {}): Report | undefined {
+  const story = new Story();
+  try {
+    for (const { run } of casesOf(defined(propertiesOf(stage, create)[0], 'the check of determinism'), 1)) run(story);
+    for (const check of CHECKS[stage])
+      for (let seed = 1; seed <= Math.min(check.seeds, maxSeeds); seed++)
+        checkTrial({ ...trialOf(check, create, seed), ...options }, story);
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof Violation)) throw error;
+    return { violation: error, history: story.steps.flatMap(({ text, isRoutine }) => (isRoutine ? [] : text)).join('\n') };
+  }
 }
 
-const variants = wrongVariants();
-const variant = async (name: string): Promise<CreateMember> => realRaft(await loadRaft(defined(variants.get(name), name)()));
-
-for (const stage of STAGE_NAMES) {
-  test(`the real Raft passes the stage ${stage}`, () => assert.equal(problemOf(stage, realRaft(), MAX_SEEDS), undefined));
-
-  for (const name of REJECTED[stage])
-    test(`the stage ${stage} rejects the variant "${name}"`, async () => {
-      const problem = problemOf(stage, await variant(name));
-      assert.ok(problem);
-      assert.doesNotMatch(problem, /ReferenceError|TypeError/);
-    });
+function checkPasses(create: CreateMember, maxSeeds: number): void {
+  for (const stage of STAGE_NAMES) assert.equal(reportOf(stage, create, isSoak ? Infinity : maxSeeds)?.violation.message, undefined);
 }
 
-/**
- * Returns the real Raft with two changes: a rejection sends the leader back to the start of the log, which is only slow,
- * and a follower responds to a snapshot. It acknowledges either the snapshot or its whole log.
- */
-const acknowledging =
-  (what: 'snapshot' | 'log'): CreateMember =>
-  (host, saved) => {
-    let lastIndex = 0;
-    const noHint = { conflictIndex: 0, conflictTerm: 0 };
-    const save: Host['save'] = (state) => {
-      lastIndex = (state as { entries: { index: number }[] }).entries.at(-1)?.index ?? 0;
-      host.save(state);
-    };
-    const send: Host['send'] = (to, envelope) => {
-      const { message } = envelope as { message?: Message };
-      host.send(to, message?.kind === 'append-entries-response' ? { message: { ...message, ...noHint } } : envelope);
-    };
-    const member = realRaft()({ ...host, save, send }, saved);
-    const receive = member.receive.bind(member);
-    member.receive = (from, envelope) => {
-      receive(from, envelope);
-      const { snapshot } = envelope as { snapshot?: { index: number } };
-      if (snapshot === undefined) return;
-      const matchIndex = Math.max(snapshot.index, what === 'log' ? lastIndex : 0);
-      const { term } = member.status();
-      send(from, {
-        message: { kind: 'append-entries-response', from: BigInt(host.id), to: BigInt(from), term, success: true, matchIndex },
-      });
-    };
-    return member;
-  };
+test('the model passes all stages', () => checkPasses(model, 10));
 
-test('a follower that acknowledges its whole log after a snapshot is rejected', () => {
-  const check = defined(
-    CHECKS.snapshots.find(({ plot }) => plot === snapshotBeforeStaleTail),
-    'the check',
-  );
-  const violationsOf = (create: CreateMember): string[] =>
-    range(check.seeds).flatMap((i) => runTrial(trialOf(check, create, i + 1)).violation?.message ?? []);
-  assert.deepEqual(violationsOf(acknowledging('snapshot')), []);
-  assert.match(violationsOf(acknowledging('log')).join('\n'), /State Machine Safety/);
+test('the real Raft passes all stages', () => checkPasses(realRaft, 5));
+
+for (const [name, edits] of Object.entries(RIGHT_RAFTS))
+  test(`a Raft with ${name} passes all stages`, async () => checkPasses(await loadRaft(edits), 3));
+
+test('the model is short, and imports only types', () => {
+  assert.ok(readSource(MODEL_RAFT).split('\n').length <= 450);
+  assert.doesNotMatch(readSource(MODEL_RAFT), /^import (?!type )/m);
 });
 
-test('members that share a variable, or use Math.random, are rejected', async () => {
-  checkIsolation(realRaft());
+/** What the report of a mistake must say, beyond the name of its rule. */
+const EVIDENCE: Readonly<Record<string, RegExp>> = {
+  'compares only the terms of two logs': /n3 became leader of term \d without 'c\d' at index \d.*up-to-date check[^]*LEADER of term \d/,
+  'commits an entry of an earlier term': /The entry is from term 1.*figure 8/,
+  'skips the log check for a heartbeat': /where the leader has .*even an empty one[^]*entries: \[\].* => .*applies/,
+  'skips the log check for a heartbeat, without a no-op or pipelining': /even an empty one[^]*entries: \[\].* => .*applies/,
+  'assumes that followers match': /never gets 'c\d+' at index \d+: .*does not go back far enough/,
+  'always truncates': /n2 removed 'c\d' at index \d from its log[^]* => log \[/,
+  'does not save a snapshot that it is sent': /n2 lost .* in a crash[^]*restores the snapshot[^]*n2 crashes and restarts/,
+  'takes a snapshot that it has sent for acknowledged': /never gets 'c\d+' at index \d+: its log stays/,
+};
+
+for (const stage of STAGE_NAMES)
+  for (const [name, [rule, ...edits]] of Object.entries(WRONG_RAFTS[stage]))
+    test(`the stage ${stage} names ${rule} for a Raft that ${name}`, async () => {
+      const { violation, history } = defined(reportOf(stage, await loadRaft(edits), Infinity, HURRIED), 'a failure');
+      const report = `${violation.message}\n${history}`;
+      assert.equal(violation.rule, rule, report);
+      assert.match(report, EVIDENCE[name] ?? /./);
+      assert.doesNotMatch(report, /ReferenceError/);
+      assert.ok(history.split('\n').length <= 60, report);
+    });
+
+test('a probe reads the log of a follower in any design, including the entries that are not committed', async () => {
+  for (const create of [model, realRaft, ...(await Promise.all(Object.values(RIGHT_RAFTS).map(loadRaft)))]) {
+    const setup = { create, size: 3, seed: 1 };
+    const cluster = new Cluster(setup);
+    const [director, n1, n2] = [new Director(cluster), cluster.node(1), cluster.node(2)];
+    cluster.start();
+    director.elect(n1, [n2]);
+    director.propose(n1, 2);
+    director.replicate(n1, [n2]);
+    director.propose(n1);
+    director.runTimer(n1);
+    director.deliver(...director.take(n1, n2));
+    const prober = new Prober(setup, cluster.record);
+    const commandsOf = (id: number): unknown => prober.logOf(id, cluster.record.length)?.filter((command) => command !== null);
+    assert.deepEqual([commandsOf(2), commandsOf(3)], [['c1', 'c2', 'c3'], []]);
+  }
+});
+
+test('members that share a variable are rejected', () => {
   let term = 0;
   const sharing: CreateMember = () => {
     term = 0;
     return { tick: () => void term++, receive() {}, status: () => ({ term, isLeader: false }) };
   };
-  assert.throws(() => checkIsolation(sharing), /Determinism/);
-  const gambling = await variant('election-timer: uses Math.random');
-  assert.throws(() => checkIsolation(gambling), /Determinism/);
+  assert.equal(reportOf('elections', sharing)?.violation.rule, 'Determinism');
 });
 
 test('a failure of the search is shrunk to a short history', async () => {
   const search = defined(CHECKS.elections.at(-1), 'the search');
-  const create = await variant('treats half of the voters as a quorum');
-  const trial = { ...trialOf(search, create, 3), size: 4 };
+  const [, ...edits] = defined(WRONG_RAFTS.elections['takes half of the members for a majority'], 'the variant');
+  const trial = { ...trialOf(search, await loadRaft(edits), 3), size: 4 };
   const story = new Story();
   assert.throws(() => checkTrial(trial, story), /Election Safety/);
   assert.ok(story.steps.length <= 20, story.steps.map(({ text }) => text).join('\n'));
 });
 
+test('the headline of a report names the rule, and the line below it the scenario', (t) => {
+  const { directory, lab } = reader(t);
+  const [, ...edits] = defined(WRONG_RAFTS.replication['compares only the terms of two logs'], 'the variant');
+  lab('raft', '--task');
+  writeFileSync(join(directory, 'raft/design/raft.ts'), edited(MODEL_RAFT, edits));
+  assert.match(
+    lab('raft-replication', '--seed', '1'),
+    /^FAIL {2}(.*): breaks Leader Completeness\n[^]*^Broken: {2}Leader Completeness: a leader has .*\nGiven: {3}\1; seed 1\nProblem: n\d became leader/m,
+  );
+});
+
 test('the command hands out a blank file, reports a failure, and keeps the work on a reset', (t) => {
-  const directory = mkdtempSync(join(tmpdir(), 'distrokv-lab-'));
-  t.after(() => rmSync(directory, { recursive: true }));
-  const lab = (...args: string[]): string => {
-    const options = { env: { ...process.env, DISTROKV_LAB_DIR: directory }, encoding: 'utf8' } as const;
-    const { status, stdout, stderr } = spawnSync(process.execPath, [join(import.meta.dirname, '../runner/main.js'), ...args], options);
-    return `${stdout}${stderr}exit ${status}`;
-  };
+  const { directory, lab } = reader(t);
   assert.match(lab('raft'), /Stage 4, snapshots[^]*interface Host[^]*createMember is not written yet[^]*exit 1$/);
   writeFileSync(
     join(directory, 'raft/design/raft.ts'),
@@ -170,7 +145,7 @@ test('the command hands out a blank file, reports a failure, and keeps the work 
   );
   assert.match(
     lab('raft'),
-    /No Exceptions: n2 threw Error: unexpected\nAt: .*raft\.ts:3\n\nWhat happened:\n.*\n.*pass on n1\n.*n2 gets from n1 'hello'\n\n[^]*raft-elections --seed 1\n[^]*exit 1$/,
+    /Broken: {2}No Exceptions: .*\n.*\nProblem: n2 threw Error: unexpected\nAt: .*raft\.ts:3\n\nWhat happened:\n.*\n.*pass on n1\n.*n2 gets from n1 'hello'\n\n[^]*raft-elections --seed 1\n[^]*exit 1$/,
   );
   assert.match(lab('raft', '--reset'), /raft\.old-1[^]*exit 0$/);
   assert.ok(existsSync(join(directory, 'raft.old-1/design/raft.ts')));

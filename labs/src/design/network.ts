@@ -3,10 +3,17 @@ import { type Random, seededRandom } from '@distrokv/base';
 import { type Cluster, type Node, type Packet, TICK_MS } from './cluster.ts';
 import { Violation } from './safety.ts';
 
-/** It leaves time for a design that has the longest timers, and moves by one entry for each heartbeat. */
-export const DEADLINE_MS = 20_000;
-/** A design that sends on every tick stays far below this. */
-const MAX_MESSAGES = 50_000;
+/** When a network gives up on a cluster. */
+export interface Patience {
+  readonly deadlineMs: number;
+  readonly maxMessages: number;
+}
+
+/**
+ * The deadline leaves time for a design that has the longest timers, and moves by one entry for each heartbeat. A
+ * design that sends on every tick stays far below the number of messages.
+ */
+const PATIENT: Patience = { deadlineMs: 20_000, maxMessages: 50_000 };
 const ONE_TICK = { kind: 'time', ticks: 1 } as const;
 
 const namesOf = (nodes: readonly Node[]): string => nodes.map(({ id }) => `n${id}`).join(', ');
@@ -15,12 +22,14 @@ export class Network {
   readonly cluster: Cluster;
   readonly random: Random;
   delivered = 0;
+  readonly #patience: Patience;
   #group: readonly Node[];
   #isLossy = false;
   #now = 0;
   #inFlight: { readonly packet: Packet; readonly dueAt: number }[] = [];
 
-  constructor(cluster: Cluster, seed: number) {
+  constructor(cluster: Cluster, seed: number, patience: Patience = PATIENT) {
+    this.#patience = patience;
     this.cluster = cluster;
     this.random = seededRandom(seed);
     this.#group = cluster.nodes;
@@ -49,14 +58,19 @@ export class Network {
     for (let passed = 0; passed < ms; passed += TICK_MS) this.#tick();
   }
 
-  #tick(): void {
+  #tick(options?: () => { waitsFor: number[] }): void {
     const { cluster, random } = this;
     for (const packet of cluster.outbox.splice(0)) {
       if (!this.#isLossy) this.#inFlight.push({ packet, dueAt: this.#now });
       else if (random.chance(0.9)) this.#inFlight.push({ packet, dueAt: this.#now + random.below(3) });
     }
-    if (this.delivered + this.#inFlight.length > MAX_MESSAGES)
-      throw new Violation('Bounded Traffic', `the members sent over ${MAX_MESSAGES} messages; look for an exchange that never ends`);
+    const { maxMessages } = this.#patience;
+    if (this.delivered + this.#inFlight.length > maxMessages)
+      throw new Violation(
+        'Bounded Traffic',
+        `the members sent over ${maxMessages} messages; look for an exchange that never ends`,
+        options?.(),
+      );
     const all = this.#inFlight;
     this.#inFlight = [];
     for (const each of all) {
@@ -72,13 +86,15 @@ export class Network {
   }
 
   /** Lets time pass until `attempt` returns something. */
-  #until<T>(attempt: () => T | undefined, problem: () => string): T {
-    for (let ms = 0; ms < DEADLINE_MS; ms += TICK_MS) {
+  #until<T>(attempt: () => T | undefined, problem: () => string, behind = (): Node[] => []): T {
+    const options = (): { waitsFor: number[] } => ({ waitsFor: behind().map(({ id }) => id) });
+    const { deadlineMs } = this.#patience;
+    for (let ms = 0; ms < deadlineMs; ms += TICK_MS) {
       const result = attempt();
       if (result !== undefined) return result;
-      this.#tick();
+      this.#tick(options);
     }
-    throw new Violation('Progress', `after ${DEADLINE_MS / 1000} s, ${problem()}`);
+    throw new Violation('Progress', `after ${deadlineMs / 1000} s, ${problem()}`, options());
   }
 
   elect(): Node {
@@ -110,6 +126,7 @@ export class Network {
         return behind().length === 0 ? leader : undefined;
       },
       () => `'c${cluster.proposals}', which n${leader.id} was given in term ${term}, is still not applied on ${namesOf(behind())}`,
+      behind,
     );
   }
 }

@@ -45,6 +45,51 @@ export const staleTail: Plot = (director, n1, n2, n3, n4, n5) => {
 };
 
 /**
+ * A deposed leader has stale entries where another has been committed, and the next leader has nothing new to send it.
+ */
+export const staleFollower: Plot = (director, n1, n2, n3) => {
+  takeOver(director, n1, [n2, n3]);
+  director.propose(n1, 3);
+  takeOver(director, n2, [n3]);
+  director.elect(n3, [n2, n1]);
+  director.replicate(n3, [n1]);
+};
+
+/** The same follower misses the appends that would replace its stale entries, and gets the heartbeat after them. */
+export const missedRepair: Plot = (director, n1, n2, n3) => {
+  takeOver(director, n1, [n2, n3]);
+  director.propose(n1, 3);
+  takeOver(director, n2, [n3]);
+  director.take(n2, n1);
+  director.runTimer(n2);
+  director.deliver(...director.take(n2, n1));
+  director.act(n1, { kind: 'time', ticks: 1 });
+};
+
+/** A follower gets an append of a deposed leader just after it has helped the next one to commit, and then votes. */
+export const deposedAppend: Plot = (director, n1, n2, n3) => {
+  takeOver(director, n1, [n2, n3]);
+  director.propose(n1);
+  director.runTimer(n1);
+  const old = director.take(n1, n2);
+  director.elect(n3, [n2]);
+  director.propose(n3);
+  director.replicate(n3, [n2], 8, director.nextCommit());
+  director.deliver(...old, ...director.take(n2, n1));
+  director.replicate(n1, [n2], 1);
+  takeOver(director, n1, [n2]);
+};
+
+/** An append is lost, and the heartbeats after it arrive. The two followers then elect one of themselves. */
+export const lostAppend: Plot = (director, n1, n2, n3) => {
+  takeOver(director, n1, [n2, n3]);
+  director.propose(n1);
+  director.take(n1, n2);
+  director.replicate(n1, [n2], 2, director.nextCommit());
+  takeOver(director, n3, [n2]);
+};
+
+/**
  * Figure 8 of the Raft paper, for three members: an entry of an earlier term reaches a majority, and is then
  * overwritten.
  */
@@ -137,6 +182,16 @@ export const needlessSnapshot: Plot = (director, n1, n2, n3) => {
   director.deliver(...director.take(n1, n2));
 };
 
+/** A follower restarts just after it has restored a snapshot, and has told the leader so. */
+export const crashAfterSnapshot: Plot = (director, n1, n2, n3) => {
+  takeOver(director, n1, [n3]);
+  director.act(n1, { kind: 'snapshot', lag: 0 });
+  director.take(n1, n2);
+  director.replicate(n1, [n2], 8, () => n2.applied > 0);
+  director.deliver(...director.take(n2, n1));
+  director.act(n2, { kind: 'restart' });
+};
+
 /** A snapshot reaches a follower after it has acknowledged entries beyond it, and the follower then votes. */
 export const lateSnapshot: Plot = (director, n1, n2, n3) => {
   takeOver(director, n1, [n2, n3]);
@@ -153,6 +208,26 @@ export const lateSnapshot: Plot = (director, n1, n2, n3) => {
   const late = director.take(n1, n2);
   director.deliver(...director.take(n2, n1));
   director.act(n1, { kind: 'time', ticks: 1 });
+  director.deliver(...late);
+  takeOver(director, n3, [n2]);
+};
+
+/** The same for a leader that pipelines its appends: it sends the snapshot because a heartbeat has overtaken them. */
+export const overtakenAppends: Plot = (director, n1, n2, n3) => {
+  takeOver(director, n1, [n2, n3]);
+  director.propose(n1);
+  const [first, slow] = [director.take(n1, n3), director.take(n1, n2)];
+  director.propose(n1);
+  slow.push(...director.take(n1, n2));
+  director.deliver(...first);
+  director.deliver(...director.take(n3, n1));
+  director.act(n1, { kind: 'snapshot', lag: 0 });
+  director.runTimer(n1);
+  director.deliver(...director.take(n1, n2));
+  director.deliver(...director.take(n2, n1));
+  const late = director.take(n1, n2);
+  director.deliver(...slow);
+  director.deliver(...director.take(n2, n1));
   director.deliver(...late);
   takeOver(director, n3, [n2]);
 };

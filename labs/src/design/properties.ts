@@ -1,21 +1,28 @@
 // The properties of the four stages, simplest first.
-import { Broken, type Property, type Story } from '../checks/property.ts';
+import type { Property, Story } from '../checks/property.ts';
 import type { Powers } from './adversary.ts';
-import { Cluster, type Line, type Node } from './cluster.ts';
+import { Cluster, LONGEST_TIMER_TICKS, type Node, TICK_MS } from './cluster.ts';
 import { sizeOf } from './data.ts';
 import type { CreateMember } from './interface.ts';
+import type { Line } from './line.ts';
 import type { Network } from './network.ts';
 import {
   comeback,
+  crashAfterSnapshot,
   crashAtCommit,
+  deposedAppend,
   earlySnapshot,
   figure8,
   lateAppend,
   lateSnapshot,
   lateVotes,
+  lostAppend,
+  missedRepair,
   needlessSnapshot,
+  overtakenAppends,
   secondVote,
   snapshotBeforeStaleTail,
+  staleFollower,
   staleTail,
 } from './plots.ts';
 import { Violation } from './safety.ts';
@@ -25,13 +32,16 @@ export type StageName = 'elections' | 'replication' | 'persistence' | 'snapshots
 
 /** A property that checks one trial for each seed. The seed also chooses among the sizes. */
 export interface Check extends Pick<Trial, 'powers' | 'plot' | 'script'> {
-  readonly claim: string;
+  /** What happens to the cluster. Any rule may break in any scenario, so it names none. */
+  readonly scenario: string;
   readonly seeds: number;
   readonly sizes: readonly number[];
 }
 
 const IDLE_MS = 3000;
 const MAX_IDLE_MESSAGES = 1500;
+/** The limit is 100 ms. A timer that is compared with `>`, and a message that is held, each add a tick. */
+const MAX_HEARTBEAT_GAP_MS = 120;
 /** Most mistakes show soonest among three members. Others need an even number, or a majority of more than two. */
 const MOSTLY_THREE = [3, 3, 5, 3, 3, 4];
 
@@ -47,6 +57,32 @@ function restartAll({ cluster }: Network): void {
 
 function snapshotAll({ cluster }: Network): void {
   for (const node of cluster.nodes) cluster.act(node, { kind: 'snapshot', lag: 0 });
+}
+
+/**
+ * Only a member's first timeout is measured. A design may look for heartbeats whenever a free-running timer expires,
+ * and then takes up to two timeouts to miss a leader.
+ */
+function keepsTime(network: Network): void {
+  const { cluster } = network;
+  for (const node of cluster.nodes) {
+    cluster.act(node, { kind: 'time', ticks: LONGEST_TIMER_TICKS });
+    if (cluster.record.at(-1)?.isQuiet)
+      throw new Violation(
+        'Timers',
+        `n${node.id} heard from nobody for ${LONGEST_TIMER_TICKS * TICK_MS} ms after its start, and did not campaign; one tick is ${TICK_MS} ms`,
+      );
+  }
+  const leader = network.elect();
+  const { term } = leader;
+  const sentAtMs = new Map(othersThan(network, leader).map(({ id }) => [id, 0]));
+  for (let ms = 0; ms < IDLE_MS && leader.isLeader && leader.term === term; ms += TICK_MS) {
+    for (const { from, to } of cluster.outbox) if (from === leader.id) sentAtMs.set(to, ms);
+    for (const [id, atMs] of sentAtMs)
+      if (ms - atMs > MAX_HEARTBEAT_GAP_MS)
+        throw new Violation('Timers', `the leader n${leader.id} sent n${id} nothing for ${ms - atMs} ms; one tick is ${TICK_MS} ms`);
+    network.pass(TICK_MS);
+  }
 }
 
 function keepsLeader(network: Network): void {
@@ -136,35 +172,51 @@ const commits = (network: Network): void => void network.commit();
 
 export const CHECKS: Readonly<Record<StageName, readonly Check[]>> = {
   elections: [
-    { claim: 'a cluster of any size elects a leader', seeds: 10, sizes: [3, 5, 1, 2, 4], script: elects },
-    { claim: 'without faults, the leader stays, and sends few messages', seeds: 5, sizes: [3], script: keepsLeader },
-    { claim: 'a majority replaces a leader that is cut off, which later steps down', seeds: 10, sizes: [3, 5], script: replacesLeader },
-    { claim: 'elections succeed although messages are lost', seeds: 10, sizes: [3, 5], script: overLossyNetwork(replacesLeader) },
-    { claim: 'a vote counts once, and only in its own term', seeds: 4, sizes: [5], plot: lateVotes, script: elects },
-    { claim: 'no term has two leaders, whatever messages and clocks do', seeds: 150, sizes: [3, 5, 4], powers: {}, script: elects },
+    { scenario: 'three members start, and their timers are measured', seeds: 10, sizes: [3], script: keepsTime },
+    { scenario: 'clusters of 1 to 5 members start', seeds: 10, sizes: [3, 5, 1, 2, 4], script: elects },
+    { scenario: 'a cluster is idle, and nothing fails', seeds: 5, sizes: [3], script: keepsLeader },
+    { scenario: 'the leader is cut off, and comes back', seeds: 10, sizes: [3, 5], script: replacesLeader },
+    { scenario: 'the leader is cut off while messages are lost', seeds: 10, sizes: [3, 5], script: overLossyNetwork(replacesLeader) },
+    { scenario: 'votes arrive late, and twice', seeds: 4, sizes: [5], plot: lateVotes, script: elects },
+    { scenario: 'random elections, with any messages and clocks', seeds: 150, sizes: [3, 5, 4], powers: {}, script: elects },
   ],
   replication: [
     {
-      claim: 'every member applies the commands',
+      scenario: 'clusters of 1 to 5 members get commands',
       seeds: 10,
       sizes: [3, 5, 1, 2, 4],
       script: (network) => [1, 1, 5].forEach((count) => network.commit(count)),
     },
     // The plots come before the long scripts, which meet the same mistakes but give a longer history or only a stall.
-    { claim: 'an append that arrives late removes nothing', seeds: 4, sizes: [3], plot: lateAppend, script: commits },
+    { scenario: 'a follower with stale entries hears from a new leader', seeds: 4, sizes: [3], plot: staleFollower, script: commits },
+    { scenario: 'a follower with stale entries gets only a heartbeat', seeds: 4, sizes: [3], plot: missedRepair, script: commits },
+    { scenario: 'an append of a deposed leader arrives late', seeds: 4, sizes: [3], plot: deposedAppend, script: commits },
+    { scenario: 'an append is lost, and the heartbeats after it arrive', seeds: 4, sizes: [3], plot: lostAppend, script: commits },
     {
-      claim: 'an entry that a later leader can overwrite is not applied (figure 8)',
+      scenario: 'old appends arrive again, and a member that is behind campaigns',
+      seeds: 4,
+      sizes: [3],
+      plot: lateAppend,
+      script: commits,
+    },
+    {
+      scenario: 'an entry of an earlier term reaches a majority (figure 8)',
       seeds: 10,
       sizes: [3],
       plot: figure8,
       script: commits,
     },
-    { claim: 'a leader is not misled by what it learned in an earlier term', seeds: 4, sizes: [5], plot: comeback, script: commits },
-    { claim: 'a repaired log keeps nothing of its stale end', seeds: 4, sizes: [5], plot: staleTail, script: commits },
-    { claim: 'a majority commits, and the logs of the others are repaired later', seeds: 10, sizes: [3, 5], script: repairsLogs },
-    { claim: 'commands are committed although messages are lost', seeds: 10, sizes: [3, 5], script: overLossyNetwork(repairsLogs) },
+    { scenario: 'a member leads again, and gets the responses of its first term', seeds: 4, sizes: [5], plot: comeback, script: commits },
+    { scenario: 'a long stale log is repaired, and another one campaigns', seeds: 4, sizes: [5], plot: staleTail, script: commits },
+    { scenario: 'leaders are cut off with uncommitted entries, and come back', seeds: 10, sizes: [3, 5], script: repairsLogs },
     {
-      claim: 'all members apply the same commands, whatever messages and clocks do',
+      scenario: 'leaders are cut off with uncommitted entries while messages are lost',
+      seeds: 10,
+      sizes: [3, 5],
+      script: overLossyNetwork(repairsLogs),
+    },
+    {
+      scenario: 'random leaders and commands, with any messages and clocks',
       seeds: 300,
       sizes: MOSTLY_THREE,
       powers: { proposes: true },
@@ -173,7 +225,7 @@ export const CHECKS: Readonly<Record<StageName, readonly Check[]>> = {
   ],
   persistence: [
     {
-      claim: 'the commands survive a crash of all members',
+      scenario: 'all members crash at once',
       seeds: 10,
       sizes: [3, 5, 1, 2, 4],
       script(network) {
@@ -184,11 +236,17 @@ export const CHECKS: Readonly<Record<StageName, readonly Check[]>> = {
         network.commit();
       },
     },
-    { claim: 'a member that restarts does not vote twice in a term', seeds: 4, sizes: [3], plot: secondVote, script: elects },
-    { claim: 'a leader that restarts has kept what it committed', seeds: 6, sizes: [3], plot: crashAtCommit, script: commits },
-    { claim: 'no term has two leaders, whenever members crash', seeds: 150, sizes: [3], powers: { crashes: true }, script: elects },
     {
-      claim: 'no committed command is lost, whenever members crash',
+      scenario: 'a voter restarts, and a second candidate asks it in the same term',
+      seeds: 4,
+      sizes: [3],
+      plot: secondVote,
+      script: elects,
+    },
+    { scenario: 'a leader restarts just after a commit', seeds: 6, sizes: [3], plot: crashAtCommit, script: commits },
+    { scenario: 'random elections, with crashes at any moment', seeds: 150, sizes: [3], powers: { crashes: true }, script: elects },
+    {
+      scenario: 'random leaders and commands, with crashes at any moment',
       seeds: 300,
       sizes: MOSTLY_THREE,
       powers: { proposes: true, crashes: true },
@@ -196,15 +254,34 @@ export const CHECKS: Readonly<Record<StageName, readonly Check[]>> = {
     },
   ],
   snapshots: [
-    { claim: 'a snapshot takes the place of the log, also after a crash', seeds: 2, sizes: [3, 1], script: discardsLog },
-    { claim: 'a member that is behind a snapshot catches up', seeds: 10, sizes: [3, 5], script: sendsSnapshots },
-    { claim: 'it catches up although messages are lost', seeds: 10, sizes: [3, 5], script: overLossyNetwork(sendsSnapshots) },
-    { claim: 'a follower may have discarded entries that it is sent again', seeds: 4, sizes: [3], plot: earlySnapshot, script: commits },
-    { claim: 'a snapshot does not take a state machine back', seeds: 4, sizes: [3], plot: needlessSnapshot, script: commits },
-    { claim: 'a snapshot that arrives late removes no later entry', seeds: 4, sizes: [3], plot: lateSnapshot, script: commits },
-    { claim: 'a snapshot proves no match of the entries after it', seeds: 4, sizes: [3], plot: snapshotBeforeStaleTail, script: commits },
+    { scenario: 'all members take a snapshot, and crash', seeds: 2, sizes: [3, 1], script: discardsLog },
+    { scenario: 'a follower restarts just after it got a snapshot', seeds: 4, sizes: [3], plot: crashAfterSnapshot, script: commits },
+    { scenario: 'a member falls behind a snapshot', seeds: 10, sizes: [3, 5], script: sendsSnapshots },
     {
-      claim: 'snapshots lose nothing and undo nothing, whenever they are taken or arrive',
+      scenario: 'a member falls behind a snapshot while messages are lost',
+      seeds: 10,
+      sizes: [3, 5],
+      script: overLossyNetwork(sendsSnapshots),
+    },
+    { scenario: 'a follower is sent entries that it has discarded', seeds: 4, sizes: [3], plot: earlySnapshot, script: commits },
+    { scenario: 'a follower gets a snapshot of less than it has applied', seeds: 4, sizes: [3], plot: needlessSnapshot, script: commits },
+    { scenario: 'a snapshot arrives after the entries that follow it', seeds: 4, sizes: [3], plot: lateSnapshot, script: commits },
+    {
+      scenario: 'a snapshot is sent while the appends that it covers are on their way',
+      seeds: 4,
+      sizes: [3],
+      plot: overtakenAppends,
+      script: commits,
+    },
+    {
+      scenario: 'a follower gets a snapshot, and has stale entries after it',
+      seeds: 4,
+      sizes: [3],
+      plot: snapshotBeforeStaleTail,
+      script: commits,
+    },
+    {
+      scenario: 'random leaders, crashes and snapshots',
       seeds: 300,
       sizes: MOSTLY_THREE,
       powers: { proposes: true, crashes: true, snapshots: true },
@@ -245,8 +322,9 @@ function checkIsolation(create: CreateMember, powers: Powers, seed: number, stor
   for (const { text } of alone.slice(Math.max(0, at - 5), at)) story.tell(text);
   story.tell(`in the first run:  ${alone[at]?.text}`);
   story.tell(`in the second run: ${beside[at]?.text ?? 'the run had ended'}`);
-  throw new Broken(
-    'Determinism: the same steps had different effects; look for a variable outside the member, Math.random, or a real clock',
+  throw new Violation(
+    'Determinism',
+    'the same steps had different effects; look for a variable outside the member, Math.random, or a real clock',
   );
 }
 
@@ -254,9 +332,9 @@ export function propertiesOf(stage: StageName, create: CreateMember): Property[]
   const checks = CHECKS[stage];
   const powers = checks.at(-1)?.powers ?? {};
   return [
-    { claim: 'a member depends only on its own inputs', seeds: 5, run: (seed, story) => checkIsolation(create, powers, seed, story) },
+    { claim: 'the same steps run twice', seeds: 5, run: (seed, story) => checkIsolation(create, powers, seed, story) },
     ...checks.map((check): Property => {
-      return { claim: check.claim, seeds: check.seeds, run: (seed, story) => checkTrial(trialOf(check, create, seed), story) };
+      return { claim: check.scenario, seeds: check.seeds, run: (seed, story) => checkTrial(trialOf(check, create, seed), story) };
     }),
   ];
 }

@@ -24,19 +24,15 @@ type Envelope = { readonly message: Message; readonly entries?: readonly TextEnt
 const NOTHING_SAVED = { hardState: { term: 0, vote: undefined, commit: 0 }, snapshot: { index: 0, term: 0, data: '' }, entries: [] };
 
 const idOf = (id: number): MemberId => BigInt(id) as MemberId;
-const bytesOf = (text: string): Uint8Array => Buffer.from(text, 'latin1');
-const textOf = (bytes: Uint8Array): string => String.fromCharCode(...bytes);
+// Unlike UTF-8, this encoding keeps every string, even one with half of a surrogate pair.
+const bytesOf = (text: string): Uint8Array => Buffer.from(text, 'utf16le');
+const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('utf16le');
 const encode = (entry: Entry): TextEntry => ({ ...entry, data: textOf(entry.data) });
 const decode = (entry: TextEntry): Entry => ({ ...entry, data: bytesOf(entry.data) });
 
-/** A test passes a wrong variant of the core. */
-export const realRaft =
-  (core: typeof Raft = Raft): CreateMember =>
-  (host, saved) =>
-    new Driver(core, host, (saved ?? NOTHING_SAVED) as Saved);
+export const realRaft: CreateMember = (host, saved) => new Driver(host, (saved ?? NOTHING_SAVED) as Saved);
 
 class Driver implements Member {
-  readonly #core: typeof Raft;
   readonly #host: Host;
   /** Some members write only at the next tick, as with a slow disk. */
   readonly #writesLate: boolean;
@@ -46,8 +42,7 @@ class Driver implements Member {
   #raft: Raft;
   #status = { term: 0, isLeader: false };
 
-  constructor(core: typeof Raft, host: Host, saved: Saved) {
-    this.#core = core;
+  constructor(host: Host, saved: Saved) {
     this.#host = host;
     this.#writesLate = host.random() < 0.5;
     this.#saved = saved;
@@ -66,7 +61,7 @@ class Driver implements Member {
     this.#log.append(entries.map(decode));
     if (index > 0) host.restore(index, snapshot.data);
     this.#status = { term: hardState.term, isLeader: false };
-    return new this.#core({
+    return new Raft({
       id: idOf(host.id),
       configuration: configurationOf([host.id, ...host.peers].toSorted((a, b) => a - b).map(idOf)),
       hardState,

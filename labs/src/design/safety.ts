@@ -3,26 +3,42 @@
 import { Broken } from '../checks/property.ts';
 import { show } from './data.ts';
 
-export type Rule =
-  | 'Election Safety'
-  | 'State Machine Safety'
-  | 'Commit on a Majority'
-  | 'Validity'
-  | 'Apply in Order'
-  | 'Terms Only Grow'
-  | 'Progress'
-  | 'Stable Leader'
-  | 'Bounded Traffic'
-  | 'Bounded State'
-  | 'No Exceptions'
-  | 'Interface';
+/** What each rule demands, for the headline of a report. */
+const RULES = {
+  'Election Safety': 'a term has at most one leader, and a majority has elected it',
+  'Leader Completeness': 'a leader has every entry that was committed in an earlier term',
+  'Log Matching': 'logs that agree on an entry agree on all before it, and a follower relies on no other match',
+  'State Machine Safety': 'all members apply the same command at each index',
+  'Commit on a Majority': 'an entry is applied only once a majority has it',
+  Durability: 'a member keeps the entries that the cluster relies on',
+  Validity: 'a command is applied at one index at most, and only if it was proposed',
+  'Apply in Order': 'a state machine gets every index once, in order',
+  'Terms Only Grow': 'the term of a running member never goes down',
+  Progress: 'a connected majority elects a leader and applies commands in time',
+  Timers: 'election timeouts are at most 1,000 ms, and heartbeats at most 100 ms apart',
+  'Stable Leader': 'the leader stays while nothing fails',
+  'Bounded Traffic': 'members send a limited number of messages',
+  'Bounded State': 'a snapshot takes the place of the entries that it covers',
+  Determinism: 'a member depends only on its own inputs',
+  'No Exceptions': 'no method of a member throws',
+  Interface: 'a member has the methods that the stage needs',
+} as const;
+
+export type Rule = keyof typeof RULES;
 
 export class Violation extends Broken {
   readonly rule: Rule;
+  readonly demand: string;
+  readonly problem: string;
+  /** If a command is not applied in time, the members that have not applied it. */
+  readonly waitsFor: readonly number[];
 
-  constructor(rule: Rule, problem: string, options?: ErrorOptions) {
+  constructor(rule: Rule, problem: string, options: ErrorOptions & { readonly waitsFor?: readonly number[] } = {}) {
     super(`${rule}: ${problem}`, options);
     this.rule = rule;
+    this.demand = RULES[rule];
+    this.problem = problem;
+    this.waitsFor = options.waitsFor ?? [];
   }
 }
 
@@ -34,6 +50,8 @@ export const nameOf = (command: unknown): string => (command === null ? 'a no-op
 export class Safety {
   /** The command at each index, from 1, and the member that applied it first. */
   readonly committed: { readonly command: string | null; readonly by: number }[] = [];
+  /** The entry that broke State Machine Safety. */
+  conflict: { readonly member: number; readonly index: number; readonly command: string | null } | undefined;
   readonly #majority: number;
   readonly #leaders = new Map<number, number>();
   readonly #highestTerms = new Map<number, number>();
@@ -73,12 +91,18 @@ export class Safety {
    * others.
    */
   applies(id: number, last: number, index: number, command: string | null, heardAt: readonly number[]): void {
-    if (index !== last + 1)
-      throw new Violation('Apply in Order', `n${id} applied index ${show(index)}, but its state machine needs index ${last + 1} next`);
+    if (index !== last + 1) {
+      const advice = last === 0 && this.#snapshots.size > 0 ? '; it is empty at a start, until the saved snapshot is restored' : '';
+      throw new Violation(
+        'Apply in Order',
+        `n${id} applied index ${show(index)}, but its state machine needs index ${last + 1} next${advice}`,
+      );
+    }
     const what = (): string => `n${id} applied ${nameOf(command)} at index ${index}`;
     const first = this.committed[index - 1];
     if (first !== undefined) {
       if (first.command === command) return;
+      this.conflict = { member: id, index, command };
       throw new Violation('State Machine Safety', `${what()}, where n${first.by} had applied ${nameOf(first.command)}`);
     }
     if (command !== null) {
@@ -96,7 +120,7 @@ export class Safety {
     if (!this.#snapshots.has(index) || data !== snapshotAt(index))
       throw new Violation(
         'State Machine Safety',
-        `n${id} restored ${show(data)} at index ${show(index)}, which is not a snapshot of that index`,
+        `n${id} restored ${show(data)} at index ${show(index)}, which is not a snapshot of that index; save and send its data together with its index`,
       );
     if (index < last)
       throw new Violation('Apply in Order', `n${id} restored the snapshot of index ${index} after it had applied index ${last}`);
