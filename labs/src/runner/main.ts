@@ -32,8 +32,8 @@ Usage:
   npm run lab -- raft                 write Raft from a blank file; checks its four stages in order
   npm run lab -- raft-STAGE           check only elections, replication, persistence or snapshots;
                                       both take --task, --reset and --seed
-  npm run lab -- service              write a key-value service on Raft from a blank file, in the same way
-  npm run lab -- service-STAGE        check only calls, retries, crashes or snapshots
+  npm run lab -- engine[-STAGE]       the same for a storage engine: log, tables, compaction and reads
+  npm run lab -- service[-STAGE]      the same for a key-value service: calls, retries, crashes and snapshots
 
 Set DISTROKV_LAB_DIR to keep your work somewhere else.
 Exit status: 0 on success, 1 if the check failed, 2 for invalid arguments.`;
