@@ -143,10 +143,11 @@ export const reclaimsOverwrites =
     await run.play(OPEN);
     for (let bytes = KIB; bytes <= OVERWRITES_BYTES; bytes += KIB) {
       const step = { ...newPut(workload, [24, 1000]), key: workload.pick(keys) };
-      await run.play(step, crashes);
+      const mayCrash = crashes && workload.random.chance(0.3);
+      await run.play(step, mayCrash);
       flush.note(step, run.calls);
       // A crash leaves garbage behind only in a write that does more than append to the log.
-      if (crashes && run.calls.some(({ method }) => method === 'create') && workload.random.chance(0.3)) await run.crash(workload.crash(0));
+      if (mayCrash && run.calls.some(({ method }) => method === 'create')) await run.crash(workload.crash(0));
       limit(run, 'Bounded Space', 'space', run.disk.totalBytes / SPACE_BYTES, () => [
         `the files take ${kib(run.disk.totalBytes)} for ${kib(run.expected.liveBytes)} of live data, and may take ${kib(SPACE_BYTES)}`,
         `${kib(bytes)} are put, always to the same ${OVERWRITTEN_KEYS} keys${crashes ? ', with crashes in between' : ''}.`,
