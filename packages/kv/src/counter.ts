@@ -59,11 +59,8 @@ export function addChecked({ key, by, codec }: CodecIncrement, stored: Uint8Arra
 
 /** A schema does not reveal its bounds, so this tries counts at doubling distances from `count` and from zero. */
 function hasValidAhead(codec: Codec<unknown>, count: number, direction: number): boolean {
-  const others = Array.from({ length: 53 }, (_, i) => 2 ** i).flatMap((distance) => [
-    count + direction * distance,
-    distance - 1,
-    -distance,
-  ]);
+  const distances = Array.from({ length: 53 }, (_, i) => 2 ** i);
+  const others = distances.flatMap((distance) => [count + direction * distance, distance - 1, -distance]);
   return others.some((other) => (other - count) * direction > 0 && reads(codec, other));
 }
 

@@ -28,17 +28,13 @@ export async function increment<V, K>(ns: Namespace<V, K>, key: K, by: number, o
 }
 
 async function commitAll(session: Session, calls: readonly IncrementCall[], options: Guard): Promise<void> {
-  if (!calls.some(({ input }) => isBounded(input))) {
-    const error = await commitSum(session, calls, options);
-    if (error !== undefined) throw error;
-    return;
-  }
+  const isChecked = calls.some(({ input }) => isBounded(input));
   using retries = new ConflictRetries(session);
-  await retries.lockKey((calls[0] as IncrementCall).input.key, options.signal);
+  if (isChecked) await retries.lockKey((calls[0] as IncrementCall).input.key, options.signal);
   for (;;) {
-    const error = await commitChecked(session, calls, options, retries);
+    const error = await (isChecked ? commitChecked : commitSum)(session, calls, options, retries);
     if (error === undefined) return;
-    if (error.code !== 'conflict' || !(await retries.next(options.signal))) throw error;
+    if (!isChecked || error.code !== 'conflict' || !(await retries.next(options.signal))) throw error;
   }
 }
 
@@ -67,7 +63,7 @@ async function commitChecked(
     }
   }
   const guard = needsExact || steps.length > 0 ? guardOf(key, stored, needsExact ? undefined : farthestOf(steps)) : undefined;
-  const error = valid[0] && (await commitSum(session, valid, options, guard, retries));
+  const error = valid[0] && (await commitSum(session, valid, options, retries, guard));
   if (error === undefined) for (const [call, reason] of invalid) call.reject(reason);
   return error;
 }
@@ -83,8 +79,8 @@ async function commitSum(
   session: Session,
   calls: readonly IncrementCall[],
   options: Guard,
+  retries: ConflictRetries,
   guard?: CounterGuard,
-  retries?: ConflictRetries,
 ): Promise<KvError | undefined> {
   // Only the first increment can create the key, so only its TTL matters.
   const { key, expiry } = (calls[0] as IncrementCall).input;
