@@ -120,7 +120,10 @@ test('the command hands out a blank file, reports a failure with its line, and p
   const file = join(directory, 'engine/engine/engine.ts');
   assert.match(lab('engine'), /Stage 4, reads[^]*interface Disk[^]*openEngine is not written yet[^]*exit 1$/);
   writeFileSync(file, "export const openEngine = (disk) => {\n  disk.size('log');\n};");
-  assert.match(lab('engine'), /No Exceptions: openEngine threw .* no file 'log'\nAt: .*engine\.ts:2\n[^]*engine-log --seed 1\n[^]*exit 1$/);
+  assert.match(
+    lab('engine'),
+    /breaks No Exceptions\n[^]*Problem: openEngine threw .* no file 'log'\nAt: .*engine\.ts:2\n[^]*engine-log --seed 1\n[^]*exit 1$/,
+  );
   writeFileSync(file, readSource(MODEL_FILE));
   assert.match(lab('engine-log', '--seed', '123456789'), /These runs passed\.\nexit 0$/);
 });
