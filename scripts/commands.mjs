@@ -77,7 +77,7 @@ const commands = {
   },
   lab: {
     description: 'list the labs of the course; `lab -- NAME` prepares one and checks your work',
-    action: (context, args) => runScript(context, 'labs/dist/runner/main.js', args),
+    action: (context, args) => runScript(context, 'labs/dist/runner/main.js', args, { stopsWithParent: true }),
   },
   release: {
     description: '`release -- VERSION` sets the version everywhere, and builds the package, the chart and their checksums',
@@ -112,6 +112,6 @@ async function runCli({ root, node }, args) {
   propagateExit(await run(node, [`${root}/packages/distrokv/bin/distrokv.mjs`, ...args], { stopsWithParent: true }));
 }
 
-async function runScript({ root, node }, script, args) {
-  propagateExit(await run(node, [`${root}/${script}`, ...args], { cwd: root }));
+async function runScript({ root, node }, script, args, options = {}) {
+  propagateExit(await run(node, [`${root}/${script}`, ...args], { cwd: root, ...options }));
 }

@@ -209,14 +209,14 @@ function assign(files: Map<string, SimulatedFile>, entries: NameChange['entries'
   }
 }
 
-function checked(method: string, what: string, value: number, limit = Infinity): number {
+export function checked(method: string, what: string, value: number, limit: number = Infinity): number {
   if (!Number.isSafeInteger(value) || value < 0)
     throw new Error(`disk.${method}: the ${what} must be a whole number, not ${inspect(value)}`);
   if (value > limit) throw new Error(`disk.${method}: the ${what} is ${value}, but the file has only ${limit} bytes`);
   return value;
 }
 
-function checkedName(method: string, name: string): string {
+export function checkedName(method: string, name: string): string {
   if (typeof name === 'string' && /^(?!\.+$)[\w.-]{1,200}$/.test(name)) return name;
   throw new Error(`disk.${method}: a name consists of letters, digits, ".", "-" and "_", and ${inspect(name)} does not`);
 }

@@ -3,14 +3,13 @@
 //
 // Its static imports must not reach a module that a lab hands out, because they are loaded before the hooks are set.
 import { writeSync } from 'node:fs';
-import nodeModule from 'node:module';
 import { json } from 'node:stream/consumers';
 import { format, inspect } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { Broken, NOT_WRITTEN, type Property, Story, casesOf } from '../checks/property.ts';
 import { LABS, STORE } from '../labs/catalog.ts';
 import { TRACKS } from '../labs/tracks.ts';
-import * as hooks from './module-hooks.ts';
+import { replaceModules } from './module-hooks.ts';
 import { type CheckEvent, EVENTS_FD, type Failure, type Request } from './protocol.ts';
 import type { WatchdogData } from './watchdog.ts';
 
@@ -26,14 +25,6 @@ let interrupt: (error: unknown) => void = () => {};
 function emit(event: CheckEvent): void {
   const bytes = Buffer.from(`${JSON.stringify(event)}\n`);
   for (let at = 0; at < bytes.length;) at += writeSync(EVENTS_FD, bytes, at);
-}
-
-function replaceModules(): void {
-  // Node 20 has only the hooks that run on another thread, which later versions deprecate.
-  const { registerHooks } = nodeModule as { registerHooks?: (all: Pick<typeof hooks, 'load'>) => void };
-  if (registerHooks === undefined) return nodeModule.register('./module-hooks.js', import.meta.url, { data: request.modules });
-  hooks.initialize(request.modules);
-  registerHooks({ load: hooks.load });
 }
 
 async function firstFailure(property: Property): Promise<Failure | undefined> {
@@ -65,7 +56,7 @@ function describe(error: unknown): Pick<Failure, 'problem' | 'stack' | 'rule'> {
   return { rule: { name, demand }, problem: message.startsWith(`${name}: `) ? message.slice(name.length + 2) : message, stack };
 }
 
-replaceModules();
+replaceModules(request.modules);
 for (const method of ['log', 'info', 'warn', 'error', 'debug'] as const)
   globalThis.console[method] = (...values: unknown[]): void => void (output.push(format(...values)) > MAX_OUTPUT_LINES && output.shift());
 const workerData: WatchdogData = { casesStarted, caseLimitMs: request.caseLimitMs };

@@ -1,6 +1,7 @@
 // The entry point of `npm run lab`.
 import { parseArgs } from 'node:util';
 import { messageOf } from '@distrokv/base';
+import type { ClusterFlags } from '../cluster/command.ts';
 import { LABS, STORE } from '../labs/catalog.ts';
 import type { Lab } from '../labs/lab.ts';
 import { trackOf } from '../labs/tracks.ts';
@@ -35,6 +36,11 @@ Usage:
   npm run lab -- engine[-STAGE]       the same for a storage engine: log, tables, compaction and reads
   npm run lab -- service[-STAGE]      the same for a key-value service: calls, retries, crashes and snapshots
 
+  npm run lab -- cluster              run those three files as three processes, with the model for any that is not done;
+                                      takes --base-port, and --reset to set the data aside and start empty
+  npm run lab -- cluster --member N   start only this member, after it was killed; takes --base-port
+  npm run lab -- cluster --bench      print the cluster's throughput beside that of DistroKV
+
 Set DISTROKV_LAB_DIR to keep your work somewhere else.
 Exit status: 0 on success, 1 if the check failed, 2 for invalid arguments.`;
 
@@ -48,6 +54,8 @@ const OPTIONS = {
   port: { type: 'string' },
   check: { type: 'boolean' },
   'base-port': { type: 'string' },
+  member: { type: 'string' },
+  bench: { type: 'boolean' },
   help: { type: 'boolean' },
 } as const;
 const ACTIONS = ['task', 'hint', 'solution', 'reset', 'playground'] as const;
@@ -61,7 +69,7 @@ interface Command {
 
 const print = (text: string): void => void process.stdout.write(`${text}\n`);
 
-function parse(): Command | StoreCommand | TrackCommand | 'help' | 'list' {
+function parse(): Command | StoreCommand | TrackCommand | { cluster: ClusterFlags } | 'help' | 'list' {
   let parsed;
   try {
     parsed = parseArgs({ options: OPTIONS, allowPositionals: true });
@@ -71,7 +79,7 @@ function parse(): Command | StoreCommand | TrackCommand | 'help' | 'list' {
   const { values, positionals } = parsed;
   if (values.help) return 'help';
   // Without "--", npm takes a flag for one of its own, and passes it on only in the environment.
-  const swallowed = [...ACTIONS, 'seed', 'check'].find((flag) => process.env[`npm_config_${flag}`] !== undefined);
+  const swallowed = [...ACTIONS, 'seed', 'check', 'member', 'bench'].find((flag) => process.env[`npm_config_${flag}`] !== undefined);
   if (swallowed) throw new UsageError(`npm took --${swallowed} for itself; put "--" first, as in: npm run lab -- NAME --${swallowed}`);
   if (positionals.length === 0 && Object.keys(values).length === 0) return 'list';
   if (positionals.length !== 1) throw new UsageError('name one lab, as in: npm run lab -- checksum');
@@ -82,9 +90,11 @@ function parse(): Command | StoreCommand | TrackCommand | 'help' | 'list' {
   for (const [flag, value = '0'] of Object.entries({ port, 'base-port': basePort }))
     if (!/^\d{1,5}$/.test(value) || Number(value) > 65_535) throw new UsageError(`--${flag} must be a port number, not "${value}"`);
   const [name = '', action] = [positionals[0], actions[0]];
+  if (name === 'cluster') return { cluster: values };
+  if (values.member !== undefined || values.bench) throw new UsageError('--member and --bench are only for npm run lab -- cluster');
   const settings = { seed: seed === undefined ? undefined : Number(seed), port };
   if (name !== STORE.name) {
-    if (basePort !== undefined) throw new UsageError(`--base-port is only for ${commandFor(STORE)}`);
+    if (basePort !== undefined) throw new UsageError(`--base-port is only for ${commandFor(STORE)} and npm run lab -- cluster`);
     const track = trackOf(name);
     if (track !== undefined) return { track, name, action: action ?? 'check', seed: settings.seed };
     return { lab: labNamed(name), action: action ?? 'check', ...settings };
@@ -178,6 +188,8 @@ try {
   const command = parse();
   if (command === 'help') print(HELP);
   else if (command === 'list') print(process.stdout.isTTY ? `${listOfLabs(true)}\n${INVITATION}` : listOfLabs(false));
+  // Loading gRPC would slow down every other command.
+  else if ('cluster' in command) process.exitCode = await (await import('../cluster/command.ts')).runCluster(command.cluster);
   else if ('track' in command) process.exitCode = await runTrack(command);
   else process.exitCode = await ('lab' in command ? run(command) : runStore(command));
 } catch (error) {

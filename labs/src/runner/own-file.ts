@@ -15,8 +15,15 @@ export type OwnFile =
 /** Returns the track whose file the checks of this one run on. */
 export const foundationOf = (track: Track): Track | undefined => (track === SERVICE_TRACK ? RAFT_TRACK : undefined);
 
-/** A file is usable if it passes all stages. They are checked again, after `onCheck`, only if the file has changed. */
-export async function ownFileOf({ lab, stages }: Track, onCheck: (path: string) => void): Promise<OwnFile> {
+/**
+ * A file is usable if it passes all stages. They are checked again, after `onCheck`, only if the file has changed.
+ * `foundation` is the reader's file that they then run on.
+ */
+export async function ownFileOf(
+  { lab, stages }: Track,
+  onCheck: (path: string) => void,
+  foundation: Sources = new Map(),
+): Promise<OwnFile> {
   const workspace = new Workspace(lab);
   if (workspace.status === 'new') return { isUsable: false, reason: 'is not started' };
   const path = workspace.copyOf(lab.file);
@@ -30,7 +37,7 @@ export async function ownFileOf({ lab, stages }: Track, onCheck: (path: string) 
   if (!workspace.wasChecked(sources)) {
     onCheck(path);
     let isPass = true;
-    for (const stage of stages) isPass &&= hasPassed(await checkLab(stage, sources, { stopsAtFailure: true }));
+    for (const stage of stages) isPass &&= hasPassed(await checkLab(stage, new Map([...sources, ...foundation]), { stopsAtFailure: true }));
     workspace.recordVerdict(sources, isPass);
   }
   return workspace.progress.hasPassed ? { isUsable: true, path, sources } : { isUsable: false, reason: 'does not pass all stages yet' };

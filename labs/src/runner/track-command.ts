@@ -32,6 +32,7 @@ const RERUN_LIMIT_MS = 4000;
 export const INVITATION: string = [
   'From a blank file:',
   ...TRACKS.map(({ lab, chapter }) => `  ${lab.title}: read ${chapter}, then run ${commandFor(lab)}`),
+  '  Run the three as a cluster: read docs/course/17-small-store.md, then run npm run lab -- cluster',
 ].join('\n');
 
 const print = (text: string): void => void process.stdout.write(`${text}\n`);

@@ -10,6 +10,7 @@ import { handoutOf, realSources } from './handout.ts';
 
 const BASE = resolve(process.env['DISTROKV_LAB_DIR'] ?? join(ROOT, 'lab-work'));
 export const STORE_DIRECTORY: string = join(BASE, STORE.name);
+export const CLUSTER_DIRECTORY: string = join(BASE, 'cluster');
 const PROGRESS = 'progress.json';
 
 interface Progress {
@@ -83,10 +84,7 @@ export class Workspace {
 
   /** Renames the directory, and returns its new path. */
   setAside(): string {
-    let number = 1;
-    while (existsSync(`${this.#directory}.old-${number}`)) number++;
-    renameSync(this.#directory, `${this.#directory}.old-${number}`);
-    return shown(`${this.#directory}.old-${number}`);
+    return setAside(this.#directory);
   }
 
   read(): Sources {
@@ -122,6 +120,14 @@ export class Workspace {
       compilerOptions: { rootDirs: ['.', sources], types: ['node'], noEmit: true, ...relaxed },
     };
   }
+}
+
+/** Renames a directory to the first free NAME.old-N, and returns that path. */
+export function setAside(directory: string): string {
+  let number = 1;
+  while (existsSync(`${directory}.old-${number}`)) number++;
+  renameSync(directory, `${directory}.old-${number}`);
+  return shown(`${directory}.old-${number}`);
 }
 
 /** Writes an artifact and returns its path. Without `text`, it removes the one of an earlier check. */
