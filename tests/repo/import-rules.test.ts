@@ -165,6 +165,12 @@ const violations: readonly Violation[] = [
     rejectedBy: 'importRules',
   },
   {
+    what: "shipped code imports the course's model",
+    file: 'packages/distrokv/src/model.ts',
+    code: "export * from '../../../labs/src/model/raft.ts';",
+    rejectedBy: 'importRules',
+  },
+  {
     what: 'a folder of lsm imports a type from a higher layer',
     file: 'packages/lsm/src/keys/a.ts',
     code: "import type { bytes } from '../compaction/clean.ts';\nexport type X = typeof bytes;",

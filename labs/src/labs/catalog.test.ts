@@ -1,9 +1,11 @@
 // Checks that the labs still fit the source and the chapters. It runs no lab, so it is cheap enough for `npm test`.
 import assert from 'node:assert/strict';
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { mutantsOf } from '../mutants/mutants.ts';
 import { survivorsOf, survivorsPath } from '../mutants/survivors.ts';
-import { readSource } from '../repository.ts';
+import { ROOT, readSource } from '../repository.ts';
 import { handoutOf, realSources } from '../runner/handout.ts';
 import { wrongAnswersOf } from '../test-support/wrong-answers.ts';
 import { CHAPTERS, LABS } from './catalog.ts';
@@ -33,4 +35,16 @@ test('each chapter names exactly its labs, in order', () => {
       path,
     );
   }
+});
+
+test('the model has at most 1,200 lines, and imports no code of the repository', () => {
+  const text = readdirSync(join(ROOT, 'labs/src/model'))
+    .map((name) => readSource(`labs/src/model/${name}`))
+    .join('');
+  const lines = text.trimEnd().split('\n');
+  assert.ok(lines.length <= 1200, `the model has ${lines.length} lines`);
+  assert.deepEqual(
+    lines.filter((line) => /^import (?!type |.* from 'node:)/.test(line)),
+    [],
+  );
 });
