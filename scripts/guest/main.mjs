@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import fs from 'node:fs';
 import os from 'node:os';
 import { parseArgs } from 'node:util';
-import { formatTable } from '../../bench/lib/report.mjs';
+import { table } from '../../packages/distrokv/dist/test-support/markdown-table.js';
 import { debian, previousRelease, programs, slimDebian } from './downloads.mjs';
 import { hasKvm } from './guest.mjs';
 import { root, work } from './host.mjs';
@@ -47,7 +47,7 @@ await Promise.all(
   }),
 );
 console.log(`${commit}, ${hasKvm ? 'with KVM' : 'under emulation'}. The logs are in ${work}.\n`);
-console.log(formatTable(['step', 'result', 'seconds', 'remark'], chosen.flatMap(rowsOf)));
+console.log(table(['step', 'result', 'seconds', 'remark'], chosen.flatMap(rowsOf)));
 process.exitCode = chosen.every(hasPassed) ? 0 : 1;
 
 /**

@@ -19,7 +19,7 @@ if (results !== undefined) fs.writeFileSync(results, JSON.stringify(await runSte
 // The kernel ends the guest and every other process of the namespace with this one.
 process.exit(0);
 
-/** @type {(steps: Steps, guest: Guest) => Promise<(string | number)[][]>} */
+/** @type {(steps: Steps, guest: Guest) => Promise<string[][]>} */
 async function runSteps(steps, guest) {
   const rows = [];
   for (const [title, step] of Object.entries(steps)) {
@@ -33,7 +33,7 @@ async function runSteps(steps, guest) {
       await guest.sh('journalctl -n 300; tail -n 50 /var/log/pods/*/*/* /var/lib/docker/containers/*/*.log').catch(() => {});
     }
     const seconds = Math.round((performance.now() - startMs) / 1000);
-    rows.push([`${name}: ${title}`, result, seconds, remark]);
+    rows.push([`${name}: ${title}`, result, String(seconds), remark]);
     log(`${name}: ${title}: ${result} (${seconds} s) ${remark}`);
   }
   return rows;
