@@ -5,8 +5,8 @@
 //
 // 1. The transport knows that no server processed it (`GrpcError.neverSent`).
 // 2. A server answered with an error that it gives only in place of executing the request.
-// 3. The cluster has barred its number, and the connection that carried it had shown that numbers get through
-//    (`writer.ts` asks, and `route.ts` has the proof).
+// 3. It had a sequence number, and the cluster has "barred" that number: it has not applied it, and promises that it never
+//    will (`writer.ts`). This counts only if no proxy on the connection strips such numbers (`number-probe.ts`).
 import { NO_DNS_ANSWER } from '@distrokv/env';
 import type { GrpcError, StatusName } from '@distrokv/grpc';
 import { ClientError } from './errors.ts';

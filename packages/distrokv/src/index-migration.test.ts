@@ -392,7 +392,7 @@ test('a write of the new version drops a replaced index early, and the previous 
   assert.deepEqual([(await users.by.email.find('moved'))?.[0], await users.verify()], ['1000', { ...CLEAN, records: 151 }]);
 });
 
-test('a migration that 949cfac7 has finished cannot be undone, although it has copied the previous definition', async (t) => {
+test('a migration that 0.4.0 has finished cannot be undone, although it has copied the previous definition', async (t) => {
   const { kv, users, plain } = await setUpUsers(t);
   const definition = kv.space('users.index/', json<object>());
   const previous = await definition.get('state');

@@ -1,7 +1,7 @@
 // Adds the entries of existing records, and rewrites their values, beside other writers. `migrate` and `verify` use it.
 //
 // Records are committed in groups, on the condition that none has changed since it was read. A group that fails is split, down
-// to single records, which take their turn and retry like any other write. So a busy record delays only itself.
+// to single records, which queue and retry like any other write. So a busy record delays only itself.
 //
 // A rewrite commits its groups in key order, each together with the new position. So no record is rewritten twice, even if
 // migrators crash or run at the same time.
@@ -84,7 +84,8 @@ export class Backfill<V, K> {
       if (error instanceof Superseded || (error instanceof KvError && !concernsRecord(error))) throw error;
       if (error instanceof KvError && error.code === 'too-large' && error.key === undefined)
         this.#groupSize = Math.min(this.#groupSize, half);
-      // The turn of a duplicate may be held by a write of the previous version, which waits for this migration to fail.
+      // Report a duplicate now. `#commitAlone` queues behind this process's other writes to the key, and would deadlock
+      // if one of them uses the previous definition and is waiting for this migration to end.
       if (error instanceof IndexError && group.length === 1) return this.#options.onRejected(error);
     }
     if (group.length === 1 && !assumesFree) return this.#commitAlone((group[0] as Stored).key);

@@ -10,7 +10,7 @@ import { firstKeyOf } from './send.ts';
 
 const PAGE_KEYS = 2000;
 /**
- * An ID of release 53872517, which does not reveal the job's key. Its leading counter tells it from other hexadecimal
+ * An ID of release 0.1.0, which does not reveal the job's key. Its leading counter tells it from other hexadecimal
  * IDs of this length, such as MongoDB's.
  */
 const RELEASED_ID = /^0[0-9a-f]{23}$/;
@@ -55,7 +55,7 @@ export async function* keyPages(read: ReadRange, range: KeyRange): AsyncGenerato
   }
 }
 
-/** A listing passes `listed`, and then waits out a rate limit. Its `seenAt` saves a scan for a job of release 53872517. */
+/** A listing passes `listed`, and then waits out a rate limit. Its `seenAt` saves a scan for a job of release 0.1.0. */
 export function findJob(
   session: Session,
   keys: QueueKeys,
@@ -75,7 +75,7 @@ export function findJob(
       return pair && { ...at, ...pair };
     };
     let todo = await readTodo(job === undefined ? (listed?.seenAt ?? firstKeyOf(keys, id)) : keys.readPosition(id, job.value));
-    // Release 53872517 sends and requeues jobs without recording their keys.
+    // Release 0.1.0 sends and requeues jobs without recording their keys.
     if (todo === undefined && dead === undefined && (tries !== undefined || RELEASED_ID.test(id)))
       todo = await readTodo(await scanFor(keys, id, readerAt(session, options, revision)));
     return { id, revision, todo, job, busy, tries, error, dead, reason, result };

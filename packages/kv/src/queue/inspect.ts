@@ -117,7 +117,7 @@ function statusOf<T, R>(queue: QueueConfig<T, R>, { id, todo, busy, tries, error
     priority: priorityOf(todo?.lane ?? failure?.lane ?? DEFAULT_LANE),
     due: todo && dateAt(todo.dueMs),
     attempts: (todo ? tries && readTries(tries).attempt : failure?.attempts) ?? 0,
-    // In a claim of release 53872517, the value is a random token.
+    // In a claim of release 0.1.0, the value is a random token.
     progress: busy && tries?.value.length !== 0 ? parseJson(busy.value) : undefined,
     error: failure && { message: failure.message, stack: failure.stack, time: dateAt(failure.timeMs) },
   };

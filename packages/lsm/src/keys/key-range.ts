@@ -13,8 +13,8 @@ export interface KeyRange {
   /** The maximum number of keys to return. */
   readonly limit: number;
   readonly keysOnly: boolean;
-  /** Whether the iterator is non-blocking. The name matches the public option `RangeOptions.patient`. */
-  readonly patient: boolean;
+  /** The public API calls this `patient`. */
+  readonly nonBlocking: boolean;
 }
 
 /** Resolves the options for keyspace `id`. Throws LsmError `invalid` if the limit is not a non-negative integer. */
@@ -36,7 +36,7 @@ export function keyRange(id: number, at: number, options: RangeOptions): KeyRang
     // An internal key starts with an id below 0xff, so its prefix always has an end.
     lowerEnd(prefixEnd(first) as Uint8Array);
   }
-  return { start, end, at, reverse, limit, keysOnly, patient };
+  return { start, end, at, reverse, limit, keysOnly, nonBlocking: patient };
 }
 
 /**

@@ -29,10 +29,7 @@ const BACKGROUND_READS_PER_SLOW_MS = 500;
 const MAX_BACKGROUND_READS = 4096;
 /** That number expires after this many times the duration of the slow read. */
 const EXPIRY_FACTOR = 100;
-/**
- * After this many consecutive slow reads that the OS did not count as disk reads, assume a disk that it does not
- * account for.
- */
+/** After this many slow reads in a row that the OS did not count, assume a disk whose reads it never counts. */
 const MAX_UNEXPLAINED_SLOW_READS = 8;
 /** The time that synchronous reads may take in one event-loop iteration. */
 const ITERATION_BUDGET_MS = 5;
@@ -65,10 +62,10 @@ export class DiskReadPolicy {
   #backgroundUntilMs = 0;
   #slowUntilMs: number | undefined;
   #unexplainedSlowReads = 0;
-  /** The number of long reads since the last slow read that was not long. It serves disks whose reads the OS does not count. */
-  #longReads = 0;
-  /** The same for the reads that the OS has counted, so that a slow read from the page cache does not reset it. */
-  #longDiskReads = 0;
+  /** How many reads in a row took `LONG_READ_MS` or more, ignoring cache hits. It works without the OS's count. */
+  #longReadsInARow = 0;
+  /** The same, but only among reads that the OS confirms went to the disk, so a delayed cache hit cannot end the run. */
+  #longDiskReadsInARow = 0;
   #startMs = 0;
   /** Whether the current read cannot wait, and so takes nothing from the budget of the iteration. */
   #isBlocking = false;
@@ -76,9 +73,7 @@ export class DiskReadPolicy {
   #blockedMs: number | undefined;
   #nextIteration: Promise<void> | undefined;
 
-  /**
-   * `diskReads` returns the OS's count of disk reads, or undefined if it is unavailable; see `FileSystem.diskReads`.
-   */
+  /** `diskReads` returns the OS's count of disk reads, or undefined if it has none; see `FileSystem.diskReads`. */
   constructor(clock: Clock, timers: Timers, diskReads: () => number | undefined, onFirstSlowDisk?: () => void) {
     this.#onFirstSlowDisk = onFirstSlowDisk;
     this.#clock = clock;
@@ -130,13 +125,13 @@ export class DiskReadPolicy {
       this.#unexplainedSlowReads = 0;
       return;
     }
-    this.#longReads = extendRun(this.#longReads, waitedMs);
+    this.#longReadsInARow = extendRun(this.#longReadsInARow, waitedMs);
     const wasCounted = this.#wasCountedAsDiskRead();
-    if (wasCounted) this.#longDiskReads = extendRun(this.#longDiskReads, waitedMs);
+    if (wasCounted) this.#longDiskReadsInARow = extendRun(this.#longDiskReadsInARow, waitedMs);
     else if (++this.#unexplainedSlowReads < MAX_UNEXPLAINED_SLOW_READS) return;
     this.#backgroundReadsLeft = Math.min(MAX_BACKGROUND_READS, Math.ceil(elapsedMs * BACKGROUND_READS_PER_SLOW_MS));
     this.#backgroundUntilMs = this.#startMs + EXPIRY_FACTOR * elapsedMs;
-    if (Math.max(this.#longReads, wasCounted ? this.#longDiskReads : 0) < SLOW_DISK_READS) return;
+    if (Math.max(this.#longReadsInARow, wasCounted ? this.#longDiskReadsInARow : 0) < SLOW_DISK_READS) return;
     this.#slowUntilMs = Math.max(this.#backgroundUntilMs, this.#startMs + SLOW_DISK_MS);
     this.#onFirstSlowDisk?.();
     this.#onFirstSlowDisk = undefined;

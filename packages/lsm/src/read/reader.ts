@@ -184,7 +184,7 @@ export class Reader {
   }
 
   iterator(range: KeyRange, snapshot: EngineSnapshot | undefined): KeyIterator {
-    const nonBlocking = range.patient ? new NonBlockingSource(this.#policy) : undefined;
+    const nonBlocking = range.nonBlocking ? new NonBlockingSource(this.#policy) : undefined;
     return new RangeIterator(this.#openSources(range, snapshot, nonBlocking ?? cachedBlocks), range, nonBlocking, () =>
       this.#health.checkOpen(),
     );
@@ -192,7 +192,7 @@ export class Reader {
 
   /** See `Keyspace.allVersions`. `range.at` is the newest version to return. */
   allVersions(range: KeyRange, from: number): VersionIterator {
-    const nonBlocking = range.patient ? new NonBlockingSource(this.#policy) : undefined;
+    const nonBlocking = range.nonBlocking ? new NonBlockingSource(this.#policy) : undefined;
     // A blocking full scan reads every block once, so it bypasses the block cache.
     const blocks = nonBlocking ?? new ReadAhead(true);
     return new AllVersionsIterator(this.#openSources(range, undefined, blocks), range, from, nonBlocking, () => this.#health.checkOpen());

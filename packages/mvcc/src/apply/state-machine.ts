@@ -20,9 +20,9 @@ import { type Prefetch, inBatches } from '../storage/prefetch.ts';
 import { type LogSlice, WriteIdReader, decodeCommand, unguarded } from './command.ts';
 import { Remainder } from './remainder.ts';
 
-const BLOCKING: ApplyOptions = { patient: false, isAwaited: true };
-const AWAITED: ApplyOptions = { patient: true, isAwaited: true };
-const UNAWAITED: ApplyOptions = { patient: true, isAwaited: false };
+const BLOCKING: ApplyOptions = { nonBlocking: false, isAwaited: true };
+const AWAITED: ApplyOptions = { nonBlocking: true, isAwaited: true };
+const UNAWAITED: ApplyOptions = { nonBlocking: true, isAwaited: false };
 /** These requests are plain data that is identical to its encoding, so their proposer need not decode them again. */
 const REUSABLE: readonly Command['kind'][] = ['put', 'txn', 'write'];
 
@@ -100,7 +100,7 @@ export class StateMachine {
     const { deletions, spaces } = this.#context;
     const affecting = deletions.pending.length === 0 ? deletions.pending : deletions.affecting(row.scope(request), row.addedBytes(request));
     if (affecting.length > 0) return after(deletions.finish(affecting), () => this.#run(row, request, caller, id, options));
-    if (row.prefetch === undefined || !options.patient || !spaces.kv.isDiskSlow())
+    if (row.prefetch === undefined || !options.nonBlocking || !spaces.kv.isDiskSlow())
       return this.#runLoaded(row, request, caller, id, options);
     return after(inBatches(row.prefetch(this.#context, request)), () => this.#runLoaded(row, request, caller, id, options));
   }
@@ -117,7 +117,7 @@ export class StateMachine {
     this.#context.sessions.user = caller?.name ?? '';
     if (!this.#context.auth.isOn || row.authorize === 'proposer-only') return this.#runAuthorized(row, request, id, options);
     this.#access.caller = caller;
-    this.#access.nonBlocking = options.patient;
+    this.#access.nonBlocking = options.nonBlocking;
     return after(row.authorize(this.#access, request), () => this.#runAuthorized(row, request, id, options));
   }
 

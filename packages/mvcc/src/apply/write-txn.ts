@@ -36,7 +36,7 @@ export class WriteTxn implements TxnView {
 
   /** The command writes `moreKeys` after the operations of `path`. */
   constructor(context: ApplyContext, options: ApplyOptions, path: TxnPath, moreKeys: readonly { readonly key: Uint8Array }[]) {
-    this.sizeLimit = context.reads.newRoom();
+    this.sizeLimit = context.reads.newSizeLimit();
     this.#context = context;
     this.#options = options;
     this.#path = path;
@@ -66,7 +66,7 @@ export class WriteTxn implements TxnView {
 
   #read(request: pb.RangeRequest): Work<pb.RangeResponse> {
     const { reads, writes } = this.#context;
-    return reads.rangeToApply(request, writes.visibleRevision, this.#options.patient, this.sizeLimit);
+    return reads.rangeToApply(request, writes.visibleRevision, this.#options.nonBlocking, this.sizeLimit);
   }
 
   *#rangeInSteps(request: pb.RangeRequest): Steps<pb.RangeResponse> {
@@ -96,7 +96,7 @@ export class WriteTxn implements TxnView {
   /** Returns a response that the command's remainder fills in, or undefined if the range must be read now. */
   #postpone(request: pb.RangeRequest): pb.RangeResponse | undefined {
     const { deletions, reads, writes } = this.#context;
-    const at = this.#options.patient && deletions.hasRunner ? this.#revisionFor(request) : undefined;
+    const at = this.#options.nonBlocking && deletions.hasRunner ? this.#revisionFor(request) : undefined;
     if (at === undefined) return undefined;
     const response = pb.RangeResponse.create({ header: revisionHeader(writes.visibleRevision) });
     const { sizeLimit } = this;
@@ -131,7 +131,7 @@ export class WriteTxn implements TxnView {
    */
   put(request: pb.PutRequest): Work<pb.PutResponse> {
     this.#writeCount++;
-    return afterWait(this.#context.writes.spill(this.#options.patient), () => this.#put(request));
+    return afterWait(this.#context.writes.spill(this.#options.nonBlocking), () => this.#put(request));
   }
 
   #put(request: pb.PutRequest): pb.PutResponse {
@@ -142,7 +142,7 @@ export class WriteTxn implements TxnView {
 
   deleteRange(request: pb.DeleteRangeRequest): Work<pb.DeleteRangeResponse> {
     this.#writeCount++;
-    return this.#context.deletes.range(this.#buildsResponse ? request : withoutPrevKv(request), this.#options.patient, this.sizeLimit);
+    return this.#context.deletes.range(this.#buildsResponse ? request : withoutPrevKv(request), this.#options.nonBlocking, this.sizeLimit);
   }
 }
 

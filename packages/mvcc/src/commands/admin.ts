@@ -174,14 +174,14 @@ function setRateLimit({ auth, rateLimits, state }: ApplyContext, limit: quotapb.
 function* changeQuota(
   context: ApplyContext,
   { change, countKeys }: quotapb.QuotaCommand,
-  { patient }: ApplyOptions,
+  { nonBlocking }: ApplyOptions,
 ): Steps<quotapb.SetQuotaResponse> {
   const { quotas, rateLimits, state } = context;
   const header = revisionHeader(state.revision);
   switch (change?.case) {
     case 'setQuota': {
       const quota = quotas.set(change.value);
-      yield* quotas.count(countKeys, patient, quota);
+      yield* quotas.count(countKeys, nonBlocking, quota);
       return { header, quota: quota.toMessage() };
     }
     case 'removeQuota':
@@ -196,7 +196,7 @@ function* changeQuota(
         throw new ApiError('rate-limit-not-found', { detail: `user ${quote(utf8(change.value.user))}` });
       break;
     case undefined:
-      yield* quotas.count(countKeys, patient);
+      yield* quotas.count(countKeys, nonBlocking);
   }
   return { header, quota: undefined };
 }

@@ -65,8 +65,8 @@ export interface ApplyContext extends StateParts {
 }
 
 export interface ApplyOptions {
-  /** Non-blocking mode: a step may yield a promise instead of blocking the event loop on disk I/O. */
-  readonly patient: boolean;
+  /** Whether a step may yield a promise instead of blocking on disk I/O. The engine's API calls this `patient`. */
+  readonly nonBlocking: boolean;
   /** Whether a client is waiting for the response. If not, reads that only serve the response are skipped. */
   readonly isAwaited: boolean;
 }

@@ -131,7 +131,7 @@ function write(context: ApplyContext, command: keyspb.WriteCommand, options: App
   return after(prepareTxn(context, txn ?? NO_TXN, options), (path) =>
     after(sumsOf(context, path.succeeded ? changes : []), (sums) => {
       const results: keyspb.KeyChangeResult[] = [];
-      const checking = writes.plan(path, options.patient, () => plannedPuts(changes, sums));
+      const checking = writes.plan(path, options.nonBlocking, () => plannedPuts(changes, sums));
       const more = { changes, work: changeAll(context, changes, sums, command, results, options) };
       const work = after(checking, () => runTxn(context, path, options, more));
       return after(work, (response) => ({ ...response, results }));
@@ -156,13 +156,13 @@ function* changeAll(
   sums: readonly (Sum | undefined)[],
   command: keyspb.WriteCommand,
   results: keyspb.KeyChangeResult[],
-  { patient }: ApplyOptions,
+  { nonBlocking }: ApplyOptions,
 ): Steps<void> {
   const work = new StepWork(4);
   for (const [i, sum] of sums.entries()) {
     const change = changes[i] as keyspb.KeyChange;
     results.push(applyChange(context, change, sum, command));
-    const spilling = context.writes.spill(patient);
+    const spilling = context.writes.spill(nonBlocking);
     // A touch may have rewritten a value of any size.
     if (work.add(change.kind === TOUCH ? 64 << 10 : change.value.length) || spilling !== undefined) yield spilling;
   }
@@ -230,7 +230,7 @@ function* expire(context: ApplyContext, { fromMs, toMs, keys }: keyspb.ExpireCom
   const { authors, counts, deletes, expiries, reads, writes } = context;
   expiries.tick(fromMs, toMs);
   const work = new StepWork(4);
-  const sizeLimit = reads.newRoom();
+  const sizeLimit = reads.newSizeLimit();
   const removal = deletes.onRemoval && new Removal(undefined);
   for (const { key, wallClock, atMs } of keys) {
     const current = expiries.get(key);

@@ -136,8 +136,8 @@ function checkPut({ leases, spaces }: ApplyContext, request: pb.PutRequest): voi
 }
 
 function deleteRange(context: ApplyContext, request: pb.DeleteRangeRequest, options: ApplyOptions): Work<pb.DeleteRangeResponse> {
-  const sizeLimit = context.reads.newRoom();
-  return after(context.deletes.range(options.isAwaited ? request : withoutPrevKv(request), options.patient, sizeLimit), (response) => {
+  const sizeLimit = context.reads.newSizeLimit();
+  return after(context.deletes.range(options.isAwaited ? request : withoutPrevKv(request), options.nonBlocking, sizeLimit), (response) => {
     endWithin(context, options, sizeLimit, 'the keys were deleted; delete fewer keys at a time, or omit prev_kv');
     return response;
   });
@@ -166,13 +166,13 @@ function txn(context: ApplyContext, request: pb.TxnRequest, options: ApplyOption
     return { header: value.header, succeeded: true, responses: [{ response: { case: 'responsePut', value } }] };
   }
   return after(prepareTxn(context, request, options), (path) =>
-    after(context.writes.plan(path, options.patient), () => runTxn(context, path, options)),
+    after(context.writes.plan(path, options.nonBlocking), () => runTxn(context, path, options)),
   );
 }
 
 /** Evaluates the compares and validates the chosen operations. Throws `ApiError` if one of them is rejected. */
 export function prepareTxn(context: ApplyContext, request: pb.TxnRequest, options: ApplyOptions): Work<TxnPath> {
-  return after(context.reads.pathToApply(request, options.patient), (path) => {
+  return after(context.reads.pathToApply(request, options.nonBlocking), (path) => {
     forEachOp(path, (op) => {
       if (op.case === 'requestRange') context.reads.checkRevision(op.value.revision);
       if (op.case === 'requestPut') checkPut(context, op.value);

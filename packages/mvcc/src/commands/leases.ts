@@ -119,7 +119,7 @@ function* revoke(context: ApplyContext, { id }: pb.LeaseRevokeRequest, options: 
 
 /** Deletes all keys of a lease in one revision, then removes the lease. A lease without keys creates no revision. */
 function* endLease(context: ApplyContext, id: bigint, options: ApplyOptions): Steps<void> {
-  yield* context.deletes.leased(id, options.patient);
+  yield* context.deletes.leased(id, options.nonBlocking);
   context.endRevision();
   context.leases.remove(id);
 }

@@ -71,7 +71,7 @@ export type RoomCheck = (bytes: number, count: number) => boolean | Promise<void
 
 /** The memory limits of a range read. A read that exceeds them throws `StoreLimitError`. */
 export interface RangeLimits {
-  readonly room: ResponseSizeLimit;
+  readonly sizeLimit: ResponseSizeLimit;
   readonly hasRoom?: RoomCheck | undefined;
 }
 
@@ -92,7 +92,7 @@ export function readRange(kv: Keyspace, request: pb.RangeRequest, options: Range
   const found = options.valueMemory
     ? readEntryInto(options.valueMemory, reads, request.key, options)
     : readEntry(reads, request.key, options);
-  return after(found, (entry) => chargeResult(resultOf(request, entry), options.room));
+  return after(found, (entry) => chargeResult(resultOf(request, entry), options.sizeLimit));
 }
 
 /** Returns the promise to wait for, if any. Throws `StoreLimitError` if the check aborts the read. */
@@ -109,7 +109,7 @@ function chargeResult(result: RangeResult, sizeLimit: ResponseSizeLimit): RangeR
 }
 
 function* scanRange(kv: Keyspace, request: pb.RangeRequest, range: KeyRange, options: RangeReadOptions & RangeLimits): Steps<RangeResult> {
-  const { at, segments, gaps, nonBlocking, room: sizeLimit, hasRoom } = options;
+  const { at, segments, gaps, nonBlocking, sizeLimit, hasRoom } = options;
   const skipsCount = options.skipsCount === true && !request.countOnly;
   const summaries = skipsCount ? undefined : options.summaries;
   const filtered = hasFilters(request);
@@ -233,7 +233,7 @@ export function* rangeChunks(
   const range = keyRange(request.key, request.rangeEnd);
   if (isEmptyRange(range)) return { kvs: [], more: false, count: 0 };
   assert(!range.single || measure === undefined, 'a single key is never measured');
-  if (range.single) return yield* rangeSteps(kv, request, { at, nonBlocking: true, room: new ResponseSizeLimit(MAX_RANGE_BYTES) });
+  if (range.single) return yield* rangeSteps(kv, request, { at, nonBlocking: true, sizeLimit: new ResponseSizeLimit(MAX_RANGE_BYTES) });
   const fetchLimit = request.countOnly ? 0 : request.limit > 0 ? request.limit : Infinity;
   let chunk: mvccpb.KeyValue[] = [];
   let chunkBytes = 0;

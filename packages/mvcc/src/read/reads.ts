@@ -160,7 +160,7 @@ export class Reads {
   }
 
   /** Returns a size limit for one response. */
-  newRoom(): ResponseSizeLimit {
+  newSizeLimit(): ResponseSizeLimit {
     return new ResponseSizeLimit(this.#options.answerBytes);
   }
 
@@ -181,7 +181,7 @@ export class Reads {
     this.#options.counts.ranges++;
     const at = request.revision > 0 ? revision(request.revision) : this.#state.revision;
     const { summaries, segments, gaps } = this.#caches;
-    const options = { at, summaries, segments, gaps, nonBlocking: true, room: this.newRoom(), hasRoom, valueMemory, skipsCount };
+    const options = { at, summaries, segments, gaps, nonBlocking: true, sizeLimit: this.newSizeLimit(), hasRoom, valueMemory, skipsCount };
     const steps = this.#pin(rangeSteps(this.#kv, request, options), this.waitForRange(request, at));
     // The header carries the revision that was current at the call, whichever revision was read. With a later one, a
     // client that starts a watch from the header's revision would miss the changes in between.
@@ -349,7 +349,7 @@ export class Reads {
     this.#options.checkSpace();
     const at = this.#state.revision;
     if (!readsElse) return { header: revisionHeader(at), succeeded: false, responses: [] };
-    const work = after(this.#rangeResponse(pb.RangeRequest.create({ key }), at, NON_BLOCKING, this.newRoom()), failedTxnResponse);
+    const work = after(this.#rangeResponse(pb.RangeRequest.create({ key }), at, NON_BLOCKING, this.newSizeLimit()), failedTxnResponse);
     return isSteps(work) ? this.#retention.pin(work) : work;
   }
 
@@ -380,7 +380,7 @@ export class Reads {
     forEachOp(path, (op) => {
       if (op.case === 'requestRange') this.checkRevision(op.value.revision, now);
     });
-    const sizeLimit = this.newRoom();
+    const sizeLimit = this.newSizeLimit();
     const responses = runPath(path, {
       range: (range) => afterWait(waitForRoom(hasRoom, sizeLimit), () => this.#rangeResponse(range, at, NON_BLOCKING, sizeLimit, hasRoom)),
       put: rejectWrite,
@@ -434,7 +434,7 @@ export class Reads {
     this.#options.counts.ranges++;
     const at = request.revision > 0 ? revision(request.revision) : headerRevision;
     const { summaries, segments, gaps } = this.#caches;
-    const result = readRange(this.#kv, request, { at, nonBlocking, room: sizeLimit, hasRoom, summaries, segments, gaps });
+    const result = readRange(this.#kv, request, { at, nonBlocking, sizeLimit, hasRoom, summaries, segments, gaps });
     return after(result, (found) => responseOf(headerRevision, found));
   }
 }

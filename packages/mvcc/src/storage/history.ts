@@ -115,11 +115,11 @@ export class History {
   }
 
   /** Yields an iterator that is on each record in turn, from the one that covers the key `start` up to revision `to`. */
-  *#records(start: Uint8Array, to: number, patient: boolean): Scan<KeyIterator> {
+  *#records(start: Uint8Array, to: number, nonBlocking: boolean): Scan<KeyIterator> {
     const { changes } = this.#spaces;
     // Both are opened before the first wait, during which a history compaction may delete the records.
-    const before = changes.iterator({ ...lastUpTo(start), patient });
-    const records = changes.iterator({ lt: recordKey(to + 1, 0), patient });
+    const before = changes.iterator({ ...lastUpTo(start), patient: nonBlocking });
+    const records = changes.iterator({ lt: recordKey(to + 1, 0), patient: nonBlocking });
     try {
       let has = before.advance();
       for (; typeof has !== 'boolean'; has = before.advance()) if (has !== undefined) yield has;

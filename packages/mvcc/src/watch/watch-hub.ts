@@ -123,7 +123,7 @@ export class WatchHub {
   }
 
   /** Sets the listener that is called at the end of a round of deliveries, when sinks can flush their output. */
-  onGiven(listener: () => void): void {
+  onDelivered(listener: () => void): void {
     this.#onDelivered = listener;
   }
 

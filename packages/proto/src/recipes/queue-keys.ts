@@ -1,7 +1,7 @@
 // The key layout of a queue. packages/kv/FORMAT.md describes each key and its value.
 //
 // An unfinished job is the key `NAME/todo/<lane><due>/<id>`. A lane holds jobs of one priority in order of their due
-// times. The default lane has an empty name and is the only one that release 53872517 knows. Jobs with a priority or a
+// times. The default lane has an empty name and is the only one that release 0.1.0 knows. Jobs with a priority or a
 // caller's ID, which that release would mishandle, go to the lanes `p<priority>/`.
 import { fromUtf8, prefixEnd, utf8 } from '@distrokv/base';
 

@@ -48,7 +48,7 @@ export function parseRecord<A extends object>(bytes: Uint8Array, shape: A): A | 
   return isValid ? (record as A) : undefined;
 }
 
-/** Release 53872517 writes an empty value, and counts every claim as an attempt with the key's version. */
+/** Release 0.1.0 writes an empty value, and counts every claim as an attempt with the key's version. */
 export function readTries({ value, version }: KeyValue): Tries {
   const released: Tries = { attempt: version, crashes: 0, alone: true };
   return parseRecord(value, released) ?? released;

@@ -58,7 +58,7 @@ export class QueueClient {
     return kvs.map(({ key, modRevision }) => ({ id: this.#keys.idIn('dead', key) ?? '', revision: modRevision }));
   }
 
-  /** Why a job died. Release 53872517 does not record that. */
+  /** Why a job died. Release 0.1.0 does not record that. */
   async reason(id: string): Promise<Failure | undefined> {
     return readFailure(await this.get('reason', id));
   }

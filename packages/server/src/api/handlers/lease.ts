@@ -178,7 +178,7 @@ export class LeaseService {
     yield* store.betweenCommands(() => [store.leases.rangeOf(id) ?? []].flat());
     const response = this.#describe(id);
     const principal = authorize(this.#context, leaseRows.leaseTimeToLive, request, call);
-    const size = store.reads.newRoom();
+    const size = store.reads.newSizeLimit();
     const check = (key: Uint8Array): Promise<void> | undefined => {
       principal?.rights.checkRead({ key, rangeEnd: EMPTY });
       const bytes = heapBytesOf(size.bytes, size.count);

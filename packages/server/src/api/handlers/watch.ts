@@ -87,7 +87,7 @@ export class WatchService {
   constructor(context: ServiceContext) {
     this.#context = context;
     context.store.watches.onWork(() => void this.#catchUpWatchers());
-    context.store.watches.onGiven(() => this.#flush());
+    context.store.watches.onDelivered(() => this.#flush());
     context.replica.onReadinessChange((isReady) => {
       // The store now passes through states that the member has never served.
       if (!isReady) for (const stream of this.#streams) stream.interrupt();
