@@ -4,55 +4,92 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { repository } from '../support/cluster.ts';
+import { sectionOf } from '../support/manual.ts';
 
 const unharmed = { calls: 80, failedCalls: 0, missedEvents: 0, hasLostWatch: false, lostLeases: 0, demotions: 0 };
 type Harm = Partial<typeof unharmed>;
 
-async function verdict(...rounds: (readonly [distrokv: Harm, etcd: Harm])[]): Promise<string> {
-  const url = pathToFileURL(join(repository, 'bench/benchmarks/clients/verdict.mjs'));
-  const { verdictOf } = (await import(url.href)) as { verdictOf: (rounds: object[], cell: string) => string };
-  const outcome = (harm: Harm): object => ({ cell: { ...unharmed, ...harm } });
-  return verdictOf(
-    rounds.map(([distrokv, etcd]) => ({ distrokv: outcome(distrokv), etcd: outcome(etcd) })),
-    'cell',
-  );
+const { EXCUSES, undocumentedCells, verdictOf } = (await import(
+  pathToFileURL(join(repository, 'bench/benchmarks/clients/verdict.mjs')).href
+)) as {
+  EXCUSES: readonly { manual: string; excused: Harm; isWithinBound: (figures: Harm, all: Harm[]) => boolean }[];
+  undocumentedCells: (failure: string, rounds: object[]) => string[];
+  verdictOf: (rounds: object[], cell: string) => string;
+};
+
+const roundOf = (cell: string, distrokv: Harm, etcd: Harm = {}): object => ({
+  distrokv: { [cell]: { ...unharmed, ...distrokv } },
+  etcd: { [cell]: { ...unharmed, ...etcd } },
+});
+
+function verdict(...harms: (readonly [distrokv: Harm, etcd: Harm])[]): string {
+  const rounds = harms.map((pair) => roundOf('cell', ...pair));
+  return verdictOf(rounds, 'cell');
 }
 
-test('any loss is worse where etcd has none, even beside a gain', async () => {
+/** Each harm is DistroKV's in one round, in which etcd has none. */
+function isExcused(failure: string, cell: string, ...harms: Harm[]): boolean {
+  const rounds = harms.map((harm) => roundOf(cell, harm));
+  assert.equal(verdictOf(rounds, cell), 'worse');
+  return undocumentedCells(failure, rounds).length === 0;
+}
+
+test('any loss is worse where etcd has none, even beside a gain', () => {
   for (const harm of [{ failedCalls: 1 }, { missedEvents: 1 }, { hasLostWatch: true }, { lostLeases: 1 }, { demotions: 1 }]) {
-    assert.equal(await verdict([harm, {}]), 'worse');
-    assert.equal(await verdict([{}, harm]), 'better');
+    assert.equal(verdict([harm, {}]), 'worse');
+    assert.equal(verdict([{}, harm]), 'better');
   }
-  assert.equal(await verdict([{ lostLeases: 1 }, { failedCalls: 40 }]), 'worse');
+  assert.equal(verdict([{ lostLeases: 1 }, { failedCalls: 40 }]), 'worse');
 });
 
-test("failed calls may exceed etcd's by a tenth and by those of one second", async () => {
-  assert.equal(await verdict([{ failedCalls: 48 }, { failedCalls: 40 }]), 'same');
-  assert.equal(await verdict([{ failedCalls: 49 }, { failedCalls: 40 }]), 'worse');
+test("failed calls may exceed etcd's by a tenth and by those of one second", () => {
+  assert.equal(verdict([{ failedCalls: 48 }, { failedCalls: 40 }]), 'same');
+  assert.equal(verdict([{ failedCalls: 49 }, { failedCalls: 40 }]), 'worse');
 });
 
-test('a watch that ends on both servers is the same, whenever it ends', async () => {
+test('a watch that ends on both servers is the same, whenever it ends', () => {
   const endedWith = (missedEvents: number): Harm => ({ hasLostWatch: true, missedEvents });
-  assert.equal(await verdict([endedWith(40), endedWith(32)]), 'same');
+  assert.equal(verdict([endedWith(40), endedWith(32)]), 'same');
 });
 
-test('a bad round is outvoted by two good ones, or excused by a bad round of etcd', async () => {
+test('a bad round is outvoted by two good ones, or excused by a bad round of etcd', () => {
   const lost = { lostLeases: 1 };
-  assert.equal(await verdict([lost, {}], [{}, {}]), 'worse');
-  assert.equal(await verdict([lost, {}], [{}, {}], [{}, {}]), 'same');
-  assert.equal(await verdict([lost, {}], [{}, {}], [lost, {}]), 'worse');
-  assert.equal(await verdict([lost, {}], [lost, lost]), 'same');
+  assert.equal(verdict([lost, {}], [{}, {}]), 'worse');
+  assert.equal(verdict([lost, {}], [{}, {}], [{}, {}]), 'same');
+  assert.equal(verdict([lost, {}], [{}, {}], [lost, {}]), 'worse');
+  assert.equal(verdict([lost, {}], [lost, lost]), 'same');
 });
 
-test('a documented difference excuses only its own figures, of its own client and failure', async () => {
-  const url = pathToFileURL(join(repository, 'bench/benchmarks/clients/verdict.mjs'));
-  const { undocumentedCells } = (await import(url.href)) as { undocumentedCells: (failure: string, rounds: object[]) => string[] };
-  const failing = (failure: string, cell: string, harm: Harm): string[] =>
-    undocumentedCells(failure, [{ distrokv: { [cell]: { ...unharmed, ...harm } }, etcd: { [cell]: unharmed } }]);
-  assert.deepEqual(failing('cut-follower', 'nginx:3', { failedCalls: 9 }), []);
-  assert.deepEqual(failing('cut-follower', 'nginx:3', { failedCalls: 9, lostLeases: 1 }), ['nginx:3']);
-  assert.deepEqual(failing('cut-follower', 'go:3', { failedCalls: 9 }), ['go:3']);
-  assert.deepEqual(failing('kill-leader', 'jetcd:3', { missedEvents: 5, hasLostWatch: true }), []);
-  assert.deepEqual(failing('kill-leader', 'jetcd:3', { missedEvents: 5 }), ['jetcd:3']);
-  assert.deepEqual(failing('cut-leader', 'nginx:3', { failedCalls: 9 }), ['nginx:3']);
+test('a documented difference excuses only its own figures, of its own client and failure', () => {
+  assert.ok(isExcused('cut-follower', 'nginx:3', { failedCalls: 9 }));
+  assert.ok(!isExcused('cut-follower', 'nginx:3', { failedCalls: 9, lostLeases: 1 }));
+  assert.ok(!isExcused('cut-follower', 'go:3', { failedCalls: 9 }));
+  assert.ok(!isExcused('cut-leader', 'nginx:3', { failedCalls: 9 }));
+  assert.ok(!isExcused('kill-leader', 'jetcd:3', { missedEvents: 5 }, {}));
+});
+
+test('every excuse has a bound', () => {
+  assert.ok(isExcused('cut-follower', 'nginx:3', { failedCalls: 26 }));
+  assert.ok(!isExcused('cut-follower', 'nginx:3', { failedCalls: 27 }));
+  assert.ok(isExcused('cut-leader', 'patroni-3:1', { demotions: 1, failedCalls: 14 }));
+  assert.ok(!isExcused('cut-leader', 'patroni-3:1', { demotions: 1, failedCalls: 15 }));
+  assert.ok(!isExcused('cut-leader', 'patroni-3:1', { demotions: 2 }));
+  const ended = { missedEvents: 5, hasLostWatch: true };
+  assert.ok(isExcused('kill-leader', 'jetcd:3', ended, ended, {}));
+  assert.ok(!isExcused('kill-leader', 'jetcd:3', ended, ended, ended));
+
+  for (const { manual, excused, isWithinBound } of EXCUSES)
+    for (const [name, value] of Object.entries(excused)) {
+      const worst = { ...unharmed, [name]: typeof value === 'boolean' ? true : unharmed.calls };
+      assert.ok(!isWithinBound(worst, [worst]), `${name} has no bound in: ${manual}`);
+    }
+});
+
+test('the excuses are the exceptions that the manual lists for an idle machine', () => {
+  const section = sectionOf('reference/etcd-compatibility', 'Clients during a failure');
+  const [, ...exceptions] = section.split(/^- /m).map((item) => item.replaceAll(/\s+/g, ' ').trim());
+  assert.deepEqual(
+    exceptions.filter((item) => !item.startsWith('On a saturated machine')),
+    EXCUSES.map(({ manual }) => manual),
+  );
 });

@@ -3,7 +3,7 @@
 // A round counts against a server if one of its figures exceeds the other server's highest in any round by more than the
 // tolerance. A cell is worse if at least half of its rounds count against DistroKV. The benchmark repeats a failure for
 // as long as that holds, so one unlucky round is outvoted, and one unlucky round of etcd's shows what chance can do.
-import { WINDOW_MS } from './schedule.mjs';
+import { FAILURE_MS, WINDOW_MS } from './schedule.mjs';
 
 /** @typedef {Partial<Record<'distrokv' | 'etcd', import('./trial.mjs').Outcome>>} Round */
 
@@ -49,14 +49,34 @@ export const cellNames = (rounds) => Object.keys(Object.values(rounds[0])[0]);
 export const worseCells = (rounds) => cellNames(rounds).filter((cell) => verdictOf(rounds, cell) === 'worse');
 
 /**
- * The exceptions under "Clients during a failure" in docs/reference/etcd-compatibility.md. `excuse` returns the figures
- * that replace the measured ones. A slow restart is not among them, because it needs a saturated machine.
+ * The exceptions under "Clients during a failure" in docs/reference/etcd-compatibility.md. A test compares `manual` with
+ * that list. If a round's figures are within the bound, `excused` replaces them. The bound also gets those of all rounds.
  */
-const DOCUMENTED = [
-  { failures: /^cut-leader$/, cells: /^patroni-.*:1$/, excuse: () => ({ failedCalls: 0, demotions: 0 }) },
-  { failures: /^cut-follower$/, cells: /^nginx:3$/, excuse: () => ({ failedCalls: 0 }) },
-  // A watch that stays open must not miss an event.
-  { failures: /^kill-/, cells: /^jetcd:/, excuse: ({ hasLostWatch }) => hasLostWatch && { missedEvents: 0, hasLostWatch: false } },
+export const EXCUSES = [
+  {
+    manual:
+      '**Give Patroni all endpoints.** If its only endpoint is a cut-off leader, it can stop its primary sooner, because DistroKV renews no lease without a majority.',
+    failures: /^cut-leader$/,
+    cells: /^patroni-.*:1$/,
+    // It stops its primary once, and begins at most one cycle in each second of the failure.
+    isWithinBound: ({ demotions, failedCalls }) => demotions <= 1 && failedCalls <= FAILURE_MS / 1000,
+    excused: { failedCalls: 0, demotions: 0 },
+  },
+  {
+    manual: 'nginx can keep sending a cut-off follower its third of the calls.',
+    failures: /^cut-follower$/,
+    cells: /^nginx:3$/,
+    isWithinBound: ({ calls, failedCalls }) => failedCalls <= calls / 3,
+    excused: { failedCalls: 0 },
+  },
+  {
+    manual: 'jetcd sometimes ends its watch if a member is killed during a call.',
+    failures: /^kill-/,
+    cells: /^jetcd:/,
+    // The watch must survive some round, and must not miss an event while it is open.
+    isWithinBound: ({ hasLostWatch }, all) => hasLostWatch && all.some((figures) => !figures.hasLostWatch),
+    excused: { missedEvents: 0, hasLostWatch: false },
+  },
 ];
 
 /**
@@ -67,10 +87,11 @@ const DOCUMENTED = [
  */
 export function undocumentedCells(failure, rounds) {
   return worseCells(rounds).filter((cell) => {
-    const { excuse } = DOCUMENTED.find(({ failures, cells }) => failures.test(failure) && cells.test(cell)) ?? {};
-    const excused = rounds.map((round) => ({
-      ...round,
-      distrokv: { [cell]: { ...round.distrokv[cell], ...excuse?.(round.distrokv[cell]) } },
+    const excuse = EXCUSES.find(({ failures, cells }) => failures.test(failure) && cells.test(cell));
+    const all = rounds.map((round) => round.distrokv[cell]);
+    const excused = all.map((figures, i) => ({
+      ...rounds[i],
+      distrokv: { [cell]: excuse?.isWithinBound(figures, all) ? { ...figures, ...excuse.excused } : figures },
     }));
     return verdictOf(excused, cell) === 'worse';
   });
