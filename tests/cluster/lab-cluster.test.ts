@@ -50,7 +50,7 @@ function reader(t: TestContext) {
   return { directory, start };
 }
 
-/** Writes the model's service with two mistakes that no check finds, and records it as passed. Returns the line that throws. */
+/** Writes the model's service with two hidden mistakes, and records it as passed. Returns the line that throws. */
 function writeService(directory: string): number {
   const text = readFileSync(join(ROOT, 'labs/src/model/service.ts'), 'utf8').replace(/^ {2}request\(.*/m, `$&\n${THROW}\n${LOOP}`);
   mkdirSync(join(directory, 'service/service'), { recursive: true });
@@ -79,7 +79,7 @@ test("a reader's cluster serves real clients, and keeps its data when its proces
   assert.equal(await etcdctl(1, 'put', 'grüße', 'one'), 'OK\n');
   assert.equal(await etcdctl(2, 'put', 'gone', ''), 'OK\n');
   assert.equal(await etcdctl(3, 'del', 'gone'), '1\n');
-  await assert.rejects(etcdctl(1, 'del', 'gr', '--prefix'), /serves only put, get and delete of one key; for ranges and prefixes/);
+  await assert.rejects(etcdctl(1, 'del', 'gr', '--prefix'), /serves only put, get and delete of one key; .* for ranges and prefixes/);
   await assert.rejects(etcdctl(1, 'lease', 'grant', '5'), /serves only .* for Lease\/LeaseGrant/);
   assert.match(await cluster('--reset').ended, /error: n1 cannot start: .*\nexit 2$/);
 

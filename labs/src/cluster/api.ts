@@ -12,7 +12,7 @@ const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin
 const bytesOf = (text: string): Uint8Array => Buffer.from(text, 'latin1');
 
 function refuse(what: string): never {
-  throw new GrpcError('unimplemented', `the lab's cluster serves only put, get and delete of one key; for ${what}, use: npm run cluster`);
+  throw new GrpcError('unimplemented', `the lab's cluster serves only put, get and delete of one key; use DistroKV itself for ${what}`);
 }
 
 /** Returns handlers that refuse every method of a service. */
@@ -44,7 +44,8 @@ export function addClientApi(server: Server, gateway: Gateway): void {
   server.addService(pb.KV, {
     ...refusalsOf(pb.KV),
     async put(request, call) {
-      if (request.lease !== 0n || request.ignoreLease || request.ignoreValue) refuse('leases');
+      if (request.lease !== 0n || request.ignoreLease) refuse('leases');
+      if (request.ignoreValue) refuse('--ignore-value');
       const [previous] = await execute('put', request, call);
       return pb.PutResponse.create({ header, prevKv: request.prevKv ? previous : undefined });
     },

@@ -5,18 +5,16 @@ import { defined, messageOf, utf8 } from '@distrokv/base';
 import { reservePorts } from '@distrokv/env';
 import { type Channel, createChannel } from '@distrokv/grpc';
 import { etcdserverpb as pb } from '@distrokv/proto';
-import { ROOT } from '../repository.ts';
 import { CLUSTER_DIRECTORY } from '../runner/workspace.ts';
 import { HOST, IDS, addressOf } from './layout.ts';
 import type { Part } from './parts.ts';
-import { type Running, startMember, startNode, stopOnRequest } from './processes.ts';
+import { PROGRAM, type Running, startMember, startNode, stopOnRequest } from './processes.ts';
 
 const KEYS = 100;
 const VALUE = utf8('v'.repeat(100));
 const WARM_UP_MS = 1000;
 const MEASURE_MS = 2000;
 const CALL_OPTIONS = { timeoutMs: 60_000, waitForReady: true };
-const PROGRAM = join(ROOT, 'packages/distrokv/bin/distrokv.mjs');
 
 const put = (channel: Channel, key: Uint8Array): Promise<unknown> =>
   channel.unary(pb.KV.methods.put, pb.PutRequest.create({ key, value: VALUE }), CALL_OPTIONS);
@@ -88,6 +86,7 @@ async function measure(contender: Contender, interrupt: AbortSignal, note: Note)
   interrupt.addEventListener('abort', () => stop.abort(interrupt.reason));
   for (const { ended } of processes) void ended.then((how) => stop.abort(new Error(`a process of ${contender.name} ${how}`)));
   try {
+    note(`Starting ${contender.name}, and putting ${KEYS} keys`);
     // This waits for every member and for an election, and gives a slow store as many keys as a fast one.
     for (let i = 0; i < KEYS; i++) await callNumber(i, put, channels);
     const rates = [];

@@ -10,7 +10,7 @@ import { compareThroughput } from './benchmark.ts';
 import { HOST, IDS, type Layout, addressOf, lockMember, portOf } from './layout.ts';
 import { makeDirectory } from './file-disk.ts';
 import { type Part, chooseParts } from './parts.ts';
-import { startMember, stopOnRequest } from './processes.ts';
+import { PROGRAM, startMember, stopOnRequest } from './processes.ts';
 
 export interface ClusterFlags {
   readonly 'base-port'?: string;
@@ -63,7 +63,7 @@ async function checkAvailable(layout: Layout, id: number): Promise<void> {
   await server.close();
 }
 
-/** An engine may take the files of another for garbage and remove them, so the directory records whose formats it has. */
+/** An engine may remove the files of another as garbage, so the directory records whose formats it has. */
 function claimData(layout: Layout, parts: readonly Part[]): void {
   const path = join(layout.directory, 'written-by.txt');
   const present = parts.map(({ name, isOwn }) => `${isOwn ? 'your' : "the model's"} ${name}`).join(', ');
@@ -97,5 +97,5 @@ async function serve(parts: readonly Part[], layout: Layout, ids: readonly numbe
 const hintsFor = (address: string): string => `
 Try these in another terminal, then kill the leader's process and try again. Press Ctrl-C to stop.
   etcdctl --endpoints ${address} put greeting hello
-  npx distrokv client -addr ${address} -op get -key greeting
+  ${existsSync(PROGRAM) ? `npx distrokv client -addr ${address} -op get -key` : `etcdctl --endpoints ${address} get`} greeting
 `;

@@ -51,7 +51,7 @@ export function openDisk(directory: string): Disk {
     syncDirectory: () => syncDirectory(directory),
   };
   makeDirectory(directory);
-  // The task promises that all that an engine finds is durable, but a killed process leaves its unsynced writes visible.
+  // An engine may assume that what it finds is durable, but a killed process leaves its unsynced writes visible.
   for (const name of disk.list()) disk.sync(name);
   disk.syncDirectory();
   return disk;

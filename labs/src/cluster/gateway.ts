@@ -1,4 +1,4 @@
-// Acts as the clients of chapter 16 for programs such as etcdctl, which neither number their calls nor look for the leader.
+// Acts as the clients of chapter 16 for programs such as etcdctl, which neither number their calls nor find a leader.
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { defined } from '@distrokv/base';

@@ -4,9 +4,13 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { defined } from '@distrokv/base';
+import { ROOT } from '../repository.ts';
 import type { Layout } from './layout.ts';
 import type { MemberSettings } from './member-process.ts';
 import { type Part, withSource } from './parts.ts';
+
+/** The `distrokv` program, which a handout does not have. */
+export const PROGRAM: string = join(ROOT, 'packages/distrokv/bin/distrokv.mjs');
 
 export interface Running {
   readonly child: ChildProcess;

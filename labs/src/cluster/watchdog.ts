@@ -1,4 +1,4 @@
-// Ends a member whose command is gone, or whose code does not return. It is a thread, so an endless loop cannot block it.
+// Ends a member whose command is gone, or whose code does not return. It is a thread, so a loop cannot block it.
 import { writeSync } from 'node:fs';
 import { workerData } from 'node:worker_threads';
 
