@@ -235,7 +235,8 @@ class Raft implements Member {
 
   /**
    * Sends what a follower has not been sent yet. If that is nothing, the append is a heartbeat. The leader assumes that
-   * the message arrives; if it does not, the follower rejects the next one.
+   * the message arrives; if it does not, the follower rejects the next one. Entries that have been discarded go as the
+   * snapshot.
    */
   #replicate(peer: number, progress: Progress): void {
     const { snapshot } = this.#log;
@@ -268,6 +269,7 @@ class Raft implements Member {
     this.#replicate(peer, progress);
   }
 
+  /** Commits up to the highest index that a majority has, which for three members is the middle one of their three. */
   #advanceCommit(): void {
     const matches = [this.#log.lastIndex, ...[...this.#followers.values()].map(({ matchIndex }) => matchIndex)];
     const onMajority = matches.sort((a, b) => b - a)[this.#majority - 1] as number;
@@ -289,7 +291,7 @@ class Raft implements Member {
     // Committed entries are the same in every log, so they need no comparison, and may be in the snapshot already.
     if (prevIndex < this.#commitIndex) return this.#send(leader, { type: 'accepted', matchIndex: this.#commitIndex });
     // If the previous entry is the leader's, then by induction all before it are too. A heartbeat needs this check as
-    // well.
+    // well. A rejection names where to try again: at the end of a short log, or after a wrong one's commit index.
     if (log.termAt(prevIndex) !== prevTerm) {
       const nextIndex = prevIndex > log.lastIndex ? log.lastIndex + 1 : this.#commitIndex + 1;
       return this.#send(leader, { type: 'rejected', nextIndex });
