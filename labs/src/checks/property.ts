@@ -22,10 +22,10 @@ export type Property = {
   | { readonly seeds: number; readonly run: (seed: number, story: Story) => unknown }
 );
 
-/** With `onlySeed`, a randomized property has that one case. */
-export function* casesOf(property: Property, onlySeed?: number): Iterable<Case & { readonly seed?: number }> {
+/** With `onlySeed`, a randomized property has that one case. Otherwise its seeds count up from `firstSeed`. */
+export function* casesOf(property: Property, onlySeed?: number, firstSeed = 1): Iterable<Case & { readonly seed?: number }> {
   if ('cases' in property) return yield* property.cases();
-  for (let seed = onlySeed ?? 1; seed <= (onlySeed ?? property.seeds); seed++)
+  for (let seed = onlySeed ?? firstSeed; seed <= (onlySeed ?? firstSeed + property.seeds - 1); seed++)
     yield { given: `seed ${seed}`, seed, run: (story) => property.run(seed, story) };
 }
 

@@ -15,6 +15,7 @@ import type { WatchdogData } from './watchdog.ts';
 
 /** Only the end of a case's output is kept, since a loop may print without end. */
 const MAX_OUTPUT_LINES = 40;
+const MAX_LINE_LENGTH = 10_000;
 
 const request = (await json(process.stdin)) as Request;
 const casesStarted = new Int32Array(new SharedArrayBuffer(4));
@@ -28,7 +29,7 @@ function emit(event: CheckEvent): void {
 }
 
 async function firstFailure(property: Property): Promise<Failure | undefined> {
-  for (const { given, seed, run } of casesOf(property, request.seed)) {
+  for (const { given, seed, run } of casesOf(property, request.seed, request.firstSeed)) {
     emit({ kind: 'case', given, seed });
     Atomics.add(casesStarted, 0, 1);
     output = [];
@@ -58,7 +59,8 @@ function describe(error: unknown): Pick<Failure, 'problem' | 'stack' | 'rule'> {
 
 replaceModules(request.modules);
 for (const method of ['log', 'info', 'warn', 'error', 'debug'] as const)
-  globalThis.console[method] = (...values: unknown[]): void => void (output.push(format(...values)) > MAX_OUTPUT_LINES && output.shift());
+  globalThis.console[method] = (...values: unknown[]): void =>
+    void (output.push(format(...values).slice(0, MAX_LINE_LENGTH)) > MAX_OUTPUT_LINES && output.shift());
 const workerData: WatchdogData = { casesStarted, caseLimitMs: request.caseLimitMs };
 new Worker(new URL('./watchdog.js', import.meta.url), { workerData }).unref();
 

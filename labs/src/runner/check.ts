@@ -13,6 +13,7 @@ import { type CheckEvent, EVENTS_FD, type Failure, OUT_OF_MEMORY, type Request }
 /** The slowest case of any lab takes a fraction of this. */
 const CASE_LIMIT_MS = 10_000;
 const HEAP_LIMIT_MIB = 512;
+const MAX_STDERR_LENGTH = 65_536;
 
 export interface Verdict {
   readonly claim: string;
@@ -26,10 +27,12 @@ export type CheckResult =
   { readonly kind: 'invalid'; readonly problem: string } | { readonly kind: 'checked'; readonly verdicts: readonly Verdict[] };
 
 export interface CheckOptions extends Partial<
-  Pick<Request, 'seed' | 'claim' | 'isClusterOnly' | 'skipsClusters' | 'stopsAtFailure' | 'caseLimitMs'>
+  Pick<Request, 'seed' | 'firstSeed' | 'claim' | 'isClusterOnly' | 'skipsClusters' | 'stopsAtFailure' | 'caseLimitMs'>
 > {
   /** Returns the name of a file in messages. */
   readonly showPath?: (path: string) => string;
+  /** Ends code that neither finishes nor uses its CPU time, when nobody is there to press Ctrl-C. */
+  readonly wallLimitMs?: number;
 }
 
 export function hasPassed(result: CheckResult): boolean {
@@ -52,7 +55,8 @@ export async function checkLab(lab: Lab, sources: Sources, options: CheckOptions
 export async function checkFiles(lab: string, files: readonly CompiledFile[], options: CheckOptions): Promise<CheckResult> {
   const { seed, claim, isClusterOnly = false, skipsClusters = false, stopsAtFailure = false, caseLimitMs = CASE_LIMIT_MS } = options;
   const modules = Object.fromEntries(files.map(({ url, code }) => [url, code]));
-  const { events, stderr } = await runProcess({ lab, modules, seed, claim, isClusterOnly, skipsClusters, stopsAtFailure, caseLimitMs });
+  const request = { lab, modules, seed, firstSeed: options.firstSeed, claim, isClusterOnly, skipsClusters, stopsAtFailure, caseLimitMs };
+  const { events, stderr } = await runProcess(request, options.wallLimitMs);
 
   const claims = events.find((event) => event.kind === 'loaded')?.claims;
   if (claims === undefined) return { kind: 'invalid', problem: `The code cannot be loaded: ${causeOfDeath(events, stderr)}` };
@@ -70,16 +74,25 @@ export async function checkFiles(lab: string, files: readonly CompiledFile[], op
   return { kind: 'checked', verdicts };
 }
 
-async function runProcess(request: Request): Promise<{ events: CheckEvent[]; stderr: string }> {
+async function runProcess(request: Request, wallLimitMs: number | undefined): Promise<{ events: CheckEvent[]; stderr: string }> {
   const args = [`--max-old-space-size=${HEAP_LIMIT_MIB}`, join(import.meta.dirname, 'check-process.js')];
-  const child = spawn(process.execPath, args, { stdio: ['pipe', 'ignore', 'pipe', 'pipe'] });
+  const child = spawn(process.execPath, args, { stdio: ['pipe', 'ignore', 'pipe', 'pipe'], timeout: wallLimitMs, killSignal: 'SIGKILL' });
   child.stdin?.end(JSON.stringify(request));
   const [lines, stderr] = await Promise.all([
     text(child.stdio[EVENTS_FD] as Readable),
-    text(child.stderr as Readable),
+    endOf(child.stderr as Readable),
     once(child, 'close'),
   ]);
-  return { events: lines.split('\n').flatMap(parseEvent), stderr };
+  const events = lines.split('\n').flatMap(parseEvent);
+  if (child.killed) events.push({ kind: 'stopped', problem: 'the code did not finish in time; a check has no real timers' });
+  return { events, stderr };
+}
+
+/** The code may write without end, and the cause of its death comes last. */
+async function endOf(stderr: Readable): Promise<string> {
+  let end = '';
+  for await (const chunk of stderr.setEncoding('utf8')) end = `${end}${chunk as string}`.slice(-MAX_STDERR_LENGTH);
+  return end;
 }
 
 /** A kill can cut a line short. */

@@ -5,14 +5,27 @@ import type { ClusterFlags } from '../cluster/command.ts';
 import { LABS, STORE } from '../labs/catalog.ts';
 import type { Lab } from '../labs/lab.ts';
 import { trackOf } from '../labs/tracks.ts';
+import { IS_HANDOUT } from '../repository.ts';
+import type { TeacherCommand } from '../teacher/command.ts';
 import { type Verdict, checkLab, hasPassed } from './check.ts';
 import { UsageError } from './errors.ts';
 import { solutionOf } from './handout.ts';
 import { openRecording, recordingFileOf } from './recording.ts';
 import { commandFor, describeFailure, failuresOf, listOfLabs, nextStep, tableOf, taskOf, unwrittenFunction } from './report.ts';
-import { type StoreCommand, runStore } from './store-command.ts';
+import type { StoreCommand } from './store-command.ts';
 import { INVITATION, type TrackCommand, runTrack } from './track-command.ts';
 import { Workspace } from './workspace.ts';
+
+const TRACKS_HELP = `  npm run lab -- raft                 write Raft from a blank file; checks its four stages in order
+  npm run lab -- raft-STAGE           check only elections, replication, persistence or snapshots;
+                                      both take --task, --reset and --seed
+  npm run lab -- engine[-STAGE]       the same for a storage engine: log, tables, compaction and reads
+  npm run lab -- service[-STAGE]      the same for a key-value service: calls, retries, crashes and snapshots
+
+  npm run lab -- cluster              run those three files as three processes${IS_HANDOUT ? '' : ', with the model for any that is not done'};
+                                      takes --base-port, and --reset to set the data aside and start empty
+  npm run lab -- cluster --member N   start only this member, after it was killed; takes --base-port
+  npm run lab -- cluster --bench      print the cluster's throughput beside that of DistroKV`;
 
 const HELP = `The labs of the course in docs/course/. You edit copies of the real source in lab-work/.
 
@@ -30,16 +43,11 @@ Usage:
                                       takes --base-port for the members, and --port for their playground
   npm run lab -- store --check        stop after the simulator; takes --seed and --playground as a lab does
 
-  npm run lab -- raft                 write Raft from a blank file; checks its four stages in order
-  npm run lab -- raft-STAGE           check only elections, replication, persistence or snapshots;
-                                      both take --task, --reset and --seed
-  npm run lab -- engine[-STAGE]       the same for a storage engine: log, tables, compaction and reads
-  npm run lab -- service[-STAGE]      the same for a key-value service: calls, retries, crashes and snapshots
+${TRACKS_HELP}
 
-  npm run lab -- cluster              run those three files as three processes, with the model for any that is not done;
-                                      takes --base-port, and --reset to set the data aside and start empty
-  npm run lab -- cluster --member N   start only this member, after it was killed; takes --base-port
-  npm run lab -- cluster --bench      print the cluster's throughput beside that of DistroKV
+  npm run lab -- handout DIR          for a teacher: write those three tasks and their checks, without solutions
+  npm run lab -- grade DIR            grade each directory in DIR; takes --seed N, --only NAMES and --format json|csv.
+                                      This is no sandbox: read docs/course/teaching.md first
 
 Set DISTROKV_LAB_DIR to keep your work somewhere else.
 Exit status: 0 on success, 1 if the check failed, 2 for invalid arguments.`;
@@ -56,6 +64,8 @@ const OPTIONS = {
   'base-port': { type: 'string' },
   member: { type: 'string' },
   bench: { type: 'boolean' },
+  only: { type: 'string' },
+  format: { type: 'string' },
   help: { type: 'boolean' },
 } as const;
 const ACTIONS = ['task', 'hint', 'solution', 'reset', 'playground'] as const;
@@ -69,7 +79,7 @@ interface Command {
 
 const print = (text: string): void => void process.stdout.write(`${text}\n`);
 
-function parse(): Command | StoreCommand | TrackCommand | { cluster: ClusterFlags } | 'help' | 'list' {
+function parse(): Command | StoreCommand | TrackCommand | TeacherCommand | { cluster: ClusterFlags } | 'help' | 'list' {
   let parsed;
   try {
     parsed = parseArgs({ options: OPTIONS, allowPositionals: true });
@@ -79,9 +89,16 @@ function parse(): Command | StoreCommand | TrackCommand | { cluster: ClusterFlag
   const { values, positionals } = parsed;
   if (values.help) return 'help';
   // Without "--", npm takes a flag for one of its own, and passes it on only in the environment.
-  const swallowed = [...ACTIONS, 'seed', 'check', 'member', 'bench'].find((flag) => process.env[`npm_config_${flag}`] !== undefined);
+  const swallowed = [...ACTIONS, 'seed', 'check', 'member', 'bench', 'format'].find(
+    (flag) => process.env[`npm_config_${flag}`] !== undefined,
+  );
   if (swallowed) throw new UsageError(`npm took --${swallowed} for itself; put "--" first, as in: npm run lab -- NAME --${swallowed}`);
   if (positionals.length === 0 && Object.keys(values).length === 0) return 'list';
+  const [name = '', ...directories] = positionals;
+  if (IS_HANDOUT && name !== 'cluster' && trackOf(name) === undefined)
+    throw new UsageError(`this handout has no "${name}"; name raft, engine, service or cluster`);
+  if (name === 'handout' || name === 'grade') return { teacher: name, directories, flags: values };
+  if ((values.only ?? values.format) !== undefined) throw new UsageError('--only and --format are only for npm run lab -- grade DIR');
   if (positionals.length !== 1) throw new UsageError('name one lab, as in: npm run lab -- checksum');
   const actions = ACTIONS.filter((action) => values[action]);
   if (actions.length > 1) throw new UsageError(`use only one of ${actions.map((action) => `--${action}`).join(' and ')}`);
@@ -89,7 +106,7 @@ function parse(): Command | StoreCommand | TrackCommand | { cluster: ClusterFlag
   if (seed !== undefined && !/^\d{1,9}$/.test(seed)) throw new UsageError(`--seed must be a whole number, not "${seed}"`);
   for (const [flag, value = '0'] of Object.entries({ port, 'base-port': basePort }))
     if (!/^\d{1,5}$/.test(value) || Number(value) > 65_535) throw new UsageError(`--${flag} must be a port number, not "${value}"`);
-  const [name = '', action] = [positionals[0], actions[0]];
+  const [action] = actions;
   if (name === 'cluster') return { cluster: values };
   if (values.member !== undefined || values.bench) throw new UsageError('--member and --bench are only for npm run lab -- cluster');
   const settings = { seed: seed === undefined ? undefined : Number(seed), port };
@@ -186,12 +203,16 @@ async function run(command: Command): Promise<number> {
 
 try {
   const command = parse();
-  if (command === 'help') print(HELP);
+  if (command === 'help') print(IS_HANDOUT ? `Usage:\n${TRACKS_HELP}` : HELP);
+  else if (command === 'list' && IS_HANDOUT) print(INVITATION);
   else if (command === 'list') print(process.stdout.isTTY ? `${listOfLabs(true)}\n${INVITATION}` : listOfLabs(false));
   // Loading gRPC would slow down every other command.
   else if ('cluster' in command) process.exitCode = await (await import('../cluster/command.ts')).runCluster(command.cluster);
   else if ('track' in command) process.exitCode = await runTrack(command);
-  else process.exitCode = await ('lab' in command ? run(command) : runStore(command));
+  else if ('lab' in command) process.exitCode = await run(command);
+  // A handout does not have these two modules.
+  else if ('teacher' in command) await (await import('../teacher/command.ts')).runTeacher(command);
+  else process.exitCode = await (await import('./store-command.ts')).runStore(command);
 } catch (error) {
   const isFileError = error instanceof Error && 'syscall' in error;
   if (!(error instanceof UsageError) && !isFileError) throw error;

@@ -8,6 +8,8 @@ export interface Request {
   readonly modules: Readonly<Record<string, string>>;
   /** If set, only the randomized properties are checked, with this seed. */
   readonly seed: number | undefined;
+  /** If set, the seeds of each randomized property start here, and not at 1. */
+  readonly firstSeed: number | undefined;
   /** If set, only the property with this claim is checked. */
   readonly claim: string | undefined;
   /** Whether only the properties that run a cluster are checked. */

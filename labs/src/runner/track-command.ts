@@ -2,7 +2,7 @@
 import type { Sources, WriteLab } from '../labs/lab.ts';
 import type { Track } from '../labs/track.ts';
 import { TRACKS } from '../labs/tracks.ts';
-import { readSource } from '../repository.ts';
+import { IS_HANDOUT, readSource } from '../repository.ts';
 import { type Verdict, checkLab } from './check.ts';
 import { UsageError } from './errors.ts';
 import { foundationOf, ownFileOf } from './own-file.ts';
@@ -32,7 +32,7 @@ const RERUN_LIMIT_MS = 4000;
 export const INVITATION: string = [
   'From a blank file:',
   ...TRACKS.map(({ lab, chapter }) => `  ${lab.title}: read ${chapter}, then run ${commandFor(lab)}`),
-  '  Run the three as a cluster: read docs/course/17-small-store.md, then run npm run lab -- cluster',
+  `  Run the three as a cluster: ${IS_HANDOUT ? '' : 'read docs/course/17-small-store.md, then run '}npm run lab -- cluster`,
 ].join('\n');
 
 const print = (text: string): void => void process.stdout.write(`${text}\n`);
@@ -58,7 +58,7 @@ export async function runTrack({ track, name, action, seed }: TrackCommand): Pro
   if (seed === undefined && (name === lab.name || !isPass)) workspace.recordVerdict(own, isPass);
   if (!isPass) return 1;
   if (seed !== undefined) print('These runs passed.');
-  else if (name === lab.name) print(`All stages passed. Compare your design with ${track.realFile}.`);
+  else if (name === lab.name) print(`All stages passed.${IS_HANDOUT ? '' : ` Compare your design with ${track.realFile}.`}`);
   else print(`Passed. To check all stages in order: ${commandFor(lab)}`);
   return 0;
 }
@@ -70,6 +70,8 @@ async function filesOf(track: Track, workspace: Workspace, own: Sources): Promis
   if (foundation === undefined) return alone;
   const file = await ownFileOf(foundation, (path) => print(`Checking ${path}, to see whether it can be built on.`));
   if (!file.isUsable) {
+    if (IS_HANDOUT)
+      throw new UsageError(`your Raft ${file.reason}, and this handout has no other; finish it first: ${commandFor(foundation.lab)}`);
     print(`Running on the model's Raft, because yours ${file.reason} (${commandFor(foundation.lab)}).\n`);
     return alone;
   }
@@ -114,7 +116,8 @@ async function checkStage(track: Track, stage: WriteLab, workspace: Workspace, f
   // A shrunk history needs all of its steps, so its summary is not cut short as that of a lab is.
   const steps = (first.failure.steps ?? []).filter(({ isRoutine }) => seed !== undefined || !isRoutine);
   print(`${describeFailure({ ...first, failure: { ...first.failure, steps } }, true)}\n`);
-  if (first.failure.isFatal && files.sources.size > 1) print(await blameOfFatal(stage, files, first.claim, first.failure.seed));
+  if (first.failure.isFatal && files.sources.size > 1 && !IS_HANDOUT)
+    print(await blameOfFatal(stage, files, first.claim, first.failure.seed));
   if (seed === undefined) print(`Run only this seed:  ${commandFor(stage, `--seed ${first.failure.seed}`)}`);
   print(`This report:         ${trace}`);
   print(`The task:            ${commandFor(lab, '--task')}`);

@@ -147,7 +147,7 @@ const hashOf = (sources: Sources): string =>
     .update([...sources.values()].join())
     .digest('hex');
 
-const withinPackage = (path: string): string => path.replace(/^.*?\/src\//, '');
+export const withinPackage = (path: string): string => path.replace(/^.*?\/src\//, '');
 
 /** A path inside the checkout is shown relative to it. */
 export function shown(path: string): string {
