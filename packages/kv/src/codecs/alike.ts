@@ -37,6 +37,10 @@ export function isData(value: unknown): boolean {
   return !isObject(value) || partsOf(value)?.every(isData) === true;
 }
 
+export function containsHidden(value: unknown): boolean {
+  return isObject(value) && (partsOf(value)?.some(containsHidden) ?? mayHideState(value, 'toJSON' in value));
+}
+
 /**
  * Compares data by its contents, and anything else by its class and its properties. An object for which `mayHide` is true is like
  * no other. `hasToJson` says that the values are parts of an instance with a `toJSON`.

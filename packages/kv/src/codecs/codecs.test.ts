@@ -184,6 +184,8 @@ test('a field that an instance keeps out of sight is not stripped', () => {
     'a WeakMap that a factory fills': (fields) => Viewer.of(fields),
     'a method of a plain object': ({ name, token }) => ({ name, reveal: () => token }),
     'the input itself': (fields) => new Wrapper(fields),
+    'an instance that holds the input': (fields) => ({ name: fields.name, views: [new Wrapper(fields)] }),
+    'a closure over the input': (fields) => ({ name: fields.name, reveal: () => fields.token }),
     'a symbol': (fields) => Object.assign(new Named(fields), { [TOKEN]: fields.token }),
     'a closure': (fields) => Object.assign(new Named(fields), { token: () => fields.token }),
     'a property that is not enumerable': (fields) => Object.defineProperty(new Named(fields), 'token', { value: fields.token }),
@@ -195,6 +197,31 @@ test('a field that an instance keeps out of sight is not stripped', () => {
     });
     assert.deepEqual(json().decode(codec.encode({ name: 'Ada', token: 'T' })), { name: 'Ada', token: 'T' }, name);
   }
+});
+
+test('a generated instance is stored once beside an instance with private state, and an unread field is stripped', () => {
+  class Email {
+    readonly #text: string;
+    constructor(address: string) {
+      this.#text = address;
+    }
+    toJSON(): string {
+      return this.#text;
+    }
+  }
+  let generated = 0;
+  class Id {
+    readonly number: number;
+    constructor(given: number = ++generated) {
+      this.number = given;
+    }
+    toJSON(): number {
+      return this.number;
+    }
+  }
+  const validate = ({ email, id }: { email: string; id?: number }): object => ({ value: { email: new Email(email), id: new Id(id) } });
+  const codec = (json as (schema: unknown) => Codec<unknown>)({ '~standard': { version: 1, vendor: 'test', validate } });
+  assert.deepEqual(json().decode(codec.encode({ email: 'ada@', password: 'secret' })), { email: 'ada@', id: 1 });
 });
 
 test('a generated default is stored once, whatever else the output has', () => {
