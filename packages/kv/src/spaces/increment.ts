@@ -34,7 +34,12 @@ async function commitAll(session: Session, calls: readonly IncrementCall[], opti
   for (;;) {
     const error = await (isChecked ? commitChecked : commitSum)(session, calls, options, retries);
     if (error === undefined) return;
-    if (!isChecked || error.code !== 'conflict' || !(await retries.next(options.signal))) throw error;
+    if (!isChecked || error.code !== 'conflict') throw error;
+    if (await retries.next(options.signal)) continue;
+    // The calls that move away from the bounds must not share the conflict.
+    const bounded = calls.filter(({ input, isSettled }) => !isSettled && isBounded(input));
+    if (bounded.length === 0) throw error;
+    for (const call of bounded) call.reject(error);
   }
 }
 
