@@ -77,12 +77,18 @@ test('a start asks etcd for the end of a range only if that is short, because et
   const users = indexed(kv.space('users/', json<User>()), { version: 1, indexes: { email: { key: ({ email }) => email } } });
   await users.migrate();
   const reversed: number[] = [];
-  for (const count of [100, 1100]) {
+  for (const [count, photo] of [
+    [100, ''],
+    [100, 'x'.repeat(500_000)],
+    [1100, ''],
+  ] as const) {
     for (let first = 0; first < count; first += 50)
       await users.setMany(Array.from({ length: 50 }, (_, i) => [`${first + i}`, { email: `${first + i}@`, tags: [] }]));
+    // The first record stays small.
+    for (let i = 10; i < 35; i++) await users.set(`${i}`, { email: `${i}@`, tags: [photo] });
     get.mock.resetCalls();
     await users.migrate();
     reversed.push(get.mock.calls.filter((call) => call.arguments[1]?.sort?.descending === true).length);
   }
-  assert.deepEqual(reversed, [2, 0]);
+  assert.deepEqual(reversed, [2, 1, 0]);
 });

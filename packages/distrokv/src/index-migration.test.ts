@@ -328,6 +328,17 @@ test('a start that cannot repair the indexes reads the whole space once, and lat
   assert.equal((await users.by.email.find('imported'))?.[0], '3');
 });
 
+test('a repair deletes the hint that names a stale entry', async (t) => {
+  const { users, plain, kv } = await setUpUsers(t);
+  await fill(users, 200);
+  await plain.set('2', user('appended'));
+  await plain.delete('1150');
+  await users.migrate();
+  assert.match((await kv.get('users.index/stale')) ?? '', /150@/);
+  await users.verify({ repair: true });
+  assert.equal(await kv.get('users.index/stale'), undefined);
+});
+
 test('a start reads few records if they are large', async (t) => {
   const { users, kv } = await setUpUsers(t);
   for (let i = 0; i < 40; i++) await users.set(`${i}`, { ...user(`${i}@`), photo: 'x'.repeat(300_000) } as User);

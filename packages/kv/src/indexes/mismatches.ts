@@ -174,7 +174,7 @@ export class Mismatches<V, K> {
       let isLong = false;
       for await (const { pairs, counted = 0 } of scanRange(this.#table.session, range, { limit, reverse, ...this.#call }, CHUNK)) {
         found.push(...pairs);
-        isLong ||= counted > SORTED_SAMPLES * limit;
+        isLong ||= counted > limit + SORTED_SAMPLES * Math.min(limit, nextPageSize(pairs));
       }
       if (found.length < limit || isLong) break;
     }
