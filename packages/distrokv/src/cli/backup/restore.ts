@@ -101,7 +101,7 @@ async function beforeChange(
   await source.env.fs.makeDirectory(parent);
   const prefix = await access(parent, constants.W_OK).then(
     () => `${dataDirectory}.search-`,
-    () => join(dataDirectory, 'search-'),
+    () => source.env.fs.makeDirectory(dataDirectory).then(() => join(dataDirectory, 'search-')),
   );
   const search = { watched: textToBytes(key), prefix };
   const found = findLastChange(source.archive, upTo, (plan) =>

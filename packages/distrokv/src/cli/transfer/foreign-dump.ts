@@ -27,7 +27,9 @@ export class ForeignDump {
     const isBase64 = (name: string): boolean => decode(fields[name]).toString('base64') === (fields[name] ?? '');
     const looksEncoded = (name: string): boolean =>
       Boolean(fields[name]) && (String(fields[name]).endsWith('=') || isUtf8(decode(fields[name])));
-    this.#candidates = this.#candidates.filter(({ marker, encoded }) => marker in fields && encoded.every(isBase64));
+    this.#candidates = this.#candidates.filter(
+      ({ marker, encoded }) => /^"?\d/.test(JSON.stringify(fields[marker])) && encoded.every(isBase64),
+    );
     if (this.#candidates[0]?.encoded.some(looksEncoded) === true) this.#line ??= line;
   }
 

@@ -105,6 +105,7 @@ test('a dump of etcd or Consul is refused while its data is in base64, and read 
     [etcd('L2FwcC9h', 'b25l'), etcd('/app/name', 'Ada')],
     [consul('app/debug', 'true'), consul('app/port', '8080'), consul('app/', '')],
     [{ key: 'token', value: 'bWFpbg==' }],
+    [{ key: 'token', flags: ['rotate'], value: 'bWFpbg==' }],
   ];
   for (const rows of readable) assert.equal((await read(JSON.stringify(rows))).length, rows.length);
 });
