@@ -61,8 +61,3 @@ function argumentsOf(member: Omit<PlannedMember, 'args'>, initialCluster: string
 function url(port: number): string {
   return `http://127.0.0.1:${port}`;
 }
-
-/** The number of members that must be running for the cluster to serve requests. */
-export function quorumOf(nodes: number): number {
-  return Math.floor(nodes / 2) + 1;
-}

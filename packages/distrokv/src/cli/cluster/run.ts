@@ -7,7 +7,7 @@ import { isPortFree } from '../ports.ts';
 import { readyLine, quickStartHints } from '../server/announce.ts';
 import { version } from '../../version.ts';
 import { type MemberProcess, startMemberProcess } from './member-process.ts';
-import { type ClusterOptions, planCluster, type PlannedMember, quorumOf, rejoinFlags } from './plan.ts';
+import { type ClusterOptions, planCluster, type PlannedMember, rejoinFlags } from './plan.ts';
 import { STYLED } from '../output/terminal.ts';
 
 /** How long a member may take to stop gracefully before it is killed. */
@@ -80,7 +80,7 @@ function start(host: Host, planned: PlannedMember, onLine: (line: string) => voi
  * lost.
  */
 export function describeExit(planned: PlannedMember, exitReason: string, running: number, nodes: number, hasLostData = false): string {
-  const quorum = running >= quorumOf(nodes) ? 'quorum is intact' : 'quorum is lost';
+  const quorum = running > nodes / 2 ? 'quorum is intact' : 'quorum is lost';
   const command = `npx distrokv ${planned.args.join(' ')}`;
   const remedy = hasLostData
     ? `Move ${planned.dataDirectory} aside, then rejoin it as a new member with: ${command} ${rejoinFlags}`

@@ -10,6 +10,7 @@ const DUMPS = [
   { store: 'Consul', marker: 'flags', encoded: ['value'], filter: '{key, value_base64: .value}' },
 ] as const;
 
+const isNumber = (field: unknown): boolean => typeof field === 'number' || (typeof field === 'string' && /^\d+$/.test(field));
 const decode = (field: unknown): Buffer => Buffer.from(typeof field === 'string' ? field : '', 'base64');
 
 export class ForeignDump {
@@ -27,9 +28,7 @@ export class ForeignDump {
     const isBase64 = (name: string): boolean => decode(fields[name]).toString('base64') === (fields[name] ?? '');
     const looksEncoded = (name: string): boolean =>
       Boolean(fields[name]) && (String(fields[name]).endsWith('=') || isUtf8(decode(fields[name])));
-    this.#candidates = this.#candidates.filter(
-      ({ marker, encoded }) => /^"?\d/.test(JSON.stringify(fields[marker])) && encoded.every(isBase64),
-    );
+    this.#candidates = this.#candidates.filter(({ marker, encoded }) => isNumber(fields[marker]) && encoded.every(isBase64));
     if (this.#candidates[0]?.encoded.some(looksEncoded) === true) this.#line ??= line;
   }
 
