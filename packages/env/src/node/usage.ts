@@ -2,9 +2,9 @@
 //
 // A hung disk occupies every thread of libuv's pool, and that is when metrics matter most. Nothing here waits long for
 // the pool: the files in /proc are small and in memory, so they are read synchronously.
-import { readFileSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import type { ProcessUsage } from '../env.ts';
+import { readOrEmpty } from './cgroup-memory.ts';
 import { clearTimeout, setTimeout } from './host-time.ts';
 
 const START_SECONDS = Date.now() / 1000 - process.uptime();
@@ -41,7 +41,7 @@ export function processUsage(): Promise<ProcessUsage> {
 
 function readUsage(): ProcessUsage {
   reading = undefined;
-  const [limits = '', status = '', net = ''] = ['limits', 'status', 'net/netstat'].map((name) => read(`/proc/self/${name}`));
+  const [limits = '', status = '', net = ''] = ['limits', 'status', 'net/netstat'].map((name) => readOrEmpty(`/proc/self/${name}`));
   const numberIn = (text: string, pattern: RegExp): number | undefined => {
     const found = pattern.exec(text)?.[1];
     return found === undefined ? undefined : Number(found);
@@ -74,18 +74,10 @@ function readUsage(): ProcessUsage {
 
 /** Returns this process's file descriptor limit, or undefined on systems without /proc. */
 export async function mostFiles(): Promise<number | undefined> {
-  return parseMaxOpenFiles(read('/proc/self/limits'));
+  return parseMaxOpenFiles(readOrEmpty('/proc/self/limits'));
 }
 
 function parseMaxOpenFiles(limits: string): number | undefined {
   const found = /^Max open files\s+(\d+)/m.exec(limits)?.[1];
   return found === undefined ? undefined : Number(found);
-}
-
-function read(path: string): string {
-  try {
-    return readFileSync(path, 'latin1');
-  } catch {
-    return '';
-  }
 }

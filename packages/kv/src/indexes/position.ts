@@ -1,10 +1,10 @@
 // The stored position of a backfill (../../FORMAT.md), from which any migrator can resume.
 import { hex, utf8 } from '@distrokv/base';
+import { parseJson } from '@distrokv/proto';
 import type { Call } from '../call.ts';
 import { type Range, narrow, successor } from '../key-range.ts';
 import { type Condition, type Put, unchanged } from '../spaces/commit.ts';
 import { type Stored, readLatest } from '../spaces/reads.ts';
-import { parseJson } from './state.ts';
 import type { Table } from './table.ts';
 
 type Keys = Pick<Table<unknown, unknown>, 'progressKey' | 'idOf' | 'keyOf'>;

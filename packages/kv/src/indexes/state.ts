@@ -1,5 +1,6 @@
 // The stored definition of an indexed space (../../FORMAT.md), and how it moves from one version to the next.
-import { fromUtf8, quote, utf8 } from '@distrokv/base';
+import { quote } from '@distrokv/base';
+import { parseJson } from '@distrokv/proto';
 import { KvError } from '../errors.ts';
 
 export interface StoredIndex {
@@ -36,10 +37,6 @@ export interface Declaration {
   readonly rewrite: unknown;
 }
 
-export function encodeState(state: State): Uint8Array {
-  return utf8(JSON.stringify(state));
-}
-
 export function decodeState(key: Uint8Array, value: Uint8Array): State {
   const state = parseJson(value) as Partial<State> | undefined;
   if (state?.format === 1 && Number.isInteger(state.version) && Array.isArray(state.indexes) && Array.isArray(state.dropping)) {
@@ -48,14 +45,6 @@ export function decodeState(key: Uint8Array, value: Uint8Array): State {
   }
   const remedy = 'upgrade this package if a later release has written it, or else delete the key and call migrate';
   throw new KvError('unreadable', `cannot decode the definition of indexes in ${quote(key)}; ${remedy}`, { key });
-}
-
-export function parseJson(value: Uint8Array): unknown {
-  try {
-    return JSON.parse(fromUtf8(value));
-  } catch {
-    return undefined;
-  }
 }
 
 /** Returns whether the declaration has the index that `stored` describes. */

@@ -10,7 +10,7 @@ import { checkUpdateResult } from '../spaces/update.ts';
 import { DeclaredIndex } from './declared-index.ts';
 import { IndexError } from './index-error.ts';
 import { Migrators } from './migrators.ts';
-import { type State, canWrite, declares, decodeState, encodeState, undone, withoutRetiring } from './state.ts';
+import { type State, canWrite, declares, decodeState, undone, withoutRetiring } from './state.ts';
 import type { IndexDefinition, IndexedOptions } from './types.ts';
 
 const SLASH = 0x2f;
@@ -154,7 +154,7 @@ export class Table<V, K> extends Namespace<V, K> {
 
   /** Replaces the definition, and forgets the position of its backfill. Returns false if it has changed, or a condition fails. */
   async store(view: View<V>, state: State, call: Call, conditions: readonly Condition[] = []): Promise<boolean> {
-    const writes = [{ key: this.stateKey, value: encodeState(state) }, { deleteRange: singleKeyRange(this.progressKey) }];
+    const writes = [{ key: this.stateKey, value: utf8(JSON.stringify(state)) }, { deleteRange: singleKeyRange(this.progressKey) }];
     return (await commit(this.session, [view.condition, ...conditions], writes, call)).error === undefined;
   }
 
