@@ -410,13 +410,12 @@ test('whatever another process makes of a counter meanwhile, an increment keeps 
 });
 
 test('an increment away from the bound succeeds although a decrement in its batch keeps conflicting', async (t) => {
-  let meanwhile: (() => Promise<unknown>) | undefined;
   const { kv, connect, advance } = await setUp(t, async (path, send) => {
-    if (path.endsWith('Keys/Write')) await meanwhile?.();
+    if (path.endsWith('Keys/Write')) await meanwhile();
     return send();
   });
   const [gauge, other] = [kv.space('c/', json(z.int().min(0))), connect()];
-  meanwhile = () => other.set('c/n', '3');
+  const meanwhile = (): Promise<unknown> => other.set('c/n', '3');
   const outcomes = Promise.all([1, -1, 1].map((by) => gauge.increment('n', by).catch(({ code }: { code: string }) => code)));
   await advance(12_000);
   assert.deepEqual(await outcomes, [4, 'conflict', 4]);
