@@ -34,6 +34,19 @@ test('three members elect a leader in the browser, and the user can kill it', as
   assert.match(text, /No violations/);
 });
 
+test('on a laptop, the tallest lesson shows its election message by message, with the fault buttons in view', async (t) => {
+  await using browser = Browser.start();
+  if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');
+  const page = await browser.open(`${await serve(t)}#partition`, { width: 1366, height: 768 });
+  await page.waitForText(/n4 is elected/);
+  await page.evaluate(`document.querySelectorAll('.close-ups button')[1].click()`);
+  assert.match(await page.waitForText(/n4 is the leader/), /pre-vote\?\s+yes[^]*\svote\?\s+yes[^]*append/);
+  const boxOf = (selector: string): Promise<{ bottom: number; width: number }> =>
+    page.evaluate(`document.querySelector('${selector}').getBoundingClientRect().toJSON()`);
+  for (const part of ['.faults', '.cluster']) assert.ok((await boxOf(part)).bottom <= 768, `${part} is above the fold`);
+  assert.ok((await boxOf('.time [stroke-dasharray="9 5"]')).width > 300, 'the votes are spread out');
+});
+
 test('“Follow one write” steps through a put in the browser, and links each step to its source', async (t) => {
   await using browser = Browser.start();
   if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');

@@ -28,11 +28,9 @@ async function takePlayground(browser: Browser): Promise<void> {
     const [line] = (await once(createInterface(server.stdout), 'line')) as [string];
     const url = /http:\S+/.exec(line)?.[0] ?? line;
     const lesson = await browser.open(`${url}#partition`);
-    await lesson.evaluate(`new Promise(function pauseAfterElection(resolve) {
-      if (parseFloat(document.querySelector('.clock')?.textContent) > 3.85) resolve(document.querySelector('.play').click());
-      else requestAnimationFrame(() => pauseAfterElection(resolve));
-    })`);
-    await lesson.waitFor(`document.querySelector('.play').textContent === 'Play'`);
+    await lesson.waitForText(/n4 is elected/);
+    await lesson.evaluate(`document.querySelectorAll('.close-ups button')[1].click()`);
+    await lesson.waitForText(/n4 is the leader/);
     await save(lesson, 'playground', `document.querySelector('.legend')`);
     const tour = await browser.open(`${url}#write/follower`);
     await tour.waitForText(/Step 5:/);

@@ -3,7 +3,7 @@ import { tailWidth } from '@distrokv/pictures';
 import { type Fault, type MemberView } from '@distrokv/sim';
 import { type ComponentChild, h } from 'preact';
 import type { Heading } from '../scenes/lesson.ts';
-import { Cluster, type Moment, describeMember } from './cluster.ts';
+import { Cluster, type Moment } from './cluster.ts';
 import { Legend } from './legend.ts';
 import { type FaultAction, memberActions, linkActions } from './fault-actions.ts';
 import { MAX_SPEED, type Player } from './player.ts';
@@ -25,7 +25,6 @@ export interface AppProps {
   readonly selectedMessage: RecordedMessage | undefined;
   readonly isCopied: boolean;
   readonly onLesson: (name: string) => void;
-  readonly onRestart: () => void;
   readonly onMember: (member: number) => void;
   readonly onMessage: (message: RecordedMessage | undefined) => void;
   readonly onCopy: () => void;
@@ -55,14 +54,15 @@ function layoutOf({ width, isNarrow }: AppProps): { readonly cells: number; read
 }
 
 function Simulation(props: AppProps): ComponentChild {
-  const { player, heading, isNarrow } = props;
+  const { player, heading, isNarrow, selectedMessage: message } = props;
   const { cells, timelineWidth } = layoutOf(props);
   const moment = momentOf(player);
   return h(
     'div',
     {},
     h(Controls, props),
-    h('p', { class: 'state', role: 'status' }, ...statusLine(player)),
+    h(FaultPanel, props),
+    h('p', { class: 'state', role: 'status' }, ...(message ? [h(Message, { ...props, message })] : statusLine(player))),
     h(Cluster, {
       ...moment,
       width: timelineWidth,
@@ -85,7 +85,6 @@ function Simulation(props: AppProps): ComponentChild {
       isOpen: heading.showsStorage === true,
     }),
     h(CheckerStatus, props),
-    player.isEditable && h(FaultPanel, props),
     player.readOnlyReason !== undefined && h('p', { class: 'checker' }, player.readOnlyReason),
     heading.answer !== undefined && h('details', {}, h('summary', {}, 'Answer'), h('p', {}, heading.answer)),
     h(EventLog, props),
@@ -112,8 +111,8 @@ function Toolbar({ player, lessons, heading, isCopied, onLesson, onCopy, onTheme
   );
 }
 
-function Controls({ player, onRestart }: AppProps): ComponentChild {
-  const { speed, isPlaying, atMs, isInPast } = player;
+function Controls({ player }: AppProps): ComponentChild {
+  const { speed, isPlaying, atMs, closeUp } = player;
   const factor = isPlaying ? player.actualSpeed : speed;
   return h(
     'div',
@@ -121,7 +120,7 @@ function Controls({ player, onRestart }: AppProps): ComponentChild {
     h('button', { class: 'play', onClick: () => player.play(!isPlaying), title: 'Shortcut: Space' }, isPlaying ? 'Pause' : 'Play'),
     h('button', { onClick: () => player.stepBack(), title: 'Shortcut: ←', 'aria-label': 'Previous event' }, '←'),
     h('button', { onClick: () => player.step(), title: 'Shortcut: →', 'aria-label': 'Next event' }, '→'),
-    h('button', { onClick: onRestart }, 'Restart'),
+    h('button', { onClick: () => player.restart() }, 'Restart'),
     h(
       'label',
       {},
@@ -133,17 +132,22 @@ function Controls({ player, onRestart }: AppProps): ComponentChild {
         step: 0.05,
         value: Math.log10(speed),
         'aria-valuetext': describeSpeed(speed),
-        onInput: (event: Event) => {
-          player.speed = 10 ** Number((event.currentTarget as HTMLInputElement).value);
-          player.play(player.isPlaying);
-        },
+        onInput: (event: Event) => player.chooseSpeed(10 ** Number((event.currentTarget as HTMLInputElement).value)),
       }),
       h('output', {}, speed >= MAX_SPEED && !isPlaying ? 'maximum speed' : describeSpeed(factor)),
     ),
     h('span', { class: 'clock' }, `${(atMs / 1000).toFixed(3)} s`),
-    isInPast &&
-      player.isEditable &&
-      h('small', {}, 'You are viewing the past. Injecting a fault here discards everything after this point.'),
+    h(
+      'span',
+      { class: 'close-ups', role: 'group', 'aria-label': 'Close-ups' },
+      ...player.closeUps.map((each) =>
+        h(
+          'button',
+          { 'aria-pressed': each.toMs === closeUp?.toMs, title: 'Zoom in on this event', onClick: () => player.show(each) },
+          each.title,
+        ),
+      ),
+    ),
   );
 }
 
@@ -166,23 +170,26 @@ function CheckerStatus({ player }: AppProps): ComponentChild {
 
 const count = (number: number, noun: string): string => `${number} ${noun}${number === 1 ? '' : 's'}`;
 
-/** Buttons that inject faults into the selected member, its network links and the selected message. */
-function FaultPanel({ player, selectedMember, selectedMessage, onMessage }: AppProps): ComponentChild {
+/** Buttons that inject faults into the selected member and its links. Hiding them would move the timeline below. */
+function FaultPanel({ player, selectedMember }: AppProps): ComponentChild {
   const { recording, atMs } = player;
   const view = recording.viewAt(selectedMember, atMs);
   const buttons = (actions: readonly FaultAction[]): ComponentChild[] =>
-    actions.map(({ name, fault, hint }) => h('button', { title: hint, onClick: () => player.inject(fault) }, name));
+    actions.map(({ name, fault, hint }) =>
+      h('button', { title: hint, disabled: !player.isEditable, onClick: () => player.inject(fault) }, name),
+    );
   const others = Array.from({ length: recording.members }, (_, member) => member).filter((member) => member !== selectedMember);
   return h(
     'section',
     { class: 'faults', 'aria-label': `Faults for n${selectedMember + 1}` },
-    selectedMessage && h('div', {}, h('strong', {}, 'Message'), h(Message, { player, message: selectedMessage, onMessage })),
     h(
       'div',
       {},
       h('strong', {}, `n${selectedMember + 1}`),
-      h('small', {}, describeMember(view)),
       ...buttons(memberActions(selectedMember, isRunning(view))),
+      player.isInPast &&
+        player.isEditable &&
+        h('small', {}, 'You are viewing the past. Injecting a fault here discards everything after this point.'),
     ),
     h(
       'div',
@@ -213,7 +220,11 @@ function Message({
     'span',
     {},
     `n${from + 1} → n${to + 1}, ${latency}: ${description} `,
-    lostMs === undefined && h('button', { onClick: drop, title: 'Rewind to when this message was sent and drop it' }, 'Drop message'),
+    lostMs === undefined &&
+      player.isEditable &&
+      h('button', { onClick: drop, title: 'Rewind to when this message was sent and drop it' }, 'Drop message'),
+    ' ',
+    h('button', { onClick: () => onMessage(undefined) }, 'Close'),
   );
 }
 

@@ -15,6 +15,7 @@ import {
 } from '@distrokv/pictures';
 import type { MemberView } from '@distrokv/sim';
 import { type ComponentChild, h } from 'preact';
+import { messageLabels } from './message-labels.ts';
 import { renderShape } from './render-shape.ts';
 
 export interface Moment {
@@ -121,6 +122,8 @@ function lastLeaderMs({ recording, atMs }: Moment): number {
 
 /** Notes from these sources are drawn as markers on the timeline. */
 const MARKED_SOURCES: readonly string[] = ['fault', 'guest', 'watcher'];
+/** So are these, because the strokes of a snapshot do not show when it begins and ends. */
+const MARKED_TEXT = /^(sending|received) a snapshot/;
 
 /** In a window at least this wide, heartbeats and minor messages are hidden to keep the timeline readable. */
 const CROWDED_MS = 5000;
@@ -151,7 +154,7 @@ export function timelineAt({
         .filter(isVisible)
         .map(({ atMs: ms, value }) => ({ atMs: ms, text: `term ${value.term}: ${nameOf(value.member)} elected` })),
       ...recording.notes
-        .filter((note) => MARKED_SOURCES.includes(note.value.source) && isVisible(note))
+        .filter((note) => (MARKED_SOURCES.includes(note.value.source) || MARKED_TEXT.test(note.value.text)) && isVisible(note))
         .map(({ atMs: ms, value }) => ({
           atMs: ms,
           text: value.text.replace(' for the rest of the run', ''),
@@ -190,7 +193,7 @@ export function Cluster(props: ClusterProps): ComponentChild {
       ),
       ...Array.from({ length: recording.clients }, (_, client) => h('small', { class: 'client' }, `client ${client + 1}`)),
     ),
-    h('div', { class: 'time', ...pointerHandlers(props, data) }, renderShape(timeline(data, width, label))),
+    h('div', { class: 'time', ...pointerHandlers(props, data) }, renderShape(timeline(data, width, label)), ...messageLabels(data, width)),
     h(
       'div',
       { class: 'logs' },

@@ -48,10 +48,7 @@ const invalidate = (): void => void (isStale = true);
 
 function open(next: Lesson): void {
   heading = lesson = next;
-  player.speed = next.speed;
-  selectedMessage = undefined;
-  player.open(next.scene, next.fromMs);
-  player.play(true);
+  player.openLesson(next);
 }
 
 function openTour(step: string | undefined): void {
@@ -98,7 +95,7 @@ function showError(message: string): void {
 async function openLink(): Promise<void> {
   restartWorker();
   selectedMember = 0;
-  tour = undefined;
+  tour = selectedMessage = undefined;
   const link = location.hash.slice(1);
   const [name, step] = link.split('/');
   if (link === '' || name === tourHeading.name) return openTour(step);
@@ -152,7 +149,6 @@ function draw(): void {
   };
   const handlers = {
     onLesson: (name: string): void => void (location.hash = name),
-    onRestart: (): void => player.goTo(lesson?.fromMs ?? 0),
     onMember: (member: number): void => {
       selectedMember = member;
       invalidate();

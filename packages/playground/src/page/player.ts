@@ -3,6 +3,8 @@ import type { Fault, CheckResult, RecordingFile } from '@distrokv/sim';
 import type { Scene } from '../scene.ts';
 import type { FaultPhase, Update, Command } from '../world/protocol.ts';
 import { Recording } from '../recording.ts';
+import type { CloseUp, Lesson } from '../scenes/lesson.ts';
+import { closeUpsOf } from './close-ups.ts';
 
 /**
  * The playback speed ranges from 1 / MAX_SPEED to MAX_SPEED times real time. The maximum means "as fast as possible".
@@ -44,6 +46,11 @@ export class Player {
   #requestedMs = 0;
   /** Whether a step is waiting for the simulation to produce the next event. */
   #isStepping = false;
+  #lesson: Lesson | undefined;
+  /** Whether the lesson sets the speed. That ends when the user chooses one. */
+  #isGuided = false;
+  /** The time of the user's earliest fault. */
+  #changedMs = Infinity;
 
   constructor(options: PlayerOptions) {
     this.#options = options;
@@ -51,6 +58,15 @@ export class Player {
 
   get windowMs(): number {
     return Math.min(MAX_WINDOW_MS, Math.max(MIN_WINDOW_MS, WINDOW_SECONDS * 1000 * this.speed));
+  }
+
+  get closeUps(): readonly CloseUp[] {
+    return this.#lesson === undefined ? [] : closeUpsOf(this.#lesson.closeUps, this.recording, this.#changedMs);
+  }
+
+  /** The close-up that is playing, or has just ended. */
+  get closeUp(): CloseUp | undefined {
+    return this.#isGuided ? this.closeUps.find(({ fromMs, toMs }) => this.atMs >= fromMs && this.atMs <= toMs) : undefined;
   }
 
   get isInPast(): boolean {
@@ -76,7 +92,9 @@ export class Player {
   /** Stops playback and discards the recording. */
   close(): void {
     this.recording.truncateAfter(-1);
-    this.error = this.scene = undefined;
+    this.error = this.scene = this.#lesson = undefined;
+    this.#isGuided = false;
+    this.#changedMs = Infinity;
     this.isComplete = false;
     this.simulatedMs = this.atMs = 0;
     this.checkResult = { violation: undefined, writes: 0, reads: 0 };
@@ -90,6 +108,30 @@ export class Player {
     this.#requestedMs = Math.ceil(fromMs);
     this.atMs = fromMs;
     this.#options.send({ kind: 'open', scene, toMs: this.#requestedMs });
+  }
+
+  openLesson(lesson: Lesson): void {
+    this.open(lesson.scene, lesson.fromMs);
+    this.#lesson = lesson;
+    this.restart();
+    this.play(true);
+  }
+
+  restart(): void {
+    if (this.#lesson === undefined) this.goTo(0);
+    else this.#guideFrom(this.#lesson.fromMs);
+  }
+
+  /** Pauses at the end of a close-up, where all of it is on the timeline. */
+  show({ toMs }: CloseUp): void {
+    this.#guideFrom(toMs);
+    this.play(false);
+  }
+
+  chooseSpeed(speed: number): void {
+    this.#isGuided = false;
+    this.speed = speed;
+    this.play(this.isPlaying);
   }
 
   /** Replays a simulator run to its end. The playhead of a lab's run starts at its failure. */
@@ -108,12 +150,16 @@ export class Player {
    */
   inject(fault: Fault): void {
     if (!this.isEditable) return;
+    const isHeld = this.closeUp?.toMs === this.atMs;
+    this.#changedMs = Math.min(this.#changedMs, this.atMs);
     if (this.scene && this.isPlaying && !this.isInPast) return this.#options.send({ kind: 'inject-now', fault });
     const atMs = Math.ceil(this.atMs);
     // A replay runs to its end without further commands.
     if (this.scene) this.#requestedMs = atMs;
     this.isComplete = false;
     this.#options.send({ kind: 'inject', fault: { ...fault, atMs } });
+    // The user did not ask for this pause, and wants to see what the fault does.
+    if (isHeld) this.play(true);
   }
 
   receive(update: Update): void {
@@ -145,9 +191,13 @@ export class Player {
     if (this.simulatedMs < Math.floor(before)) return;
     const targetMs = before + elapsedMs * this.speed;
     this.#run(targetMs + LOOKAHEAD_MS * this.speed);
-    this.atMs = Math.max(before, Math.min(targetMs, this.simulatedMs));
+    const next = this.#isGuided ? this.closeUps.find(({ toMs }) => toMs > before) : undefined;
+    const edgeMs = next === undefined ? Infinity : next.fromMs > before ? next.fromMs : next.toMs;
+    this.atMs = Math.max(before, Math.min(targetMs, this.simulatedMs, edgeMs));
     const speed = (this.atMs - before) / elapsedMs;
     this.actualSpeed += (speed - this.actualSpeed) * Math.min(1, elapsedMs / 500);
+    if (this.atMs === next?.toMs) this.isPlaying = false;
+    this.#pace();
     this.#options.onChange();
   }
 
@@ -177,6 +227,22 @@ export class Player {
     this.isPlaying = false;
     this.#isStepping = false;
     this.goTo(this.recording.lastBefore(this.atMs) ?? 0);
+  }
+
+  #guideFrom(ms: number): void {
+    this.#isGuided = true;
+    this.atMs = ms;
+    this.#run(ms);
+    this.#pace();
+    this.#options.onChange();
+  }
+
+  /** A close-up plays at the speed at which the timeline is exactly as long. */
+  #pace(): void {
+    if (!this.#isGuided || this.#lesson === undefined) return;
+    const { closeUp } = this;
+    const speed = closeUp === undefined ? this.#lesson.speed : (closeUp.toMs - closeUp.fromMs) / (WINDOW_SECONDS * 1000);
+    if (speed !== this.speed) this.speed = this.actualSpeed = speed;
   }
 
   #run(toMs: number): void {

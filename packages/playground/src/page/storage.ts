@@ -13,7 +13,9 @@ export interface StorageProps {
 
 export function Storage({ name, view, width, isOpen }: StorageProps): ComponentChild {
   if (view === undefined) return undefined;
-  const { memtableBytes, memtableLimitBytes, tables } = view;
+  const { memtableLimitBytes, tables } = view;
+  // A view keeps the last figures of a member that is down, but its memory is gone.
+  const memtableBytes = view.state === 'down' ? 0 : view.memtableBytes;
   const row = (title: string, description: string, picture: ComponentChild, bytes: Measure): ComponentChild =>
     h('div', { class: 'level' }, h('strong', {}, title), h('small', {}, description), picture, h('b', {}, measureText(bytes)));
   return h(

@@ -11,5 +11,6 @@ export const election: Lesson = {
     'Each member draws its election timeout at random, and n3’s expires first. It has the votes before the others time out. (Its first round of messages is a pre-vote: as a pre-candidate, it asks whether it would win, and starts no term. Chapter 12 of the course explains why.)',
   scene: { setting: { seed: 5, members: 3 }, faults: [] },
   fromMs: 975,
-  speed: 0.02,
+  closeUps: [{ title: 'n3 is elected', fromMs: 991, toMs: 1039 }],
+  speed: 0.2,
 };

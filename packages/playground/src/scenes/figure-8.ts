@@ -31,5 +31,11 @@ export const figure8: Lesson = {
     ],
   },
   fromMs: 2478,
+  closeUps: [
+    { title: 'n1 reaches n2', fromMs: 2570, toMs: 2610 },
+    { title: 'n5 wins term 2', fromMs: 3411, toMs: 3485 },
+    { title: 'n1 reaches n3', fromMs: 5329, toMs: 5429 },
+    { title: 'n5 overwrites', fromMs: 7162, toMs: 7272 },
+  ],
   speed: 0.3,
 };

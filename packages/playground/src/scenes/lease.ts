@@ -15,5 +15,10 @@ export const lease: Lesson = {
     faults: [{ kind: 'kill', machine: 2, downMs: ENDLESS_MS, atMs: 6000 }],
   },
   fromMs: 2500,
+  closeUps: [
+    { title: 'n3 is killed', fromMs: 5950, toMs: 6030 },
+    { title: 'n1 takes over', fromMs: 7168, toMs: 7236 },
+    { title: 'The key is gone', fromMs: 12132, toMs: 12172 },
+  ],
   speed: 1.5,
 };

@@ -15,11 +15,20 @@ export interface Heading {
   readonly showsStorage?: boolean;
 }
 
+/** An event that fills the whole timeline. Playback slows down for it, and pauses at its end. */
+export interface CloseUp {
+  readonly title: string;
+  readonly fromMs: number;
+  readonly toMs: number;
+}
+
 export interface Lesson extends Heading {
   readonly answer: string;
   readonly scene: Scene;
   /** The initial position of the playhead. */
   readonly fromMs: number;
-  /** The playback speed, in simulated seconds per real second. */
+  /** In order of time. */
+  readonly closeUps: readonly CloseUp[];
+  /** The playback speed outside the close-ups, in simulated seconds per real second. */
   readonly speed: number;
 }

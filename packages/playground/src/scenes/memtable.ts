@@ -14,6 +14,10 @@ export const memtable: Lesson = {
     faults: [{ kind: 'crash', atMs: 2600, machine: 0, mode: 'lost', downMs: 150 }],
   },
   fromMs: 2300,
+  closeUps: [
+    { title: 'The power fails', fromMs: 2540, toMs: 2640 },
+    { title: 'n1 replays its log', fromMs: 2740, toMs: 2800 },
+  ],
   speed: 0.1,
   showsStorage: true,
 };

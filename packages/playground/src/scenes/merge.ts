@@ -16,6 +16,7 @@ export const compaction: Lesson = {
     faults: [{ kind: 'compact', atMs: 5000 }],
   },
   fromMs: 4980,
+  closeUps: [{ title: 'Old values are dropped', fromMs: 4990, toMs: 5100 }],
   speed: 0.01,
   showsStorage: true,
 };

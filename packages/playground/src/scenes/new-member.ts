@@ -17,5 +17,10 @@ export const newMember: Lesson = {
     ],
   },
   fromMs: 7700,
+  closeUps: [
+    { title: 'n4 is added', fromMs: 7740, toMs: 7810 },
+    { title: 'n4 gets a snapshot', fromMs: 7962, toMs: 8045 },
+    { title: 'n4 is promoted', fromMs: 8662, toMs: 8742 },
+  ],
   speed: 0.15,
 };

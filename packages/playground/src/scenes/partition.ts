@@ -14,5 +14,10 @@ export const partition: Lesson = {
     faults: [{ kind: 'partition', from: [0, 1], to: [2, 3, 4], both: true, forMs: ENDLESS_MS, atMs: 2198 }],
   },
   fromMs: 2098,
+  closeUps: [
+    { title: 'n1 cannot commit', fromMs: 2194, toMs: 2244 },
+    { title: 'n4 is elected', fromMs: 3325, toMs: 3410 },
+    { title: 'A write succeeds', fromMs: 3705, toMs: 3755 },
+  ],
   speed: 0.3,
 };

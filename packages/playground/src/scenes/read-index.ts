@@ -21,5 +21,9 @@ export const readIndex: Lesson = {
     ],
   },
   fromMs: 4195,
+  closeUps: [
+    { title: 'The read waits', fromMs: 4208, toMs: 4268 },
+    { title: 'n3 steps down', fromMs: 4309, toMs: 4393 },
+  ],
   speed: 0.03,
 };

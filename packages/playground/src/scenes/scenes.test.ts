@@ -5,9 +5,24 @@ import { test } from 'node:test';
 import { preloadServer } from '@distrokv/sim';
 import { CLAIMS, falseClaimOf } from '../test-support/claims.ts';
 import { SceneRunner } from '../test-support/scene-runner.ts';
-import { lessons } from './lessons.ts';
+import { type Lesson, lessons } from './lessons.ts';
 
 const isSampled = process.env['DISTROKV_TEST_TIER'] === 'default';
+
+/** On a laptop, a message that takes 4 ms is then at least 25 pixels wide. */
+const MAX_CLOSE_UP_MS = 120;
+
+function checkCloseUps({ name, closeUps }: Lesson, { recording }: SceneRunner): void {
+  const notes = recording.notes.map(({ atMs, value }) => ({ atMs, text: `${value.source} ${value.text}` }));
+  const times = notes.map(({ atMs, text }) => `${Math.round(atMs)} ${text}`).join('\n');
+  assert.equal(closeUps.length, CLAIMS[name]?.closeUps.length);
+  for (const [i, { title, fromMs, toMs }] of closeUps.entries()) {
+    assert.ok(toMs - fromMs <= MAX_CLOSE_UP_MS, `“${title}” is too long to follow its messages`);
+    const shown = [...notes.filter(({ atMs }) => atMs > fromMs && atMs < toMs), ...recording.bars(fromMs, toMs)];
+    const event = CLAIMS[name]?.closeUps[i];
+    assert.ok(event?.test(shown.map(({ text }) => text).join('; ')), `“${title}” does not show ${event}; move it:\n${times}`);
+  }
+}
 
 for (const lesson of lessons) {
   const { name, question, description, answer } = lesson;
@@ -16,8 +31,10 @@ for (const lesson of lessons) {
   if (!isSampled || lessons.indexOf(lesson) < 3)
     test(`the “${name}” lesson shows what its text claims`, async () => {
       await preloadServer();
-      const claim = await falseClaimOf(lesson);
+      const run = new SceneRunner(lesson.scene);
+      const claim = await falseClaimOf(lesson, run);
       assert.equal(claim, undefined, `not shown: “${claim}”; run \`npx node packages/playground/dist/test-support/find-scene.js ${name}\``);
+      checkCloseUps(lesson, run);
     });
 
   test(`the claims of “${name}” quote its text, and cover every sentence that names a member or a number`, () => {

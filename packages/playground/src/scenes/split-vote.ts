@@ -12,5 +12,9 @@ export const splitVote: Lesson = {
     'Election timeouts are randomized. Before it tries again, each member waits a random time between one and two election timeouts. Sooner or later, one member times out far enough ahead of the others to collect their votes before they become candidates.',
   scene: { setting: { seed: 17, members: 4, delayMs: [15, 25] }, faults: [{ kind: 'kill', machine: 3, downMs: ENDLESS_MS, atMs: 1776 }] },
   fromMs: 2678,
+  closeUps: [
+    { title: 'The vote splits', fromMs: 2818, toMs: 2928 },
+    { title: 'n1 tries again', fromMs: 4114, toMs: 4234 },
+  ],
   speed: 0.12,
 };

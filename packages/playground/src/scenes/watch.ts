@@ -18,5 +18,9 @@ export const watch: Lesson = {
     ],
   },
   fromMs: 2118,
+  closeUps: [
+    { title: 'n2 is killed', fromMs: 2290, toMs: 2360 },
+    { title: 'The watch is canceled', fromMs: 2457, toMs: 2567 },
+  ],
   speed: 0.11,
 };

@@ -10,6 +10,8 @@ import { SceneRunner } from './scene-runner.ts';
 type Check = (run: SceneRunner, fromMs: number) => boolean | Promise<boolean>;
 
 interface LessonClaims {
+  /** What each close-up shows: its notes, and then its clients' calls, separated by semicolons. */
+  readonly closeUps: readonly RegExp[];
   /** How much of the run the lesson is about, from the initial position of the playhead. */
   readonly forMs: number;
   /** The checks run in order. The last ones may continue the run, to follow an instruction in the text. */
@@ -33,6 +35,7 @@ function electionOf({ recording }: SceneRunner, term: number): { readonly member
 const faultMs = ({ recording }: SceneRunner): number => lastFaultMs(recording);
 
 const election: LessonClaims = {
+  closeUps: [/n3 became pre-candidate.*n3 became leader/],
   forMs: 200,
   checks: {
     'there is no leader': (run, fromMs) => electionOf(run, 1).atMs > fromMs,
@@ -51,6 +54,7 @@ const election: LessonClaims = {
 };
 
 const splitVote: LessonClaims = {
+  closeUps: [/became pre-candidate(.*became candidate){2}/, /n1 became pre-candidate.*n1 became leader/],
   forMs: 2000,
   checks: {
     'A four-member cluster has lost its leader': (run, fromMs) =>
@@ -68,6 +72,12 @@ const entry7Before = (run: SceneRunner, term: number): string =>
   FIVE.map((member) => termAt(run.recording, member, 7, electionOf(run, term).atMs - 1) ?? 0).join(' ');
 
 const figure8: LessonClaims = {
+  closeUps: [
+    /partition.*n1 is killed/,
+    /n5 became pre-candidate.*n5 became leader.*n5 is killed/,
+    /n1 became pre-candidate.*n1 became leader.*n1 is killed/,
+    /n5 became pre-candidate.*n5 became leader/,
+  ],
   forMs: 9000,
   checks: {
     'Watch index 7': (run, fromMs) => FIVE.every((member) => viewAt(run, member, fromMs).last < 7),
@@ -93,6 +103,7 @@ function minorityOf({ scene }: SceneRunner): readonly number[] {
 }
 
 const partition: LessonClaims = {
+  closeUps: [/partition.*put [^;:]* → n1(;|$)/, /n4 became pre-candidate.*n4 became leader/, /put [^;]* → n[345]: rev/],
   forMs: 3000,
   checks: {
     'The leader and one follower are partitioned': (run, fromMs) =>
@@ -129,6 +140,7 @@ const partition: LessonClaims = {
 };
 
 const newMember: LessonClaims = {
+  closeUps: [/add n4.*change succeeded/, /sending a snapshot.*n4 received a snapshot/, /promote n4.*change succeeded/],
   forMs: 1500,
   checks: {
     'n4 starts with an empty disk': (run, fromMs) => viewAt(run, 3, fromMs).state === 'not-joined',
@@ -158,6 +170,7 @@ function deposedRead(run: SceneRunner): { readonly old: number; readonly fromMs:
 }
 
 const readIndex: LessonClaims = {
+  closeUps: [/recover n3.*get \w → n3(;|$)/, /n3 became follower.*get \w → n3: rev/],
   forMs: 400,
   checks: {
     'the other members elected a new leader and committed more writes': (run, fromMs) => {
@@ -180,6 +193,7 @@ const readIndex: LessonClaims = {
 const leasedMs = ({ recording }: SceneRunner): number => noteMs(recording, /^guest put a key with a lease of 5 s/);
 
 const lease: LessonClaims = {
+  closeUps: [/n3 is killed/, /n1 became pre-candidate.*n1 became leader/, /has expired/],
   forMs: 11_000,
   checks: {
     'a key with a 5-second lease': (run, fromMs) => leasedMs(run) < fromMs,
@@ -193,6 +207,7 @@ const lease: LessonClaims = {
 const watchesOf = ({ recording }: SceneRunner) => recording.bars(0, Infinity).filter(({ text }) => text.startsWith('watch '));
 
 const watch: LessonClaims = {
+  closeUps: [/n2 is killed.*stream closed/, /compact the history.*watch canceled/],
   forMs: 1200,
   checks: {
     'The last row is a client that watches all keys through n2': (run) =>
@@ -213,6 +228,7 @@ const watch: LessonClaims = {
 };
 
 const memtable: LessonClaims = {
+  closeUps: [/n1 loses power/, /n1 starts.*is up at applied index/],
   forMs: 1000,
   checks: {
     'Writes accumulate in n1’s memtable': (run, fromMs) =>
@@ -233,6 +249,7 @@ const level6BytesAt = (run: SceneRunner, ms: number): number =>
   viewAt(run, 0, ms).tables.reduce((sum, { level, bytes }) => sum + (level === 6 ? bytes : 0), 0);
 
 const merge: LessonClaims = {
+  closeUps: [/compact the history/],
   forMs: 120,
   checks: {
     'which happens here at 5 s': ({ recording }, fromMs) => fromMs < 5000 && noteMs(recording, /^fault compact the history/) === 5000,
@@ -255,10 +272,12 @@ export const CLAIMS: Readonly<Record<string, LessonClaims>> = {
 };
 
 /** Runs a lesson, and returns its first claim that the run does not show, or the violation that a checker found. */
-export async function falseClaimOf({ name, scene, fromMs }: Pick<Lesson, 'name' | 'scene' | 'fromMs'>): Promise<string | undefined> {
+export async function falseClaimOf(
+  { name, scene, fromMs }: Pick<Lesson, 'name' | 'scene' | 'fromMs'>,
+  run: SceneRunner = new SceneRunner(scene),
+): Promise<string | undefined> {
   const claims = CLAIMS[name];
   if (claims === undefined) throw new Error(`the lesson “${name}” has no claims; add them to test-support/claims.ts`);
-  const run = new SceneRunner(scene);
   await run.advanceBy(fromMs + claims.forMs);
   for (const [quotation, holds] of Object.entries(claims.checks)) if (!(await holds(run, fromMs))) return quotation;
   return run.simulation.check().violation;

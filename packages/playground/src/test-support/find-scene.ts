@@ -4,7 +4,8 @@
 //   node packages/playground/dist/test-support/find-scene.js NAME [SEEDS]
 //
 // It runs the lesson's script on one seed after another, and writes the first scene that shows all of the lesson's
-// claims into `scenes/NAME.ts`. The lesson's text stays true, so only `npm run format` remains to be done.
+// claims into `scenes/NAME.ts`. The lesson's text stays true, but its close-ups must be moved to the new times,
+// which scenes.test.ts then prints.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { ENDLESS_MS, preloadServer } from '@distrokv/sim';
 import type { SceneSettings } from '../scene.ts';
