@@ -17,7 +17,7 @@ import { budgetWarnings, formatTimes, readBudgets, saveTimes, updateBudgets } fr
 
 /** The runner's own flags. Every other option goes to `node --test`. */
 const FLAGS = ['--quick', '--all', '--soak', '--no-skips', '--cpu', '--update-budgets'];
-const PRELOADS = ['./test-preload.mjs', '../packages/env/dist/test-support/portable-disk.js'].map(
+const PRELOADS = ['./test-resolver.mjs', './test-preload.mjs', '../packages/env/dist/test-support/portable-disk.js'].map(
   (file) => `--import=${import.meta.resolve(file)}`,
 );
 /** Only a hung test reaches this limit. On a loaded machine, a test can take thirty times as long as on an idle one. */
