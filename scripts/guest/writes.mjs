@@ -1,11 +1,13 @@
 // The client that writes throughout the trials.
 import assert from 'node:assert/strict';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { createClient } from '@distrokv/client';
 import { underLoad } from '../../tests/dist/support/kubernetes/load.js';
 import { until } from './host.mjs';
 
 /** @typedef {import('@distrokv/client').ClientOptions} ClientOptions */
+
+/** An operation meets many writes that have only just been acknowledged. During it, an emulated core has time for few. */
+const LOAD = { writesBefore: 200, writers: 1, restMs: 1000 };
 
 /** The number of writes that the members of each guest have acknowledged. @type {WeakMap<object, number>} */
 const totals = new WeakMap();
@@ -25,9 +27,7 @@ export async function whileWriting(guest, options, operation) {
   const client = connect(options);
   const serving = () => until('a write succeeds', () => client.put('probe', ''));
   await serving();
-  const { acknowledged, failed, longestPauseMs } = await underLoad(client, { writers: 1, restMs: 1000 }, async () => {
-    // The operation should meet writes that have only just been acknowledged.
-    await sleep(2000);
+  const { acknowledged, failed, longestPauseMs } = await underLoad(client, LOAD, async () => {
     await operation(client);
     await serving();
   });
