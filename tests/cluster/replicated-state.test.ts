@@ -9,9 +9,11 @@ import { utf8 } from '@distrokv/base';
 import { createAuthClient, createClient, moveLeader } from '@distrokv/client';
 import { createNodeEnv } from '@distrokv/env';
 import { openStoreEngine } from '@distrokv/mvcc';
+import { OWN_LEVEL } from '@distrokv/server';
 import { connect } from 'distrokv';
 import { Distrokv, LONG_TIMEOUTS, READY, TestCluster, distrokv, outputOf } from '../support/cluster.ts';
 import { releasedProgram } from '../support/released.ts';
+import { waitForFeatureLevel } from '../support/verify.ts';
 import { waitUntil } from '../support/wait.ts';
 
 const CHECK_MS = 100;
@@ -56,29 +58,38 @@ test('members that are restored from one backup', async (t) => {
     assert.match(both.map(({ output }) => output).join(), /was restored to a different state/);
   });
 
-  await t.test('raise no alarm if ac9578ca restored some of them, at any stage of an upgrade and under any leader', async (mixed) => {
-    const released = releasedProgram('ac9578ca');
-    if ('missing' in released) return mixed.skip(released.missing);
-    await Promise.all(members.map((member) => restore(member, later, member === 0 ? distrokv : released.program)));
-    await using all = createClient({ endpoints: members.map((member) => cluster.endpoint(member)), requestTimeoutMs: 30_000 });
-    cluster.program = distrokv;
-    for (const upgraded of members) {
-      if (upgraded > 0) {
-        await cluster.kill(upgraded, 'SIGTERM');
-        cluster.launch(upgraded, clusterFlags);
+  await t.test(
+    'work at two feature levels, and raise no alarm, if ac9578ca restored some of them, at any stage of an upgrade and under any leader',
+    async (mixed) => {
+      const released = releasedProgram('ac9578ca');
+      if ('missing' in released) return mixed.skip(released.missing);
+      await Promise.all(members.map((member) => restore(member, later, member === 0 ? distrokv : released.program)));
+      await using all = createClient({ endpoints: members.map((member) => cluster.endpoint(member)), requestTimeoutMs: 30_000 });
+      await using newest = createClient({ endpoints: [cluster.endpoint(0)], requestTimeoutMs: 30_000 });
+      cluster.program = distrokv;
+      for (const upgraded of members) {
+        if (upgraded > 0) {
+          await cluster.kill(upgraded, 'SIGTERM');
+          cluster.launch(upgraded, clusterFlags);
+        }
+        await Promise.all(members.map((member) => cluster.process(member).waitForOutput(READY)));
+        // ac9578ca takes its checksum every 64 log entries.
+        for (let i = 0; i < 70; i++) await all.put(`app/${i}`, `${upgraded}`);
+        for (const leader of [2, 0]) {
+          const { header } = await all.status(cluster.endpoint(leader));
+          await moveLeader({ endpoints: all.endpoints, to: header?.memberId ?? assert.fail() });
+          await sleep(5 * CHECK_MS);
+        }
+        // CI relies on this test to mix two feature levels. That of ac9578ca is 4, and limits on leases need 6.
+        const isMixed = upgraded < 2;
+        await waitForFeatureLevel([cluster.endpoint(0), cluster.endpoint(2)], isMixed ? 4 : OWN_LEVEL);
+        const limit = { requestsPerSecond: 6, limits: { maxLeases: 1 } };
+        if (isMixed) await assert.rejects(newest.setRateLimit('ada', limit), /runs an older version \(n[23]\)/);
+        for (const member of members) assert.doesNotMatch(cluster.process(member).output, /inconsisten|rejected a peer/);
       }
-      await Promise.all(members.map((member) => cluster.process(member).waitForOutput(READY)));
-      // ac9578ca takes its checksum every 64 log entries.
-      for (let i = 0; i < 70; i++) await all.put(`app/${i}`, `${upgraded}`);
-      for (const leader of [2, 0]) {
-        const { header } = await all.status(cluster.endpoint(leader));
-        await moveLeader({ endpoints: all.endpoints, to: header?.memberId ?? assert.fail() });
-        await sleep(5 * CHECK_MS);
-      }
-      for (const member of members) assert.doesNotMatch(cluster.process(member).output, /inconsisten|rejected a peer/);
-    }
-    assert.deepEqual((await all.listQuotas()).rateLimits, [{ user: 'ada', requestsPerSecond: 6, burst: 6, limits: undefined }]);
-  });
+      assert.deepEqual((await all.listQuotas()).rateLimits, [{ user: 'ada', requestsPerSecond: 6, burst: 6, limits: undefined }]);
+    },
+  );
 });
 
 test('backup verify finds a difference outside the keys, and says when it can compare only the keys', async () => {

@@ -11,7 +11,7 @@ import { OWN_LEVEL } from '@distrokv/server';
 import { READY, TestCluster, distrokv } from '../support/cluster.ts';
 import { type Release, releasedProgram, releases } from '../support/released.ts';
 import { isSoak } from '../support/tier.ts';
-import { assertConsistent } from '../support/verify.ts';
+import { assertConsistent, waitForFeatureLevel } from '../support/verify.ts';
 import { waitUntil } from '../support/wait.ts';
 
 const CLIENTS = 4;
@@ -81,17 +81,6 @@ class Load {
   }
 }
 
-/**
- * Waits until every member reports `level` as the cluster's feature level. Connecting to the last restarted member can
- * take a moment.
- */
-async function waitForFeatureLevel(cluster: TestCluster, level: number): Promise<void> {
-  for (const endpoint of cluster.endpoints)
-    await waitUntil(`${endpoint} reports feature level ${level}`, async () =>
-      (await (await fetch(`http://${endpoint}/metrics`)).text()).includes(`\ndistrokv_level ${level}\n`),
-    );
-}
-
 async function rollingRestart(cluster: TestCluster, load: Load, program: string): Promise<void> {
   cluster.program = program;
   for (const member of cluster.members) {
@@ -133,7 +122,7 @@ async function upgradeLargeValues(t: TestContext): Promise<void> {
     await restart(member, ['--hold-feature-level']);
     if (member === 0) await assertOlderMembersAreNamed(cluster);
   }
-  await waitForFeatureLevel(cluster, OWN_LEVEL);
+  await waitForFeatureLevel(cluster.endpoints, OWN_LEVEL);
   await putAll();
   for (const member of cluster.members) {
     await restart(member);
@@ -170,7 +159,7 @@ async function upgradeAndDowngrade(t: TestContext, release: Release): Promise<vo
   await using cluster = await TestCluster.start(3, [], 0, released.program);
   const load = new Load(cluster.endpoints);
   await rollingRestart(cluster, load, distrokv);
-  await waitForFeatureLevel(cluster, OWN_LEVEL);
+  await waitForFeatureLevel(cluster.endpoints, OWN_LEVEL);
   load.losesEarlyRequests = release === 'cbb3d05';
   await rollingRestart(cluster, load, released.program);
   const kept = await load.stop();

@@ -48,3 +48,14 @@ export async function findLeader(endpoints: readonly string[]): Promise<number> 
   });
   return leader;
 }
+
+/**
+ * Waits until every member reports `level` as the cluster's feature level. Connecting to the last restarted member can
+ * take a moment.
+ */
+export async function waitForFeatureLevel(endpoints: readonly string[], level: number): Promise<void> {
+  for (const endpoint of endpoints)
+    await waitUntil(`${endpoint} reports feature level ${level}`, async () =>
+      (await (await fetch(`http://${endpoint}/metrics`)).text()).includes(`\ndistrokv_level ${level}\n`),
+    );
+}
