@@ -9,6 +9,7 @@ import { type TestContext, after, before, describe, test } from 'node:test';
 import { underLoad } from '../support/kubernetes/load.ts';
 import type { StatefulSet } from '../support/kubernetes/objects.ts';
 import { type Kubernetes, Release, chart, chartOf, productionValues, startKubernetes } from '../support/kubernetes/release.ts';
+import { blocksOf } from '../support/manual.ts';
 import { unless } from '../support/programs.ts';
 import { releasedProgram } from '../support/released.ts';
 import { isSoak } from '../support/tier.ts';
@@ -149,6 +150,11 @@ describe('on a Kubernetes control plane', { skip, timeout: 800_000 }, () => {
     await assert.rejects(upgrade('fullnameOverride=other'), /fullnameOverride cannot change/);
     await assert.rejects(upgrade('members=1,podLabels.team=not valid'), /"not valid"/);
     assert.match(await release.membersFile(), /store-2=/);
+
+    const [advised = ''] = blocksOf('operations/disaster-recovery', 'When most disks are lost');
+    const [, ...args] = advised.trim().split(' ');
+    await helm(...args.map((arg) => (arg === 'deploy/helm/distrokv' ? chart : arg)));
+    assert.match(await release.membersFile(), /restore: true/);
   });
 
   if (!isSoak) return;

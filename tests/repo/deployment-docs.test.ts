@@ -1,28 +1,25 @@
-// Follows the pages on deployment, TLS and backups on fresh machines, with the documented addresses, paths and users.
+// Follows the pages on deployment and TLS on fresh machines, with the documented addresses, paths and users.
 // A block that is marked `sh root` runs as root. There is no systemd, so the test runs the unit's command as the unit's user.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { test } from 'node:test';
 import { repository } from '../support/cluster.ts';
-import { MACHINES, Machines, type Shell } from '../support/machines.ts';
+import { Machines, type Shell } from '../support/machines.ts';
+import { blocksOf } from '../support/manual.ts';
 import { packCommand } from '../support/package.ts';
 import { isSoak } from '../support/tier.ts';
 import { waitUntil } from '../support/wait.ts';
+
+const MACHINES = isSoak ? [1, 2, 3] : [1];
 
 const read = (file: string): string => fs.readFileSync(path.join(repository, file), 'utf8');
 
 const withoutAbsentMembers = (code: string): string =>
   code.replaceAll(/,(?:n\d=https?:\/\/)?10\.0\.0\.(\d):\d+/g, (entry, i: string) => (MACHINES.includes(Number(i)) ? entry : ''));
 
-/** Returns the code blocks of one language under a heading. */
-function blocks(page: string, heading: string, language = 'sh'): string[] {
-  const sections = read(`docs/operations/${page}.md`).split(/^#{2,} /m);
-  const section = sections.find((each) => each.startsWith(`${heading}\n`)) ?? '';
-  const found = [...section.matchAll(new RegExp(`^( *)\`\`\`${language}\\n(.*?)^ *\`\`\``, 'gms'))];
-  assert.ok(found.length > 0, `${page}.md has no ${language} block under "${heading}"`);
-  return found.map(([, indent = '', code = '']) => withoutAbsentMembers(code.replaceAll(new RegExp(`^${indent}`, 'gm'), '')));
-}
+const blocks = (page: string, heading: string, language?: string): string[] =>
+  blocksOf(`operations/${page}`, heading, language).map(withoutAbsentMembers);
 
 /** Changes the first member's name and listen addresses into another's, and keeps the list of all members. */
 const forMachine = (i: number, text = ''): string =>
@@ -40,8 +37,8 @@ async function eventually(command: () => Promise<string>, expected: RegExp): Pro
   await waitUntil(`a command prints ${expected}`, async () => expected.test(await command()), { retryOn: /exited with/ });
 }
 
-test('an operator installs, backs up, restores and secures a cluster as the manual says', { skip: Machines.unless() }, async () => {
-  await using machines = new Machines();
+test('an operator installs, backs up and secures a cluster as the manual says', { skip: Machines.unless() }, async () => {
+  await using machines = new Machines(MACHINES);
   await machines.ready();
   const asRoot = (i: number, script = ''): Promise<string> => machines.run(i, 'root', script);
 
@@ -56,40 +53,8 @@ test('an operator installs, backs up, restores and secures a cluster as the manu
   const user = setting('User');
   const members = await onEach((i) => serving(machines.start(i, user, setting('ExecStart'))));
   await eventually(() => machines.run(1, 'daemon', blocks('deploy', 'Bootstrap the cluster')[1] ?? ''), /\| true +\|/);
-
-  const [variables] = blocks('backup-and-restore', 'Turn backups on');
-  const asMember = (heading: string): Promise<string> => machines.run(1, user, `${variables}${blocks('backup-and-restore', heading)[0]}`);
   await eventually(() => machines.run(1, user, 'ls /backups/*/head /backups/*/copy/*/files'), /head/);
-  // recovery-docs.test.ts runs these commands too, although not as the member's user.
-  if (isSoak) {
-    await eventually(() => asMember('Check a backup'), /has the same hash/);
-    await eventually(() => asMember('Save a snapshot'), /Snapshot saved/);
-  }
-  const written = await machines.run(
-    1,
-    user,
-    'for value in good bad; do distrokv --endpoints 10.0.0.1:2379 put app/config $value -w json; done',
-  );
-  const revision = Number([...written.matchAll(/"revision":(\d+)/g)].at(-1)?.[1]);
-  const at = new Date().toISOString();
-  await eventually(() => machines.run(1, user, `${variables}distrokv restore /backups --dry-run --at ${at}`), /would/);
   await Promise.all(members.map((member) => member.kill()));
-  const [newDirectory] = blocks('backup-and-restore', 'Restore a cluster', 'sh root');
-  for (const heading of ['Restore a cluster', ...(isSoak ? ['Restore a snapshot'] : [])]) {
-    await asRoot(1, newDirectory);
-    await asMember(heading);
-    await asRoot(1, 'test -d /var/lib/distrokv-new/db; rm -r /var/lib/distrokv-new');
-  }
-  const pointFlags = [...read('docs/operations/backup-and-restore.md').matchAll(/^\| `(--[a-z-]+) (TIME|N|KEY)`/gm)];
-  assert.ok(pointFlags.length >= 4);
-  const values: Readonly<Record<string, unknown>> = { TIME: at, N: revision, KEY: 'app/config' };
-  const flagSets = pointFlags.map(([, flag, kind = '']) => `${flag} ${String(values[kind])}`);
-  for (const flags of [...flagSets, '--allow-incomplete --bump-revision 1000000000 --mark-compacted']) {
-    await asRoot(1, newDirectory);
-    const restore = `${blocks('backup-and-restore', 'Restore a cluster')[0]?.trimEnd()} ${flags}`;
-    assert.match(await machines.run(1, user, `${variables}${restore} --dry-run\n${restore}`), /^would restore .*^restored revision/ms);
-    await asRoot(1, 'rm -r /var/lib/distrokv-new');
-  }
 
   const [certificates, server, status = ''] = blocks('security', 'TLS');
   await asRoot(1, certificates);

@@ -1,154 +1,328 @@
-// Runs the commands of docs/operations/backup-and-restore.md verbatim against real processes. Only addresses, paths and
-// the example timestamp are replaced. deployment-docs.test.ts runs the blocks that need root.
+// Follows the pages on upgrades, sizing, backups and recovery on four machines, with the documented addresses, paths and
+// users. It then checks that it has run every command and flag of those pages, so new advice needs a step here.
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { promisify } from 'node:util';
-import { Distrokv, distrokv, freePorts, repository, temporaryDirectory } from '../support/cluster.ts';
-import { assertConsistent } from '../support/verify.ts';
+import { type Advice, EXAMPLE_TIME, adviceIn, follows, lacksWarning } from '../support/advice.ts';
+import { STEADY_LEADER, repository } from '../support/cluster.ts';
+import { Machines } from '../support/machines.ts';
+import { blocksOf, readPage } from '../support/manual.ts';
+import { MINIO_SETTINGS, minioVariables } from '../support/minio.ts';
+import { Operator } from '../support/operator.ts';
+import { packCommand } from '../support/package.ts';
+import { unless } from '../support/programs.ts';
 import { waitUntil } from '../support/wait.ts';
 
-const page = fs.readFileSync(path.join(repository, 'docs/operations/backup-and-restore.md'), 'utf8');
+const [BACKUP, S3, RECOVERY] = ['backup-and-restore', 'backup-s3', 'disaster-recovery'];
+const found = ['upgrades', 'sizing', BACKUP, S3, RECOVERY].flatMap((page) => adviceIn(readPage(`operations/${page}`)));
 
-/** The shell blocks of each section, keyed by its heading. Each block is a list of commands. */
-const sections = new Map(
-  page.split(/^## /m).map((section) => {
-    const blocks = [...section.matchAll(/```sh\n(.*?)```/gs)].map(([, block = '']) => block.replaceAll('\\\n', ' ').trim().split('\n'));
-    return [section.slice(0, section.indexOf('\n')), blocks];
-  }),
-);
+/** Passages that name a command without advising it. */
+const MENTIONS = [
+  'With the first write of the TypeScript API or `distrokv import`',
+  'With the first `tenant add`',
+  'The `distrokv downgrade` commands apply only to etcd',
+  'a counter that `increment` wrote',
+  'Without `--force-new-cluster`, the member replaces',
+];
+const advice = found.filter(({ sentence }) => !MENTIONS.some((passage) => sentence.includes(passage)));
 
-class Operator implements AsyncDisposable {
-  readonly root = temporaryDirectory();
-  /** Replaces the example timestamp in the commands. */
-  time = '';
-  readonly running: Distrokv[] = [];
-  readonly #ports: readonly number[];
-  readonly #env: NodeJS.ProcessEnv = { ...process.env };
+/** The advice that these machines cannot follow. */
+const NOT_RUN = [
+  // cluster/helm.test.ts takes it from the page.
+  'helm upgrade store deploy/helm/distrokv --reuse-values --set restore=true',
+  // They have no sudo, and change the user with setpriv.
+  'sudo -u distrokv -s',
+];
 
-  constructor(ports: readonly number[]) {
-    this.#ports = ports;
-    fs.mkdirSync(path.join(this.root, 'etc'));
-    fs.writeFileSync(path.join(this.root, 'etc/backup.key'), 'ab'.repeat(32));
-  }
+const textsOf = (list: readonly Advice[]): string[] => list.map(({ text }) => text);
 
-  endpoint(machine: number): string {
-    return this.#localize(`10.0.0.${machine}:2379`);
-  }
-
-  /** Runs the next shell block of a section and returns its output. Servers and standbys keep running. */
-  async runNextBlock(heading: string): Promise<string> {
-    const commands =
-      sections.get(heading)?.shift() ?? assert.fail(`docs/operations/backup-and-restore.md has no further commands under "${heading}"`);
-    const [before, outputs] = [this.running.length, [] as string[]];
-    for (const command of commands) outputs.push(await this.run(command));
-    await Promise.all(
-      this.running.slice(before).map((each) => each.waitForOutput(commands.join().includes('--follow') ? 'following' : 'ready to serve')),
+test('a command that discards data has its warning in the same sentence', () => {
+  assert.deepEqual(advice.filter(lacksWarning), []);
+  for (const passage of MENTIONS)
+    assert.ok(
+      found.some(({ sentence }) => sentence.includes(passage)),
+      `no page says: ${passage}`,
     );
-    return outputs.join('');
-  }
+});
 
-  async run(documentedCommand: string): Promise<string> {
-    const command = this.#localize(documentedCommand);
-    const [, name, value] = /^export (\w+)=(\S+)$/.exec(command) ?? [];
-    if (name !== undefined) this.#env[name] = value;
-    else if (/^distrokv server | --follow /.test(command)) {
-      const args = command.replace('$CLUSTER', this.#env['CLUSTER'] ?? '').split(/ +/);
-      this.running.push(new Distrokv(args.slice(1), { env: this.#env }));
-    } else {
-      const script = `distrokv() { "${process.execPath}" "${distrokv}" "$@"; }; ${command}`;
-      return (await promisify(execFile)('sh', ['-c', script], { env: this.#env, cwd: this.root })).stdout;
-    }
-    return '';
-  }
+test('the sentence that once advised discarding all history is found, and neither passes for run nor for warned', () => {
+  const old = adviceIn('`distrokv defrag` and `compact --physical` do it at once. That discards all history.');
+  assert.deepEqual(textsOf(old.filter(lacksWarning)), ['compact --physical']);
+  const followedBy = (text: string, user: Advice['user']): string[] => textsOf(old.filter((each) => follows({ text, user }, each)));
+  assert.deepEqual(followedBy('distrokv compact 5 --physical', 'distrokv'), ['compact --physical']);
+  assert.deepEqual(followedBy('distrokv compact 5 --physical', 'root'), []);
+  assert.deepEqual(followedBy('distrokv compact', 'distrokv'), []);
+  assert.deepEqual(followedBy('distrokv defrag --cluster', 'distrokv'), []);
+});
 
-  /** Waits until the backup contains every write acknowledged so far, and returns a timestamp just after them. */
-  async waitForBackup(): Promise<string> {
-    const nowMs = Math.ceil(Date.now() / 1000) * 1000 + 1000;
-    // Each poll starts a process, and none can succeed before that time.
-    await sleep(nowMs - Date.now());
-    await waitUntil('the backup is newer than the last write', async () => {
-      const { timelines } = JSON.parse(await this.run('distrokv backup list /backups -w json')) as {
-        timelines: { origin?: string; newest: { time: string } }[];
-      };
-      return timelines.some(({ origin, newest }) => origin !== undefined && Date.parse(newest.time) > nowMs);
-    });
-    return new Date(nowMs).toISOString();
-  }
+const MEMBERS = [1, 2, 3];
+const STANDBY = 4;
+const [DATA, NEW_DATA] = ['/var/lib/distrokv', '/var/lib/distrokv-new'];
+const BUMP = '--bump-revision 1000000000 --mark-compacted';
 
-  async killAll(): Promise<void> {
-    await Promise.all(this.running.splice(0).map((each) => each.kill()));
-  }
+const block = (page: string, heading: string, index = 0, language = 'sh'): string =>
+  blocksOf(`operations/${page}`, heading, language)[index]?.trim() ?? assert.fail(`${page}.md has too few blocks under "${heading}"`);
 
-  #localize(text: string): string {
-    const machine = /--name (\S+)/.exec(text)?.[1] ?? '';
-    return text
-      .replaceAll(
-        /10\.0\.0\.(\d):23(79|80)/g,
-        (_, host: string, port: string) => `127.0.0.1:${this.#ports[2 * (Number(host) - 1) + Number(port === '80')]}`,
-      )
-      .replaceAll('/var/lib/', `${this.root}/${machine}/`)
-      .replaceAll('/var/tmp/', `${this.root}/`)
-      .replaceAll('/etc/distrokv/', `${this.root}/etc/`)
-      .replaceAll(' /backups', ` ${this.root}/backups`)
-      .replaceAll('2026-03-01T12:30:00Z', this.time);
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.killAll();
-    fs.rmSync(this.root, { recursive: true, force: true });
-  }
-}
+const identity = (i: number): string =>
+  `--name n${i} --data-dir ${DATA} --listen-client-urls http://10.0.0.${i}:2379 --listen-peer-urls http://10.0.0.${i}:2380`;
+const usualFlags = (i: number): string => `${identity(i)} --initial-cluster $CLUSTER ${STEADY_LEADER.join(' ')}`;
 
 test(
-  'the commands of docs/operations/backup-and-restore.md recover keys, a whole cluster, and a standby',
-  { skip: process.platform === 'win32' },
+  'an operator follows all advice on upgrades, sizing, backups and recovery',
+  { skip: Machines.unless() || unless('curl', 'minio') },
   async () => {
-    await using operator = new Operator(await freePorts(8));
-    for (let block = 0; block < 2; block++) await operator.runNextBlock('Turn backups on');
-    for (const command of ['put app/config good', 'put users/ada 1', 'user add dismissed:secret'])
-      await operator.run(`distrokv ${command}`);
-    await operator.waitForBackup();
-    operator.time = await operator.waitForBackup();
-    for (const command of ['del --prefix users/', 'put app/config bad', 'user delete dismissed', 'user add hired:secret'])
-      await operator.run(`distrokv ${command}`);
+    await using machines = new Machines([...MEMBERS, STANDBY]);
+    await machines.ready();
+    await packCommand(machines.shared);
+    const operator = new Operator(machines);
+    const install = block('deploy', 'Install', 0, 'sh root');
+    await Promise.all([...MEMBERS, STANDBY].map((machine) => operator.run(install, { machine, user: 'root' })));
 
-    assert.match(await operator.runNextBlock('Check a backup'), /first-start \| n\d n\d n\d .*gaps +none.*has the same hash at revision/s);
-    assert.equal(await operator.runNextBlock('Recover single keys'), 'good\n1 of 1 keys were written back; 0 were unchanged\n');
-    assert.match(await operator.runNextBlock('Save a snapshot'), /^Snapshot saved at .*snapshot\.db$/m);
-    await operator.runNextBlock('Restore a snapshot');
-    assert.ok(fs.existsSync(path.join(operator.root, 'n1/distrokv-new/db')), 'the snapshot was restored');
-    fs.rmSync(path.join(operator.root, 'n1/distrokv-new'), { recursive: true });
+    // Each step continues with the machines as the previous one has left them.
+    await turnBackupsOn(operator);
+    const goodTime = await recoverKeys(operator);
+    await restoreCluster(operator, goodTime);
+    await failOverToStandby(operator);
+    await sizeCluster(operator);
+    await reachQuota(operator);
+    await upgradeMember(operator);
+    await loseMembers(operator);
+    await repairOnlyMember(operator);
+    await serveEmbeddedStore(operator, machines);
+    await backUpToS3(operator, machines);
 
-    await operator.waitForBackup();
-    const endpoints = [1, 2, 3].map((machine) => operator.endpoint(machine));
-    const before = await assertConsistent(endpoints);
-    await operator.killAll();
-    assert.match(
-      await operator.runNextBlock('Restore a cluster'),
-      /start n2 and n3 on empty data directories with --initial-cluster-state existing/,
-    );
-    await operator.runNextBlock('Restore a cluster');
-    assert.deepEqual(await assertConsistent(endpoints), before);
-    for (const endpoint of endpoints) assert.equal(await operator.run(`distrokv --endpoints ${endpoint} user list`), 'hired\n');
-
-    await operator.waitForBackup();
-    await operator.runNextBlock('A warm standby');
-    const standby = operator.running.pop() ?? assert.fail();
-    try {
-      const metrics = await (await fetch(`http://${operator.endpoint(4)}/metrics`)).text();
-      assert.match(metrics, /^distrokv_standby_lag_seconds \d/m);
-      await operator.run('distrokv put last write');
-      await operator.waitForBackup();
-      await operator.killAll();
-    } finally {
-      assert.equal((await standby.kill('SIGTERM')).code, 0, standby.output);
-    }
-    await operator.runNextBlock('A warm standby');
-    assert.equal(await operator.run(`distrokv --endpoints ${operator.endpoint(4)} get last --print-value-only`), 'write\n');
-    assert.deepEqual([...sections.values()].flat(), [], 'every command of the page was run');
+    const notRun = advice.filter((each) => !operator.history.some((command) => follows(command, each)));
+    assert.deepEqual(textsOf(notRun).sort(), NOT_RUN, 'every command of the pages was run as its user');
   },
 );
+
+const valueOf = async (operator: Operator, key: string, machine = 1): Promise<string> =>
+  (await operator.run(`distrokv --endpoints 10.0.0.${machine}:2379 get ${key} --print-value-only`)).trim();
+
+/** Returns the revision of a member, and all its keys with their values and revisions. */
+async function contentsOf(operator: Operator, machine: number): Promise<{ revision: number; kvs: unknown }> {
+  const output = await operator.run(`distrokv --endpoints 10.0.0.${machine}:2379 get "" --prefix -w json`);
+  const { header, kvs } = JSON.parse(output) as { header: { revision: number }; kvs: unknown };
+  return { revision: header.revision, kvs };
+}
+
+interface Timeline {
+  readonly timeline: string;
+  readonly origin?: string;
+  readonly newest: { readonly time: string };
+}
+
+const listTimelines = async (operator: Operator): Promise<Timeline[]> =>
+  (JSON.parse(await operator.run('distrokv backup list /backups -w json')) as { timelines: Timeline[] }).timelines;
+
+/** Waits until the backup contains every write acknowledged so far, and returns a time that restores them. */
+async function waitForBackup(operator: Operator): Promise<string> {
+  // This is the margin that the page gives for --at.
+  await sleep(3000);
+  const nowMs = Date.now();
+  await waitUntil('the backup is newer than the last write', async () => {
+    // Each poll starts a process, and the leader ships its log only every few seconds.
+    await sleep(2000);
+    return (await listTimelines(operator)).some(({ origin, newest }) => origin !== undefined && Date.parse(newest.time) > nowMs);
+  });
+  return new Date(nowMs).toISOString();
+}
+
+async function turnBackupsOn(operator: Operator): Promise<void> {
+  await operator.run(`${block(BACKUP, 'Turn backups on', 0, 'sh root')}\ncp -p /etc/distrokv/backup.key .`, { user: 'root' });
+  for (const machine of [2, 3, STANDBY]) await operator.run('cp -p backup.key /etc/distrokv/', { machine, user: 'root' });
+  for (const index of [0, 1]) await operator.run(block(BACKUP, 'Turn backups on', index));
+  await waitForBackup(operator);
+}
+
+/** Returns a time before the mistake, at which the revision was 3. */
+async function recoverKeys(operator: Operator): Promise<string> {
+  for (const command of ['put app/config good', 'put users/ada 1', 'user add dismissed:secret']) await operator.run(`distrokv ${command}`);
+  const goodTime = await waitForBackup(operator);
+  for (const command of ['put app/config bad', 'del --prefix users/', 'user delete dismissed', 'user add hired:secret'])
+    await operator.run(`distrokv ${command}`);
+  assert.match(
+    await operator.run(block(BACKUP, 'Check a backup')),
+    /first-start \| n\d n\d n\d .*gaps +none.*has the same hash at revision/s,
+  );
+  const recover = block(BACKUP, 'Recover single keys').replaceAll(EXAMPLE_TIME, goodTime);
+  assert.match(await operator.run(recover), /^good$.*^1 of 1 keys were written back; 0 were unchanged$/ms);
+  assert.match(
+    await operator.run(`distrokv backup put /backups app/config --at ${goodTime} --drop-leases --allow-unencrypted`),
+    /^1 of 1 keys/m,
+  );
+  assert.equal(await valueOf(operator, 'app/config'), 'good');
+  return goodTime;
+}
+
+async function restoreCluster(operator: Operator, goodTime: string): Promise<void> {
+  assert.match(await operator.run(block(BACKUP, 'Save a snapshot')), /^Snapshot saved at .*snapshot\.db$/m);
+  await waitForBackup(operator);
+  const before = await contentsOf(operator, 1);
+  await operator.kill(...MEMBERS);
+
+  const newDirectory = (machine = 1): Promise<string> =>
+    operator.run(`rm -rf ${NEW_DATA}\n${block(BACKUP, 'Restore a cluster', 0, 'sh root')}`, { machine, user: 'root' });
+  await newDirectory();
+  await operator.run(`${block(BACKUP, 'Restore a snapshot')}\ntest -d ${NEW_DATA}/db`);
+
+  const restore = block(BACKUP, 'Restore a cluster');
+  const restoreWith = async (flags: string, revision: number): Promise<string> => {
+    await newDirectory();
+    assert.match(await operator.run(`${restore} ${flags} --dry-run`), /^would restore /m);
+    const output = await operator.run(`${restore} ${flags}`);
+    assert.match(output, new RegExp(`^restored revision ${revision}\\b`, 'm'));
+    return output;
+  };
+  await restoreWith(`--at ${goodTime}`, 3);
+  const [, position] = /position (\d+(\.\d+)?)/.exec(await restoreWith('--revision 4', 4)) ?? [];
+  await restoreWith(`--position ${position}`, 4);
+  await restoreWith('--before-key-change app/config', before.revision - 1);
+  await restoreWith(`--revision 1000 --allow-incomplete ${BUMP}`, before.revision + 1e9);
+
+  for (const machine of MEMBERS) await newDirectory(machine);
+  assert.match(await operator.run(restore), /start n2 and n3 on empty data directories with --initial-cluster-state existing/);
+  await operator.run(block(BACKUP, 'Restore a cluster', 1));
+  for (const machine of MEMBERS) {
+    assert.deepEqual(await contentsOf(operator, machine), before);
+    assert.equal(await operator.run(`distrokv --endpoints 10.0.0.${machine}:2379 user list`), 'hired\n');
+  }
+  await waitForBackup(operator);
+}
+
+async function failOverToStandby(operator: Operator): Promise<void> {
+  await operator.run('install -d -o distrokv -m 700 /var/lib/distrokv-standby', { machine: STANDBY, user: 'root' });
+  await operator.run(block(BACKUP, 'A warm standby'));
+  assert.match(await operator.run('curl -sS http://10.0.0.4:2379/metrics'), /^distrokv_standby_lag_seconds \d/m);
+  await operator.run('distrokv put last write');
+  await waitForBackup(operator);
+  await operator.kill(...MEMBERS);
+  await operator.stop(STANDBY);
+
+  // A promotion cannot be repeated, so its flags are tried on a copy.
+  const promoteCopy = `cp -a /var/lib/distrokv-standby/. ${DATA}\ndistrokv backup promote --name standby --data-dir ${DATA} --allow-incomplete ${BUMP}`;
+  assert.match(await operator.run(promoteCopy, { machine: STANDBY }), /\b10000000\d\d\b/);
+  await operator.run(block(BACKUP, 'A warm standby', 1), { machine: STANDBY });
+  assert.equal(await valueOf(operator, 'last', STANDBY), 'write');
+  await operator.kill(STANDBY);
+
+  const [ended, current] = await listTimelines(operator);
+  await operator.run(`distrokv backup prune /backups --timeline ${ended?.timeline} --all`);
+  assert.deepEqual(
+    (await listTimelines(operator)).map(({ timeline }) => timeline),
+    [current?.timeline],
+  );
+}
+
+/** Starts a new cluster without a backup. */
+async function sizeCluster(operator: Operator): Promise<void> {
+  for (const machine of MEMBERS) await operator.run(`find ${DATA} -mindepth 1 -delete`, { machine });
+  const limits =
+    '--quota-backend-bytes 4MiB --auto-disarm=false --auto-compaction-retention 1h --memory-limit 128MiB --corrupt-check-time 1h';
+  await operator.run(MEMBERS.map((i) => `distrokv server ${usualFlags(i)} ${limits} --leader-priority ${i === 3 ? 0 : 1}`).join('\n'));
+  await operator.run('distrokv put app/config old\ndistrokv put app/config new');
+  await operator.run('distrokv defrag\ndistrokv defrag --command-timeout 5m');
+  assert.equal(await valueOf(operator, 'app/config --rev 2'), 'old', 'defrag keeps the history');
+  assert.match(await operator.run('distrokv status --storage'), /^10.0.0.1:2379, \d+, \d+, 4194304$/m);
+  assert.match(await operator.run('distrokv status --memory'), /process, \d+, 134217728$/m);
+  assert.match(await operator.run('distrokv du'), /app\//);
+  const [, id] = /^(\w+), started, n1,/m.exec(await operator.run('distrokv member list')) ?? [];
+  await operator.run(`distrokv move-leader ${id}`);
+}
+
+async function reachQuota(operator: Operator): Promise<void> {
+  const fill = 'for i in $(seq 50); do head -c 1400000 /dev/urandom | distrokv put logs/$i; done';
+  await assert.rejects(operator.run(fill), /database space exceeded/);
+  await waitUntil('the status shows the alarm', async () => (await operator.run('distrokv status --cluster -w table')).includes('NOSPACE'));
+  await operator.run(block(RECOVERY, 'The disk is full or the quota is reached'));
+  for (const machine of MEMBERS) await assert.rejects(valueOf(operator, 'app/config --rev 2', machine), /compacted/);
+  await operator.run('distrokv defrag --cluster\ndistrokv alarm disarm\ndistrokv put app/config kept');
+}
+
+/** The version stays the same here. cluster/upgrade.test.ts changes it. */
+async function upgradeMember(operator: Operator): Promise<void> {
+  const check = (command: string): Promise<string> =>
+    waitUntil('it is safe to stop a member', () => operator.run(command), { retryOn: /not safe/ });
+  assert.match(await check('distrokv upgrade check'), /safe to stop one\.\nUpgrade order: n\d, then n\d, then n\d\./);
+  await operator.stop(3);
+  await assert.rejects(operator.run('distrokv upgrade check'), /exited with 1:.*n3 does not answer/s);
+  await operator.run(`distrokv server ${usualFlags(3)} --hold-feature-level`);
+  assert.match(await check('distrokv upgrade check --rollback'), /Rollback order/);
+  assert.doesNotMatch(await operator.run('distrokv status'), /Not upgraded yet/);
+  assert.match(await operator.run('distrokv status -w table'), /level/i);
+}
+
+/** Leaves the first member running alone. */
+async function loseMembers(operator: Operator): Promise<void> {
+  await operator.kill(3);
+  await operator.run(block(RECOVERY, 'A member lost its data', 0, 'sh root'), { machine: 3, user: 'root' });
+  await operator.run(block(RECOVERY, 'A member lost its data').replace('…', usualFlags(3)));
+  assert.equal(await valueOf(operator, 'app/config', 3), 'kept');
+
+  await operator.kill(2, 3);
+  assert.match(await operator.run('export DISTROKV_ENDPOINTS=10.0.0.1:2379\ndistrokv status -w table'), /RAFT INDEX/);
+  await operator.stop(1);
+  await operator.run(`distrokv lsm verify ${DATA}\nrm ${DATA}/db/*.sst`);
+  await assert.rejects(operator.run(`distrokv lsm verify ${DATA}`), /exited with 1/);
+  assert.match(await operator.run(`distrokv lsm repair ${DATA}`), /^lost: /m);
+  await operator.run(`distrokv server ${usualFlags(1)} --force-new-cluster`);
+  assert.equal(await valueOf(operator, 'app/config'), 'kept');
+}
+
+async function repairOnlyMember(operator: Operator): Promise<void> {
+  await operator.run('distrokv user add root:forgotten\ndistrokv user grant-role root root\ndistrokv auth enable');
+  await operator.stop(1);
+  // Without these files, nothing shows that the users are unchanged.
+  await operator.run(`rm -r ${DATA}/raft ${DATA}/WITNESS`);
+  assert.match(
+    await operator.run(block(RECOVERY, 'Repair a single-member cluster'), { answer: 'y' }),
+    /locked: .*Proceed\?.*repair complete/s,
+  );
+  await operator.run(block(RECOVERY, 'A locked store').replace('…', usualFlags(1)));
+  await assert.rejects(valueOf(operator, 'app/config'), /user name is empty/);
+  await operator.stop(1);
+  await operator.run(`distrokv server ${usualFlags(1)}`);
+  await operator.run(block(RECOVERY, 'A locked store', 1));
+  assert.equal(await valueOf(operator, 'app/config'), 'kept');
+  await operator.kill(1);
+}
+
+/** The store was written by 0.2.0, and is first started as root by mistake. */
+async function serveEmbeddedStore(operator: Operator, machines: Machines): Promise<void> {
+  fs.copyFileSync(path.join(repository, 'tests/released/ac9578ca/data.tar.gz'), path.join(machines.shared, 'data.tar.gz'));
+  const serve = 'distrokv server --data-dir /srv/embedded';
+  await operator.run(`tar -xzf data.tar.gz --no-same-owner -C /srv\n${serve}`, { user: 'root' });
+  await operator.stop(1);
+  await assert.rejects(operator.run(serve), /permission denied/i);
+  await operator.run('chown -R distrokv /srv/embedded', { user: 'root' });
+  await operator.run(`distrokv lsm repair /srv/embedded\n${serve}`);
+  assert.match(await operator.run('distrokv --endpoints 127.0.0.1:2379 get app/ --prefix --keys-only'), /^app\//);
+  await operator.kill(1);
+}
+
+async function backUpToS3(operator: Operator, machines: Machines): Promise<void> {
+  const exported = (variables: object): string =>
+    Object.entries(variables)
+      .map(([name, value]) => `export ${name}=${value}\n`)
+      .join('');
+  execFileSync('sh', ['-c', 'cp "$(command -v minio)" .'], { cwd: machines.shared });
+  const minio = 'mkdir -p /srv/s3/my-backups\nHOME=/srv ./minio server --address 10.0.0.4:9000 /srv/s3';
+  await machines.start(STANDBY, 'root', exported(MINIO_SETTINGS) + minio).printed('API:');
+  await operator.run(`${exported(minioVariables('http://10.0.0.4:9000'))}unset AWS_REGION`);
+
+  const membership =
+    'printf "n1=http://10.0.0.1:2380\\nbootstrap: true\\n" > /tmp/members\n(umask 077 && openssl rand -hex 32 > /tmp/secret)';
+  await operator.run(`find ${DATA} -mindepth 1 -delete\n${membership}`);
+  const flags = `${identity(1)} --members-file /tmp/members --peer-secret-file /tmp/secret --backup-every 24h --backup-keep 168h`;
+  const serve = block(S3, 'Backups in S3').replace('…', flags);
+  await operator.run(serve);
+  await operator.run('distrokv put app/config shipped');
+  const status = 'sleep 2; distrokv backup get s3://my-backups/production app/config';
+  await waitUntil('the bucket has the write', () => operator.run(status), { retryOn: /exited with 1/ });
+  await operator.kill(1);
+  await operator.run(`find ${DATA} -mindepth 1 -delete\nsed -i s/bootstrap/restore/ /tmp/members\n${serve}`);
+  assert.equal(await valueOf(operator, 'app/config'), 'shipped');
+}

@@ -7,10 +7,6 @@ import { once } from 'node:events';
 import fs from 'node:fs';
 import path from 'node:path';
 import { temporaryDirectory } from './cluster.ts';
-import { isSoak } from './tier.ts';
-
-/** Each machine costs about ten CPU seconds, so there are three only in the soak. */
-export const MACHINES: readonly number[] = isSoak ? [1, 2, 3] : [1];
 
 const NAMESPACES = ['--mount', '--net', '--pid', '--fork', '--kill-child'];
 const PATH = '/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
@@ -22,7 +18,7 @@ mount -t tmpfs machines "$0"
 cd "$0"
 mkdir -m 755 backups
 ip link set lo up
-for i in ${MACHINES.join(' ')}; do
+for i in $2; do
   ip address add 10.0.0.$i/32 dev lo
   mkdir -m 755 $i $i/upper $i/work $i/root
   mount -t overlay machine -o lowerdir=/,upperdir=$i/upper,workdir=$i/work $i/root
@@ -31,6 +27,7 @@ for i in ${MACHINES.join(' ')}; do
   mount --bind "$1" $i/root/mnt/shared
   mount --rbind /dev $i/root/dev
   mount -t proc proc $i/root/proc
+  [ -e /usr/bin/node ] || ln -s /usr/local/bin/node $i/root/usr/bin/
 done
 echo ready
 cat
@@ -46,6 +43,10 @@ export class Shell {
     this.#child = child;
     this.#exited = once(child, 'close');
     for (const stream of [child.stdout, child.stderr]) stream?.setEncoding('utf8').on('data', (text: string) => (this.#output += text));
+  }
+
+  get output(): string {
+    return this.#output;
   }
 
   /** Resolves to the output when the shell exits, and rejects if it fails. */
@@ -85,14 +86,15 @@ export class Machines implements AsyncDisposable {
   static unless(): string | false {
     const probe = `command -v nsenter npm useradd openssl chroot && ip link set lo up && mount -t tmpfs probe /mnt && cd /mnt &&
       mkdir -m 755 u w r && mount -t overlay probe -o lowerdir=/,upperdir=u,workdir=w r && mount -t proc proc r/proc &&
-      chroot r setpriv --reuid=daemon /usr/bin/node --version`;
+      chroot r setpriv --reuid=daemon node --version`;
     const { status } = spawnSync('unshare', [...NAMESPACES, 'sh', '-c', probe], { env: { PATH } });
     return status !== 0 && 'this host cannot overlay its root with a system-wide Node';
   }
 
-  constructor() {
+  /** Machine N has the address 10.0.0.N. */
+  constructor(numbers: readonly number[]) {
     for (const directory of [this.shared, this.#roots]) fs.mkdirSync(directory);
-    this.#holder = spawn('unshare', [...NAMESPACES, 'sh', '-c', SETUP, this.#roots, this.shared]);
+    this.#holder = spawn('unshare', [...NAMESPACES, 'sh', '-c', SETUP, this.#roots, this.shared, numbers.join(' ')]);
     this.#setup = new Shell(this.#holder);
   }
 

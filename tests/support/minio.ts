@@ -14,6 +14,31 @@ process.env['AWS_EC2_METADATA_DISABLED'] = 'true';
 const credentials = { accessKeyId: 'test-key', secretAccessKey: 'test-secret' };
 const REGION = 'eu-west-1';
 
+/** The environment of the server. */
+export const MINIO_SETTINGS: Readonly<Record<string, string>> = {
+  MINIO_ROOT_USER: credentials.accessKeyId,
+  MINIO_ROOT_PASSWORD: credentials.secretAccessKey,
+  MINIO_SITE_REGION: REGION,
+  // Disable the update check, telemetry and the web console, so that MinIO contacts no other host and opens no
+  // other port.
+  MINIO_UPDATE: 'off',
+  MINIO_CALLHOME_ENABLE: 'off',
+  MINIO_BROWSER: 'off',
+};
+
+export function minioVariables(endpoint: string): Minio['variables'] {
+  return {
+    AWS_ENDPOINT_URL: endpoint,
+    AWS_ENDPOINT_URL_S3: endpoint,
+    AWS_ENDPOINT_URL_STS: endpoint,
+    AWS_REGION: REGION,
+    AWS_ACCESS_KEY_ID: credentials.accessKeyId,
+    AWS_SECRET_ACCESS_KEY: credentials.secretAccessKey,
+    AWS_SESSION_TOKEN: '',
+    AWS_EC2_METADATA_DISABLED: 'true',
+  };
+}
+
 export interface Minio extends AsyncDisposable {
   /** The environment variables that point `distrokv` or `openTarget` at this server. */
   readonly variables: Readonly<Record<string, string>>;
@@ -31,18 +56,7 @@ export async function startMinio(): Promise<Minio> {
   const flags = ['--quiet', '--address', `127.0.0.1:${port}`, '--certs-dir', path.join(directory, 'certs')];
   const child = spawn('minio', ['server', ...flags, path.join(directory, 'data')], {
     stdio: ['ignore', 'pipe', 'pipe'],
-    env: {
-      PATH: process.env['PATH'],
-      HOME: directory,
-      MINIO_ROOT_USER: credentials.accessKeyId,
-      MINIO_ROOT_PASSWORD: credentials.secretAccessKey,
-      MINIO_SITE_REGION: REGION,
-      // Disable the update check, telemetry and the web console, so that MinIO contacts no other host and opens no
-      // other port.
-      MINIO_UPDATE: 'off',
-      MINIO_CALLHOME_ENABLE: 'off',
-      MINIO_BROWSER: 'off',
-    },
+    env: { PATH: process.env['PATH'], HOME: directory, ...MINIO_SETTINGS },
   });
   await once(child, 'spawn');
   const closed = once(child, 'close');
@@ -65,17 +79,7 @@ export async function startMinio(): Promise<Minio> {
     await stop();
     throw error;
   }
-  const variables = {
-    AWS_ENDPOINT_URL: endpoint,
-    AWS_ENDPOINT_URL_S3: endpoint,
-    AWS_ENDPOINT_URL_STS: endpoint,
-    AWS_REGION: REGION,
-    AWS_ACCESS_KEY_ID: credentials.accessKeyId,
-    AWS_SECRET_ACCESS_KEY: credentials.secretAccessKey,
-    AWS_SESSION_TOKEN: '',
-    AWS_EC2_METADATA_DISABLED: 'true',
-  };
-  return { variables, client, [Symbol.asyncDispose]: stop };
+  return { variables: minioVariables(endpoint), client, [Symbol.asyncDispose]: stop };
 }
 
 async function isReady(endpoint: string): Promise<boolean> {
