@@ -5,6 +5,7 @@ import os from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { blocksOf } from '../../tests/dist/support/manual.js';
 
 export const root = fileURLToPath(new URL('../..', import.meta.url));
 export const cache = join(process.env.XDG_CACHE_HOME || join(os.homedir(), '.cache'), 'distrokv-guest');
@@ -83,10 +84,4 @@ export async function until(what, condition) {
  *
  * @type {(page: string, heading: string, language?: string) => string[]}
  */
-export function manual(page, heading, language = 'sh') {
-  const sections = read(`docs/operations/${page}.md`).split(/^#{2,} /m);
-  const section = sections.find((each) => each.startsWith(`${heading}\n`)) ?? '';
-  const found = [...section.matchAll(new RegExp(`^( *)\`\`\`${language}\\n(.*?)^ *\`\`\``, 'gms'))];
-  if (found.length === 0) throw new Error(`${page}.md has no ${language} block under "${heading}"`);
-  return found.map(([, indent, code]) => code.replaceAll(new RegExp(`^${indent}`, 'gm'), ''));
-}
+export const manual = (page, heading, language) => blocksOf(`operations/${page}`, heading, language);
