@@ -4,7 +4,8 @@
 // - served: all acknowledged data is served.
 // - named: the losses are named, the rest is served, access is no wider than before, every lease and TTL still ends,
 //   and a later backup restores what the member serves.
-// - refused: the command names the cause and the next step, and has changed nothing.
+// - refused: the command names the cause and the next step, and has changed no file. Only a member that starts may have
+//   appended to its log and its manifest, and replaced SSTables in an LSM compaction.
 //
 // By default it runs a seeded sample. DISTROKV_TEST_SWEEP=all runs everything, and any other value the runs whose name
 // contains it.

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { defined, messageOf, seededRandom } from '@distrokv/base';
 import { MemoryFileSystem } from '@distrokv/env';
+import { verifyStore } from '@distrokv/lsm';
 import type { Machine } from '@distrokv/sim/world';
 import { restoreBackup } from '../../operations/backup/point-in-time-restore.ts';
 import { planRestore } from '../../operations/backup/restore-plan.ts';
@@ -31,8 +32,9 @@ export interface Scene {
   readonly losses: Loss[];
 }
 
-/** Runs a command, and returns whether it succeeded. If it refuses, it must have changed nothing. */
-async function attempt({ machine, fixture }: Scene, command: () => Promise<unknown>, files?: RegExp): Promise<boolean> {
+/** Runs a command, and returns whether it succeeded. If it refuses, it must have left the data as it was. */
+async function attempt(scene: Scene, command: () => Promise<unknown>, files?: RegExp): Promise<boolean> {
+  const { machine } = scene;
   const before = await fingerprint(machine.disk.fs, files);
   try {
     await command();
@@ -40,14 +42,26 @@ async function attempt({ machine, fixture }: Scene, command: () => Promise<unkno
   } catch (error) {
     expectRefusal(error);
     const after = await fingerprint(machine.disk.fs, files);
-    // A start may have removed obsolete files.
-    const isObsolete = (path: string): boolean => !fixture.storeFiles[machine.index]?.some((name) => path.endsWith(`/${name}`));
-    if (files === IMMUTABLE_FILES) for (const path of before.keys()) if (!after.has(path) && isObsolete(path)) before.delete(path);
-    // The storage engine may have completed an LSM compaction. The next step shows that it lost nothing.
-    const hasCompacted = files === IMMUTABLE_FILES && [...after.keys()].some((path) => !before.has(path));
-    if (!hasCompacted) assert.deepEqual(after, before, 'a refusal changes nothing');
+    if (files === IMMUTABLE_FILES) await expectSameStore(scene, before, after);
+    else assert.deepEqual(after, before, 'a refusal changes nothing');
     return false;
   }
+}
+
+/** Before a member refuses to start, its storage engine may remove obsolete files, flush, and complete an LSM compaction. */
+async function expectSameStore(
+  { site, machine, fixture }: Scene,
+  before: ReadonlyMap<string, number>,
+  after: ReadonlyMap<string, number>,
+): Promise<void> {
+  for (const [path, checksum] of before) assert.equal(after.get(path) ?? checksum, checksum, `a refusal does not change ${path}`);
+  const wasLive = (path: string): boolean => fixture.storeFiles[machine.index]?.some((name) => path.endsWith(`/${name}`)) === true;
+  const removed = [...before.keys()].filter((path) => !after.has(path) && wasLive(path));
+  const added = [...after.keys()].filter((path) => !before.has(path));
+  if (added.length === 0) return assert.deepEqual(removed, [], 'a refusal removes no file of the store');
+  const { faults } = await site.finish(verifyStore(site.envOn(machine.disk.fs), `${DATA}/db`));
+  const caused = faults.filter(({ file }) => added.includes(file) || removed.includes(file));
+  assert.deepEqual(caused, [], 'the new files are intact, and the store no longer needs the removed ones');
 }
 
 /** `distrokv repair`, or with `allowsPeers`, `distrokv lsm repair`. */
