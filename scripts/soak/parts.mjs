@@ -27,8 +27,9 @@ export function soakParts(root, { from, seeds, calls, leaks, scale, mutations, c
 
   for (let done = 0; done < seeds; done += SEEDS_PER_PART)
     add(`seeds-${done / SEEDS_PER_PART + 1}`, 'sim', ['--from', from + done, '--seeds', Math.min(SEEDS_PER_PART, seeds - done)]);
+  // The seed decides which cells are in which slice, so only slices of the same seed do not overlap.
   for (let i = 0; i < calls; i++)
-    add(`calls-${i + 1}`, 'sim', ['--from', from + i, '--sweep', 'all', '--part', `${((from + i) % CALL_SLICES) + 1}/${CALL_SLICES}`]);
+    add(`calls-${i + 1}`, 'sim', ['--from', from, '--sweep', 'all', '--part', `${((from + i) % CALL_SLICES) + 1}/${CALL_SLICES}`]);
   if (leaks > 0) {
     add('leaks', 'sim', ['--from', from, '--leaks', 'all', '--repeat', leaks]);
     add('leaks-in-a-cluster', 'sim', ['--from', from, '--leaks', 'all', '--members', 3]);
@@ -45,7 +46,10 @@ export function soakParts(root, { from, seeds, calls, leaks, scale, mutations, c
     add('whole-sweeps', 'test', ['--soak', '--no-skips', ...wholeSweeps], { DISTROKV_TEST_SEED: `${from}`, DISTROKV_TEST_SWEEP: 'all' });
   }
   // Mutations keep their fixed seeds. With fresh ones, a rarely triggered mutation could survive by chance.
-  if (mutations > 0) add('mutations', 'sim', ['--mutations', mutations]);
+  if (mutations > 0) {
+    add('mutations-in-ci', 'sim', ['--mutations', 'ci']);
+    add('mutations', 'sim', ['--mutations', mutations]);
+  }
   if (clients > 0) add('clients', 'bench', ['clients', '--rounds', clients]);
   return parts;
 }

@@ -49,12 +49,12 @@ test('the soak resumes with the parts that have not passed, and only a commit th
   const first = soak({ FAIL: '--sweep', INTERRUPT: '--mutations' });
   assert.equal(first.status, 1);
   assert.match(first.ran.at(-1) ?? '', /--mutations/);
-  assert.throws(() => requireSoak(root), /soak: calls-1, mutations, clients;/);
+  assert.throws(() => requireSoak(root), /soak: calls-1, mutations-in-ci, mutations, clients;/);
 
   const second = soak({}, '--clients', '1');
   assert.deepEqual(second, {
     status: 0,
-    ran: [...first.ran.filter((line) => /--sweep|--mutations/.test(line)), 'bench clients --rounds 1'],
+    ran: [...first.ran.filter((line) => /--sweep|--mutations/.test(line)), 'sim --mutations 500', 'bench clients --rounds 1'],
   });
   assert.throws(() => requireSoak(root), /soak: clients;/);
   assert.deepEqual(soak({ DISTROKV_TEST_SWEEP: 'one run' }), { status: 0, ran: ['bench clients --rounds 5'] });

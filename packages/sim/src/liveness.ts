@@ -5,7 +5,7 @@
 // state, usually a broken one, because healing everything would hide bugs in which the majority waits for a faulty
 // member.
 //
-// The core must then elect a leader within three election timeouts, bring all of its replicas up to date, and complete
+// The core must then elect a leader within six election timeouts, bring all of its replicas up to date, and complete
 // every operation within ten seconds.
 import { type Random, memberId, seededRandom } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
@@ -23,11 +23,8 @@ import type { Nemesis } from './world/nemesis.ts';
 import { Session, ignoreStatus } from './world/session.ts';
 import type { World } from './world/world.ts';
 
-/**
- * Three election timeouts. A randomized timeout is up to twice the configured one, and clocks may run 10% slow. Plans
- * with lease reads allow more drift, which `run` accounts for.
- */
-const ELECTION_DEADLINE_MS = 3 * 2 * serverDefaults.electionMs * 1.1;
+/** Three rounds of an election, on the slowest clock. Each waits for a random time of up to twice the election timeout. */
+const ELECTION_DEADLINE_MS = 3 * 2 * serverDefaults.electionMs;
 /** The time that a member has to recover from its disk and start. */
 const START_DEADLINE_MS = 5000;
 /** The time that a new member has to obtain its ID, receive a snapshot and restart on it. */
@@ -88,8 +85,8 @@ export class LivenessPhase {
       () => this.#core.every((machine) => machine.process?.server !== undefined || machine.joins !== 'no' || machine.disk.isCorrupt),
       'not all healed members started',
     );
-    const driftFactor = 1 + (this.#options.plan.leaseDrift ?? 0);
-    await world.until(driftFactor * ELECTION_DEADLINE_MS, () => this.#hasLeader(), 'the healed majority did not elect a leader');
+    const slowestRate = Math.min(...this.#options.plan.machines.map(({ clockRate }) => clockRate));
+    await world.until(ELECTION_DEADLINE_MS / slowestRate, () => this.#hasLeader(), 'the healed majority did not elect a leader');
     await world.until(JOIN_DEADLINE_MS, () => this.#members.length > 0 && this.#members.every(isUp), 'a new member did not join');
     await this.#options.onRecovered();
     await world.until(CATCH_UP_DEADLINE_MS, () => this.#isCaughtUp(), 'a healed member did not catch up');

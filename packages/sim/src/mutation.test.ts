@@ -2,19 +2,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { mutations } from './host/mutations.ts';
-import { MutationSandbox, isApplicable } from './host/mutation-runner.ts';
-
-const isSoak = process.env['DISTROKV_TEST_TIER'] === 'soak';
+import { MutationSandbox, ciRuns, consecutiveRuns, isApplicable } from './host/mutation-runner.ts';
 
 /** `from` is a seed that is known to trigger the bug. If a change of timing ends that, the seeds after it are tried. */
 const SAMPLE = [
   { namePrefix: 'keeps entries that conflict with the leader', from: 1, checker: 'raft' },
   { namePrefix: 'thresholds: a pipelined write', from: 1, checker: 'order' },
-];
-/** The other tests run these seeds without the mutation. */
-const SOAK_SAMPLE = [
-  { namePrefix: 'watch events are dropped under backpressure', from: 39, checker: 'watch' },
-  { namePrefix: 'thresholds: renewals wait', from: 17, checker: 'lease' },
 ];
 
 test('every mutation matches the compiled code exactly once', () => {
@@ -25,13 +18,18 @@ test('every mutation matches the compiled code exactly once', () => {
   assert.equal(new Set(mutations.map(({ name }) => name)).size, mutations.length);
 });
 
+test('CI runs every seed that a mutation names', () => {
+  for (const mutation of mutations)
+    if (mutation.ciSeed !== undefined) assert.equal(ciRuns(mutation)[0]?.seed, mutation.ciSeed, mutation.name);
+});
+
 test('the simulator detects a sample of the mutations', async (t) => {
   const sandbox = new MutationSandbox();
   t.after(() => sandbox.remove());
-  for (const { namePrefix, from, checker } of isSoak ? [...SAMPLE, ...SOAK_SAMPLE] : SAMPLE) {
+  for (const { namePrefix, from, checker } of SAMPLE) {
     const mutation = mutations.find(({ name }) => name.startsWith(namePrefix)) ?? assert.fail(`no mutation is named ${namePrefix}`);
-    const { seeds = 0, violation } = await sandbox.run(mutation, from, 60, 30_000);
+    const { seed, violation } = await sandbox.run(mutation, consecutiveRuns(mutation, from, 60, 30_000));
     assert.match(violation, new RegExp(`^${checker}: `), namePrefix);
-    t.diagnostic(`${namePrefix}: detected by seed ${from + seeds - 1}`);
+    t.diagnostic(`${namePrefix}: detected by seed ${seed}`);
   }
 });

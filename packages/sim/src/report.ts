@@ -1,5 +1,6 @@
 // Formats plans, timelines, campaign summaries and mutation results for the terminal.
 import type { SeedReport, Summary } from './host/campaign.ts';
+import { EVIDENCE_KINDS, type Evidence, missingFrom } from './evidence.ts';
 import { describeFault } from './faults.ts';
 import { FEATURE_NAMES, pairOf, pairsOf } from './features/names.ts';
 import type { MutationResult } from './host/mutation-runner.ts';
@@ -42,6 +43,12 @@ export function timeline(lines: readonly string[], withMessages: boolean): strin
   return (withMessages ? lines : lines.filter((line) => !/^ *[\d.]+ +n\d +→/.test(line))).join('\n');
 }
 
+/** Says what a run that passed has not shown. */
+export function describeGaps({ evidence, undecided = 0 }: { readonly evidence: Evidence; readonly undecided?: number }): string {
+  const missing = `not judged: ${missingFrom(evidence).join(', ') || 'nothing'}`;
+  return undecided === 0 ? missing : `${missing}\nUNDECIDED: the linearizability search gave up on ${undecided} keys`;
+}
+
 export function progress(summary: Summary, seeds: number): string {
   const { seeds: done, simulatedMs, wallMs, failures } = summary;
   const hours = (simulatedMs / 3_600_000).toFixed(1);
@@ -62,8 +69,10 @@ export function describeSummary(summary: Summary): string {
     ['operations completed', number(summary.answered)],
     ['… definitely failed', number(summary.refused)],
     ['… indeterminate', number(summary.unknown)],
-    ['full API calls checked', number(summary.apiCalls)],
-    ['watch events checked', number(summary.watchEvents)],
+    ...EVIDENCE_KINDS.map((kind): [string, string] => [
+      `judged: ${kind}`,
+      summary.evidence[kind] ? number(summary.evidence[kind]) : 'NONE',
+    ]),
     ['entries committed', number(summary.committed)],
     ['terms with a leader', number(summary.terms)],
     ['messages sent', number(summary.messages)],
@@ -78,7 +87,7 @@ export function describeSummary(summary: Summary): string {
     ['pairs of features covered', `${Object.keys(summary.pairs).length} of ${pairsOf(FEATURE_NAMES).length}`],
     ['failed seeds', number(summary.failures.length)],
   ];
-  return [...pairTable(summary), ...rows.map(([what, value]) => `${what.padEnd(34)}${value.padStart(14)}`)].join('\n');
+  return [...pairTable(summary), ...rows.map(([what, value]) => `${what.padEnd(38)}${value.padStart(14)}`)].join('\n');
 }
 
 /** A triangle with the number of plans for each pair of features. Each row ends in the name of its column. */
@@ -90,8 +99,8 @@ function pairTable({ pairs }: Summary): string[] {
   return ['plans for each pair of features', ...rows, ''];
 }
 
-export function describeMutationResult({ mutation, seeds, violation }: MutationResult): string {
-  return `${seeds === undefined ? 'SURVIVED' : `${seeds} seeds`.padEnd(9)}  ${mutation.name}: ${violation.slice(0, 160)}`;
+export function describeMutationResult({ mutation, seeds, seed, violation }: MutationResult): string {
+  return `${seeds === undefined ? 'SURVIVED' : `${seeds} seeds`.padEnd(9)}  ${mutation.name}${seed === undefined ? '' : ` (seed ${seed})`}: ${violation.slice(0, 160)}`;
 }
 
 /** Formats the results as a Markdown table for the documentation. */

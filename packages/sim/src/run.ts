@@ -24,8 +24,9 @@ import { type YieldPoint, seededRandom } from '@distrokv/base';
 import { ApiHistory } from './api/api-history.ts';
 import { CommittedLog } from './api/committed-log.ts';
 import { CoordinationLog } from './api/coordination-log.ts';
-import { type HistoryVerdict, checkHistory } from './checkers/history.ts';
+import { checkHistory } from './checkers/history.ts';
 import { checkSettled } from './checkers/settled.ts';
+import type { Evidence } from './evidence.ts';
 import type { FaultKind } from './faults.ts';
 import type { FeatureContext, FeatureHooks } from './features/feature.ts';
 import { FEATURE_NAMES, type FeatureName } from './features/names.ts';
@@ -47,7 +48,7 @@ import type { World } from './world/world.ts';
 const ELECTION_MS = 10_000;
 
 /** The verdict and the statistics of one run. */
-export interface Report extends HistoryVerdict {
+export interface Report {
   readonly seed: number;
   readonly features: readonly FeatureName[];
   /** The simulated time at which the setup ended. The times of the plan's faults count from then. */
@@ -62,6 +63,9 @@ export interface Report extends HistoryVerdict {
   readonly answered: number;
   readonly refused: number;
   readonly unknown: number;
+  readonly evidence: Readonly<Evidence>;
+  /** The number of keys for which the linearizability search gave up without a verdict. */
+  readonly undecided: number;
   readonly terms: number;
   readonly committed: number;
   readonly failStops: number;
@@ -90,7 +94,7 @@ export async function runPlan(plan: Plan, { keepsLines = false, keepsStacks = fa
   const recorder = record && new Recorder(world, history, record);
   const nemesis = new Nemesis(world, plan);
   const workload = new Workload(world, plan);
-  let verdict: HistoryVerdict = { undecided: 0, apiCalls: 0, watchEvents: 0 };
+  let undecided = 0;
   let startMs = 0;
   await world.run(async () => {
     for (const machine of world.machines) machine.start();
@@ -111,7 +115,7 @@ export async function runPlan(plan: Plan, { keepsLines = false, keepsStacks = fa
     for (const { finish } of features) await finish?.();
     await workload.finish(core);
 
-    verdict = await checkHistory(observations, { world, plan, core, stableSinceMs: startMs + plan.durationMs + ELECTION_MS });
+    undecided = await checkHistory(observations, { world, plan, core, stableSinceMs: startMs + plan.durationMs + ELECTION_MS });
     workload.closeStreams();
     for (const { check } of features) await check?.(core);
 
@@ -133,7 +137,8 @@ export async function runPlan(plan: Plan, { keepsLines = false, keepsStacks = fa
     answered: count('answered'),
     refused: count('refused'),
     unknown: count('unknown'),
-    ...verdict,
+    evidence: world.evidence,
+    undecided,
     terms: raftChecker?.leaders ?? 0,
     committed: raftChecker?.committed ?? 0,
     failStops: world.failStops,

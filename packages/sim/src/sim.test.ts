@@ -1,8 +1,10 @@
 // Plans with fixed seeds. The soak also runs a campaign of fresh ones, and scenarios/run.test.ts runs the scenarios.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { type Evidence, addCounts, missingFrom } from './evidence.ts';
 import { FEATURE_NAMES, pairsOf } from './features/names.ts';
 import { runCampaign } from './host/campaign.ts';
+import { CI_PLANS, COMPATIBLE_FEATURES } from './host/ci-seeds.ts';
 import { preloadServer } from './host/preload.ts';
 import { type Plan, drawPlan } from './plan.ts';
 import { range } from './random-choice.ts';
@@ -13,11 +15,6 @@ const isSoak = process.env['DISTROKV_TEST_TIER'] === 'soak';
 const isFullRun = process.env['DISTROKV_TEST_TIER'] !== 'default';
 /** Declares a test that is too long for `npm test`. */
 const longTest = (title: string, run: () => Promise<void>): void => void (isFullRun && test(title, run));
-
-/** With the next ones, these plans have every kind of fault. If a new kind is missing from them, add a seed that draws it. */
-const COVERING_SEEDS = [6, 15, 26, 126];
-/** Each of these has found a bug, or reaches that of a rarely triggered mutation. */
-const REGRESSION_SEEDS = [7, 12, 39, 90, 109, 160, 168, 225, 770_979_695, 770_979_745];
 
 const plainPlan = (seed: number, durationMs?: number): Plan => drawPlan(seed, durationMs, undefined, []);
 
@@ -31,30 +28,33 @@ test('the same seed produces the same run', async () => {
   }
 });
 
-test('a cluster with every feature on passes all checkers', async () => {
-  const withoutHold = FEATURE_NAMES.filter((name) => name !== 'held-level');
-  for (const features of isFullRun ? [withoutHold, FEATURE_NAMES] : [withoutHold]) {
-    const { violation, apiCalls } = await runPlan(drawPlan(1, isFullRun ? 30_000 : 10_000, undefined, features));
+// CI's plans include a longer one with these features.
+if (!isFullRun)
+  test('a cluster with every feature on passes all checkers', async () => {
+    const { violation, undecided, evidence } = await runPlan(drawPlan(1, 10_000, undefined, COMPATIBLE_FEATURES));
     assert.equal(violation, undefined);
-    assert.ok(apiCalls > 100, 'clients make progress');
-  }
-});
+    assert.equal(undecided, 0);
+    assert.ok((evidence['API calls'] ?? 0) > 100, 'clients make progress');
+  });
 
-longTest('plans with every kind of fault and of forced yield pass all checkers', async () => {
-  const seeds = [...COVERING_SEEDS, ...REGRESSION_SEEDS];
-  const kindsOf = (some: number[]): Set<string> => new Set(some.flatMap((seed) => drawPlan(seed).faults.map(({ kind }) => kind)));
-  assert.deepEqual(kindsOf(seeds), kindsOf(range(200)));
+longTest('plans with every feature, kind of fault and forced yield pass all checkers, and give each something to judge', async () => {
+  const plans = CI_PLANS.map(({ seed, features }) => drawPlan(seed, undefined, undefined, features));
+  const kindsOf = (some: Plan[]): Set<string> => new Set(some.flatMap(({ faults }) => faults.map(({ kind }) => kind)));
+  assert.deepEqual(kindsOf(plans), kindsOf(range(200).map((seed) => drawPlan(seed))));
   const reports: Report[] = [];
-  for (const seed of seeds) reports.push(await runPlan(drawPlan(seed)));
-  assert.deepEqual(
-    reports.flatMap(({ seed, violation }) => (violation ? `npm run sim -- --seed ${seed}: ${violation.message}` : [])),
-    [],
-  );
-  const mean = (count: 'undecided' | 'apiCalls' | 'watchEvents' | 'answered'): number =>
-    reports.reduce((sum, report) => sum + report[count], 0) / reports.length;
-  assert.equal(mean('undecided'), 0, 'the linearizability search reached a verdict on every history');
-  assert.ok(mean('apiCalls') > 30 && mean('watchEvents') > 30, 'full API clients and watchers make progress');
-  assert.ok(mean('answered') > 100, 'clients make progress between faults');
+  for (const plan of plans) reports.push(await runPlan(plan));
+  const judged: Evidence = {};
+  for (const { seed, features, violation, undecided, evidence } of reports) {
+    const replay = `npm run sim -- --seed ${seed} --features ${features.join() || 'none'}`;
+    assert.equal(violation, undefined, `${replay}: ${violation?.message}`);
+    assert.ok(undecided === 0 && evidence['register operations'], `${replay}: the linearizability search reached no verdict`);
+    if (features.length >= COMPATIBLE_FEATURES.length) assert.ok((evidence['API calls'] ?? 0) > 100, `${replay}: clients make progress`);
+    addCounts(judged, evidence);
+  }
+  assert.deepEqual(missingFrom(judged), ['operations after a recovery'], 'only scenarios recover a cluster');
+  const mean = (total = 0): number => total / reports.length;
+  assert.ok(mean(judged['API calls']) > 30 && mean(judged['watch events']) > 30, 'full API clients and watchers make progress');
+  assert.ok(mean(reports.reduce((sum, { answered }) => sum + answered, 0)) > 100, 'clients make progress between faults');
   const yields = new Set(reports.flatMap(({ forcedYields }) => Object.keys(forcedYields)));
   assert.deepEqual([...yields].sort(), ['admission', 'backpressure', 'disk-read', 'slice', 'step']);
 });
@@ -70,6 +70,7 @@ longTest('a campaign runs its seeds on a worker thread, and sums up their report
   assert.ok(summary.answered > 0);
   assert.equal(summary.pairs['auth + rate-limits'], 1);
   assert.match(describeSummary(summary), /^seeds +1$/m);
+  assert.match(describeSummary(summary), /^judged: register operations +\d+\njudged: operations after a recovery +NONE$/m);
 });
 
 longTest('a voter joins a single-member cluster, which needs its vote before it has learned its ID', async () => {
@@ -128,8 +129,4 @@ longTest('corruption at rest on one of three members is repaired, in the store a
     timeline += JSON.stringify(lines);
   }
   for (const event of ['repair snapshot', 'joined through']) assert.ok(timeline.includes(event), event);
-});
-
-longTest('a member that is removed during the liveness phase does not have to respond', async () => {
-  assert.equal((await runPlan(plainPlan(346))).violation, undefined);
 });

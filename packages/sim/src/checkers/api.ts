@@ -7,6 +7,7 @@ import type { CommittedLog } from '../api/committed-log.ts';
 import { Replay } from '../api/replay.ts';
 import type { CoordinationLog } from '../api/coordination-log.ts';
 import type { WatchRecord } from '../api/watch-record.ts';
+import type { Evidence } from '../evidence.ts';
 import type { History } from '../history.ts';
 import { Violation } from '../violation.ts';
 import { ApiOrderChecker } from './api-order.ts';
@@ -18,7 +19,7 @@ import { checkKeyExpiry } from './key-expiry.ts';
 import { type LeaseTimes, type Renewal, checkLeases, checkTimeToLive } from './leases.ts';
 import { checkWatches } from './watches.ts';
 
-export interface ApiEvidence {
+export interface ApiObservations {
   readonly history: History;
   readonly api: ApiHistory;
   readonly watches: readonly WatchRecord[];
@@ -37,14 +38,9 @@ export interface ApiEvidence {
   };
 }
 
-export interface ApiCheckResult {
-  readonly calls: number;
-  readonly events: number;
-}
-
-/** Throws a Violation if any checker fails. Otherwise returns the number of calls and watch events checked. */
-export function checkApi(evidence: ApiEvidence): ApiCheckResult {
-  const { history, api, watches, committed, isHealed, store } = evidence;
+/** Throws a Violation if any checker fails. Otherwise returns what they have judged. */
+export function checkApi(observations: ApiObservations): Evidence {
+  const { history, api, watches, coordination, committed, isHealed, store } = observations;
   if (committed.last !== store.appliedIndex)
     throw new Error(`only ${committed.last} of ${store.appliedIndex} committed log entries were observed`);
   const operations = [...history.operations.map(fromHistory), ...api.calls.map(fromApiHistory)];
@@ -69,7 +65,7 @@ export function checkApi(evidence: ApiEvidence): ApiCheckResult {
       .filter(({ call }) => renewedBy(call) !== undefined || call.kind === 'write')
       .map((operation) => [order.positionOf(operation), operation.startMs]),
   );
-  const times = { ...evidence.times, seenMs: (position: number): number => committed.commands[position - 1]?.seenMs ?? Infinity };
+  const times = { ...observations.times, seenMs: (position: number): number => committed.commands[position - 1]?.seenMs ?? Infinity };
   checkKeyExpiry(replay.deadlines, (position) => starts.get(position), times);
   checkLeaseTiming(operations, order, replay, {
     ...times,
@@ -83,9 +79,19 @@ export function checkApi(evidence: ApiEvidence): ApiCheckResult {
     tenuresByName(model.history, model.revision),
     (revision) => seenOrders[replay.revisions.indexOf(revision) - 1] ?? -1,
   );
-  checkCoordination(evidence.coordination, model.history, model.revision);
+  checkCoordination(coordination, model.history, model.revision);
   checkObservers(api.observers, { events: model.history, revision: model.revision, compactions }, isHealed);
-  return { calls, events: checkWatches(watches, { events: model.history, revision: model.revision, compactions }, isHealed) };
+  return {
+    'API calls': calls,
+    'watch events': checkWatches(watches, { events: model.history, revision: model.revision, compactions }, isHealed),
+    'expired leases': replay.ends.length,
+    'expired keys': replay.deadlines.ends.length,
+    'locks and elections': api.claims.length,
+    'observed leaders': api.observers.flatMap(({ responses }) => responses).length,
+    'grants to applications': coordination.granted.size,
+    jobs: coordination.sent.size,
+    increments: coordination.increments.size,
+  };
 }
 
 function checkLeaseTiming(operations: readonly ApiOperation[], order: ApiOrderChecker, replay: Replay, times: LeaseTimes): void {
@@ -96,7 +102,7 @@ function checkLeaseTiming(operations: readonly ApiOperation[], order: ApiOrderCh
   }
 }
 
-function checkFinalState({ model }: Replay, store: ApiEvidence['store']): void {
+function checkFinalState({ model }: Replay, store: ApiObservations['store']): void {
   if (model.revision !== store.revision)
     throw new Violation('order', `the final revision is ${store.revision}, but replaying the log gives ${model.revision}`);
   const leases = model.leases

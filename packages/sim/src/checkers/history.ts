@@ -6,7 +6,7 @@ import { call } from '../workload/client.ts';
 import type { KeyState, Operation } from '../workload/operations.ts';
 import type { Machine } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
-import { type ApiEvidence, checkApi } from './api.ts';
+import { type ApiObservations, checkApi } from './api.ts';
 import { checkRegisters } from './registers.ts';
 import { checkReplicas } from './replicas.ts';
 import { checkRevisionOrder } from './revision-order.ts';
@@ -18,15 +18,7 @@ const ALL_KEYS = pb.RangeRequest.create({ key: Uint8Array.of(0), rangeEnd: Uint8
 const READ_ALL_KEYS: Operation = { kind: 'step', step: { kind: 'range', key: '\0', end: '\0', limit: 0 }, serializable: true };
 
 /** The recorded history of a run. */
-export type Observations = Pick<ApiEvidence, 'history' | 'api' | 'watches' | 'coordination' | 'committed'>;
-
-export interface HistoryVerdict {
-  /** The number of keys for which the linearizability search gave up without a verdict. */
-  readonly undecided: number;
-  /** The number of completed calls that the full API checker verified, including those of the key-value clients. */
-  readonly apiCalls: number;
-  readonly watchEvents: number;
-}
+export type Observations = Pick<ApiObservations, 'history' | 'api' | 'watches' | 'coordination' | 'committed'>;
 
 export interface HistoryOptions {
   readonly world: World;
@@ -36,10 +28,8 @@ export interface HistoryOptions {
   readonly stableSinceMs: number;
 }
 
-export async function checkHistory(
-  observations: Observations,
-  { world, plan, core, stableSinceMs }: HistoryOptions,
-): Promise<HistoryVerdict> {
+/** Resolves to the number of keys for which the linearizability search gave up. */
+export async function checkHistory(observations: Observations, { world, plan, core, stableSinceMs }: HistoryOptions): Promise<number> {
   const machine = core[0] as Machine;
   const { kvs } = await world.until(TIMEOUT_MS, () => readWhenQuiet(world, core), 'the members did not reach the same state');
   world.observeAll();
@@ -47,7 +37,7 @@ export async function checkHistory(
   const { store } = machine;
   const rates = plan.machines.map(({ clockRate }) => clockRate);
   const leases = runToCompletion(store.leases.list()).toSorted((a, b) => (a < b ? -1 : 1));
-  const { calls, events } = checkApi({
+  const judged = checkApi({
     ...observations,
     isHealed: (index) => core.some((each) => each.index === index),
     times: { clockRates: [Math.min(...rates), Math.max(...rates)], stableSinceMs, endMs: world.time.monotonicMs() },
@@ -59,11 +49,16 @@ export async function checkHistory(
       quotas: canonicalJson(store.quotas.list()),
     },
   });
+  world.addEvidence({ ...judged, 'pairs of replicas': core.length - 1 });
   const { operations } = observations.history;
   // This checker does not trust the log, but needs every write to be in its history and every revision to be readable.
-  if (!plan.api && !plan.features.includes('tenants') && store.state.compactRevision <= 0)
+  if (!plan.api && !plan.features.includes('tenants') && store.state.compactRevision <= 0) {
     await checkRevisionOrder(operations, store.state.revision, (revision) => keysAt(world, machine, revision));
-  return { apiCalls: calls, watchEvents: events, undecided: checkRegisters(operations).undecided };
+    world.addEvidence({ 'operations in revision order': operations.filter(({ outcome }) => outcome?.kind === 'answered').length });
+  }
+  const registers = checkRegisters(operations);
+  world.addEvidence({ 'register operations': registers.judged });
+  return registers.undecided;
 }
 
 /** Reads all keys. Returns undefined if the members are still applying entries, such as ticks of the lease clock. */

@@ -34,13 +34,13 @@ export const registerModel: SequentialModel<string, RegisterOperation> = {
 };
 
 /**
- * Throws a Violation if any register's history is not linearizable. Returns the number of keys, and how many of them
- * were undecided.
+ * Throws a Violation if any register's history is not linearizable. Returns the number of keys, how many of them
+ * were undecided, and the number of answered operations on the others.
  */
 export function checkRegisters(
   operations: readonly HistoryEntry[],
   isRegister: (key: string) => boolean = (key) => key.startsWith('r'),
-): { readonly keys: number; readonly undecided: number } {
+): { readonly keys: number; readonly undecided: number; readonly judged: number } {
   const byKey = new Map<string, TimedOperation<RegisterOperation>[]>();
   for (const entry of operations) {
     const key = keyOf(entry, isRegister);
@@ -50,14 +50,15 @@ export function checkRegisters(
     byKey.set(key, list);
     list.push(timed);
   }
-  let undecided = 0;
+  let [undecided, judged] = [0, 0];
   for (const [key, list] of byKey) {
     const verdict = checkLinearizable(registerModel, withoutUnobservedWrites(list));
     if (verdict === 'undecided') undecided++;
+    else judged += list.filter(({ end }) => end !== Infinity).length;
     if (verdict === 'not linearizable')
       throw new Violation('linearizability', `the history of ${key} is not linearizable (${list.length} operations)`);
   }
-  return { keys: byKey.size, undecided };
+  return { keys: byKey.size, undecided, judged };
 }
 
 /** Returns the register key that an operation accesses, or undefined unless it accesses exactly one register. */

@@ -34,6 +34,7 @@ export const audit: Feature = ({ world, plan, history }) => {
           const own = lines.filter(({ method, revision }) => method === pb.KV.methods.put.path && revision === outcome.answer.revision);
           const [line] = own;
           if (line === undefined && hasGap && startMs < (machine.process?.startedMs ?? Infinity)) continue;
+          world.addEvidence({ 'audited writes': 1 });
           if (own.length !== 1 || line?.outcome !== 'ok' || line.keys?.[0]?.key !== operation.step.key || !users.includes(line.user))
             throw new Violation(
               'audit',

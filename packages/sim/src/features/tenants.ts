@@ -81,6 +81,7 @@ export const tenants: Feature = ({ world, plan, random, operator }) => {
     check(core) {
       checkNotRefused(quiet.steps);
       checkRevoked(guests.revoked, ({ machine }) => core.includes(machine));
+      world.addEvidence({ 'revoked watches': guests.revoked.length });
       guests.close();
     },
   };

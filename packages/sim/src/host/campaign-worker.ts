@@ -4,6 +4,7 @@ import { assert } from '@distrokv/base';
 import type { SeedReport, WorkerRequest } from './campaign.ts';
 import { preloadServer } from './preload.ts';
 import { runScenario, scenarioOf } from '../scenarios/run.ts';
+import { addCounts } from '../evidence.ts';
 import { drawPlan } from '../plan.ts';
 import { runPlan } from '../run.ts';
 
@@ -13,8 +14,10 @@ async function runSeed({ seed, durationMs, operatorErrors, features, isFullStack
   const plan = isFullStackOnly ? undefined : await runPlan(drawPlan(seed, durationMs, operatorErrors, features));
   const scenario = plan?.violation ? undefined : (request.scenario ?? (features ? undefined : scenarioOf(seed)));
   if (scenario === undefined) return { ...plan, seed, scenario, violation: plan?.violation?.message };
-  const { violation, simulatedMs } = await runScenario(scenario, seed);
-  return { ...plan, seed, scenario, violation: violation?.message, simulatedMs: (plan?.simulatedMs ?? 0) + simulatedMs };
+  const { violation, simulatedMs, evidence: judged } = await runScenario(scenario, seed);
+  const evidence = { ...plan?.evidence };
+  addCounts(evidence, judged);
+  return { ...plan, seed, scenario, evidence, violation: violation?.message, simulatedMs: (plan?.simulatedMs ?? 0) + simulatedMs };
 }
 
 const port = parentPort;

@@ -2,6 +2,7 @@
 // their reports.
 import { Worker } from 'node:worker_threads';
 import type { YieldPoint } from '@distrokv/base';
+import { type Evidence, addCounts } from '../evidence.ts';
 import type { OperatorErrorKind, FaultKind } from '../faults.ts';
 import { type ScenarioName } from '../scenarios/run.ts';
 import { type FeatureName, pairsOf } from '../features/names.ts';
@@ -32,8 +33,6 @@ export interface CampaignOptions {
   /** Starts no further seeds after the first failure. */
   readonly stopsAtFailure?: boolean;
   readonly signal?: AbortSignal;
-  /** The script that the worker threads run. The default is campaign-worker.js in this directory. */
-  readonly entry?: URL;
 }
 
 export interface Summary {
@@ -44,14 +43,13 @@ export interface Summary {
   refused: number;
   unknown: number;
   undecided: number;
-  apiCalls: number;
-  watchEvents: number;
   committed: number;
   terms: number;
   failStops: number;
   messages: number;
   lostMessages: number;
   events: number;
+  readonly evidence: Evidence;
   readonly faults: Partial<Record<FaultKind, number>>;
   readonly forcedYields: Partial<Record<YieldPoint, number>>;
   readonly scenarios: Partial<Record<ScenarioName, number>>;
@@ -60,20 +58,26 @@ export interface Summary {
   readonly failures: SeedReport[];
 }
 
-export interface WorkerRequest {
+export interface WorkerRequest extends Partial<
+  Pick<CampaignOptions, 'durationMs' | 'operatorErrors' | 'features' | 'isFullStackOnly' | 'scenario'>
+> {
   readonly seed: number;
-  readonly durationMs: number;
-  readonly operatorErrors: readonly OperatorErrorKind[] | undefined;
-  readonly features: readonly FeatureName[] | undefined;
-  readonly isFullStackOnly: boolean;
-  readonly scenario: ScenarioName | undefined;
 }
 
 const WORKER = new URL('./campaign-worker.js', import.meta.url);
 
 export async function runCampaign(options: CampaignOptions): Promise<Summary> {
   const started = performance.now();
-  const summary: Summary = { ...emptyTotals(), wallMs: 0, faults: {}, forcedYields: {}, scenarios: {}, pairs: {}, failures: [] };
+  const summary: Summary = {
+    ...emptyTotals(),
+    wallMs: 0,
+    evidence: {},
+    faults: {},
+    forcedYields: {},
+    scenarios: {},
+    pairs: {},
+    failures: [],
+  };
   let next = options.from;
   const end = options.from + options.seeds;
   const isDone = (): boolean =>
@@ -86,12 +90,13 @@ export async function runCampaign(options: CampaignOptions): Promise<Summary> {
   const { durationMs, operatorErrors, features, isFullStackOnly = false, scenario } = options;
   const nextRequest = (): WorkerRequest | undefined =>
     isDone() ? undefined : { seed: next++, durationMs, operatorErrors, features, isFullStackOnly, scenario };
-  const worker = (): Promise<void> => runWorker(options.entry ?? WORKER, nextRequest, onReport);
+  const worker = (): Promise<void> => runWorker(WORKER, nextRequest, onReport);
   await Promise.all(Array.from({ length: Math.min(options.workers, options.seeds) }, worker));
   return summary;
 }
 
-function runWorker(entry: URL, nextRequest: () => WorkerRequest | undefined, onReport: (report: SeedReport) => void): Promise<void> {
+/** Runs requests on a new thread, one at a time, until there are no more. */
+export function runWorker(entry: URL, nextRequest: () => WorkerRequest | undefined, onReport: (report: SeedReport) => void): Promise<void> {
   return new Promise((resolve, reject) => {
     const worker = new Worker(entry);
     let request: WorkerRequest | undefined;
@@ -109,7 +114,7 @@ function runWorker(entry: URL, nextRequest: () => WorkerRequest | undefined, onR
   });
 }
 
-function emptyTotals(): Omit<Summary, 'wallMs' | 'faults' | 'forcedYields' | 'scenarios' | 'pairs' | 'failures'> {
+function emptyTotals(): Omit<Summary, 'wallMs' | 'evidence' | 'faults' | 'forcedYields' | 'scenarios' | 'pairs' | 'failures'> {
   return {
     seeds: 0,
     simulatedMs: 0,
@@ -117,8 +122,6 @@ function emptyTotals(): Omit<Summary, 'wallMs' | 'faults' | 'forcedYields' | 'sc
     refused: 0,
     unknown: 0,
     undecided: 0,
-    apiCalls: 0,
-    watchEvents: 0,
     committed: 0,
     terms: 0,
     failStops: 0,
@@ -132,13 +135,10 @@ function add(summary: Summary, report: SeedReport): void {
   summary.seeds++;
   for (const key of Object.keys(emptyTotals()) as (keyof ReturnType<typeof emptyTotals>)[])
     if (key !== 'seeds') summary[key] += report[key] ?? 0;
+  addCounts(summary.evidence, report.evidence ?? {});
   addCounts(summary.faults, report.faults ?? {});
   addCounts(summary.forcedYields, report.forcedYields ?? {});
   for (const pair of pairsOf(report.features ?? [])) addCounts(summary.pairs, { [pair]: 1 });
   if (report.scenario) addCounts(summary.scenarios, { [report.scenario]: 1 });
   if (report.violation !== undefined) summary.failures.push(report);
-}
-
-function addCounts<K extends string>(totals: Partial<Record<K, number>>, counts: Readonly<Partial<Record<K, number>>>): void {
-  for (const [kind, count] of Object.entries(counts) as [K, number][]) totals[kind] = (totals[kind] ?? 0) + count;
 }

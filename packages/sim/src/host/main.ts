@@ -2,10 +2,12 @@
 import { writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
-import { runCampaign } from './campaign.ts';
+import { type WorkerRequest, runCampaign } from './campaign.ts';
+import { MAX_MISSED_MUTATIONS } from './ci-seeds.ts';
 import { runLeakSweep } from './leak-runner.ts';
 import { mutations } from './mutations.ts';
-import { type MutationResult, isApplicable, runMutations } from './mutation-runner.ts';
+import { type MutationResult, ciRuns, consecutiveRuns, isApplicable, runMutations } from './mutation-runner.ts';
+import type { Mutation } from './mutation-types.ts';
 import { preloadServer } from './preload.ts';
 import { runSweep } from './sweep-runner.ts';
 import { OPERATOR_ERROR_KINDS } from '../operator-error-plan.ts';
@@ -17,6 +19,7 @@ import { drawPlan } from '../plan.ts';
 import { hashOf } from '../random-choice.ts';
 import {
   describeFailure,
+  describeGaps,
   describePlan,
   describeMutationResult,
   describeSchedule,
@@ -27,6 +30,7 @@ import {
 } from '../report.ts';
 import { recordingFileOf } from '../recording/file.ts';
 import { runPlan } from '../run.ts';
+import type { CellResult } from '../sweep/sweep.ts';
 
 const HELP = `Deterministic simulator: runs clusters of the real server on simulated clocks, disks and networks, with faults
 drawn from a seed.
@@ -35,6 +39,7 @@ Usage:
   npm run sim -- --seed N        replay one seed and print its plan, timeline and verdict; a failure is shrunk first
   npm run sim -- --seeds N       run a campaign of N seeds on all cores
   npm run sim -- --mutations N   apply each known bug to a copy of the code, and run up to N seeds until it is detected
+  npm run sim -- --mutations ci  count the known bugs that CI's seeds detect, which may miss ${MAX_MISSED_MUTATIONS}; --seeds N tries only N for each
   npm run sim -- --sweep TEXT    run the sweep of calls against failures: "all", or the cells whose names start with TEXT
   npm run sim -- --leaks TEXT    run the leak sweep: "all", "sample", or the calls whose names start with TEXT
 
@@ -69,7 +74,7 @@ interface Part {
 interface Arguments {
   readonly seed: number | undefined;
   readonly seeds: number | undefined;
-  readonly seedsPerMutation: number | undefined;
+  readonly seedsPerMutation: number | 'ci' | undefined;
   readonly sweep: string | undefined;
   readonly part: Part;
   readonly leaks: string | undefined;
@@ -131,6 +136,7 @@ async function replayPlan(
     print(`\nshrunk in ${runs} runs to\n${describePlan(plan)}\n\nschedule\n${describeSchedule(plan)}`);
   }
   if (!quiet) print(`\ntimeline\n${timeline(report.lines, messages)}`);
+  if (!report.violation) print(`\n${describeGaps(report)}`);
   print(`\n${report.violation ? `FAILED  ${report.violation.message}` : 'passed'}  (${report.events} events, hash ${report.hash})`);
   if (record) {
     const file = `seed-${seed}.film.json`;
@@ -170,27 +176,32 @@ async function campaign(
   return summary.failures.length === 0;
 }
 
-async function runMutationTests(maxSeeds: number, { from, seconds, workers, bug }: Arguments): Promise<boolean> {
+async function runMutationTests(maxSeeds: number | 'ci', { from, seeds: maxCiSeeds, seconds, workers, bug }: Arguments): Promise<boolean> {
   const selected = mutations.filter(({ name }) => name.includes(bug));
   const stale = selected.filter((each) => !isApplicable(each));
   for (const { name, file } of stale)
     process.stderr.write(`cannot apply mutation: ${name} (its snippet must occur exactly once in ${file})\n`);
   const onResult = (result: MutationResult): void => void process.stderr.write(`${describeMutationResult(result)}\n`);
   const applicable = selected.filter((each) => !stale.includes(each));
-  const results = await runMutations(applicable, { from, maxSeeds, durationMs: seconds * 1000, workers, onResult });
+  const runsOf = (mutation: Mutation): Iterable<WorkerRequest> =>
+    maxSeeds === 'ci' ? ciRuns(mutation).slice(0, maxCiSeeds) : consecutiveRuns(mutation, from, maxSeeds, seconds * 1000);
+  const results = await runMutations(applicable, { runsOf, workers, onResult });
   print(mutationTable(results));
-  return results.every(({ seeds }) => seeds !== undefined) && stale.length === 0;
+  const missed = results.filter(({ seeds }) => seeds === undefined).length;
+  if (maxSeeds === 'ci') print(`CI's seeds detect ${results.length - missed} of ${selected.length} mutations`);
+  return missed <= (maxSeeds === 'ci' ? MAX_MISSED_MUTATIONS : 0) && stale.length === 0;
 }
 
 async function runSweepCells(text: string, { from: seed, part }: Arguments): Promise<boolean> {
   const includes = (name: string): boolean => hashOf(name, seed) % part.count === part.index - 1;
-  let failures = 0;
-  const cells = await runSweep({ seed, prefix: text === 'all' ? '' : text, includes }, ({ name, violation }) => {
-    failures++;
-    print(`FAILED  ${name}: ${violation}`);
-  });
-  print(`${cells} cells of the sweep with seed ${seed}, ${failures} failed`);
-  return failures === 0 && cells > 0;
+  const onResult = ({ name, violation }: CellResult): void => {
+    if (violation !== undefined) print(`FAILED  ${name}: ${violation}`);
+  };
+  const { cells, omitted, missed, failed } = await runSweep({ seed, prefix: text === 'all' ? '' : text, includes }, onResult);
+  print(`${cells} cells of the sweep with seed ${seed}, ${failed} failed`);
+  if (omitted > 0) print(`this sample is ${((100 * cells) / (cells + omitted)).toFixed(1)} % of ${cells + omitted} cells`);
+  if (missed > 0) print(`in ${missed} cells, the calls ended before the failure could strike`);
+  return failed === 0 && cells > missed;
 }
 
 async function findLeaks(text: string, { from: seed, members, repetitions }: Arguments): Promise<boolean> {
@@ -234,6 +245,8 @@ function parse(): Arguments | 'help' {
     },
   });
   const { seed, seeds, sweep, leaks, bug, from, seconds, workers, stop, messages, quiet } = values;
+  if (!mutations.some(({ name }) => name.includes(bug)))
+    throw new TypeError(`--bug must be part of a name in packages/sim/src/host/mutations.ts, got ${JSON.stringify(bug)}`);
   const seedsPerMutation = values.mutations ?? values.planted;
   if (values.help || [seed, seeds, seedsPerMutation, sweep, leaks].every((each) => each === undefined)) return 'help';
   const parseNatural = (name: string, text: string): number => {
@@ -257,7 +270,8 @@ function parse(): Arguments | 'help' {
     record: values.record || values.film,
     seed: seed === undefined ? undefined : parseNatural('seed', seed),
     seeds: seeds === undefined ? undefined : parseNatural('seeds', seeds),
-    seedsPerMutation: seedsPerMutation === undefined ? undefined : parseNatural('mutations', seedsPerMutation),
+    seedsPerMutation:
+      seedsPerMutation === undefined || seedsPerMutation === 'ci' ? seedsPerMutation : parseNatural('mutations', seedsPerMutation),
     from: parseNatural('from', from),
     seconds: Math.max(1, parseNatural('seconds', seconds)),
     operatorErrors: (values['operator-errors'] ?? values.accidents)?.split(',').map(parseOperatorErrorKind),

@@ -16,7 +16,9 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, syml
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { runCampaign } from './campaign.ts';
+import { messageOf } from '@distrokv/base';
+import { type WorkerRequest, runWorker } from './campaign.ts';
+import { CI_PLANS, CI_SCENARIOS } from './ci-seeds.ts';
 import type { Mutation, Patch } from './mutation-types.ts';
 
 const packages = fileURLToPath(new URL('../../../', import.meta.url));
@@ -26,6 +28,8 @@ export interface MutationResult {
   readonly mutation: Mutation;
   /** The number of seeds that ran until one failed, or undefined if the mutation survived all of them. */
   readonly seeds: number | undefined;
+  /** The seed that failed. */
+  readonly seed: number | undefined;
   /** The message of the violation that exposed the mutation, or "nothing". */
   readonly violation: string;
 }
@@ -36,6 +40,25 @@ export function isApplicable(mutation: Mutation): boolean {
 }
 
 const patchesOf = (mutation: Mutation): readonly Patch[] => [mutation, ...(mutation.also ?? [])];
+
+/** Yields `count` consecutive seeds, with the features or the scenario that a mutation needs. */
+export function* consecutiveRuns(
+  { features, scenario }: Mutation,
+  from: number,
+  count: number,
+  durationMs: number,
+): Generator<WorkerRequest> {
+  for (let seed = from; seed < from + count; seed++)
+    yield { seed, durationMs, features, scenario, isFullStackOnly: scenario !== undefined };
+}
+
+/** Returns those of CI's runs that have the features or the scenario that a mutation needs. */
+export function ciRuns({ features = [], scenario, ciSeed }: Mutation): WorkerRequest[] {
+  const runs: readonly WorkerRequest[] = scenario
+    ? CI_SCENARIOS[scenario].map((seed) => ({ seed, scenario, isFullStackOnly: true }))
+    : CI_PLANS.filter((plan) => features.every((name) => plan.features.includes(name)));
+  return runs.toSorted((a, b) => Number(b.seed === ciSeed) - Number(a.seed === ciSeed));
+}
 
 /** A temporary copy of all compiled packages, in which mutations are applied and reverted one at a time. */
 export class MutationSandbox {
@@ -57,12 +80,20 @@ export class MutationSandbox {
   }
 
   /**
-   * Applies the mutation, runs up to `maxSeeds` seeds starting at `from` until one fails, and reverts the mutation. A
-   * crash of the worker thread counts as a detection.
+   * Applies the mutation, tries the runs until one fails, and reverts the mutation. A crash of the worker thread
+   * counts as a detection.
    */
-  async run(mutation: Mutation, from: number, maxSeeds: number, durationMs: number): Promise<MutationResult> {
+  async run(mutation: Mutation, runs: Iterable<WorkerRequest>): Promise<MutationResult> {
     const originals = new Map<string, string>();
+    const pending = runs[Symbol.iterator]();
     let seeds = 0;
+    let current: WorkerRequest | undefined;
+    let violation: string | undefined;
+    const nextRun = (): WorkerRequest | undefined => {
+      if (violation !== undefined) return undefined;
+      seeds++;
+      return (current = pending.next().value as WorkerRequest | undefined);
+    };
     try {
       for (const { file, find, replace } of patchesOf(mutation)) {
         const path = join(this.#scope, file);
@@ -74,22 +105,10 @@ export class MutationSandbox {
         );
       }
       const entry = pathToFileURL(join(this.#scope, 'sim/dist/host/campaign-worker.js'));
-      const { failures } = await runCampaign({
-        from,
-        seeds: maxSeeds,
-        workers: 1,
-        durationMs,
-        features: mutation.features,
-        isFullStackOnly: mutation.scenario !== undefined,
-        scenario: mutation.scenario,
-        stopsAtFailure: true,
-        entry,
-        onReport: () => seeds++,
-      });
-      const [failure] = failures;
-      return { mutation, seeds: failure ? failure.seed - from + 1 : undefined, violation: failure?.violation ?? 'nothing' };
-    } catch (error) {
-      return { mutation, seeds: seeds + 1, violation: `simulator crashed: ${error instanceof Error ? error.message : String(error)}` };
+      await runWorker(entry, nextRun, (report) => (violation = report.violation)).catch(
+        (error: unknown) => (violation = `simulator crashed: ${messageOf(error)}`),
+      );
+      return { mutation, seeds: current && seeds, seed: current?.seed, violation: violation ?? 'nothing' };
     } finally {
       for (const [path, text] of originals) writeFileSync(path, text);
     }
@@ -104,21 +123,19 @@ export class MutationSandbox {
 export async function runMutations(
   mutations: readonly Mutation[],
   options: {
-    readonly from: number;
-    readonly maxSeeds: number;
-    readonly durationMs: number;
+    readonly runsOf: (mutation: Mutation) => Iterable<WorkerRequest>;
     readonly workers: number;
     readonly onResult?: (result: MutationResult) => void;
   },
 ): Promise<MutationResult[]> {
-  const { from, maxSeeds, durationMs, workers, onResult } = options;
+  const { runsOf, workers, onResult } = options;
   const results: MutationResult[] = [];
   const pending = [...mutations];
   const work = async (): Promise<void> => {
     const sandbox = new MutationSandbox();
     try {
       for (let mutation = pending.shift(); mutation !== undefined; mutation = pending.shift()) {
-        const result = await sandbox.run(mutation, from, maxSeeds, durationMs);
+        const result = await sandbox.run(mutation, runsOf(mutation));
         results.push(result);
         onResult?.(result);
       }

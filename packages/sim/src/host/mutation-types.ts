@@ -21,4 +21,6 @@ export interface Mutation extends Patch {
   readonly features?: readonly FeatureName[];
   /** The full-stack scenario that detects the bug. Every seed then runs it, and nothing else. */
   readonly scenario?: ScenarioName;
+  /** The seed in ci-seeds.ts that last detected the bug. `--mutations ci` tries it first, which only saves time. */
+  readonly ciSeed?: number;
 }

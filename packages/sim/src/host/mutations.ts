@@ -26,30 +26,35 @@ export const mutations: readonly Mutation[] = [
     file: 'raft/dist/follower.js',
     find: 'const isKnown = (entry) => entry.index < log.firstIndex || log.termAt(entry.index) === entry.term;',
     replace: 'const isKnown = (entry) => entry.index < log.firstIndex || log.termAt(entry.index) !== undefined;',
+    ciSeed: 26,
   },
   {
     name: 'ignores prevLogTerm',
     file: 'raft/dist/follower.js',
     find: 'if (!compacted && localTerm !== prevLogTerm) {',
     replace: 'if (!compacted && localTerm === undefined) {',
+    ciSeed: 26,
   },
   {
     name: 'treats half of the voters as a quorum',
     file: 'raft/dist/quorum.js',
     find: 'return Math.floor(voters / 2) + 1;',
     replace: 'return Math.ceil(voters / 2);',
+    ciSeed: 97,
   },
   {
     name: 'acknowledges an append before it is durable',
     file: 'raft/dist/outbox.js',
     find: 'return message.success;',
     replace: 'return false;',
+    ciSeed: 346,
   },
   {
     name: 'heartbeats commit beyond the match index of the follower',
     file: 'raft/dist/leader.js',
     find: 'const leaderCommit = match < log.commit ? match : log.commit;',
     replace: 'const leaderCommit = log.commit;',
+    ciSeed: 15,
   },
   {
     name: 'a leader counts its own entries before they are durable',
@@ -64,18 +69,21 @@ export const mutations: readonly Mutation[] = [
     file: 'server/dist/consensus/raft-log/raft-log.js',
     find: 'await this.#writer.sync();\n            const tookMs',
     replace: 'const tookMs',
+    ciSeed: 15,
   },
   {
     name: 'does not recover its term and vote',
     file: 'server/dist/consensus/raft-log/log-state.js',
     find: 'this.#hardState = batch.hardState;',
     replace: ';',
+    ciSeed: 15,
   },
   {
     name: 'does not sync a manifest edit',
     file: 'lsm/dist/log/manifest.js',
     find: 'await this.#log.sync();\n        this.state.apply(edit);',
     replace: 'this.state.apply(edit);',
+    ciSeed: 148,
   },
   // --- Liveness ---
   {
@@ -83,6 +91,7 @@ export const mutations: readonly Mutation[] = [
     file: 'raft/dist/progress.js',
     find: 'if (!this.#noAppendResponse || this.#match >= lastIndex)',
     replace: 'if (true)',
+    ciSeed: 14,
   },
   {
     name: 'leadership: followers wait out the election timeout after a crash',
@@ -90,6 +99,7 @@ export const mutations: readonly Mutation[] = [
     find: 'this.#options.onDown?.(peer);',
     replace: ';',
     scenario: 'crashed-leader',
+    ciSeed: 114,
   },
   // --- Revision order and API order ---
   // A lab uses the first, and the last is scenario 36 of scenarios.md.
@@ -98,6 +108,7 @@ export const mutations: readonly Mutation[] = [
     file: 'mvcc/dist/apply/command-writes.js',
     find: 'return this.#count > 0 ? this.nextRevision : this.#baseRevision;',
     replace: 'return this.#baseRevision;',
+    ciSeed: 39,
   },
   {
     name: 'quota: a transaction gets no credit for its deletes',
@@ -105,6 +116,7 @@ export const mutations: readonly Mutation[] = [
     find: 'deletes.push(op);',
     replace: ';',
     features: ['quotas'],
+    ciSeed: 39,
   },
   {
     name: 'a transaction reads a compacted revision',
@@ -118,6 +130,7 @@ export const mutations: readonly Mutation[] = [
     file: 'server/dist/consensus/replica/replica.js',
     find: 'const ready = this.#readBarrier.wait(waitsOutOutage);',
     replace: 'const ready = Promise.resolve();',
+    ciSeed: 15,
   },
   {
     name: 'serves reads without confirming leadership',
@@ -131,12 +144,14 @@ export const mutations: readonly Mutation[] = [
     file: 'mvcc/dist/storage/state.js',
     find: 'const fields = [FORMAT, state.appliedIndex,',
     replace: 'const fields = [FORMAT, Math.max(0, state.appliedIndex - 1),',
+    ciSeed: 148,
   },
   {
     name: 'LSM compaction drops every tombstone',
     file: 'lsm/dist/keys/retention.js',
     find: 'return !entry.tombstone || this.#lowerLevels.mayContain(keyBytes, keyStart, keyEnd);',
     replace: 'return !entry.tombstone;',
+    ciSeed: 7,
   },
   // --- Watches ---
   // All but the first are scenarios 31 to 35.
@@ -145,36 +160,42 @@ export const mutations: readonly Mutation[] = [
     file: 'mvcc/dist/watch/watch-hub.js',
     find: 'watcher.next = next;',
     replace: 'watcher.next = this.#revision + 1;',
+    ciSeed: 39,
   },
   {
     name: 'an unsynced watcher does not resume after backpressure ends',
     file: 'mvcc/dist/watch/watch-hub.js',
     find: 'resume(watchers) {',
     replace: 'resume(watchers) { return;',
+    ciSeed: 39,
   },
   {
     name: 'history compaction hides a delete at the compaction revision from watchers',
     file: 'mvcc/dist/store.js',
     find: 'this.keys.history.forget(this.#changesKeptFrom, keptFrom);',
     replace: 'this.keys.history.forget(this.#changesKeptFrom, keptFrom + 1);',
+    ciSeed: 7,
   },
   {
     name: 'a resumed watch receives its last revision again',
     file: 'mvcc/dist/watch/watch-hub.js',
     find: 'new Watcher(options.startRevision, ',
     replace: 'new Watcher(options.startRevision - Number(options.startRevision > 1), ',
+    ciSeed: 39,
   },
   {
     name: 'a watch on a future revision receives earlier events',
     file: 'mvcc/dist/watch/watch-hub.js',
     find: 'const batch = all.from(watcher.next);',
     replace: 'const batch = all;',
+    ciSeed: 39,
   },
   {
     name: 'canceling a watch also cancels watch 0',
     file: 'server/dist/api/handlers/watch.js',
     find: 'watchId: id, canceled: true });',
     replace: 'watchId: id, canceled: true }); if (this.#watches.has(0)) this.#context.store.watches.remove(this.#watches.get(0));',
+    ciSeed: 7,
   },
   // --- Leases ---
   // The last two are scenarios 37 and 38.
@@ -183,6 +204,7 @@ export const mutations: readonly Mutation[] = [
     file: 'server/dist/api/tasks/expiry.js',
     find: 'request: tick }',
     replace: 'request: { ...tick, toMs: tick.fromMs + MAX_TICK_MS } }',
+    ciSeed: 160,
   },
   {
     name: 'overlapping lease clock ticks of different leaders all count',
@@ -197,6 +219,7 @@ export const mutations: readonly Mutation[] = [
       },
       ALL_MEMBERS_TICK,
     ],
+    ciSeed: 15,
   },
   {
     name: 'a new leader resets the TTL of every lease',
@@ -204,6 +227,7 @@ export const mutations: readonly Mutation[] = [
     find: 'wasLeader = isLeader;',
     replace:
       'if (isLeader && !wasLeader) {\n            const listing = store.leases.list();\n            let step = listing.next();\n            while (!step.done) step = listing.next();\n            for (const id of step.value) store.leases.renew(id, store.state.leaseClockMs);\n        }\n        wasLeader = isLeader;',
+    ciSeed: 15,
   },
   // --- The Lock and Election services ---
   // The first is scenario 39.
@@ -212,6 +236,7 @@ export const mutations: readonly Mutation[] = [
     file: 'proto/dist/recipes/wait-queue.js',
     find: 'contender === undefined || queuedAt === undefined',
     replace: 'true',
+    ciSeed: 15,
   },
   {
     name: 'an election observer sees the current leader and skips earlier ones',
@@ -220,6 +245,7 @@ export const mutations: readonly Mutation[] = [
     replace: 'await this.first(0)',
     // With this feature, every plan has clients of the whole API, which include the observers.
     features: ['ttl'],
+    ciSeed: 160,
   },
   // --- Locks and queues of the typed API ---
   {
@@ -228,6 +254,7 @@ export const mutations: readonly Mutation[] = [
     find: 'return isCreatedAt(key, claim.fence);',
     replace: 'return { ...isCreatedAt(key, claim.fence + 1e9), result: 3 };',
     features: ['sdk'],
+    ciSeed: 109,
   },
   {
     name: "queue: a caller's ID does not deduplicate",
@@ -235,6 +262,7 @@ export const mutations: readonly Mutation[] = [
     find: "isAbsent(keys.of('job', id)),",
     replace: '',
     features: ['sdk'],
+    ciSeed: 109,
   },
   // --- Exactly once ---
   {
@@ -243,6 +271,7 @@ export const mutations: readonly Mutation[] = [
     find: 'this.#fill(session, id, fits ? summary : []);',
     replace: '',
     scenario: 'exactly-once',
+    ciSeed: 36,
   },
   {
     name: 'write sessions: a write that was reported as not applied can still be applied',
@@ -250,6 +279,7 @@ export const mutations: readonly Mutation[] = [
     find: 'id.sequence <= (slotOf(session, id)?.sequence ?? 0)',
     replace: 'false',
     scenario: 'exactly-once',
+    ciSeed: 36,
   },
   // --- Indexed records ---
   {
@@ -258,6 +288,7 @@ export const mutations: readonly Mutation[] = [
     find: 'const conditions = [view.condition];',
     replace: 'const conditions = [];',
     scenario: 'records',
+    ciSeed: 42,
   },
   {
     name: 'indexes: a write does not compare the record whose entries it replaces',
@@ -265,6 +296,7 @@ export const mutations: readonly Mutation[] = [
     find: 'conditions.push(unchanged(key, old?.modRevision ?? 0));',
     replace: '',
     scenario: 'records',
+    ciSeed: 1,
   },
   // --- Derived state ---
   {
@@ -273,12 +305,14 @@ export const mutations: readonly Mutation[] = [
     find: 'writer.delete(expiries, entry);',
     replace: '',
     features: ['ttl'],
+    ciSeed: 15,
   },
   {
     name: 'derived state: the key count ignores deletes',
     file: 'mvcc/dist/apply/command-writes.js',
     find: 'this.#counts.newKeys--;',
     replace: '',
+    ciSeed: 39,
   },
   // --- Space and history ---
   {
@@ -287,6 +321,7 @@ export const mutations: readonly Mutation[] = [
     find: 'level0.length > 0',
     replace: 'false',
     features: ['large-values'],
+    ciSeed: 90,
   },
   {
     name: 'low space: history is compacted without a warning',
@@ -294,6 +329,7 @@ export const mutations: readonly Mutation[] = [
     find: 'WARNING_FRACTION = 0.7',
     replace: 'WARNING_FRACTION = 2',
     scenario: 'low-space',
+    ciSeed: 82,
   },
   {
     name: 'low space: history of the last hour is compacted',
@@ -301,6 +337,7 @@ export const mutations: readonly Mutation[] = [
     find: 'const revision = isLastStep ? expired : Math.ceil((compactRevision + expired) / 2);',
     replace: 'const revision = store.state.revision;',
     scenario: 'low-space',
+    ciSeed: 82,
   },
   // --- Repair ---
   {
@@ -309,6 +346,7 @@ export const mutations: readonly Mutation[] = [
     find: 'losses.length === 0',
     replace: 'true',
     scenario: 'repair',
+    ciSeed: 3,
   },
   {
     name: 'repair: the deadlines of lost keys stay',
@@ -316,6 +354,7 @@ export const mutations: readonly Mutation[] = [
     find: 'check: checkDeadlines',
     replace: 'check: PRIMARY',
     scenario: 'repair',
+    ciSeed: 3,
   },
   // --- Backups ---
   {
@@ -331,6 +370,7 @@ export const mutations: readonly Mutation[] = [
     find: 'await engine.flush();',
     replace: ';',
     scenario: 'standby',
+    ciSeed: 46,
   },
   // --- Automatic membership ---
   {
@@ -339,6 +379,7 @@ export const mutations: readonly Mutation[] = [
     find: 'if (failures.size > 0)',
     replace: 'if (false)',
     scenario: 'membership',
+    ciSeed: 1,
   },
   {
     name: 'membership: a recovery does not raise the revision',
@@ -346,6 +387,7 @@ export const mutations: readonly Mutation[] = [
     find: 'Math.max(known + REVISION_BUMP, byClock)',
     replace: 'readState(engine).revision',
     scenario: 'auto-recovery',
+    ciSeed: 68,
   },
   // --- Readiness ---
   {
@@ -354,6 +396,7 @@ export const mutations: readonly Mutation[] = [
     find: 'refusingConnections(env.net)',
     replace: 'env.net',
     scenario: 'access',
+    ciSeed: 7,
   },
   {
     name: 'gray: a majority of hung disks looks healthy',
@@ -361,6 +404,7 @@ export const mutations: readonly Mutation[] = [
     find: 'outdone ?? this.#hungDisk(vitals)',
     replace: 'outdone',
     scenario: 'gray',
+    ciSeed: 8,
   },
   // --- Access ---
   {
@@ -369,6 +413,7 @@ export const mutations: readonly Mutation[] = [
     find: '...CLUSTER_ADMIN, cost: 1,',
     replace: "...CLUSTER_ADMIN, cost: 1, access: 'anyone',",
     scenario: 'access',
+    ciSeed: 7,
   },
   {
     name: 'usage by prefix ignores the permissions of the caller',
@@ -387,6 +432,7 @@ export const mutations: readonly Mutation[] = [
     find: 'entry.check(principal);',
     replace: ';',
     features: ['auth', 'tenants'],
+    ciSeed: 14,
   },
   {
     name: 'tenants: a revoked watch ends with status OK',
@@ -394,6 +440,7 @@ export const mutations: readonly Mutation[] = [
     find: 'onRevoked: (error) => this.end(error)',
     replace: 'onRevoked: () => this.end()',
     features: ['auth', 'tenants'],
+    ciSeed: 14,
   },
   // --- Limits of tenants ---
   {
@@ -402,6 +449,7 @@ export const mutations: readonly Mutation[] = [
     find: 'leases.ownedBy(user) >= maxLeases',
     replace: 'leases.ownedBy(user) > maxLeases',
     features: ['auth', 'tenants'],
+    ciSeed: 14,
   },
   {
     name: 'tenants: a user gets one watch more than its limit',
@@ -409,6 +457,7 @@ export const mutations: readonly Mutation[] = [
     find: 'this.watches < max',
     replace: 'this.watches <= max',
     features: ['auth', 'tenants'],
+    ciSeed: 14,
   },
   {
     name: 'features: a request takes no token from its rate limit',
@@ -416,6 +465,7 @@ export const mutations: readonly Mutation[] = [
     find: 'this.#tokens -= count;',
     replace: ';',
     features: ['auth', 'rate-limits'],
+    ciSeed: 160,
   },
   // --- The audit log ---
   {
@@ -424,6 +474,7 @@ export const mutations: readonly Mutation[] = [
     find: 'await file.sync();',
     replace: '',
     scenario: 'audit',
+    ciSeed: 29,
   },
   {
     name: 'features: the audit log names no user',
@@ -431,6 +482,7 @@ export const mutations: readonly Mutation[] = [
     find: '{ kind, user, certificate,',
     replace: '{ kind, user: undefined, certificate,',
     features: ['auth', 'audit'],
+    ciSeed: 14,
   },
   // --- The feature level ---
   {
@@ -439,6 +491,7 @@ export const mutations: readonly Mutation[] = [
     find: 'cluster.timeline ? LEVEL.timelines : LEVEL.auth',
     replace: 'LEVEL.timelines',
     features: ['auto-membership', 'held-level'],
+    ciSeed: 14,
   },
   // --- Bugs that appear only beyond a size or a time ---
   // See scenarios/thresholds.ts.
@@ -448,6 +501,7 @@ export const mutations: readonly Mutation[] = [
     find: 'resolve(isWhole && ',
     replace: 'resolve(',
     scenario: 'thresholds',
+    ciSeed: 1,
   },
   {
     name: 'thresholds: renewals wait until a member has caught up after a snapshot',
@@ -455,5 +509,6 @@ export const mutations: readonly Mutation[] = [
     find: 'this.#isTakingOver ? undefined : auth',
     replace: 'auth',
     scenario: 'thresholds',
+    ciSeed: 17,
   },
 ];

@@ -3,22 +3,38 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type CellResult, type SweepOptions, sweep } from '../sweep/sweep.ts';
 import { preloadServer } from './preload.ts';
 
-/** Calls `onFailure` for each cell that fails, and resolves to the number of cells. */
-export async function runSweep(options: Omit<SweepOptions, 'takeUncaught'>, onFailure: (result: CellResult) => void): Promise<number> {
+export interface SweepSummary {
+  cells: number;
+  failed: number;
+  /** The number of cells that `includes` left out. */
+  omitted: number;
+  /** The number of cells whose failure never struck. */
+  missed: number;
+}
+
+/** Calls `onResult` for each cell. */
+export async function runSweep(options: Omit<SweepOptions, 'takeUncaught'>, onResult: (result: CellResult) => void): Promise<SweepSummary> {
   await preloadServer();
   const uncaught: unknown[] = [];
   const record = (error: unknown): void => void uncaught.push(error);
   // Node reports an unhandled rejection only after the current microtasks.
   const takeUncaught = (): Promise<unknown[]> => nextTurn().then(() => uncaught.splice(0));
   process.on('unhandledRejection', record).on('uncaughtException', record);
-  let cells = 0;
+  const summary: SweepSummary = { cells: 0, failed: 0, omitted: 0, missed: 0 };
+  const includes = (name: string): boolean => {
+    const isIncluded = options.includes?.(name) !== false;
+    if (!isIncluded) summary.omitted++;
+    return isIncluded;
+  };
   try {
-    for await (const result of sweep({ ...options, takeUncaught })) {
-      cells++;
-      if (result.violation !== undefined) onFailure(result);
+    for await (const result of sweep({ ...options, includes, takeUncaught })) {
+      summary.cells++;
+      if (result.violation !== undefined) summary.failed++;
+      if (result.hasMissed) summary.missed++;
+      onResult(result);
     }
   } finally {
     process.off('unhandledRejection', record).off('uncaughtException', record);
   }
-  return cells;
+  return summary;
 }

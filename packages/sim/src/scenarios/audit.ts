@@ -78,6 +78,7 @@ export async function auditScenario(cluster: World): Promise<void> {
     const expected = crashes.filter(({ machine }) => machine.name === name).length;
     if (gaps !== expected) throw new Violation('audit', `${name} crashed ${expected} times, but its log reports ${gaps} gaps`);
   }
+  cluster.addEvidence({ 'audited writes': writes.filter(({ acknowledged }) => acknowledged).length });
   for (const write of writes) {
     const isJustBefore = (atMs: number): boolean => Math.abs(atMs - (write.acknowledged?.atMs ?? Infinity)) < LOSS_WINDOW_MS;
     const mayBeLost = crashes.some(({ machine, atMs }) => machine === write.machine && isJustBefore(atMs));

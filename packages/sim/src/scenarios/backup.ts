@@ -8,6 +8,7 @@ import { EventGate } from '../world/event-gate.ts';
 import { BackupWriter, type State, stateOf } from '../workload/backup-writer.ts';
 import { untilHealthy, untilLeader } from '../world/health.ts';
 import type { World } from '../world/world.ts';
+import type { ScenarioWitness } from './scenario-witness.ts';
 import type { Machine } from '../world/machine.ts';
 import { BACKUP_RECOVERY_MS, ObjectStore, STORE_FAULTS } from '../world/object-store.ts';
 import {
@@ -156,7 +157,7 @@ const FAULTS: Readonly<Record<string, (fixture: BackupFixture, machine: Machine)
 };
 
 /** The cluster and the backup target fail independently while a standby follows the backup. */
-export async function backupFaultsScenario(cluster: World): Promise<void> {
+export async function backupFaultsScenario(cluster: World, _seed: number, witness: ScenarioWitness): Promise<void> {
   const { random, trace } = cluster;
   const fixture = new BackupFixture(cluster, pick(random, [1, 3, 3]), {
     everyMs: pick(random, [15_000, HOUR_MS]),
@@ -204,6 +205,7 @@ export async function backupFaultsScenario(cluster: World): Promise<void> {
     throw new Violation('backup', 'the standby did not start with the latest state although it had time to catch up');
   if (cluster.random.float() < 0.5) await loseSegment(fixture);
   await stopAllMembers(fixture);
+  await witness.checkRestored(standby);
 }
 
 /** The newest segment disappears from the target. The leader must make the latest state restorable again. */
@@ -240,7 +242,7 @@ async function stopAllMembers({ cluster, writer, target }: BackupFixture): Promi
  * Recovery drills that back up to production's target by mistake: two clusters restored from the same point, or a clone
  * of production's volumes. Their data must never mix.
  */
-export async function backupClonesScenario(cluster: World): Promise<void> {
+export async function backupClonesScenario(cluster: World, _seed: number, witness: ScenarioWitness): Promise<void> {
   const { random, trace } = cluster;
   const fixture = new BackupFixture(cluster, pick(random, [1, 3]), { everyMs: 15_000, keepMs: pick(random, [20_000, HOUR_MS]) });
   const { writer, target } = fixture;
@@ -278,13 +280,14 @@ export async function backupClonesScenario(cluster: World): Promise<void> {
       if (!matches.includes(true))
         throw new Violation('backup', `position ${index} of timeline ${id} mixes the data of several clusters: ${state.keys}`);
     }
+  await witness.checkRestored(pick(random, clones));
 }
 
 /**
  * Runs for three weeks with the default backup interval and retention, and a wall clock that may jump by more than a
  * year. The last week must stay restorable, and little else may be retained.
  */
-export async function backupWeeksScenario(cluster: World): Promise<void> {
+export async function backupWeeksScenario(cluster: World, _seed: number, witness: ScenarioWitness): Promise<void> {
   const { random, time } = cluster;
   const fixture = new BackupFixture(cluster, 1, { everyMs: DAY_MS, keepMs: 7 * DAY_MS });
   const { writer } = fixture;
@@ -302,12 +305,17 @@ export async function backupWeeksScenario(cluster: World): Promise<void> {
   }
   const timeline = await fixture.expectComplete(cluster);
   const oldestKept = writer.acknowledged.find(({ endMs, role }) => role === undefined && endMs > time.wallMs() - 7 * DAY_MS);
-  if (oldestKept && !(await fixture.checkRestore({ revision: oldestKept.revision })))
+  if (!oldestKept) throw new Violation('liveness', 'no write of the last week was acknowledged');
+  if (!(await fixture.checkRestore({ revision: oldestKept.revision })))
     throw new Violation('backup', `revision ${oldestKept.revision} is less than a week old but cannot be restored`);
   const recent = writer.acknowledged.findLast(({ endMs }) => endMs < time.wallMs() - 3 * DAY_MS);
-  if (recent && !timeline.bases.some(({ revision }) => revision >= recent.revision))
+  if (!recent) throw new Violation('liveness', 'no write was acknowledged before the last three days');
+  if (!timeline.bases.some(({ revision }) => revision >= recent.revision))
     throw new Violation('backup', 'no daily base backup has succeeded for three days');
   if (timeline.bases.length > 10)
     throw new Violation('backup', `${timeline.bases.length} daily base backups were kept with a retention of one week`);
   await fixture.checkRandomPoints(timeline, 6);
+  const restored = await restore(cluster, fixture.target, { cluster: timeline.id });
+  if (restored instanceof ServerError) throw restored;
+  await witness.checkRestored(restored);
 }

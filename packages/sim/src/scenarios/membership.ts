@@ -7,6 +7,7 @@ import { pick, range, shuffled } from '../random-choice.ts';
 import { Violation } from '../violation.ts';
 import { untilLeader } from '../world/health.ts';
 import type { World } from '../world/world.ts';
+import type { ScenarioWitness } from './scenario-witness.ts';
 import { MembershipChecker } from './membership-checker.ts';
 import type { Machine } from '../world/machine.ts';
 import { MEMBERS_FILE, SECRET, SECRET_FILE, fileOf } from '../world/members-file.ts';
@@ -29,7 +30,7 @@ interface Context {
   readonly random: Random;
   readonly orchestrator: Orchestrator;
   readonly checker: MembershipChecker;
-  readonly endWitness?: () => Promise<void>;
+  readonly witness: ScenarioWitness;
   /** The members when the episode began. */
   readonly members: readonly Machine[];
   /** The members that may have a new ID after the episode. Any other member that stays listed must keep its ID. */
@@ -187,7 +188,7 @@ const EPISODES: Readonly<Record<string, Episode>> = {
   },
 };
 
-export async function membershipScenario(cluster: World, _seed: number, endWitness: () => Promise<void>): Promise<void> {
+export async function membershipScenario(cluster: World, _seed: number, witness: ScenarioWitness): Promise<void> {
   const { trace } = cluster;
   const random = seededRandom(cluster.random.uint32());
   const orchestrator = new Orchestrator(cluster, pick(random, [1, 3, 3, 3, 5]), random.chance(0.5));
@@ -197,7 +198,7 @@ export async function membershipScenario(cluster: World, _seed: number, endWitne
     random,
     orchestrator,
     checker,
-    endWitness,
+    witness,
     members: orchestrator.desired.members,
     replaced: new Set(),
   });
@@ -220,11 +221,11 @@ export async function membershipScenario(cluster: World, _seed: number, endWitne
 }
 
 /** A recovery that has to lose writes, followed by a shrink during which every member restarts. */
-export async function autoRecoveryScenario(cluster: World): Promise<void> {
+export async function autoRecoveryScenario(cluster: World, _seed: number, witness: ScenarioWitness): Promise<void> {
   const random = seededRandom(cluster.random.uint32());
   const orchestrator = new Orchestrator(cluster, pick(random, [3, 3, 5]), random.chance(0.8));
   const checker = new MembershipChecker(cluster);
-  const context: Context = { cluster, random, orchestrator, checker, members: orchestrator.desired.members, replaced: new Set() };
+  const context: Context = { cluster, random, orchestrator, checker, witness, members: orchestrator.desired.members, replaced: new Set() };
   await checker.converge(context.members);
   await recoverWithDamagedBackup(context);
   await shrinkWithRestart(context);
@@ -325,7 +326,7 @@ async function disaster(context: Context, victims: readonly Machine[], obstacle:
   orchestrator.apply({ bootstrap: true, restore: isToldInAdvance }, 0);
   await cluster.sleep(4000);
   checker.isPaused = true;
-  await context.endWitness?.();
+  await context.witness.stop();
   await cluster.sleep(orchestrator.backup ? BACKUP_LAG_MS : 2000);
   for (const machine of victims) loseDisk(context, machine);
   for (const machine of members) replaced.add(machine);
@@ -345,6 +346,7 @@ async function disaster(context: Context, victims: readonly Machine[], obstacle:
   }
   await checker.converge(members);
   for (const machine of members) await checker.checkCompacted(machine, revision);
+  await context.witness.checkRecovered(members);
   orchestrator.apply({ restore: false }, 0);
 }
 

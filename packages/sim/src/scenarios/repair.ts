@@ -17,6 +17,7 @@ import { Violation } from '../violation.ts';
 import { untilHealthy } from '../world/health.ts';
 import type { Machine } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
+import type { ScenarioWitness } from './scenario-witness.ts';
 
 const SIZES: StorageSizes = { memtableBytes: 64 << 10, segmentBytes: 128 << 10, recentBytes: 128 << 10, keptEntries: 1 };
 const QUOTA_BYTES = 1 << 20;
@@ -28,12 +29,13 @@ const TTL_MS = 20_000;
 const OVERHEAD_BYTES = 16 << 10;
 
 /** See the top of this file. */
-export async function repairScenario(world: World): Promise<void> {
+export async function repairScenario(world: World, _seed: number, witness: ScenarioWitness): Promise<void> {
   const machine = world.addMachine(1, SIZES, { quotaBytes: QUOTA_BYTES, autoDisarm: false });
   machine.start();
   await untilHealthy(world);
   await loseValues(world, machine);
   await runOutOfSpace(world, machine);
+  await witness.checkRecovered([machine]);
 }
 
 async function loseValues(world: World, machine: Machine): Promise<void> {

@@ -24,15 +24,14 @@
 // The world checks Raft's invariants and every fail-stop, a witness checks linearizability, and at the end each member's derived state is checked.
 import { seededRandom } from '@distrokv/base';
 import { checkIndexes } from '../checkers/settled.ts';
+import type { Evidence, EvidenceKind } from '../evidence.ts';
 import { pick } from '../random-choice.ts';
-import type { Violation } from '../violation.ts';
+import { Violation } from '../violation.ts';
 import { drawYields } from '../world/forced-yields.ts';
 import { accessScenario } from './access.ts';
 import { auditScenario } from './audit.ts';
 import { backupClonesScenario, backupFaultsScenario, backupWeeksScenario } from './backup.ts';
 import { copiesScenario } from './copies.ts';
-import { Balancer } from '../workload/balancer.ts';
-import { Witness } from '../workload/witness.ts';
 import { World } from '../world/world.ts';
 import { crashedLeaderScenario, leaderPriorityScenario, slowDiskScenario } from './leadership.ts';
 import { exactlyOnceScenario } from './exactly-once.ts';
@@ -44,6 +43,7 @@ import { autoRecoveryScenario, membershipScenario } from './membership.ts';
 import { bookingsScenario } from './bookings.ts';
 import { recordsScenario } from './records.ts';
 import { repairScenario } from './repair.ts';
+import { ScenarioWitness } from './scenario-witness.ts';
 import { sweepScenario } from './sweep.ts';
 import { tenantsScenario } from './tenants.ts';
 import { thresholdsScenario } from './thresholds.ts';
@@ -80,8 +80,7 @@ export type ScenarioName =
   | 'thresholds'
   | 'wide-area';
 
-/** A scenario calls `endWitness` before it lets the cluster lose recent writes. */
-type Scenario = (cluster: World, seed: number, endWitness: () => Promise<void>) => Promise<void>;
+type Scenario = (cluster: World, seed: number, witness: ScenarioWitness) => Promise<void>;
 
 const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   access: accessScenario,
@@ -114,9 +113,10 @@ const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   'wide-area': wideAreaScenario,
 };
 
-/** The witness stops after this long, so that it does not dominate a scenario that spans hours. */
-const WITNESS_MS = 60_000;
-/** `gray` and `thresholds` have witnesses of their own. The others restore older data on purpose, and check what remains. */
+/**
+ * No witness runs in the background of these. `gray` and `thresholds` have their own. The others restore older data on
+ * purpose, so their witness begins after the recovery.
+ */
 const UNWITNESSED: readonly ScenarioName[] = [
   'auto-recovery',
   'gray',
@@ -126,6 +126,13 @@ const UNWITNESSED: readonly ScenarioName[] = [
   'backup-weeks',
   'standby',
 ];
+
+/** These scenarios tolerate calls that fail, so they would otherwise pass if none reached their checker. */
+const NEEDED_EVIDENCE: Readonly<Partial<Record<ScenarioName, readonly EvidenceKind[]>>> = {
+  access: ['denied calls'],
+  audit: ['audited writes'],
+  tenants: ['revoked watches'],
+};
 
 export const SCENARIO_NAMES = Object.keys(SCENARIOS) as readonly ScenarioName[];
 
@@ -145,6 +152,7 @@ export interface ScenarioReport {
   readonly hash: string;
   readonly lines: readonly string[];
   readonly simulatedMs: number;
+  readonly evidence: Readonly<Evidence>;
 }
 
 /** Returns the scenario that a seed includes. About four out of every ten seeds have one. */
@@ -189,30 +197,15 @@ export async function runScenario(name: ScenarioName, seed: number, keepsLines =
     socketDelayMs: ['large-requests', 'sweep', 'honest', 'tenants', 'thresholds', 'wide-area'].includes(name) ? 0.01 : 1,
   });
   await world.run(async () => {
-    let isOver = false;
-    const witnessed = UNWITNESSED.includes(name) ? undefined : witness(world, () => isOver);
-    // The witness may find a violation long before anything awaits it.
-    world.spawn(async () => witnessed);
-    const endWitness = async (): Promise<void> => {
-      isOver = true;
-      await witnessed;
-    };
-    await SCENARIOS[name](world, seed, endWitness);
-    await endWitness();
+    const witness = new ScenarioWitness(world);
+    if (!UNWITNESSED.includes(name)) witness.start();
+    await SCENARIOS[name](world, seed, witness);
+    await witness.stop();
+    for (const kind of ['register operations' as const, ...(NEEDED_EVIDENCE[name] ?? [])])
+      if (!world.evidence[kind]) throw new Violation('liveness', `the scenario had no ${kind} to judge`);
     world.yields.stop();
     await checkIndexes(world.machines.filter(({ disk }) => !disk.isCorrupt));
   });
-  const { violation, time, trace } = world;
-  return { violation, hash: trace.hash, lines: [...trace.lines], simulatedMs: time.monotonicMs() };
-}
-
-/** Checks linearizability beside a scenario, through the members that it starts with. */
-async function witness(world: World, isOver: () => boolean): Promise<void> {
-  await world.sleep(1);
-  using balancer = new Balancer(world, world.machines);
-  const client = new Witness(world, 'r/witness/');
-  const endMs = world.time.monotonicMs() + WITNESS_MS;
-  await client.run(balancer, 250, () => isOver() || world.time.monotonicMs() > endMs);
-  world.trace.note('check', `the witness completed ${client.answered} operations`);
-  client.check();
+  const { violation, time, trace, evidence } = world;
+  return { violation, evidence, hash: trace.hash, lines: [...trace.lines], simulatedMs: time.monotonicMs() };
 }

@@ -10,12 +10,13 @@ import { Violation } from '../violation.ts';
 import { stateOf } from '../workload/backup-writer.ts';
 import { untilHealthy, untilLeader } from '../world/health.ts';
 import type { World } from '../world/world.ts';
+import type { ScenarioWitness } from './scenario-witness.ts';
 import { BackupFixture } from './backup.ts';
 
 const HOUR_MS = 3_600_000;
 const ENDINGS = ['is stopped', 'loses power', 'loses power while it stops', 'loses power while it starts'] as const;
 
-export async function standbyScenario(cluster: World): Promise<void> {
+export async function standbyScenario(cluster: World, _seed: number, witness: ScenarioWitness): Promise<void> {
   const { random, trace, time } = cluster;
   const fixture = new BackupFixture(cluster, 1, { everyMs: HOUR_MS, keepMs: HOUR_MS });
   const { writer, target } = fixture;
@@ -78,4 +79,5 @@ export async function standbyScenario(cluster: World): Promise<void> {
       'backup',
       `the standby reported revision ${reported}, but started at revision ${state.revision} with ${state.keys}`,
     );
+  await witness.checkRestored(site);
 }

@@ -79,6 +79,7 @@ export async function tenantsScenario(world: World): Promise<void> {
   checkProgress(await beside(Promise.all([runHabits(HABITS), changeUsers()])), BOUND_BESIDE_CHANGES_MS, 'while users change');
   await world.sleep(REVOCATION_MS);
   checkRevoked(guests.revoked, () => true);
+  world.addEvidence({ 'revoked watches': guests.revoked.length });
   guests.close();
   for (const channel of ownChannels) channel.close();
 }

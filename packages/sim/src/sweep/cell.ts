@@ -25,6 +25,8 @@ export interface CellReport {
   readonly violation: string | undefined;
   /** The paths of the requests until the last call ended. */
   readonly requests: readonly string[];
+  /** Whether the calls ended before the request at which the failure was to strike. */
+  readonly hasMissed: boolean;
 }
 
 /** A failure with a `heal` lasts this long, unless all calls end sooner. */
@@ -42,7 +44,11 @@ export async function runCell(cell: Cell): Promise<CellReport> {
     requests = await play(site, cell);
     await site.close();
   });
-  return { violation: world.violation?.message, requests };
+  return {
+    violation: world.violation?.message,
+    requests,
+    hasMissed: !world.violation && cell.failure !== undefined && requests.length <= cell.at,
+  };
 }
 
 async function play(site: Site, cell: Cell): Promise<readonly string[]> {

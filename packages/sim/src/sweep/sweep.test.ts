@@ -1,29 +1,43 @@
-// A sample of the sweep, and the guide's table of failures. `npm run sim -- --sweep all` runs every cell.
+// Two cells of every row of the sweep, the cells that have shown a bug, and the guide's table of failures.
+// `npm run sim -- --sweep all` runs every cell.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { runSweep } from '../host/sweep-runner.ts';
 import { hashOf } from '../random-choice.ts';
 import { TOPICS } from './failures.ts';
-import type { SweepOptions } from './sweep.ts';
+import { ROWS } from './rows.ts';
+import type { CellResult, SweepOptions } from './sweep.ts';
 
 const seed = Number(process.env['DISTROKV_TEST_SEED'] ?? 1);
 const isFullRun = process.env['DISTROKV_TEST_TIER'] !== 'default';
 
-async function expectPass(options: Omit<SweepOptions, 'takeUncaught'>, leastCells: number): Promise<void> {
+/** Resolves to the number of cells that ran as their name says. */
+async function expectPass(options: Omit<SweepOptions, 'takeUncaught'>, onResult?: (result: CellResult) => void): Promise<number> {
   const failures: string[] = [];
-  const cells = await runSweep(options, ({ name, violation }) =>
-    failures.push(`npm run sim -- --from ${options.seed} --sweep "${name}": ${violation}`),
-  );
+  const { cells, missed } = await runSweep(options, (result) => {
+    if (result.violation !== undefined)
+      failures.push(`npm run sim -- --from ${options.seed} --sweep "${result.name}": ${result.violation}`);
+    onResult?.(result);
+  });
   assert.deepEqual(failures, []);
-  assert.ok(cells >= leastCells, `only ${cells} cells ran`);
+  return cells - missed;
 }
 
-test('a sample of the calls meets a sample of the failures', async () => {
-  // Only its own name decides whether a row or a cell is in the sample, so a new row does not change the rest of it.
-  const includesRow = (name: string): boolean => hashOf(name, 1) % (isFullRun ? 17 : 40) === 0;
-  const includes = (name: string): boolean => hashOf(name, seed) % 101 === 0;
-  await expectPass({ seed, includes, includesRow }, 2);
+test(`${isFullRun ? 'every call' : 'a sample of the calls'} passes without a failure, and with a lost response`, async () => {
+  const rows = [...ROWS.keys()].filter((name) => isFullRun || hashOf(name, 1) % 17 === 0);
+  // A row's run without a failure comes first. The response to lose is that of its last write, or else the first.
+  let lostAt = 0;
+  const chooseRequest = ({ name, requests }: CellResult): void => {
+    if (name.endsWith('no failure'))
+      lostAt = Math.max(
+        0,
+        requests.findLastIndex((path) => /\/(Put|DeleteRange|Txn|Write)$/.test(path)),
+      );
+  };
+  const includes = (name: string): boolean => name.endsWith('no failure') || name.endsWith(`, lost response at request ${lostAt + 1}`);
+  const cells = await expectPass({ seed, isAloneOnly: true, includes, includesRow: (name) => rows.includes(name) }, chooseRequest);
+  assert.equal(cells, 2 * rows.length);
 });
 
 /** Each has shown a fault that no other test covers. */
@@ -45,7 +59,8 @@ const REGRESSIONS = [
   'tx.increment on etcd, 100 at once, no failure',
 ];
 
-for (const prefix of isFullRun ? REGRESSIONS : []) test(prefix, () => expectPass({ seed: 1, prefix }, 1));
+for (const prefix of isFullRun ? REGRESSIONS : [])
+  test(prefix, async () => assert.notEqual(await expectPass({ seed: 1, prefix }), 0, 'no such cell ran'));
 
 test("the guide's table has each kind of failure, with the errors that the sweep allows", () => {
   const guide = readFileSync(new URL('../../../../docs/guides/typescript.md', import.meta.url), 'utf8');

@@ -20,15 +20,16 @@ export interface SweepOptions {
   readonly prefix?: string;
   /** Whether to run the cells of a row at all. */
   readonly includesRow?: (name: string) => boolean;
+  /** Runs only the cells of one call on DistroKV, which are the cheapest. */
+  readonly isAloneOnly?: boolean;
   /** Whether to run a cell. */
   readonly includes?: (name: string) => boolean;
   /** Returns what has been thrown outside any call since it was last called. */
   readonly takeUncaught: () => Promise<readonly unknown[]>;
 }
 
-export interface CellResult {
+export interface CellResult extends CellReport {
   readonly name: string;
-  readonly violation: string | undefined;
 }
 
 /** Yields the result of each cell. The modules that the server imports lazily must be loaded; see host/preload.ts. */
@@ -36,7 +37,7 @@ export async function* sweep(options: SweepOptions): AsyncGenerator<CellResult, 
   for (const [name, row] of ROWS) {
     if (options.includesRow?.(name) === false) continue;
     let requests: string | undefined;
-    for (const isEtcd of [false, true]) {
+    for (const isEtcd of options.isAloneOnly ? [false] : [false, true]) {
       const group = `${name} on ${isEtcd ? 'etcd' : 'DistroKV'}`;
       if (!maySelect(options, group)) continue;
       const run = runner(options, group, { row, isEtcd });
@@ -53,21 +54,22 @@ export async function* sweep(options: SweepOptions): AsyncGenerator<CellResult, 
 const maySelect = ({ prefix = '' }: SweepOptions, start: string): boolean => start.startsWith(prefix) || prefix.startsWith(start);
 
 type Run = ReturnType<typeof runner>;
-type Result = CellReport & CellResult;
 
 async function* sweepRow(
   options: SweepOptions,
   row: Row,
   isEtcd: boolean,
-  alone: Result,
+  alone: CellResult,
   run: Run,
 ): AsyncGenerator<CellResult, void, undefined> {
   const includes = (name: string): boolean => name.startsWith(options.prefix ?? '') && options.includes?.(name) !== false;
-  const many = await run(MANY, undefined, 0, alone.requests.length);
-  yield* [alone, many].filter(({ name, violation }) => violation !== undefined || includes(name));
+  const needsMany = !options.isAloneOnly && maySelect(options, run.startOf(MANY));
+  const many = needsMany ? await run(MANY, undefined, 0, alone.requests.length) : undefined;
+  yield* (many ? [alone, many] : [alone]).filter(({ name, violation }) => violation !== undefined || includes(name));
   const first = range(alone.requests.length);
-  const later = FRACTIONS.map((fraction) => Math.ceil(fraction * many.requests.length) - 1);
-  const positions = [...new Set([...first, ...later])].filter((at) => at >= 0 && at < many.requests.length);
+  const requestsOfMany = many?.requests.length ?? 0;
+  const later = FRACTIONS.map((fraction) => Math.ceil(fraction * requestsOfMany) - 1);
+  const positions = [...new Set([...first, ...later])].filter((at) => at >= 0 && at < requestsOfMany);
   for (const [failure, { topic }] of Object.entries(FAILURES)) {
     if (!canMeet(row, isEtcd, topic)) continue;
     for (const [count, places] of [
@@ -86,9 +88,10 @@ function canMeet(row: Row, isEtcd: boolean, topic: Topic): boolean {
 
 /** Returns a function that runs the cells of one row on one server. A cell's name determines its seed. */
 function runner({ seed, takeUncaught }: SweepOptions, group: string, setting: Pick<Cell, 'row' | 'isEtcd'>) {
+  const startOf = (count: number): string => `${group}, ${count === 1 ? 'alone' : `${count} at once`}`;
   const nameOf = (count: number, failure: string | undefined, at: number): string =>
-    `${group}, ${count === 1 ? 'alone' : `${count} at once`}, ${failure === undefined ? 'no failure' : `${failure} at request ${at + 1}`}`;
-  const run = async (count: number, failure: string | undefined, at: number, requestsAlone: number): Promise<Result> => {
+    `${startOf(count)}, ${failure === undefined ? 'no failure' : `${failure} at request ${at + 1}`}`;
+  const run = async (count: number, failure: string | undefined, at: number, requestsAlone: number): Promise<CellResult> => {
     const name = nameOf(count, failure, at);
     const report = await runCell({
       ...setting,
@@ -101,5 +104,5 @@ function runner({ seed, takeUncaught }: SweepOptions, group: string, setting: Pi
     const [uncaught] = await takeUncaught();
     return { name, ...report, ...(uncaught !== undefined && { violation: `thrown outside any call: ${messageOf(uncaught)}` }) };
   };
-  return Object.assign(run, { nameOf });
+  return Object.assign(run, { startOf, nameOf });
 }

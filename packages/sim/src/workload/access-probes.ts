@@ -107,6 +107,7 @@ export async function expectDenied(cluster: World, machine: Machine, guest?: Ses
     if (!(error instanceof GrpcError)) throw error;
     if (error.code === 'unimplemented')
       throw new Violation('readiness', `${description} failed with UNIMPLEMENTED, which clients never retry`);
+    if (error.code === 'unauthenticated' || error.code === 'permission-denied') cluster.addEvidence({ 'denied calls': 1 });
     cluster.trace.note('probe', `${description}: ${error.code}`);
     return false;
   });

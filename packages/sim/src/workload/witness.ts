@@ -17,6 +17,7 @@ export class Witness {
   readonly #prefix: string;
   readonly #history = new History();
   readonly #session = new Session();
+  #judged = 0;
 
   /** The keys start with `prefix`, whose first letter must be "r" for the checker to take them for registers. */
   constructor(world: World, prefix: string) {
@@ -31,14 +32,24 @@ export class Witness {
     return Promise.all(operations);
   }
 
-  get answered(): number {
-    return this.#history.operations.filter(({ outcome }) => outcome?.kind === 'answered').length;
+  /**
+   * Checks the whole history, and returns the number of operations that were answered since the last check.
+   *
+   * @throws {Violation} If there are none, if the history is not shown to be linearizable, or if a put was applied twice.
+   */
+  check(): number {
+    const { undecided, judged } = checkRegisters(this.#history.operations);
+    if (undecided > 0) throw new Violation('simulator', `the linearizability search gave up on ${undecided} keys under ${this.#prefix}`);
+    const added = judged - this.#judged;
+    if (added === 0) throw new Violation('liveness', `no operation under ${this.#prefix} was answered, so there is nothing to judge`);
+    this.#checkVersions();
+    this.#judged = judged;
+    this.#world.addEvidence({ 'register operations': added });
+    return added;
   }
 
-  /** Throws a Violation if the history is not linearizable, or if a key has had more puts than were sent. */
-  check(): void {
+  #checkVersions(): void {
     const { operations } = this.#history;
-    checkRegisters(operations);
     const puts = new Map<string, number>();
     for (const { operation, outcome } of operations)
       if (operation.kind === 'step' && operation.step.kind === 'put' && outcome?.kind !== 'refused')

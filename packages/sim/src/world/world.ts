@@ -8,6 +8,7 @@ import type { Message } from '@distrokv/raft';
 import { type Harness, ServerError } from '@distrokv/server';
 import type { CommittedLog } from '../api/committed-log.ts';
 import { RaftSafetyChecker } from '../checkers/raft-safety.ts';
+import { type Evidence, addCounts } from '../evidence.ts';
 import { Trace } from '../trace.ts';
 import { Violation } from '../violation.ts';
 import { Cluster, type ClusterOptions } from './cluster.ts';
@@ -40,6 +41,7 @@ interface Run {
   readonly trace: Trace;
   readonly yields: ForcedYields;
   readonly worlds: World[];
+  readonly evidence: Evidence;
   violation: Violation | undefined;
   stepMs: number;
 }
@@ -175,6 +177,15 @@ export class World extends Cluster<SimulatedTime> {
     return this.#run.violation;
   }
 
+  /** What the checkers have judged in all clusters of the run. */
+  get evidence(): Readonly<Evidence> {
+    return this.#run.evidence;
+  }
+
+  addEvidence(judged: Evidence): void {
+    addCounts(this.#run.evidence, judged);
+  }
+
   reportViolation(violation: Violation): void {
     if (this.violation) return;
     this.#run.violation = violation;
@@ -279,5 +290,5 @@ export class World extends Cluster<SimulatedTime> {
 function newRun({ keepsLines = false, yields }: WorldOptions): Run {
   const time = new SimulatedTime();
   const trace = new Trace(() => time.monotonicMs(), keepsLines);
-  return { time, trace, yields: new ForcedYields(yields), worlds: [], violation: undefined, stepMs: OBSERVE_INTERVAL_MS };
+  return { time, trace, yields: new ForcedYields(yields), worlds: [], evidence: {}, violation: undefined, stepMs: OBSERVE_INTERVAL_MS };
 }

@@ -25,6 +25,9 @@ export interface ChaosReport {
   readonly operations: number;
   readonly answered: number;
   readonly unknown: number;
+  /** The operations that the linearizability search accepted, and the keys on which it gave up. */
+  readonly judged: number;
+  readonly undecided: number;
   readonly faults: Readonly<Record<string, number>>;
   readonly revision: number;
 }
@@ -60,9 +63,17 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
   };
   const { revision } = await send(first.channel, READ_ALL_KEYS);
   await checkRevisionOrder(history.operations, revision, readAt);
-  checkRegisters(history.operations);
+  const { judged, undecided } = checkRegisters(history.operations);
   const count = (kind: Outcome['kind']): number => history.operations.filter(({ outcome }) => outcome?.kind === kind).length;
-  return { operations: history.operations.length, answered: count('answered'), unknown: count('unknown'), faults, revision };
+  return {
+    operations: history.operations.length,
+    answered: count('answered'),
+    unknown: count('unknown'),
+    judged,
+    undecided,
+    faults,
+    revision,
+  };
 }
 
 const READ_ALL_KEYS: Operation = { kind: 'step', step: { kind: 'range', key: '\0', end: '\0', limit: 0 }, serializable: false };

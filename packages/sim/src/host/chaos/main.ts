@@ -64,6 +64,7 @@ async function main(): Promise<number> {
   print(
     `passed: ${report.answered} of ${report.operations} operations completed, ${report.unknown} indeterminate, ${report.revision} revisions; ${JSON.stringify(report.faults)}`,
   );
+  print(`linearizability: ${report.judged} operations judged, ${report.undecided} keys undecided`);
   return 0;
 }
 

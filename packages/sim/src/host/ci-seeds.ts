@@ -1,0 +1,68 @@
+// The seeds that CI runs, in sim.test.ts and scenarios/run.test.ts. They are chosen for the mutations that they detect,
+// which `npm run sim -- --mutations ci` counts. A seed that has found a bug stays, whatever it detects.
+import { FEATURE_NAMES, type FeatureName, drawFeatures } from '../features/names.ts';
+import type { ScenarioName } from '../scenarios/run.ts';
+
+/** The soak fails if these seeds miss more mutations. */
+export const MAX_MISSED_MUTATIONS = 10;
+
+/** All features but the held level, under which a cluster refuses several of the others. */
+export const COMPATIBLE_FEATURES: readonly FeatureName[] = FEATURE_NAMES.filter((name) => name !== 'held-level');
+
+interface CiPlan {
+  readonly seed: number;
+  readonly features: readonly FeatureName[];
+}
+
+const plan = (seed: number, features: readonly FeatureName[] = drawFeatures(seed)): CiPlan => ({ seed, features });
+
+/** Together, these plans have every kind of fault. If a new kind is missing from them, add a seed that draws it. */
+export const CI_PLANS: readonly CiPlan[] = [
+  plan(15),
+  plan(26),
+  plan(39),
+  plan(97, []),
+  plan(148, []),
+  plan(14, ['auto-membership', 'held-level']),
+  plan(14, ['auth', 'audit', 'tenants']),
+  // Each of these has found a bug. In the first, a member is removed during the liveness phase.
+  plan(346, []),
+  ...[7, 12, 90, 109, 160, 168, 225, 770_979_695, 770_979_745].map((seed) => plan(seed)),
+  // These have all features at once.
+  plan(1, COMPATIBLE_FEATURES),
+  plan(1, FEATURE_NAMES),
+];
+
+/** Seeds 90, 160 and 225 accompany the plans that have found a bug. */
+export const CI_SCENARIOS: Readonly<Record<ScenarioName, readonly [number, ...number[]]>> = {
+  access: [3, 7],
+  audit: [29],
+  'auto-recovery': [68],
+  copies: [64],
+  repair: [3],
+  'exactly-once': [36],
+  records: [1, 42],
+  bookings: [92],
+  'silent-connections': [90],
+  'slow-disk-leases': [160],
+  'slow-disk': [112],
+  'crashed-leader': [114],
+  'leader-priority': [116],
+  gray: [8, 19],
+  'frozen-leader': [118],
+  'burst-after-stall': [20],
+  'large-requests': [30],
+  'backup-faults': [225],
+  'backup-clones': [15],
+  'backup-weeks': [35],
+  standby: [46],
+  'low-space': [82],
+  // In the second, every disk is lost while the witness would still be writing.
+  membership: [1, 770_979_551],
+  sweep: [13],
+  honest: [26],
+  tenants: [72],
+  // Each of these reaches a past bug.
+  thresholds: [1, 3, 17],
+  'wide-area': [76],
+};
