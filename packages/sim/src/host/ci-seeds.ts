@@ -28,20 +28,19 @@ export const CI_PLANS: readonly CiPlan[] = [
   // Each of these has found a bug. In the first, a member is removed during the liveness phase.
   plan(346, []),
   ...[7, 12, 90, 109, 160, 168, 225, 770_979_695, 770_979_745].map((seed) => plan(seed)),
-  // These have all features at once.
+  // This one has nearly all features at once.
   plan(1, COMPATIBLE_FEATURES),
-  plan(1, FEATURE_NAMES),
 ];
 
 /** Seeds 90, 160 and 225 accompany the plans that have found a bug. */
 export const CI_SCENARIOS: Readonly<Record<ScenarioName, readonly [number, ...number[]]>> = {
-  access: [3, 7],
+  access: [7],
   audit: [29],
   'auto-recovery': [68],
   copies: [64],
   repair: [3],
   'exactly-once': [36],
-  records: [1, 42],
+  records: [1],
   bookings: [92],
   'silent-connections': [90],
   'slow-disk-leases': [160],

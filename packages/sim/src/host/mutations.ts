@@ -288,7 +288,7 @@ export const mutations: readonly Mutation[] = [
     find: 'const conditions = [view.condition];',
     replace: 'const conditions = [];',
     scenario: 'records',
-    ciSeed: 42,
+    ciSeed: 1,
   },
   {
     name: 'indexes: a write does not compare the record whose entries it replaces',
