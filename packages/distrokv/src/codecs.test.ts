@@ -279,6 +279,22 @@ test('increments away from the bounds of a schema do not conflict, and need no r
   assert.deepEqual([runs, await counters.getMany(['0', '199'])], [5, [1, 0]]);
 });
 
+test('a generated ID is stored beside a default whose instance the schema would not read back', () => {
+  class Fee {
+    readonly cents: number;
+    constructor(cents: number) {
+      this.cents = cents;
+    }
+    toJSON(): string {
+      return `${this.cents}`;
+    }
+  }
+  const fee = z.number().default(0);
+  let generated = 0;
+  const codec = json(z.object({ id: z.number().default(() => ++generated), fee: fee.transform((cents) => new Fee(cents)) }) as z.ZodType);
+  assert.deepEqual(json().decode(codec.encode({ password: 'secret' })), { id: 1 });
+});
+
 const BOUNDED_INCREMENTS = Object.entries({
   increment: (space: Space<number>, by: number) => space.increment('n', by),
   'tx.increment': (space: Space<number>, by: number) => space.transaction(async (tx) => tx.increment('n', by)),
