@@ -335,6 +335,7 @@ test('a repair deletes the hint that names a stale entry', async (t) => {
   await plain.delete('1150');
   await users.migrate();
   assert.match((await kv.get('users.index/stale')) ?? '', /150@/);
+  await plain.set('1150', user('150@', { rank: 150 }));
   await users.verify({ repair: true });
   assert.equal(await kv.get('users.index/stale'), undefined);
 });

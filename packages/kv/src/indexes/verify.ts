@@ -73,7 +73,8 @@ class Verification<V, K> {
     for (const index of this.#indexes)
       for await (const chunk of scanRange(table.session, prefixRange(index.prefix), call, CHUNK)) await this.#checkEntries(index, chunk);
     // The hint for starts holds the key of a stale entry, which may be personal data.
-    if (onCommit && this.#result.stale > 0) await commit(table.session, [], [{ deleteRange: singleKeyRange(table.staleKey) }], call);
+    const [hint] = onCommit ? await readLatest(table.session, [table.staleKey], call) : [];
+    if (hint !== undefined) await commit(table.session, [], [{ deleteRange: singleKeyRange(table.staleKey) }], call);
     const onRejected = (error: KvError): void => this.#report(error);
     const backfill = onCommit && new Backfill(table, this.#view, { fill: this.#indexes, call, onRejected, onCommit });
     for await (const chunk of scanRange(table.session, table.range({}), call, CHUNK)) {
