@@ -75,6 +75,7 @@ export const CALL_DIFFERENCES: readonly CallDifference[] = [
   {
     release: '0.4.0',
     rows: ['indexed.migrate to a higher version'],
+    // 0.4.0 read no record, so no factor would do. The comparison with 0.5.0 bounds this cost.
     times: Infinity,
     excuse: { file: 'docs/guides/index-migrations.md', limit: 'checks every record against its entries if the version is raised' },
   },

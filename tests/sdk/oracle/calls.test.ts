@@ -1,6 +1,9 @@
 // Earlier releases as the oracle for every call of the TypeScript API. Each row of the simulator's sweep is played on 0.4.0, on 0.5.0
 // and on today's code, alone and by several callers at once. The results, the errors and what is stored must agree. The call must
 // cost less than twice as much, and must not grow faster with the store. Costs are counts, so no machine is too slow for this.
+//
+// The callers share one store, so races between processes are left to the tests of each feature. The bytes are those of the
+// responses, and of the ranges that etcd sorts. A stream counts as one request.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { isSoak } from '../../support/tier.ts';
@@ -14,8 +17,10 @@ const CALLERS = 16;
 /** A constant of the smaller store can pass for growth by this share of its cost. */
 const GROWTH_SLACK = 0.1;
 
+const RUNS = ['alone', 'together', 'small', 'large'] as const;
+
 /** The runs of one row on one build and server. */
-type Runs = Readonly<Record<'alone' | 'together' | 'small' | 'large', Played>>;
+type Runs = Readonly<Record<(typeof RUNS)[number], Played>>;
 
 async function runsOf(player: Player, group: Pick<Setting, 'row' | 'isEtcd'>): Promise<Runs> {
   // Even the smaller store must exceed the sample that a migration checks.
@@ -27,21 +32,21 @@ async function runsOf(player: Player, group: Pick<Setting, 'row' | 'isEtcd'>): P
 /** Returns a line for each difference that `allowed` does not cover. */
 function faultsOf(old: Runs, now: Runs, { behaves, plus = {}, times = 2 }: Partial<CallDifference> = {}): string[] {
   const faults: string[] = [];
-  for (const run of behaves ? [] : (['alone', 'together'] as const))
+  for (const run of behaves ? [] : RUNS)
     for (const aspect of ['outcomes', 'stored'] as const) {
       const [before, after] = [old[run][aspect], now[run][aspect]];
       const onlyIn = (a: readonly string[], b: readonly string[]): string => a.filter((line, i) => line !== b[i]).join(' | ');
       if (before.join() !== after.join()) faults.push(`${run}, ${aspect}: ${onlyIn(after, before)} instead of ${onlyIn(before, after)}`);
     }
   for (const measure of Object.keys(now.alone.cost) as (keyof Cost)[]) {
-    for (const run of ['alone', 'together', 'small', 'large'] as const) {
+    for (const run of RUNS) {
       const [before, after] = [old[run].cost[measure], now[run].cost[measure]];
       const extra = (plus[measure] ?? 0) * (run === 'together' ? CALLERS : 1);
       if (after - extra >= times * before && after - extra > before) faults.push(`${run}, ${measure}: ${after} instead of ${before}`);
     }
     const [before, after] = [old, now].map(({ small, large }) => large.cost[measure] - small.cost[measure]) as [number, number];
     // An excuse that bounds the cost by a factor bounds its growth by the same.
-    const limit = (times - 0.5) * Math.max(0, before) + GROWTH_SLACK * now.small.cost[measure];
+    const limit = (times - 1) * Math.max(0, before) + GROWTH_SLACK * now.small.cost[measure];
     if (after > limit) faults.push(`growth, ${measure}: by ${after} instead of ${before}`);
   }
   return faults;
