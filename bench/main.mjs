@@ -12,6 +12,7 @@ const summaries = {
   tenants: 'what each kind of careless tenant does to a quiet one',
   honest: 'the burst of an honest client for every method, compared with etcd and an earlier version',
   workloads: "typical workloads through etcd's Go client, compared with etcd",
+  light: 'light loads and an idle cluster in alternating blocks, compared with etcd or with a commit',
   migration: 'the pause of writes while a running etcd is moved to three members',
   'aged-store': 'a Kubernetes-like workload on 30 GB of objects, half of it history',
   'many-keys': 'loading, reading and restarting with 100 million small keys',

@@ -1,5 +1,5 @@
 // Compares DistroKV and etcd on the workloads of typical applications, through etcd's Go client.
-import { comparisonOptions, pairedRounds, startCluster } from '../lib/cluster.mjs';
+import { comparisonOptions, endpointsFrom, pairedRounds, startCluster } from '../lib/cluster.mjs';
 import { buildGoClient, loadDataset, runWorkload } from '../lib/go-client.mjs';
 import { integer, list, number, string } from '../lib/options.mjs';
 import { continueOnFailure, formatFailures, formatNumber, formatPair, formatTable, logProgress, serverMedians } from '../lib/report.mjs';
@@ -49,9 +49,11 @@ async function measure(server, name, settings) {
   const job = { ...workloads[name], keys: Math.ceil(workloads[name].keys * settings.scale) };
   await using cluster = await startCluster(settings[server], { size: settings.members, parent: settings.dir });
   await loadDataset(cluster, { ...job, scattered: true });
+  // A lone caller uses the first endpoint, which would otherwise lead or follow by chance.
+  const endpoints = await endpointsFrom(cluster, 'leader');
   const timing = { warmupSeconds: settings.warmup, intervalSeconds: settings.seconds, intervals: 1 };
-  const runOnce = async (changes) => (await Array.fromAsync(runWorkload(cluster, { ...job, ...timing, ...changes })))[0];
-  const [result, beside] = await Promise.all([runOnce(), job.beside && runOnce({ ...job.beside, endpoints: [cluster.endpoints[0]] })]);
+  const runOnce = async (changes) => (await Array.fromAsync(runWorkload(cluster, { ...job, endpoints, ...timing, ...changes })))[0];
+  const [result, beside] = await Promise.all([runOnce(), job.beside && runOnce({ ...job.beside, endpoints: [endpoints[0]] })]);
   if (beside) logProgress(`${name}, ${server}: beside ${formatNumber(beside.perSecond)} operations/s, ${beside.failures} failed`);
   const { perSecond, eventsPerSecond, cpuUs, failures } = result;
   const events = job.watches === undefined ? '' : `, ${formatNumber(eventsPerSecond)} watch events/s`;

@@ -1,4 +1,4 @@
-// The client of the `workloads`, `aged-store` and `many-keys` benchmarks. It uses etcd's Go client, as Kubernetes does.
+// The client of the `workloads`, `light`, `aged-store` and `many-keys` benchmarks. It uses etcd's Go client.
 //
 // The only argument is a job in JSON. Progress and results go to stdout as JSON lines, which lib/go-client.mjs reads.
 package main
@@ -40,6 +40,8 @@ type job struct {
 	WarmupSeconds   float64
 	IntervalSeconds float64
 	Intervals       int
+	// InBlocks replaces the intervals: the callers run only on request, for the seconds in each line of stdin.
+	InBlocks bool
 }
 
 func main() {

@@ -3,6 +3,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"log"
 	"slices"
 	"sync"
@@ -58,6 +59,10 @@ func measure(j *job) {
 	for i := range operations {
 		operations[i] = (&caller{j, clients[i%len(clients)], newRandom(seed + i)}).operation()
 	}
+	if j.InBlocks {
+		runBlocks(operations, &outcomes)
+		return
+	}
 	for _, each := range operations {
 		go repeat(each, &outcomes)
 	}
@@ -68,19 +73,45 @@ func measure(j *job) {
 	}
 }
 
-// repeat runs until the process exits. Without a recorder, the outcomes are ignored.
+// runBlocks emits one line for each block, when its last operation has ended.
+func runBlocks(operations []operation, outcomes *recorder) {
+	for {
+		var seconds float64
+		if _, err := fmt.Scanln(&seconds); err != nil {
+			return
+		}
+		start := time.Now()
+		var callers sync.WaitGroup
+		for _, each := range operations {
+			callers.Go(func() {
+				for time.Since(start).Seconds() < seconds {
+					runOnce(each, outcomes)
+				}
+			})
+		}
+		callers.Wait()
+		outcomes.emitSince(start)
+	}
+}
+
+// repeat runs until the process exits.
 func repeat(run operation, outcomes *recorder) {
 	for {
-		ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
-		start := time.Now()
-		err := run(ctx)
-		if outcomes != nil {
-			outcomes.add(time.Since(start), err)
-		}
-		cancel()
-		if err != nil {
-			time.Sleep(failurePause)
-		}
+		runOnce(run, outcomes)
+	}
+}
+
+// runOnce ignores the outcome if there is no recorder.
+func runOnce(run operation, outcomes *recorder) {
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+	start := time.Now()
+	err := run(ctx)
+	if outcomes != nil {
+		outcomes.add(time.Since(start), err)
+	}
+	cancel()
+	if err != nil {
+		time.Sleep(failurePause)
 	}
 }
 
@@ -126,6 +157,10 @@ func (r *recorder) add(latency time.Duration, err error) {
 func (r *recorder) report(seconds float64) {
 	start := time.Now()
 	time.Sleep(time.Duration(seconds * float64(time.Second)))
+	r.emitSince(start)
+}
+
+func (r *recorder) emitSince(start time.Time) {
 	r.Lock()
 	latencies := r.latencies
 	result := map[string]any{"operations": len(latencies), "failures": r.failures, "events": r.events, "seconds": time.Since(start).Seconds()}

@@ -146,6 +146,11 @@ export async function startCluster(serverCommand, { size = 1, addresses, directo
   };
 }
 
+/** Returns all endpoints of a cluster, starting with that of a `leader` or a `follower`. */
+export async function endpointsFrom(cluster, role) {
+  return [...new Set([(await cluster.findMember(role)).endpoint, ...cluster.endpoints])];
+}
+
 async function findMember(members, role) {
   for (const member of members) {
     using channel = member.connect();

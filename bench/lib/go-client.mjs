@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { UsageError } from './options.mjs';
-import { outputLines } from './processes.mjs';
+import { outputLines, startDialog } from './processes.mjs';
 import { serverTotals } from './procfs.mjs';
 
 const SOURCE_DIRECTORY = fileURLToPath(new URL('../go-client', import.meta.url));
@@ -52,4 +52,17 @@ export async function* runWorkload(cluster, job) {
       };
     before = totals;
   }
+}
+
+/** Starts a workload whose callers pause between calls of `runBlock`. Disposal ends it. */
+export function startBlocks({ endpoints }, job) {
+  const client = startDialog([PROGRAM, JSON.stringify({ endpoints, ...job, inBlocks: true })]);
+  return {
+    ...client,
+    async runBlock(blockSeconds) {
+      client.send(blockSeconds);
+      const { operations, seconds, failures, p50 = NaN } = JSON.parse(await client.nextLine());
+      return { requests: operations, perSecond: operations / seconds, failures, p50 };
+    },
+  };
 }

@@ -42,6 +42,14 @@ test('an unknown benchmark or an invalid option is a usage error', () => {
   assert.match(bench('engine --keys many', 2), /^Error: --keys must be an integer of at least 1000, got "many"\n$/);
 });
 
+test('a mean ratio has the 95% interval of Student, and one ratio has none', async () => {
+  const url = pathToFileURL(path.join(repository, 'bench/lib/statistics.mjs')).href;
+  const { meanRatio } = (await import(url)) as { meanRatio: (ratios: number[]) => Record<string, number> };
+  const logsOf = (logs: number[]): string[] => Object.values(meanRatio(logs.map(Math.exp))).map((each) => Math.log(each).toFixed(1));
+  assert.deepEqual(logsOf([1, 2, 3, 4, 5]), ['3.0', '1.0', '5.0']);
+  assert.deepEqual(logsOf([1]), ['1.0', 'NaN', 'NaN']);
+});
+
 test('the engine benchmark fills and reads a store', () => {
   const output = bench('engine --engines distrokv --keys 1000 --rounds 1 --seconds 0.02 --only fillrandom,getsync,put1');
   assert.match(output, /^\| put, not synced, 1 at a time +\| +[\d.]+[kM]\/s \|$/m);

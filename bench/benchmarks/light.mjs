@@ -1,0 +1,87 @@
+// Compares DistroKV with etcd, or with one of its own commits, under loads that are too light to compare in separate runs.
+import { serverOfCommit } from '../lib/build-commit.mjs';
+import { comparisonOptions } from '../lib/cluster.mjs';
+import { UsageError, integer, list, number, string } from '../lib/options.mjs';
+import { serverTotals } from '../lib/procfs.mjs';
+import { formatFailures, formatNumber, formatTable, logProgress, serverMedians } from '../lib/report.mjs';
+import { versionOf } from '../lib/results.mjs';
+import { meanRatio, median, sum } from '../lib/statistics.mjs';
+import { LOADS, startClusterFor } from './light/loads.mjs';
+
+/** A warm-up leaves background work, which this share of its time lets finish. */
+const SETTLE_SHARE = 0.2;
+const METRICS = { perSecond: 'Operations/s', p50: 'Median (ms)', cpuUs: 'CPU per operation (µs)' };
+
+export const description = `Runs two clusters of three members at once, and alternates a load between them in short blocks, so that drift in the
+machine's speed affects both alike. Starts differ in what V8 compiles, so both clusters are started several times.
+
+A cell reads "DistroKV / other = ratio (interval)". The first two are medians over the starts. The ratio is the geometric
+mean of the starts' ratios, with its 95% confidence interval. If that includes 1, the run has shown no difference.`;
+
+export const options = {
+  only: list('loads', Object.keys(LOADS)),
+  commit: string('COMMIT', 'compare the working tree with this commit instead of etcd'),
+  starts: integer('starts of both clusters', 5),
+  pairs: integer('pairs of blocks per start and load', 20),
+  block: number('seconds of a block', 0.5),
+  warmup: number('seconds per cluster and load before the first block', 20),
+  distrokv: comparisonOptions.distrokv,
+  etcd: comparisonOptions.etcd,
+};
+
+export async function run(settings, results) {
+  const { commit, only, save, starts } = settings;
+  if (commit !== undefined && save) throw new UsageError('saved results are those beside etcd, so omit either --commit or --save');
+  results.compareWith('etcd', () => versionOf(settings.etcd));
+  const commands = Object.entries({ distrokv: settings.distrokv, other: commit === undefined ? settings.etcd : serverOfCommit(commit) });
+  for (const [group, names] of Map.groupBy(only, (name) => LOADS[name].group))
+    for (let start = 1; start <= starts; start++) {
+      await using cleanup = new AsyncDisposableStack();
+      const clusters = new Map();
+      for (const [side, command] of inTurn(commands, start)) clusters.set(side, await startClusterFor(command, group, cleanup));
+      for (const name of names) {
+        const round = await measure(LOADS[name], clusters, settings);
+        const cells = Object.entries(METRICS).map(([metric, label]) => `${label} ${formatCell([round], metric)}`);
+        logProgress(`${name}, start ${start} of ${starts}: ${cells.join(', ')}`);
+        if (round.distrokv.failures + round.other.failures > 0) process.exitCode = 1;
+        results.add(name, round);
+      }
+    }
+}
+
+const inTurn = (sides, turn) => (turn % 2 === 0 ? sides : sides.toReversed());
+
+/** Returns the figures of each side. Its CPU time includes the other side's blocks, into which it may have deferred work. */
+async function measure({ start, blockFactor = 1 }, clusters, { pairs, block, warmup }) {
+  await using cleanup = new AsyncDisposableStack();
+  const sides = [];
+  for (const [name, cluster] of clusters) sides.push({ name, cluster, blocks: [], ...(await start(cluster, cleanup)) });
+  for (const { runBlock, warmUp = runBlock } of sides) await warmUp(warmup);
+  for (const { runBlock } of sides) await runBlock(SETTLE_SHARE * warmup);
+  const beforeUs = sides.map(({ cluster }) => serverTotals(cluster).cpuUs);
+  for (let pair = 0; pair < pairs / blockFactor; pair++)
+    for (const { runBlock, blocks } of inTurn(sides, pair)) blocks.push(await runBlock(block * blockFactor));
+  return Object.fromEntries(
+    sides.map(({ name, cluster, blocks }, i) => {
+      const all = (field) => blocks.map((each) => each[field]);
+      const cpuUs = (serverTotals(cluster).cpuUs - beforeUs[i]) / sum(all('requests'));
+      return [name, { perSecond: sum(all('perSecond')) / blocks.length, p50: median(all('p50')), cpuUs, failures: sum(all('failures')) }];
+    }),
+  );
+}
+
+function formatCell(rounds, metric) {
+  const medians = serverMedians(rounds, metric);
+  if (!medians.every(Number.isFinite)) return '–';
+  const { mean, low, high } = meanRatio(rounds.map(({ distrokv, other }) => distrokv[metric] / other[metric]));
+  const interval = Number.isFinite(low) ? ` (${low.toFixed(2)}–${high.toFixed(2)})` : '';
+  return `${medians.map(formatNumber).join(' / ')} = ${mean.toFixed(2)}${interval}`;
+}
+
+export function format(rows) {
+  const cells = (rounds) => [...Object.keys(METRICS).map((metric) => formatCell(rounds, metric)), formatFailures(rounds)];
+  return formatTable(
+    ['Load', ...Object.values(METRICS), 'Failures'],
+    Object.entries(LOADS).flatMap(([name, { label }]) => (name in rows ? [[label, ...cells(rows[name])]] : [])),
+  );
+}
