@@ -18,7 +18,7 @@ import { CHECKS, type StageName, propertiesOf, trialOf } from './properties.ts';
 import { realRaft } from './real-raft.ts';
 import { MODEL_RAFT, RIGHT_RAFTS, loadRaft } from './right-variants.ts';
 import { Violation } from './safety.ts';
-import { checkTrial } from './trial.ts';
+import { checkTrial, runTrial } from './trial.ts';
 import { WRONG_RAFTS } from './wrong-variants.ts';
 
 const STAGE_NAMES = Object.keys(CHECKS) as StageName[];
@@ -119,6 +119,17 @@ test('a failure of the search is shrunk to a short history', async () => {
   const story = new Story();
   assert.throws(() => checkTrial(trial, story), /Election Safety/);
   assert.ok(story.steps.length <= 20, story.steps.map(({ text }) => text).join('\n'));
+});
+
+test('a no-op does not hide the commit of an entry of an earlier term', async () => {
+  const check = defined(CHECKS.replication.at(-1), 'the long figure 8');
+  const anyTerm = ['if (this.#log.termAt(onMajority) === this.#term)', ''] as const;
+  assert.equal(runTrial(trialOf(check, await loadRaft([anyTerm]), 1)).violation?.rule, 'State Machine Safety');
+  // With shorter appends, the history is shrunk much sooner.
+  const trial = trialOf(check, await loadRaft([anyTerm, ['APPEND = 64', 'APPEND = 12']]), 1);
+  const story = new Story();
+  assert.throws(() => checkTrial(trial, story), /Leader Completeness.*figure 8/);
+  assert.equal(story.steps.filter(({ text, isRoutine }) => !isRoutine && text.includes('n1 is asked')).length, 6);
 });
 
 test('the headline of a report names the rule, and the line below it the scenario', (t) => {

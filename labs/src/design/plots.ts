@@ -91,26 +91,28 @@ export const lostAppend: Plot = (director, n1, n2, n3) => {
 
 /**
  * Figure 8 of the Raft paper, for three members: an entry of an earlier term reaches a majority, and is then
- * overwritten.
+ * overwritten. A leader's no-op hides the mistake unless there are more `oldEntries` than fit in one append.
  */
-export const figure8: Plot = (director, n1, n2, n3) => {
-  for (const leader of [n1, n3]) {
-    director.elect(leader, [n2]);
-    director.propose(leader);
-  }
-  director.elect(n1, [n2]);
-  // Each message is answered before the next arrives, because a later one may carry an entry of the new term.
-  const hasCommitted = director.nextCommit();
-  const queue: Packet[] = [];
-  for (let round = 0; round < 20 && !hasCommitted(); round++) {
-    queue.push(...director.take(n1, n2));
-    if (queue.length === 0) director.runTimer(n1);
-    director.deliver(...queue.splice(0, 1));
-    director.deliver(...director.take(n2, n1));
-    director.act(n1, { kind: 'time', ticks: 1 });
-  }
-  takeOver(director, n3, [n2]);
-};
+export const figure8 =
+  (oldEntries: number): Plot =>
+  (director, n1, n2, n3) => {
+    for (const leader of [n1, n3]) {
+      director.elect(leader, [n2]);
+      director.propose(leader, leader === n1 ? oldEntries : 1);
+    }
+    director.elect(n1, [n2]);
+    // Each message is answered before the next arrives, because a later one may carry an entry of the new term.
+    const hasCommitted = director.nextCommit();
+    const queue: Packet[] = [];
+    for (let round = 0; round < 20 && !hasCommitted(); round++) {
+      queue.push(...director.take(n1, n2));
+      if (queue.length === 0) director.runTimer(n1);
+      director.deliver(...queue.splice(0, 1));
+      director.deliver(...director.take(n2, n1));
+      director.act(n1, { kind: 'time', ticks: 1 });
+    }
+    takeOver(director, n3, [n2]);
+  };
 
 /** A member leads again with a shorter log, and then gets the responses from its first term. It needs five members. */
 export const comeback: Plot = (director, n1, n2, n3, n4, n5) => {

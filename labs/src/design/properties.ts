@@ -203,7 +203,7 @@ export const CHECKS: Readonly<Record<StageName, readonly Check[]>> = {
       scenario: 'an entry of an earlier term reaches a majority (figure 8)',
       seeds: 10,
       sizes: [3],
-      plot: figure8,
+      plot: figure8(1),
       script: commits,
     },
     { scenario: 'a member leads again, and gets the responses of its first term', seeds: 4, sizes: [5], plot: comeback, script: commits },
@@ -222,6 +222,9 @@ export const CHECKS: Readonly<Record<StageName, readonly Check[]>> = {
       powers: { proposes: true },
       script: commits,
     },
+    // The search explains other mistakes better, so it goes first.
+    // This has no script, because a right design that repairs one entry per heartbeat could miss its deadline.
+    { scenario: 'many entries of an earlier term reach a majority in several appends', seeds: 2, sizes: [3], plot: figure8(70) },
   ],
   persistence: [
     {

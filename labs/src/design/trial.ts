@@ -109,7 +109,11 @@ function tell({ trial, steps, diagnosis, symptom }: Explanation, story: Story): 
   const scriptAt = history.findIndex(({ kind }) => kind === 'note');
   const script = scriptAt < 0 ? [] : history.splice(scriptAt);
   story.tell(`A cluster of ${trial.size} starts.`);
-  for (const { text, kind, isRoutine } of history) if (!isRoutine || kind !== 'start') story.tell(text);
+  tellSteps(
+    history.filter(({ kind, isRoutine }) => !isRoutine || kind !== 'start'),
+    cluster.record,
+    story,
+  );
   tellScript(script, diagnosis, story);
   if (violation.rule !== symptom.rule) story.tell(`(In a longer run, this led to a failure of ${symptom.message}.)`);
   // The last run ends where the history does, so that the state and the output of the reader's code do too.
@@ -120,6 +124,16 @@ function tell({ trial, steps, diagnosis, symptom }: Explanation, story: Story): 
         `n${id}: ${isLeader ? 'leader of ' : ''}term ${Math.max(0, term)}, applied ${applied}${saved === undefined ? '' : `, saved ${show(saved)}`}`,
     );
   throw violation;
+}
+
+/** Of many proposals in a row to one member, the summary has only the first and the last few. */
+function tellSteps(lines: readonly Line[], record: readonly Step[], story: Story): void {
+  const proposers = lines.map(({ at = -1 }) => (record[at]?.action.kind === 'propose' ? record[at].member : undefined));
+  const isFolded = proposers.map((id, i) => id !== undefined && [-3, -2, -1, 1, 2, 3].every((offset) => proposers[i + offset] === id));
+  for (const [i, { text }] of lines.entries()) {
+    if (isFolded[i] && !isFolded[i - 1]) story.tell('(More commands follow.)');
+    story.tell(text, isFolded[i]);
+  }
 }
 
 /** A script cannot be shrunk. Its summary has the last faults and changes of state, and then the last messages. */
