@@ -104,7 +104,8 @@ export const CHECKS: Readonly<Record<StageName, readonly Check[]>> = {
       claim: 'the tables survive many crashes in a row',
       seeds: 6,
       shape: { keys: 8, large: 0.4 },
-      script: (workload) => crashesInARow(workload, 40, 0.4),
+      // Even a large log must be flushed over ten times, or names that are sorted as strings stay in order.
+      script: (workload) => crashesInARow(workload, 120, 0.4),
     },
   ],
   compaction: [

@@ -26,6 +26,7 @@ const SORT = '.sort(([a], [b]) => (a < b ? -1 : 1))';
 const DROP_TOMBSTONES = 'older.length === 0 ? withoutTombstones(merged) : merged';
 const READ_BLOCK = 'readRecord(this.#disk, this.name, offset, size)';
 const LOG_IS_SHORT = 'this.#disk.size(this.#log) < LOG_LIMIT_BYTES';
+const STRING_ORDER: readonly Replacement[] = [...NO_MANIFEST, NO_COMPACTION, ['.sort((a, b) => parseInt(b) - parseInt(a))', '.reverse()']];
 
 export const WRONG_VARIANTS: Readonly<Record<StageName, readonly WrongVariant[]>> = {
   log: [
@@ -131,9 +132,10 @@ export const WRONG_VARIANTS: Readonly<Record<StageName, readonly WrongVariant[]>
       "name = 'unfinished'",
       'name = finalName',
     ]),
-    slow('has no manifest, and orders the tables as strings', 'Durability', ...NO_MANIFEST, NO_COMPACTION, [
-      '.sort((a, b) => parseInt(b) - parseInt(a))',
-      '.reverse()',
+    slow('has no manifest, and orders the tables as strings', 'Durability', ...STRING_ORDER),
+    wrong('has a large log, and orders the tables as strings', 'Durability', ...STRING_ORDER, [
+      'LOG_LIMIT_BYTES = 16',
+      'LOG_LIMIT_BYTES = 48',
     ]),
     wrong('has no manifest, and replaces the log without a sync of the directory', 'Durability', ...NO_MANIFEST, [
       `this.#disk.truncate(this.#log, 0); ${SYNC_LOG}`,
