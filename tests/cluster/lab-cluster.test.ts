@@ -79,6 +79,7 @@ test("a reader's cluster serves real clients, and keeps its data when its proces
   assert.equal(await etcdctl(1, 'put', 'grüße', 'one'), 'OK\n');
   assert.equal(await etcdctl(2, 'put', 'gone', ''), 'OK\n');
   assert.equal(await etcdctl(3, 'del', 'gone'), '1\n');
+  assert.match(await etcdctl(2, 'endpoint', 'health', '--write-out=json'), /"health":true/);
   await assert.rejects(etcdctl(1, 'del', 'gr', '--prefix'), /serves only put, get and delete of one key; .* for ranges and prefixes/);
   await assert.rejects(etcdctl(1, 'lease', 'grant', '5'), /serves only .* for Lease\/LeaseGrant/);
   assert.match(await cluster('--reset').ended, /error: n1 cannot start: .*\nexit 2$/);

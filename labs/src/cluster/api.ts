@@ -69,6 +69,11 @@ export function addClientApi(server: Server, gateway: Gateway): void {
       return kvservice.GetResponse.create(pair && { found: true, value: pair.value });
     },
   });
-  for (const service of [pb.Watch, pb.Lease, pb.Cluster, pb.Maintenance, pb.Auth, v3lockpb.Lock, v3electionpb.Election])
+  server.addService(pb.Maintenance, {
+    ...refusalsOf(pb.Maintenance),
+    // `etcdctl endpoint health` reads a key, and then lists the alarms.
+    alarm: async ({ action }) => (action === pb.AlarmAction.GET ? pb.AlarmResponse.create({ header }) : refuse('alarms')),
+  });
+  for (const service of [pb.Watch, pb.Lease, pb.Cluster, pb.Auth, v3lockpb.Lock, v3electionpb.Election])
     server.addService(service, refusalsOf(service));
 }
