@@ -111,9 +111,7 @@ async function openLink(): Promise<void> {
       question: 'What happens if…?',
       description: 'This scene was loaded from a shared link. Play it, and inject your own faults at any point.',
     };
-    player.speed = 0.1;
-    player.open(scene, Math.max(0, (scene.faults.at(-1)?.atMs ?? 2000) - 200));
-    player.play(true);
+    player.openShared(scene);
   } catch (error) {
     showError((error as Error).message);
   }

@@ -6,10 +6,10 @@ import { simulationOptions } from '../scene.ts';
 import { election } from '../scenes/election.ts';
 import { Player } from './player.ts';
 
-test('playback pauses on the whole election, and again on the one that a fault of the user causes', async () => {
+async function checkPauses(open: (player: Player) => void): Promise<void> {
   await preloadServer();
   const player = new Player({ send: (command) => command.kind === 'inject' && simulation.inject(command.fault), onChange: () => {} });
-  player.openLesson(election);
+  open(player);
   const simulation: InteractiveSimulation = new InteractiveSimulation({
     ...simulationOptions(election.scene),
     record: (event) => player.recording.add([event]),
@@ -26,4 +26,13 @@ test('playback pauses on the whole election, and again on the one that a fault o
   player.inject({ kind: 'kill', machine: 2, downMs: ENDLESS_MS, atMs: 0 });
   assert.match(await playUntilPause(10_000), /became candidate.*became leader/);
   assert.match(player.closeUp?.title ?? '', /^n[12] wins term/);
-});
+}
+
+test('playback pauses on the whole election, and again on the one that a fault of the user causes', () =>
+  checkPauses((player) => player.openLesson(election)));
+
+test('the scene of a shared link pauses on its elections too', () =>
+  checkPauses((player) => {
+    player.openShared(election.scene);
+    player.restart();
+  }));

@@ -46,7 +46,7 @@ export class Player {
   #requestedMs = 0;
   /** Whether a step is waiting for the simulation to produce the next event. */
   #isStepping = false;
-  #lesson: Lesson | undefined;
+  #lesson: Pick<Lesson, 'fromMs' | 'speed' | 'closeUps'> | undefined;
   /** Whether the lesson sets the speed. That ends when the user chooses one. */
   #isGuided = false;
   /** The time of the user's earliest fault. */
@@ -114,6 +114,15 @@ export class Player {
     this.open(lesson.scene, lesson.fromMs);
     this.#lesson = lesson;
     this.restart();
+    this.play(true);
+  }
+
+  /** Plays the scene of a link from just before its last fault, with a close-up of every election. */
+  openShared(scene: Scene): void {
+    this.open(scene, Math.max(0, (scene.faults.at(-1)?.atMs ?? 2000) - 200));
+    this.#lesson = { fromMs: 0, speed: 0.1, closeUps: [] };
+    this.#changedMs = 0;
+    this.#guideFrom(this.atMs);
     this.play(true);
   }
 
