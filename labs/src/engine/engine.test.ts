@@ -9,6 +9,7 @@ import { defined } from '@distrokv/base';
 import { Story } from '../checks/property.ts';
 import { openEngine } from '../model/engine.ts';
 import { readSource } from '../repository.ts';
+import { comparisonOf } from '../runner/track-command.ts';
 import { CHECKS, type Check, type StageName, scriptOf } from './properties.ts';
 import { REAL_ENGINE } from './real-engine.ts';
 import { RIGHT_DESIGNS } from './right-designs.ts';
@@ -95,6 +96,10 @@ test('the model is short, and imports only types and built-ins', () => {
   const source = readSource(MODEL_FILE);
   assert.ok(source.trimEnd().split('\n').length <= 380);
   assert.doesNotMatch(source, /^import (?!type |.* from 'node:)/m);
+});
+
+test('a finished engine is compared with the model first', () => {
+  assert.deepEqual(comparisonOf(ENGINE_TRACK).match(/\S+\.ts/g), [MODEL_FILE, ENGINE_TRACK.realFile]);
 });
 
 test('the chapter shows the report of a torn tail as the checks print it', async () => {

@@ -25,7 +25,7 @@ const TRACKS_HELP = `  npm run lab -- raft                 write Raft from a bla
   npm run lab -- cluster              run those three files as three processes${IS_HANDOUT ? '' : ', with the model for any that is not done'};
                                       takes --base-port, and --reset to set the data aside and start empty
   npm run lab -- cluster --member N   start only this member, after it was killed; takes --base-port
-  npm run lab -- cluster --bench      print the cluster's throughput beside that of DistroKV`;
+  npm run lab -- cluster --bench      print the cluster's throughput${IS_HANDOUT ? '' : ' beside that of DistroKV'}`;
 
 const HELP = `The labs of the course in docs/course/. You edit copies of the real source in lab-work/.
 

@@ -9,6 +9,13 @@ import { Workspace } from './workspace.ts';
 const SUMMARY_STEPS = 24;
 const KINDS = { write: 'write it', bug: 'find the bug' };
 
+/** The rule that a check breaks if its process has to be stopped. */
+const TERMINATION = { name: 'Termination', demand: 'your code returns, within the limits of time and memory' };
+
+/** Names the rule of a fatal failure, as a track does for every other one. */
+export const withRule = ({ failure, ...verdict }: Verdict): Verdict =>
+  failure === undefined ? verdict : { ...verdict, failure: failure.isFatal ? { ...failure, rule: TERMINATION } : failure };
+
 export const commandFor = (lab: Pick<Lab, 'name'>, flags = ''): string => `npm run lab -- ${lab.name} ${flags}`.trimEnd();
 
 /** For a pipe, each lab is one line of tab-separated fields: name, kind, status, chapter and title. */

@@ -3,10 +3,10 @@ import type { Sources, WriteLab } from '../labs/lab.ts';
 import type { Track } from '../labs/track.ts';
 import { TRACKS } from '../labs/tracks.ts';
 import { IS_HANDOUT, readSource } from '../repository.ts';
-import { type Verdict, checkLab } from './check.ts';
+import { checkLab } from './check.ts';
 import { UsageError } from './errors.ts';
 import { foundationOf, ownFileOf } from './own-file.ts';
-import { commandFor, describeFailure, failuresOf, tableOf, unwrittenFunction } from './report.ts';
+import { commandFor, describeFailure, failuresOf, tableOf, unwrittenFunction, withRule } from './report.ts';
 import { Workspace } from './workspace.ts';
 
 export interface TrackCommand {
@@ -23,9 +23,6 @@ interface Files {
   readonly showPath: (path: string) => string;
 }
 
-/** The rule that a check breaks if its process has to be stopped. */
-const TERMINATION = { name: 'Termination', demand: 'your code returns, within the limits of time and memory' };
-
 /** A case that is repeated after it was stopped gets less time, so that the whole check stays within 20 s. */
 const RERUN_LIMIT_MS = 4000;
 
@@ -37,6 +34,9 @@ export const INVITATION: string = [
 
 const print = (text: string): void => void process.stdout.write(`${text}\n`);
 const headingOf = ({ stages }: Track, stage: WriteLab): string => `Stage ${stages.indexOf(stage) + 1}, ${stage.title}`;
+
+export const comparisonOf = ({ lab, realFile }: Track): string =>
+  `Compare your design with the model, labs/src/model/${lab.name}.ts, and then with ${realFile}.`;
 
 /** Returns the exit status. */
 export async function runTrack({ track, name, action, seed }: TrackCommand): Promise<number> {
@@ -58,7 +58,7 @@ export async function runTrack({ track, name, action, seed }: TrackCommand): Pro
   if (seed === undefined && (name === lab.name || !isPass)) workspace.recordVerdict(own, isPass);
   if (!isPass) return 1;
   if (seed !== undefined) print('These runs passed.');
-  else if (name === lab.name) print(`All stages passed.${IS_HANDOUT ? '' : ` Compare your design with ${track.realFile}.`}`);
+  else if (name === lab.name) print(`All stages passed.${IS_HANDOUT ? '' : ` ${comparisonOf(track)}`}`);
   else print(`Passed. To check all stages in order: ${commandFor(lab)}`);
   return 0;
 }
@@ -78,9 +78,6 @@ async function filesOf(track: Track, workspace: Workspace, own: Sources): Promis
   print(`Running on your Raft, ${file.path}.\n`);
   return { sources: new Map([...own, ...file.sources]), showPath: (path) => (file.sources.has(path) ? file.path : alone.showPath(path)) };
 }
-
-const withRule = ({ failure, ...verdict }: Verdict): Verdict =>
-  failure === undefined ? verdict : { ...verdict, failure: failure.isFatal ? { ...failure, rule: TERMINATION } : failure };
 
 function taskOf(track: Track, workspace: Workspace): string {
   const { lab, stages, chapter, interfaceFile } = track;

@@ -8,7 +8,7 @@ import { UsageError } from '../runner/errors.ts';
 import { type Grades, asCsv, asJson, asTable, printable } from './formats.ts';
 import { gradeOf } from './grade.ts';
 import { writeHandout } from './handout.ts';
-import { listSubmissions } from './submissions.ts';
+import { listSubmissions, warningAbout } from './submissions.ts';
 
 export interface TeacherCommand {
   readonly teacher: 'handout' | 'grade';
@@ -52,6 +52,7 @@ function grade(directory: string, { seed: given, only, format = 'table' }: Teach
     throw new UsageError(`--seed must be a whole number from 1 to ${MAX_SEED}, not "${given}"`);
   const chosen = only?.split(',').flatMap(stagesNamed);
   const stages = TRACKS.flatMap((track) => track.stages).filter((stage) => chosen?.includes(stage) ?? true);
+  const tracks = TRACKS.filter((track) => track.stages.some((stage) => stages.includes(stage)));
   const { names, strays } = listSubmissions(directory);
 
   note('This is no sandbox: the submissions run with your permissions.');
@@ -59,6 +60,7 @@ function grade(directory: string, { seed: given, only, format = 'table' }: Teach
   note(`Grading with --seed ${seed}`);
   const submissions = names.map((name, i) => {
     note(`[${i + 1}/${names.length}] ${name}`);
+    for (const warning of tracks.flatMap((track) => warningAbout(join(directory, name), track) ?? [])) note(`warning: ${warning}`);
     return gradeOf(join(directory, name), stages, { firstSeed: seed });
   });
   process.stdout.write(render({ seed, stages: stages.map(({ name }) => name), submissions }, process.stdout.isTTY));

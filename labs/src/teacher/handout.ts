@@ -68,7 +68,7 @@ function manifest(): string {
   return `${JSON.stringify({ name: 'distrokv-handout', version, private: true, type: 'module', scripts, dependencies }, undefined, 2)}\n`;
 }
 
-/** Drops the paragraph that sends the reader to the model, and turns the other links that leave the handout into text. */
+/** Drops the paragraphs that send the reader to the model, and turns the other links that leave the handout into text. */
 function withoutDeadLinks(chapter: string): string {
   const isAlive = (target: string): boolean =>
     /^(https:|#)/.test(target) || TRACKS.some((track) => target.startsWith(posix.basename(track.chapter)));

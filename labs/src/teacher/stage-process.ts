@@ -6,7 +6,7 @@ import { basename } from 'node:path';
 import { defined, messageOf } from '@distrokv/base';
 import { trackOf } from '../labs/tracks.ts';
 import { checkLab } from '../runner/check.ts';
-import { commandFor, failuresOf } from '../runner/report.ts';
+import { commandFor, failuresOf, withRule } from '../runner/report.ts';
 import type { Outcome, StageRequest } from './grade.ts';
 import { readSubmitted } from './submissions.ts';
 
@@ -24,7 +24,7 @@ async function outcomeOf({ stage: name, files, check }: StageRequest): Promise<O
   const result = await checkLab(stage, sources, { wallLimitMs: WALL_LIMIT_MS, ...check, stopsAtFailure: true, showPath: basename });
   // The lines after the first draw the place of a syntax error.
   if (result.kind === 'invalid') return { ...failed(result.problem.replace(/\n[^]*/, '')), replay: commandFor(stage) };
-  const [first] = failuresOf(result.verdicts);
+  const [first] = failuresOf(result.verdicts.map(withRule));
   if (first === undefined) return { result: 'pass' };
   const { rule, problem, seed } = first.failure;
   return { ...failed(rule === undefined ? problem : `${rule.name}: ${problem}`), replay: commandFor(stage, `--seed ${seed}`) };

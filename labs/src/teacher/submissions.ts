@@ -25,9 +25,25 @@ export function listSubmissions(directory: string): { names: string[]; strays: s
 }
 
 /** A student may hand in the bare files, the contents of `lab-work/`, or the whole handout. */
-export function findFile(submission: string, { lab }: Track): string | undefined {
+function placesOf({ lab }: Track): string[] {
   const copy = join(lab.name, withinPackage(lab.file));
-  return [basename(lab.file), copy, join('lab-work', copy)].map((path) => join(submission, path)).find(existsSync);
+  return [basename(lab.file), copy, join('lab-work', copy)];
+}
+
+export const findFile = (submission: string, track: Track): string | undefined =>
+  placesOf(track)
+    .map((path) => join(submission, path))
+    .find(existsSync);
+
+/** Returns a warning unless the submission has exactly one file for the track. */
+export function warningAbout(submission: string, track: Track): string | undefined {
+  const places = placesOf(track);
+  const [graded, ...ignored] = places.filter((path) => existsSync(join(submission, path)));
+  const name = basename(submission);
+  if (graded === undefined) return `${name} has no file for ${track.lab.name}; expected ${places.join(' or ')}`;
+  return ignored.length === 0
+    ? undefined
+    : `${name} has several files for ${track.lab.name}; grading ${graded}, and not ${ignored.join(' or ')}`;
 }
 
 /** Returns the text of the file at `path`, which stands for the blank file `blank`. Throws if it cannot be accepted. */

@@ -34,7 +34,7 @@ test('a handout has no solution, and its checks run without the checkout', (t) =
     assert.ok(!text.includes(join(ROOT, 'labs')), `${path} names the checkout`);
     if (!path.endsWith('.md')) assert.doesNotMatch(text, /nextIndex|votedFor/, `${path} has a Raft`);
     else {
-      assert.doesNotMatch(text, /src\/model/, path);
+      assert.doesNotMatch(text, /src\/model|the model's/, path);
       for (const [, target = ''] of text.matchAll(/\]\((?!https:)([^)#]+)/g))
         assert.ok(existsSync(join(directory, path, '..', target)), target);
     }
@@ -54,6 +54,7 @@ test('a handout has no solution, and its checks run without the checkout', (t) =
   };
   assert.match(student('vote', '--solution'), /this handout has no "vote"/);
   assert.match(student('service'), /Write your code in[^]*your Raft is not started/);
+  assert.match(student('--help'), /the cluster's throughput$/m);
   assert.match(student('cluster'), /no model to stand in/);
   write(directory, { 'lab-work/raft/design/raft.ts': modelOf('raft'), 'lab-work/engine/engine/engine.ts': modelOf('engine') });
   for (const stage of ['raft-elections', 'engine-log']) assert.match(student(stage, '--seed', '1'), /These runs passed/);
@@ -73,16 +74,21 @@ test("each submission fails only itself, with the teacher's seeds", (t) => {
     'nests/raft.ts': '('.repeat(500_000),
     'right/lab-work/raft/design/raft.ts': windows(modelOf('raft')),
     'service/service.ts': Buffer.from(windows(modelOf('service')), 'utf16le'),
+    'service/lab-work/service/service/service.ts': '',
+    'zipped/folder/raft.ts': '',
     'late.zip': '',
   });
   const output = lab('grade', directory, '--seed', '5000', '--only', 'raft-elections,service-calls', '--format', 'json');
   assert.match(output, /no sandbox[^]*late\.zip is not graded[^]*exit 0$/);
+  assert.match(output, /warning: zipped has no file for raft; expected raft\.ts or .* or lab-work.raft.design.raft\.ts\n/);
+  assert.match(output, /warning: service has several files for service; grading service\.ts, and not lab-work/);
+  assert.doesNotMatch(output, /warning: (right .* for raft|.* for engine)/);
   const { submissions } = JSON.parse(output.slice(0, output.lastIndexOf('}') + 1)) as Grades;
   const lines = submissions.map(({ name, passed, stages }) => [name, passed, ...Object.values(stages).flatMap(Object.values)].join(' '));
   const expected = [
-    /^exits 0 fail the process ended before .* raft-elections --seed 5000 missing$/,
+    /^exits 0 fail Termination: the process ended before .* raft-elections --seed 5000 missing$/,
     /^floods 0 fail .*flooded/,
-    /^hoards 0 fail the code ran out of memory/,
+    /^hoards 0 fail Termination: the code ran out of memory/,
     /^imports 0 fail raft.ts imports ..\/model/,
     /^nests 0 fail /,
     /^right 1 pass missing$/,
@@ -95,7 +101,7 @@ test('a submission that loops or waits is stopped, and its later stages are skip
   const { directory } = reader(t);
   write(directory, { 'loops/raft.ts': raftThat('for (;;);'), 'waits/raft.ts': 'await new Promise(() => setInterval(() => {}, 5));' });
   const grade = (name: string, limits: object): string => JSON.stringify(gradeOf(join(directory, name), RAFT_TRACK.stages, limits));
-  assert.match(grade('loops', { caseLimitMs: 200 }), /"passed":0.*a loop that never ends(.*"skip"){3}/);
+  assert.match(grade('loops', { caseLimitMs: 200 }), /"passed":0.*Termination: .*a loop that never ends(.*"skip"){3}/);
   assert.match(grade('waits', { wallLimitMs: 1000 }), /"passed":0.*did not finish in time/);
 });
 
