@@ -59,7 +59,8 @@ class Page {
 test('injecting a fault in the past gives the same recording as scheduling it from the start', async () => {
   await preloadServer();
   const setting = { seed: 7, members: 3 };
-  const kill: Fault = { kind: 'kill', atMs: 2500, machine: 0, downMs: 1e9 };
+  // This time falls inside one of the controller's slices.
+  const kill: Fault = { kind: 'kill', atMs: 2507, machine: 0, downMs: 1e9 };
   const [changed, planned] = [new Page(), new Page()];
   await changed.execute({ kind: 'open', scene: { setting, faults: [] }, toMs: 4000 });
   await changed.execute({ kind: 'inject', fault: { ...kill, atMs: 3000, machine: 1 } });

@@ -193,7 +193,9 @@ export class SimulationController {
   async #advance(): Promise<void> {
     const simulation = this.#simulation;
     if (simulation === undefined) return;
-    await simulation.advanceTo(Math.min(Math.max(this.#toMs, simulation.nowMs), simulation.nowMs + SLICE_MS));
+    // The page may already have asked for more, but a slice must not step over a pending fault.
+    const toMs = this.#pending?.atMs ?? this.#toMs;
+    await simulation.advanceTo(Math.min(Math.max(toMs, simulation.nowMs), simulation.nowMs + SLICE_MS));
     if (this.#pending?.atMs === simulation.nowMs) {
       const fault = this.#pending;
       this.#pending = undefined;
