@@ -61,8 +61,7 @@ export function isAlike(a: unknown, b: unknown, mayHide?: typeof mayHideState, h
 
 /** Returns the values of the properties that `Object.keys` omits. */
 function unlistedOf(value: object): unknown[] {
-  const names = Reflect.ownKeys(value).filter(
-    (name) => typeof name === 'symbol' || !Object.prototype.propertyIsEnumerable.call(value, name),
-  );
+  const listed = new Set<string | symbol>(Object.keys(value));
+  const names = Reflect.ownKeys(value).filter((name) => !listed.has(name));
   return names.map((name) => Object.getOwnPropertyDescriptor(value, name)?.value as unknown);
 }
