@@ -58,6 +58,17 @@ test('the sentence that once advised discarding all history is found, and neithe
   assert.deepEqual(followedBy('distrokv defrag --cluster', 'distrokv'), []);
 });
 
+test('a command of any program needs its warning, and neither a denial nor another loss passes for one', () => {
+  const sentences = [
+    ...['etcdctl compact 5', 'sudo distrokv compact', 'rm db/*.sst', 'helm uninstall store', 'kubectl delete pvc data'].map(
+      (text) => `Use \`${text}\`.`,
+    ),
+    'If a member is lost, start another with `--force-new-cluster`.',
+    '`distrokv compact` never discards the history.',
+  ];
+  for (const sentence of sentences) assert.equal(adviceIn(sentence).filter(lacksWarning).length, 1, sentence);
+});
+
 const MEMBERS = [1, 2, 3];
 const STANDBY = 4;
 const [DATA, NEW_DATA] = ['/var/lib/distrokv', '/var/lib/distrokv-new'];
@@ -93,6 +104,7 @@ test(
     await repairOnlyMember(operator);
     await serveEmbeddedStore(operator, machines);
     await backUpToS3(operator, machines);
+    await pruneEndedTimeline(operator);
 
     const notRun = advice.filter((each) => !operator.history.some((command) => follows(command, each)));
     assert.deepEqual(textsOf(notRun).sort(), NOT_RUN, 'every command of the pages was run as its user');
@@ -208,9 +220,13 @@ async function failOverToStandby(operator: Operator): Promise<void> {
   await operator.run(block(BACKUP, 'A warm standby', 1), { machine: STANDBY });
   assert.equal(await valueOf(operator, 'last', STANDBY), 'write');
   await operator.kill(STANDBY);
+}
 
+/** A timeline counts as active for a minute after its last write. */
+async function pruneEndedTimeline(operator: Operator): Promise<void> {
   const [ended, current] = await listTimelines(operator);
-  await operator.run(`distrokv backup prune /backups --timeline ${ended?.timeline} --all`);
+  const prune = `sleep 2; distrokv backup prune /backups --timeline ${ended?.timeline} --all`;
+  await waitUntil('the timeline is no longer active', () => operator.run(prune).then(() => true), { retryOn: /still active/ });
   assert.deepEqual(
     (await listTimelines(operator)).map(({ timeline }) => timeline),
     [current?.timeline],
@@ -226,6 +242,8 @@ async function sizeCluster(operator: Operator): Promise<void> {
   await operator.run('distrokv put app/config old\ndistrokv put app/config new');
   await operator.run('distrokv defrag\ndistrokv defrag --command-timeout 5m');
   assert.equal(await valueOf(operator, 'app/config --rev 2'), 'old', 'defrag keeps the history');
+  await operator.run('distrokv compact 2');
+  assert.equal(await valueOf(operator, 'app/config --rev 2'), 'old', 'compact keeps its revision');
   assert.match(await operator.run('distrokv status --storage'), /^10.0.0.1:2379, \d+, \d+, 4194304$/m);
   assert.match(await operator.run('distrokv status --memory'), /process, \d+, 134217728$/m);
   assert.match(await operator.run('distrokv du'), /app\//);

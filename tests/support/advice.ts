@@ -43,11 +43,14 @@ function adviceInBlock(language: string, code: string, sentence: string): Advice
   return commands.map((text) => ({ text, user: language === 'sh root' ? 'root' : 'distrokv', isWhole: true, sentence }));
 }
 
-/** Inline code counts if it follows "run", has a flag, or begins like a command of the CLI. */
+/** Inline code counts if it follows "run", has a flag or a word that discards data, or begins like a command of the CLI. */
 function adviceInSentence(sentence: string): Advice[] {
   const user = /\bas root\b/i.test(sentence) ? 'root' : 'distrokv';
   return [...sentence.matchAll(/(\brun )?\[?`([^`]+)`/gi)]
-    .filter(([, run, text = '']) => run !== undefined || /(^| )--?\w/.test(text) || commandWords.has(text.split(' ')[0] ?? ''))
+    .filter(
+      ([, run, text = '']) =>
+        run !== undefined || /(^| )--?\w/.test(text) || warningsOf(text).length > 0 || commandWords.has(text.split(' ')[0] ?? ''),
+    )
     .map(([, , text = '']) => ({ text, user, isWhole: text.startsWith('distrokv '), sentence }));
 }
 
@@ -66,11 +69,14 @@ const WARNINGS: readonly (readonly [word: RegExp, warning: RegExp])[] = [
   [/^(compact|compaction|--mark-compacted|--auto-compact)$/, /\bdiscards? (all|the) history/],
   [/^(del|-*delete|remove|revoke|prune|rm|uninstall)$/, /\b(delete|discard)s?\b/i],
   [/^(put|import)$/, /\boverwrites?\b/],
-  [/^(repair|--force-new-cluster|--allow-incomplete|restore=true)$/, /\b(loses?|lost|discards?)\b/],
+  [/^(repair|--force-new-cluster|--allow-incomplete|restore=true)$/, /\b(loses?|(what is|may be|may have) lost|discards?)\b/],
 ];
 
-/** Whether the command discards data, and its sentence does not say so outside of code and link targets. */
+const warningsOf = (text: string): RegExp[] =>
+  WARNINGS.flatMap(([word, warning]) => (text.split(' ').some((each) => word.test(each)) ? warning : []));
+
+/** Whether the command discards data, and its sentence does not say so outside of code, link targets and denials. */
 export function lacksWarning({ text, sentence }: Advice): boolean {
-  const prose = sentence.replaceAll(/`[^`]*`|\]\([^)]*\)/g, '');
-  return WARNINGS.some(([word, warning]) => text.split(' ').some((each) => word.test(each)) && !warning.test(prose));
+  const prose = sentence.replaceAll(/`[^`]*`|\]\([^)]*\)|\b(never|not) \w+/g, '');
+  return warningsOf(text).some((warning) => !warning.test(prose));
 }
