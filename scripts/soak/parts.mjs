@@ -29,7 +29,14 @@ export function soakParts(root, { from, seeds, calls, leaks, scale, mutations, c
     add(`seeds-${done / SEEDS_PER_PART + 1}`, 'sim', ['--from', from + done, '--seeds', Math.min(SEEDS_PER_PART, seeds - done)]);
   // The seed decides which cells are in which slice, so only slices of the same seed do not overlap.
   for (let i = 0; i < calls; i++)
-    add(`calls-${i + 1}`, 'sim', ['--from', from, '--sweep', 'all', '--part', `${((from + i) % CALL_SLICES) + 1}/${CALL_SLICES}`]);
+    add(`calls-${i + 1}`, 'sim', [
+      '--from',
+      from + Math.floor(i / CALL_SLICES),
+      '--sweep',
+      'all',
+      '--part',
+      `${((from + i) % CALL_SLICES) + 1}/${CALL_SLICES}`,
+    ]);
   if (leaks > 0) {
     add('leaks', 'sim', ['--from', from, '--leaks', 'all', '--repeat', leaks]);
     add('leaks-in-a-cluster', 'sim', ['--from', from, '--leaks', 'all', '--members', 3]);

@@ -189,7 +189,7 @@ async function runMutationTests(maxSeeds: number | 'ci', { from, seeds: maxCiSee
   print(mutationTable(results));
   const missed = results.filter(({ seeds }) => seeds === undefined).length;
   if (maxSeeds === 'ci') print(`CI's seeds detect ${results.length - missed} of ${selected.length} mutations`);
-  return missed <= (maxSeeds === 'ci' ? MAX_MISSED_MUTATIONS : 0) && stale.length === 0;
+  return missed <= (maxSeeds === 'ci' && selected.length === mutations.length ? MAX_MISSED_MUTATIONS : 0) && stale.length === 0;
 }
 
 async function runSweepCells(text: string, { from: seed, part }: Arguments): Promise<boolean> {

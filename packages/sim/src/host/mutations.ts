@@ -120,6 +120,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: 'a transaction reads a compacted revision',
+    ciSeed: 12,
     file: 'mvcc/dist/commands/kv.js',
     find: 'context.reads.checkRevision(op.value.revision);',
     replace: 'op.value.revision > context.state.compactRevision && context.reads.checkRevision(op.value.revision);',

@@ -18,8 +18,13 @@ await preloadServer();
 for (const name of isFullRun ? SCENARIO_NAMES : [])
   test(`the ${name} scenario passes its checks`, async () => {
     const more = isSoak && name === 'records' ? range(10).map((i) => i + 1) : [];
-    for (const seed of [...CI_SCENARIOS[name], ...more])
-      assert.equal((await runScenario(name, seed)).violation, undefined, `npm run sim -- --scenario ${name} --seed ${seed}`);
+    let judgedAfterRecovery = 0;
+    for (const seed of [...CI_SCENARIOS[name], ...more]) {
+      const { violation, evidence } = await runScenario(name, seed);
+      assert.equal(violation, undefined, `npm run sim -- --scenario ${name} --seed ${seed}`);
+      judgedAfterRecovery += evidence['operations after a recovery'] ?? 0;
+    }
+    if (name === 'repair' || name === 'membership') assert.ok(judgedAfterRecovery > 0, 'no operation was judged after a recovery');
   });
 
 test('a campaign of 200 seeds runs every scenario', () => {
