@@ -225,7 +225,7 @@ async function failOverToStandby(operator: Operator): Promise<void> {
 /** A timeline counts as active for a minute after its last write. */
 async function pruneEndedTimeline(operator: Operator): Promise<void> {
   const [ended, current] = await listTimelines(operator);
-  const prune = `sleep 2; distrokv backup prune /backups --timeline ${ended?.timeline} --all`;
+  const prune = `distrokv backup prune /backups --timeline ${ended?.timeline} --all`;
   await waitUntil('the timeline is no longer active', () => operator.run(prune).then(() => true), { retryOn: /still active/ });
   assert.deepEqual(
     (await listTimelines(operator)).map(({ timeline }) => timeline),
