@@ -159,6 +159,11 @@ test('a field that an instance keeps out of sight is not stripped', () => {
       setPrivate(this, fields.token);
     }
   }
+  class Redacting extends Compiled {
+    toJSON(): object {
+      return { name: this.name };
+    }
+  }
   class Viewer extends Named {
     static of(fields: Fields): Viewer {
       const viewer = new Viewer(fields);
@@ -181,6 +186,7 @@ test('a field that an instance keeps out of sight is not stripped', () => {
   }
   const makers: Record<string, (fields: Fields) => object> = {
     'a WeakMap': (fields) => new Compiled(fields),
+    'a compiled private field beside a toJSON': (fields) => new Redacting(fields),
     'a WeakMap that a factory fills': (fields) => Viewer.of(fields),
     'a method of a plain object': ({ name, token }) => ({ name, reveal: () => token }),
     'the input itself': (fields) => new Wrapper(fields),
@@ -222,6 +228,22 @@ test('a generated instance is stored once beside an instance with private state,
   const validate = ({ email, id }: { email: string; id?: number }): object => ({ value: { email: new Email(email), id: new Id(id) } });
   const codec = (json as (schema: unknown) => Codec<unknown>)({ '~standard': { version: 1, vendor: 'test', validate } });
   assert.deepEqual(json().decode(codec.encode({ email: 'ada@', password: 'secret' })), { email: 'ada@', id: 1 });
+});
+
+test('a timestamp is stored although the clock has not moved when the value is read back', () => {
+  class Post {
+    readonly #text: string;
+    readonly at: number;
+    constructor({ text: given, at = 1000 }: { text: string; at?: number }) {
+      [this.#text, this.at] = [given, at];
+    }
+    toJSON(): object {
+      return { text: this.#text, at: this.at };
+    }
+  }
+  const validate = (fields: { text: string }): object => ({ value: new Post(fields) });
+  const codec = (json as (schema: unknown) => Codec<unknown>)({ '~standard': { version: 1, vendor: 'test', validate } });
+  assert.deepEqual(json().decode(codec.encode({ text: 'hi' })), { text: 'hi', at: 1000 });
 });
 
 test('a generated default is stored once, whatever else the output has', () => {

@@ -21,13 +21,13 @@ export function isPrivate(value: object): boolean {
 
 /**
  * Returns whether an object may have state that its properties do not show: in private fields, closures or a WeakMap. A compiler
- * turns private fields into the last, so it is suspect to pass `this` on, unless a `toJSON` speaks for the instance. With a string
- * after `this`, a compiler only names a class or defines a public field.
+ * turns private fields into the last, so it is suspect to pass `this` on. With a `toJSON`, only a compiler's helpers count.
+ * With a string after `this`, a compiler only names a class or defines a public field.
  */
 export function mayHideState(value: object, hasToJson: boolean): boolean {
   const hasGetter = Reflect.ownKeys(value).some((name) => 'get' in (Object.getOwnPropertyDescriptor(value, name) ?? {}));
   if (typeof value === 'function' || hasGetter || isPrivate(value)) return true;
-  return !hasToJson && /(?<!Object\.\w+)\(\s*this\s*(\)|,(?!\s*"))/.test(sourceOf(value));
+  return (hasToJson ? /private\w*\)?\(\s*this\b/i : /(?<!Object\.\w+)\(\s*this\s*(\)|,(?!\s*"))/).test(sourceOf(value));
 }
 
 /** Returns the source of an instance's class and of its ancestors. */
