@@ -98,7 +98,11 @@ export const figure8 =
   (director, n1, n2, n3) => {
     for (const leader of [n1, n3]) {
       director.elect(leader, [n2]);
-      director.propose(leader, leader === n1 ? oldEntries : 1);
+      for (let proposed = 1; proposed <= (leader === n1 ? oldEntries : 1); proposed++) {
+        director.propose(leader);
+        // A design may hold its messages until the next tick, and could otherwise send too many at once.
+        if (proposed % 10 === 0) director.act(leader, { kind: 'time', ticks: 1 });
+      }
     }
     director.elect(n1, [n2]);
     // Each message is answered before the next arrives, because a later one may carry an entry of the new term.

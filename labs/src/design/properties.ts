@@ -333,7 +333,7 @@ function checkIsolation(create: CreateMember, powers: Powers, seed: number, stor
 
 export function propertiesOf(stage: StageName, create: CreateMember): Property[] {
   const checks = CHECKS[stage];
-  const powers = checks.at(-1)?.powers ?? {};
+  const powers = checks.findLast((check) => check.powers)?.powers ?? {};
   return [
     { claim: 'the same steps run twice', seeds: 5, run: (seed, story) => checkIsolation(create, powers, seed, story) },
     ...checks.map((check): Property => {
