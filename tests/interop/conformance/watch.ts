@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { Case } from './case.ts';
-import { prefixEnd, op, formatEvent, when } from './etcd-api.ts';
+import { type EtcdApi, prefixEnd, op, formatEvent, when } from './etcd-api.ts';
 
 export const watchCases: readonly Case[] = [
   {
@@ -212,25 +212,12 @@ export const watchCases: readonly Case[] = [
   },
   {
     title: 'Watch: an oversized response is fragmented only on request, and all fragments but the last have the fragment flag',
-    async run(api, p) {
-      const value = 'x'.repeat(500_000);
-      for (let i = 0; i < 8; i++) await api.put(`${p}${i}`, value);
-      const { header } = await api.del(p, prefixEnd(p));
-      using watchStream = api.watch();
-      await watchStream.create(p, { end: prefixEnd(p), startRevision: header?.revision ?? 0, prevKv: true, fragment: true });
-      const fragments: pb.WatchResponse[] = [];
-      do fragments.push(await watchStream.next());
-      while (fragments.at(-1)?.fragment === true);
-      assert.ok(fragments.length > 1);
-      assert.equal(
-        fragments.reduce((sum, fragment) => sum + fragment.events.length, 0),
-        8,
-      );
-      assert.ok(fragments.every((fragment) => fragment.watchId === 0));
-      await watchStream.create(p, { end: prefixEnd(p), startRevision: header?.revision ?? 0, prevKv: true });
-      const unfragmented = await watchStream.next();
-      assert.deepEqual([unfragmented.fragment, unfragmented.events.length], [false, 8]);
-    },
+    run: (api, p) => checkFragments(api, p, 'live'),
+  },
+  {
+    title: 'Watch: an oversized response from the history is fragmented in the same way',
+    etcdDiffers: 'etcd does not fragment a response that is ready before it has announced the watcher',
+    run: (api, p) => checkFragments(api, p, 'history'),
   },
   {
     title: 'Watch: a watcher that is 1,500 revisions behind catches up in order and continues with concurrent writes',
@@ -350,3 +337,23 @@ export const watchCases: readonly Case[] = [
     },
   },
 ];
+
+/** Two watchers, of which one accepts fragments, receive a delete with 4 MB of previous values. */
+async function checkFragments(api: EtcdApi, p: string, source: 'live' | 'history'): Promise<void> {
+  const end = prefixEnd(p);
+  for (let i = 0; i < 8; i++) await api.put(`${p}${i}`, 'x'.repeat(500_000));
+  const startRevision = source === 'history' ? ((await api.del(p, end)).header?.revision ?? 0) : 0;
+  using watchStream = api.watch();
+  await watchStream.create(p, { end, startRevision, prevKv: true, fragment: true });
+  if (source === 'live') await api.del(p, end);
+  const fragments: pb.WatchResponse[] = [];
+  do fragments.push(await watchStream.next());
+  while (fragments.at(-1)?.fragment === true);
+  assert.ok(fragments.length > 1);
+  const events = fragments.flatMap((fragment) => fragment.events);
+  assert.equal(events.length, 8);
+  assert.ok(fragments.every((fragment) => fragment.watchId === 0));
+  await watchStream.create(p, { end, startRevision: events[0]?.kv?.modRevision ?? 0, prevKv: true });
+  const unfragmented = await watchStream.next();
+  assert.deepEqual([unfragmented.fragment, unfragmented.events.length], [false, 8]);
+}
