@@ -1,9 +1,10 @@
-// Tests that a member truncates its Raft log although it never runs for long.
+// Tests that a member truncates its Raft log although it never runs for long, and that it bounds the replay after a crash.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { utf8 } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { Members } from '../../test-support/members.ts';
+import { readWitness } from '../witness.ts';
 
 test('the log of a single member stays bounded although no run lasts until a flush or a periodic truncation', async () => {
   const members = new Members(1);
@@ -17,4 +18,24 @@ test('the log of a single member stays bounded although no run lasts until a flu
   // The runs have written five segments of 1 MiB.
   const segments = await members.waitFor(members.diskOf('a').readDirectory('/data/raft'));
   assert.ok(segments.length <= 3, segments.join(' '));
+});
+
+test('thousands of small writes are flushed within ten seconds although the memtable has room, and a few hundred are not', async () => {
+  const members = new Members(1);
+  members.world.machineNamed('a', { memtableBytes: 8 << 20, segmentBytes: 1 << 20 });
+  const server = await members.waitFor(members.start('a', 'http://a:2380', 'a=http://a:2380'));
+  const channel = members.channel('a');
+  const success = Array.from({ length: 100 }, (_, i) => ({
+    request: { case: 'requestPut' as const, value: pb.PutRequest.create({ key: utf8(`k${i}`) }) },
+  }));
+  const flushedAfter = async (writes: number): Promise<number> => {
+    const put = (): Promise<unknown> => channel.unary(pb.KV.methods.txn, pb.TxnRequest.create({ success }));
+    await members.waitFor(Promise.all(Array.from({ length: writes / success.length }, put)));
+    await members.time.advance(11_000);
+    return (await members.waitFor(readWitness(members.diskOf('a'), '/data', undefined)))?.flushed?.revision ?? 0;
+  };
+  assert.equal(await flushedAfter(500), 1);
+  assert.equal(await flushedAfter(9500), 101);
+  channel.close();
+  await members.stop(server);
 });

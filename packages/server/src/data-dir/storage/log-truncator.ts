@@ -9,6 +9,8 @@ import type { DiskSpace } from './disk-space.ts';
 import type { RaftLog } from '../../consensus/raft-log/raft-log.ts';
 
 const PERIOD_MS = 10_000;
+/** A write adds at least one entry to the memtable. */
+const MAX_UNFLUSHED_ENTRIES = 10_000;
 /** The most log to retain for lagging followers, and the most to retain for an in-flight snapshot or the backup. */
 const CATCH_UP_LOG_BYTES = 256 << 20;
 const MAX_LOG_BYTES = 2 ** 30;
@@ -44,7 +46,18 @@ export class LogTruncator {
   }
 
   start(): void {
-    this.#timer = this.#options.env.timers.every(PERIOD_MS, () => void this.truncate());
+    this.#timer = this.#options.env.timers.every(PERIOD_MS, () => {
+      this.#boundReplay();
+      void this.truncate();
+    });
+  }
+
+  /** A start after a crash applies every unflushed write again, and a memtable can hold hundreds of thousands of small ones. */
+  #boundReplay(): void {
+    const { engine, space } = this.#options;
+    const { memtableEntries, frozenMemtables } = engine.stats();
+    // The engine retries a flush that fails, or reports it as fatal.
+    if (memtableEntries >= MAX_UNFLUSHED_ENTRIES && frozenMemtables === 0 && !space.isCritical) engine.flush().catch(() => {});
   }
 
   stop(): void {
