@@ -8,7 +8,7 @@ export const RELEASE = '0.5.0';
  * that do not report theirs, and precedes all others.
  */
 export function isEarlierRelease(release: string, other: string): boolean {
-  return sortKey(release) < sortKey(other);
+  return release !== other && sortKey(release) < sortKey(other);
 }
 
 /** Pads the numbers, and makes a final release sort after its prereleases. */

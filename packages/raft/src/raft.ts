@@ -462,6 +462,14 @@ export class Raft {
     return this.#member.log.commit - this.#member.log.applied;
   }
 
+  get term(): Term {
+    return this.#member.term;
+  }
+
+  get configuration(): Configuration {
+    return this.#member.configuration;
+  }
+
   status(): RaftStatus {
     const { id, log, configuration, configurationIndex } = this.#member;
     return {

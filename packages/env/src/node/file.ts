@@ -12,7 +12,6 @@ import type { HeldLock } from './lock/held-lock.ts';
 
 const close = promisify(fs.close);
 const ftruncate = promisify(fs.ftruncate);
-const write = promisify(fs.write);
 
 /** The maximum size of one read or write call. Node treats the length as a 32-bit integer. */
 const MAX_CALL_BYTES = 1 << 30;
@@ -88,28 +87,51 @@ export class NodeFile implements File {
     }
   }
 
+  // Uses callbacks like `read`, because every write of a client waits for this and for a sync.
   write(bytes: Uint8Array, position: number): Promise<void> {
     assert(position >= 0 && position <= this.#size, 'a write must not leave a hole in a file');
-    return this.#call('write', async () => {
-      await confirmLocks(this.#locks, 'write', this.path);
+    return new Promise((resolve, reject) => {
+      this.#checkOpen('write');
+      const fail = (thrown: unknown): void => {
+        this.#endCall();
+        reject(thrown instanceof FsError ? thrown : fromNode(thrown, 'write', this.path));
+      };
       let done = 0;
-      while (done < bytes.length) {
-        const { bytesWritten } = await write(this.#fd, bytes, done, lengthOfCall(bytes, done), position + done);
-        done = this.#recordWrite(bytesWritten, done, position);
-      }
+      const writeRest = (error?: Error | null, n?: number): void => {
+        try {
+          if (error) throw error;
+          if (n !== undefined) done = this.#recordWrite(n, done, position);
+          if (done < bytes.length) return fs.write(this.#fd, bytes, done, lengthOfCall(bytes, done), position + done, writeRest);
+        } catch (thrown) {
+          return fail(thrown);
+        }
+        this.#endCall();
+        resolve();
+      };
+      const confirming = confirmLocks(this.#locks, 'write', this.path);
+      this.#inFlight++;
+      if (confirming === undefined) writeRest();
+      else confirming.then(() => writeRest(), fail);
     });
   }
 
   truncate(size: number): Promise<void> {
     assert(size >= 0 && size <= this.#size, 'truncate must not extend a file');
-    return this.#call('truncate', async () => {
-      await confirmLocks(this.#locks, 'truncate', this.path);
-      await ftruncate(this.#fd, size);
-      this.#size = size;
-    });
+    return this.#truncate(size);
   }
 
-  // Uses callbacks like `read`, because every write of a client waits for a sync.
+  async #truncate(size: number): Promise<void> {
+    this.#checkOpen('truncate');
+    this.#inFlight++;
+    try {
+      await confirmLocks(this.#locks, 'truncate', this.path);
+      await withFsError(ftruncate(this.#fd, size), 'truncate', this.path);
+      this.#size = size;
+    } finally {
+      this.#endCall();
+    }
+  }
+
   sync(): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#checkOpen('sync');
@@ -153,18 +175,6 @@ export class NodeFile implements File {
     if (n === 0) throw fsError('io', 'write', this.path, 'the operating system wrote zero bytes');
     this.#size = Math.max(this.#size, position + done + n);
     return done + n;
-  }
-
-  async #call<T>(verb: string, work: () => Promise<T>): Promise<T> {
-    this.#checkOpen(verb);
-    this.#inFlight++;
-    try {
-      return await work();
-    } catch (thrown) {
-      throw thrown instanceof FsError ? thrown : fromNode(thrown, verb, this.path);
-    } finally {
-      this.#endCall();
-    }
   }
 
   #endCall(): void {

@@ -54,7 +54,7 @@ export class Leadership {
   /** A quorum is not enough, because a missing voter may be the only one to know that the others' data is stale. */
   #campaignIfAllConnected(): void {
     const { id, raft, peers } = this.#options;
-    this.#hasMetAllVoters = raft.status().configuration.voters.every((voter) => voter === id || peers.levelOf?.(voter) !== undefined);
+    this.#hasMetAllVoters = raft.configuration.voters.every((voter) => voter === id || peers.levelOf?.(voter) !== undefined);
     if (this.#hasMetAllVoters) raft.campaignSoon();
   }
 
@@ -89,7 +89,7 @@ export class Leadership {
   /** A connection outlives a partition for a while, but not the process at its other end. */
   get isConnectedToQuorum(): boolean {
     const { id, raft, peers } = this.#options;
-    return isQuorum(raft.status().configuration, (voter) => voter === id || peers.levelOf?.(voter) !== undefined);
+    return isQuorum(raft.configuration, (voter) => voter === id || peers.levelOf?.(voter) !== undefined);
   }
 
   peerDown(peer: MemberId): void {
@@ -99,7 +99,7 @@ export class Leadership {
 
   /** Whether so many processes are gone that no member can have a leader. */
   get isQuorumDown(): boolean {
-    return !isQuorum(this.#options.raft.status().configuration, (voter) => !this.#down.has(voter));
+    return !isQuorum(this.#options.raft.configuration, (voter) => !this.#down.has(voter));
   }
 
   /** The members whose disks stay much slower than a voter's. Only the leader knows them. */

@@ -137,7 +137,7 @@ export class Replica {
       session: env.random.uint32(),
       timeoutMs,
       now,
-      term: () => this.#raft.status().term,
+      term: () => this.#raft.term,
       windowBytes: () => (this.#diskStatus === 'ample' ? inFlightBytes : LOW_DISK_WINDOW_BYTES),
       propose: (payloads) => this.#raft.propose(payloads),
     });
@@ -165,7 +165,7 @@ export class Replica {
       logger: options.logger,
       store,
       isHeld: options.holdsFeatureLevel === true,
-      configuration: () => this.#raft.status().configuration,
+      configuration: () => this.#raft.configuration,
       peers: options.peers,
     });
     this.proposer = new Proposer({ ...options, levels: this.#levels, submit: (command) => this.#submit(command) });
@@ -314,7 +314,7 @@ export class Replica {
 
   #configurationApplied(): void {
     this.#changes.applied();
-    this.#options.onConfiguration(this.#raft.status().configuration);
+    this.#options.onConfiguration(this.#raft.configuration);
     // Absence from the configuration does not imply removal: a new member may still be applying entries from before it
     // was added.
     if (this.#options.store.isRemoved(this.id)) this.#options.onRemoved();
