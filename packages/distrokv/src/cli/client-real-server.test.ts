@@ -405,6 +405,20 @@ esc/f
     assert.match((await run(['status', '-w', 'table'])).err, new RegExp(`^Feature level reached: ${Status.featureLevel}\\.`, 'm'));
   });
 
+  test('on a terminal, status explains its version, and mentions rollbacks only above level 1', async (t) => {
+    const fresh = await startRealServer();
+    t.after(() => fresh.close());
+    const notes = async (terminal: boolean): Promise<string> => {
+      const { host, code } = start(['status', '-w', 'table'], { terminal, env: { DISTROKV_ENDPOINTS: fresh.endpoint } });
+      assert.equal(await code, 0);
+      return host.err;
+    };
+    assert.equal(await notes(true), 'VERSION is the version of the etcd API that DistroKV serves.\n');
+    assert.equal(await notes(false), 'Feature level reached: 1. A rollback needs a version that supports it.\n');
+    assert.equal(await start(['role', 'add', 'first'], { env: { DISTROKV_ENDPOINTS: fresh.endpoint } }).code, 0);
+    assert.match(await notes(true), /^VERSION .*\nFeature level reached: 2\./);
+  });
+
   test('status shows live data, history and quota on a terminal, and --storage prints them for scripts', async () => {
     const usage = async (): Promise<number[]> => (await ok('status', '--storage')).split(', ').slice(1).map(Number);
     for (let version = 0; version < 4; version++) await run(['put', 'usage'], randomBytes(500_000));

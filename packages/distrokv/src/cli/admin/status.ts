@@ -19,7 +19,10 @@ export async function runEndpointStatus(host: Host, globals: Globals): Promise<v
     if (globals.format === undefined && host.stdout.isTerminal) await printStorageTable(host, { ...globals, endpoints: responding });
     const level = Math.max(0, ...results.map(({ status }) => (status instanceof Error ? 0 : (status.featureLevel ?? 0))));
     // Scripts take any text on standard error for a warning, and find the level in the JSON.
-    if (level > 0 && (globals.format ?? defaultFormat(host)) === 'table')
+    const hasNotes = level > 0 && (globals.format ?? defaultFormat(host)) === 'table';
+    if (hasNotes && host.stdout.isTerminal) host.stderr.write('VERSION is the version of the etcd API that DistroKV serves.\n');
+    // Every release supports level 1, but a script may expect the line.
+    if (hasNotes && (level > 1 || !host.stdout.isTerminal))
       host.stderr.write(`Feature level reached: ${level}. A rollback needs a version that supports it.\n`);
     const notUpgraded = new Set(results.flatMap(({ status }) => (status instanceof Error ? [] : status.olderMembers)));
     if (notUpgraded.size > 0)
