@@ -8,6 +8,7 @@ import { serverTotals } from '../lib/procfs.mjs';
 import { formatFailures, formatNumber, formatPair, formatTable, logProgress, serverMedians } from '../lib/report.mjs';
 import { versionOf } from '../lib/results.mjs';
 import { canCutOff, groupOf, incidents } from './fleet/incidents.mjs';
+import { formatPercentilePair } from './fleet/percentiles.mjs';
 import { DESCRIPTIONS, GRAY_PHASES, LARGE_STORE_PHASES, PHASES, SLOT_MS, affectedPercent } from './fleet/phases.mjs';
 import { preparations } from './fleet/preparations.mjs';
 
@@ -78,12 +79,12 @@ async function runPhases(server, program, settings) {
     if (name === 'settled') figures[name].diskGB = footprint(cluster).diskGB;
     figures[name].jobSeconds = (await endIncident?.())?.jobSeconds ?? result.jobSeconds;
     await Promise.all(cluster.members.map((member) => member.ready()));
-    logProgress(`${server}, ${name}: ${summarize(figures[name])}`);
+    logProgress(`${server}, ${name}: ${describeFigures(figures[name])}`);
   }
   return figures;
 }
 
-function summarize({ perSecond, p50, p99, max, failures, affected, cpuUs, jobSeconds }) {
+function describeFigures({ perSecond, p50, p99, max, failures, affected, cpuUs, jobSeconds }) {
   const parts = {
     '/s': perSecond,
     ' ms p50': p50,
@@ -130,7 +131,11 @@ export function format(rows) {
   const cell = (phase, metric) => formatPair(serverMedians(rows[phase], metric));
   const latencies = Object.keys(PHASES)
     .filter((phase) => phase in rows)
-    .map((phase) => [DESCRIPTIONS[phase], cell(phase, 'p50'), cell(phase, 'p99'), formatFailures(rows[phase])]);
+    .map((phase) => [
+      DESCRIPTIONS[phase],
+      ...['p50', 'p99'].map((each) => formatPercentilePair(rows[phase], each)),
+      formatFailures(rows[phase]),
+    ]);
   const costs = COSTS.filter(([phase]) => phase in rows).map(([phase, metric, label]) => [label, cell(phase, metric)]);
   const gray = Object.entries(GRAY_PHASES)
     .filter(([phase]) => phase in rows)
@@ -141,4 +146,10 @@ export function format(rows) {
     [['Partial failure of a member', 'Failed or over 250 ms (%)', 'Failures'], gray],
   ];
   return tables.flatMap(([head, lines]) => (lines.length > 0 ? formatTable(head, lines) : [])).join('\n\n');
+}
+
+/** The manual shows the other phases only in the chart. */
+export function summarize(rows) {
+  const shown = ['capacity', 'steady', 'compact', 'stream', 'restart-leader', 'kill-all', ...Object.keys(GRAY_PHASES)];
+  return format(Object.fromEntries(Object.entries(rows).filter(([phase]) => shown.includes(phase))));
 }

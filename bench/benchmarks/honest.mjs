@@ -166,7 +166,7 @@ export function format({ [MEMORY_ROW]: memory, ...rows }) {
   return `Milliseconds for ${servers.join(' / ')}. Peak RSS: ${peaks.join(' / ')} MiB.\n\n${table}`;
 }
 
-/** The manual shows the five bursts that are slowest beside etcd, each with the identity for which it is slowest. */
+/** The manual shows the two bursts that are slowest beside etcd, each with the identity for which it is slowest. */
 export function summarize(rows) {
   const ratio = ([ours, theirs]) => ours / theirs;
   const bursts = BURSTS.flatMap(({ name, label }) => {
@@ -174,12 +174,10 @@ export function summarize(rows) {
     const [worst] = times.filter((pair) => Number.isFinite(ratio(pair))).sort((a, b) => ratio(b) - ratio(a));
     return worst === undefined ? [] : [{ label, worst }];
   }).sort((a, b) => ratio(b.worst) - ratio(a.worst));
-  const slower = bursts.filter(({ worst }) => ratio(worst) > ALLOWED_RATIO).length;
   const failures = sum(Object.entries(rows).map(([row, rounds]) => (row === MEMORY_ROW ? 0 : failuresOf(rounds, 'distrokv'))));
-  const lines = bursts.slice(0, 5).map(({ label, worst }) => [label, formatPair(worst)]);
+  const lines = bursts.slice(0, 2).map(({ label, worst }) => [label, formatPair(worst)]);
   return [
-    `On DistroKV, ${failures} calls failed. Of the ${bursts.length} bursts that etcd serves too, ${slower} took over ${ALLOWED_RATIO} times as long as there\n` +
-      'for at least one kind of user. These were furthest behind, each for its worst kind:',
+    `In ${bursts.length} kinds of burst, ${failures || 'no'} calls failed on DistroKV. These were furthest behind etcd:`,
     formatTable(['Burst', 'Time (ms)'], lines),
   ].join('\n\n');
 }

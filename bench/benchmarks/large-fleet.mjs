@@ -1,4 +1,4 @@
-// The `fleet` benchmark on a store of 1.5 GB. The README's figures come from it.
+// The `fleet` benchmark on a store of 1.5 GB. Most of the README's figures come from it.
 import * as fleet from './fleet.mjs';
 
 export const description = `The "fleet" benchmark with 150,000 pods of 10 KiB. The history is compacted last, because a server may

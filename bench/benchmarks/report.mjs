@@ -4,9 +4,9 @@ import { flag } from '../lib/options.mjs';
 import { logProgress } from '../lib/report.mjs';
 import { readResults, roundsByRow } from '../lib/results.mjs';
 import { renderChart } from './fleet/chart.mjs';
-import { formatHeadline } from './fleet/headline.mjs';
 import { PARTS } from './manual.mjs';
-import { describeMachines, describeRuns, summarizeRun } from './report/runs.mjs';
+import { headline } from './report/headline.mjs';
+import { describeMachines, describeRuns } from './report/runs.mjs';
 
 const PAGES = ['README.md', 'docs/performance.md'];
 const CHART = 'docs/pictures/fleet.svg';
@@ -57,10 +57,4 @@ async function tablesOf(name) {
 function machines() {
   const runs = Object.keys(PARTS).flatMap((name) => Object.values(readResults(name)).map(({ run: each }) => each));
   return runs.length === 0 ? [] : [describeMachines(runs)];
-}
-
-function headline() {
-  const rows = readResults('large-fleet');
-  const table = formatHeadline(roundsByRow(rows));
-  return table === undefined ? [] : [table, summarizeRun('large-fleet', rows)];
 }

@@ -179,18 +179,18 @@ export function format(rows) {
   return formatTable(header, lines);
 }
 
-/** The manual shows the five tenants that slow the quiet one down most. */
+/** The manual shows the three tenants that slow the quiet one down most. */
 export function summarize(rows) {
   const rounds = Object.entries(rows).map(([kind, each]) => ({ label: kinds[kind].label, ...combined(each) }));
   const worstMs = (round) => round.beside.p99[worstOperation(round)];
   const lines = rounds
     .toSorted((a, b) => worstMs(b) - worstMs(a))
-    .slice(0, 5)
+    .slice(0, 3)
     .map((round) => [round.label, worstOperation(round), round.alone.p99[worstOperation(round)], worstMs(round)]);
-  const missing = (requirement) => rounds.filter((round) => missesOf(round).includes(requirement)).length;
+  const missing = (requirement) => rounds.filter((round) => missesOf(round).includes(requirement)).length || 'none';
   return [
-    `Of ${rounds.length} careless tenants, ${missing('failures')} made a call of the quiet one fail, ${missing('memory')} took a member over its memory limit,\n` +
-      `and ${missing('latency')} raised the p99 latency of one of its calls above ${MAX_P99_MS} ms. These slowed it down most:`,
+    `Of the ${rounds.length} tenants measured, ${missing('failures')} made the quiet one's calls fail, and ${missing('memory')} took a member over its memory limit.\n` +
+      'These slowed the quiet one down most:',
     formatTable(['The careless tenant', "The quiet one's slowest call", 'Its p99 alone (ms)', 'Beside the tenant (ms)'], lines),
   ].join('\n\n');
 }

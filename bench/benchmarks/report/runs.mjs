@@ -13,10 +13,10 @@ export function describeRuns(rows) {
 }
 
 /** One line about all rows, for a page that links to the details. */
-export function summarizeRun(name, rows) {
-  const counts = new Set(Object.values(rows).map(({ rounds }) => rounds.length));
+export function summarizeRuns(rows) {
+  const counts = new Set(rows.map(({ rounds }) => rounds.length));
   const count = countOf(counts.size === 1 ? Math.max(...counts) : `${Math.min(...counts)} to ${Math.max(...counts)}`);
-  return `${count} of \`npm run bench -- ${name}\`, beside etcd ${Object.values(rows)[0].run.versions.etcd}.`;
+  return `${count}, beside etcd ${rows[0].run.versions.etcd}. Failed requests are totals.`;
 }
 
 const countOf = (rounds) => (rounds === 1 ? 'One round' : `Medians of ${rounds} rounds`);

@@ -1,0 +1,23 @@
+// Tells a latency from a timeout. A failed request is recorded with the time that it took, which is not a latency.
+import { formatNumber, formatPair, serverMedians, serversOf } from '../../lib/report.mjs';
+import { medianOf } from '../../lib/statistics.mjs';
+
+/** Both servers give up on a request after this time, and the client does after 10 s. */
+const SERVER_TIMEOUT_MS = 7000;
+const SHARE_ABOVE = { p50: 0.5, p99: 0.01 };
+const TIMED_OUT = 'timed out';
+
+/** Returns each server's percentile as text, which is "timed out" if it falls among the requests that did. */
+export function formatPercentiles(rounds, percentile) {
+  return serversOf(rounds).map((server) => {
+    const ms = medianOf(rounds, (round) => round[server][percentile]);
+    const failedShare = medianOf(rounds, (round) => round[server].failures / round[server].requests);
+    return ms >= SERVER_TIMEOUT_MS && failedShare >= SHARE_ABOVE[percentile] ? TIMED_OUT : formatNumber(ms);
+  });
+}
+
+/** Like `formatPair`, except that a timeout has no ratio. */
+export function formatPercentilePair(rounds, percentile) {
+  const texts = formatPercentiles(rounds, percentile);
+  return texts.includes(TIMED_OUT) ? texts.join(' / ') : formatPair(serverMedians(rounds, percentile));
+}
