@@ -24,7 +24,6 @@ const MENTIONS = [
   'With the first write of the TypeScript API or `distrokv import`',
   'With the first `tenant add`',
   'The `distrokv downgrade` commands apply only to etcd',
-  'a counter that `increment` wrote',
   'Without `--force-new-cluster`, the member replaces',
 ];
 const advice = found.filter(({ sentence }) => !MENTIONS.some((passage) => sentence.includes(passage)));
@@ -194,6 +193,8 @@ async function restoreCluster(operator: Operator, goodTime: string): Promise<voi
   await restoreWith(`--position ${position}`, 4);
   await restoreWith('--before-key-change app/config', before.revision - 1);
   await restoreWith(`--revision 1000 --allow-incomplete ${BUMP}`, before.revision + 1e9);
+  const bump = Number(await operator.run(block(BACKUP, 'Revisions after a restore')));
+  await restoreWith(`--bump-revision ${bump} --mark-compacted`, before.revision + bump);
 
   for (const machine of MEMBERS) await newDirectory(machine);
   assert.match(await operator.run(restore), /start n2 and n3 on empty data directories with --initial-cluster-state existing/);

@@ -36,7 +36,7 @@ export function addBackupCommands(program: Command, host: Host): void {
     .description('restore a backup, at any point in time, into the data directory of a new cluster');
   addPointOptions(addSourceOptions(restore))
     .option('--before-key-change <key>', 'restore the state just before this key was last modified or deleted')
-    .option('--follow', 'run as a warm standby that keeps applying the backup; once stopped, it can resume or start as a server')
+    .option('--follow', 'run as a warm standby that keeps applying the backup; once stopped, resume it or run "backup promote"')
     .option('--listen-metrics-urls <urls>', 'with --follow, serve the lag of the standby at /metrics on these URLs')
     .option('--dry-run', 'print what would be restored without writing anything');
   addMemberOptions(restore)
