@@ -157,6 +157,9 @@ export function isRecordHeader(bytes: Uint8Array, at: number, position: number, 
   );
 }
 
+const STRETCH_BYTES = 1 << 16;
+const THIRD_BYTE_AT = 6;
+
 /**
  * Returns the position of a record header that claims that the file was synced beyond `end`, if there is one. `bytes`
  * holds the file's contents from offset `start`, which is at or after `end`.
@@ -165,11 +168,18 @@ export function findSyncProof(bytes: Uint8Array, start: number, end: number, sal
   // The tail is usually megabytes of preallocated zeros, and no record header can start in those.
   let last = bytes.length - 1;
   while (last >= 0 && bytes[last] === 0) last--;
-  for (let at = 0; at <= last && at + RECORD_HEADER_BYTES <= bytes.length; at++) {
-    const position = start + at;
-    if (!isRecordHeader(bytes, at, position, salt)) continue;
-    const synced = readUint32(bytes, at + 12);
-    if (synced > end && synced <= position) return position;
+  // The tail of a recycled file has tens of megabytes of old records. A header holds its own position, whose third byte
+  // is the same for 64 KiB, so a native search for that byte finds every candidate.
+  for (let from = start, to = start; from <= start + last; from = to) {
+    to = Math.min(from - (from % STRETCH_BYTES) + STRETCH_BYTES, start + last + 1);
+    const thirdByte = (from >>> 16) & 0xff;
+    const stretch = bytes.subarray(from - start + THIRD_BYTE_AT, to - start + THIRD_BYTE_AT);
+    for (let i = stretch.indexOf(thirdByte); i >= 0; i = stretch.indexOf(thirdByte, i + 1)) {
+      const position = from + i;
+      if (!isRecordHeader(bytes, position - start, position, salt)) continue;
+      const synced = readUint32(bytes, position - start + 12);
+      if (synced > end && synced <= position) return position;
+    }
   }
   return undefined;
 }

@@ -1,9 +1,9 @@
 // Tests the streaming log reader against the whole-file reader.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Random, concatBytes, seededRandom } from '@distrokv/base';
+import { type Random, concatBytes, crc32Pure, seededRandom, writeUint32 } from '@distrokv/base';
 import { type MemoryEnv, createMemoryEnv } from '@distrokv/env';
-import { RECORD_HEADER_BYTES, readLog } from './log-file.ts';
+import { RECORD_HEADER_BYTES, findSyncProof, readLog } from './log-file.ts';
 import { areZeros, scanLog } from './log-scan.ts';
 import { LogWriter } from './log-writer.ts';
 
@@ -50,4 +50,20 @@ test('scanLog agrees with readLog for any window size, including on torn and cor
     if (typeof expected === 'string') rejected++;
   }
   assert.ok(rejected > 50, `only ${rejected} logs were rejected as corrupt`);
+});
+
+test('a sync proof is found on either side of each 64 KiB boundary, wherever the search starts and ends', () => {
+  const [random, salt] = [seededRandom(1), 7];
+  for (const boundary of [2 ** 17, 2 ** 24, 2 ** 31, 2 ** 32 - 2 ** 16])
+    for (let position = boundary - 24; position <= boundary + 4; position++) {
+      const header = new Uint8Array(RECORD_HEADER_BYTES);
+      writeUint32(header, 4, position);
+      writeUint32(header, 12, 101);
+      writeUint32(header, 0, crc32Pure(header, salt, 4, RECORD_HEADER_BYTES));
+      for (const before of [0, 1, 30, 70_000]) {
+        const bytes = concatBytes([random.bytes(before), header, random.bytes(random.below(2) * 30)]);
+        assert.equal(findSyncProof(bytes, position - before, 100, salt), position, `${before} bytes before ${position}`);
+        assert.equal(findSyncProof(bytes, position - before, 101, salt), undefined);
+      }
+    }
 });
