@@ -1,7 +1,7 @@
 // Tests that a member truncates its Raft log although it never runs for long, and that it bounds the replay after a crash.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { utf8 } from '@distrokv/base';
+import { seededRandom, utf8 } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { Members } from '../../test-support/members.ts';
 import { readWitness } from '../witness.ts';
@@ -20,22 +20,26 @@ test('the log of a single member stays bounded although no run lasts until a flu
   assert.ok(segments.length <= 3, segments.join(' '));
 });
 
-test('thousands of small writes are flushed within ten seconds although the memtable has room, and a few hundred are not', async () => {
+test('thousands of small writes are flushed within ten seconds although the memtable has room, unless the store is far larger', async () => {
   const members = new Members(1);
-  members.world.machineNamed('a', { memtableBytes: 8 << 20, segmentBytes: 1 << 20 });
+  members.world.machineNamed('a', { memtableBytes: 32 << 20, segmentBytes: 1 << 20 });
   const server = await members.waitFor(members.start('a', 'http://a:2380', 'a=http://a:2380'));
   const channel = members.channel('a');
-  const success = Array.from({ length: 100 }, (_, i) => ({
-    request: { case: 'requestPut' as const, value: pb.PutRequest.create({ key: utf8(`k${i}`) }) },
-  }));
-  const flushedAfter = async (writes: number): Promise<number> => {
-    const put = (): Promise<unknown> => channel.unary(pb.KV.methods.txn, pb.TxnRequest.create({ success }));
-    await members.waitFor(Promise.all(Array.from({ length: writes / success.length }, put)));
+  const random = seededRandom(1);
+  const flushedAfter = async (writes: number, valueBytes = 0): Promise<number> => {
+    const puts = (): pb.RequestOp[] =>
+      Array.from({ length: 100 }, (_, i) => ({
+        request: { case: 'requestPut' as const, value: pb.PutRequest.create({ key: utf8(`k${i}`), value: random.bytes(valueBytes) }) },
+      }));
+    const put = (): Promise<unknown> => channel.unary(pb.KV.methods.txn, pb.TxnRequest.create({ success: puts() }));
+    await members.waitFor(Promise.all(Array.from({ length: writes / 100 }, put)));
     await members.time.advance(11_000);
     return (await members.waitFor(readWitness(members.diskOf('a'), '/data', undefined)))?.flushed?.revision ?? 0;
   };
   assert.equal(await flushedAfter(500), 1);
   assert.equal(await flushedAfter(9500), 101);
+  assert.equal(await flushedAfter(15_000, 900), 251);
+  assert.equal(await flushedAfter(10_000), 251);
   channel.close();
   await members.stop(server);
 });

@@ -11,6 +11,8 @@ import type { RaftLog } from '../../consensus/raft-log/raft-log.ts';
 const PERIOD_MS = 10_000;
 /** A write adds at least one entry to the memtable. */
 const MAX_UNFLUSHED_ENTRIES = 10_000;
+/** Every few flushes, however small, an LSM compaction may rewrite all SSTables. An early flush must be worth that. */
+const MIN_SHARE_OF_TABLES = 1 / 8;
 /** The most log to retain for lagging followers, and the most to retain for an in-flight snapshot or the backup. */
 const CATCH_UP_LOG_BYTES = 256 << 20;
 const MAX_LOG_BYTES = 2 ** 30;
@@ -55,9 +57,10 @@ export class LogTruncator {
   /** A start after a crash applies every unflushed write again, and a memtable can hold hundreds of thousands of small ones. */
   #boundReplay(): void {
     const { engine, space } = this.#options;
-    const { memtableEntries, frozenMemtables } = engine.stats();
+    const { memtableEntries, memtableBytes, frozenMemtables, tableBytes, valueFileBytes } = engine.stats();
+    if (memtableEntries < MAX_UNFLUSHED_ENTRIES || memtableBytes < MIN_SHARE_OF_TABLES * (tableBytes - valueFileBytes)) return;
     // The engine retries a flush that fails, or reports it as fatal.
-    if (memtableEntries >= MAX_UNFLUSHED_ENTRIES && frozenMemtables === 0 && !space.isCritical) engine.flush().catch(() => {});
+    if (frozenMemtables === 0 && !space.isCritical) engine.flush().catch(() => {});
   }
 
   stop(): void {
