@@ -33,7 +33,8 @@ export async function run(settings, results) {
   const { commit, only, save, starts } = settings;
   if (commit !== undefined && save) throw new UsageError('saved results are those beside etcd, so omit either --commit or --save');
   results.compareWith('etcd', () => versionOf(settings.etcd));
-  const commands = Object.entries({ distrokv: settings.distrokv, other: commit === undefined ? settings.etcd : serverOfCommit(commit) });
+  // As with `--etcd` in the other benchmarks, a commit takes etcd's place.
+  const commands = Object.entries({ distrokv: settings.distrokv, etcd: commit === undefined ? settings.etcd : serverOfCommit(commit) });
   for (const [group, names] of Map.groupBy(only, (name) => LOADS[name].group))
     for (let start = 1; start <= starts; start++) {
       await using cleanup = new AsyncDisposableStack();
@@ -43,7 +44,7 @@ export async function run(settings, results) {
         const round = await measure(LOADS[name], clusters, settings);
         const cells = Object.entries(METRICS).map(([metric, label]) => `${label} ${formatCell([round], metric)}`);
         logProgress(`${name}, start ${start} of ${starts}: ${cells.join(', ')}`);
-        if (round.distrokv.failures + round.other.failures > 0) process.exitCode = 1;
+        if (round.distrokv.failures + round.etcd.failures > 0) process.exitCode = 1;
         results.add(name, round);
       }
     }
@@ -73,7 +74,7 @@ async function measure({ start, blockFactor = 1 }, clusters, { pairs, block, war
 function formatCell(rounds, metric) {
   const medians = serverMedians(rounds, metric);
   if (!medians.every(Number.isFinite)) return '–';
-  const { mean, low, high } = meanRatio(rounds.map(({ distrokv, other }) => distrokv[metric] / other[metric]));
+  const { mean, low, high } = meanRatio(rounds.map(({ distrokv, etcd }) => distrokv[metric] / etcd[metric]));
   const interval = Number.isFinite(low) ? ` (${low.toFixed(2)}–${high.toFixed(2)})` : '';
   return `${medians.map(formatNumber).join(' / ')} = ${mean.toFixed(2)}${interval}`;
 }

@@ -14,7 +14,8 @@ const ISOLATED = ['unshare', '--net', 'sh', '-c', 'ip link set lo up && exec "$@
 export const PARTS = {
   'large-fleet': [],
   fleet: ['--warmup', '20'],
-  workloads: ['--warmup', '14', '--seconds', '4', '--only', 'kubernetes,put-4k,put-lone,get-4k,get-100k,list-aged,fanout,leases,lock'],
+  workloads: ['--warmup', '14', '--seconds', '4', '--only', 'kubernetes,put-4k,get-4k,get-100k,list-aged,fanout,leases,lock'],
+  light: ['--only', 'steady,put-leader,put-follower,idle'],
   tenants: ['--nice', '19', '--seconds', '3', '--warmup', '8'],
   honest: [],
   app: ['--only', 'open,connect,indexes'],

@@ -68,5 +68,7 @@ function closedLoop(workload, role) {
  * @type {StartClient}
  */
 async function idle() {
-  return { runBlock: (seconds) => sleep(1000 * seconds, { requests: 2 * seconds, failures: 0 }) };
+  const runBlock = (seconds) => sleep(1000 * seconds, { requests: 2 * seconds, failures: 0 });
+  // Both clusters idle at once.
+  return { runBlock, warmUp: (seconds) => runBlock(seconds / 2) };
 }
