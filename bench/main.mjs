@@ -8,6 +8,9 @@ import { Results, roundsByRow, saveOption } from './lib/results.mjs';
 const summaries = {
   fleet: "a Kubernetes control plane's load through compaction, slow disks, a crash and gray failures, compared with etcd",
   'large-fleet': 'the same on a store of 1.5 GB',
+  'control-plane': 'a real Kubernetes control plane with simulated nodes through incidents, compared with etcd',
+  'control-plane-soak': 'two hours of that control plane: memory, disk, watch caches and errors, compared with etcd',
+  kubeadm: "the manual's procedures on that control plane: setup, upgrade, restore, a second cluster and migration",
   clients: 'what real clients, proxies and Patroni lose through each failure of a member, compared with etcd',
   tenants: 'what each kind of careless tenant does to a quiet one',
   honest: 'the burst of an honest client for every method, compared with etcd and an earlier version',
@@ -17,7 +20,7 @@ const summaries = {
   'aged-store': 'a Kubernetes-like workload on 30 GB of objects, half of it history',
   'many-keys': 'loading, reading and restarting with 100 million small keys',
   throughput: 'requests per second under concurrent load, compared with etcd',
-  latency: 'latency of one put, lease renewal or Kubernetes update at a time, compared with etcd',
+  latency: 'latency of one put or lease renewal at a time, compared with etcd',
   'wide-area': 'latency, elections and a Raft snapshot with delayed, limited and lost packets, compared with etcd',
   kubernetes: 'pause of writes while a Helm release is resized, repaired, upgraded and restored',
   'memory-peak': 'peak memory under large values, ranges, deletes and catch-up',
@@ -35,7 +38,7 @@ const isHelp = (argument) => argument === '--help' || argument === '-h';
 
 async function main([name, ...args]) {
   if (name === undefined || isHelp(name)) {
-    const lines = Object.entries(summaries).map(([each, summary]) => `  ${each.padEnd(19)}${summary}`);
+    const lines = Object.entries(summaries).map(([each, summary]) => `  ${each.padEnd(20)}${summary}`);
     console.log(`Usage: npm run bench -- NAME [options]\n\nBenchmarks:\n${lines.join('\n')}\n\nUse NAME --help to list its options.`);
     return;
   }

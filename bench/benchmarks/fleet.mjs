@@ -1,13 +1,14 @@
 // Compares DistroKV and etcd under a Kubernetes control plane's load, through the incidents of an ordinary week.
-import { allocateAddresses, comparisonOptions, createMutualTls, pairedRounds, startCluster, startMember } from '../lib/cluster.mjs';
+import { comparisonOptions, pairedRounds } from '../lib/cluster.mjs';
 import { buildGoClient } from '../lib/go-client.mjs';
 import { footprint } from '../lib/large-store.mjs';
 import { UsageError, integer, list, number } from '../lib/options.mjs';
-import { startDialog, temporaryDirectory, toFlags } from '../lib/processes.mjs';
+import { startDialog, toFlags } from '../lib/processes.mjs';
 import { serverTotals } from '../lib/procfs.mjs';
 import { formatFailures, formatNumber, formatPair, formatTable, logProgress, serverMedians } from '../lib/report.mjs';
 import { versionOf } from '../lib/results.mjs';
-import { canCutOff, groupOf, incidents } from './fleet/incidents.mjs';
+import { startRestartableCluster } from './fleet/cluster.mjs';
+import { canCutOff, incidents } from './fleet/incidents.mjs';
 import { formatPercentilePair } from './fleet/percentiles.mjs';
 import { DESCRIPTIONS, GRAY_PHASES, LARGE_STORE_PHASES, PHASES, SLOT_MS, affectedPercent } from './fleet/phases.mjs';
 import { preparations } from './fleet/preparations.mjs';
@@ -53,7 +54,7 @@ export async function run(settings, results) {
 
 async function runPhases(server, program, settings) {
   await using cleanup = new AsyncDisposableStack();
-  const cluster = await startRestartableCluster(settings[server], cleanup);
+  const cluster = await startRestartableCluster(settings[server], FLAGS, cleanup);
   const { rate, pods } = settings;
   const flags = toFlags({ endpoints: cluster.endpoints.join(), certificates: cluster.directory, rate, pods, slot: `${SLOT_MS}ms` });
   const client = cleanup.use(startDialog([program, ...flags]));
@@ -98,19 +99,6 @@ function describeFigures({ perSecond, p50, p99, max, failures, affected, cpuUs, 
   return Object.entries(parts)
     .flatMap(([unit, value]) => (Number.isFinite(value) ? [formatNumber(value) + unit] : []))
     .join(', ');
-}
-
-/** Returns a cluster with a method `restart`, which replaces a member that has exited. */
-async function startRestartableCluster(command, cleanup) {
-  const directory = cleanup.use(temporaryDirectory()).path;
-  const peers = (await allocateAddresses(3)).map((address) => ({ ...address, ...(canCutOff && { gid: groupOf(address) }) }));
-  const tls = createMutualTls(directory);
-  const cluster = cleanup.use(await startCluster(command, { addresses: peers, directory, flags: FLAGS, tls }));
-  function restart(member) {
-    const i = cluster.members.indexOf(member);
-    return (cluster.members[i] = cleanup.use(startMember(command, { directory, address: peers[i], peers, flags: FLAGS, tls })));
-  }
-  return { ...cluster, addresses: peers, restart };
 }
 
 /** The rows of the second table: a phase, a metric and a label. */

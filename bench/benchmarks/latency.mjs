@@ -1,8 +1,6 @@
 // Compares the latency of DistroKV and etcd for a client that sends one request at a time.
-import { randomUUID } from 'node:crypto';
 import { comparisonOptions, membersOption, startCluster } from '../lib/cluster.mjs';
-import { CONFIG_MAPS, startApiServer } from '../lib/kube-apiserver.mjs';
-import { command, integer, number } from '../lib/options.mjs';
+import { integer, number } from '../lib/options.mjs';
 import { printComparison } from '../lib/report.mjs';
 import { grantLease, openChannel, openKeepAliveStream, put } from '../lib/rpc.mjs';
 import { percentiles } from '../lib/statistics.mjs';
@@ -17,7 +15,6 @@ export const options = {
   members: membersOption,
   seconds: number('seconds per server, request type and round', 10),
   rounds: integer('rounds per request type, reported separately', 2),
-  apiserver: command('measure ConfigMap updates through this kube-apiserver instead'),
   ...comparisonOptions,
 };
 
@@ -44,9 +41,8 @@ export async function run(settings) {
 }
 
 /** Starts a cluster and returns, for each request type, a function that sends one request. */
-async function startClient(serverCommand, { members, apiserver }, cleanup) {
+async function startClient(serverCommand, { members }, cleanup) {
   const cluster = cleanup.use(await startCluster(serverCommand, { size: members }));
-  if (apiserver !== undefined) return { 'ConfigMap update': await configMapUpdater(await startApiServer(apiserver, cluster, cleanup)) };
   const { endpoint } = await cluster.findMember(members > 1 ? 'follower' : 'leader');
   const channel = cleanup.use(openChannel(endpoint));
   const { id } = await grantLease(channel, { ttl: 3600 });
@@ -56,14 +52,6 @@ async function startClient(serverCommand, { members, apiserver }, cleanup) {
   return {
     put: () => put(channel, { key: Buffer.from(`key-${count++ % 100_000}`), value }),
     'lease renewal': () => keepAlive.renew(id),
-  };
-}
-
-/** Creates a ConfigMap, and returns a function that updates it once. */
-async function configMapUpdater(call) {
-  let configMap = await call('POST', CONFIG_MAPS, { metadata: { name: 'bench' } });
-  return async () => {
-    configMap = await call('PUT', `${CONFIG_MAPS}/bench`, { ...configMap, data: { text: randomUUID().repeat(8) } });
   };
 }
 

@@ -1,21 +1,32 @@
-// Generates the tables and the chart in the docs from the files in bench/results/.
+// Generates the tables and the charts in the docs from the files in bench/results/.
 import fs from 'node:fs';
 import { flag } from '../lib/options.mjs';
 import { logProgress } from '../lib/report.mjs';
 import { readResults, roundsByRow } from '../lib/results.mjs';
+import { renderReadyPods } from './control-plane/chart.mjs';
 import { renderChart } from './fleet/chart.mjs';
 import { PARTS } from './manual.mjs';
 import { headline } from './report/headline.mjs';
 import { describeMachines, describeRuns } from './report/runs.mjs';
 
-const PAGES = ['README.md', 'docs/performance.md'];
-const CHART = 'docs/pictures/fleet.svg';
-const CHART_IMAGE = '![The slowest request of DistroKV and of etcd over time, through each incident](pictures/fleet.svg)';
+const PAGES = ['README.md', 'docs/performance.md', 'bench/benchmarks/control-plane/README.md'];
+const CHARTS = {
+  fleet: {
+    file: 'docs/pictures/fleet.svg',
+    image: '![The slowest request of DistroKV and of etcd over time, through each incident](pictures/fleet.svg)',
+    render: renderChart,
+  },
+  'control-plane': {
+    file: 'bench/benchmarks/control-plane/ready-pods.svg',
+    image: "![Ready pods over time on DistroKV and on etcd, while a follower's disk hangs](ready-pods.svg)",
+    render: renderReadyPods,
+  },
+};
 const BLOCK = /^<!-- begin: results of (\S+) -->\n[^]*?^<!-- end: results of \1 -->$/gm;
 
 export const description = `Measures nothing. It fills each block between "<!-- begin: results of NAME -->" and "<!-- end: results of NAME -->" in
-${PAGES.join(' and ')} with what "NAME --save" has recorded, and draws ${CHART}.
-The block of a benchmark without results stays empty.`;
+${PAGES.join(', ')} with what "NAME --save" has recorded,
+and draws the charts. The block of a benchmark without results stays empty.`;
 
 export const options = {
   check: flag('change nothing, and exit with code 1 if a file is stale'),
@@ -25,8 +36,9 @@ const urlOf = (file) => new URL(`../../${file}`, import.meta.url);
 const read = (file) => (fs.existsSync(urlOf(file)) ? fs.readFileSync(urlOf(file), 'utf8') : undefined);
 
 export async function run({ check }) {
-  const files = { [CHART]: renderChart(roundsByRow(readResults('fleet'))) };
-  for (const page of PAGES) files[page] = await fillBlocks(read(page), files[CHART] !== undefined);
+  const files = {};
+  for (const [name, { file, render }] of Object.entries(CHARTS)) files[file] = render(roundsByRow(readResults(name)));
+  for (const page of PAGES) files[page] = await fillBlocks(read(page), files);
   for (const [file, text] of Object.entries(files)) {
     if (text === read(file)) continue;
     if (check) process.exitCode = 1;
@@ -36,10 +48,10 @@ export async function run({ check }) {
   }
 }
 
-async function fillBlocks(page, hasChart) {
+async function fillBlocks(page, files) {
   const contents = {};
   for (const [, name] of page.matchAll(BLOCK)) contents[name] = await ({ headline, machines }[name] ?? tablesOf)(name);
-  if (hasChart) contents.fleet?.unshift(CHART_IMAGE);
+  for (const [name, { file, image }] of Object.entries(CHARTS)) if (files[file] !== undefined) contents[name]?.unshift(image);
   return page.replace(BLOCK, (_, name) => {
     const paragraphs = contents[name].map((paragraph) => `\n${paragraph}\n`).join('');
     return `<!-- begin: results of ${name} -->\n${paragraphs && `${paragraphs}\n`}<!-- end: results of ${name} -->`;

@@ -1,17 +1,14 @@
 // Compares DistroKV and etcd on long, thin and lossy links, with real packets between network namespaces.
-import { fileURLToPath } from 'node:url';
 import { comparisonOptions, pairedRounds } from '../lib/cluster.mjs';
 import { buildGoClient } from '../lib/go-client.mjs';
 import { integer, list, number } from '../lib/options.mjs';
-import { outputLines, temporaryDirectory } from '../lib/processes.mjs';
+import { runIsolated } from '../lib/processes.mjs';
 import { formatNumber, formatPair, formatTable, logProgress, serverMedians, serversOf } from '../lib/report.mjs';
 import { versionOf } from '../lib/results.mjs';
 import { sum } from '../lib/statistics.mjs';
 import { CASES } from './wide-area/cases.mjs';
 
-const JOB = fileURLToPath(new URL('wide-area/job.mjs', import.meta.url));
-/** When the job ends, the kernel ends its members and removes its devices. */
-const ISOLATED = ['unshare', '--net', '--pid', '--mount-proc', '--kill-child'];
+const JOB = new URL('wide-area/job.mjs', import.meta.url);
 
 export const description = `Each member runs in a network namespace, with the default timeouts. A router between TUN devices delays, limits and
 drops the packets between members. "three" and "five" time one caller on each member, with 1% loss, after a warm-up without
@@ -38,11 +35,8 @@ export async function run(settings, results) {
 }
 
 async function measure(job) {
-  using directory = temporaryDirectory();
-  const [line] = await Array.fromAsync(
-    outputLines([...ISOLATED, process.execPath, JOB, JSON.stringify({ ...job, directory: directory.path })]),
-  );
-  return JSON.parse(line);
+  const [figures] = await Array.fromAsync(runIsolated(JOB, job));
+  return figures;
 }
 
 export function format(rows) {

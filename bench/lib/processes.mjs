@@ -6,6 +6,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { fileURLToPath } from 'node:url';
 import { waitFor } from './async.mjs';
 
 /** How long a process may take to shut down before it is killed. */
@@ -88,6 +89,21 @@ export async function* outputLines([program, ...args]) {
   } finally {
     child.kill('SIGKILL');
   }
+}
+
+/**
+ * Runs the module at `url` in new network, mount and PID namespaces, and yields the lines of JSON that it prints. Its
+ * argument is `job` with a temporary `directory`, as JSON. When it ends, the kernel ends its processes and removes its
+ * devices and mounts.
+ *
+ * @param {URL} url
+ * @param {object} job
+ */
+export async function* runIsolated(url, job) {
+  using directory = temporaryDirectory();
+  const unshare = ['unshare', '--net', '--pid', '--mount-proc', '--kill-child'];
+  const argument = JSON.stringify({ ...job, directory: directory.path });
+  for await (const line of outputLines([...unshare, process.execPath, fileURLToPath(url), argument])) yield JSON.parse(line);
 }
 
 /** Starts a program that answers on stdout, one line at a time. Disposal kills it. */

@@ -1,5 +1,7 @@
 // Reads the memory, CPU time and sockets of a process, and the machine's disk writes, from Linux's /proc.
 import fs from 'node:fs';
+import os from 'node:os';
+import { secondsSince } from './async.mjs';
 import { sum } from './statistics.mjs';
 
 /** The unit of CPU times in /proc (USER_HZ). */
@@ -13,6 +15,12 @@ export function machineTicks() {
   if (!fs.existsSync('/proc/stat')) return { busy: 0, stolen: 0 };
   const [user, nice, system, , , irq, softIrq, stolen] = fs.readFileSync('/proc/stat', 'utf8').split(/\s+/, 9).slice(1).map(Number);
   return { busy: user + nice + system + irq + softIrq + stolen, stolen };
+}
+
+/** Returns a function that tells how busy the machine's cores have been since this call, in percent. */
+export function trackMachineCpu() {
+  const [{ busy }, startMs] = [machineTicks(), performance.now()];
+  return () => (100 * (machineTicks().busy - busy)) / (TICKS_PER_SECOND * secondsSince(startMs) * os.cpus().length);
 }
 
 /** Parses a file of `name: number` lines. Returns no fields if the file does not exist. */

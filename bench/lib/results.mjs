@@ -55,9 +55,20 @@ export class Results {
     if (this.#run !== undefined) this.#run.versions[program] = getVersion();
   }
 
+  /**
+   * Takes over the saved rows of this commit whose rounds are all `isComparable`, so that `add` extends them.
+   *
+   * @param {(round: object) => boolean} isComparable
+   */
+  resume(isComparable) {
+    if (this.#run === undefined || this.#run.isDirty) return;
+    for (const [row, { run, rounds }] of Object.entries(readResults(this.#name)))
+      if (run.commit === this.#run.commit && !run.isDirty && rounds.every(isComparable)) this.rows[row] = { run, rounds };
+  }
+
   /** Adds a complete round to a row. Figures that are not finite are saved as null. */
   add(row, round) {
-    (this.rows[row] ??= { run: this.#run, rounds: [] }).rounds.push(round);
+    this.rows[row] = { run: this.#run, rounds: [...(this.rows[row]?.rounds ?? []), round] };
     if (this.#run === undefined) return;
     const { busy, stolen } = machineTicks();
     this.#run.stolenShare = (stolen - this.#startTicks.stolen) / (busy - this.#startTicks.busy || 1);

@@ -17,6 +17,8 @@ export const compact = (channel, fields) => channel.unary(pb.KV.methods.compact,
 
 export const status = (channel) => channel.unary(pb.Maintenance.methods.status, {});
 
+export const moveLeader = (channel, targetID) => channel.unary(pb.Maintenance.methods.moveLeader, { targetID });
+
 export const grantLease = (channel, fields) => channel.unary(pb.Lease.methods.leaseGrant, pb.LeaseGrantRequest.create(fields));
 
 /** Runs the operations in one unconditional transaction. */

@@ -5,12 +5,13 @@ import fs from 'node:fs';
 import { join } from 'node:path';
 import { releases } from '../../tests/dist/support/released.js';
 import { log } from '../processes.mjs';
-import { cache, root, sh } from './host.mjs';
+import { cache, root, sh, work } from './host.mjs';
 
 const GUEST_PACKAGES =
   'systemd-sysv,udev,kmod,dbus,linux-image-cloud-amd64,docker.io,containernetworking-plugins,iproute2,iptables,procps,libstdc++6,openssh-server,e2fsprogs,sudo';
 const IMAGE_PACKAGES = 'base-files,bash,dash,coreutils,grep,findutils,libc-bin,libstdc++6';
-const PROGRAMS = 'kubernetes-server=1.34.3 kubernetes-client=1.34.3 kubernetes-helm=4.2.0 coredns=1.8.4 docker-compose=2.26.1';
+export const KUBERNETES = '1.34.3';
+const PROGRAMS = `kubernetes-server=${KUBERNETES} kubernetes-client=${KUBERNETES} kubernetes-helm=4.2.0 coredns=1.8.4 docker-compose=2.26.1`;
 
 /**
  * Returns a directory of the cache, which `fill` creates unless that has been done for the same `inputs`.
@@ -23,6 +24,7 @@ export async function cached(name, inputs, fill) {
   const directory = join(cache, `${name}-${createHash('sha256').update(inputs).digest('hex').slice(0, 12)}`);
   if (fs.existsSync(`${directory}/complete`)) return directory;
   log(`building ${directory}`);
+  fs.mkdirSync(work, { recursive: true });
   for (const entry of fs.readdirSync(cache)) if (entry.startsWith(`${name}-`)) fs.rmSync(join(cache, entry), { recursive: true });
   fs.mkdirSync(directory);
   await fill(directory);
@@ -31,7 +33,7 @@ export async function cached(name, inputs, fill) {
 }
 
 /** @type {(name: string, script: string) => Promise<string>} */
-const fromScript = (name, script) => cached(name, script, (directory) => sh(`cd '${directory}'\n${script}`));
+export const fromScript = (name, script) => cached(name, script, (directory) => sh(`cd '${directory}'\n${script}`));
 
 export const debian = () => fromScript('debian', `mmdebstrap --variant=apt --include=${GUEST_PACKAGES} bookworm root`);
 

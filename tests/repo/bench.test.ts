@@ -14,6 +14,8 @@ const names = fs
   .filter((file) => file.endsWith('.mjs'))
   .map((file) => path.basename(file, '.mjs'));
 
+const load = <T>(file: string): Promise<T> => import(pathToFileURL(path.join(repository, 'bench', file)).href) as Promise<T>;
+
 /** Runs a benchmark, checks its exit code and that it leaves no temporary files, and returns its output. */
 function bench(commandLine: string, expectedStatus = 0, checkout = repository): string {
   const directory = temporaryDirectory();
@@ -43,8 +45,7 @@ test('an unknown benchmark or an invalid option is a usage error', () => {
 });
 
 test('a mean ratio has the 95% interval of Student, and one ratio has none', async () => {
-  const url = pathToFileURL(path.join(repository, 'bench/lib/statistics.mjs')).href;
-  const { meanRatio } = (await import(url)) as { meanRatio: (ratios: number[]) => Record<string, number> };
+  const { meanRatio } = await load<{ meanRatio: (ratios: number[]) => Record<string, number> }>('lib/statistics.mjs');
   const logsOf = (logs: number[]): string[] => Object.values(meanRatio(logs.map(Math.exp))).map((each) => Math.log(each).toFixed(1));
   assert.deepEqual(logsOf([1, 2, 3, 4, 5]), ['3.0', '1.0', '5.0']);
   assert.deepEqual(logsOf([1]), ['1.0', 'NaN', 'NaN']);
@@ -83,7 +84,6 @@ const isSupported = process.platform === 'linux' && Number.parseInt(process.vers
 
 describe('on Linux with Node 24', { skip: !isSupported && 'the server benchmarks require Linux and Node 24' }, () => {
   test('every benchmark loads and can describe its options', async () => {
-    const load = <T>(file: string): Promise<T> => import(pathToFileURL(path.join(repository, 'bench', file)).href) as Promise<T>;
     const { formatOptions } = await load<{ formatOptions: (options: object) => string }>('lib/options.mjs');
     for (const name of names) {
       const { description, options, run } = await load<{ description: unknown; options: object; run: unknown }>(`benchmarks/${name}.mjs`);
@@ -115,6 +115,44 @@ describe('on Linux with Node 24', { skip: !isSupported && 'the server benchmarks
     assert.ok(page.includes(JSON.stringify({ callers: [{ figure: 0.33333 }], pipelined: [{ figure: 0.33333 }, { figure: 0.66667 }] })));
     assert.match(page, /For `callers`: One round of `npm run bench -- migration --rounds 1`, at commit \w{8} on /);
     assert.match(page, /For `pipelined`: Medians of 2 rounds of `[^`]* --only pipelined`, at commit \w{8} with uncommitted changes /);
+  });
+
+  test('the control plane misses a target only in the incidents that it covers, and only beyond the noise', async () => {
+    const { missedTargets } = await load<{ missedTargets: (rows: object) => string[] }>('benchmarks/control-plane/figures.mjs');
+    const rounds = (...seconds: number[]): object[] => seconds.map((readySeconds) => ({ readySeconds }));
+    const rows = {
+      'all/healthy/distrokv': rounds(10),
+      'all/slow-leader/distrokv': rounds(20, 20, 90),
+      'all/cut-leader/distrokv': [{ readySeconds: 21, restarts: 1 }],
+      'all/kill-all/distrokv': [{ readySeconds: 90, restarts: 2 }],
+      'own/compact/distrokv': rounds(11, 15, 15),
+      'own/compact/etcd': rounds(10, 10, 12),
+      'own/upgrade/distrokv': rounds(13, 15, 15),
+      'own/upgrade/etcd': rounds(10, 10, 12),
+    };
+    assert.deepEqual(missedTargets(rows), [
+      'all/cut-leader: New pods ready (s) is 21, above 20',
+      'all/cut-leader: Restarts is 1, above 0',
+      "own/upgrade: New pods ready (s) is 15, above etcd's 10",
+    ]);
+  });
+
+  test("the control plane's long run fails on growth, on a check that never ran, and on an error that etcd does not cause", async () => {
+    const { soakVerdicts, storageErrors } = await load<{
+      soakVerdicts: (round: object) => [string, boolean][];
+      storageErrors: (log: string) => string[];
+    }>('benchmarks/control-plane/soak-verdicts.mjs');
+    const errorsOf = (text: string): string[] => storageErrors(`W0102 01:02:03.000004      56 watcher.go:338] watch chan error: ${text}`);
+    const counts = { compactions: 1, passedChecks: 1, failedChecks: 0, relists: 0, restarts: 0, notReady: 0 };
+    const etcd = { ...counts, memoryMiB: [1, 2, 3, 3], diskMB: [1, 2, 3, 3], errors: errorsOf('etcdserver: no leader') };
+    const missed = (change: object): string =>
+      soakVerdicts({ distrokv: { ...etcd, ...change }, etcd })
+        .flatMap(([claim, holds]) => (holds ? [] : claim))
+        .join();
+    assert.equal(missed({}), '');
+    assert.equal(missed({ diskMB: [1, 2, 3, 4] }), 'disk space levels off');
+    assert.match(missed({ passedChecks: 0 }), /^consistency checks/);
+    assert.match(missed({ errors: errorsOf('etcdserver: too many requests') }), /watcher\.go:338 etcdserver: too many requests/);
   });
 
   test('one command measures every table of the manual', () => {

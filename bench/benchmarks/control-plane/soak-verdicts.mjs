@@ -1,0 +1,44 @@
+// Judges a run of `control-plane-soak`.
+
+/** Events live for an hour, so the data grows during the first half of this time. */
+export const FULL_MINUTES = 120;
+/** A figure has leveled off if its peak in the last quarter is at most this multiple of that in the third. */
+const LEVEL = 1.1;
+
+/** @param {number[]} samples */
+export const quarterPeaks = (samples) =>
+  [0, 1, 2, 3].map((i) => Math.max(...samples.slice((i * samples.length) >> 2, ((i + 1) * samples.length) >> 2)));
+
+/**
+ * Returns the kinds of warnings and errors about storage in an API server's log. A kind is the line of source that has
+ * logged it, with the store's error if it quotes one.
+ *
+ * @param {string} log
+ */
+export function storageErrors(log) {
+  const kinds = log.split('\n').flatMap((line) => {
+    const [, source] = /^[WEF]\d{4} .*? (\S+\.go:\d+)\]/.exec(line) ?? /^\{"level":"(?:warn|error)".*?"caller":"([^"]+)"/.exec(line) ?? [];
+    if (source === undefined || !/etcd|grpc|rpc error|storage|cache|watch|compact|consisten/i.test(line)) return [];
+    return [source, ...(line.match(/code = \w+|etcdserver: [a-z :]+/g) ?? [])].join(' ');
+  });
+  return [...new Set(kinds)];
+}
+
+/**
+ * @param {{ distrokv?: Record<string, any>, etcd?: Record<string, any> }} round
+ * @returns {[claim: string, holds: boolean][]}
+ */
+export function soakVerdicts({ distrokv, etcd }) {
+  if (distrokv === undefined) return [['DistroKV has run', false]];
+  const levelsOff = (samples) => quarterPeaks(samples)[3] <= LEVEL * quarterPeaks(samples)[2];
+  const ownErrors = distrokv.errors.filter((kind) => !etcd?.errors.includes(kind));
+  return [
+    ['memory levels off', levelsOff(distrokv.memoryMiB)],
+    ['disk space levels off', levelsOff(distrokv.diskMB)],
+    ['the API server has compacted the history', distrokv.compactions > 0],
+    ['consistency checks have run, and all have passed', distrokv.passedChecks > 0 && distrokv.failedChecks === 0],
+    ['no watch cache lists again', distrokv.relists === 0],
+    ['no component restarts, and no node becomes NotReady', distrokv.restarts + distrokv.notReady === 0],
+    [`no storage error is logged only on DistroKV${ownErrors.map((kind) => ` (\`${kind}\`)`).join('')}`, ownErrors.length === 0],
+  ];
+}
