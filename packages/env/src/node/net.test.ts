@@ -1,11 +1,13 @@
-// Tests behavior that is specific to the real network: Unix sockets and TCP keepalive.
+// Tests behavior that is specific to the real network: Unix sockets, TCP keepalive and TLS handshakes.
 import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises';
-import { createServer } from 'node:net';
+import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { connect as connectTls } from 'node:tls';
 import { deferred } from '@distrokv/base';
 import { createSelfSignedCertificate } from './certificates/self-signed.ts';
 import { nodeNetwork } from './net.ts';
@@ -85,4 +87,27 @@ for (const kind of ['plain', 'TLS', 'TLS on a port that also serves plain connec
     let timers = await keepaliveTimers(port);
     for (let i = 0; i < 500 && timers.join() !== 'true,true'; i++) timers = await sleep(20).then(() => keepaliveTimers(port));
     assert.deepEqual(timers, [true, true]);
+  });
+
+for (const plainToo of [false, true])
+  test(`a half-close ends a TLS handshake without a timeout, but not an established connection (plainToo: ${plainToo})`, async (t) => {
+    const { cert, key } = createSelfSignedCertificate(['127.0.0.1'], 1, Date.now());
+    const tls = { identity: { cert: Buffer.from(cert), key: Buffer.from(key) }, protocols: ['h2'] };
+    const [host, refused, ignore] = ['127.0.0.1', deferred<void>(), (): void => {}];
+    const listener = await nodeNetwork.listen(
+      { host, port: 0, tls, plainToo, onRefused: (_, error) => refused.reject(error) },
+      (socket) => {
+        const answer = (): void => {
+          socket.write(Buffer.from('answer'));
+          socket.end();
+        };
+        socket.open({ onData: ignore, onDrain: ignore, onClose: ignore, onEnd: () => void setImmediate(answer) });
+      },
+    );
+    t.after(() => listener.close());
+    const startOfHandshake = Uint8Array.of(22, 3, 1);
+    connect(listener.port, host).on('error', ignore).end(startOfHandshake).resume();
+    await assert.rejects(refused.promise, { code: 'reset' });
+    const client = connectTls({ host, port: listener.port, ca: cert }, () => void client.end('question'));
+    assert.equal(await text(client), 'answer');
   });

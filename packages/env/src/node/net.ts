@@ -55,6 +55,7 @@ function secureServer(tls: ServerTls, onRefused: ListenOptions['onRefused'], onC
   let current = tls;
   let check = withTlsError(() => createCertificateCheck(tls.rules, tls.clientCa));
   const admit = async (socket: Tls.TLSSocket): Promise<void> => {
+    socket.allowHalfOpen = true;
     const connection = new NodeConnection(socket, tlsStateOf(socket));
     try {
       check(socket);
@@ -73,6 +74,8 @@ function secureServer(tls: ServerTls, onRefused: ListenOptions['onRefused'], onC
       (socket) => void admit(socket),
     ),
   );
+  // A client that hangs up during its handshake would otherwise hold the socket until the timeout.
+  server.prependListener('connection', (socket: NodeSocket) => (socket.allowHalfOpen = false));
   trustIntermediates(server);
   if (tls.rules?.revoked !== undefined) saveChains(server);
   // Node closes the socket before it reports a handshake error, so the remote address must be recorded in advance.
