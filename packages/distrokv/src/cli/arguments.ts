@@ -34,7 +34,7 @@ export function normalizeArguments(rawArgv: readonly string[], program: Command)
       continue;
     }
     const { option, name, value } = flag;
-    if (option.isBoolean()) {
+    if (option.isBoolean() || option.negate) {
       const previous = booleanPositions.get(option);
       if (previous !== undefined) out[previous] = undefined;
       booleanPositions.set(option, out.length);

@@ -38,7 +38,7 @@ describe('the auth, user and role commands', () => {
       ],
       ['user add app', { typed: ['a', 'b'] }, /given passwords are different\n= 2$/],
       ['user add app', { stdin: 'a:b\n' }, 'User app created\n= 0'],
-      ['user add cert --no-password', {}, 'User cert created\n= 0'],
+      ['user add cert --no-password --command-timeout 60s', {}, 'User cert created\n= 0'],
       ['role add app', {}, 'Role app created\n= 0'],
       ['role grant-permission app readwrite app/ --prefix', {}, 'Role app updated\n= 0'],
       ['role grant-permission app all app/', {}, /^Error: invalid permission type "all": expected read, write or readwrite\n= 2$/],
