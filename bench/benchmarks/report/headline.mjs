@@ -14,7 +14,7 @@ const ROWS = [
   ['large-fleet', 'cold', 'p99', 'p99 with a cold page cache (ms)'],
   ['large-fleet', 'capacity', 'memoryMiB', 'Memory of all members (MiB)'],
   ['fleet', 'kill-all', 'jobSeconds', 'Recovery after all members crash, with 100 MB (s)'],
-  ['workloads', 'put-lone', 'perSecond', 'Puts per second of a lone writer, on a small store'],
+  ['light', 'idle', 'cpuUs', 'CPU time of a small, idle cluster (µs per second)'],
 ];
 
 /** Returns the paragraphs of the block, which has none if there is nothing to compare. */
