@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { seededRandom, utf8 } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { Members } from '../../test-support/members.ts';
+import { slowTest } from '../../test-support/tier.ts';
 import { readWitness } from '../witness.ts';
 
 test('the log of a single member stays bounded although no run lasts until a flush or a periodic truncation', async () => {
@@ -20,9 +21,9 @@ test('the log of a single member stays bounded although no run lasts until a flu
   assert.ok(segments.length <= 3, segments.join(' '));
 });
 
-test('thousands of small writes are flushed within ten seconds although the memtable has room, unless the store is far larger', async () => {
+slowTest('100,000 small writes are flushed within ten seconds although the memtable has room, unless the store is far larger', async () => {
   const members = new Members(1);
-  members.world.machineNamed('a', { memtableBytes: 32 << 20, segmentBytes: 1 << 20 });
+  members.world.machineNamed('a', { memtableBytes: 128 << 20, segmentBytes: 1 << 20 });
   const server = await members.waitFor(members.start('a', 'http://a:2380', 'a=http://a:2380'));
   const channel = members.channel('a');
   const random = seededRandom(1);
@@ -32,14 +33,14 @@ test('thousands of small writes are flushed within ten seconds although the memt
         request: { case: 'requestPut' as const, value: pb.PutRequest.create({ key: utf8(`k${i}`), value: random.bytes(valueBytes) }) },
       }));
     const put = (): Promise<unknown> => channel.unary(pb.KV.methods.txn, pb.TxnRequest.create({ success: puts() }));
-    await members.waitFor(Promise.all(Array.from({ length: writes / 100 }, put)));
+    for (let done = 0; done < writes; done += 10_000) await members.waitFor(Promise.all(Array.from({ length: 100 }, put)));
     await members.time.advance(11_000);
     return (await members.waitFor(readWitness(members.diskOf('a'), '/data', undefined)))?.flushed?.revision ?? 0;
   };
-  assert.equal(await flushedAfter(500), 1);
-  assert.equal(await flushedAfter(9500), 101);
-  assert.equal(await flushedAfter(15_000, 900), 251);
-  assert.equal(await flushedAfter(10_000), 251);
+  assert.equal(await flushedAfter(20_000), 1);
+  assert.equal(await flushedAfter(80_000), 1001);
+  assert.equal(await flushedAfter(100_000, 600), 2001);
+  assert.equal(await flushedAfter(100_000), 2001);
   channel.close();
   await members.stop(server);
 });

@@ -9,8 +9,8 @@ import type { DiskSpace } from './disk-space.ts';
 import type { RaftLog } from '../../consensus/raft-log/raft-log.ts';
 
 const PERIOD_MS = 10_000;
-/** A write adds at least one entry to the memtable. */
-const MAX_UNFLUSHED_ENTRIES = 10_000;
+/** A write adds at least one entry. A tenth of this saves a restart a second, but costs a running member CPU time and memory. */
+const MAX_UNFLUSHED_ENTRIES = 100_000;
 /** Every few flushes, however small, an LSM compaction may rewrite all SSTables. An early flush must be worth that. */
 const MIN_SHARE_OF_TABLES = 1 / 8;
 /** The most log to retain for lagging followers, and the most to retain for an in-flight snapshot or the backup. */
