@@ -89,7 +89,7 @@ test('the excuses are the exceptions that the manual lists for an idle machine',
   const section = sectionOf('reference/etcd-compatibility', 'Clients during a failure');
   const [, ...exceptions] = section.split(/^- /m).map((item) => item.replaceAll(/\s+/g, ' ').trim());
   assert.deepEqual(
-    exceptions.filter((item) => !item.startsWith('On a saturated machine, a restart takes up to 2 s longer,')),
+    exceptions.filter((item) => !item.startsWith("On a saturated machine, one member's restart takes up to 2 s longer,")),
     EXCUSES.map(({ manual }) => manual),
   );
 });
