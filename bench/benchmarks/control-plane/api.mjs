@@ -10,6 +10,8 @@ const RETRY_MS = 500;
 /** The status with which a call fails if an earlier attempt has taken effect. */
 const ALREADY_DONE = { POST: 409, DELETE: 404 };
 
+/** @typedef {{ metadata: { name: string }, spec: object, status: object }} ApiObject */
+
 export class Api {
   #url;
   #agent;
@@ -37,7 +39,7 @@ export class Api {
     throw Object.assign(new Error(`${method} ${path}: ${await text(response)}`), { status: response.statusCode });
   }
 
-  /** Makes one attempt. @type {(method: string, path: string, body?: object) => Promise<any>} */
+  /** Makes one attempt. @type {(method: string, path: string, body?: object) => Promise<unknown>} */
   async call(method, path, body) {
     const response = await this.#send(method, path, body);
     return response.headers['content-type'] === 'application/json' ? JSON.parse(await text(response)) : text(response);
@@ -60,7 +62,7 @@ export class Api {
    * Returns the objects of a collection by name, and keeps them up to date until the process exits.
    *
    * @param {string} path
-   * @param {(object: any, previous: any) => void} onUpdate
+   * @param {(object: ApiObject, previous?: ApiObject) => void} onUpdate
    */
   inform(path, onUpdate) {
     const objects = new Map();

@@ -3,7 +3,8 @@ import { formatNumber, formatTable } from '../../lib/report.mjs';
 import { median } from '../../lib/statistics.mjs';
 import { INCIDENTS } from './incidents.mjs';
 
-/** @typedef {Record<string, Record<string, any>[]>} Rows The rounds of each row. */
+/** @typedef {Record<keyof typeof FIGURES, number> & { timeline: number[], load: Record<string, number> }} Round */
+/** @typedef {Record<string, Round[]>} Rows The rounds of each row. */
 
 export const MODES = { all: 'With all endpoints', own: 'With only its own member' };
 
@@ -60,7 +61,7 @@ export function missedTargets(rows) {
 export function format(rows) {
   const tables = Object.entries(MODES).flatMap(([mode, title]) => {
     const cell = (incident, figure) => valuesOf(rows, mode, incident, figure).map(median).map(formatNumber).join(' / ');
-    const lines = Object.entries(INCIDENTS)
+    const lines = Object.entries({ healthy: INCIDENTS.healthy, ...INCIDENTS })
       .filter(([incident]) => valuesOf(rows, mode, incident, 'readySeconds').flat().length > 0)
       .map(([incident, { label }]) => [label, ...Object.keys(FIGURES).map((figure) => cell(incident, figure))]);
     return lines.length === 0 ? [] : formatTable([`${title}: DistroKV / etcd`, ...Object.values(FIGURES)], lines);

@@ -18,25 +18,14 @@ const ofFleet =
   };
 
 /**
- * Those that restart members come last, so that the others find them warm.
+ * They run in this order. The members start on the previous release, so the upgrade is first. The long incidents then
+ * warm them up for the short ones, and the crashes come last.
  *
  * @type {Record<string, { label: string, run: Run, losesMajority?: boolean }>}
  */
 export const INCIDENTS = {
-  healthy: { label: 'All is well', run: async () => {} },
-  'slow-leader': { label: "The leader's disk is slow", run: ofFleet('slow-leader') },
-  'hung-follower': { label: "A follower's disk hangs", run: ofFleet('hung-follower') },
-  'cut-leader': { label: 'The leader is cut off', run: ofFleet('cut-leader') },
-  compact: {
-    label: 'The history is compacted',
-    async run({ members }, { oldRevision }) {
-      using channel = members[0].connect();
-      await compact(channel, { revision: oldRevision });
-    },
-  },
-  'kill-leader': { label: 'The leader is killed', run: ofFleet('kill-leader', KILL_SECONDS) },
   upgrade: {
-    label: 'The restarts of a rolling upgrade',
+    label: 'A rolling upgrade',
     async run(cluster) {
       const leader = await cluster.findMember('leader');
       for (const member of [...cluster.members.filter((each) => each !== leader), leader]) {
@@ -45,5 +34,17 @@ export const INCIDENTS = {
       }
     },
   },
+  'slow-leader': { label: "The leader's disk is slow", run: ofFleet('slow-leader') },
+  'hung-follower': { label: "A follower's disk hangs", run: ofFleet('hung-follower') },
+  'cut-leader': { label: 'The leader is cut off', run: ofFleet('cut-leader') },
+  healthy: { label: 'All is well', run: async () => {} },
+  compact: {
+    label: 'The history is compacted',
+    async run({ members }, { oldRevision }) {
+      using channel = members[0].connect();
+      await compact(channel, { revision: oldRevision });
+    },
+  },
+  'kill-leader': { label: 'The leader is killed', run: ofFleet('kill-leader', KILL_SECONDS) },
   'kill-all': { label: 'All members crash', run: ofFleet('kill-all', 0), losesMajority: true },
 };

@@ -16,11 +16,11 @@ const FLAGS = {
 /**
  * Everything lasts as long as the job. In the mode `own`, the API server knows only the first member.
  *
- * @param {import('./host.mjs').Job & { command: string[], mode?: string }} job
+ * @param {import('./host.mjs').Job & { command: string[], firstCommand?: string[], mode?: string }} job
  * @param {Record<string, string>} apiServerFlags
  */
 export async function setUp(job, apiServerFlags = {}) {
-  const cluster = await startRestartableCluster(job.command, FLAGS, new AsyncDisposableStack(), job.directory);
+  const cluster = await startRestartableCluster(job.command, FLAGS, new AsyncDisposableStack(), job);
   const machine = await createMachine(job, { name: 'plane', address: '10.0.0.1' });
   await machine.sh(`ip address add ${machine.address}/32 dev lo
     cd '${cluster.directory}'

@@ -25,7 +25,12 @@ export function storageErrors(log) {
 }
 
 /**
- * @param {{ distrokv?: Record<string, any>, etcd?: Record<string, any> }} round
+ * @typedef {{ memoryMiB: number[], diskMB: number[], errors: string[], compactions: number, passedChecks: number,
+ *   failedChecks: number, relists: number, restarts: number, notReady: number }} SoakFigures
+ */
+
+/**
+ * @param {{ distrokv?: SoakFigures, etcd?: SoakFigures }} round
  * @returns {[claim: string, holds: boolean][]}
  */
 export function soakVerdicts({ distrokv, etcd }) {

@@ -11,11 +11,13 @@ import { canCutOff, groupOf } from './incidents.mjs';
  * @param {string[]} command
  * @param {object} flags
  * @param {AsyncDisposableStack} cleanup
+ * @param {{ directory?: string, firstCommand?: string[] }} options With `firstCommand`, a member's first restart upgrades it.
  */
-export async function startRestartableCluster(command, flags, cleanup, directory = cleanup.use(temporaryDirectory()).path) {
+export async function startRestartableCluster(command, flags, cleanup, options = {}) {
+  const { directory = cleanup.use(temporaryDirectory()).path, firstCommand = command } = options;
   const peers = (await allocateAddresses(3)).map((address) => ({ ...address, ...(canCutOff && { gid: groupOf(address) }) }));
   const tls = createMutualTls(directory);
-  const cluster = cleanup.use(await startCluster(command, { addresses: peers, directory, flags, tls }));
+  const cluster = cleanup.use(await startCluster(firstCommand, { addresses: peers, directory, flags, tls }));
   function restart(member) {
     const i = cluster.members.indexOf(member);
     return (cluster.members[i] = cleanup.use(startMember(command, { directory, address: peers[i], peers, flags, tls })));
