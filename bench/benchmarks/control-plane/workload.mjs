@@ -9,10 +9,13 @@ const DEPLOYMENTS = '/apis/apps/v1/namespaces/default/deployments';
 export const KUBE_PROXY = '/apis/apps/v1/namespaces/kube-system/daemonsets/kube-proxy';
 const POD_SPEC = { containers: [{ name: 'app', image: 'app:1', resources: { requests: { cpu: '100m', memory: '128Mi' } } }] };
 const POD_LIFETIME_MS = 2000;
+/** A kubelet repeats a failed update of a pod within 10 s, which is two of these intervals. */
+const RESYNC_MS = 5000;
 
 const isReady = (object) => object?.status.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True') ?? false;
 /** KWOK makes a pod running and ready at once. Unlike a kubelet, it does not do so again after its node was NotReady. */
 const hasStarted = (pod) => pod?.status.phase === 'Running';
+const awaitsKubelet = (pod) => pod.spec.nodeName !== undefined && (!hasStarted(pod) || pod.metadata.deletionTimestamp !== undefined);
 const isReplica = (pod) => pod.metadata.labels?.app === 'web';
 
 export class Workload {
@@ -45,6 +48,7 @@ export class Workload {
     void kwok.exited.then(kwok.assertRunning);
     const workload = new Workload(api, job);
     await workload.#populate();
+    void workload.#resync();
     return workload;
   }
 
@@ -80,6 +84,18 @@ export class Workload {
     const hasProxies = async () => (await this.#api.retry('GET', KUBE_PROXY)).status.numberAvailable === this.#job.nodes;
     await waitFor('the pods of kube-proxy', hasProxies, { ...PATIENCE, intervalMs: 1000 });
     await this.nodesReady();
+  }
+
+  /** After a response with status 500, KWOK looks at a pod again only if that changes. */
+  async #resync() {
+    for (let pass = 1; ; pass++) {
+      const waiting = [...this.#pods.values()].filter(awaitsKubelet);
+      await sleep(RESYNC_MS);
+      const change = { metadata: { annotations: { resync: String(pass) } } };
+      for (const pod of waiting)
+        if (this.#pods.get(pod.metadata.name) === pod)
+          await this.#api.call('PATCH', `${PODS}/${pod.metadata.name}`, change).catch(() => {});
+    }
   }
 
   nodesReady() {
