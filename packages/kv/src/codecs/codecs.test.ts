@@ -164,6 +164,20 @@ test('a field that an instance keeps out of sight is not stripped', () => {
       return { name: this.name };
     }
   }
+  class HandWritten extends Named {
+    constructor(fields: Fields) {
+      super(fields);
+      tokens.set(this, fields.token);
+    }
+    toJSON(): object {
+      return { name: this.name };
+    }
+  }
+  class Masking extends Compiled {
+    toJSON(): object {
+      return { name: this.name, token: '[redacted]' };
+    }
+  }
   class Viewer extends Named {
     static of(fields: Fields): Viewer {
       const viewer = new Viewer(fields);
@@ -187,6 +201,8 @@ test('a field that an instance keeps out of sight is not stripped', () => {
   const makers: Record<string, (fields: Fields) => object> = {
     'a WeakMap': (fields) => new Compiled(fields),
     'a compiled private field beside a toJSON': (fields) => new Redacting(fields),
+    'a compiled private field that toJSON masks': (fields) => new Masking(fields),
+    'a WeakMap beside a toJSON': (fields) => new HandWritten(fields),
     'a WeakMap that a factory fills': (fields) => Viewer.of(fields),
     'a method of a plain object': ({ name, token }) => ({ name, reveal: () => token }),
     'the input itself': (fields) => new Wrapper(fields),
@@ -244,6 +260,22 @@ test('a timestamp is stored although the clock has not moved when the value is r
   const validate = (fields: { text: string }): object => ({ value: new Post(fields) });
   const codec = (json as (schema: unknown) => Codec<unknown>)({ '~standard': { version: 1, vendor: 'test', validate } });
   assert.deepEqual(json().decode(codec.encode({ text: 'hi' })), { text: 'hi', at: 1000 });
+});
+
+test('a default timestamp is stored although toJSON omits it', () => {
+  class Post {
+    readonly title: string;
+    readonly at: number;
+    constructor({ title, at = 1000 }: { title: string; at?: number }) {
+      [this.title, this.at] = [title.trim(), at];
+    }
+    toJSON(): object {
+      return { title: this.title };
+    }
+  }
+  const validate = (fields: { title: string }): object => ({ value: new Post(fields) });
+  const codec = (json as (schema: unknown) => Codec<unknown>)({ '~standard': { version: 1, vendor: 'test', validate } });
+  assert.deepEqual(json().decode(codec.encode({ title: ' hi', password: 'secret' })), { title: 'hi', at: 1000 });
 });
 
 test('a generated default is stored once, whatever else the output has', () => {

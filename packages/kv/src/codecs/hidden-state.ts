@@ -14,20 +14,24 @@ export function hasPrivateFields(value: object): boolean {
   return sourceOf(value).includes('this.#');
 }
 
-/** An instance without properties must keep its state elsewhere, as in a WeakMap. */
+/** What compilers make of a private field, and the WeakMap that people write by hand. */
+const USES_WEAK_MAP = /private\w*\)?\(\s*this\b|\.set\(\s*this\s*,|\.get\(\s*this\s*\)/i;
+
+/** An instance without properties must keep its state elsewhere. The WeakMap of MongoDB's ObjectId is only a cache. */
 export function isPrivate(value: object): boolean {
-  return typeof value === 'object' && (Object.keys(value).length === 0 || hasPrivateFields(value));
+  if (typeof value !== 'object') return false;
+  return Object.keys(value).length === 0 || hasPrivateFields(value) || (!('_bsontype' in value) && USES_WEAK_MAP.test(sourceOf(value)));
 }
 
 /**
  * Returns whether an object may have state that its properties do not show: in private fields, closures or a WeakMap. A compiler
- * turns private fields into the last, so it is suspect to pass `this` on. With a `toJSON`, only a compiler's helpers count.
+ * turns private fields into the last, so it is suspect to pass `this` on. With a `toJSON`, only `isPrivate` counts.
  * With a string after `this`, a compiler only names a class or defines a public field.
  */
 export function mayHideState(value: object, hasToJson: boolean): boolean {
   const hasGetter = Reflect.ownKeys(value).some((name) => 'get' in (Object.getOwnPropertyDescriptor(value, name) ?? {}));
   if (typeof value === 'function' || hasGetter || isPrivate(value)) return true;
-  return (hasToJson ? /private\w*\)?\(\s*this\b/i : /(?<!Object\.\w+)\(\s*this\s*(\)|,(?!\s*"))/).test(sourceOf(value));
+  return !hasToJson && /(?<!Object\.\w+)\(\s*this\s*(\)|,(?!\s*"))/.test(sourceOf(value));
 }
 
 /** Returns the source of an instance's class and of its ancestors. */
