@@ -80,7 +80,7 @@ function Contents({ report: { liveBytes, historyBytes, quotaBytes } }: { readonl
   return h(
     'section',
     { class: 'figures', 'aria-label': 'Live data, history and quota' },
-    figure('Live data', 'current values, estimated', formatBytes(liveBytes)),
+    figure('Live data', 'current values and their overhead, estimated', formatBytes(liveBytes)),
     figure('History', 'old versions, estimated', formatBytes(historyBytes)),
     quotaBytes === undefined
       ? figure('Quota', 'the store can fill the disk', ['none', ''])
