@@ -17,8 +17,8 @@ const CHARTS = {
     render: renderChart,
   },
   'control-plane': {
-    file: 'bench/benchmarks/control-plane/ready-pods.svg',
-    image: "![Ready pods over time on DistroKV and on etcd, while a follower's disk hangs](ready-pods.svg)",
+    file: 'docs/pictures/ready-pods.svg',
+    image: "![Ready pods over time on DistroKV and on etcd, while a follower's disk hangs](../../../docs/pictures/ready-pods.svg)",
     render: renderReadyPods,
   },
 };

@@ -2,15 +2,18 @@
 import { formatNumber, formatTable, serverMedians, serversOf } from '../../lib/report.mjs';
 import { readResults } from '../../lib/results.mjs';
 import { sum } from '../../lib/statistics.mjs';
+import { rowOf } from '../control-plane/figures.mjs';
 import { formatPercentiles } from '../fleet/percentiles.mjs';
 import { hasBothServers } from '../fleet/phases.mjs';
 import { summarizeRuns } from './runs.mjs';
 
 const ROWS = [
+  ['control-plane', 'hung-follower', 'readySeconds', "Kubernetes: 200 pods while a follower's disk hangs (s)"],
+  ['control-plane', 'cut-leader', 'readySeconds', 'Kubernetes: 200 pods while the leader is cut off (s)'],
+  ['control-plane', 'healthy', 'podMs', 'Kubernetes: one pod when all is well (ms)'],
+  ['control-plane', 'upgrade', 'podMs', 'Kubernetes: one pod during a rolling upgrade (ms)'],
   ['large-fleet', 'capacity', 'perSecond', 'Requests per second at capacity'],
   ['large-fleet', 'compact', 'p99', 'p99 during history compaction (ms)'],
-  ['large-fleet', 'slow-leader', 'p99', "p99 while the leader's disk is slow (ms)"],
-  ['large-fleet', 'kill-leader', 'p99', 'p99 when the leader crashes (ms)'],
   ['large-fleet', 'cold', 'p99', 'p99 with a cold page cache (ms)'],
   ['large-fleet', 'capacity', 'memoryMiB', 'Memory of all members (MiB)'],
   ['fleet', 'kill-all', 'jobSeconds', 'Recovery after all members crash, with 100 MB (s)'],
@@ -20,11 +23,23 @@ const ROWS = [
 /** Returns the paragraphs of the block, which has none if there is nothing to compare. */
 export function headline() {
   const rows = ROWS.flatMap(([benchmark, name, metric, label]) => {
-    const row = readResults(benchmark)[name];
+    const row = benchmark === 'control-plane' ? pairedIncident(name) : readResults(benchmark)[name];
     return hasBothServers(row?.rounds) ? [{ ...row, metric, label }] : [];
   });
-  const lines = rows.map(({ rounds, metric, label }) => [label, ...(metric === 'p99' ? p99Cells(rounds) : serverMedians(rounds, metric))]);
-  return rows.length === 0 ? [] : [formatTable(['Measurement', 'DistroKV', 'etcd'], lines), summarizeRuns(rows)];
+  const lines = rows.map(({ rounds, metric, label }) => {
+    const medians = serverMedians(rounds, metric);
+    const best = (metric === 'perSecond' ? Math.max : Math.min)(...medians);
+    const cells = metric === 'p99' ? p99Cells(rounds) : medians.map(formatNumber);
+    return [label, ...cells.map((cell, i) => (medians[i] === best ? `**${cell}**` : cell))];
+  });
+  return rows.length === 0 ? [] : [formatTable(['The better result is bold', 'DistroKV', 'etcd'], lines), summarizeRuns(rows)];
+}
+
+/** `control-plane` saves a row for each server, where the others save both in one round. @param {string} incident */
+function pairedIncident(incident) {
+  const [ours, theirs] = ['distrokv', 'etcd'].map((server) => readResults('control-plane')[rowOf('all', incident, server)]);
+  if (ours === undefined || theirs === undefined) return undefined;
+  return { run: theirs.run, rounds: theirs.rounds.slice(0, ours.rounds.length).map((etcd, i) => ({ distrokv: ours.rounds[i], etcd })) };
 }
 
 function p99Cells(rounds) {
