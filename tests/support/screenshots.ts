@@ -1,5 +1,5 @@
 // `npm run docs:screenshots`: retakes the screenshots in docs/pictures/. The dashboard shows real latencies, so run it on
-// an idle machine. It takes about two minutes, because the dashboard's charts must fill.
+// an idle machine. It takes about three minutes, because the dashboard's charts must fill.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
@@ -48,16 +48,18 @@ async function fill(client: Client): Promise<void> {
   await client.setQuota('config/', { maxKeys: 120 });
 }
 
+/** Makes up to 500 writes and 500 reads per second, which leaves the browser a share of two cores. */
 async function runLoad(client: Client, forMs: number): Promise<void> {
-  for (let i = 0, endMs = Date.now() + forMs; Date.now() < endMs; i++)
-    await Promise.all([client.put(`users/${i % 500}`, 'x'.repeat(2000)), client.get(`config/${i % 100}`), sleep(100)]);
+  const requests = (i: number): Promise<unknown>[] => [client.put(`users/${i % 500}`, 'x'.repeat(200)), client.get(`users/${i % 499}`)];
+  for (let i = 0, endMs = Date.now() + forMs; Date.now() < endMs;)
+    await Promise.all([...Array.from({ length: 10 }, () => requests(i++)).flat(), sleep(20)]);
 }
 
 async function takeDashboard(browser: Browser): Promise<void> {
   await using cluster = await TestCluster.start(3, STEADY_LEADER);
   const { endpoints } = cluster;
   await using client = createClient({ endpoints, requestTimeoutMs: MINUTE_MS });
-  await runLoad(client, 20_000);
+  await runLoad(client, 1.5 * MINUTE_MS);
   for (const endpoint of endpoints) {
     const response = await fetch(`http://${endpoint}/v3/maintenance/status`, { method: 'POST', body: '{}' });
     const { leader, header } = (await response.json()) as { leader: string; header: { member_id: string } };
