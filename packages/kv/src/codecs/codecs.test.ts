@@ -178,6 +178,18 @@ test('a field that an instance keeps out of sight is not stripped', () => {
       return { name: this.name, token: '[redacted]' };
     }
   }
+  const internal = (instance: object): Partial<Fields> => (tokens.get(instance) ?? tokens.set(instance, {}).get(instance)) as Fields;
+  class Masked extends Named {
+    toJSON(): object {
+      return { name: this.name, token: '[redacted]' };
+    }
+  }
+  class Indirect extends Masked {
+    constructor(fields: Fields) {
+      super(fields);
+      internal(this).token = fields.token ?? '';
+    }
+  }
   class Viewer extends Named {
     static of(fields: Fields): Viewer {
       const viewer = new Viewer(fields);
@@ -203,6 +215,8 @@ test('a field that an instance keeps out of sight is not stripped', () => {
     'a compiled private field beside a toJSON': (fields) => new Redacting(fields),
     'a compiled private field that toJSON masks': (fields) => new Masking(fields),
     'a WeakMap beside a toJSON': (fields) => new HandWritten(fields),
+    'a WeakMap behind a function': (fields) => new Indirect(fields),
+    'a getter that toJSON masks': (fields) => Object.defineProperty(new Masked(fields), 'token', { get: () => fields.token }),
     'a WeakMap that a factory fills': (fields) => Viewer.of(fields),
     'a method of a plain object': ({ name, token }) => ({ name, reveal: () => token }),
     'the input itself': (fields) => new Wrapper(fields),
@@ -262,8 +276,9 @@ test('a timestamp is stored although the clock has not moved when the value is r
   assert.deepEqual(json().decode(codec.encode({ text: 'hi' })), { text: 'hi', at: 1000 });
 });
 
-test('a default timestamp is stored although toJSON omits it', () => {
+test('a default timestamp is stored although toJSON omits it, but a derived secret is not', () => {
   class Post {
+    readonly decrypted = 'secret';
     readonly title: string;
     readonly at: number;
     constructor({ title, at = 1000 }: { title: string; at?: number }) {

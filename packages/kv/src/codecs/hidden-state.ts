@@ -10,34 +10,42 @@ export function describeIfOpaque(value: object): string | undefined {
 }
 
 /** Only the source of a class shows that it has private fields. */
-export function hasPrivateFields(value: object): boolean {
-  return sourceOf(value).includes('this.#');
-}
+export const hasPrivateFields: (value: object) => boolean = sourceTest(/this\.#/);
 
-/** What compilers make of a private field, and the WeakMap that people write by hand. */
-const USES_WEAK_MAP = /private\w*\)?\(\s*this\b|\.set\(\s*this\s*,|\.get\(\s*this\s*\)/i;
+/** What compilers make of a private field, and a WeakMap that is used directly or as in `internal(this).name = name`. */
+const usesWeakMap = sourceTest(
+  /private\w*\)?\(\s*this\b|(?<!Reflect)\.set\(\s*this\s*,|\.get\(\s*this\s*\)|(?<![.\w])\w+\(this\)\.\w+\s*=(?!=)/i,
+);
+
+/** With a string after `this`, a compiler only names a class or defines a public field. */
+const passesThisOn = sourceTest(/(?<!Object\.\w+)\(\s*this\s*(\)|,(?!\s*"))/);
 
 /** An instance without properties must keep its state elsewhere. The WeakMap of MongoDB's ObjectId is only a cache. */
 export function isPrivate(value: object): boolean {
   if (typeof value !== 'object') return false;
-  return Object.keys(value).length === 0 || hasPrivateFields(value) || (!('_bsontype' in value) && USES_WEAK_MAP.test(sourceOf(value)));
+  if (Object.keys(value).length === 0 || hasPrivateFields(value) || (!('_bsontype' in value) && usesWeakMap(value))) return true;
+  return Object.getPrototypeOf(value) !== Object.prototype && hasGetter(value);
 }
 
 /**
- * Returns whether an object may have state that its properties do not show: in private fields, closures or a WeakMap. A compiler
- * turns private fields into the last, so it is suspect to pass `this` on. With a `toJSON`, only `isPrivate` counts.
- * With a string after `this`, a compiler only names a class or defines a public field.
+ * Returns whether an object may have state that its properties do not show: in private fields, closures or a WeakMap. Without a
+ * `toJSON`, it is already suspect to pass `this` on.
  */
 export function mayHideState(value: object, hasToJson: boolean): boolean {
-  const hasGetter = Reflect.ownKeys(value).some((name) => 'get' in (Object.getOwnPropertyDescriptor(value, name) ?? {}));
-  if (typeof value === 'function' || hasGetter || isPrivate(value)) return true;
-  return !hasToJson && /(?<!Object\.\w+)\(\s*this\s*(\)|,(?!\s*"))/.test(sourceOf(value));
+  return typeof value === 'function' || hasGetter(value) || isPrivate(value) || (!hasToJson && passesThisOn(value));
 }
 
-/** Returns the source of an instance's class and of its ancestors. */
-function sourceOf(value: object): string {
-  let source = '';
-  for (let type: unknown = value.constructor; typeof type === 'function'; type = Object.getPrototypeOf(type))
-    source += Function.prototype.toString.call(type);
-  return source;
+function hasGetter(value: object): boolean {
+  return Reflect.ownKeys(value).some((name) => 'get' in (Object.getOwnPropertyDescriptor(value, name) ?? {}));
+}
+
+/** Returns a test of the source of an instance's class and of its ancestors. It searches each class only once. */
+function sourceTest(pattern: RegExp): (value: object) => boolean {
+  const results = new WeakMap<object, boolean>();
+  const matches = (type: unknown): boolean => {
+    if (typeof type !== 'function') return false;
+    if (!results.has(type)) results.set(type, pattern.test(Function.prototype.toString.call(type)) || matches(Object.getPrototypeOf(type)));
+    return results.get(type) === true;
+  };
+  return (value) => matches(value.constructor);
 }
