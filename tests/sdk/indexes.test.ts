@@ -79,7 +79,7 @@ test('a start asks etcd to read only short ranges in reverse, because etcd sorts
   for (const [count, photo, mostSorted] of [
     [100, '', 200],
     [100, 'x'.repeat(500_000), 199],
-    [1100, '', 1056],
+    [1100, '', 2 * 1056],
   ] as const) {
     for (let first = 0; first < count; first += 50)
       await users.setMany(Array.from({ length: 50 }, (_, i) => [`${first + i}`, { email: `${first + i}@`, tags: [] }]));
@@ -91,6 +91,13 @@ test('a start asks etcd to read only short ranges in reverse, because etcd sorts
     for (const call of get.mock.calls) if (call.arguments[1]?.sort?.descending === true) sorted += (await call.result)?.count ?? 0;
     assert.ok(sorted > 0 && sorted <= mostSorted, `etcd sorted ${sorted} keys for ${count} records`);
   }
+  // Only the end of the index shows this change.
+  await users.set('500', { email: 'zoE@', tags: [] });
+  const changed = indexed(kv.space('users/', json<User>()), {
+    version: 1,
+    indexes: { email: { key: ({ email }) => email.toLowerCase() } },
+  });
+  await assert.rejects(changed.migrate(), { kind: 'incomplete' });
 });
 
 test('on etcd, a start indexes a record that was appended to a large space, whatever its keys look like', async (t) => {

@@ -81,7 +81,7 @@ export class Mismatches<V, K> {
     const size = complete.length === 0 ? 0 : await this.#sampleSize();
     if (size === 0) return {};
     const ranges = [table.range({}), ...complete.map(({ prefix }) => prefixRange(prefix))];
-    const [ends = [], ...entries] = await Promise.all(ranges.map((range, i) => this.#ends(range, size, i === 0)));
+    const [ends = [], ...entries] = await Promise.all(ranges.map((range) => this.#ends(range, size)));
     const records = new Map(ends.map((record) => [mapKeyOf(record.key), record]));
     const named = new Map(entries.flat().map(({ value }) => [mapKeyOf(table.keyOf(value)), table.keyOf(value)]));
     const unread = [...named].flatMap(([name, key]) => (records.has(name) ? [] : [key]));
@@ -168,8 +168,8 @@ export class Mismatches<V, K> {
     return value === undefined || value.pairs.length === 0 ? 0 : Math.min(SAMPLE_KEYS, nextPageSize(value.pairs));
   }
 
-  /** On etcd, the end of a long range takes a search. That is made only for the records, because an import appends there. */
-  async #ends(range: Range | undefined, limit: number, searches = true): Promise<Stored[]> {
+  /** On etcd, the end of a long range takes a search. */
+  async #ends(range: Range | undefined, limit: number): Promise<Stored[]> {
     const [{ session }, call, found] = [this.#table, this.#call, [] as Stored[]];
     let count = 0;
     for await (const { pairs, counted = 0 } of scanRange(session, range, { limit, ...call }, CHUNK)) {
@@ -178,7 +178,6 @@ export class Mismatches<V, K> {
     }
     if (range === undefined || found.length < limit) return found;
     const most = limit + SORTED_SAMPLES * Math.min(limit, nextPageSize(found));
-    if (count > most && !searches) return found;
     const tail = count > most ? await findTail(session, { ...range, key: (found[0] as Stored).key }, limit, most, call) : range;
     for await (const { pairs } of scanRange(session, tail, { limit, reverse: true, ...call }, CHUNK)) found.push(...pairs);
     return found;
