@@ -31,7 +31,7 @@ export const runPhases = (machine, ...phases) =>
   machine.sh(phases.map((phase) => `kubeadm init phase ${phase} --config ${CONFIG} 2>&1`).join('\n'));
 
 /**
- * Runs the command of a manifest, and runs it again after each exit for as long as the manifest exists.
+ * Runs the command of a manifest, and runs it again after each exit, once the manifest exists.
  *
  * @param {Machine} machine
  * @param {string} name
@@ -43,8 +43,9 @@ export function runStaticPod(machine, name) {
     const child = machine.start(name, items.match(/(?<=^ {4}- ).*/gm));
     void child.exited.then(async () => {
       pod.exits++;
-      await sleep(RESTART_DELAY_MS);
-      if (fs.existsSync(manifest)) pod.process = start();
+      do await sleep(RESTART_DELAY_MS);
+      while (!fs.existsSync(manifest));
+      pod.process = start();
     });
     return child;
   }

@@ -87,13 +87,16 @@ async function restore(members, plane) {
   const isBackedUp = () => members.sh('distrokv backup get /backups /registry/namespaces/mistake').catch(() => false);
   await waitFor('the mistake to be in the backup', isBackedUp, { ...PATIENCE, intervalMs: 2000 });
 
+  await plane.machine.sh('mv /etc/kubernetes/manifests{,.stopped}');
+  for (const pod of plane.components.toReversed()) await pod.process.stop();
   await Promise.all(members.machines.map((_, i) => members.stop(i)));
   for (const machine of members.machines) await machine.sh(blocksOf(BACKUPS, 'Restore a cluster', 'sh root')[0]);
   const [restoreCommand, servers] = blocksOf(BACKUPS, 'Restore a cluster');
   const [bump] = /--bump-revision \d+ --mark-compacted/.exec(sectionOf(BACKUPS, 'Revisions after a restore'));
   await members.sh(`${restoreCommand.trim()} --at ${time} ${bump}`);
   await members.startAll(servers);
-  await plane.restart([plane.apiServer]);
+  await plane.machine.sh('mv /etc/kubernetes/manifests{.stopped,}');
+  await plane.restart();
   const list = await plane.api.retry('GET', '/api/v1/namespaces');
   assert.ok(list.metadata.resourceVersion - metadata.resourceVersion > /\d+/.exec(bump)[0] / 2, 'the revision was not bumped');
 }
