@@ -13,7 +13,6 @@ import type { DeclaredIndex } from './declared-index.ts';
 import { IndexError } from './index-error.ts';
 import { type Entry, entriesOf } from './plan.ts';
 import type { Table, View } from './table.ts';
-import { findTail } from './tail.ts';
 
 /** A sample has this many keys from each end of a range, or as many as make a page if the records are large. */
 const SAMPLE_KEYS = 32;
@@ -168,18 +167,17 @@ export class Mismatches<V, K> {
     return value === undefined || value.pairs.length === 0 ? 0 : Math.min(SAMPLE_KEYS, nextPageSize(value.pairs));
   }
 
-  /** On etcd, the end of a long range takes a search. */
+  /** To read a range in reverse, etcd loads and sorts all of it. So of a long range, it is asked only for the start. */
   async #ends(range: Range | undefined, limit: number): Promise<Stored[]> {
-    const [{ session }, call, found] = [this.#table, this.#call, [] as Stored[]];
-    let count = 0;
-    for await (const { pairs, counted = 0 } of scanRange(session, range, { limit, ...call }, CHUNK)) {
-      found.push(...pairs);
-      count ||= counted;
+    const found: Stored[] = [];
+    for (const reverse of [false, true]) {
+      let isLong = false;
+      for await (const { pairs, counted = 0 } of scanRange(this.#table.session, range, { limit, reverse, ...this.#call }, CHUNK)) {
+        found.push(...pairs);
+        isLong ||= counted > limit + SORTED_SAMPLES * Math.min(limit, nextPageSize(pairs));
+      }
+      if (found.length < limit || isLong) break;
     }
-    if (range === undefined || found.length < limit) return found;
-    const most = limit + SORTED_SAMPLES * Math.min(limit, nextPageSize(found));
-    const tail = count > most ? await findTail(session, { ...range, key: (found[0] as Stored).key }, limit, most, call) : range;
-    for await (const { pairs } of scanRange(session, tail, { limit, reverse: true, ...call }, CHUNK)) found.push(...pairs);
     return found;
   }
 
