@@ -92,6 +92,7 @@ export class Workload {
       const waiting = [...this.#pods.values()].filter(awaitsKubelet);
       await sleep(RESYNC_MS);
       const change = { metadata: { annotations: { resync: String(pass) } } };
+      // A patch fails during an outage, or if the pod is gone. The next pass repeats it, and a pod that stays stuck fails the round.
       for (const pod of waiting)
         if (this.#pods.get(pod.metadata.name) === pod)
           await this.#api.call('PATCH', `${PODS}/${pod.metadata.name}`, change).catch(() => {});

@@ -12,7 +12,7 @@ export function describeIfOpaque(value: object): string | undefined {
 /** Only the source of a class shows that it has private fields. */
 export const hasPrivateFields: (value: object) => boolean = sourceTest(/this\.#/);
 
-/** What compilers make of a private field, and a WeakMap that is used directly or as in `internal(this).name = name`. */
+/** Detects compiled private fields, and a WeakMap that is used directly or as in `internal(this).name = name`. */
 const usesWeakMap = sourceTest(
   /private\w*\)?\(\s*this\b|(?<!Reflect)\.set\(\s*this\s*,|\.get\(\s*this\s*\)|(?<![.\w])\w+\(this\)\.\w+\s*=(?!=)/i,
 );
