@@ -91,4 +91,37 @@ test('a start asks etcd for the end of a range only if that is short, because et
     reversed.push(get.mock.calls.filter((call) => call.arguments[1]?.sort?.descending === true).length);
   }
   assert.deepEqual(reversed, [2, 1, 0]);
+  t.mock.method(process, 'emitWarning', () => {});
+  await kv.space('users/', json<User>()).set('imported', { email: 'ada@', tags: [] });
+  await users.migrate();
+  assert.equal(await users.by.email.count(), 1101);
+});
+
+test('on etcd, a start indexes a record that was appended to a large space, whatever its keys look like', async (t) => {
+  await using etcd = await RealEtcd.start();
+  if (etcd === undefined) return t.skip(installHint('etcd'));
+  const client = createClient({ endpoints: etcd.endpoints, requestTimeoutMs: 60_000 });
+  t.after(() => client.close());
+  const get = t.mock.method(client, 'get');
+  t.mock.method(process, 'emitWarning', () => {});
+  await using kv = await connect(client);
+  const shapes: Readonly<Record<string, (i: number) => string>> = {
+    numbers: String,
+    'a long common prefix': (i) => `${'order/'.repeat(50)}${String(i).padStart(20, '0')}`,
+    'one key before its children': (i) => (i === 0 ? 'a' : `a\0${i}`),
+    'a few keys far from the rest': (i) => (i < 10 ? `\u{10ffff}${i}` : `a${i}`),
+  };
+  for (const [name, keyOf] of Object.entries(shapes)) {
+    const space = kv.space(`${name}/`, json<{ email?: string }>());
+    const users = indexed(space, { version: 1, indexes: { email: { key: ({ email }) => email } } });
+    await users.migrate();
+    const keys = Array.from({ length: 3000 }, (_, i) => keyOf(i)).sort();
+    for (let first = 0; first < keys.length; first += 100) await space.setMany(keys.slice(first, first + 100).map((key) => [key, {}]));
+    get.mock.resetCalls();
+    await users.migrate();
+    assert.ok(get.mock.callCount() <= 40, `${name}: ${get.mock.callCount()} requests`);
+    await space.set(keys.at(-32) as string, { email: 'ada@' });
+    await users.migrate();
+    assert.equal(await users.by.email.count(), 1, name);
+  }
 });

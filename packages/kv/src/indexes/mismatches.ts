@@ -5,19 +5,18 @@
 // that out for a healthy index, whatever is written or expires meanwhile. An entry without its record is no evidence.
 import { equalBytes, quote } from '@distrokv/base';
 import type { Call } from '../call.ts';
-import { mapKeyOf, prefixRange, type Range } from '../key-range.ts';
+import { mapKeyOf, prefixRange } from '../key-range.ts';
 import { nextPageSize, scanRange } from '../spaces/listing.ts';
 import { type Stored, readKeys, readLatest } from '../spaces/reads.ts';
 import { Superseded } from './backfill.ts';
 import type { DeclaredIndex } from './declared-index.ts';
+import { readHead, withTail } from './ends.ts';
 import { IndexError } from './index-error.ts';
 import { type Entry, entriesOf } from './plan.ts';
 import type { Table, View } from './table.ts';
 
 /** A sample has this many keys from each end of a range, or as many as make a page if the records are large. */
 const SAMPLE_KEYS = 32;
-/** The longest range that etcd is asked to sort, in samples. */
-const SORTED_SAMPLES = 32;
 const CHUNK = { mostKeys: 1000, isLatest: true } as const;
 /** Long enough for `Date.now()` to change. */
 const TICK_MS = 2;
@@ -79,8 +78,7 @@ export class Mismatches<V, K> {
     const [table, { complete }] = [this.#table, this.#view];
     const size = complete.length === 0 ? 0 : await this.#sampleSize();
     if (size === 0) return {};
-    const ranges = [table.range({}), ...complete.map(({ prefix }) => prefixRange(prefix))];
-    const [ends = [], ...entries] = await Promise.all(ranges.map((range) => this.#ends(range, size)));
+    const [ends = [], ...entries] = await this.#ends(complete, size);
     const records = new Map(ends.map((record) => [mapKeyOf(record.key), record]));
     const named = new Map(entries.flat().map(({ value }) => [mapKeyOf(table.keyOf(value)), table.keyOf(value)]));
     const unread = [...named].flatMap(([name, key]) => (records.has(name) ? [] : [key]));
@@ -125,7 +123,7 @@ export class Mismatches<V, K> {
   async checkDeterministic(rewrites: boolean): Promise<void> {
     const { session, indexes } = this.#table;
     const building = indexes.filter((index) => !this.#view.complete.includes(index));
-    const ends = building.length === 0 ? [] : await this.#ends(this.#table.range({}), SAMPLE_KEYS);
+    const [ends = []] = building.length === 0 ? [] : await this.#ends([], SAMPLE_KEYS);
     if (ends.length === 0) return;
     const records = ends.map((record) => (rewrites ? this.#rewritten(record) : record));
     const first = records.map((record) => this.#entriesOf(record, building));
@@ -167,18 +165,15 @@ export class Mismatches<V, K> {
     return value === undefined || value.pairs.length === 0 ? 0 : Math.min(SAMPLE_KEYS, nextPageSize(value.pairs));
   }
 
-  /** To read a range in reverse, etcd loads and sorts all of it. So of a long range, it is asked only for the start. */
-  async #ends(range: Range | undefined, limit: number): Promise<Stored[]> {
-    const found: Stored[] = [];
-    for (const reverse of [false, true]) {
-      let isLong = false;
-      for await (const { pairs, counted = 0 } of scanRange(this.#table.session, range, { limit, reverse, ...this.#call }, CHUNK)) {
-        found.push(...pairs);
-        isLong ||= counted > limit + SORTED_SAMPLES * Math.min(limit, nextPageSize(pairs));
-      }
-      if (found.length < limit || isLong) break;
-    }
-    return found;
+  /** Returns the ends of the space, and then those of each index. */
+  async #ends(indexes: readonly DeclaredIndex<V>[], limit: number): Promise<Stored[][]> {
+    const { session } = this.#table;
+    const ranges = [this.#table.range({}), ...indexes.map(({ prefix }) => prefixRange(prefix))];
+    const heads = await Promise.all(ranges.map((range) => readHead(session, range, limit, this.#call)));
+    // An import appends records. It would show in the counts, so an index with as many entries as there are records saves the search.
+    const [records, ...entries] = heads.map(({ count }) => count);
+    const searches = entries.every((count) => count !== records);
+    return Promise.all(heads.map((head, i) => withTail(session, head, searches && i === 0, this.#call)));
   }
 
   /** A record that cannot be read or indexed is no evidence. */

@@ -252,7 +252,7 @@ export function limitOf({ limit = Infinity }: { readonly limit?: number | undefi
 }
 
 /** Returns how many pairs like these make a page. */
-export function nextPageSize(pairs: readonly mvccpb.KeyValue[]): number {
+export function nextPageSize(pairs: readonly Pick<mvccpb.KeyValue, 'key' | 'value'>[]): number {
   let bytes = 0;
   for (const { key, value } of pairs) bytes += key.length + value.length;
   return Math.max(1, Math.floor((TARGET_PAGE_BYTES * pairs.length) / bytes));
