@@ -1,7 +1,7 @@
 // Recognizes the JSON dumps of etcd and Consul, whose fields `key` and `value` hold base64 where ours hold text.
 //
 // A dump that was decoded keeps its other fields, and words such as "true" are valid base64. So every row must be encoded, and at
-// least one must look it.
+// least one must look it. Consul encodes only values, which may be base64 in their own right, so its dump gets only a warning.
 import { isUtf8 } from 'node:buffer';
 import { LineError, type RawRow } from './row.ts';
 
@@ -33,10 +33,11 @@ export class ForeignDump {
   }
 
   /** Call it after the last row, or at one that lacks a field. Throws LineError. */
-  check(): void {
+  check(warn: (line: number, message: string) => void): void {
     const [dump] = this.#candidates;
     if (dump === undefined || this.#line === undefined) return;
-    const remedy = `convert it with jq -c '.. | select(.key?) | ${dump.filter}', or remove the field ${dump.marker} to store the base64 as text`;
-    throw new LineError(this.#line, `this is a dump of ${dump.store}, whose data is in base64: ${remedy}`);
+    const message = `this looks like a dump of ${dump.store}, whose data is in base64: convert it with jq -c '.. | select(.key?) | ${dump.filter}'`;
+    if (dump.store === 'etcd') throw new LineError(this.#line, `${message}, or omit each _base64 there to store the base64 as text`);
+    warn(this.#line, `${message}, unless you want the base64 stored as text`);
   }
 }

@@ -93,11 +93,13 @@ test('import keeps a row of totals in a CSV file, and warns of it', async () => 
   assert.deepEqual(warnings, [`3: "Total" is taken as a key: if this is a spreadsheet's row of totals, remove it`]);
 });
 
-test('a dump of etcd or Consul is refused while its data is in base64, and read once it is decoded', async () => {
+test('until it is decoded, a dump of etcd is refused, and one of Consul is read with a warning', async () => {
   const etcd = (key: string, value: string): object => ({ key, create_revision: 2, mod_revision: 2, version: 1, value });
   const consul = (key: string, value: string): object => ({ key, flags: 0, value });
   await assert.rejects(read(JSON.stringify([etcd('L2FwcC9h', 'b25l')])), /dump of etcd, .*key_base64: \.key/);
-  await assert.rejects(read(JSON.stringify([consul('app/', ''), consul('app/db', '/w==')])), /dump of Consul, .*\{key, value_base64/);
+  const warnings: string[] = [];
+  assert.equal((await read(JSON.stringify([consul('app/', ''), consul('app/db', '/w==')]), 'utf-8', warnings)).length, 2);
+  assert.match(warnings.splice(0).join(), /dump of Consul, .*\{key, value_base64/);
   await assert.rejects(read(JSON.stringify({ header: {}, kvs: [etcd('L2FwcC9h', 'b25l')] })), /dump of etcd/);
   await assert.rejects(read('{"key":"L2FwcC9h","mod_revision":2}'), /dump of etcd/);
   const readable = [
@@ -107,5 +109,6 @@ test('a dump of etcd or Consul is refused while its data is in base64, and read 
     [{ key: 'token', value: 'bWFpbg==' }],
     [{ key: 'token', flags: ['rotate'], value: 'bWFpbg==' }],
   ];
-  for (const rows of readable) assert.equal((await read(JSON.stringify(rows))).length, rows.length);
+  for (const rows of readable) assert.equal((await read(JSON.stringify(rows), 'utf-8', warnings)).length, rows.length);
+  assert.doesNotMatch(warnings.join(), /dump of/);
 });

@@ -30,7 +30,7 @@ export async function* readRows(
   let [hasRounded, hasTotal] = [false, false];
   for await (const raw of isJson ? readJson(whole()) : readCsv(start, text)) {
     if (isJson) dump.add(raw);
-    if (!('value' in raw.fields || 'value_base64' in raw.fields)) dump.check();
+    if (!('value' in raw.fields || 'value_base64' in raw.fields)) dump.check(warn);
     const row = parseRow(raw);
     for (const name of unknownFields(raw)) {
       if (!ignored.has(name)) warn(raw.line, `ignoring the field ${JSON.stringify(name)}`);
@@ -46,7 +46,7 @@ export async function* readRows(
     }
     yield { ...row, line: raw.line };
   }
-  dump.check();
+  dump.check(warn);
 }
 
 /** Throws LineError for a field that seems to be an expiry, because ignoring it would keep the key forever. */
