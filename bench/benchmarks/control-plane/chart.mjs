@@ -28,7 +28,7 @@ export function renderReadyPods(rows) {
       text(xOf(readySeconds), yOf(pods) - 26 + 18 * i, note, `fill="${series.color}" text-anchor="${anchor}"`),
     ];
   });
-  const caption = `Time since a Deployment was scaled to ${pods} pods on ${nodes} nodes. The disk hangs during the shaded time.`;
+  const caption = `Time since a Deployment was scaled to ${pods} pods on ${nodes} nodes. Syncs take 10 s in the shaded time.`;
   return frame("Ready pods while one of three members' disks hangs (sooner is better)", [
     `<path d="M${PLOT.left} ${yOf(pods)}H${xOf(seconds)}V${PLOT.bottom}H${PLOT.left}" fill-opacity="0.12"/>`,
     ...[0, pods >> 1, pods].flatMap((count) => drawTick(yOf(count), count)),
