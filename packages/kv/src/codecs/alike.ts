@@ -53,7 +53,7 @@ export function isAlike(a: unknown, b: unknown, mayHide?: typeof mayHideState, h
   hasToJson ||= 'toJSON' in a;
   if (partsOf(a) === undefined && mayHide?.(a, hasToJson) === true) return false;
   const [x = [], y = []] = [a, b].map(
-    (each) => partsOf(each) ?? [Object.fromEntries(propertiesOf(each)), mayHide === mayHideState && unlistedOf(each)],
+    (each) => partsOf(each) ?? [Object.fromEntries(propertiesOf(each)), mayHide !== undefined && unlistedOf(each)],
   );
   const haveSameType = Object.getPrototypeOf(a) === Object.getPrototypeOf(b) || (a instanceof Uint8Array && b instanceof Uint8Array);
   return haveSameType && x.length === y.length && x.every((part, i) => isAlike(part, y[i], mayHide, hasToJson, compared));

@@ -20,9 +20,10 @@ const usesWeakMap = sourceTest(
 /** With a string after `this`, a compiler only names a class or defines a public field. */
 const passesThisOn = sourceTest(/(?<!Object\.\w+)\(\s*this\s*(\)|,(?!\s*"))/);
 
-/** An instance without properties must keep its state elsewhere. The WeakMap of MongoDB's ObjectId is only a cache. */
+/** A function may be a closure, and an instance without properties must keep its state elsewhere. */
 export function isPrivate(value: object): boolean {
-  if (typeof value !== 'object') return false;
+  if (typeof value === 'function') return true;
+  // The WeakMap of MongoDB's ObjectId is only a cache.
   if (Object.keys(value).length === 0 || hasPrivateFields(value) || (!('_bsontype' in value) && usesWeakMap(value))) return true;
   return Object.getPrototypeOf(value) !== Object.prototype && hasGetter(value);
 }
@@ -32,7 +33,7 @@ export function isPrivate(value: object): boolean {
  * `toJSON`, it is already suspect to pass `this` on.
  */
 export function mayHideState(value: object, hasToJson: boolean): boolean {
-  return typeof value === 'function' || hasGetter(value) || isPrivate(value) || (!hasToJson && passesThisOn(value));
+  return hasGetter(value) || isPrivate(value) || (!hasToJson && passesThisOn(value));
 }
 
 function hasGetter(value: object): boolean {
