@@ -95,6 +95,18 @@ test('a start asks etcd for the end of a range only if that is short, because et
   await kv.space('users/', json<User>()).set('imported', { email: 'ada@', tags: [] });
   await users.migrate();
   assert.equal(await users.by.email.count(), 1101);
+
+  const space = kv.space('users/', json<User>());
+  const narrowed = { email: { key: ({ email }: User) => (email === 'ada@' ? undefined : email) } };
+  await assert.rejects(indexed(space, { version: 2, indexes: narrowed }).migrate(), { kind: 'incomplete' });
+  const withSparse = indexed(space, {
+    version: 3,
+    indexes: { email: { key: ({ email }) => email }, role: { key: ({ tags }) => tags[1] } },
+  });
+  await withSparse.migrate();
+  await space.set('imported', { email: 'ada@', tags: ['', 'admin'] });
+  await withSparse.migrate();
+  assert.equal(await withSparse.by.role.count(), 1);
 });
 
 test('on etcd, a start indexes a record that was appended to a large space, whatever its keys look like', async (t) => {

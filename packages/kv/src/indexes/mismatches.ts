@@ -58,10 +58,12 @@ export class Mismatches<V, K> {
   async *all(rewrites: boolean): AsyncGenerator<IndexError> {
     const table = this.#table;
     if (this.#view.complete.length === 0) return;
+    let isUneven = false;
     for await (const { pairs } of scanRange(table.session, table.range({}), this.#call, CHUNK)) {
       table.session.throwIfNotAccepting();
       const wanted = pairs.flatMap((record) => {
         const entries = this.#entriesOf(record, this.#view.complete);
+        isUneven ||= entries.size !== this.#view.complete.length;
         const rewritten = rewrites ? this.#rewritten(record) : record;
         if (rewritten === record) return [...entries.values()];
         return [...this.#entriesOf(rewritten, this.#view.complete)].flatMap(([name]) => entries.get(name) ?? []);
@@ -69,16 +71,16 @@ export class Mismatches<V, K> {
       for await (const { entry } of this.#lacking(wanted)) yield errorOf(entry.index, entry.change.key, LACKS);
     }
     // A function that only takes keys away leaves every record with all its entries.
-    const { missing, surplus }: Sample = rewrites ? {} : await this.sample();
+    const { missing, surplus }: Sample = rewrites ? {} : await this.sample(isUneven);
     if (surplus?.isChanged === true && missing === undefined) yield surplus.error;
   }
 
-  /** Compares the records at both ends of the space and of each complete index. */
-  async sample(): Promise<Sample> {
+  /** Compares the records at both ends of the space and of each complete index. `isUneven` says that not all have one entry in each. */
+  async sample(isUneven = false): Promise<Sample> {
     const [table, { complete }] = [this.#table, this.#view];
     const size = complete.length === 0 ? 0 : await this.#sampleSize();
     if (size === 0) return {};
-    const [ends = [], ...entries] = await this.#ends(complete, size);
+    const [ends = [], ...entries] = await this.#ends(complete, size, isUneven);
     const records = new Map(ends.map((record) => [mapKeyOf(record.key), record]));
     const named = new Map(entries.flat().map(({ value }) => [mapKeyOf(table.keyOf(value)), table.keyOf(value)]));
     const unread = [...named].flatMap(([name, key]) => (records.has(name) ? [] : [key]));
@@ -123,7 +125,7 @@ export class Mismatches<V, K> {
   async checkDeterministic(rewrites: boolean): Promise<void> {
     const { session, indexes } = this.#table;
     const building = indexes.filter((index) => !this.#view.complete.includes(index));
-    const [ends = []] = building.length === 0 ? [] : await this.#ends([], SAMPLE_KEYS);
+    const [ends = []] = building.length === 0 ? [] : await this.#ends([], SAMPLE_KEYS, true);
     if (ends.length === 0) return;
     const records = ends.map((record) => (rewrites ? this.#rewritten(record) : record));
     const first = records.map((record) => this.#entriesOf(record, building));
@@ -166,14 +168,13 @@ export class Mismatches<V, K> {
   }
 
   /** Returns the ends of the space, and then those of each index. */
-  async #ends(indexes: readonly DeclaredIndex<V>[], limit: number): Promise<Stored[][]> {
+  async #ends(indexes: readonly DeclaredIndex<V>[], limit: number, alwaysSearches: boolean): Promise<Stored[][]> {
     const { session } = this.#table;
     const ranges = [this.#table.range({}), ...indexes.map(({ prefix }) => prefixRange(prefix))];
     const heads = await Promise.all(ranges.map((range) => readHead(session, range, limit, this.#call)));
-    // An import appends records. It would show in the counts, so an index with as many entries as there are records saves the search.
-    const [records, ...entries] = heads.map(({ count }) => count);
-    const searches = entries.every((count) => count !== records);
-    return Promise.all(heads.map((head, i) => withTail(session, head, searches && i === 0, this.#call)));
+    // If each record should have one entry in each index, equal counts show that none was left out, which saves the search.
+    const searches = alwaysSearches || heads.some(({ count }) => count !== heads[0]?.count);
+    return Promise.all(heads.map((head) => withTail(session, head, searches, this.#call)));
   }
 
   /** A record that cannot be read or indexed is no evidence. */
