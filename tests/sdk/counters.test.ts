@@ -81,6 +81,60 @@ for (const kind of ['distrokv', 'etcd'] as const) {
       }
     });
 
+    testWithPrefix('a transaction whose count has reached a bound since its reads runs again', async (prefix) => {
+      const seats = kv.space(prefix, json(z.number().max(10)));
+      for (const how of ['get', 'list', 'another key']) {
+        await seats.setMany([
+          ['n', 9],
+          ['o', 9],
+        ]);
+        const isBooked = await seats.transaction(async (tx) => {
+          if ((how === 'list' ? (await tx.list())[0]?.[1] : await tx.get(how === 'get' ? 'n' : 'o')) === 10) return false;
+          await seats.setMany([
+            ['n', 10],
+            ['o', 10],
+          ]);
+          tx.increment('n');
+          return true;
+        });
+        assert.equal(isBooked, false, how);
+      }
+      await assert.rejects(
+        seats.transaction(async (tx) => tx.increment('n', await tx.get('o'))),
+        /does not read 20 back/,
+      );
+    });
+
+    testWithPrefix('a conflict on a bounded counter runs a transaction again only if it has read that counter', async (prefix) => {
+      const stock = kv.space(prefix, json(z.number().min(0)));
+      await stock.set('n', 100);
+      let runs = 0;
+      await Promise.all(
+        range(10).map(() =>
+          stock.transaction(async (tx) => {
+            runs++;
+            tx.increment('n', -1);
+          }),
+        ),
+      );
+      assert.deepEqual([runs, await stock.get('n')], [10, 90]);
+      // A listing covers a key that is absent, too.
+      const seats = kv.space(`${prefix}seats/`, json(z.number().max(10)));
+      const seen = await Promise.all(
+        range(5).map(() =>
+          seats.transaction(async (tx) => {
+            const [pair] = await tx.list();
+            tx.increment('n');
+            return pair?.[1] ?? 0;
+          }),
+        ),
+      );
+      assert.deepEqual(
+        seen.toSorted((a, b) => a - b),
+        range(5),
+      );
+    });
+
     testWithPrefix('the TTL of an increment applies only when the key is created', async (prefix) => {
       const counters = kv.space(prefix, json<number>());
       await counters.increment('new', 1, { ttl: '1h' });

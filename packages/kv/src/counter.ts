@@ -54,7 +54,7 @@ export function addChecked({ key, by, codec }: CodecIncrement, stored: Uint8Arra
   if (fault === undefined) return count;
   if (stored !== undefined && !reads(codec, count - by) && hasValidAhead(codec, count, Math.sign(by))) return count;
   const problem = `increment: a counter is decimal text, and this space's codec does not read ${count} back (${messageOf(fault.cause)})`;
-  throw new TypeError(`${problem}; keep counters in a space of json(), or call update`, fault);
+  throw new TypeError(`${problem}; keep counters in a space of json() and within the bounds of its schema, or call update`, fault);
 }
 
 /** A schema does not reveal its bounds, so this tries counts at doubling distances from `count` and from zero. */

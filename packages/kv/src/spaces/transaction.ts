@@ -105,16 +105,31 @@ class Attempt {
       return { result };
     }
     const bounded = [...this.#writes.values()].filter((write) => 'by' in write).filter(isBounded);
-    if (bounded.length > 0) await this.#guardCounters(bounded);
-    const sends = this.#jobs.size === 0 ? [] : await this.#planSends();
-    const conditions = [...claimConditions(this.#options.holding), ...this.#keysRead.values(), ...this.#rangesRead];
-    for (const send of sends) conditions.push(...send.conditions);
-    if (this.#tables !== undefined) {
-      const conflict = await this.#commitWithEntries(this.#tables, conditions, sends, retries);
-      return conflict === undefined ? { result } : { error: conflict };
+    for (;;) {
+      const outdated = bounded.length > 0 ? await this.#guardCounters(bounded) : undefined;
+      const error = outdated ?? (await this.#commit(retries));
+      if (error === undefined) return { result };
+      // A count that the function has not read cannot change its result, so only the commit is repeated.
+      const counter = bounded.find(({ key }) => error.code === 'conflict' && error.key !== undefined && equalBytes(key, error.key));
+      if (counter === undefined || this.#hasRead(counter.key) || !(await retries.next(this.#options.signal, counter.key))) return { error };
     }
-    const { error: fault } = await commit(this.#session, conditions, [...this.#writes.values(), ...sends], this.#options, false, retries);
-    return fault === undefined ? { result } : { error: fault };
+  }
+
+  #hasRead(key: Uint8Array): boolean {
+    return this.#keysRead.has(mapKeyOf(key)) || this.#rangesRead.some(({ compare }) => isWithin(compare, key));
+  }
+
+  #readSet(): Condition[] {
+    return [...this.#keysRead.values(), ...this.#rangesRead];
+  }
+
+  /** Returns the reason why nothing was written. */
+  async #commit(retries: ConflictRetries): Promise<KvError | undefined> {
+    const sends = this.#jobs.size === 0 ? [] : await this.#planSends();
+    const conditions = [...claimConditions(this.#options.holding), ...this.#readSet()];
+    for (const send of sends) conditions.push(...send.conditions);
+    if (this.#tables !== undefined) return this.#commitWithEntries(this.#tables, conditions, sends, retries);
+    return (await commit(this.#session, conditions, [...this.#writes.values(), ...sends], this.#options, false, retries)).error;
   }
 
   /** Returns the reason why nothing was written, or throws it if that is a duplicate in a unique index. */
@@ -234,14 +249,24 @@ class Attempt {
     return pair;
   }
 
-  /** The function never sees these counts, so they need not come from its snapshot. */
-  async #guardCounters(counters: readonly CheckedIncrement[]): Promise<void> {
+  /**
+   * Checks the latest counts. One that would leave its bounds is an error only if the function's reads are still current. Otherwise
+   * this returns the conflict, because the function might now decide otherwise.
+   */
+  async #guardCounters(counters: readonly CheckedIncrement[]): Promise<KvError | undefined> {
     const keys = counters.map(({ key }) => key);
     const stored = await readLatest(this.#session, keys, this.#options);
-    for (const [i, counter] of counters.entries()) {
-      addChecked(counter, stored[i]?.value);
-      this.#writes.set(mapKeyOf(counter.key), { ...counter, guard: guardOf(counter.key, stored[i], [counter]) });
+    try {
+      for (const [i, counter] of counters.entries()) addChecked(counter, stored[i]?.value);
+    } catch (fault) {
+      const reads = this.#readSet();
+      const { error } = reads.length === 0 ? {} : await commit(this.#session, reads, [], this.#options);
+      if (error === undefined) throw fault;
+      return error;
     }
+    for (const [i, counter] of counters.entries())
+      this.#writes.set(mapKeyOf(counter.key), { ...counter, guard: guardOf(counter.key, stored[i], [counter]) });
+    return undefined;
   }
 
   /** The latest value of a key is also its value at this attempt's revision, unless it was written after that. */
