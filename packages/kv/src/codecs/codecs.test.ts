@@ -264,6 +264,28 @@ test('a generated instance is stored once beside an instance with private state,
   assert.deepEqual(json().decode(codec.encode({ email: 'ada@', password: 'secret' })), { email: 'ada@', id: 1 });
 });
 
+test('a default secret is not stored as its mask, and a generated ID beside it is stored', () => {
+  class Secret {
+    readonly kind = 'token';
+    toJSON(): string {
+      return '***';
+    }
+  }
+  const wrappers: ((value: string) => object)[] = [
+    (value) => Object.assign(new Secret(), { reveal: () => value }),
+    (value) => Object.defineProperty(new Secret(), 'value', { value }),
+  ];
+  for (const codecOf of [json, cbor] as ((schema?: unknown) => Codec<unknown>)[])
+    // CBOR cannot encode an output with a function, so it stores no defaults for that one.
+    for (const wrap of wrappers.slice(codecOf === cbor ? 1 : 0))
+      for (const input of [{}, { token: undefined }]) {
+        let generated = 0;
+        const validate = ({ token = 'T', id = ++generated }): object => ({ value: { token: wrap(token), id } });
+        const stored = codecOf({ '~standard': { version: 1, vendor: 'test', validate } }).encode(input);
+        assert.equal(JSON.stringify(codecOf().decode(stored)), '{"id":1}');
+      }
+});
+
 test('a timestamp is stored although the clock has not moved when the value is read back', () => {
   class Post {
     readonly #text: string;
