@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { test } from 'node:test';
+import { deferred } from '@distrokv/base';
 import {
   type Codec,
   type Job,
@@ -435,4 +436,16 @@ test('an increment away from the bound succeeds although a decrement in its batc
   const outcomes = Promise.all([1, -1, 1].map((by) => gauge.increment('n', by).catch(({ code }: { code: string }) => code)));
   await advance(12_000);
   assert.deepEqual(await outcomes, [4, 'conflict', 4]);
+});
+
+test('slow transactions that end together all decrement a bounded counter', async (t) => {
+  const { kv, advance } = await setUp(t);
+  const stock = kv.space('c/', json(z.int().min(0)));
+  await stock.set('n', 100);
+  const paid = deferred<void>();
+  const orders = [1, 2, 3].map((amount) => stock.transaction((tx) => paid.promise.then(() => tx.increment('n', -amount))));
+  await advance(11_000);
+  paid.resolve();
+  await Promise.all(orders);
+  assert.equal(await stock.get('n'), 94);
 });
