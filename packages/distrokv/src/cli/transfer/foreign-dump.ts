@@ -6,7 +6,7 @@ import { isUtf8 } from 'node:buffer';
 import { LineError, type RawRow } from './row.ts';
 
 const DUMPS = [
-  { store: 'etcd', marker: 'mod_revision', encoded: ['key', 'value'], filter: '{key_base64: .key, value_base64: .value}' },
+  { store: 'etcd', marker: 'mod_revision', encoded: ['key', 'value'], filter: '{key_base64: .key, value_base64: (.value // "")}' },
   { store: 'Consul', marker: 'flags', encoded: ['value'], filter: '{key, value_base64: .value}' },
 ] as const;
 
