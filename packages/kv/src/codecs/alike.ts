@@ -1,6 +1,6 @@
 // Compares the outputs of a schema field by field, without calling a getter.
 import { dateAt } from '../date.ts';
-import { isPrivate, mayHideState } from './hidden-state.ts';
+import { mayHideState } from './hidden-state.ts';
 
 type Pairs = Map<object, object>;
 
@@ -57,12 +57,6 @@ export function isAlike(a: unknown, b: unknown, mayHide?: typeof mayHideState, h
   );
   const haveSameType = Object.getPrototypeOf(a) === Object.getPrototypeOf(b) || (a instanceof Uint8Array && b instanceof Uint8Array);
   return haveSameType && x.length === y.length && x.every((part, i) => isAlike(part, y[i], mayHide, hasToJson, compared));
-}
-
-/** Judges one instance, where there is no other to compare it with. A Decimal has its class as an own property. */
-export function showsItsState(value: object): boolean {
-  const hasClosure = propertiesOf(value).some(([name, item]) => name !== 'constructor' && typeof item === 'function');
-  return !hasClosure && !isPrivate(value) && unlistedOf(value).length === 0;
 }
 
 /** Returns the values of the properties that `Object.keys` omits. */

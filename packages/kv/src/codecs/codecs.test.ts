@@ -274,6 +274,7 @@ test('a default secret is not stored as its mask, and a generated ID beside it i
   const wrappers: ((value: string) => object)[] = [
     (value) => Object.assign(new Secret(), { reveal: () => value }),
     (value) => Object.defineProperty(new Secret(), 'value', { value }),
+    (value) => Object.assign(new Secret(), { inner: Object.defineProperty(new Secret(), 'value', { value }) }),
   ];
   for (const codecOf of [json, cbor] as ((schema?: unknown) => Codec<unknown>)[])
     // CBOR cannot encode an output with a function, so it stores no defaults for that one.
