@@ -19,8 +19,7 @@ const MAX_KEY_HOLD_MS = 5000;
 
 export class ConflictRetries implements Disposable {
   readonly #session: Session;
-  /** The budget starts with the first conflict, so that even a slow attempt is retried. */
-  #startMs: number | undefined;
+  #startMs: number;
   #backoffMs = 0;
   /** The key that is locked locally, in hex. */
   #key: string | undefined;
@@ -28,6 +27,7 @@ export class ConflictRetries implements Disposable {
 
   constructor(session: Session) {
     this.#session = session;
+    this.#startMs = session.env.clock.monotonicMs();
   }
 
   /**
@@ -36,7 +36,6 @@ export class ConflictRetries implements Disposable {
    */
   async next(signal: AbortSignal | undefined, key?: Uint8Array): Promise<boolean> {
     const { clock, random } = this.#session.env;
-    this.#startMs ??= clock.monotonicMs();
     if (clock.monotonicMs() - this.#startMs >= RETRY_BUDGET_MS) return false;
     if (key !== undefined && hex(key) !== this.#key) {
       await this.lockKey(key, signal);
@@ -76,7 +75,7 @@ export class ConflictRetries implements Disposable {
         });
       });
       await this.#session.keepProcessAlive(() => this.#session.awaitShared(turn, { signal }));
-      if (this.#startMs !== undefined) this.#startMs += env.clock.monotonicMs() - waitStartMs;
+      this.#startMs += env.clock.monotonicMs() - waitStartMs;
     }
     const timer = env.timers.after(MAX_KEY_HOLD_MS, () => released.resolve());
     const unlock = this.#unlock;

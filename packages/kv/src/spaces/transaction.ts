@@ -105,13 +105,17 @@ class Attempt {
       return { result };
     }
     const bounded = [...this.#writes.values()].filter((write) => 'by' in write).filter(isBounded);
-    for (;;) {
+    for (let isFirst = true; ; isFirst = false) {
       const outdated = bounded.length > 0 ? await this.#guardCounters(bounded) : undefined;
       const error = outdated ?? (await this.#commit(retries));
       if (error === undefined) return { result };
       // A count that the function has not read cannot change its result, so only the commit is repeated.
       const counter = bounded.find(({ key }) => error.code === 'conflict' && error.key !== undefined && equalBytes(key, error.key));
-      if (counter === undefined || this.#hasRead(counter.key) || !(await retries.next(this.#options.signal, counter.key))) return { error };
+      if (counter === undefined || this.#hasRead(counter.key)) return { error };
+      if (await retries.next(this.#options.signal, counter.key)) continue;
+      // A function that has used up the time for retries still gets one turn.
+      if (!isFirst) return { error };
+      await retries.lockKey(counter.key, this.#options.signal);
     }
   }
 
