@@ -151,6 +151,7 @@ describe('on Linux with Node 24', { skip: !isSupported && 'the server benchmarks
         .join();
     assert.equal(missed({}), '');
     assert.equal(missed({ diskMB: [1, 2, 3, 4] }), 'disk space levels off');
+    assert.equal(missed({ memoryMiB: [1, 9, 3, 9, 5, 9, 7, 9] }), 'memory levels off');
     assert.match(missed({ passedChecks: 0 }), /^consistency checks/);
     assert.match(missed({ errors: errorsOf('etcdserver: too many requests') }), /watcher\.go:338 etcdserver: too many requests/);
   });

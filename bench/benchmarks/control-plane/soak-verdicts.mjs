@@ -1,13 +1,22 @@
 // Judges a run of `control-plane-soak`.
+import { sum } from '../../lib/statistics.mjs';
 
 /** Events live for an hour, so the data grows during the first half of this time. */
 export const FULL_MINUTES = 120;
-/** A figure has leveled off if its peak in the last quarter is at most this multiple of that in the third. */
-const LEVEL = 1.1;
+/** A figure has leveled off if its peak and its mean in the last quarter are at most these multiples of those in the third. */
+const LEVEL = { peak: 1.1, mean: 1.05 };
 
 /** @param {number[]} samples */
-export const quarterPeaks = (samples) =>
-  [0, 1, 2, 3].map((i) => Math.max(...samples.slice((i * samples.length) >> 2, ((i + 1) * samples.length) >> 2)));
+const quarters = (samples) => [0, 1, 2, 3].map((i) => samples.slice((i * samples.length) >> 2, ((i + 1) * samples.length) >> 2));
+
+/** @param {number[]} samples */
+export const quarterPeaks = (samples) => quarters(samples).map((each) => Math.max(...each));
+
+/** @param {number[]} samples */
+function levelsOff(samples) {
+  const [peaks, means] = [quarterPeaks(samples), quarters(samples).map((each) => sum(each) / each.length)];
+  return peaks[3] <= LEVEL.peak * peaks[2] && means[3] <= LEVEL.mean * means[2];
+}
 
 /**
  * Returns the kinds of warnings and errors about storage in an API server's log. A kind is the line of source that has
@@ -35,7 +44,6 @@ export function storageErrors(log) {
  */
 export function soakVerdicts({ distrokv, etcd }) {
   if (distrokv === undefined) return [['DistroKV has run', false]];
-  const levelsOff = (samples) => quarterPeaks(samples)[3] <= LEVEL * quarterPeaks(samples)[2];
   const ownErrors = distrokv.errors.filter((kind) => !etcd?.errors.includes(kind));
   return [
     ['memory levels off', levelsOff(distrokv.memoryMiB)],

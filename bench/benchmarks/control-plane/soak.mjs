@@ -1,4 +1,5 @@
 // The job of `control-plane-soak`: keeps one control plane under load, and yields its figures at the end.
+import { usage } from '@distrokv/proto';
 import { sleep } from '../../lib/async.mjs';
 import { footprint } from '../../lib/large-store.mjs';
 import { trackMachineCpu } from '../../lib/procfs.mjs';
@@ -21,16 +22,19 @@ export async function* run(job) {
     memoryMiB.push(cluster.memoryMiB('anonymous'));
     diskMB.push(1000 * footprint(cluster).diskGB);
   }, SAMPLE_MS);
+  using channel = cluster.members[0].connect();
   for (let minute = 1; minute <= job.minutes; minute++) {
     await Promise.all([workload.scaleUp().then(() => workload.scaleDown()), sleep(60_000)]);
     for (const member of cluster.members) await member.assertRunning();
     logProgress(
       `${job.label}, minute ${minute}: ${formatNumber(memoryMiB.at(-1))} MiB of memory, ${formatNumber(diskMB.at(-1))} MB on disk`,
     );
+    if (job.label !== 'soak-distrokv') continue;
+    const { parts } = await channel.unary(usage.Usage.methods.memory, {});
+    logProgress(`  MiB in one member: ${parts.map(({ name, bytes }) => `${name} ${(bytes / 2 ** 20).toFixed(1)}`).join(', ')}`);
   }
   clearInterval(sampler);
   await stopChurn();
-  using channel = cluster.members[0].connect();
   // The API server writes this key in every interval, and compacts from the second one on.
   const { kvs } = await range(channel, { key: Buffer.from('compact_rev_key') });
   const [compactions, errors] = [(kvs[0]?.version ?? 1) - 1, storageErrors(plane.apiServer.process.output())];
