@@ -80,9 +80,6 @@ export class HedgedCall<A> implements Hedgeable {
   readonly #tried: Route[] = [];
   /** The kind of the last attempt. A numbered write is a plain one on a route that may drop its number. */
   #kind: CallKind;
-  /** The connection of the last attempt, and when that began. */
-  #generation: number | undefined;
-  #sentMs = 0;
   #failures: ClientError[] | undefined;
   /** The endpoints that have refused the call. */
   #refusedBy: Route[] | undefined;
@@ -127,8 +124,6 @@ export class HedgedCall<A> implements Hedgeable {
     this.#tried.push(route);
     this.#inFlight++;
     this.dueMs = nowMs + UNRESPONSIVE_MS;
-    const generation = (this.#generation = route.channel.generation);
-    this.#sentMs = nowMs;
     route.onCallStart(nowMs);
     const splitsBurst = kind === 'read';
     const options = signal
@@ -137,7 +132,6 @@ export class HedgedCall<A> implements Hedgeable {
     this.#send(route.channel, options).then(
       (response) => {
         route.onCallEnd(true);
-        if (generation !== route.channel.generation) route.replacedRespondedMs = this.#dispatcher.clock.monotonicMs();
         this.#dispatcher.reportSuccess(route);
         if (this.#markSettled()) this.#resolve(response);
       },
@@ -225,10 +219,7 @@ export class HedgedCall<A> implements Hedgeable {
   }
 
   #abandonIfSilent(route: Route, nowMs: number): void {
-    // A PING reaches only the current connection. One that was replaced gets as long as a wait and a PING would take.
-    const silentMs = nowMs - Math.max(this.#sentMs, route.replacedRespondedMs);
-    const isStranded = this.#generation !== route.channel.generation && silentMs >= 2 * UNRESPONSIVE_MS;
-    if (!isStranded && !route.probeForSilence(nowMs)) return;
+    if (!route.probeForSilence(nowMs)) return;
     this.#dispatcher.reportFailure(route);
     this.#fail(this.#translate(new GrpcError('unavailable', 'the member has stopped responding'), route));
   }

@@ -28,8 +28,6 @@ export class Route {
   #probedMs = -Infinity;
   #hasRespondedSinceProbe = true;
   #hasBeenUsed = false;
-  /** When a connection that the channel has replaced last delivered a response. */
-  replacedRespondedMs: number = -Infinity;
   readonly #isLocal: boolean;
   #usesNumbers = false;
   /** The result of the last probe for numbers, which holds for one connection. */

@@ -223,14 +223,12 @@ export class Session {
     if (signal?.aborted === true) throw new KvError('cancelled', 'the call was cancelled', { cause: signal.reason });
   }
 
-  /** Awaits a promise that other calls share. The signal and the deadline end only this caller's wait. */
-  async awaitShared<A>(shared: Promise<A>, { signal, deadlineMs = Infinity }: WriteCall): Promise<A> {
-    if (signal === undefined && deadlineMs === Infinity) return shared;
+  /** Awaits a promise that other calls share. The signal cancels only this caller's wait. */
+  async awaitShared<A>(shared: Promise<A>, { signal }: Call): Promise<A> {
+    if (signal === undefined) return shared;
     using scope = new CancelScope(this.env.timers, this.closed, signal);
-    if (deadlineMs !== Infinity) scope.abortAfter(this.timeoutUntil(deadlineMs));
-    const isInTime = await Promise.race([shared.then(() => true), scope.whenAborted.then(() => false)]);
+    await Promise.race([shared, scope.whenAborted]);
     this.throwIfStopped(signal);
-    if (!isInTime) throw new KvError('unreachable', 'the write was not applied within its timeout; it is safe to repeat');
     return await shared;
   }
 
