@@ -25,6 +25,7 @@ interface Member {
   readonly ready: Promise<void>;
   /** Rejects with the process's output when the process exits. */
   readonly failed: Promise<never>;
+  readonly output: () => string;
 }
 
 /** Starts a member of a new cluster whose other members are at `peerUrls`. */
@@ -57,7 +58,7 @@ async function launch(t: TestContext, command: readonly string[], setup: Setup, 
   });
   const failed = closed.then(() => Promise.reject(new Error(`the member exited:\n${output}`)));
   failed.catch(() => undefined);
-  return { ports: { client, peer }, ready, failed };
+  return { ports: { client, peer }, ready, failed, output: () => output };
 }
 
 /**
@@ -118,7 +119,7 @@ async function check(t: TestContext, command: readonly string[], setup: Setup): 
   if (isEtcd && setup.isRefusedByEtcd === true) return assert.rejects(dialer.failed, /PEM/);
   const dialed = await Promise.race([Promise.all(peers.map(({ isTrusted }) => isTrusted)), dialer.failed]);
   // Without a quorum etcd does not serve its client port.
-  const { ports, ready, failed } = isEtcd ? await launch(t, command, setup, []) : dialer;
+  const { ports, ready, failed, output } = isEtcd ? await launch(t, command, setup, []) : dialer;
   if (isEtcd) await Promise.race([ready, failed]);
   const mismatches: string[] = [];
   for (const [i, { name, presented, verdict }] of cases.entries()) {
@@ -131,7 +132,7 @@ async function check(t: TestContext, command: readonly string[], setup: Setup): 
     for (const [role, actual, expected] of results)
       if (actual !== expected) mismatches.push(`${role} ${actual ? 'accepts' : 'refuses'}: ${name}`);
   }
-  assert.deepEqual(mismatches, []);
+  assert.deepEqual(mismatches, [], `${mismatches.join('\n')}\nThe member's log:\n${output()}`);
 }
 
 function checkAll(subject: string, command: readonly string[] | undefined, missing: string, checked = setups): void {
