@@ -4,6 +4,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { type TestContext, test } from 'node:test';
@@ -71,4 +72,18 @@ test(`no acknowledged write is lost in repeated power losses (seed ${SEED})`, as
     acknowledged = written;
   }
   t.diagnostic(`${ROUNDS} rounds, ${acknowledged} units`);
+});
+
+test('the disk works again after a power loss, although another mount namespace had it mounted', async (t: TestContext) => {
+  const disk = Ext4.create(DISK_BYTES);
+  if (typeof disk === 'string') return t.skip(disk);
+  t.after(() => disk.remove());
+  const other = spawn('unshare', ['--mount', 'sh', '-c', 'echo ready; exec cat']);
+  t.after(() => void other.kill());
+  await Promise.race([once(other.stdout, 'data'), once(other, 'exit')]);
+  assert.equal(other.exitCode, null, 'the other namespace exists');
+  disk.losePower();
+  disk.unmount();
+  disk.mount();
+  assert.doesNotThrow(() => writeFileSync(join(disk.directory, 'file'), 'text'));
 });

@@ -4,7 +4,7 @@
 // and every later call fails. Remounting it is the equivalent of a reboot. This requires root, mkfs.ext4, mount and
 // python3.
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, rmdirSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
@@ -64,6 +64,10 @@ export class Ext4 {
   /** Unmounts the file system. No process may have a file open on it. */
   unmount(): void {
     execFileSync('umount', [this.directory], { stdio: 'pipe' });
+    // A mount namespace that another test has created meanwhile has a copy of the mount, so `mount` would return to the
+    // file system that was shut down. Removing the mount point detaches every copy.
+    rmdirSync(this.directory);
+    mkdirSync(this.directory);
   }
 
   remove(): void {
