@@ -5,7 +5,7 @@ import type { StorageSizes } from '@distrokv/server';
 import { pick, shuffled } from '../random-choice.ts';
 import { Violation } from '../violation.ts';
 import { SteadyLoad } from '../workload/steady-load.ts';
-import { startCluster, untilHealthy, untilLeader } from '../world/health.ts';
+import { startCluster, statusesOf, untilHealthy, untilLeader } from '../world/health.ts';
 import type { Machine } from '../world/machine.ts';
 import { ignoreStatus } from '../world/session.ts';
 import type { World } from '../world/world.ts';
@@ -17,6 +17,8 @@ const SLOW_SYNC_MS = 200;
 const UNNOTICED_MS = 80;
 /** The bound on latency through a crash of the leader. An election timeout is 1,000 ms. */
 const FAILOVER_MS = 400;
+/** The bound on how long a member that has flapped three times still reports a problem. */
+const REFIT_MS = 10_000;
 
 /**
  * One member's syncs are slow. No request waits for them, the member does not stay the leader, and the status names it.
@@ -112,11 +114,17 @@ export async function leaderPriorityScenario(world: World): Promise<void> {
   const { random } = world;
   const priorities = shuffled(random, [0, 1, 2]);
   await startCluster(world, 3, SIZES, (index) => ({ leaderPriority: priorities[index] }));
-  const [second, preferred] = [1, 2].map((priority) => world.machines[priorities.indexOf(priority)]) as [Machine, Machine];
+  const [lowest, second, preferred] = [0, 1, 2].map((rank) => world.machines[priorities.indexOf(rank)]) as [Machine, Machine, Machine];
   const load = new SteadyLoad(world, 10);
   const expectReturn = async (): Promise<void> => {
+    // A member that has flapped reports its problem for a while longer, and the leader counts from the end of that.
+    const isFit = async (): Promise<boolean> => (await statusesOf(world, [preferred]))[0]?.errors.length === 0;
+    await world.until(REFIT_MS, isFit, `the preferred ${preferred.name} did not become fit`);
     await world.sleep(2000);
+    const before = world.leader;
     expectLatency(await load.run(32_000, 200), UNNOTICED_MS, 'leadership moved to the preferred member');
+    // The lowest priority hands over to whichever of the others qualifies first, and that one starts its own count.
+    if (before === lowest && world.leader === second) return expectReturn();
     expect(world.leader === preferred, `${world.leader?.name} leads instead of the preferred ${preferred.name}`);
   };
   await expectReturn();
