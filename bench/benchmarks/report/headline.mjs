@@ -14,10 +14,8 @@ const ROWS = [
   ['control-plane', 'upgrade', 'podMs', 'Kubernetes: one pod during a rolling upgrade (ms)'],
   ['large-fleet', 'capacity', 'perSecond', 'Requests per second in a burst'],
   ['large-fleet', 'compact', 'p99', 'p99 during history compaction (ms)'],
-  ['large-fleet', 'cold', 'p99', 'p99 with a cold page cache (ms)'],
   ['large-fleet', 'capacity', 'memoryMiB', 'Total memory after the burst (MiB)'],
   ['fleet', 'kill-all', 'jobSeconds', 'Recovery after all members crash, with 100 MB (s)'],
-  ['light', 'idle', 'cpuUs', 'CPU time of a small, idle cluster (µs per second)'],
 ];
 
 /** Returns the paragraphs of the block, which has none if there is nothing to compare. */
