@@ -116,7 +116,7 @@ export async function leaderPriorityScenario(world: World): Promise<void> {
   await startCluster(world, 3, SIZES, (index) => ({ leaderPriority: priorities[index] }));
   const [lowest, second, preferred] = [0, 1, 2].map((rank) => world.machines[priorities.indexOf(rank)]) as [Machine, Machine, Machine];
   const load = new SteadyLoad(world, 10);
-  const expectReturn = async (): Promise<void> => {
+  const expectReturn = async (maxHandovers: 1 | 2): Promise<void> => {
     // A member that has flapped reports its problem for a while longer, and the leader counts from the end of that.
     const isFit = async (): Promise<boolean> => (await statusesOf(world, [preferred]))[0]?.errors.length === 0;
     await world.until(REFIT_MS, isFit, `the preferred ${preferred.name} did not become fit`);
@@ -124,10 +124,10 @@ export async function leaderPriorityScenario(world: World): Promise<void> {
     const before = world.leader;
     expectLatency(await load.run(32_000, 200), UNNOTICED_MS, 'leadership moved to the preferred member');
     // The lowest priority hands over to whichever of the others qualifies first, and that one starts its own count.
-    if (before === lowest && world.leader === second) return expectReturn();
+    if (maxHandovers === 2 && before === lowest && world.leader === second) return expectReturn(1);
     expect(world.leader === preferred, `${world.leader?.name} leads instead of the preferred ${preferred.name}`);
   };
-  await expectReturn();
+  await expectReturn(2);
   await preferred.stop();
   expect(world.leader === second, `${preferred.name} handed over to ${world.leader?.name} instead of ${second.name}`);
 
@@ -141,7 +141,7 @@ export async function leaderPriorityScenario(world: World): Promise<void> {
     expect(termOf(second) === term, `leadership moved while the preferred ${preferred.name} was flapping`);
   }
   await recover(world);
-  await expectReturn();
+  await expectReturn(1);
 }
 
 const others = (world: World, machine: Machine): Machine[] => world.machines.filter((other) => other !== machine);
