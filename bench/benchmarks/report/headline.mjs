@@ -12,16 +12,18 @@ const ROWS = [
   ['control-plane', 'cut-leader', 'readySeconds', 'Kubernetes: 200 pods while the leader is cut off (s)'],
   ['control-plane', 'healthy', 'podMs', 'Kubernetes: one pod when all is well (ms)'],
   ['control-plane', 'upgrade', 'podMs', 'Kubernetes: one pod during a rolling upgrade (ms)'],
+  ['control-plane-soak', 'soak', 'peakMiB', 'Kubernetes: peak memory of all members (MiB)'],
   ['large-fleet', 'capacity', 'perSecond', 'Requests per second in a burst'],
   ['large-fleet', 'compact', 'p99', 'p99 during history compaction (ms)'],
-  ['large-fleet', 'capacity', 'memoryMiB', 'Total memory after the burst (MiB)'],
   ['fleet', 'kill-all', 'jobSeconds', 'Recovery after all members crash, with 100 MB (s)'],
 ];
+
+const READERS = { 'control-plane': pairedIncident, 'control-plane-soak': peakMemory };
 
 /** Returns the paragraphs of the block, which has none if there is nothing to compare. */
 export function headline() {
   const rows = ROWS.flatMap(([benchmark, name, metric, label]) => {
-    const row = benchmark === 'control-plane' ? pairedIncident(name) : readResults(benchmark)[name];
+    const row = benchmark in READERS ? READERS[benchmark](name) : readResults(benchmark)[name];
     return hasBothServers(row?.rounds) ? [{ ...row, metric, label }] : [];
   });
   const lines = rows.map(({ rounds, metric, label }) => {
@@ -38,6 +40,14 @@ function pairedIncident(incident) {
   const [ours, theirs] = ['distrokv', 'etcd'].map((server) => readResults('control-plane')[rowOf('all', incident, server)]);
   if (ours === undefined || theirs === undefined) return undefined;
   return { run: theirs.run, rounds: theirs.rounds.slice(0, ours.rounds.length).map((etcd, i) => ({ distrokv: ours.rounds[i], etcd })) };
+}
+
+/** `control-plane-soak` saves every sample of memory. @param {string} name */
+function peakMemory(name) {
+  const row = readResults('control-plane-soak')[name];
+  if (!hasBothServers(row?.rounds)) return undefined;
+  const peakOf = ({ memoryMiB }) => ({ peakMiB: Math.max(...memoryMiB) });
+  return { run: row.run, rounds: row.rounds.map(({ distrokv, etcd }) => ({ distrokv: peakOf(distrokv), etcd: peakOf(etcd) })) };
 }
 
 function p99Cells(rounds) {
