@@ -12,7 +12,7 @@ const ROWS = [
   ['control-plane', 'cut-leader', 'readySeconds', 'Kubernetes: 200 pods while the leader is cut off (s)'],
   ['control-plane', 'healthy', 'podMs', 'Kubernetes: one pod when all is well (ms)'],
   ['control-plane', 'upgrade', 'podMs', 'Kubernetes: one pod during a rolling upgrade (ms)'],
-  ['control-plane-soak', 'soak', 'peakMiB', 'Kubernetes: peak memory of all members (MiB)'],
+  ['control-plane-soak', 'soak', 'peakMiB', 'Kubernetes: peak anonymous memory of all members (MiB)'],
   ['large-fleet', 'capacity', 'perSecond', 'Requests per second in a burst'],
   ['large-fleet', 'compact', 'p99', 'p99 during history compaction (ms)'],
   ['fleet', 'kill-all', 'jobSeconds', 'Recovery after all members crash, with 100 MB (s)'],
