@@ -32,8 +32,33 @@ export abstract class CodedError<Code extends string> extends Error {
 // Jest and similar tools run code in a realm with its own `Error` class, and errors thrown by Node are not instances of
 // it. The functions below therefore avoid `instanceof`.
 
-/** Returns the message of any thrown value. */
+const MAX_NESTED_ERRORS = 16;
+
+/**
+ * Returns the message of any thrown value. An error that has none gets those of the errors inside it. Node throws such
+ * an AggregateError when every address of a host refuses a connection.
+ */
 export function messageOf(thrown: unknown): string {
+  return ownMessageOf(thrown) || withNestedErrors(thrown).map(ownMessageOf).filter(Boolean).join('; ');
+}
+
+/**
+ * Returns a thrown value and the first few values that it wraps, outermost first: its cause, the errors of an
+ * AggregateError, both errors of a SuppressedError, and what those wrap in turn.
+ */
+export function withNestedErrors(thrown: unknown): unknown[] {
+  const found = new Set([thrown]);
+  for (const each of found) {
+    if (!isObject(each)) continue;
+    const { cause, errors, error, suppressed } = each as Record<string, unknown>;
+    const aggregated: unknown[] = Array.isArray(errors) ? errors.slice(0, MAX_NESTED_ERRORS) : [];
+    for (const inner of [cause, ...aggregated, ...('suppressed' in each ? [error, suppressed] : [])])
+      if (inner !== undefined && found.size <= MAX_NESTED_ERRORS) found.add(inner);
+  }
+  return [...found];
+}
+
+function ownMessageOf(thrown: unknown): string {
   return isObject(thrown) && 'message' in thrown ? String(thrown.message) : String(thrown);
 }
 
