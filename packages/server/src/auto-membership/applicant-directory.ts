@@ -52,8 +52,8 @@ export class ApplicantDirectory {
   /** Locks the directory, and reads or chooses the next member ID. */
   static async open(options: ListenerOptions, formerData: FormerData): Promise<ApplicantDirectory> {
     const { env, config, logger } = options;
-    const { dataDirectory: path, walDirectory } = config;
-    const directory = await openDataDirectory(env.fs, path, { walDirectory, onWait: (message) => logger.info(message) });
+    const { dataDirectory: path, walDirectory, configuredPaths } = config;
+    const directory = await openDataDirectory(env.fs, path, { walDirectory, configuredPaths, onWait: (message) => logger.info(message) });
     const applicant = new ApplicantDirectory(options, directory, formerData);
     try {
       const text = (await readMarker(env.fs, path, 'NEXT_ID')) ?? '';

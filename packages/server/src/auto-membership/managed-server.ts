@@ -154,7 +154,7 @@ class ManagedServer implements MembershipManager, RoleHost {
   async #run(): Promise<void> {
     const { env, config, logger } = this.#options;
     const path = config.dataDirectory;
-    if (!(await hasStartedBefore(env.fs, path))) await this.#runAsApplicant('none');
+    if (!(await hasStartedBefore(env.fs, path, config.configuredPaths))) await this.#runAsApplicant('none');
     while (!this.stopping.aborted) {
       const survivor = new Survivor(this.#options, this);
       const outcome = await this.#runAsMember(survivor);

@@ -54,6 +54,17 @@ test('system files and certificates are ignored, and so are foreign files in an 
   assert.equal((await openDataDirectory(fs, '/d')).initialized, true);
 });
 
+test('a configured path excuses neither other files, nor the data of etcd, nor a name that the member uses', async () => {
+  const cases: readonly (readonly [message: RegExp, configured: string, ...others: string[]])[] = [
+    [/\(it contains log\)/, '/d/logs/a', '/d/log'],
+    [/is an etcd data directory/, '/d/member/log', '/d/member/wal/0.wal'],
+    [/\(it contains DB\)/, '/d/DB/log'],
+    [/\(it contains VERSION.tmp\)/, '/d/VERSION.tmp'],
+  ];
+  for (const [message, configured, ...others] of cases)
+    await assert.rejects(openDataDirectory(await withFiles(configured, ...others), '/d', { configuredPaths: ['/d', configured] }), message);
+});
+
 test('the directory is recognized after a crash at any point of the first start', async () => {
   const start = async (fs: MemoryFileSystem): Promise<void> => {
     const directory = await openDataDirectory(fs, '/var/d');

@@ -6,7 +6,7 @@ import { dataPath } from '../common/data-files.ts';
 import { ServerError } from '../common/errors.ts';
 import { isDirectory, listDirectory } from '../common/files.ts';
 import { fenceSegments } from '../consensus/raft-log/recovery.ts';
-import { listContents } from './foreign-files.ts';
+import { listContents, withoutConfigured } from './foreign-files.ts';
 
 export interface WalDirectory {
   readonly path: string;
@@ -23,6 +23,7 @@ export async function openWalDirectory(
   dataDirectory: string,
   requested: string | undefined,
   options: LockOptions,
+  configuredPaths?: readonly string[],
 ): Promise<WalDirectory | undefined> {
   const raft = dataPath(dataDirectory, 'raft');
   const log = await fs.linkedDirectory?.(raft);
@@ -33,7 +34,7 @@ export async function openWalDirectory(
   await fs.makeDirectory(path);
   const lock = await fs.lock(`${path}/LOCK`, { ...options, onTakeover: () => fenceSegments(fs, raft) });
   try {
-    if (log === undefined) await linkLogDirectory(fs, path, raft);
+    if (log === undefined) await linkLogDirectory(fs, path, raft, configuredPaths);
     return { path, lock };
   } catch (error) {
     await lock.release();
@@ -41,11 +42,11 @@ export async function openWalDirectory(
   }
 }
 
-async function linkLogDirectory(fs: FileSystem, path: string, raft: string): Promise<void> {
+async function linkLogDirectory(fs: FileSystem, path: string, raft: string, configuredPaths?: readonly string[]): Promise<void> {
   if (fs.linkDirectory === undefined)
     throw new ServerError('invalid-config', 'wal-dir: this file system does not support links to directories');
   const log = `${path}/raft`;
-  const others = (await listContents(fs, path)).filter((name) => !['LOCK', 'raft'].includes(name));
+  const others = withoutConfigured(path, await listContents(fs, path), configuredPaths).filter((name) => !['LOCK', 'raft'].includes(name));
   if (others.length > 0 || (await listDirectory(fs, log)).length > 0)
     throw new ServerError('foreign-data', `wal-dir: ${path} is not empty; nothing was changed: choose an empty directory`);
   await fs.makeDirectory(log);

@@ -15,7 +15,7 @@ import { CommandError } from '../errors.ts';
 export async function ensureSelfSignedCertificates({ fs, clock }: Env, config: ServerConfig, years: number): Promise<void> {
   const { clientTls, peerTls, listenClientUrls, advertiseClientUrls, listenPeerUrls, initialAdvertisePeerUrls } = config;
   if (clientTls?.isSelfSigned !== true && peerTls?.isSelfSigned !== true) return;
-  await hasStartedBefore(fs, config.dataDirectory);
+  await hasStartedBefore(fs, config.dataDirectory, config.configuredPaths);
   const ensure = async (tls: TlsConfig | undefined, urls: readonly EndpointUrl[]): Promise<void> => {
     if (tls?.isSelfSigned !== true || (await hasValidCertificate(tls, clock.wallMs()))) return;
     // A Unix socket is always local.

@@ -18,7 +18,7 @@ export async function discover(
   config: ServerConfig,
   discovery: Discovery,
 ): Promise<ServerConfig> {
-  if (await hasStartedBefore(env.fs, config.dataDirectory)) return config;
+  if (await hasStartedBefore(env.fs, config.dataDirectory, config.configuredPaths)) return config;
   if (discovery.kind === 'srv')
     return discoverBySrv(env, config, await findServices(host, 'etcd-server', discovery.domain, discovery.suffix));
   const { token, registry } = discovery;

@@ -42,6 +42,11 @@ export function openLogOutputs(host: Host, names: readonly string[] = ['default'
   return log;
 }
 
+/** Returns the paths of the files among the destinations in `--log-outputs`. */
+export function logFilesOf(names: readonly string[] = []): string[] {
+  return names.filter((name) => !STANDARD_ERROR.includes(name) && !STANDARD_OUTPUT.includes(name)).map(pathOf);
+}
+
 /** Drops lines while too many wait for the reader, which would otherwise fill the member's memory. */
 function bounded(output: Output, onDropped: (lines: number) => void): Output {
   let dropped = 0;

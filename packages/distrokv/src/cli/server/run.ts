@@ -8,6 +8,7 @@ import { type Host, type Output, usesColor } from '../host.ts';
 import { expandLegacyArguments } from './legacy-arguments.ts';
 import { type Announcer, logAnnouncer, bannerAnnouncer, readyLine } from './announce.ts';
 import { buildServerSetup, type LogFormat } from './config.ts';
+import { configuredPathsOf } from './configured-paths.ts';
 import { type LogOutputs, openLogOutputs } from './log-outputs.ts';
 import { createLogger } from './logger.ts';
 import { defaultAdvertiseAddress } from '../../embedded/advertise-address.ts';
@@ -45,7 +46,8 @@ export async function runServer(host: Host, command: ServerCommand, start: Start
   log.onDropped = (lines) => logger.warn('log lines were dropped; check the program that reads the log', { lines });
   for (const warning of [...settings.warnings, ...setup.warnings, ...(legacy.warning ? [legacy.warning] : [])]) logger.warn(warning);
   const env = processWatch().env;
-  const prepare = async ({ config, discovery, certificateYears } = setup): Promise<StartOptions['config']> => {
+  const prepare = async ({ discovery, certificateYears } = setup): Promise<StartOptions['config']> => {
+    const config = { ...setup.config, configuredPaths: configuredPathsOf(settings, setup) };
     await ensureSelfSignedCertificates(env, config, certificateYears);
     return discovery ? (await import('./discovery.ts')).discover(host, { env, logger }, config, discovery) : config;
   };

@@ -34,7 +34,7 @@ interface ForceOptions {
 export async function forceNewCluster(options: ForceOptions): Promise<void> {
   const { fs } = options.env;
   const path = options.config.dataDirectory;
-  if (!(await hasStartedBefore(fs, path)))
+  if (!(await hasStartedBefore(fs, path, options.config.configuredPaths)))
     throw new ServerError('invalid-config', `force-new-cluster: ${path} has no data to create a cluster from: remove the flag`);
   const directory = await openDataDirectory(fs, path);
   try {

@@ -1,0 +1,41 @@
+// The first start of a member that has only one volume.
+import assert from 'node:assert/strict';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join, relative } from 'node:path';
+import { test } from 'node:test';
+import { startServer } from '@distrokv/server';
+import { FakeHost } from '../../test-support/fake-host.ts';
+import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
+import { runServer } from './run.ts';
+
+const directory = temporaryDirectory();
+
+test('a server starts in a directory that holds the files that its settings name', async () => {
+  const at = (name: string): string => join(directory, name);
+  const settings = {
+    'data-dir': directory,
+    'listen-client-urls': 'https://127.0.0.1:0',
+    'advertise-client-urls': 'https://127.0.0.1:1',
+    'listen-peer-urls': 'http://127.0.0.1:0',
+    'auto-tls': true,
+    'bcrypt-cost': 4,
+    'log-outputs': [relative('.', at('db.log')), at('logs/member'), at('wal/member.log')].join(),
+    'wal-dir': at('wal'),
+    'audit-log-dir': at('audit'),
+    'backup-to': at('backups'),
+    'backup-key-file': at('backup-key'),
+    'root-password-file': at('password'),
+    'auth-token': `jwt,sign-method=HS256,priv-key=${at('jwt')}`,
+  };
+  for (const name of ['logs', 'wal', 'audit', 'backups']) mkdirSync(at(name));
+  for (const name of ['backup-key', 'password', 'jwt']) writeFileSync(at(name), '0123456789abcdef'.repeat(4));
+  writeFileSync(at('member.yml'), JSON.stringify(settings));
+  const flags = [{ flag: 'config-file', value: at('member.yml'), source: '--config-file' }];
+  await runServer(new FakeHost(), { positionals: [], flags, supervised: false }, async (options) => {
+    const server = await startServer(options);
+    await server.ready;
+    await server.stop({ graceMs: 0 });
+    return server;
+  });
+  assert.match(readFileSync(at('db.log'), 'utf8'), /ready to serve/);
+});
