@@ -112,3 +112,24 @@ test('until it is decoded, a dump of etcd is refused, and one of Consul is read 
   for (const rows of readable) assert.equal((await read(JSON.stringify(rows), 'utf-8', warnings)).length, rows.length);
   assert.doesNotMatch(warnings.join(), /dump of/);
 });
+
+test('import does not make a leased key permanent without saying so', async () => {
+  const advice = /select\(\(\.lease .* leaves out the keys on a lease.*"distrokv export"/;
+  await assert.rejects(read('{"kvs":[{"key":"L2FwcC9h","mod_revision":2,"lease":7}]}'), advice);
+  const warnings: string[] = [];
+  await read('key,value,lease,ttl_ms\na,,0,\nb,,,\nc,,7,1000\nd,,7,\ne,,7,', 'utf-8', warnings);
+  assert.deepEqual(warnings.slice(1), ['5: this key was on a lease, but will never expire: give such rows a ttl_ms, or remove them']);
+});
+
+test('import decodes a value that is marked as base64', async () => {
+  const warnings: string[] = [];
+  const rows = [
+    { key: 'a', value: 'b25l', base64: true },
+    { key: 'b', value: 'b25l', base64: false },
+    { key: 'c', value_base64: 'b25l', base64: true },
+  ];
+  for (const file of [JSON.stringify(rows), 'key,value,base64\na,b25l,TRUE\nb,b25l,FALSE\nc,one,'])
+    assert.deepEqual((await read(file, 'utf-8', warnings)).flat(), ['a', 'one', 'b', 'b25l', 'c', 'one']);
+  assert.deepEqual(warnings, []);
+  await assert.rejects(read('{"key":"a","value":"<p>","base64":true}'), /base64 is true, but value is not valid base64/);
+});
