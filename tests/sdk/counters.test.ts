@@ -101,7 +101,7 @@ for (const kind of ['distrokv', 'etcd'] as const) {
       }
       await assert.rejects(
         seats.transaction(async (tx) => tx.increment('n', await tx.get('o'))),
-        /does not read 20 back/,
+        /would pass its schema's maximum/,
       );
     });
 

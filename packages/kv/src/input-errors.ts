@@ -40,11 +40,21 @@ export class SchemaError extends TypeError {
 
   constructor(issues: readonly SchemaIssue[]) {
     super(issues.map(describe).join('; '));
-    Object.defineProperty(this, 'issues', { value: issues });
+    Object.defineProperty(this, 'issues', { value: issues, configurable: true });
   }
 }
 
-function describe({ message, path = [] }: SchemaIssue): string {
-  const where = path.map((part) => String(typeof part === 'object' ? part.key : part)).join('.');
-  return where === '' ? message : `${where}: ${message}`;
+/** Returns a SchemaError with a message of the caller's. The schema's own messages appear neither in that nor in the stack. */
+export function schemaErrorWith(message: string, issues: readonly SchemaIssue[], cause?: SchemaError): SchemaError {
+  const error = Object.defineProperty(new SchemaError([{ message }]), 'issues', { value: issues });
+  return cause === undefined ? error : Object.defineProperty(error, 'cause', { value: cause, writable: true, configurable: true });
+}
+
+export function pathOf({ path = [] }: SchemaIssue): string[] {
+  return Array.from(path, (part) => String(typeof part === 'object' ? part.key : part));
+}
+
+function describe(issue: SchemaIssue): string {
+  const where = pathOf(issue).join('.');
+  return where === '' ? issue.message : `${where}: ${issue.message}`;
 }
