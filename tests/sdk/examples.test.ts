@@ -21,6 +21,7 @@ function start(name: string, port = 0): Distrokv {
 }
 
 const [fleetPort, settingsPort] = await freePorts(2);
+const invoices = start('invoices.mjs');
 const queue = start('mail-queue.mjs');
 const fleet = start('fleet-job.mjs', fleetPort);
 const settings = start('live-settings.mjs', settingsPort);
@@ -35,6 +36,16 @@ test('the README lists every example', () => {
     named.sort(),
     fs.readdirSync(examples).filter((name) => name.endsWith('.mjs')),
   );
+});
+
+test('invoices: the password is not stored, and a date and an amount keep their types', async () => {
+  assert.deepEqual([await invoices.exited, invoices.stderr], [{ code: 0, signal: null }, '']);
+  assert.deepEqual(invoices.output.trim().split('\n'), [
+    'Stored: {"email":"ada@example.com","plan":"free"}',
+    'Rejected: Invalid email address',
+    'Due: Fri, 01 Mar 2030 09:00:00 GMT',
+    'With shipping: 24.85',
+  ]);
 });
 
 test('work queue: every mail is sent, including one whose first attempt fails', async () => {

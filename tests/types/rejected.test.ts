@@ -5,11 +5,12 @@ import { repository } from '../support/cluster.ts';
 import { compile } from './compile.ts';
 import { entryPointsIn } from './public-api.ts';
 
-const PREAMBLE = `import { type Space, type StandardSchemaV1, type Store, indexed, json, text } from 'distrokv';
+const PREAMBLE = `import { type Space, type StandardSchemaV1, type Store, indexed, json, strict, text } from 'distrokv';
 import { cbor } from 'distrokv/cbor';
 declare const kv: Store;
 type Task = { title: string; status: 'open' | 'done'; due: Date };
 declare const schema: StandardSchemaV1<{ title: string; status?: Task['status']; due: Date }, Task>;
+declare const link: StandardSchemaV1<{ url: string }, { url: URL }>;
 declare const untyped: StandardSchemaV1<unknown, Task>;
 const [space, due] = [kv.space('tasks/', json(schema)), new Date()];
 const tasks = indexed(space, { version: 1, indexes: { due: { key: (task) => [task.status, task.due], unique: true } } });`.split('\n');
@@ -40,6 +41,11 @@ const ROWS: readonly (readonly [code: string, error?: string])[] = [
   ["kv.space('tasks/', cbor(schema)).set('a', { title: '', due });"],
   ["tasks.set('a', { due });", 'title'],
   ["kv.space('tasks/', json(untyped)).set('a', { title: '', due });", 'status'],
+  ["kv.space('tasks/', strict(schema, { format: cbor() })).set('a', { title: '', due });"],
+  ["kv.space('links/', strict(link, { encode: ({ url }) => ({ url: url.href }) })).set('a', { url: new URL('') });"],
+  ["kv.space('links/', strict(link, { encode: ({ url }) => ({ url: url.href }) })).set('a', { url: '' });", 'URL'],
+  ['strict(link);', 'not assignable'],
+  ['strict(link, { encode: (value) => value });', 'URL'],
 ];
 
 test('a misspelled option and a call that an indexed space rejects do not compile', () => {

@@ -7,13 +7,16 @@ import { deferred } from '@distrokv/base';
 import {
   type Codec,
   type Job,
+  type KvError,
   type Queue,
   type Space,
   type StandardSchemaV1,
   type Store,
   type Transaction,
+  SchemaError,
   bytes,
   json,
+  strict,
   text,
   tuple,
 } from '@distrokv/kv';
@@ -77,6 +80,9 @@ const SAMPLES: Readonly<Record<string, Sample>> = {
   'json with a schema of objects': { codec: json(user), value: { name: 'Ada' }, invalid: {} },
   cbor: { codec: cbor(), value: RICH, invalid: new Money() },
   'cbor with a schema': { codec: cbor(user), value: { name: 'Ada' }, invalid: {} },
+  'strict of numbers': { codec: strict(stock), value: 0, invalid: -1, five: 5 },
+  'strict with encode': { codec: strict(z.int().transform(BigInt), { encode: Number }), value: 7n, invalid: 0.5, five: 5n },
+  'strict with cbor': { codec: strict(z.object({ at: z.date() }), { format: cbor() }), value: { at: new Date(1) }, invalid: {} },
   tuple: { codec: tuple(), value: ['a\0', 1.5, -1n, false, Uint8Array.of(0)], invalid: [null] },
   'a custom codec of decimals': { codec: decimal, value: 2n ** 70n, invalid: Object.create(null), five: 5n },
   'a custom codec that decodes in place': { codec: masked, value: LONG, invalid: 5 },
@@ -276,7 +282,7 @@ test('increments away from the bounds of a schema do not conflict, and need no r
     [],
   );
   await Promise.all([addToAll(-1), addToAll(-1)]);
-  await assert.rejects(addToAll(-1), /does not read -1 back/);
+  await assert.rejects(addToAll(-1), /minimum of 0/);
   assert.deepEqual([runs, await counters.getMany(['0', '199'])], [5, [1, 0]]);
 });
 
@@ -433,9 +439,11 @@ test('an increment away from the bound succeeds although a decrement in its batc
   });
   const [gauge, other] = [kv.space('c/', json(z.int().min(0))), connect()];
   const meanwhile = (): Promise<unknown> => other.set('c/n', '3');
-  const outcomes = Promise.all([1, -1, 1].map((by) => gauge.increment('n', by).catch(({ code }: { code: string }) => code)));
+  const outcomes = Promise.all(
+    [1, -1, 1].map((by) => gauge.increment('n', by).catch(({ code, message }: KvError) => `${code}: ${message}`)),
+  );
   await advance(12_000);
-  assert.deepEqual(await outcomes, [4, 'conflict', 4]);
+  assert.match((await outcomes).join('|'), /^4\|conflict: .*fewer counters.*without the schema\|4$/);
 });
 
 test('slow transactions that end together all decrement a bounded counter', async (t) => {
@@ -448,4 +456,41 @@ test('slow transactions that end together all decrement a bounded counter', asyn
   paid.resolve();
   await Promise.all(orders);
   assert.equal(await stock.get('n'), 94);
+});
+
+test('an increment past a bound is a SchemaError that names the bound', async (t) => {
+  const { kv } = await setUp(t);
+  const seats = z.int().min(3).max(50);
+  for (const [name, increment] of BOUNDED_INCREMENTS) {
+    await kv.set('c/n', '20');
+    for (const codec of [json(seats), strict(seats)])
+      for (const [by, bound] of [
+        [-100, 'minimum of 3'],
+        [31, 'maximum of 50'],
+      ] as const)
+        await assert.rejects(
+          increment(kv.space('c/', codec), by),
+          (error) => error instanceof SchemaError && error.message.includes(bound) && error.issues.length === 1,
+          name,
+        );
+    await assert.rejects(increment(kv.space('c/', json(z.int().multipleOf(2))), 1), /would fail its schema/);
+    await assert.rejects(increment(kv.space('c/', json(user)) as never, 1), (error) => !(error instanceof SchemaError));
+  }
+});
+
+test('orders that are far from the bound do not wait for each other when a leading digit changes', async (t) => {
+  let [inFlight, rounds] = [0, 0];
+  const { kv } = await setUp(t, (path, send) => {
+    if (!path.endsWith('Keys/Write')) return send();
+    if (inFlight++ === 0) rounds++;
+    return send().finally(() => inFlight--);
+  });
+  const items = kv.space('c/', json(z.int().min(0)));
+  for (const count of [1000, 999, 2000, 100_000]) {
+    await items.set('n', count);
+    rounds = 0;
+    await Promise.all(Array.from({ length: 150 }, () => items.transaction(async (tx) => tx.increment('n', -1))));
+    assert.equal(await items.get('n'), count - 150);
+    assert.ok(rounds <= 4, `${rounds} rounds of commits from ${count}`);
+  }
 });

@@ -53,7 +53,7 @@ export const VALUE_DIFFERENCES: readonly Difference[] = [
   ['0.3.0', ['strips a field'], ['schema'], stripped('A field that the schema strips was stored.')],
   ['0.3.0', ['rejects'], ['counter', ['cbor', 'lower bound', 'upper bound', 'not a count']], counter('An increment left an unreadable count.')],
   ['0.4.0', ['accepts'], [['private method', 'private cache', 'error of a class']], instance('A class was rejected for a getter.')],
-  ['0.4.0', ['accepts'], ['json', ['error with a code', 'error with a function']], documented('An error loses its message.')],
+  ['0.4.0', ['accepts'], ['json', ['error with a code', 'error with a function']], documented('An error is stored without its message.')],
   ['0.4.0', ['accepts'], ['json', ['Uint8Array', 'Float32Array']], documented('A typed array is read as a plain object.')],
   ['0.4.0', ['accepts'], ['cbor', ['ArrayBuffer', 'DataView', 'Map of a class', 'toJSON']], bytes('A value that 0.3.0 stored was rejected.')],
   ['0.4.0', ['reads another value', 'returns another result'], ['json', 'made a secret'], hidden('The mask of a toJSON replaced the data.')],

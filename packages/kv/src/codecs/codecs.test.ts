@@ -38,11 +38,11 @@ test('json rejects values that would not round-trip', () => {
   for (const value of [undefined, () => 1, 1n, Number.NaN, { a: { b: Infinity } }, [1, undefined]])
     assert.throws(() => any.encode(value), TypeError);
   for (const [value, kind] of [
-    [new Map([[1, 2]]), 'Map'],
-    [{ user: Promise.resolve(1) }, 'Promise \\(in user\\)'],
-    [[new Error('a')], 'Error'],
+    [new Map([[1, 2]]), 'a Map'],
+    [{ user: Promise.resolve(1) }, 'a Promise \\(in user\\)'],
+    [[new Error('a')], 'an Error'],
   ] as const)
-    assert.throws(() => any.encode(value), { name: 'TypeError', message: new RegExp(`^JSON cannot represent a ${kind}`) });
+    assert.throws(() => any.encode(value), { name: 'TypeError', message: new RegExp(`^JSON cannot represent ${kind}`) });
   assert.deepEqual(any.decode(any.encode({ a: {}, b: new (class Empty {})() })), { a: {}, b: {} });
   assert.throws(() => any.decode(utf8('{')), SyntaxError);
 });

@@ -20,11 +20,13 @@ const usesWeakMap = sourceTest(
 /** With a string after `this`, a compiler only names a class or defines a public field. */
 const passesThisOn = sourceTest(/(?<!Object\.\w+)\(\s*this\s*(\)|,(?!\s*"))/);
 
+/** The WeakMap of MongoDB's ObjectId is only a cache. */
+export const hasPrivateState = (value: object): boolean => hasPrivateFields(value) || (!('_bsontype' in value) && usesWeakMap(value));
+
 /** A function may be a closure, and an instance without properties must keep its state elsewhere. */
 export function isPrivate(value: object): boolean {
   if (typeof value === 'function') return true;
-  // The WeakMap of MongoDB's ObjectId is only a cache.
-  if (Object.keys(value).length === 0 || hasPrivateFields(value) || (!('_bsontype' in value) && usesWeakMap(value))) return true;
+  if (Object.keys(value).length === 0 || hasPrivateState(value)) return true;
   return Object.getPrototypeOf(value) !== Object.prototype && hasGetter(value);
 }
 

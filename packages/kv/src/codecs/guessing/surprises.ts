@@ -1,0 +1,35 @@
+// Finds what `json(schema)` and `cbor(schema)` warn of, by watching the schema read what is about to be stored.
+import { type Path, isRecord, nameOf, watchFields } from '../fields.ts';
+import { isAlike, isObject, partAt, propertiesOf } from './alike.ts';
+
+/** A field that only one of the stored form and the output has. */
+interface Mismatch {
+  readonly record: object;
+  readonly name: string;
+  readonly path: Path;
+  readonly isStored: boolean;
+}
+
+/** Describes each stored field that the schema ignores, and each missing one that it fills in with a new value at each read. */
+export function surprisesIn(stored: unknown, output: unknown, checked: (value: unknown) => unknown): string[] {
+  const mismatches = mismatchesOf(stored, output, []);
+  if (mismatches.length === 0) return [];
+  const { watched, wasAsked } = watchFields(stored);
+  const read = checked(watched);
+  return mismatches.flatMap(({ record, name, path, isStored }) => {
+    // A field that the schema reads may only have been renamed, and one that it does not read is derived from others.
+    if (isStored) return wasAsked(record, name) ? [] : `stores ${nameOf(path)}, which its schema strips`;
+    const isGenerated = wasAsked(record, name) && !isAlike(path.reduce(partAt, read), path.reduce(partAt, output));
+    return isGenerated ? `does not store the generated default of ${nameOf(path)}` : [];
+  });
+}
+
+function mismatchesOf(stored: unknown, output: unknown, path: Path): Mismatch[] {
+  if (!isObject(output) || !(Array.isArray(stored) || isRecord(stored))) return [];
+  const inner = propertiesOf(stored).flatMap(([name, item]) => mismatchesOf(item, partAt(output, name), [...path, name]));
+  if (Array.isArray(stored)) return inner;
+  const mismatch = (name: string, isStored: boolean): Mismatch => ({ record: stored, name, path: [...path, name], isStored });
+  const extra = propertiesOf(stored).flatMap(([name]) => (name in output ? [] : mismatch(name, true)));
+  const missing = propertiesOf(output).flatMap(([name]) => (partAt(stored, name) === undefined ? mismatch(name, false) : []));
+  return [...extra, ...missing, ...inner];
+}
