@@ -68,7 +68,8 @@ for (const [library, schema] of Object.entries(INVOICES)) {
   });
 
   test(`${library}: encode may leave out only the fields that the schema does not ask for`, () => {
-    const without = (name: string): Codec<Fields> => strict(schema, { encode: (invoice) => ({ ...encode(invoice), [name]: undefined }) });
+    const without = (name: string): Codec<Fields> =>
+      strict(schema, { encode: (invoice) => encode(Object.fromEntries(Object.entries(invoice).filter(([each]) => each !== name))) });
     assertRejects(() => without('email').encode({ total, email: 'ada@example.com' }), TypeError, /leaves out "email"/);
     assertRejects(() => without('id').encode({ total }), TypeError, /leaves out "id"/);
     assert.deepEqual(json().decode(without('password').encode({ id: 'a', total, password: SECRET })), { id: 'a', total: '19.9' });
