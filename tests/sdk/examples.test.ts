@@ -81,6 +81,12 @@ test('fleet job: exactly one process sends the report, and the others skip it', 
   assert.equal(fleet.output.match(/: nothing to do/g)?.length, 3 - days.length, fleet.output);
 });
 
+test('service registry: a service leaves the list when it shuts down, and when it crashes', async () => {
+  const registry = start('service-registry.mjs', (await freePorts(1))[0]);
+  assert.deepEqual(await registry.exited, { code: 0, signal: null });
+  assert.match(registry.output, /mail is listed at http:.*search is listed at http:.*mail has shut down.*search has crashed/s);
+});
+
 test('live configuration: the printed command changes the running program', async () => {
   await settings.waitForOutput('hello\n');
   const [, endpoints = '', key = '', value = ''] = /npx distrokv (\S+) put (\S+) '(.*)'/.exec(settings.output) ?? [];

@@ -16,9 +16,12 @@ export interface CallDifference {
   readonly excuse: Excuse;
 }
 
+const REGISTRATIONS = ['register', 'register after its key was deleted', 'update', 'release'].map((name) => `registration.${name}`);
+
 /** The rows for which a release is no oracle, because it lacks the call. */
 export const LATER_CALLS: Readonly<Partial<Record<Version, readonly string[]>>> = {
-  '0.4.0': ['index.count', 'index.clear', 'tx.index.find', 'tx.index.list', 'listing.page backward'],
+  '0.4.0': ['index.count', 'index.clear', 'tx.index.find', 'tx.index.list', 'listing.page backward', ...REGISTRATIONS],
+  '0.5.0': REGISTRATIONS,
 };
 
 const MIGRATIONS = 'packages/distrokv/src/index-migration.test.ts';

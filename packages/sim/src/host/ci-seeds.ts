@@ -38,6 +38,7 @@ export const CI_SCENARIOS: Readonly<Record<ScenarioName, readonly [number, ...nu
   audit: [29],
   'auto-recovery': [68],
   copies: [64],
+  registrations: [58],
   repair: [3],
   'exactly-once': [36],
   records: [1],

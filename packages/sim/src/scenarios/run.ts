@@ -8,6 +8,7 @@
 // - repair.ts: a repaired store is consistent, and etcd's procedure for NOSPACE frees the space.
 // - exactly-once.ts: no write of the typed API fails or is applied twice while members fail.
 // - records.ts: an index agrees with its records through writes, expiry, migrations and crashes.
+// - registrations.ts: a registered key exists exactly while its process runs, and never replaces a successor's.
 // - stress.ts: the cluster stays available through silent connections, slow disks, stalls and large requests.
 // - backup.ts: a restore reproduces a state that the cluster really had, or is rejected.
 // - standby.ts: a standby keeps what it has reported, and can be promoted without the backup target.
@@ -42,6 +43,7 @@ import { standbyScenario } from './standby.ts';
 import { autoRecoveryScenario, membershipScenario } from './membership.ts';
 import { bookingsScenario } from './bookings.ts';
 import { recordsScenario } from './records.ts';
+import { registrationsScenario } from './registrations.ts';
 import { repairScenario } from './repair.ts';
 import { ScenarioWitness } from './scenario-witness.ts';
 import { sweepScenario } from './sweep.ts';
@@ -55,6 +57,7 @@ export type ScenarioName =
   | 'audit'
   | 'auto-recovery'
   | 'copies'
+  | 'registrations'
   | 'repair'
   | 'exactly-once'
   | 'records'
@@ -87,6 +90,7 @@ const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   audit: auditScenario,
   'auto-recovery': autoRecoveryScenario,
   copies: copiesScenario,
+  registrations: registrationsScenario,
   repair: repairScenario,
   'exactly-once': exactlyOnceScenario,
   records: recordsScenario,
@@ -158,6 +162,7 @@ export interface ScenarioReport {
 /** Returns the scenario that a seed includes. About four out of every ten seeds have one. */
 export function scenarioOf(seed: number): ScenarioName | undefined {
   if (seed % 200 === 64) return 'copies';
+  if (seed % 100 === 58) return 'registrations';
   if (seed % 200 === 38) return 'repair';
   if (seed % 100 === 36) return 'exactly-once';
   if (seed % 100 === 42) return 'records';

@@ -1,6 +1,7 @@
 // Every row of the sweep, by name. The leak sweep and the comparison with earlier releases take their calls from here too.
 import { INDEXED_SPACE_ROWS, INDEX_ROWS, PAGE_ROWS, TRANSACTION_INDEX_ROWS } from './index-rows.ts';
 import { DEAD_LETTER_ROWS, JOB_ROWS, QUEUE_ROWS } from './queue-rows.ts';
+import { REGISTRATION_ROWS } from './registration-rows.ts';
 import type { Row } from './row.ts';
 import { LIVE_ROWS, SESSION_STORE_ROWS, SPACE_ROWS, TRANSACTION_ROWS } from './space-rows.ts';
 import { LEAD_ROWS, STORE_ROWS } from './store-rows.ts';
@@ -10,6 +11,7 @@ const TABLES: Readonly<Record<string, Readonly<Record<string, readonly Row[]>>>>
   tx: TRANSACTION_ROWS,
   live: LIVE_ROWS,
   sessions: SESSION_STORE_ROWS,
+  registration: REGISTRATION_ROWS,
   lead: LEAD_ROWS,
   queue: QUEUE_ROWS,
   dead: DEAD_LETTER_ROWS,
