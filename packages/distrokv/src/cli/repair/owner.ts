@@ -6,28 +6,19 @@ import { watchCall } from '../command-env.ts';
 import { CommandError } from '../errors.ts';
 import type { Host } from '../host.ts';
 
-/** Throws CommandError `failed`. */
-export async function checkOwner(host: Host, dataDirectory: string): Promise<void> {
-  const uid = await otherOwnerOf(host, dataDirectory);
-  if (uid !== undefined) throw ownerError(dataDirectory, uid, 'nothing was changed');
-}
-
 /**
- * Returns the member's user, if this process is root and the member is not. It goes by the file that each start rewrites,
- * or else by the lock, because a member that runs as root may well have a volume that belongs to another user.
+ * Throws CommandError `failed`. It goes by the file that each start rewrites, or else by the lock, because a member that
+ * runs as root may well have a volume that belongs to another user.
  */
-export async function otherOwnerOf(host: Host, dataDirectory: string): Promise<number | undefined> {
-  if (process.geteuid?.() !== 0) return undefined;
+export async function checkOwner(host: Host, dataDirectory: string): Promise<void> {
+  if (process.geteuid?.() !== 0) return;
   // The command itself reports a directory that is missing or unreadable.
   const ownerOf = async (name: string): Promise<number | undefined> =>
     (await watchCall(host, 'stat', dataDirectory, stat(join(dataDirectory, name))).catch(() => undefined))?.uid;
-  const uid = (await ownerOf('STARTS')) ?? (await ownerOf('LOCK'));
-  return uid === 0 ? undefined : uid;
-}
-
-export function ownerError(dataDirectory: string, uid: number, state: string): CommandError {
-  return new CommandError(
+  const uid = (await ownerOf('STARTS')) ?? (await ownerOf('LOCK')) ?? 0;
+  if (uid === 0) return;
+  throw new CommandError(
     'failed',
-    `${dataDirectory} belongs to user ${uid}, who could not read files that root creates: ${state}; run this command as that user, as with "sudo -u '#${uid}'"`,
+    `${dataDirectory} belongs to user ${uid}, who could not read files that root creates: nothing was changed; run this command as that user, as with "sudo -u '#${uid}'"`,
   );
 }
