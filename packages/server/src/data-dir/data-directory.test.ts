@@ -58,6 +58,8 @@ test('a configured path excuses neither other files, nor the data of etcd, nor a
   const cases: readonly (readonly [message: RegExp, configured: string, ...others: string[]])[] = [
     [/\(it contains log\)/, '/d/logs/a', '/d/log'],
     [/is an etcd data directory/, '/d/member/log', '/d/member/wal/0.wal'],
+    [/\(it contains one\)/, '/d/one/log', '/d/one/db/manifest'],
+    [/\(it contains one\)/, '/d/one/log', '/d/one/member/snap/db'],
     [/\(it contains DB\)/, '/d/DB/log'],
     [/\(it contains VERSION.tmp\)/, '/d/VERSION.tmp'],
   ];

@@ -46,7 +46,9 @@ async function linkLogDirectory(fs: FileSystem, path: string, raft: string, conf
   if (fs.linkDirectory === undefined)
     throw new ServerError('invalid-config', 'wal-dir: this file system does not support links to directories');
   const log = `${path}/raft`;
-  const others = withoutConfigured(path, await listContents(fs, path), configuredPaths).filter((name) => !['LOCK', 'raft'].includes(name));
+  const others = (await withoutConfigured(fs, path, await listContents(fs, path), configuredPaths)).filter(
+    (name) => !['LOCK', 'raft'].includes(name),
+  );
   if (others.length > 0 || (await listDirectory(fs, log)).length > 0)
     throw new ServerError('foreign-data', `wal-dir: ${path} is not empty; nothing was changed: choose an empty directory`);
   await fs.makeDirectory(log);
