@@ -50,10 +50,14 @@ export function withNestedErrors(thrown: unknown): unknown[] {
   const found = new Set([thrown]);
   for (const each of found) {
     if (!isObject(each)) continue;
-    const { cause, errors, error, suppressed } = each as Record<string, unknown>;
-    const aggregated: unknown[] = Array.isArray(errors) ? errors.slice(0, MAX_NESTED_ERRORS) : [];
-    for (const inner of [cause, ...aggregated, ...('suppressed' in each ? [error, suppressed] : [])])
-      if (inner !== undefined && found.size <= MAX_NESTED_ERRORS) found.add(inner);
+    try {
+      const { cause, errors, error, suppressed } = each as Record<string, unknown>;
+      const aggregated: unknown[] = Array.isArray(errors) ? errors.slice(0, MAX_NESTED_ERRORS) : [];
+      for (const inner of [cause, ...aggregated, ...('suppressed' in each ? [error, suppressed] : [])])
+        if (inner !== undefined && found.size <= MAX_NESTED_ERRORS) found.add(inner);
+    } catch {
+      // A getter that throws must not hide the error that is being reported.
+    }
   }
   return [...found];
 }

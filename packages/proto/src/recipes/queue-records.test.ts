@@ -30,3 +30,9 @@ test('the description of cyclic or countless errors is bounded', () => {
   assert.equal(describeError(cyclic).message, BOTH);
   assert.match(describeError(new AggregateError(Array.from({ length: 200_000 }, (_, i) => i))).message, /^0; 1; .*; 15$/);
 });
+
+test('a failure has a reason without a message, without a stack, and despite a getter that throws', () => {
+  assert.equal(describeError(new RangeError()).message, 'RangeError');
+  assert.match(describeError(new Error('a', { cause: Object.assign(new Error('b'), { stack: undefined }) })).stack, /Caused by: b$/);
+  assert.equal(describeError(Object.defineProperty(new Error('a'), 'errors', { get: () => assert.fail() })).message, 'a');
+});
