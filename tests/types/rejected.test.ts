@@ -44,6 +44,7 @@ const ROWS: readonly (readonly [code: string, error?: string])[] = [
   ["kv.space('tasks/', strict(schema, { format: cbor() })).set('a', { title: '', due });"],
   ["kv.space('links/', strict(link, { encode: ({ url }) => ({ url: url.href }) })).set('a', { url: new URL('') });"],
   ["kv.space('links/', strict(link, { encode: ({ url }) => ({ url: url.href }) })).set('a', { url: '' });", 'URL'],
+  ["strict({} as StandardSchemaV1<['y' | 'n'], boolean>, { encode: (is) => [is ? 'y' : 'n'] });"],
   ['strict(link);', 'not assignable'],
   ['strict(link, { encode: (value) => value });', 'URL'],
 ];

@@ -463,7 +463,7 @@ test('an increment past a bound is a SchemaError that names the bound', async (t
   const seats = z.int().min(3).max(50);
   for (const [name, increment] of BOUNDED_INCREMENTS) {
     await kv.set('c/n', '20');
-    for (const codec of [json(seats), strict(seats)])
+    for (const codec of [json(seats), strict(seats), json(seats.catch(3))])
       for (const [by, bound] of [
         [-100, 'minimum of 3'],
         [31, 'maximum of 50'],

@@ -80,9 +80,22 @@ test('encode can undo a renaming and omit a derived field, but cannot forget a r
   const schema = z
     .strictObject({ n: z.number(), memo: z.string().optional() })
     .transform(({ n, memo }) => ({ n, twice: 2 * n, note: memo }));
-  const value = { n: 2, twice: 0, note: 'a' };
+  const value = { n: 2, twice: 4, note: 'a' };
   assert.equal(text.decode(strict(schema, { encode: ({ n, note }) => ({ n, memo: note }) }).encode(value)), '{"n":2,"memo":"a"}');
-  assertRejects(() => strict(schema, { encode: ({ n }) => ({ n }) }).encode(value), TypeError, /leaves out "note"/);
+  assertRejects(() => strict(schema, { encode: ({ n }) => ({ n }) }).encode(value), TypeError, /"note" would read back changed/);
+});
+
+test('an encode that is not the inverse of its schema rejects, but the schema may still normalize a field', () => {
+  const write = (field: z.ZodType, back: (value: never) => unknown, a: unknown): string =>
+    text.decode(strict(z.object({ a: field }), { encode: (value) => ({ a: back(value.a as never) }) }).encode({ a }));
+  const renaming = z.object({ send_mail: z.boolean().default(true) }).transform((each) => ({ sendMail: each.send_mail }));
+  const list = z.string().transform((tags) => tags.split(','));
+  const same = (value: unknown): unknown => value;
+  assertRejects(() => write(renaming, same, { sendMail: false }), TypeError, /"a.sendMail" would read back changed/);
+  assertRejects(() => write(z.coerce.boolean(), String, false), TypeError, /"a" would read back changed/);
+  assertRejects(() => write(list, String, ['a,b', 'c']), TypeError, /"a" would read back changed/);
+  assert.equal(write(list, String, ['a', 'c']), '{"a":"a,c"}');
+  assert.equal(write(z.array(z.object({ name: z.string().trim() })), same, [{ name: ' Ada', password: SECRET }]), '{"a":[{"name":"Ada"}]}');
 });
 
 test('the issues of z.encode, and the error of a transformation, become those of a SchemaError', async (t) => {
@@ -168,7 +181,11 @@ test('a subclass of Date switches no schema off', () => {
   const now = (): Date => new UtcDate(++nowMs);
   // The first is read back as the subclass, as under fake timers, and the second as a Date.
   for (const date of [z.coerce.date().transform((at): Date => new UtcDate(at)), z.coerce.date()]) {
-    const schema: StandardSchemaV1 = z.object({ id: z.string().default(newId), created: date.default(now) });
+    const schema: StandardSchemaV1 = z.object({
+      id: z.string().default(newId),
+      created: date.default(now),
+      meta: z.object({ at: date.default(now) }).prefault({}),
+    });
     for (const codec of [json(schema), cbor(schema), ...FORMATS.map((format) => strict(schema, { format }))]) {
       const stored = codec.encode({ password: SECRET });
       assert.deepEqual(codec.decode(stored), codec.decode(stored));
@@ -198,7 +215,7 @@ test('json(schema) warns once of a stripped field that it stores, and stores the
   assert.equal(warnings.length, 0);
   for (const prefix of ['a/', 'b/'] as const) await kv.space(prefix, json(schema)).set('a', LEAKED);
   assert.deepEqual(warnings, [
-    'the space "a/" stores "password", which its schema strips; use strict(schema, { encode }) instead of json(schema) or cbor(schema)',
+    'the space "a/" stores "password", which its schema does not declare; use strict(schema, { encode }) instead of json(schema) or cbor(schema)',
   ]);
   assert.deepEqual(await kv.getMany(['a/a', 'b/a']), [JSON.stringify(LEAKED), JSON.stringify(LEAKED)]);
 });
@@ -212,6 +229,12 @@ test('cbor(schema) warns of a generated default that it loses, but not of a cons
   });
   await kv.space('a/', cbor(schema)).set('a', { total: '1' });
   assert.match(warnings.join(), /^the space "a\/" does not store the generated default of "id"; use strict/);
+});
+
+test('json(schema) warns of a default time that it loses, even while the clock is stopped', async (t) => {
+  const { kv, warnings } = await setUp(t);
+  await kv.space('a/', json(z.object({ created: z.date().default(() => new Date(5)) }))).set('a', {});
+  assert.match(warnings.join(), /generated default of "created"/);
 });
 
 test('the jobs, schedules and results of a queue warn too', async (t) => {

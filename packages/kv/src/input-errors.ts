@@ -45,7 +45,7 @@ export class SchemaError extends TypeError {
 }
 
 /** Returns a SchemaError with a message of the caller's. The schema's own messages appear neither in that nor in the stack. */
-export function schemaErrorWith(message: string, issues: readonly SchemaIssue[], cause?: SchemaError): SchemaError {
+export function schemaErrorWith(message: string, issues: readonly SchemaIssue[], cause?: unknown): SchemaError {
   const error = Object.defineProperty(new SchemaError([{ message }]), 'issues', { value: issues });
   return cause === undefined ? error : Object.defineProperty(error, 'cause', { value: cause, writable: true, configurable: true });
 }

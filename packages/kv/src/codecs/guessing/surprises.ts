@@ -1,4 +1,5 @@
 // Finds what `json(schema)` and `cbor(schema)` warn of, by watching the schema read what is about to be stored.
+import { isDate } from '../../date.ts';
 import { type Path, isRecord, nameOf, watchFields } from '../fields.ts';
 import { isAlike, isObject, partAt, propertiesOf } from './alike.ts';
 
@@ -18,8 +19,10 @@ export function surprisesIn(stored: unknown, output: unknown, checked: (value: u
   const read = checked(watched);
   return mismatches.flatMap(({ record, name, path, isStored }) => {
     // A field that the schema reads may only have been renamed, and one that it does not read is derived from others.
-    if (isStored) return wasAsked(record, name) ? [] : `stores ${nameOf(path)}, which its schema strips`;
-    const isGenerated = wasAsked(record, name) && !isAlike(path.reduce(partAt, read), path.reduce(partAt, output));
+    if (isStored) return wasAsked(record, name) ? [] : `stores ${nameOf(path)}, which its schema does not declare`;
+    const [first, second] = [output, read].map((whole) => path.reduce(partAt, whole));
+    // Two readings of the clock are often equal, and under fake timers always.
+    const isGenerated = wasAsked(record, name) && (isDate(first) ? first !== second : !isAlike(first, second));
     return isGenerated ? `does not store the generated default of ${nameOf(path)}` : [];
   });
 }

@@ -18,7 +18,7 @@ export function validate<T>(schema: StandardSchemaV1<unknown, T>, value: unknown
 }
 
 /** `subject` names the code that `run` calls. */
-export function attempt<A>(subject: string, run: () => A | Promise<A>): A {
+export function attempt<A>(subject: string, run: () => A | Promise<A>, advice = ''): A {
   let result: A | Promise<A>;
   try {
     result = run();
@@ -26,7 +26,7 @@ export function attempt<A>(subject: string, run: () => A | Promise<A>): A {
     // `z.encode` validates, and throws the issues.
     const issues = (cause as Partial<SchemaError> | undefined)?.issues;
     if (Array.isArray(issues) && issues.length > 0) throw rejection(issues as SchemaIssue[]);
-    throw schemaErrorWith(`strict: ${subject} threw an error, which is in this error's issues`, [issueOf(cause)]);
+    throw schemaErrorWith(`strict: ${subject} threw an error, which is in this error's issues${advice}`, [issueOf(cause)]);
   }
   if (!isPromise(result)) return result;
   // Zod returns a rejected promise if a transformation throws. Its reason arrives before the error reaches a caller that awaits it.
@@ -42,7 +42,13 @@ function rejection(issues: readonly SchemaIssue[]): SchemaError {
 }
 
 export function fieldsOf(issues: readonly SchemaIssue[]): string {
-  const names = [...new Set(Array.from(issues, (issue) => nameOf(pathOf(issue))))];
+  const names = [...new Set(Array.from(issues).flatMap(namesOf))];
   const others = names.splice(MAX_NAMED_FIELDS).length;
   return (names.join(', ') || nameOf([])) + (others > 0 ? ` and ${others} more` : '');
+}
+
+/** Zod reports unknown fields at their object, and lists them in `keys`. */
+function namesOf(issue: SchemaIssue & { readonly keys?: unknown }): string[] {
+  const path = pathOf(issue);
+  return Array.isArray(issue.keys) ? issue.keys.map((key) => nameOf([...path, String(key)])) : [nameOf(path)];
 }
