@@ -58,7 +58,7 @@ const commands = {
     action: (context, args) => runScript(context, 'tests/dist/support/screenshots.js', args),
   },
   build: { description: 'install dependencies and compile changed files', action: async () => {} },
-  lint: { description: 'check formatting, lint rules and import rules', action: lint },
+  lint: { description: 'check formatting, lint rules, import rules and the types of scripts', action: lint },
   format: {
     description: 'format all files with Prettier',
     action: (context) => runScript(context, 'node_modules/prettier/bin/prettier.cjs', ['--write', '--log-level=warn', '.']),

@@ -1,6 +1,7 @@
-// `npm run lint`: checks formatting, the rules of .oxlintrc.json, and the import rules.
+// `npm run lint`: checks formatting, the rules of .oxlintrc.json, the import rules, and the types of scripts and benchmarks.
 import { importViolations } from './import-rules.mjs';
 import { Failure, run, log } from './processes.mjs';
+import { TYPE_ADVICE, typeErrors } from './script-types.mjs';
 
 export async function lint({ root, node }) {
   const failed = [];
@@ -14,6 +15,11 @@ export async function lint({ root, node }) {
   const violations = importViolations(root);
   for (const line of violations) process.stdout.write(`${line}\n`);
   if (violations.length > 0) failed.push('import rules (see above)');
+  const errors = await typeErrors(root, node);
+  if (errors.length > 0) {
+    process.stdout.write(`${errors.join('\n')}\n\n${TYPE_ADVICE}\n`);
+    failed.push('types of scripts and benchmarks (see above)');
+  }
   if (failed.length > 0) throw new Failure(`lint failed: ${failed.join(', ')}`);
-  log('lint passed: formatting, oxlint and import rules');
+  log('lint passed: formatting, oxlint, import rules and the types of scripts');
 }

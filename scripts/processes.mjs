@@ -16,6 +16,12 @@ export class Failure extends Error {
  *   this process exits, even after SIGKILL.
  * - With `capture`, its output is returned as `text` instead of being printed.
  * - With `lowPriority`, the child and its descendants get only the CPU time that other processes leave.
+ *
+ * @param {string} command
+ * @param {string[]} args
+ * @param {{ cwd?: string, env?: Record<string, string | undefined>, stopsWithParent?: boolean, capture?: boolean, lowPriority?: boolean,
+ *   shell?: boolean }} [options]
+ * @returns {Promise<{ code: number | null, signal: string | null, text: string }>}
  */
 export function run(command, args, { cwd, env, stopsWithParent = false, capture = false, lowPriority = false, shell = false } = {}) {
   const output = capture ? 'pipe' : 'inherit';

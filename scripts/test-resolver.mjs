@@ -6,11 +6,15 @@
 import module from 'node:module';
 
 const root = new URL('../', import.meta.url).href;
+/** @param {string} url */
 const isCompiled = (url) => url.startsWith(root) && /^packages\/[^/]+\/dist\/.*\.js$/.test(url.slice(root.length));
 /** The name of a workspace resolves to the same file from all others. */
 const workspaces = new Map();
 
-module.registerHooks?.({
+/** @typedef {(specifier: string, context: { parentURL?: string }, nextResolve: Resolve) => { url: string }} Hook */
+/** @typedef {(specifier: string, context: object) => { url: string }} Resolve */
+
+/** @type {{ registerHooks?: (hooks: { resolve: Hook }) => void }} */ (module).registerHooks?.({
   resolve(specifier, context, nextResolve) {
     if (!isCompiled(context.parentURL ?? '')) return nextResolve(specifier, context);
     if (specifier.startsWith('@distrokv/') && !workspaces.has(specifier)) workspaces.set(specifier, nextResolve(specifier, context).url);

@@ -11,6 +11,11 @@ import { INCIDENTS } from './control-plane/incidents.mjs';
 
 export { format } from './control-plane/figures.mjs';
 
+/**
+ * @typedef {import('./control-plane/host.mjs').LoadSettings & import('../lib/cluster.mjs').ComparisonSettings &
+ *   { only: string[], endpoints: string[], rounds: number, seconds: number, previousEtcd: string[] }} Settings
+ */
+
 const JOB = new URL('control-plane/round.mjs', import.meta.url);
 
 export const description = `A control plane that kubeadm has configured stores its data in three members with mutual TLS. Pods come and go on
@@ -30,6 +35,10 @@ export const options = {
   previousEtcd: command('command that starts an etcd member before its upgrade', ['etcd3.6']),
 };
 
+/**
+ * @param {Settings} settings
+ * @param {import('../lib/results.mjs').Results} results
+ */
 export async function run(settings, results) {
   const { servers, nodes, pods, churn, seconds } = settings;
   const runJob = await prepareHost(settings, results, ['openssl', 'strace', 'nft']);
@@ -54,13 +63,14 @@ export async function run(settings, results) {
 /**
  * Returns the command of each server's previous release.
  *
- * @param {{ servers: string[], previousEtcd: string[] }} settings
+ * @param {Settings} settings
  * @param {import('../lib/results.mjs').Results} results
+ * @returns {{ distrokv?: string[], etcd?: string[] }}
  */
 function previousCommands({ servers, previousEtcd }, results) {
   if (servers.includes('etcd')) {
     const version = versionOf(previousEtcd);
     results.compareWith('previous etcd', () => version);
   }
-  return { etcd: previousEtcd, distrokv: servers.includes('distrokv') ? serverOfCommit(releases.at(-1)) : undefined };
+  return { etcd: previousEtcd, distrokv: servers.includes('distrokv') ? serverOfCommit(releases[releases.length - 1]) : undefined };
 }

@@ -12,9 +12,14 @@ It needs root, a full clone, micromamba, Go, curl and etcd.`;
 
 export const options = { only: list('topologies', ['external', 'stacked']), ...loadOptions };
 
+/**
+ * @param {import('./control-plane/host.mjs').LoadSettings & { only: string[] }} settings
+ * @param {import('../lib/results.mjs').Results} results
+ */
 export async function run(settings, results) {
   const runJob = await prepareHost(settings, results, ['curl', ...(settings.only.includes('stacked') ? ['etcd'] : [])]);
   const packages = { previous: `${await previousRelease()}/distrokv.tgz`, latest: packedPackage() };
+  /** @type {(string | number)[][]} */
   const rows = [];
   for (const name of settings.only)
     await continueOnFailure(name, async () => {

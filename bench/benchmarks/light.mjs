@@ -8,6 +8,13 @@ import { versionOf } from '../lib/results.mjs';
 import { meanRatio, median, sum } from '../lib/statistics.mjs';
 import { LOADS, startClusterFor } from './light/loads.mjs';
 
+/** @import { Block, Cluster } from './light/loads.mjs' */
+/**
+ * @typedef {{ only: string[], commit?: string, save: boolean, starts: number, pairs: number, block: number, warmup: number,
+ *   distrokv: string[], etcd: string[] }} Settings
+ * @typedef {Record<string, Record<string, number>>} Round The figures of each side.
+ */
+
 /** A warm-up leaves background work, which this share of its time lets finish. */
 const SETTLE_SHARE = 0.2;
 const METRICS = { perSecond: 'Operations/s', p50: 'Median (ms)', cpuUs: 'CPU per operation (µs)' };
@@ -29,6 +36,10 @@ export const options = {
   etcd: comparisonOptions.etcd,
 };
 
+/**
+ * @param {Settings} settings
+ * @param {import('../lib/results.mjs').Results} results
+ */
 export async function run(settings, results) {
   const { commit, only, save, starts } = settings;
   if (commit !== undefined && save) throw new UsageError('saved results are those beside etcd, so omit either --commit or --save');
@@ -50,13 +61,21 @@ export async function run(settings, results) {
     }
 }
 
+/** @type {<T>(sides: T[], turn: number) => T[]} */
 const inTurn = (sides, turn) => (turn % 2 === 0 ? sides : sides.toReversed());
 
-/** Returns the figures of each side. Its CPU time includes the other side's blocks, into which it may have deferred work. */
+/**
+ * Returns the figures of each side. Its CPU time includes the other side's blocks, into which it may have deferred work.
+ *
+ * @param {(typeof LOADS)[string]} load
+ * @param {Map<string, Cluster>} clusters
+ * @param {Settings} settings
+ */
 async function measure({ start, blockFactor = 1 }, clusters, { pairs, block, warmup }) {
   await using cleanup = new AsyncDisposableStack();
   const sides = [];
-  for (const [name, cluster] of clusters) sides.push({ name, cluster, blocks: [], ...(await start(cluster, cleanup)) });
+  for (const [name, cluster] of clusters)
+    sides.push({ name, cluster, blocks: /** @type {Block[]} */ ([]), ...(await start(cluster, cleanup)) });
   for (const { runBlock, warmUp = runBlock } of sides) await warmUp(warmup);
   for (const { runBlock } of sides) await runBlock(SETTLE_SHARE * warmup);
   const beforeUs = sides.map(({ cluster }) => serverTotals(cluster).cpuUs);
@@ -64,6 +83,7 @@ async function measure({ start, blockFactor = 1 }, clusters, { pairs, block, war
     for (const { runBlock, blocks } of inTurn(sides, pair)) blocks.push(await runBlock(block * blockFactor));
   return Object.fromEntries(
     sides.map(({ name, cluster, blocks }, i) => {
+      /** @param {keyof Block} field */
       const all = (field) => blocks.map((each) => each[field]);
       const cpuUs = (serverTotals(cluster).cpuUs - beforeUs[i]) / sum(all('requests'));
       return [name, { perSecond: sum(all('perSecond')) / blocks.length, p50: median(all('p50')), cpuUs, failures: sum(all('failures')) }];
@@ -71,6 +91,10 @@ async function measure({ start, blockFactor = 1 }, clusters, { pairs, block, war
   );
 }
 
+/**
+ * @param {Round[]} rounds
+ * @param {string} metric
+ */
 function formatCell(rounds, metric) {
   const medians = serverMedians(rounds, metric);
   if (!medians.every(Number.isFinite)) return '–';
@@ -79,7 +103,9 @@ function formatCell(rounds, metric) {
   return `${medians.map(formatNumber).join(' / ')} = ${mean.toFixed(2)}${interval}`;
 }
 
+/** @param {Record<string, Round[]>} rows */
 export function format(rows) {
+  /** @param {Round[]} rounds */
   const cells = (rounds) => [...Object.keys(METRICS).map((metric) => formatCell(rounds, metric)), formatFailures(rounds)];
   return formatTable(
     ['Load', ...Object.values(METRICS), 'Failures'],

@@ -7,6 +7,7 @@ import { UsageError } from './options.mjs';
 import { logProgress } from './report.mjs';
 
 const CHECKOUT = fileURLToPath(new URL('../..', import.meta.url));
+/** @param {string[]} args */
 const git = (...args) => execFileSync('git', args, { cwd: CHECKOUT, stdio: 'pipe', maxBuffer: 1 << 30 });
 
 /**

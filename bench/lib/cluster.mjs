@@ -11,6 +11,10 @@ import { isListening, memoryMiB } from './procfs.mjs';
 import { openChannel, range, status } from './rpc.mjs';
 import { sum } from './statistics.mjs';
 
+/** @typedef {{ name: string, clientPort: number, peerPort: number, peerUrl: string, gid?: number }} Address */
+/** @typedef {ReturnType<typeof startMember>} Member */
+/** @typedef {{ servers: ('distrokv' | 'etcd')[], distrokv: string[], etcd: string[] }} ComparisonSettings */
+
 /** The `distrokv` executable of this checkout. */
 export const DISTROKV_BIN = fileURLToPath(new URL('../../bin/distrokv.mjs', import.meta.url));
 export const DISTROKV_SERVER = [process.execPath, DISTROKV_BIN, 'server'];
@@ -78,10 +82,13 @@ export async function allocateAddresses(count) {
 /**
  * Starts one member, with its data in `directory/NAME`, and returns without waiting for it. Disposal kills it.
  *
- * @param options.address May have a `gid`, the group to run in.
- * @param options.peers The addresses of the initial cluster, including this member's.
- * @param options.flags Flags that add to or replace the defaults.
- * @param options.tls The result of `createMutualTls`, to secure client and peer connections.
+ * @param {string[]} serverCommand
+ * @param {object} options
+ * @param {string} options.directory
+ * @param {Address} options.address May have a `gid`, the group to run in.
+ * @param {Address[]} [options.peers] The addresses of the initial cluster, including this member's.
+ * @param {object} [options.flags] Flags that add to or replace the defaults.
+ * @param {ReturnType<typeof createMutualTls>} [options.tls] Secures client and peer connections.
  */
 export function startMember(serverCommand, { directory, address, peers = [address], flags = {}, tls }) {
   const { name, clientPort, peerPort, peerUrl, gid } = address;
@@ -117,11 +124,15 @@ export function startMember(serverCommand, { directory, address, peers = [addres
 /**
  * Starts a cluster and waits until every member is ready. Disposal kills the members; `stop` shuts them down cleanly.
  *
- * @param options.directory May hold the data of an earlier run. The default is a temporary directory in `parent`.
- * @param options.addresses The default is `size` newly allocated addresses.
- * @param options.flags Flags that add to or replace the defaults of every member, or a function from an address to them.
- * @param options.tls As for `startMember`.
- * @param options.onSpawn Receives the members as soon as their processes exist.
+ * @param {string[]} serverCommand
+ * @param {object} [options]
+ * @param {number} [options.size]
+ * @param {string} [options.directory] May hold the data of an earlier run. The default is a temporary directory in `parent`.
+ * @param {string} [options.parent]
+ * @param {Address[]} [options.addresses] The default is `size` newly allocated addresses.
+ * @param {object} [options.flags] Flags that add to or replace the defaults of every member, or a function from an address to them.
+ * @param {ReturnType<typeof createMutualTls>} [options.tls] As for `startMember`.
+ * @param {(members: Member[]) => void} [options.onSpawn] Receives the members as soon as their processes exist.
  */
 export async function startCluster(serverCommand, { size = 1, addresses, directory, parent, flags, tls, onSpawn } = {}) {
   await using cleanup = new AsyncDisposableStack();
@@ -129,6 +140,7 @@ export async function startCluster(serverCommand, { size = 1, addresses, directo
   const peers = addresses ?? (await allocateAddresses(size));
   const flagsOf = typeof flags === 'function' ? flags : () => flags;
   const start = (address) => startMember(serverCommand, { directory, address, peers, flags: flagsOf(address), tls });
+  /** @type {Member[]} */
   const members = peers.map((address) => cleanup.use(start(address)));
   onSpawn?.(members);
   await Promise.all(members.map((member) => member.ready()));

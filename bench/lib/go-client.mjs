@@ -29,7 +29,13 @@ async function* runClient({ endpoints }, job) {
   for await (const line of outputLines([PROGRAM, JSON.stringify({ endpoints, ...job })])) yield JSON.parse(line);
 }
 
-/** Writes each of `keys` keys `versions` times. `onProgress` receives the number of puts so far, once a second. */
+/**
+ * Writes each of `keys` keys `versions` times. `onProgress` receives the number of puts so far, once a second.
+ *
+ * @param {{ endpoints: string[] }} cluster
+ * @param {{ keys?: number, scattered?: boolean, valueBytes?: number, versions?: number }} dataset
+ * @param {(puts: number) => void} [onProgress]
+ */
 export async function loadDataset(cluster, { keys, valueBytes, versions, scattered }, onProgress) {
   for await (const { puts } of runClient(cluster, { keys, valueBytes, versions, scattered })) onProgress?.(puts);
 }

@@ -44,7 +44,14 @@ function track(child) {
     .finally(() => children.delete(child));
 }
 
-/** Starts a program with its stdout and stderr in `logFile`. Disposal kills it. */
+/**
+ * Starts a program with its stdout and stderr in `logFile`. Disposal kills it.
+ *
+ * @param {string[]} command
+ * @param {string} logFile
+ * @param {Record<string, string>} [env]
+ * @param {number} [gid]
+ */
 export function startProcess([program, ...args], logFile, env = {}, gid) {
   const log = fs.openSync(logFile, 'w');
   const child = spawn(program, args, { stdio: ['ignore', log, log], env: { ...process.env, ...env }, gid });
@@ -78,7 +85,11 @@ export function startProcess([program, ...args], logFile, env = {}, gid) {
   };
 }
 
-/** Runs a program and yields the lines of its stdout. Throws if it fails, and kills it if the caller stops early. */
+/**
+ * Runs a program and yields the lines of its stdout. Throws if it fails, and kills it if the caller stops early.
+ *
+ * @param {string[]} command
+ */
 export async function* outputLines([program, ...args]) {
   const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'inherit'] });
   const exited = track(child);
@@ -106,7 +117,11 @@ export async function* runIsolated(url, job) {
   for await (const line of outputLines([...unshare, process.execPath, fileURLToPath(url), argument])) yield JSON.parse(line);
 }
 
-/** Starts a program that answers on stdout, one line at a time. Disposal kills it. */
+/**
+ * Starts a program that answers on stdout, one line at a time. Disposal kills it.
+ *
+ * @param {string[]} command
+ */
 export function startDialog([program, ...args]) {
   const child = spawn(program, args, { stdio: ['pipe', 'pipe', 'inherit'] });
   const exited = track(child);

@@ -15,11 +15,18 @@ import { machineTicks } from './procfs.mjs';
 const SOURCES = ['packages', 'bin', 'scripts', 'examples', 'bench', 'package.json', ':!bench/results', ':!*.md'];
 const CHECKOUT = fileURLToPath(new URL('../..', import.meta.url));
 
+/** @typedef {{ run: any, rounds: any[] }} Row A row as it is saved. Each benchmark decides which figures a round has. */
+
 export const saveOption = flag('record the results in bench/results/, from which "report" updates the docs');
 
 const fileOf = (name) => fileURLToPath(new URL(`../results/${name}.jsonl`, import.meta.url));
 
-/** Maps the name of each saved row of a benchmark to `{ run, rounds }`. A benchmark without a file has no rows. */
+/**
+ * Maps the name of each saved row of a benchmark to `{ run, rounds }`. A benchmark without a file has no rows.
+ *
+ * @param {string} name
+ * @returns {Record<string, Row>}
+ */
 export function readResults(name) {
   const rows = {};
   if (!fs.existsSync(fileOf(name))) return rows;
@@ -37,7 +44,11 @@ export const removeResults = (name) => fs.rmSync(fileOf(name), { force: true });
 export const roundsByRow = (rows) => Object.fromEntries(Object.entries(rows).map(([row, { rounds }]) => [row, rounds]));
 
 export class Results {
-  /** The rows of this run. */
+  /**
+   * The rows of this run.
+   *
+   * @type {Record<string, Row>}
+   */
   rows = {};
   #name;
   /** Undefined unless the results are saved. */
@@ -58,7 +69,7 @@ export class Results {
   /**
    * Takes over the saved rows of this commit whose rounds are all `isComparable`, so that `add` extends them.
    *
-   * @param {(round: object) => boolean} isComparable
+   * @param {(round: any) => boolean} isComparable
    */
   resume(isComparable) {
     if (this.#run === undefined || this.#run.isDirty) return;
@@ -79,7 +90,11 @@ export class Results {
   }
 }
 
-/** Returns the first version number that a server prints for `--version`. */
+/**
+ * Returns the first version number that a server prints for `--version`.
+ *
+ * @param {string[]} command
+ */
 export function versionOf([program, ...args]) {
   try {
     return /\d+\.\d+\.\d+/.exec(execFileSync(program, [...args, '--version'], { encoding: 'utf8' }))[0];

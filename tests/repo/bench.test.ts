@@ -1,4 +1,4 @@
-// A smoke test of the benchmarks, which are plain JavaScript that the compiler does not check. It loads each of them
+// A smoke test of the benchmarks, most of which are JavaScript that the compiler does not check. It loads each of them
 // and runs a few at a tiny size. It needs neither etcd nor the native engines in bench/node_modules. It also checks
 // that the docs match the saved results.
 import assert from 'node:assert/strict';
@@ -131,9 +131,9 @@ describe('on Linux with Node 24', { skip: !isSupported && 'the server benchmarks
       'own/upgrade/etcd': rounds(10, 10, 12),
     };
     assert.deepEqual(missedTargets(rows), [
-      'all/cut-leader: New pods ready (s) is 21, above 20',
-      'all/cut-leader: Restarts is 1, above 0',
-      "own/upgrade: New pods ready (s) is 15, above etcd's 10",
+      'With all endpoints, "The leader is cut off": New pods ready (s) is 21, above twice the time when all is well (20)',
+      'With all endpoints, "The leader is cut off": Restarts is 1, above the limit while a majority is up (0)',
+      `With only its own member, "A rolling upgrade": New pods ready (s) is 15, above etcd's (10)`,
     ]);
   });
 

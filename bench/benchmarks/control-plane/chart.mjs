@@ -6,15 +6,18 @@ import { rowOf } from './figures.mjs';
 /** The space above the curves, for a line of text about each. */
 const HEADROOM = 46;
 
+/** @param {import('./figures.mjs').Round[]} rounds */
 const medianRound = (rounds = []) => rounds.toSorted((a, b) => a.readySeconds - b.readySeconds)[rounds.length >> 1];
 
 /** Returns the SVG, or undefined if there is nothing to compare. @param {import('./figures.mjs').Rows} rows */
 export function renderReadyPods(rows) {
   const rounds = SERIES.map(({ server }) => medianRound(rows[rowOf('all', 'hung-follower', server)]));
-  if (rounds.includes(undefined)) return undefined;
+  if (rounds.some((each) => each === undefined)) return undefined;
   const { nodes, pods, seconds } = rounds[0].load;
   const endSeconds = 1.1 * Math.max(seconds, ...rounds.map(({ readySeconds }) => readySeconds));
+  /** @param {number} time */
   const xOf = (time) => round(PLOT.left + (time / endSeconds) * (PLOT.right - PLOT.left));
+  /** @param {number} count */
   const yOf = (count) => round(PLOT.bottom - (count / pods) * (PLOT.bottom - PLOT.top - HEADROOM));
   const step = 10 * Math.ceil(endSeconds / 120);
   const times = Array.from({ length: Math.ceil((0.98 * endSeconds) / step) }, (_, i) => i * step);

@@ -3,7 +3,8 @@ import { formatNumber, formatTable } from '../../lib/report.mjs';
 import { median } from '../../lib/statistics.mjs';
 import { INCIDENTS } from './incidents.mjs';
 
-/** @typedef {Record<keyof typeof FIGURES, number> & { timeline: number[], load: Record<string, number> }} Round */
+/** @typedef {keyof typeof FIGURES} Figure */
+/** @typedef {Record<Figure, number> & { timeline: number[], load: Record<string, number> }} Round */
 /** @typedef {Record<string, Round[]>} Rows The rounds of each row. */
 
 export const MODES = { all: 'With all endpoints', own: 'With only its own member' };
@@ -19,6 +20,7 @@ const FIGURES = {
   relists: 'Relists',
   cpuPercent: 'Host CPU (%)',
 };
+const FIGURE_NAMES = /** @type {Figure[]} */ (Object.keys(FIGURES));
 /** Medians that are closer than this ratio count as equal, and so do those whose rounds overlap. */
 const NOISE = 1.1;
 const SATURATED_PERCENT = 90;
@@ -26,7 +28,11 @@ const SATURATED_PERCENT = 90;
 /** @type {(mode: string, incident: string, server: string) => string} */
 export const rowOf = (mode, incident, server) => `${mode}/${incident}/${server}`;
 
-/** Returns the values of DistroKV's rounds and of etcd's. */
+/**
+ * Returns the values of DistroKV's rounds and of etcd's.
+ *
+ * @type {(rows: Rows, mode: string, incident: string, figure: Figure) => number[][]}
+ */
 const valuesOf = (rows, mode, incident, figure) =>
   ['distrokv', 'etcd'].map((server) => (rows[rowOf(mode, incident, server)] ?? []).map((round) => round[figure]));
 
@@ -36,36 +42,72 @@ export const summarizeFigures = (figures) =>
     .map(([figure, label]) => `${label} ${formatNumber(figures[figure])}`)
     .join(', ');
 
+/**
+ * @typedef {object} Target
+ * @property {string} label Names the bound in the line that reports a miss.
+ * @property {Figure[]} figures
+ * @property {(mode: string, incident: string) => boolean} covers
+ * @property {(values: { theirs: number[], healthySeconds: number }) => number} bound The most that DistroKV's median may be.
+ * @property {(ours: number[], theirs: number[]) => boolean} [isNoise] Tells when a median above the bound is no miss.
+ */
+
+/** @type {Target['covers']} */
+const reachesMajority = (mode, incident) => mode === 'all' && !INCIDENTS[incident].losesMajority;
+
+/** @type {Target[]} */
+const TARGETS = [
+  {
+    label: 'twice the time when all is well',
+    figures: ['readySeconds'],
+    covers: reachesMajority,
+    bound: ({ healthySeconds }) => 2 * healthySeconds,
+  },
+  { label: 'the limit while a majority is up', figures: ['restarts', 'notReady'], covers: reachesMajority, bound: () => 0 },
+  {
+    label: 'the load of a saturated host',
+    figures: ['cpuPercent'],
+    covers: (_, incident) => incident === 'healthy',
+    bound: () => SATURATED_PERCENT,
+  },
+  {
+    label: "etcd's",
+    figures: FIGURE_NAMES.filter((figure) => figure !== 'cpuPercent'),
+    covers: (mode, incident) => mode === 'own' || incident === 'healthy',
+    bound: ({ theirs }) => median(theirs),
+    isNoise: (ours, theirs) => Math.min(...ours) <= Math.max(...theirs) || median(ours) <= NOISE * median(theirs),
+  },
+];
+
 /** Returns a line for each target that DistroKV misses. What has not been measured misses none. @param {Rows} rows */
 export function missedTargets(rows) {
   const healthySeconds = median(valuesOf(rows, 'all', 'healthy', 'readySeconds')[0]);
-  const withMajority = { restarts: 0, notReady: 0, readySeconds: 2 * healthySeconds };
-  const missed = [];
-  for (const mode of Object.keys(MODES))
-    for (const [incident, { losesMajority }] of Object.entries(INCIDENTS))
-      for (const [figure, label] of Object.entries(FIGURES)) {
-        const [ours, theirs] = valuesOf(rows, mode, incident, figure);
-        const miss = (bound) => missed.push(`${mode}/${incident}: ${label} is ${formatNumber(median(ours))}, above ${bound}`);
-        if (mode === 'all' && !losesMajority && median(ours) > withMajority[figure]) miss(formatNumber(withMajority[figure]));
-        if (figure === 'cpuPercent') {
-          if (incident === 'healthy' && median(ours) > SATURATED_PERCENT) miss(`${SATURATED_PERCENT}, so the host is saturated`);
-        } else if (mode === 'own' || incident === 'healthy') {
-          const isWorse = Math.min(...ours) > Math.max(...theirs) && median(ours) > NOISE * median(theirs);
-          if (isWorse) miss(`etcd's ${formatNumber(median(theirs))}`);
-        }
-      }
-  return missed;
+  /** @type {(target: Target, mode: string, incident: string) => string[]} */
+  const missesOf = ({ label, figures, bound, isNoise }, mode, incident) =>
+    figures.flatMap((figure) => {
+      const [ours, theirs] = valuesOf(rows, mode, incident, figure);
+      const limit = bound({ theirs, healthySeconds });
+      const isMissed = median(ours) > limit && !isNoise?.(ours, theirs);
+      return isMissed ? `${FIGURES[figure]} is ${formatNumber(median(ours))}, above ${label} (${formatNumber(limit)})` : [];
+    });
+  return Object.entries(MODES).flatMap(([mode, title]) =>
+    Object.entries(INCIDENTS).flatMap(([incident, { label }]) =>
+      TARGETS.filter(({ covers }) => covers(mode, incident))
+        .flatMap((target) => missesOf(target, mode, incident))
+        .map((miss) => `${title}, "${label}": ${miss}`),
+    ),
+  );
 }
 
 /** @param {Rows} rows */
 export function format(rows) {
   const tables = Object.entries(MODES).flatMap(([mode, title]) => {
+    /** @type {(incident: string, figure: Figure) => string} */
     const cell = (incident, figure) => valuesOf(rows, mode, incident, figure).map(median).map(formatNumber).join(' / ');
     const lines = Object.entries({ healthy: INCIDENTS.healthy, ...INCIDENTS })
       .filter(([incident]) => valuesOf(rows, mode, incident, 'readySeconds').flat().length > 0)
-      .map(([incident, { label }]) => [label, ...Object.keys(FIGURES).map((figure) => cell(incident, figure))]);
+      .map(([incident, { label }]) => [label, ...FIGURE_NAMES.map((figure) => cell(incident, figure))]);
     return lines.length === 0 ? [] : formatTable([`${title}: DistroKV / etcd`, ...Object.values(FIGURES)], lines);
   });
-  const missed = missedTargets(rows).map((line) => `- MISSED in ${line}.`);
+  const missed = missedTargets(rows).map((line) => `- MISSED: ${line}.`);
   return [...tables, missed.join('\n') || 'These figures miss no target.'].join('\n\n');
 }

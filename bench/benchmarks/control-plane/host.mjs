@@ -23,6 +23,8 @@ const PODS_PER_NODE = 50;
  *   nodes: number, pods: number, churn: number }} Job
  */
 
+/** @typedef {{ nodes: number, pods: number, churn: number, logs?: string }} LoadSettings */
+
 export const loadOptions = {
   nodes: integer('simulated nodes', 300),
   pods: integer('pods by which the Deployment is scaled up', 200),
@@ -34,7 +36,7 @@ export const loadOptions = {
  * Installs Kubernetes and KWOK in the cache of the guest's trials. Returns a function that runs the generator `run` of a
  * module in namespaces of its own, and yields what that yields.
  *
- * @param {{ nodes: number, pods: number, logs?: string, servers?: string[], etcd?: string[] }} settings
+ * @param {LoadSettings & { servers?: string[], etcd?: string[] }} settings
  * @param {import('../../lib/results.mjs').Results} results
  * @param {string[]} needs Further programs that must be on the PATH.
  */
@@ -44,7 +46,7 @@ export async function prepareHost(settings, results, needs) {
   if (process.getuid?.() !== 0) throw new UsageError('this benchmark creates namespaces, so run it as root on Linux');
   const missing = ['micromamba', 'go', 'ip', ...needs].filter((name) => spawnSync('which', [name]).status !== 0);
   if (missing.length > 0) throw new UsageError(`this benchmark needs ${missing.join(', ')} on the PATH`);
-  const versions = { Kubernetes: KUBERNETES, KWOK, ...(servers?.includes('etcd') && { etcd: versionOf(etcd) }) };
+  const versions = { Kubernetes: KUBERNETES, KWOK, ...(etcd && servers?.includes('etcd') && { etcd: versionOf(etcd) }) };
   for (const [name, version] of Object.entries(versions)) results.compareWith(name, () => version);
   const kubernetes = await programs();
   const kwok = await fromScript('kwok', BUILD_KWOK);

@@ -2,6 +2,7 @@
 import fs from 'node:fs';
 import { blocksOf } from '../../../tests/dist/support/manual.js';
 import { sleep } from '../../lib/async.mjs';
+import { mustMatch } from '../../lib/match.mjs';
 import { Api } from './api.mjs';
 import { PATIENCE } from './machine.mjs';
 
@@ -39,8 +40,8 @@ export const runPhases = (machine, ...phases) =>
 export function runStaticPod(machine, name) {
   const manifest = machine.pathOf(`/etc/kubernetes/manifests/${name}.yaml`);
   function start() {
-    const [, items] = /- command:\n((?: {4}- .*\n)+)/.exec(fs.readFileSync(manifest, 'utf8'));
-    const child = machine.start(name, items.match(/(?<=^ {4}- ).*/gm));
+    const [, items] = mustMatch(/- command:\n((?: {4}- .*\n)+)/, fs.readFileSync(manifest, 'utf8'));
+    const child = machine.start(name, items.match(/(?<=^ {4}- ).*/gm) ?? []);
     void child.exited.then(async () => {
       pod.exits++;
       do await sleep(RESTART_DELAY_MS);

@@ -46,7 +46,7 @@ export async function createMachine({ directory, programs }, { name, address, ha
   async function sh(script, input = '') {
     const running = promisify(execFile)(enter[0], [...enter.slice(1), 'bash', '-ec', script], { timeout: PATIENCE.timeoutMs });
     // A script that exits without reading its input reports its own failure.
-    running.child.stdin.on('error', () => {}).end(input);
+    running.child.stdin?.on('error', () => {}).end(input);
     const result = await running.catch((error) => error);
     const transcript = `${script}\n${result.stdout}${result.stderr}`;
     fs.appendFileSync(logFile, `\n$ ${transcript}`);

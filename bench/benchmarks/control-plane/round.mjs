@@ -7,6 +7,8 @@ import { PATIENCE } from './machine.mjs';
 import { setUp } from './setup.mjs';
 import { trackSymptoms } from './symptoms.mjs';
 
+/** @import { Member } from '../../lib/cluster.mjs' */
+
 /** After this time, every watch has had a progress notification. A compaction of a newer revision would overtake some. */
 const PROGRESS_MS = 11_000;
 
@@ -37,11 +39,16 @@ export async function* run(job) {
   }
 }
 
+/** @param {Member} member */
 async function headerOf(member) {
   using channel = member.connect();
   return (await status(channel)).header;
 }
 
+/**
+ * @param {import('../fleet/cluster.mjs').Cluster} cluster
+ * @param {Member} member
+ */
 async function makeLeader(cluster, member) {
   async function leads() {
     const leader = await cluster.findMember('leader');

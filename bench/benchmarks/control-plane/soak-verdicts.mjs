@@ -35,7 +35,7 @@ export function storageErrors(log) {
 
 /**
  * @typedef {{ memoryMiB: number[], diskMB: number[], errors: string[], compactions: number, passedChecks: number,
- *   failedChecks: number, relists: number, restarts: number, notReady: number }} SoakFigures
+ *   failedChecks: number, relists: number, restarts: number, notReady: number, failedCalls: number, cpuPercent: number }} SoakFigures
  */
 
 /**

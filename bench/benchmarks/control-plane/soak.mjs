@@ -14,10 +14,13 @@ const SAMPLE_MS = 10_000;
 /** @param {Parameters<typeof setUp>[0] & { minutes: number }} job */
 export async function* run(job) {
   // A full run has the API server's defaults. Compactions must stay further apart than progress notifications.
+  /** @param {number} seconds */
   const scaled = (seconds) => `${Math.max(15, Math.round(seconds * Math.min(1, job.minutes / FULL_MINUTES)))}s`;
   const { cluster, plane, workload } = await setUp(job, { 'etcd-compaction-interval': scaled(300), 'event-ttl': scaled(3600) });
   const symptoms = await trackSymptoms(plane, workload);
-  const [stopChurn, cpuPercent, memoryMiB, diskMB] = [workload.churn(), trackMachineCpu(), [], []];
+  const [stopChurn, cpuPercent] = [workload.churn(), trackMachineCpu()];
+  /** @type {number[][]} */
+  const [memoryMiB, diskMB] = [[], []];
   const sampler = setInterval(() => {
     memoryMiB.push(cluster.memoryMiB('anonymous'));
     diskMB.push(1000 * footprint(cluster).diskGB);

@@ -26,6 +26,7 @@ export async function trackSymptoms({ api, apiServer, components }, workload) {
   const [before, exitsBefore] = [await read(), apiServer.exits];
   assert.ok(before.relists > 0, 'the API server does not count the lists of its watch caches');
   // A new API server counts from zero.
+  /** @param {string} name */
   const baseOf = (name) => (name in COUNTERS && apiServer.exits > exitsBefore ? 0 : before[name]);
   return async () => Object.fromEntries(Object.entries(await read()).map(([name, count]) => [name, count - baseOf(name)]));
 }

@@ -4,6 +4,8 @@ import { percentiles } from '../../lib/statistics.mjs';
 import { KUBECONFIG } from './kubeadm.mjs';
 import { PATIENCE } from './machine.mjs';
 
+/** @import { ApiObject } from './api.mjs' */
+
 const PODS = '/api/v1/namespaces/default/pods';
 const DEPLOYMENTS = '/apis/apps/v1/namespaces/default/deployments';
 export const KUBE_PROXY = '/apis/apps/v1/namespaces/kube-system/daemonsets/kube-proxy';
@@ -12,10 +14,17 @@ const POD_LIFETIME_MS = 2000;
 /** A kubelet repeats a failed update of a pod within 10 s, which is two of these intervals. */
 const RESYNC_MS = 5000;
 
+/** @param {ApiObject} [object] */
 const isReady = (object) => object?.status.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True') ?? false;
-/** KWOK makes a pod running and ready at once. Unlike a kubelet, it does not do so again after its node was NotReady. */
+/**
+ * KWOK makes a pod running and ready at once. Unlike a kubelet, it does not do so again after its node was NotReady.
+ *
+ * @param {ApiObject} [pod]
+ */
 const hasStarted = (pod) => pod?.status.phase === 'Running';
+/** @param {ApiObject} pod */
 const awaitsKubelet = (pod) => pod.spec.nodeName !== undefined && (!hasStarted(pod) || pod.metadata.deletionTimestamp !== undefined);
+/** @param {ApiObject} pod */
 const isReplica = (pod) => pod.metadata.labels?.app === 'web';
 
 export class Workload {
@@ -69,7 +78,7 @@ export class Workload {
 
   async #populate() {
     const capacity = { cpu: '16', memory: '64Gi', pods: '110' };
-    await forEachConcurrently(this.#job.nodes, 4, async (i) => {
+    await forEachConcurrently(this.#job.nodes, 4, async (/** @type {number} */ i) => {
       const metadata = {
         name: `node-${i}`,
         labels: { 'kubernetes.io/os': 'linux', 'beta.kubernetes.io/os': 'linux', 'kubernetes.io/hostname': `node-${i}` },

@@ -18,6 +18,7 @@ export async function startRestartableCluster(command, flags, cleanup, options =
   const peers = (await allocateAddresses(3)).map((address) => ({ ...address, ...(canCutOff && { gid: groupOf(address) }) }));
   const tls = createMutualTls(directory);
   const cluster = cleanup.use(await startCluster(firstCommand, { addresses: peers, directory, flags, tls }));
+  /** @param {import('../../lib/cluster.mjs').Member} member */
   function restart(member) {
     const i = cluster.members.indexOf(member);
     return (cluster.members[i] = cleanup.use(startMember(command, { directory, address: peers[i], peers, flags, tls })));

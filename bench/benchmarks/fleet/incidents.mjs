@@ -21,6 +21,7 @@ const onEachRole = (name, incident) =>
     ['follower', 'leader'].map((role) => [`${name}-${role}`, async (cluster) => incident(cluster, await cluster.findMember(role))]),
   );
 
+/** @type {Record<string, (cluster: import('./cluster.mjs').Cluster) => Promise<() => unknown>>} */
 export const incidents = {
   ...onEachRole('slow', (cluster, member) => delaySyncs(cluster, member, SLOW_SYNC_MS)),
   ...onEachRole('hung', (cluster, member) => delaySyncs(cluster, member, HUNG_SYNC_MS)),

@@ -2,21 +2,33 @@
 import { formatNumber, formatPair, serverMedians, serversOf } from '../../lib/report.mjs';
 import { medianOf } from '../../lib/statistics.mjs';
 
+/** @typedef {Record<string, { p50: number, p99: number, failures: number, requests: number }>} Round The figures of each server. */
+
 /** Both servers give up on a request after this time, and the client does after 10 s. */
 const SERVER_TIMEOUT_MS = 7000;
 const SHARE_ABOVE = { p50: 0.5, p99: 0.01 };
 const TIMED_OUT = 'timed out';
 
-/** Returns each server's percentile as text, which is "timed out" if it falls among the requests that did. */
+/**
+ * Returns each server's percentile as text, which is "timed out" if it falls among the requests that did.
+ *
+ * @param {Round[]} rounds
+ * @param {'p50' | 'p99'} percentile
+ */
 export function formatPercentiles(rounds, percentile) {
   return serversOf(rounds).map((server) => {
-    const ms = medianOf(rounds, (round) => round[server][percentile]);
-    const failedShare = medianOf(rounds, (round) => round[server].failures / round[server].requests);
+    const ms = medianOf(rounds, (/** @type {Round} */ round) => round[server][percentile]);
+    const failedShare = medianOf(rounds, (/** @type {Round} */ round) => round[server].failures / round[server].requests);
     return ms >= SERVER_TIMEOUT_MS && failedShare >= SHARE_ABOVE[percentile] ? TIMED_OUT : formatNumber(ms);
   });
 }
 
-/** Like `formatPair`, except that a timeout has no ratio. */
+/**
+ * Like `formatPair`, except that a timeout has no ratio.
+ *
+ * @param {Round[]} rounds
+ * @param {'p50' | 'p99'} percentile
+ */
 export function formatPercentilePair(rounds, percentile) {
   const texts = formatPercentiles(rounds, percentile);
   return texts.includes(TIMED_OUT) ? texts.join(' / ') : formatPair(serverMedians(rounds, percentile));

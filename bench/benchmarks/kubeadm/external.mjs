@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { blocksOf, sectionOf } from '../../../tests/dist/support/manual.js';
 import { sleep, waitFor } from '../../lib/async.mjs';
+import { mustMatch } from '../../lib/match.mjs';
 import { configure, manualConfig, runPhases, startControlPlane } from '../control-plane/kubeadm.mjs';
 import { PATIENCE } from '../control-plane/machine.mjs';
 import { KUBE_PROXY, Workload } from '../control-plane/workload.mjs';
@@ -57,7 +58,11 @@ export async function* run(job) {
 const countKeys = async (members, prefix) =>
   JSON.parse(await members.client(`distrokv get ${prefix} --prefix --limit 1 -w json`)).count ?? 0;
 
-/** The checks for a kubelet and a container runtime cannot pass here, so all become warnings. A dry run pulls no images. */
+/**
+ * The checks for a kubelet and a container runtime cannot pass here, so all become warnings. A dry run pulls no images.
+ *
+ * @param {import('../control-plane/machine.mjs').Machine} machine
+ */
 async function checkExternalEtcd(machine) {
   const output = await runPhases(machine, 'preflight --dry-run --ignore-preflight-errors=all -v=1');
   assert.match(output, /validating the external etcd version/);
@@ -68,7 +73,7 @@ async function checkExternalEtcd(machine) {
 async function upgrade(members, tarball) {
   await members.client(blocksOf(BACKUPS, 'Save a snapshot')[0]);
   const check = () => waitFor('"upgrade check" to pass', () => members.client('distrokv upgrade check').catch(() => false), PATIENCE);
-  const order = /Upgrade order: [^.]*/.exec(await check())[0].match(/\d/g);
+  const order = mustMatch(/Upgrade order: [^.]*/, await check())[0].match(/\d/g) ?? [];
   assert.equal(order.length, members.machines.length);
   for (const i of order.map((digit) => Number(digit) - 1)) {
     await members.stop(i);
@@ -92,11 +97,11 @@ async function restore(members, plane) {
   await Promise.all(members.machines.map((_, i) => members.stop(i)));
   for (const machine of members.machines) await machine.sh(blocksOf(BACKUPS, 'Restore a cluster', 'sh root')[0]);
   const [restoreCommand, servers] = blocksOf(BACKUPS, 'Restore a cluster');
-  const [bump] = /--bump-revision \d+ --mark-compacted/.exec(sectionOf(BACKUPS, 'Revisions after a restore'));
+  const [bump, revisions] = mustMatch(/--bump-revision (\d+) --mark-compacted/, sectionOf(BACKUPS, 'Revisions after a restore'));
   await members.sh(`${restoreCommand.trim()} --at ${time} ${bump}`);
   await members.startAll(servers);
   await plane.machine.sh('mv /etc/kubernetes/manifests{.stopped,}');
   await plane.restart();
   const list = await plane.api.retry('GET', '/api/v1/namespaces');
-  assert.ok(list.metadata.resourceVersion - metadata.resourceVersion > /\d+/.exec(bump)[0] / 2, 'the revision was not bumped');
+  assert.ok(list.metadata.resourceVersion - metadata.resourceVersion > Number(revisions) / 2, 'the revision was not bumped');
 }

@@ -7,6 +7,7 @@ import { createMachine } from '../control-plane/machine.mjs';
 /** @import { Machine } from '../control-plane/machine.mjs' */
 /** @typedef {import('../control-plane/host.mjs').Job & { packages: { previous: string, latest: string } }} Job */
 
+/** @param {string[]} commands */
 const ip = (...commands) => execFileSync('ip', ['-batch', '-'], { input: commands.join('\n') });
 
 export const createNetwork = () => ip('link add lan type bridge', 'address add 10.0.0.254/16 dev lan', 'link set lan up');
@@ -31,6 +32,7 @@ export function install(machine, tarball, only = /./) {
  * @param {{ prefix: string, subnet: string, tarball: string }} group
  */
 export async function createMachines(job, { prefix, subnet, tarball }) {
+  /** @param {number} i */
   const create = (i) => createMachine(job, { name: prefix + i, address: `${subnet}.${i}`, hasOwnNetwork: true });
   const machines = await Promise.all([1, 2, 3].map(create));
   const etcd = { local: { extraArgs: [{ name: 'initial-cluster', value: clusterOf(machines) }] } };

@@ -8,6 +8,7 @@ import { PATIENCE } from '../control-plane/machine.mjs';
 export const BACKUPS = 'operations/backup-and-restore';
 const AS_USER = ['setpriv', '--reuid=distrokv', '--regid=distrokv', '--clear-groups', 'bash', '-e'];
 const CLIENT_TLS = `--cacert ${PKI}/etcd/ca.crt --cert ${PKI}/apiserver-etcd-client.crt --key ${PKI}/apiserver-etcd-client.key`;
+/** @type {(prefix: string, name: string) => string} */
 const serverTls = (prefix, name) =>
   [`cert-file ${PKI}/etcd/${name}.crt`, `key-file ${PKI}/etcd/${name}.key`, `trusted-ca-file ${PKI}/etcd/ca.crt`, 'client-cert-auth']
     .map((flag) => `--${prefix}${flag}`)
@@ -15,7 +16,9 @@ const serverTls = (prefix, name) =>
 const SERVER_FLAGS = `${serverTls('', 'server')} ${serverTls('peer-', 'peer')} --watch-progress-notify-interval=5s`;
 
 export class Members {
+  /** @type {ReturnType<Machine['start']>[]} */
   #processes = [];
+  /** @type {string[]} */
   #commands = [];
 
   /** @param {Machine[]} machines */

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { read } from '../../../scripts/guest/host.mjs';
 import { blocksOf } from '../../../tests/dist/support/manual.js';
+import { mustMatch } from '../../lib/match.mjs';
 import { runPhases, runStaticPod, startControlPlane } from '../control-plane/kubeadm.mjs';
 import { PATIENCE } from '../control-plane/machine.mjs';
 import { Workload } from '../control-plane/workload.mjs';
@@ -20,6 +21,7 @@ export async function* run(job) {
 
   const [prepare, copy, cutOver] = blocksOf('guides/migrating-from-etcd', 'A kubeadm control plane');
   const row = await verify('Migrate from a stacked etcd', { isLive: true }, async () => {
+    /** @param {import('../control-plane/machine.mjs').Machine} machine */
     async function startCopy(machine) {
       const variables = `NAME=${machine.name} IP=${machine.address} CLUSTER=${clusterOf(machines)}\n`;
       await machine.sh(variables + prepare);
@@ -37,10 +39,10 @@ export async function* run(job) {
  * The machines have no SSH server, container runtime or systemd. These scripts do what the guide asks of them, with
  * process IDs as the names of machines and containers.
  *
- * @type {(machine: import('../control-plane/machine.mjs').Machine, etcdPid: number, logs: string) => Promise<void>}
+ * @type {(machine: import('../control-plane/machine.mjs').Machine, etcdPid: number | undefined, logs: string) => Promise<void>}
  */
 async function installStandIns(machine, etcdPid, logs) {
-  const [, command] = /^ExecStart=(.*)/m.exec(read('deploy/systemd/distrokv.service'));
+  const [, command] = mustMatch(/^ExecStart=(.*)/m, read('deploy/systemd/distrokv.service'));
   const scripts = {
     ssh: 'exec nsenter --target="${1#root@}" --mount --uts --net bash -c "${*:2}"',
     crictl: `if [ $1 = ps ]; then echo ${etcdPid}; else kill -KILL $4; tail --pid=$4 -s 0.02 -f /dev/null; fi`,

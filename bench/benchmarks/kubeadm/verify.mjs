@@ -10,6 +10,7 @@ const VOLATILE = ['events', 'leases'];
 
 /** Returns every object's resource version, by its path. @param {import('../control-plane/api.mjs').Api} api */
 async function listVersions(api) {
+  /** @type {{ groups: { preferredVersion: { groupVersion: string } }[] }} */
   const { groups } = await api.retry('GET', '/apis');
   const versions = new Map();
   for (const base of ['/api/v1', ...groups.map(({ preferredVersion }) => `/apis/${preferredVersion.groupVersion}`)])
@@ -23,13 +24,17 @@ async function listVersions(api) {
   return versions;
 }
 
-/** Waits until the controllers are idle, and gets each object singly, which bypasses the watch cache. */
+/**
+ * Waits until the controllers are idle, and gets each object singly, which bypasses the watch cache.
+ *
+ * @param {import('../control-plane/api.mjs').Api} api
+ */
 async function readObjects(api) {
-  let versions;
+  let versions = new Map();
   const isIdle = async () => isDeepStrictEqual(versions, (versions = await listVersions(api)));
   await waitFor('the objects to stop changing', isIdle, { ...PATIENCE, intervalMs: 1000 });
   const [paths, objects] = [[...versions.keys()], new Map()];
-  await forEachConcurrently(paths.length, 8, async (i) => {
+  await forEachConcurrently(paths.length, 8, async (/** @type {number} */ i) => {
     const object = await api.retry('GET', paths[i]);
     // A node reports its status every few minutes.
     objects.set(paths[i], object.kind === 'Node' ? [object.metadata.uid, object.metadata.labels, object.spec] : object);

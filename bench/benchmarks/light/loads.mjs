@@ -44,6 +44,7 @@ export async function startClusterFor(command, group, cleanup) {
 async function steady({ endpoints, directory }, cleanup) {
   const flags = toFlags({ endpoints: endpoints.join(), certificates: directory, rate: STEADY_RATE, pods: 2000 });
   const client = cleanup.use(startDialog([buildGoClient('fleet'), ...flags]));
+  /** @type {(phase: string) => RunBlock} */
   const runnerOf = (phase) => async (seconds) => {
     client.send(`${phase} ${seconds}`);
     const { requests, failures, p50 } = JSON.parse(await client.nextLine());
@@ -53,7 +54,7 @@ async function steady({ endpoints, directory }, cleanup) {
   return { runBlock: runnerOf('steady'), warmUp: runnerOf('capacity') };
 }
 
-/** @returns {StartClient} */
+/** @type {(workload: keyof typeof workloads, role: string) => StartClient} */
 function closedLoop(workload, role) {
   return async (cluster, cleanup) => {
     buildGoClient();
@@ -68,6 +69,7 @@ function closedLoop(workload, role) {
  * @type {StartClient}
  */
 async function idle() {
+  /** @type {RunBlock} */
   const runBlock = (seconds) => sleep(1000 * seconds, { requests: 2 * seconds, failures: 0 });
   // Both clusters idle at once.
   return { runBlock, warmUp: (seconds) => runBlock(seconds / 2) };

@@ -18,13 +18,14 @@ const ROWS = [
   ['fleet', 'kill-all', 'jobSeconds', 'Recovery after all members crash, with 100 MB (s)'],
 ];
 
+/** @type {Record<string, (name: string) => import('../../lib/results.mjs').Row | undefined>} */
 const READERS = { 'control-plane': pairedIncident, 'control-plane-soak': peakMemory };
 
 /** Returns the paragraphs of the block, which has none if there is nothing to compare. */
 export function headline() {
   const rows = ROWS.flatMap(([benchmark, name, metric, label]) => {
     const row = benchmark in READERS ? READERS[benchmark](name) : readResults(benchmark)[name];
-    return hasBothServers(row?.rounds) ? [{ ...row, metric, label }] : [];
+    return row !== undefined && hasBothServers(row.rounds) ? [{ ...row, metric, label }] : [];
   });
   const lines = rows.map(({ rounds, metric, label }) => {
     const medians = serverMedians(rounds, metric);
@@ -46,10 +47,12 @@ function pairedIncident(incident) {
 function peakMemory(name) {
   const row = readResults('control-plane-soak')[name];
   if (!hasBothServers(row?.rounds)) return undefined;
+  /** @param {{ memoryMiB: number[] }} figures */
   const peakOf = ({ memoryMiB }) => ({ peakMiB: Math.max(...memoryMiB) });
   return { run: row.run, rounds: row.rounds.map(({ distrokv, etcd }) => ({ distrokv: peakOf(distrokv), etcd: peakOf(etcd) })) };
 }
 
+/** @param {import('../fleet/percentiles.mjs').Round[]} rounds */
 function p99Cells(rounds) {
   const failures = serversOf(rounds).map((server) => sum(rounds.map((round) => round[server].failures)));
   return formatPercentiles(rounds, 'p99').map((text, i) => (failures[i] === 0 ? text : `${text} (${formatNumber(failures[i])} failed)`));
