@@ -7,11 +7,23 @@ if (major < 20 || (major === 20 && minor < 19)) {
   process.exitCode = 1;
 } else {
   if (process.argv[2] === 'server') {
-    const { reexecWithFlags } = await import('../dist/runtime-flags.js');
+    const { reexecWithFlags } = await import('../dist/runtime-flags.js').catch(explainMissingBuild);
     reexecWithFlags();
   }
   // The compile cache (Node 22 and later) speeds up the next start.
   process.getBuiltinModule('node:module').enableCompileCache?.();
-  const { main } = await import('../dist/main.js');
+  const { main } = await import('../dist/main.js').catch(explainMissingBuild);
   await main(process.argv.slice(2));
+}
+
+/**
+ * A clone has no dist/ before its first build, and for a moment during some later ones.
+ *
+ * @param {NodeJS.ErrnoException} error
+ * @returns {never}
+ */
+function explainMissingBuild(error) {
+  if (error.code !== 'ERR_MODULE_NOT_FOUND') throw error;
+  process.stderr.write('Error: distrokv has not been built; run "npm run build" in its clone\n');
+  process.exit(1);
 }

@@ -6,6 +6,7 @@ import { build } from './build.mjs';
 import { dev } from './dev.mjs';
 import { lint } from './lint.mjs';
 import { ensureInstalled } from './install.mjs';
+import { packageLibrary } from './package/command.mjs';
 import { restoreRepositoryFiles } from './package/published-files.mjs';
 import { prepack, prepare } from './package/lifecycle.mjs';
 import { Failure, propagateExit, run } from './processes.mjs';
@@ -17,15 +18,19 @@ import { runCoverage, runTests } from './test.mjs';
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
 /**
+ * A command needs everything to be installed and built, unless its `scope` says otherwise.
+ *
  * @typedef {{ root: string, node: string }} Context
- * @type {Record<string, { description: string, action: (context: Context, args: string[]) => Promise<void> }>}
+ * @typedef {import('./install.mjs').Scope} Scope
+ * @type {Record<string, { description: string, scope?: Scope, action: (context: Context, args: string[]) => Promise<void> }>}
  */
 const commands = {
   start: {
     description: 'start one member on 127.0.0.1:2379; takes the flags of `distrokv server`',
+    scope: 'product',
     action: (context, args) => runCli(context, ['server', ...args]),
   },
-  cluster: { description: 'start a local three-member cluster', action: (context, args) => runCli(context, ['cluster', ...args]) },
+  cluster: { description: 'start a local three-member cluster', scope: 'product', action: (context, args) => runCli(context, ['cluster', ...args]) },
   test: {
     description: 'lint and run the main tests; `test -- --all` runs all, and `test NAME…` those whose path contains NAME',
     action: runTests,
@@ -79,12 +84,18 @@ const commands = {
     description: 'list the labs of the course; `lab -- NAME` prepares one and checks your work',
     action: (context, args) => runScript(context, 'labs/dist/runner/main.js', args, { stopsWithParent: true }),
   },
+  package: {
+    description: 'pack the library; `package -- DIRECTORY` also installs it into the application there',
+    scope: 'product',
+    action: packageLibrary,
+  },
   release: {
     description: '`release -- VERSION` sets the version everywhere, and builds the package, the chart and their checksums',
     // The bundler is available only after the dependencies have been installed.
     action: async (context, args) => (await import('./release/main.mjs')).release(context, args),
   },
-  prepack: { description: 'bundle the package; npm runs this before `npm pack`', action: prepack },
+  prepack: { description: 'bundle the package; npm runs this before `npm pack`', scope: 'product', action: prepack },
+  postpack: { description: 'restore the checkout; npm runs this after `npm pack`', scope: 'product', action: async () => {} },
   generate: {
     description: 'generate code from the .proto files',
     action: (context, args) => runScript(context, 'packages/proto/generator/main.mjs', args),
@@ -99,10 +110,11 @@ export async function main([name, ...args]) {
     const lines = Object.entries(commands).map(([each, { description }]) => `  ${each.padEnd(15)}${description}`);
     throw new Failure(`${name === undefined ? 'missing command' : `unknown command "${name}"`}:\n${lines.join('\n')}`);
   }
+  const { scope = 'everything' } = command;
   await withSetupLock(root, async () => {
     restoreRepositoryFiles(root);
-    await ensureInstalled(root);
-    await build(root);
+    await ensureInstalled(root, scope);
+    await build(root, scope);
   });
   await command.action({ root, node: chooseNode(root) }, args);
 }

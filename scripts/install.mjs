@@ -1,63 +1,71 @@
 // Installs the dependencies if node_modules does not match package-lock.json. The comparison uses npm's hidden lockfile
 // (node_modules/.package-lock.json), so a manual install is recognized, and an up-to-date tree needs no network access.
 import { existsSync, readFileSync, rmSync } from 'node:fs';
-import { mustSucceed, run, log } from './processes.mjs';
+import { runNpm } from './npm.mjs';
+import { mustSucceed, log } from './processes.mjs';
 import { isRuntimePackage, pinnedNode } from './runtime.mjs';
 
 /**
- * Environment variables that would make npm omit build dependencies or install them elsewhere. The match ignores case,
- * because npm accepts both `npm_config_*` and `NPM_CONFIG_*`.
+ * What a command needs. The `product` is the server, the CLI and the library. `everything` adds the tests, the labs and
+ * the development dependencies.
+ *
+ * @typedef {'product' | 'everything'} Scope
  */
-const ignoredVariables =
-  /^(node_env|npm_config_(omit|include|only|production|dev|optional|dry_run|global|location|prefix|local_prefix|workspaces?|package_lock|package_lock_only|include_workspace_root))$/i;
 
-export async function ensureInstalled(root) {
-  const reason = installReason(root);
-  if (reason === undefined) return;
-  log(`installing dependencies: ${reason}`);
-  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !ignoredVariables.test(name)));
-  const args = ['ci', '--include=dev', '--include=optional', '--ignore-scripts', '--no-audit', '--no-fund'];
-  const npm = npmCommand();
-  mustSucceed(await run(npm.command, [...npm.args, ...args], { cwd: root, env, shell: npm.shell }), '`npm ci`');
+/**
+ * @param {string} root
+ * @param {Scope} scope
+ */
+export async function ensureInstalled(root, scope) {
+  const plan = planInstall(root, scope);
+  if (plan === undefined) return;
+  log(plan.notice);
+  // npm warns about the `engines` of every package in the lockfile, even of one that it omits or that runs only on the
+  // pinned Node.
+  const args = [...plan.args, '--include=optional', '--ignore-scripts', '--loglevel=error'];
+  mustSucceed(await runNpm(args, { cwd: root }), `\`npm ${args[0]}\``);
   // npm puts node_modules/.bin on the PATH of its scripts. If the pinned Node cannot run here (with a different C
   // library, for example), its link there would break every script.
   if (pinnedNode(root) === undefined) rmSync(`${root}/node_modules/.bin/node`, { force: true });
 }
 
-/** Whether only the runtime dependencies are installed, as after `npm ci --omit=dev`. */
-export function isProductionInstall(root) {
-  return existsSync(hiddenLockfile(root)) && !existsSync(`${root}/node_modules/typescript`);
+/**
+ * Returns the arguments for npm, or undefined if node_modules has all that `scope` needs.
+ *
+ * @param {string} root
+ * @param {Scope} scope
+ * @returns {{ notice: string, args: string[] } | undefined}
+ */
+export function planInstall(root, scope) {
+  const clean = ['ci', scope === 'product' ? '--omit=dev' : '--include=dev'];
+  const hiddenLockfile = `${root}/node_modules/.package-lock.json`;
+  if (!existsSync(hiddenLockfile)) return { notice: 'installing dependencies: no complete installation was found', args: clean };
+  const differences = differencesOf(root, lockedPackages(hiddenLockfile)).filter(({ isTool }) => scope === 'everything' || !isTool);
+  if (differences.length === 0) return undefined;
+  const outdated = differences.find(({ isTool, isMissing }) => !(isTool && isMissing));
+  // `npm ci` would first delete node_modules, from which a server may be running.
+  if (outdated === undefined) return { notice: 'installing the development tools', args: ['install', '--no-save', '--include=dev'] };
+  return { notice: `installing dependencies: ${outdated.name} ${outdated.isMissing ? 'is missing' : 'has changed'}`, args: clean };
 }
 
-/** Returns the path of the file in which npm records what it has installed. */
-function hiddenLockfile(root) {
-  return `${root}/node_modules/.package-lock.json`;
-}
-
-/** Returns the npm that started this process, with the Node that it runs on. Falls back to the npm on the PATH. */
-function npmCommand() {
-  const { npm_execpath: script, npm_node_execpath: node } = process.env;
-  if (script?.endsWith('npm-cli.js') && existsSync(script)) return { command: node ?? process.execPath, args: [script], shell: false };
-  return { command: 'npm', args: [], shell: process.platform === 'win32' };
-}
-
-/** Returns the reason why an install is needed, or undefined if node_modules is up to date. */
-function installReason(root) {
-  const hiddenLockfilePath = hiddenLockfile(root);
-  if (!existsSync(hiddenLockfilePath)) return 'no complete installation was found';
+/**
+ * Lists the packages of package-lock.json that are not installed as it says. A tool is one that the product does not need.
+ *
+ * @param {string} root
+ * @param {Record<string, { version?: string, integrity?: string }>} found
+ * @returns {{ name: string, isTool: boolean, isMissing: boolean }[]}
+ */
+function differencesOf(root, found) {
   const wanted = lockedPackages(`${root}/package-lock.json`);
-  const found = lockedPackages(hiddenLockfilePath);
-  for (const [path, entry] of Object.entries(wanted)) {
-    if (!path.includes('node_modules/')) continue;
+  return Object.entries(wanted).flatMap(([path, entry]) => {
+    if (!path.includes('node_modules/')) return [];
     const name = path.slice(path.lastIndexOf('node_modules/') + 'node_modules/'.length);
-    const installed = found[path];
-    if (installed === undefined || !existsSync(`${root}/${path}`)) {
-      if (entry.optional && (!isForThisMachine(entry) || isRuntimePackage(name))) continue;
-      return `${name} is missing`;
-    }
-    if (installed.version !== entry.version || installed.integrity !== entry.integrity) return `${name} has changed`;
-  }
-  return undefined;
+    const installed = existsSync(`${root}/${path}`) ? found[path] : undefined;
+    const isMissing = installed === undefined;
+    if (isMissing && entry.optional && (!isForThisMachine(entry) || isRuntimePackage(name))) return [];
+    if (!isMissing && installed.version === entry.version && installed.integrity === entry.integrity) return [];
+    return [{ name, isTool: (entry.link ? wanted[entry.resolved] : entry).dev === true, isMissing }];
+  });
 }
 
 function lockedPackages(lockfile) {

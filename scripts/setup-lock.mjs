@@ -2,7 +2,7 @@
 // concurrently. The lock is a directory that contains the pid of its holder.
 import { mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { log } from './processes.mjs';
+import { Failure, log } from './processes.mjs';
 
 const POLL_MS = 100;
 /** Removing a stale lock is quick. If a removal is older than this, the process that started it was killed. */
@@ -11,9 +11,17 @@ const REMOVAL_TIMEOUT_MS = 10_000;
 export async function withSetupLock(root, work) {
   const lock = `${root}/.cache/setup.lock`;
   const candidate = `${root}/.cache/setup.${process.pid}`;
-  rmSync(candidate, { recursive: true, force: true });
-  mkdirSync(candidate, { recursive: true });
-  writeFileSync(`${candidate}/pid`, String(process.pid));
+  try {
+    rmSync(candidate, { recursive: true, force: true });
+    mkdirSync(candidate, { recursive: true });
+    writeFileSync(`${candidate}/pid`, String(process.pid));
+  } catch (error) {
+    const { code = '' } = /** @type {NodeJS.ErrnoException} */ (error);
+    if (!['EACCES', 'EPERM', 'EROFS'].includes(code)) throw error;
+    throw new Failure(
+      `cannot write to ${root}/.cache (${code}). The clone must be writable, because every command installs and builds in it: run the command as the clone's owner, or make a clone of your own`,
+    );
+  }
   const release = () => {
     // Deleting it in place would empty it first, and a waiter could then rename its own directory onto it.
     if (holderPid(lock) === process.pid) renameSync(lock, candidate);

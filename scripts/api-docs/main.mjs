@@ -23,7 +23,7 @@ function linkToMainModule(project) {
 }
 
 export async function generateApiDocs({ root }) {
-  await ensureInstalled(fileURLToPath(new URL('.', import.meta.url)));
+  await ensureInstalled(fileURLToPath(new URL('.', import.meta.url)), 'everything');
   const { Application } = await import('typedoc');
   // The input is the declarations of the published package, with each entry point named as users import it.
   const types = `${root}/.cache/api-docs`;

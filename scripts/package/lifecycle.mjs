@@ -2,8 +2,7 @@
 // bundle has to be written there first. For an install from a Git URL, `prepare` is the only script that can do so.
 import { existsSync, realpathSync } from 'node:fs';
 import { build, compile } from '../build.mjs';
-import { ensureInstalled, isProductionInstall } from '../install.mjs';
-import { bundledWorkspaces } from './entry-points.mjs';
+import { ensureInstalled } from '../install.mjs';
 import { writePublishedFiles } from './published-files.mjs';
 
 /**
@@ -12,12 +11,11 @@ import { writePublishedFiles } from './published-files.mjs';
  */
 export async function prepare(root) {
   const resolved = process.env.npm_package_resolved;
-  if (resolved === undefined || isProductionInstall(root)) return;
+  if (resolved === undefined) return;
   const isPacked = existsSync(resolved) && realpathSync(resolved) === realpathSync(root);
-  await ensureInstalled(root);
-  if (!isPacked) return build(root);
-  // A user is waiting for the install, so skip type checking and compile only the workspaces in the package.
-  await compile(root, ['--noCheck', ...bundledWorkspaces]);
+  await ensureInstalled(root, 'product');
+  if (!isPacked) return build(root, 'product');
+  await compile(root, 'product');
   await bundlePackage(root);
 }
 

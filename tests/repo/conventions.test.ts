@@ -141,7 +141,7 @@ test('every dependency is pinned to an exact version', () => {
   for (const folder of ['.', 'scripts', 'tests/hosts/frameworks', ...packages.map((name) => `packages/${name}`)]) {
     const { dependencies, devDependencies, optionalDependencies } = readJson<Manifest>(folder, 'package.json');
     for (const [name, version] of Object.entries({ ...dependencies, ...devDependencies, ...optionalDependencies })) {
-      assert.match(version, /^\d+\.\d+\.\d+$/, `${name} in ${folder}`);
+      assert.match(version, /^(\d+\.\d+\.\d+|file:scripts\/unused-dependency)$/, `${name} in ${folder}`);
     }
   }
 });

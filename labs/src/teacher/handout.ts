@@ -59,11 +59,9 @@ async function program(): Promise<File[]> {
 }
 
 function manifest(): string {
-  const { version, devDependencies } = JSON.parse(readSource('package.json')) as {
-    version: string;
-    devDependencies: Record<string, string>;
-  };
-  const dependencies = { '@types/node': devDependencies['@types/node'], rolldown: devDependencies['rolldown'] };
+  const { version } = JSON.parse(readSource('package.json')) as { version: string };
+  const { dependencies: tools } = JSON.parse(readSource('scripts/package.json')) as { dependencies: Record<string, string> };
+  const dependencies = { '@types/node': tools['@types/node'], rolldown: tools['rolldown'] };
   const scripts = { lab: 'node labs/dist/runner/main.js' };
   return `${JSON.stringify({ name: 'distrokv-handout', version, private: true, type: 'module', scripts, dependencies }, undefined, 2)}\n`;
 }
