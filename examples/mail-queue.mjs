@@ -21,7 +21,10 @@ async function order(number, customer) {
  * Returning acknowledges the job, and throwing retries it. After five failed attempts, the job moves to `mails.dead`.
  */
 async function sendMail({ number, customer }, job) {
-  if (customer === 'bob' && job.attempt === 1) throw new Error('the mail server is busy');
+  if (customer === 'bob' && job.attempt === 1) {
+    console.log(`${number}: this attempt fails on purpose, so Node prints a warning, and the queue tries again`);
+    throw new Error('the mail server is busy');
+  }
   console.log(`${number}: mail sent to ${customer}`);
   // `holding` applies the write only while this worker owns the job, so a worker whose lease has expired changes
   // nothing.

@@ -30,7 +30,11 @@ const commands = {
     scope: 'product',
     action: (context, args) => runCli(context, ['server', ...args]),
   },
-  cluster: { description: 'start a local three-member cluster', scope: 'product', action: (context, args) => runCli(context, ['cluster', ...args]) },
+  cluster: {
+    description: 'start a local three-member cluster',
+    scope: 'product',
+    action: (context, args) => runCli(context, ['cluster', ...args]),
+  },
   test: {
     description: 'lint and run the main tests; `test -- --all` runs all, and `test NAME…` those whose path contains NAME',
     action: runTests,

@@ -20,6 +20,9 @@ export async function ensureInstalled(root, scope) {
   const plan = planInstall(root, scope);
   if (plan === undefined) return;
   log(plan.notice);
+  // An interrupted installation must not look complete. npm may also rewrite this file in place, which would change it
+  // in every checkout that shares it through a hard link.
+  rmSync(hiddenLockfile(root), { force: true });
   // npm warns about the `engines` of every package in the lockfile, even of one that it omits or that runs only on the
   // pinned Node.
   const args = [...plan.args, '--include=optional', '--ignore-scripts', '--loglevel=error'];
@@ -38,9 +41,8 @@ export async function ensureInstalled(root, scope) {
  */
 export function planInstall(root, scope) {
   const clean = ['ci', scope === 'product' ? '--omit=dev' : '--include=dev'];
-  const hiddenLockfile = `${root}/node_modules/.package-lock.json`;
-  if (!existsSync(hiddenLockfile)) return { notice: 'installing dependencies: no complete installation was found', args: clean };
-  const differences = differencesOf(root, lockedPackages(hiddenLockfile)).filter(({ isTool }) => scope === 'everything' || !isTool);
+  if (!existsSync(hiddenLockfile(root))) return { notice: 'installing dependencies: no complete installation was found', args: clean };
+  const differences = differencesOf(root, lockedPackages(hiddenLockfile(root))).filter(({ isTool }) => scope === 'everything' || !isTool);
   if (differences.length === 0) return undefined;
   const outdated = differences.find(({ isTool, isMissing }) => !(isTool && isMissing));
   // `npm ci` would first delete node_modules, from which a server may be running.
@@ -66,6 +68,15 @@ function differencesOf(root, found) {
     if (!isMissing && installed.version === entry.version && installed.integrity === entry.integrity) return [];
     return [{ name, isTool: (entry.link ? wanted[entry.resolved] : entry).dev === true, isMissing }];
   });
+}
+
+/**
+ * Returns the path of the file in which npm records what it has installed.
+ *
+ * @param {string} root
+ */
+function hiddenLockfile(root) {
+  return `${root}/node_modules/.package-lock.json`;
 }
 
 function lockedPackages(lockfile) {

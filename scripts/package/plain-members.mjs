@@ -34,19 +34,23 @@ export function plainMembers(root) {
 
 /** `program` is the syntax tree of `code`. */
 function withPlainMembers(code, program) {
-  const uses = [...usesIn(program, new Map())].toSorted((a, b) => a.start - b.start);
+  const uses = collectUses(program, new Map(), []).toSorted((a, b) => a.start - b.start);
   let [text, at] = ['', 0];
   for (const { start, end, plain } of uses) [text, at] = [text + code.slice(at, start) + plain, end];
   return text + code.slice(at);
 }
 
-/** `names` maps each private name in scope to its replacement. Members of anonymous classes have none. */
-function* usesIn(node, names) {
-  if (typeof node !== 'object' || node === null) return;
+/**
+ * Appends the private names under `node` to `uses`, and returns that. `names` maps each private name in scope to its
+ * replacement. Members of anonymous classes have none.
+ */
+function collectUses(node, names, uses) {
   if (node.operator === 'in' && node.left.type === 'PrivateIdentifier') throw new Error(`"#${node.left.name} in" has no plain form`);
-  if (node.type === 'PrivateIdentifier' && names.get(node.name)) yield { start: node.start, end: node.end, plain: names.get(node.name) };
+  if (node.type === 'PrivateIdentifier' && names.get(node.name))
+    uses.push({ start: node.start, end: node.end, plain: names.get(node.name) });
   const own = node.body?.type === 'ClassBody' ? node.body.body.filter(({ key }) => key?.type === 'PrivateIdentifier') : [];
   const within =
     own.length === 0 ? names : new Map([...names, ...own.map(({ key }) => [key.name, node.id && `${key.name}$${node.id.name}`])]);
-  for (const child of Object.values(node)) yield* usesIn(child, within);
+  for (const child of Object.values(node)) if (typeof child === 'object' && child !== null) collectUses(child, within, uses);
+  return uses;
 }

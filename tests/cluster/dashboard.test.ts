@@ -58,7 +58,7 @@ test('the dashboard shows the leader, a failover and the loss of quorum', async 
   // The Storage page, followed by a traced test write.
   await page.evaluate('location.hash = "#storage"');
   await page.waitForText(
-    /\d [GT]iB (free|left in the quota)\.[^]*Live data[^]*History[^]*Quota\s+[\d.]+\s*[GT]iB[^]*Memtables\s+recent writes/,
+    /\d [GT]iB (free|left in the quota)\.[^]*Live on disk[^]*History on disk[^]*Quota\s+[\d.]+\s*[GT]iB[^]*Memtables\s+recent writes/,
   );
   await saveScreenshot(page, 'storage');
   await page.evaluate('location.hash = "#one-write"');

@@ -390,6 +390,15 @@ for (const [name, runtime, skip] of runtimes)
   });
 
 for (const [name, [program, ...args], skip] of runtimes)
+  test(`the first program of the repository's README runs on ${name}`, { skip }, async () => {
+    const [, example = ''] = /^```js\n([^]*?)^```/m.exec(fs.readFileSync(path.join(repository, 'README.md'), 'utf8')) ?? [];
+    const cwd = fs.mkdtempSync(path.join(projectDirectory, 'readme-'));
+    fs.writeFileSync(path.join(cwd, 'app.mjs'), example);
+    const { stdout } = await promisify(execFile)(program, [...args, 'app.mjs'], { cwd, env: { ...inProject.env, NO_COLOR: '1' } });
+    assert.match(stdout, /name: ['"]Ada['"]/);
+  });
+
+for (const [name, [program, ...args], skip] of runtimes)
   test(`a forced garbage collection does not crash the process on ${name}`, { skip }, async () => {
     const scheduler = new URL('../../../packages/distrokv/dist/cli/runtime/gc-scheduler.js', import.meta.url);
     const script = `(await import(${JSON.stringify(scheduler)})).collectAbove(0); setTimeout(() => {}, 100);`;

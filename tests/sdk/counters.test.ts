@@ -245,7 +245,10 @@ for (const kind of ['distrokv', 'etcd'] as const) {
       const numbers = kv.space(prefix, json<number>());
       const most = kind === 'etcd' ? 128 : 4096;
       const pairs = range(most + 1).map((i): Pair<string, number> => [`k${i}`, i]);
-      await assert.rejects(numbers.setMany(pairs), { code: 'too-large' });
+      await assert.rejects(numbers.setMany(pairs), {
+        code: 'too-large',
+        message: kind === 'etcd' ? /--max-txn-ops/ : /at most 4096 keys, not 4097: split it$/,
+      });
       const at = await numbers.setMany(pairs.slice(1));
       await numbers.setMany(
         [

@@ -57,6 +57,7 @@ test('work queue: every mail is sent, including one whose first attempt fails', 
     'order-2: mail sent to bob',
     'order-3: mail sent to eve',
   ]);
+  assert.match(queue.output, /^order-2: this attempt fails on purpose/m);
   assert.match(queue.stderr, /attempt 1 of 5: the mail server is busy/);
 });
 

@@ -14,6 +14,7 @@ const sources = {
   deno: 'npm package deno',
   curl: 'Debian package curl',
   jq: 'Debian package jq',
+  script: 'Debian package bsdutils',
   nghttp: 'Debian package nghttp2-client',
   h2load: 'Debian package nghttp2-client',
   minio: 'conda-forge package minio-server',

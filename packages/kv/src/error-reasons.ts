@@ -74,6 +74,8 @@ export function explain({ message, request }: ClientError, reason: KvErrorReason
       return `${message} (${size}the default limit is 1.5 MiB): write less at once, or raise the server's --max-request-bytes`;
     }
     case 'operation-count': {
+      // The server names a limit that is not the usual one of --max-txn-ops.
+      if (/at most \d+/.test(message)) return `${message}: split it`;
       const count = request !== undefined && request.operations > 0 ? `it has ${request.operations}, and ` : '';
       return `${message} (${count}the default limit is 128): split it, or raise the server's --max-txn-ops`;
     }

@@ -6,6 +6,8 @@ import { listenAddressOf } from './common/listen-address.ts';
 import { listenError } from './common/listeners.ts';
 import { TlsFiles } from './common/tls-files.ts';
 
+const BOTH_PORTS = 'other ports with --listen-client-urls and --listen-peer-urls';
+
 /**
  * Binds the ports briefly and loads the TLS files, so that a port in use or an invalid certificate is reported before
  * the data directory is touched.
@@ -21,7 +23,9 @@ export async function probePorts(env: Env, config: ServerConfig): Promise<void> 
       try {
         if (address) await server.listen(address);
       } catch (error) {
-        throw listenError(error, `${setting}: ${url.text}`);
+        // If another member has the client port, it probably has the peer port too.
+        const needsBoth = urls === config.listenClientUrls && config.listenPeerUrls.length > 0;
+        throw listenError(error, `${setting}: ${url.text}`, needsBoth ? BOTH_PORTS : undefined);
       }
     }
   };

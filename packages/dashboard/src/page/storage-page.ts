@@ -80,8 +80,8 @@ function Contents({ report: { liveBytes, historyBytes, quotaBytes } }: { readonl
   return h(
     'section',
     { class: 'figures', 'aria-label': 'Live data, history and quota' },
-    figure('Live data', 'current values and their overhead, estimated', formatBytes(liveBytes)),
-    figure('History', 'old versions, estimated', formatBytes(historyBytes)),
+    figure('Live on disk', 'current values and their overhead, estimated', formatBytes(liveBytes)),
+    figure('History on disk', 'old versions and their overhead, estimated', formatBytes(historyBytes)),
     quotaBytes === undefined
       ? figure('Quota', 'the store can fill the disk', ['none', ''])
       : figure('Quota', `${Math.floor((100 * (liveBytes + historyBytes)) / quotaBytes)}% used`, formatBytes(quotaBytes)),

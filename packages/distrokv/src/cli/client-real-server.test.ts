@@ -11,6 +11,7 @@ import { FakeHost, type FakeHostOptions } from '../test-support/fake-host.ts';
 import { type RealServer, startRealServer } from '../test-support/real-server.ts';
 import { temporaryDirectory } from '../test-support/temporary-directory.ts';
 import { waitUntil } from '../test-support/wait-until.ts';
+import { version } from '../version.ts';
 
 let server: RealServer;
 
@@ -421,12 +422,34 @@ esc/f
 
   test('status shows live data, history and quota on a terminal, and --storage prints them for scripts', async () => {
     const usage = async (): Promise<number[]> => (await ok('status', '--storage')).split(', ').slice(1).map(Number);
-    for (let version = 0; version < 4; version++) await run(['put', 'usage'], randomBytes(500_000));
+    for (let i = 0; i < 4; i++) await run(['put', 'usage'], randomBytes(500_000));
     const [live = 0, history = 0, quota] = await usage();
     assert.ok(live > 400_000 && history > 2 * live, `${live} bytes of live data, ${history} of history`);
     assert.equal(quota, 2 ** 31);
     const { host, code } = start(['status'], { terminal: true });
     assert.equal(await code, 0);
-    assert.match(host.out, /IS LEADER[^]*LIVE DATA +\| +HISTORY +\| +QUOTA +\| +USED[^]* MiB +\| +2\.0 GiB +\| +0% +\|/);
+    assert.match(host.out, /IS LEADER[^]*LIVE ON DISK +\| +HISTORY ON DISK +\| +QUOTA +\| +USED[^]* MiB +\| +2\.0 GiB +\| +0% +\|/);
+    assert.match(await ok('status', '--storage', '-w', 'table'), /\| LIVE DATA +\| HISTORY +\|/);
+  });
+
+  test("on a terminal, status adds the member's name and release to etcdctl's table, and uses only binary units", async () => {
+    const { host, code } = start(['status'], { terminal: true });
+    assert.equal(await code, 0);
+    const [head = [], , row = []] = host.out
+      .split('\n')
+      .slice(1)
+      .map((line) => line.split('|').map((cell) => cell.trim()));
+    const [, , name] = (await ok('member', 'list')).split(', ');
+    assert.deepEqual([row[head.indexOf('NAME')], row[head.indexOf('DISTROKV')]], [name, version]);
+    assert.doesNotMatch(host.out, /\d [kMG]B/);
+    assert.doesNotMatch(await ok('status', '-w', 'table'), /NAME|DISTROKV|iB/);
+  });
+
+  test('status --memory describes every part on a terminal, and names it in a pipe', async () => {
+    const { host, code } = start(['status', '--memory'], { terminal: true });
+    assert.equal(await code, 0);
+    assert.match(host.out, /^\| Unsent responses \(limit per connection\) /m);
+    assert.doesNotMatch(host.out, /^\| +[a-z]/m);
+    assert.match(await ok('status', '--memory', '-w', 'table'), /^\| heads /m);
   });
 });

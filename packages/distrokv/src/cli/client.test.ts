@@ -128,7 +128,7 @@ describe('client commands on a fake cluster', () => {
     assert.equal(await ok('endpoint', 'status'), line);
     assert.match(
       (await run(['status'], { terminal: true })).out,
-      /^\| ENDPOINT .*\n\+-.*\n\| 127\.0\.0\.1:\d+ \| 667880157b8812c8 \| 3\.7\.1 /m,
+      /^\| ENDPOINT .*\n\+-.*\n\| 127\.0\.0\.1:\d+ \| default \| 667880157b8812c8 \| 3\.7\.1 +\| 24 KiB /m,
     );
     const healthy = `${cluster.endpoint} is healthy: successfully committed proposal: took = 0ms\n`;
     assert.equal(await ok('endpoint', 'health'), healthy);

@@ -42,6 +42,8 @@ export interface Host {
   readonly stdin: Input;
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly pid: number;
+  /** Returns whether standard output and standard error are the same regular file, as after `>log 2>&1`. */
+  hasOneOutputFile(): boolean;
   /**
    * Prepares the process for running as a server. A closed output pipe no longer ends it, and an uncaught error is
    * passed once to `onCrash` before the process exits with code 1.

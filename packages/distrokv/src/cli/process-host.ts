@@ -1,7 +1,7 @@
 // Implements `Host` for the real process: standard streams, signals, and the IPC channel to a parent.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { writeSync } from 'node:fs';
+import { fstatSync, writeSync } from 'node:fs';
 import { performance } from 'node:perf_hooks';
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { isatty } from 'node:tty';
@@ -60,6 +60,10 @@ export function createProcessHost(): ProcessHost {
     stdin: standardInput,
     env: process.env,
     pid: process.pid,
+    hasOneOutputFile() {
+      const [output, error] = [fstatSync(1, { bigint: true }), fstatSync(2, { bigint: true })];
+      return output.isFile() && output.dev === error.dev && output.ino === error.ino;
+    },
     enterServerMode(onCrash, memoryLimitBytes = Infinity) {
       isServer = true;
       for (const flag of resetSemiSpaceFlags) setFlagsFromString(flag);

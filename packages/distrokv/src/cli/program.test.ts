@@ -115,3 +115,16 @@ for (const [argv, message] of usageErrors) {
     assert.equal(err.indexOf('\n'), err.length - 1);
   });
 }
+
+test('the help starts with the first steps, names the arguments, and fits a terminal of 80 columns', () => {
+  const program = createProgram(new FakeHost({ terminal: true }));
+  const lines = program
+    .configureOutput({ getOutHelpWidth: () => 80 })
+    .helpInformation()
+    .split('\n');
+  assert.ok(lines.slice(0, 10).includes('Getting started:'));
+  assert.deepEqual(
+    lines.filter((line) => line.length > 80 || line.includes('[words...]')),
+    [],
+  );
+});

@@ -13,32 +13,36 @@ import type { Host } from './host.ts';
 import { messageLine } from './output/terminal.ts';
 import { etcdApiVersion, version } from '../version.ts';
 
-const examples = `
-Getting started:
-  distrokv server                    start a single member, serving clients on 127.0.0.1:2379
-  distrokv cluster                   or start a local three-member cluster
-  distrokv put greeting hello        write a key (in another terminal)
-  distrokv get greeting              read it back
-  distrokv status                    show the status of the endpoints
+const description = `A distributed, strongly consistent key-value store with the etcd v3 API.
 
-Run "distrokv COMMAND --help" for details on a command. Any etcd v3 client also works, including etcdctl.
+Getting started:
+  distrokv server              start one member, serving on 127.0.0.1:2379
+  distrokv cluster             or start a local three-member cluster
+  distrokv put greeting hello  write a key (in another terminal)
+  distrokv get greeting        read it back
+  distrokv status              show the status of the endpoints`;
+
+const closing = `
+Run "distrokv COMMAND --help" for details on a command.
+Any etcd v3 client also works, including etcdctl.
 `;
 
 /** Builds the command tree, or the part of it that the command `only` needs. */
 export function createProgram(host: Host, only?: string): Command {
   const program: Command = new Command('distrokv')
-    .description('A distributed, strongly consistent key-value store that implements the etcd v3 API.')
+    .description(description)
     .version(`distrokv ${version} (etcd API ${etcdApiVersion})`, '--version', 'print the version')
     .helpOption('-h, --help', 'print this help')
     .commandsGroup(OTHER_HEADING)
     .helpCommand('help [command]', 'print help for a command')
-    .configureHelp({ showGlobalOptions: true })
+    // By default, commander leaves the descriptions unwrapped on a terminal of 80 columns.
+    .configureHelp({ showGlobalOptions: true, ...(host.stdout.isTerminal && { minWidthToWrap: 24 }) })
     .configureOutput({
       writeOut: (text) => host.stdout.write(text),
       writeErr: (text) => host.stderr.write(text),
     })
     .exitOverride()
-    .addHelpText('after', examples)
+    .addHelpText('after', closing)
     .hook('preAction', async (_, command) => {
       rejectNonUtf8(command);
       await discoverEndpoints(host, program, command);

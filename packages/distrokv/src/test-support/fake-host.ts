@@ -54,6 +54,10 @@ export class FakeHost implements Host {
     this.resolveSrv = options.resolveSrv ?? (async () => []);
   }
 
+  hasOneOutputFile(): boolean {
+    return false;
+  }
+
   enterServerMode(): void {}
 
   tuneGc(): void {}

@@ -187,11 +187,12 @@ export function createStorageResponse(fields: Partial<StorageResponse>): Storage
     liveBytes: fields.liveBytes ?? 0,
     historyBytes: fields.historyBytes ?? 0,
     quotaBytes: fields.quotaBytes ?? 0,
+    release: fields.release ?? '',
   };
 }
 
 export function readStorageResponse(r: Reader, end: number, before: StorageResponse): StorageResponse {
-  let { header, liveBytes, historyBytes, quotaBytes } = before;
+  let { header, liveBytes, historyBytes, quotaBytes, release } = before;
   while (r.at < end) {
     const tag = r.tag();
     switch (tag) {
@@ -207,15 +208,19 @@ export function readStorageResponse(r: Reader, end: number, before: StorageRespo
       case 32:
         quotaBytes = r.int64Number();
         break;
+      case 42:
+        release = r.string();
+        break;
       default:
-        r.unknown(tag, [1, 2, 3, 4]);
+        r.unknown(tag, [1, 2, 3, 4, 5]);
     }
   }
   r.leave(end);
-  return { header, liveBytes, historyBytes, quotaBytes };
+  return { header, liveBytes, historyBytes, quotaBytes, release };
 }
 
 export function writeStorageResponse(w: Writer, m: StorageResponse): void {
+  if (m.release !== '') w.string(42, m.release);
   if (m.quotaBytes !== 0) w.int64Number(32, m.quotaBytes);
   if (m.historyBytes !== 0) w.int64Number(24, m.historyBytes);
   if (m.liveBytes !== 0) w.int64Number(16, m.liveBytes);

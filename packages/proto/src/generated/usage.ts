@@ -91,13 +91,15 @@ export interface StorageResponse {
   readonly historyBytes: number;
   /** The storage quota in effect, or 0 if there is none. */
   readonly quotaBytes: number;
+  /** The member's release, such as "1.2.3", which `status` shows beside its storage. It is empty up to 0.6.0. */
+  readonly release: string;
 }
 export const StorageResponse: GeneratedType<StorageResponse> = messageType(
   'distrokv.StorageResponse',
   codec.createStorageResponse,
   codec.readStorageResponse,
   codec.writeStorageResponse,
-  { header: 1, liveBytes: 2, historyBytes: 3, quotaBytes: 4 },
+  { header: 1, liveBytes: 2, historyBytes: 3, quotaBytes: 4, release: 5 },
 );
 
 /** The request of `Usage.Prefixes`. */

@@ -77,11 +77,11 @@ export function createGrpcServer(
 }
 
 /** Converts a failure to listen into a ServerError. Returns other errors unchanged. */
-export function listenError(error: unknown, context = 'listen'): unknown {
+export function listenError(error: unknown, context = 'listen', otherPort = 'another port'): unknown {
   if (!(error instanceof GrpcError)) return error;
   const isInUse = error.cause instanceof NetError && error.cause.code === 'address-in-use';
   const remedy = isInUse
-    ? 'stop the process that listens there, or choose another port'
+    ? `stop the process that listens there, or choose ${otherPort}`
     : 'check the URL and its settings, and start again';
   return new ServerError(isInUse ? 'address-in-use' : 'cannot-listen', `${context}: ${error.message}; ${remedy}`, { cause: error });
 }

@@ -79,7 +79,7 @@ function emptySummary({ members }: ClusterStatus): HealthSummary {
     return plainSummary(`${leader.name} does not report write timings.`, 'It is the leader and runs an older version.');
   return {
     headline: [{ text: 'No writes recorded yet.' }],
-    detail: [{ text: 'Run ' }, { text: 'distrokv put hello world', tone: 'code' }, { text: 'to see the latency breakdown of a write.' }],
+    detail: [{ text: 'Run ' }, { text: 'distrokv put hello world', tone: 'code' }, { text: ' to see the latency breakdown of a write.' }],
     steps: [],
   };
 }

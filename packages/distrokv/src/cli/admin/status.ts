@@ -8,19 +8,18 @@ import { NO_HANDSHAKE_ADVICE, endpointError, withRemedy } from '../client/error-
 import { type Globals, withClient } from '../client/globals.ts';
 import { diagnostic } from './diagnostic.ts';
 import { defaultFormat } from './endpoints.ts';
-import { printStorageTable } from './storage.ts';
 
 export async function runEndpointStatus(host: Host, globals: Globals): Promise<void> {
   await withClient(diagnostic(globals), defaultFormat(host), async (client, format) => {
     const results = await Promise.all(globals.endpoints.map((endpoint) => statusOf(client, endpoint)));
-    host.stdout.write(format.endpointStatus(results));
     // An explicit `-w table` prints only etcdctl's table.
-    const responding = results.filter(({ status }) => !(status instanceof Error)).map(({ endpoint }) => endpoint);
-    if (globals.format === undefined && host.stdout.isTerminal) await printStorageTable(host, { ...globals, endpoints: responding });
+    const isOverview = globals.format === undefined && host.stdout.isTerminal;
+    host.stdout.write(isOverview ? await (await import('./overview.ts')).overviewOf(globals, results) : format.endpointStatus(results));
     const level = Math.max(0, ...results.map(({ status }) => (status instanceof Error ? 0 : (status.featureLevel ?? 0))));
     // Scripts take any text on standard error for a warning, and find the level in the JSON.
     const hasNotes = level > 0 && (globals.format ?? defaultFormat(host)) === 'table';
-    if (hasNotes && host.stdout.isTerminal) host.stderr.write('VERSION is the version of the etcd API that DistroKV serves.\n');
+    if (hasNotes && host.stdout.isTerminal && !isOverview)
+      host.stderr.write('VERSION is the version of the etcd API that DistroKV serves.\n');
     // Every release supports level 1, but a script may expect the line.
     if (hasNotes && (level > 1 || !host.stdout.isTerminal))
       host.stderr.write(`Feature level reached: ${level}. A rollback needs a version that supports it.\n`);
@@ -33,8 +32,9 @@ export async function runEndpointStatus(host: Host, globals: Globals): Promise<v
       for (const warning of status instanceof Error ? [] : status.warnings) host.stderr.write(`Warning: ${endpoint}: ${warning}.\n`);
     const progress = new Set(results.flatMap(({ status }) => (status instanceof Error ? [] : status.membershipProgress)));
     for (const line of progress) host.stderr.write(`Membership: ${line}.\n`);
+    const hasResponse = results.some(({ status }) => !(status instanceof Error));
     const failed = results.flatMap(({ endpoint, status }) =>
-      status instanceof Error ? [`${endpoint}: ${describeFailure(status, responding.length > 0)}`] : [],
+      status instanceof Error ? [`${endpoint}: ${describeFailure(status, hasResponse)}`] : [],
     );
     if (failed.length > 0) throw new CommandError('failed', `failed to get the status of ${failed.join('; ')}`);
   });

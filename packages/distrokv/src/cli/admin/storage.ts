@@ -16,13 +16,8 @@ export async function runStorage(host: Host, globals: Globals): Promise<void> {
   const format = await loadFormat(name, globals);
   const { reports, failures } = await queryUsage(globals, storageOf);
   if (name !== 'table') for (const report of reports) host.stdout.write(format.record(storageRecord(report)));
-  else host.stdout.write(await storageTable(reports));
+  else host.stdout.write(await storageTable(reports, host.stdout.isTerminal));
   if (failures.length > 0) throw new CommandError('failed', `failed to get the storage usage of ${failures.join('; ')}`);
-}
-
-/** Prints the table that follows that of `status` on a terminal. It omits endpoints that do not report, such as etcd. */
-export async function printStorageTable(host: Host, globals: Globals): Promise<void> {
-  host.stdout.write(await storageTable((await queryUsage(globals, storageOf)).reports));
 }
 
 function storageRecord({ endpoint, header, liveBytes, historyBytes, quotaBytes }: EndpointStorage): OutputRecord {
@@ -38,12 +33,16 @@ function storageRecord({ endpoint, header, liveBytes, historyBytes, quotaBytes }
   };
 }
 
-async function storageTable(reports: readonly EndpointStorage[]): Promise<string> {
+/**
+ * These sizes include the overhead of storage, unlike the live data and history of `du`. A terminal therefore shows them
+ * under other names. Scripts may rely on the headings in a pipe.
+ */
+export async function storageTable(reports: readonly EndpointStorage[], isTerminal: boolean): Promise<string> {
   if (reports.length === 0) return '';
   const { renderTable } = await import('../output/table.ts');
   const rows = reports.map(({ endpoint, liveBytes, historyBytes, quotaBytes }) => {
     const used = `${Math.floor((100 * (liveBytes + historyBytes)) / quotaBytes)}%`;
     return [endpoint, sizeText(liveBytes), sizeText(historyBytes), ...(quotaBytes === 0 ? ['none', ''] : [sizeText(quotaBytes), used])];
   });
-  return renderTable(['ENDPOINT', 'LIVE DATA', 'HISTORY', 'QUOTA', 'USED'], rows);
+  return renderTable(['ENDPOINT', ...(isTerminal ? ['LIVE ON DISK', 'HISTORY ON DISK'] : ['LIVE DATA', 'HISTORY']), 'QUOTA', 'USED'], rows);
 }

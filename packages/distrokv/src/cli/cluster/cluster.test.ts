@@ -3,9 +3,11 @@ import assert from 'node:assert/strict';
 import { createServer } from 'node:net';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
+import { stripVTControlCharacters } from 'node:util';
 import { reservePorts } from '@distrokv/env';
 import { FakeHost } from '../../test-support/fake-host.ts';
 import { planCluster } from './plan.ts';
+import { Printer } from './printer.ts';
 import { describeExit, runCluster } from './run.ts';
 import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
 
@@ -80,4 +82,31 @@ test('a member process becomes ready and stops when its IPC channel closes', asy
   host.requestStop('SIGINT');
   await done;
   assert.match(host.out, /^node1 {3}\| .*stopped$/m);
+});
+
+test('on a terminal, a cluster shows its leader instead of the routine log, unless a log level is given', async (t) => {
+  const outputWith = async (logLevel: string | undefined): Promise<string> => {
+    const [basePort = 0] = await reservePorts(2);
+    const host = new FakeHost({ terminal: true });
+    const done = runCluster(host, { nodes: 1, dataDirectory: temporaryDirectory(t), basePort, logLevel });
+    await Promise.race([host.waitForOutput('ready to serve client requests\n'), done]);
+    host.requestStop('SIGINT');
+    await done;
+    return stripVTControlCharacters(host.out);
+  };
+  const quiet = await outputWith(undefined);
+  assert.match(quiet, /^cluster \| node1 is the leader in term 1$/m);
+  assert.match(quiet, /^cluster \| node1 serves clients on \S+, process ID \d+$/m);
+  assert.doesNotMatch(quiet, /INFO/);
+  assert.match(await outputWith('info'), /INFO: opened the storage engine/);
+});
+
+test('a quiet cluster shows warnings until it stops, and always errors and lines that are no log records', () => {
+  const host = new FakeHost();
+  const printer = new Printer(host, true);
+  const lines = ['[10:00:00.000] INFO: a', '[10:00:00.000] WARN: b', '[10:00:00.000] ERROR: c', 'Error: d'];
+  for (const line of lines) printer.member('node1', 0, line);
+  printer.stopping();
+  for (const line of lines) printer.member('node1', 0, line);
+  assert.deepEqual(host.out.match(/\w+$/gm), ['b', 'c', 'd', 'stopping', 'c', 'd']);
 });

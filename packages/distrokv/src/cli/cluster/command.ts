@@ -27,7 +27,7 @@ export function addClusterCommand(program: Command, host: Host): void {
     .option('--nodes <n>', 'number of members, from 1 to 5; an odd number is recommended', '3')
     .option('--data-dir <dir>', "parent directory of the members' data directories", 'cluster.distrokv')
     .option('--base-port <port>', 'first of a range of consecutive ports to use (default: 2379 and 2380, 22379 and 22380, and so on)')
-    .option('--log-level <level>', 'log level of the members (default: info)')
+    .option('--log-level <level>', 'log level of the members (default: info, of which a terminal shows only leader changes)')
     .addHelpText('after', examples)
     .action(async (flags: ClusterFlags) => {
       const { runCluster } = await import('./run.ts');

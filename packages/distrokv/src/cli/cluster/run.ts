@@ -1,6 +1,5 @@
 // Implements `distrokv cluster`, which runs several members on this machine as separate processes and merges their
 // logs. When one member exits, the others keep running, as they would on separate machines.
-import picocolors from 'picocolors';
 import { CommandError } from '../errors.ts';
 import { type Host, usesColor } from '../host.ts';
 import { isPortFree } from '../ports.ts';
@@ -8,12 +7,11 @@ import { readyLine, quickStartHints } from '../server/announce.ts';
 import { version } from '../../version.ts';
 import { type MemberProcess, startMemberProcess } from './member-process.ts';
 import { type ClusterOptions, planCluster, type PlannedMember, rejoinFlags } from './plan.ts';
-import { STYLED } from '../output/terminal.ts';
+import { Printer } from './printer.ts';
 
 /** How long a member may take to stop gracefully before it is killed. */
 const graceMs = 10_000;
 const slowStartMs = 10_000;
-const colors = ['cyan', 'yellow', 'magenta', 'green', 'blue'] as const;
 
 /**
  * Resolves when all members have exited after a stop request. Throws CommandError if a port is in use or all members
@@ -22,28 +20,35 @@ const colors = ['cyan', 'yellow', 'magenta', 'green', 'blue'] as const;
 export async function runCluster(host: Host, options: ClusterOptions): Promise<void> {
   const plan = planCluster(options);
   await checkPortsFree(plan);
-  const print = createPrinter(host);
+  const { isTerminal } = host.stdout;
+  const isQuiet = isTerminal && options.logLevel === undefined;
+  const print = new Printer(host, isQuiet);
   host.enterServerMode((error) => print.cluster(String(error)));
   print.cluster(`DistroKV ${version}: ${plan.length} members on this machine, data in ${options.dataDirectory}`);
   const members = new Map(plan.map((planned, i) => [planned, start(host, planned, (line) => print.member(planned.name, i, line))]));
   let stopping = false;
+  const seeLog = isQuiet ? 'see its log with --log-level info' : 'see its log';
   for (const [{ name }, member] of members) {
     const timer = setTimeout(
-      () => print.cluster(`${name} is not ready after ${slowStartMs / 1000} s: see its log, or check the CPU load`),
+      () => print.cluster(`${name} is not ready after ${slowStartMs / 1000} s: ${seeLog}, or check the CPU load`),
       slowStartMs,
     );
     void Promise.race([member.ready, member.exited]).then(() => clearTimeout(timer));
   }
   host.onStopRequest(() => {
     stopping = true;
-    print.cluster('stopping');
+    print.stopping();
     for (const member of members.values()) member.stop(graceMs);
   });
   void Promise.all([...members.values()].map((member) => member.ready)).then(() => {
-    print.cluster(plan.map(({ name, clientPort }) => `${name} serves clients on 127.0.0.1:${clientPort}`).join(', '));
-    print.cluster(`process IDs: ${[...members].map(([{ name }, { pid }]) => `${name} is ${pid}`).join(', ')}`);
+    const serves = ({ name, clientPort }: PlannedMember): string => `${name} serves clients on 127.0.0.1:${clientPort}`;
+    if (isTerminal) for (const [planned, { pid }] of members) print.cluster(`${serves(planned)}, process ID ${pid}`);
+    else {
+      print.cluster(plan.map(serves).join(', '));
+      print.cluster(`process IDs: ${[...members].map(([{ name }, { pid }]) => `${name} is ${pid}`).join(', ')}`);
+    }
     print.cluster(readyLine);
-    for (const line of quickStartHints(`127.0.0.1:${plan[0]?.clientPort}`, true).trimEnd().split('\n')) print.cluster(line);
+    for (const line of quickStartHints(`127.0.0.1:${plan[0]?.clientPort}`, true, isTerminal).trimEnd().split('\n')) print.cluster(line);
     print.cluster('press Ctrl-C to stop all members');
   });
   let running = plan.length;
@@ -86,20 +91,4 @@ export function describeExit(planned: PlannedMember, exitReason: string, running
     ? `Move ${planned.dataDirectory} aside, then rejoin it as a new member with: ${command} ${rejoinFlags}`
     : `Restart it with: ${command}`;
   return `${planned.name} ${exitReason}: ${running} of ${nodes} members are running, ${quorum}. ${remedy}`;
-}
-
-interface Printer {
-  cluster(line: string): void;
-  member(name: string, index: number, line: string): void;
-}
-
-function createPrinter(host: Host): Printer {
-  const paint = picocolors.createColors(usesColor(host.stdout, host.env));
-  return {
-    cluster: (line) => host.stdout.write(line === '' ? '\n' : `${paint.bold('cluster')} | ${line}\n`, STYLED),
-    member: (name, index, line) => {
-      const color = colors[index % colors.length] ?? 'cyan';
-      host.stdout.write(`${paint[color](name.padEnd('cluster'.length))} | ${line}\n`, STYLED);
-    },
-  };
 }

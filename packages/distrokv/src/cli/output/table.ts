@@ -40,7 +40,12 @@ export function tableFormat({ hex, columns = Infinity }: FormatOptions): Format 
     put: ({ header, prevKv }) => renderTable(['RESULT', 'REVISION'], [['OK', header?.revision ?? 0]]) + pairs(prevKv ? [prevKv] : []),
     get: ({ kvs, count }, { countOnly }) => (countOnly ? renderTable(['COUNT'], [[count]]) : pairs(kvs)),
     delete: ({ header, deleted, prevKvs }) => renderTable(['DELETED', 'REVISION'], [[deleted, header?.revision ?? 0]]) + pairs(prevKvs),
-    endpointStatus: (list) => renderToFit([...statusHead], list.map(statusRow), columns),
+    endpointStatus: (list) =>
+      renderToFit(
+        [...statusHead],
+        list.map((each) => statusRow(each, formatSize)),
+        columns,
+      ),
     endpointHealth: (list) =>
       renderTable(
         ['ENDPOINT', 'HEALTH', 'TOOK', 'ERROR'],
@@ -76,7 +81,7 @@ export function tableFormat({ hex, columns = Infinity }: FormatOptions): Format 
   };
 }
 
-const statusHead = [
+export const statusHead: readonly string[] = [
   'ENDPOINT',
   'ID',
   'VERSION',
@@ -87,18 +92,18 @@ const statusHead = [
   'RAFT INDEX',
   'RAFT APPLIED INDEX',
   'ERRORS',
-] as const;
+];
 
 const memberHead = ['ID', 'STATUS', 'NAME', 'PEER ADDRS', 'CLIENT ADDRS', 'IS LEARNER'] as const;
 
 export type Row = (string | number)[];
 
-function statusRow({ endpoint, status }: EndpointStatus): Row {
+export function statusRow({ endpoint, status }: EndpointStatus, sizeText: (bytes: number) => string): Row {
   if (status instanceof Error) return [endpoint, ...statusHead.slice(2).map(() => ''), messageOf(status)];
   const { version, isLearner, raftTerm, raftIndex, raftAppliedIndex, errors } = status;
   const id = hexId(status.header?.memberId ?? 0n);
   const roles = [String(isLeader(status)), String(isLearner)];
-  return [endpoint, id, version, formatSize(status.dbSize), ...roles, raftTerm, raftIndex, raftAppliedIndex, errors.join(', ')];
+  return [endpoint, id, version, sizeText(status.dbSize), ...roles, raftTerm, raftIndex, raftAppliedIndex, errors.join(', ')];
 }
 
 function memberRow(member: etcdserverpb.Member): Row {
@@ -114,7 +119,7 @@ function leaseOf(kv: mvccpb.KeyValue): string {
  * Renders a table within `columns` characters. A table that is too wide is transposed, and split into as many tables as
  * it takes to fit.
  */
-function renderToFit(head: string[], rows: readonly Row[], columns: number): string {
+export function renderToFit(head: string[], rows: readonly Row[], columns: number): string {
   const fits = (table: string): boolean => table.indexOf('\n') <= columns;
   const upright = renderTable(head, rows);
   if (fits(upright)) return upright;

@@ -33,7 +33,8 @@ export function bannerAnnouncer(output: Output, color: boolean): Announcer {
     },
     ready(config, running) {
       const hasDashboard = config.dashboard !== undefined && (config.listenClientHttpUrls ?? []).length === 0;
-      output.write(`${paint.green(readyLine)}\n\n${quickStartHints(endpointOf(config, running), hasDashboard)}\n`, STYLED);
+      const hints = quickStartHints(endpointOf(config, running), hasDashboard, output.isTerminal);
+      output.write(`${paint.green(readyLine)}\n${output.isTerminal ? hints : `\n${hints}\n`}`, STYLED);
     },
   };
 }
@@ -56,8 +57,8 @@ export function logAnnouncer(logger: Logger, readyMessage: string): Announcer {
   };
 }
 
-/** Returns example commands that the user can paste unchanged. */
-export function quickStartHints(endpoint: string, hasDashboard: boolean): string {
+/** Returns example commands that the user can paste unchanged. On a terminal, a first start must fit in 24 lines. */
+export function quickStartHints(endpoint: string, hasDashboard: boolean, isTerminal: boolean): string {
   const page = `${urlOf(endpoint)}/`;
   const endpointsFlag = endpoint === '127.0.0.1:2379' ? '' : ` --endpoints ${endpoint}`;
   return [
@@ -65,7 +66,7 @@ export function quickStartHints(endpoint: string, hasDashboard: boolean): string
     `  npx distrokv put greeting hello${endpointsFlag}`,
     `  npx distrokv get greeting${endpointsFlag}`,
     `  etcdctl --endpoints=${endpoint} get greeting`,
-    ...(hasDashboard && page.startsWith('http') ? ['Or open the dashboard in a browser:', `  ${page}`] : []),
+    ...(hasDashboard && page.startsWith('http') ? [`Or open the dashboard in a browser:${isTerminal ? ' ' : '\n  '}${page}`] : []),
     '',
   ].join('\n');
 }

@@ -20,6 +20,8 @@ export interface LogOutputs {
   readonly output: Output;
   /** Whether standard output is one of the destinations. */
   readonly hasStandardOutput: boolean;
+  /** Whether standard error is one of them. */
+  readonly hasStandardError: boolean;
   /** Called when a destination that has stopped reading takes lines again, with the number that it has missed. */
   onDropped: (lines: number) => void;
 }
@@ -38,7 +40,12 @@ export function openLogOutputs(host: Host, names: readonly string[] = ['default'
     write: (data, options) => all.forEach((one) => one.write(data, options)),
     drain: async () => void (await Promise.all(all.map((one) => one.drain()))),
   };
-  const log: LogOutputs = { output, hasStandardOutput: outputs.has(host.stdout), onDropped: () => {} };
+  const log: LogOutputs = {
+    output,
+    hasStandardOutput: outputs.has(host.stdout),
+    hasStandardError: outputs.has(host.stderr),
+    onDropped: () => {},
+  };
   return log;
 }
 

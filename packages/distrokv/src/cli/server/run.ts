@@ -13,6 +13,7 @@ import { type LogOutputs, openLogOutputs } from './log-outputs.ts';
 import { createLogger } from './logger.ts';
 import { defaultAdvertiseAddress } from '../../embedded/advertise-address.ts';
 import { ensureSelfSignedCertificates } from './auto-tls.ts';
+import { withQuietStart } from './quiet-start.ts';
 import { gatherSettings, type RawSetting } from './settings.ts';
 import { ServiceManager } from './systemd.ts';
 
@@ -57,8 +58,16 @@ export async function runServer(host: Host, command: ServerCommand, start: Start
   // A supervised member reports its state to its parent process, not to systemd.
   const manager = command.supervised ? undefined : new ServiceManager(host, env.timers, logger);
   const announcer = command.supervised ? logAnnouncer(logger, 'serving clients') : announcerFor(host, format, log, loggerTo);
+  const hasLogSettings = settings.values.has('log-level') || settings.values.has('log-format');
+  const isAlone = config.initialCluster.length === 1 && config.autoMembership === undefined;
+  const isQuiet = host.stdout.isTerminal && log.output.isTerminal && !hasLogSettings && isAlone;
   try {
-    await serve(host, { config, env, logger }, { announcer, manager, hasParent: command.supervised }, start);
+    await serve(
+      host,
+      { config, env, logger: isQuiet ? withQuietStart(logger) : logger },
+      { announcer, manager, hasParent: command.supervised },
+      start,
+    );
   } catch (error) {
     if (error instanceof Error && settings.configFile !== undefined) error.message += configFileHint(error.message, settings.configFile);
     throw error;
@@ -76,7 +85,7 @@ function configFileHint(message: string, configFile: string): string {
 
 /**
  * Chooses between the interactive banner and log lines. In either case the ready line appears both on standard output
- * and at the log destination, because a script may wait for it on either.
+ * and at the log destination, because a script may wait for it on either. A file that is both gets the record once.
  */
 function announcerFor(host: Host, format: LogFormat, log: LogOutputs, loggerTo: (output: Output) => Logger): Announcer {
   const toLog = logAnnouncer(loggerTo(log.output), readyLine);
@@ -84,7 +93,7 @@ function announcerFor(host: Host, format: LogFormat, log: LogOutputs, loggerTo: 
     const banner = bannerAnnouncer(host.stdout, usesColor(host.stdout, host.env));
     return log.output.isTerminal || log.hasStandardOutput ? banner : both(banner, toLog);
   }
-  if (log.hasStandardOutput) return toLog;
+  if (log.hasStandardOutput || (log.hasStandardError && host.hasOneOutputFile())) return toLog;
   const toOutput = logAnnouncer(loggerTo(host.stdout), readyLine);
   return both(toLog, { started: () => undefined, ready: (config, running) => toOutput.ready(config, running) });
 }

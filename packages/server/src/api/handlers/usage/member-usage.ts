@@ -1,5 +1,6 @@
 // Usage.Memory and Usage.Storage: how much memory each part of this member uses, and its limit in the memory budget,
 // and how the store's size divides into live data and history. Usage.Digest is here too.
+import { RELEASE } from '@distrokv/base';
 import type { ProcessUsage } from '@distrokv/env';
 import type { usage as pb } from '@distrokv/proto';
 import { budgetOf, engineMemoryUsage } from '../../../common/memory-budget.ts';
@@ -18,7 +19,12 @@ export function memberUsageHandlers(context: ServiceContext): Omit<ServiceHandle
   const storage = async (): Promise<pb.StorageResponse> => {
     const usage = await storageUsage(context);
     const quotaBytes = quotaOf(context);
-    return { header: header(context, context.store.state.revision), ...usage, quotaBytes: quotaBytes === Infinity ? 0 : quotaBytes };
+    return {
+      header: header(context, context.store.state.revision),
+      ...usage,
+      quotaBytes: quotaBytes === Infinity ? 0 : quotaBytes,
+      release: RELEASE,
+    };
   };
   const digest = ({ timeline, index }: pb.DigestRequest): pb.DigestResponse => {
     const { store } = context;

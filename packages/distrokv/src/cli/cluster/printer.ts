@@ -1,0 +1,43 @@
+// Prints the lines of `distrokv cluster` and of its members, each behind the name of its source.
+import { stripVTControlCharacters } from 'node:util';
+import picocolors from 'picocolors';
+import { type Host, usesColor } from '../host.ts';
+import { STYLED } from '../output/terminal.ts';
+
+const colors = ['cyan', 'yellow', 'magenta', 'green', 'blue'] as const;
+/** The start of a record in a member's text log. Other lines, such as stack traces and final errors, are always shown. */
+const RECORD = /^\[[\d:.]+\] (?<level>[A-Z]+): (?<text>.*)/;
+
+export class Printer {
+  readonly #host: Host;
+  readonly #paint: ReturnType<typeof picocolors.createColors>;
+  readonly #hiddenLevels: Set<string>;
+
+  /** A quiet printer shows only the warnings, errors and leader changes of the members. */
+  constructor(host: Host, isQuiet: boolean) {
+    this.#host = host;
+    this.#paint = picocolors.createColors(usesColor(host.stdout, host.env));
+    this.#hiddenLevels = new Set(isQuiet ? ['INFO'] : []);
+  }
+
+  cluster(line: string): void {
+    this.#host.stdout.write(line === '' ? '\n' : `${this.#paint.bold('cluster')} | ${line}\n`, STYLED);
+  }
+
+  member(name: string, index: number, line: string): void {
+    const { level = '', text = '' } = RECORD.exec(stripVTControlCharacters(line))?.groups ?? {};
+    if (this.#hiddenLevels.has(level)) {
+      const [, term] = /^became leader .*"term":(\d+)/.exec(text) ?? [];
+      if (term !== undefined) this.cluster(`${name} is the leader in term ${term}`);
+      return;
+    }
+    const color = colors[index % colors.length] ?? 'cyan';
+    this.#host.stdout.write(`${this.#paint[color](name.padEnd('cluster'.length))} | ${line}\n`, STYLED);
+  }
+
+  /** While all members stop, each warns that it has lost the others. A quiet printer hides that. */
+  stopping(): void {
+    if (this.#hiddenLevels.size > 0) this.#hiddenLevels.add('WARN');
+    this.cluster('stopping');
+  }
+}
