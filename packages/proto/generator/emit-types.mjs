@@ -7,7 +7,7 @@ import { camel, resolve, stem } from './names.mjs';
  * written for that release still compiles. `create` and `decode` fill them in, and `encode` takes an absent one for its
  * default.
  */
-const ADDED_FIELDS = new Set(['StatusResponse.featureLevel', 'StatusResponse.unreachablePeers']);
+const ADDED_FIELDS = new Set(['StatusResponse.featureLevel', 'StatusResponse.unreachablePeers', 'StorageResponse.release']);
 
 export function emitTypes(files, file) {
   const imports = new Map();

@@ -442,7 +442,7 @@ esc/f
     const [, , name] = (await ok('member', 'list')).split(', ');
     assert.deepEqual([row[head.indexOf('NAME')], row[head.indexOf('DISTROKV')]], [name, version]);
     assert.doesNotMatch(host.out, /\d [kMG]B/);
-    assert.doesNotMatch(await ok('status', '-w', 'table'), /NAME|DISTROKV|iB/);
+    assert.doesNotMatch((await run(['status', '-w', 'table'])).out, /NAME|DISTROKV|iB/);
   });
 
   test('status --memory describes every part on a terminal, and names it in a pipe', async () => {

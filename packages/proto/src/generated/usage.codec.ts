@@ -192,7 +192,7 @@ export function createStorageResponse(fields: Partial<StorageResponse>): Storage
 }
 
 export function readStorageResponse(r: Reader, end: number, before: StorageResponse): StorageResponse {
-  let { header, liveBytes, historyBytes, quotaBytes, release } = before;
+  let { header, liveBytes, historyBytes, quotaBytes, release = '' } = before;
   while (r.at < end) {
     const tag = r.tag();
     switch (tag) {
@@ -220,7 +220,8 @@ export function readStorageResponse(r: Reader, end: number, before: StorageRespo
 }
 
 export function writeStorageResponse(w: Writer, m: StorageResponse): void {
-  if (m.release !== '') w.string(42, m.release);
+  const { release = '' } = m;
+  if (release !== '') w.string(42, release);
   if (m.quotaBytes !== 0) w.int64Number(32, m.quotaBytes);
   if (m.historyBytes !== 0) w.int64Number(24, m.historyBytes);
   if (m.liveBytes !== 0) w.int64Number(16, m.liveBytes);

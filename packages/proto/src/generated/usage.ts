@@ -92,7 +92,7 @@ export interface StorageResponse {
   /** The storage quota in effect, or 0 if there is none. */
   readonly quotaBytes: number;
   /** The member's release, such as "1.2.3", which `status` shows beside its storage. It is empty up to 0.6.0. */
-  readonly release: string;
+  readonly release?: string;
 }
 export const StorageResponse: GeneratedType<StorageResponse> = messageType(
   'distrokv.StorageResponse',

@@ -15,7 +15,7 @@ export async function overviewOf(globals: Globals, results: readonly EndpointSta
   const endpoints = results.filter(({ status }) => !(status instanceof Error)).map(({ endpoint }) => endpoint);
   const { reports } = await queryUsage({ ...globals, endpoints }, storageOf);
   const names = endpoints.length === 0 ? undefined : await memberNames({ ...globals, endpoints });
-  const hasReleases = reports.some(({ release }) => release !== '');
+  const hasReleases = reports.some(({ release = '' }) => release !== '');
   const rows = results.map((result) => {
     const [endpoint = '', id = '', ...others] = statusRow(result, sizeText);
     const name = result.status instanceof Error ? undefined : names?.get(result.status.header?.memberId ?? 0n);
