@@ -61,5 +61,6 @@ function setInManifest(manifest, version) {
 /** npm could do this, but it needs the registry, and may write its URL into the file. */
 function setInLock(lock, version) {
   lock.version = version;
-  for (const [path, manifest] of Object.entries(lock.packages)) if (!path.includes('node_modules/')) setInManifest(manifest, version);
+  for (const [path, manifest] of Object.entries(lock.packages))
+    if (!path.includes('node_modules/') && !manifest.dev) setInManifest(manifest, version);
 }

@@ -91,7 +91,7 @@ export interface StorageResponse {
   readonly historyBytes: number;
   /** The storage quota in effect, or 0 if there is none. */
   readonly quotaBytes: number;
-  /** The member's release, such as "1.2.3", which `status` shows beside its storage. It is empty up to 0.6.0. */
+  /** The member's release, such as "1.2.3", which `status` shows beside its storage. Older versions leave it empty. */
   readonly release?: string;
 }
 export const StorageResponse: GeneratedType<StorageResponse> = messageType(

@@ -10,7 +10,7 @@ import { diagnostic } from './diagnostic.ts';
 import { storageTable } from './storage.ts';
 import { queryUsage } from './usage.ts';
 
-/** etcd reports neither its storage nor a release of DistroKV, and releases up to 0.6.0 report only their storage. */
+/** etcd reports neither its storage nor a release of DistroKV, and older versions report only their storage. */
 export async function overviewOf(globals: Globals, results: readonly EndpointStatus[]): Promise<string> {
   const endpoints = results.filter(({ status }) => !(status instanceof Error)).map(({ endpoint }) => endpoint);
   const { reports } = await queryUsage({ ...globals, endpoints }, storageOf);
