@@ -2,7 +2,7 @@
 // at most one line on standard error.
 import { CodedError } from '@distrokv/base';
 import { withDiskRemedy } from '@distrokv/env';
-import { Command, CommanderError } from 'commander';
+import { Command, CommanderError, Help } from 'commander';
 import { normalizeArguments } from './arguments.ts';
 import { isWellFormed } from './byte-text.ts';
 import { addGlobalOptions } from './client/commands.ts';
@@ -35,8 +35,14 @@ export function createProgram(host: Host, only?: string): Command {
     .helpOption('-h, --help', 'print this help')
     .commandsGroup(OTHER_HEADING)
     .helpCommand('help [command]', 'print help for a command')
-    // By default, commander leaves the descriptions unwrapped on a terminal of 80 columns.
-    .configureHelp({ showGlobalOptions: true, ...(host.stdout.isTerminal && { minWidthToWrap: 24 }) })
+    .configureHelp({
+      showGlobalOptions: true,
+      subcommandTerm,
+      // With its default of 40, commander leaves the descriptions unwrapped on a terminal of 80 columns.
+      get minWidthToWrap() {
+        return host.stdout.isTerminal ? 20 : 40;
+      },
+    })
     .configureOutput({
       writeOut: (text) => host.stdout.write(text),
       writeErr: (text) => host.stderr.write(text),
@@ -51,6 +57,12 @@ export function createProgram(host: Host, only?: string): Command {
   addCommands(program, host, only);
   configureUsageErrors(program, 'distrokv');
   return program;
+}
+
+/** A command that divides its `words` itself names them in its usage. Its options would widen the whole list. */
+function subcommandTerm(command: Command): string {
+  const hasWords = command.registeredArguments.some((argument) => argument.name() === 'words');
+  return hasWords ? `${command.name()} ${command.usage().replace('[options] ', '')}` : new Help().subcommandTerm(command);
 }
 
 /** The commands whose arguments are keys or values, which may be any bytes. All other input must be valid UTF-8. */
