@@ -87,7 +87,8 @@ function Row({ queue, id, perform }: Pick<DeadJobsProps, 'queue' | 'perform'> & 
     );
   };
   const recorded = typeof reason === 'string' ? undefined : reason;
-  const facts = recorded && `${new Date(recorded.timeMs).toLocaleString()}, after attempt ${recorded.attempts}`;
+  const group = recorded?.group === undefined ? '' : `, in group ${visible(recorded.group)}`;
+  const facts = recorded && `${new Date(recorded.timeMs).toLocaleString()}, after attempt ${recorded.attempts}${group}`;
   return h(
     'li',
     {},
