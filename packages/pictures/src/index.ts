@@ -35,6 +35,7 @@ export { escapeXml, picture, type PictureOptions, type Shape, shape, shapeToStri
 export { type LogTail, tail, type TailScale, tailWidth } from './log-tail.ts';
 export {
   type Bar,
+  type Barrier,
   type StateInterval,
   type Stroke,
   strokeAt,

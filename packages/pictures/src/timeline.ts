@@ -39,6 +39,16 @@ export interface Bar {
   readonly outcome: 'answered' | 'refused' | 'unknown' | undefined;
 }
 
+/** A span of time in which links are cut between two rows. */
+export interface Barrier {
+  readonly belowRow: number;
+  readonly fromMs: number;
+  readonly toMs: number;
+  /** Whether no message can cross it. Otherwise its text says which links are cut. */
+  readonly isComplete: boolean;
+  readonly text: string;
+}
+
 export interface Timeline {
   readonly fromMs: number;
   readonly toMs: number;
@@ -49,6 +59,7 @@ export interface Timeline {
   /** The number of client rows below the member rows. */
   readonly clients: number;
   readonly strokes: readonly Stroke[];
+  readonly barriers?: readonly Barrier[];
   readonly bars: readonly Bar[];
   /** Vertical markers for events such as a new term or a fault. */
   readonly cuts: readonly { readonly atMs: number; readonly text: string; readonly isFault?: boolean }[];
@@ -76,6 +87,7 @@ export function timeline(data: Timeline, width: number, label: string): Shape {
     ...cutsOf(cuts, x, height),
     ...rows.flatMap((intervals, row) => intervals.map((interval) => rowLine(interval, x, timelineRowY(row), width))),
     ...strokesOf(strokes, toMs, x),
+    ...(data.barriers ?? []).map((each) => barrier(each, x)),
     ...(data.names ?? []).map((name, row) =>
       shape('text', { x: 0, y: timelineRowY(row) - 8, fill: 'var(--ink)', 'font-weight': 700 }, name),
     ),
@@ -157,6 +169,21 @@ function rowLine({ fromMs, toMs, state }: StateInterval, x: (ms: number) => numb
     fill: 'none',
     ...LINES[state],
   });
+}
+
+/** A barrier lies where the crosses of lost messages do. Its text is left out if it has no room. */
+function barrier({ belowRow, fromMs, toMs, isComplete, text }: Barrier, x: (ms: number) => number): Shape {
+  const [from, to, y] = [Math.max(0, x(fromMs)), x(toMs), timelineRowY(belowRow + 0.5)];
+  const line = isComplete ? { 'stroke-width': 14, opacity: 0.2 } : { 'stroke-width': 6, opacity: 0.3, 'stroke-dasharray': '10 8' };
+  const halo = { stroke: 'var(--paper)', 'stroke-width': 4, 'paint-order': 'stroke' };
+  return shape(
+    'g',
+    {},
+    shape('path', { d: `M${from.toFixed(1)} ${y}H${to.toFixed(1)}`, stroke: 'var(--danger)', ...line }),
+    to - from < (text.length + 1) * CHAR_WIDTH
+      ? undefined
+      : shape('text', { x: from + 4, y: y - 11, fill: 'var(--danger)', 'font-size': 12, ...halo }, text),
+  );
 }
 
 const STROKES: readonly (readonly [StrokeKind, Readonly<Record<string, string | number>>])[] = [

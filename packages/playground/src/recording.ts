@@ -41,6 +41,19 @@ export interface Note {
   readonly text: string;
 }
 
+/** One direction between two members. */
+export interface Link {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** A span of time in which the same links are cut. */
+export interface CutInterval {
+  readonly fromMs: number;
+  readonly toMs: number;
+  readonly links: readonly Link[];
+}
+
 export class Recording {
   #messages: RecordedMessage[] = [];
   readonly #messagesByNumber = new Map<number, RecordedMessage>();
@@ -50,6 +63,8 @@ export class Recording {
   #streams: Operation[] = [];
   readonly #operationsByNumber = new Map<number, Operation>();
   #notes: Timestamped<Note>[] = [];
+  /** All links that are cut, at each moment at which that changes. */
+  #cutLinks: Timestamped<readonly Link[]>[] = [];
   #clients = 0;
   /** Each term's leader, with the time at which it was first seen. */
   #leaders: Timestamped<{ readonly member: number; readonly term: number }>[] = [];
@@ -88,6 +103,7 @@ export class Recording {
     for (const operation of [...this.#operations, ...this.#streams])
       if (operation.completion && operation.completion.atMs > ms) operation.completion = undefined;
     this.#notes = this.#notes.filter(({ atMs }) => atMs <= ms);
+    this.#cutLinks = this.#cutLinks.filter(({ atMs }) => atMs <= ms);
     this.#leaders = this.#leaders.filter(({ atMs }) => atMs <= ms);
   }
 
@@ -110,6 +126,11 @@ export class Recording {
       intervals.push({ fromMs: atMs, toMs, state });
     }
     return intervals;
+  }
+
+  cutIntervals(fromMs: number, toMs: number): CutInterval[] {
+    const changes = this.#cutLinks.slice(Math.max(0, upperBound(this.#cutLinks, fromMs) - 1), upperBound(this.#cutLinks, toMs));
+    return changes.map(({ atMs, value }, i) => ({ fromMs: atMs, toMs: changes[i + 1]?.atMs ?? toMs, links: value }));
   }
 
   messages(fromMs: number, toMs: number): readonly RecordedMessage[] {
@@ -189,6 +210,15 @@ export class Recording {
       case 'lost': {
         const sent = this.#messagesByNumber.get(event.number);
         if (sent) [sent.lostMs, sent.lostBefore] = [event.atMs, event.lostBefore];
+        return;
+      }
+      case 'link': {
+        const { atMs, from, to, isCut } = event;
+        const last = this.#cutLinks.at(-1);
+        const others = (last?.value ?? []).filter((link) => link.from !== from || link.to !== to);
+        // A partition cuts many links at one moment.
+        if (last?.atMs === atMs) this.#cutLinks.pop();
+        this.#cutLinks.push({ atMs, value: isCut ? [...others, { from, to }] : others });
         return;
       }
       case 'member': {

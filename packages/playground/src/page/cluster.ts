@@ -15,6 +15,7 @@ import {
 } from '@distrokv/pictures';
 import type { MemberView } from '@distrokv/sim';
 import { type ComponentChild, h } from 'preact';
+import { barriersOf, nameOf } from './barriers.ts';
 import { messageLabels } from './message-labels.ts';
 import { renderShape } from './render-shape.ts';
 
@@ -34,8 +35,6 @@ export interface ClusterProps extends Moment {
   readonly onMessage: (message: RecordedMessage | undefined) => void;
   readonly onScroll: (byMs: number) => void;
 }
-
-const nameOf = (member: number): string => `n${member + 1}`;
 
 function roleOf(view: MemberView | undefined): Role {
   if (view?.state !== 'up') return 'silent';
@@ -128,6 +127,15 @@ const MARKED_TEXT = /^(sending|received) a snapshot/;
 /** In a window at least this wide, heartbeats and minor messages are hidden to keep the timeline readable. */
 const CROWDED_MS = 5000;
 
+/** A paused member is not among these, because its messages wait for it. */
+const WITHOUT_PROCESS: readonly (MemberView['state'] | undefined)[] = ['down', 'retired', 'not-joined'];
+
+/** The network takes a message to a machine, and does not know whether a process is there to receive it. */
+function lostIfUnreceived(recording: Recording, sent: RecordedMessage): RecordedMessage {
+  const isUnreceived = sent.lostMs === undefined && WITHOUT_PROCESS.includes(recording.viewAt(sent.to, sent.arrivesMs)?.state);
+  return isUnreceived ? { ...sent, lostMs: sent.arrivesMs, lostBefore: sent.to } : sent;
+}
+
 /** Probes are left out, because they are no part of Raft, and would look like the heartbeats of a leader. */
 export function timelineAt({
   recording,
@@ -147,7 +155,9 @@ export function timelineAt({
     strokes: recording
       .messages(fromMs, toMs)
       .filter(({ kind, isProbe }) => !isProbe && (windowMs < CROWDED_MS || (kind !== 'heartbeat' && kind !== 'other')))
+      .map((sent) => lostIfUnreceived(recording, sent))
       .map((sent) => (sent.number === selectedMessage ? { ...sent, isChosen: true } : sent)),
+    barriers: recording.cutIntervals(fromMs, toMs).flatMap((interval) => barriersOf(interval, recording.members)),
     bars: recording.bars(fromMs, toMs),
     cuts: [
       ...recording.leaders

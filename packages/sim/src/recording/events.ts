@@ -52,6 +52,8 @@ export type RecordingEvent =
     }
   /** A message was in flight when its link was cut. */
   | { readonly kind: 'lost'; readonly atMs: number; readonly number: number; readonly lostBefore?: number }
+  /** One direction of a link was cut, or is open again. */
+  | { readonly kind: 'link'; readonly atMs: number; readonly from: number; readonly to: number; readonly isCut: boolean }
   | { readonly kind: 'member'; readonly atMs: number; readonly member: number; readonly view: MemberView }
   | {
       readonly kind: 'invoke';

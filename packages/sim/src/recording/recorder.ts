@@ -37,6 +37,7 @@ export class Recorder {
     world.network.observer = {
       sent: (delivery) => sink(this.#message(delivery)),
       lost: (number, from, to) => sink({ kind: 'lost', atMs: this.#nowMs, number, lostBefore: this.#firstCutOff(from, to) }),
+      linkChanged: (from, to, isCut) => sink({ kind: 'link', atMs: this.#nowMs, from, to, isCut }),
     };
   }
 

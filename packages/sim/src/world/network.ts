@@ -37,6 +37,8 @@ export interface NetworkObserver {
   sent(delivery: Delivery): void;
   /** Called when a delivery is dropped because its link was cut or reset while it was in flight. */
   lost(number: number, from: number, to: number): void;
+  /** Called when an open link is cut, and when its last cut ends. */
+  linkChanged(from: number, to: number, isCut: boolean): void;
 }
 
 interface Link {
@@ -124,22 +126,20 @@ export class Network {
   cut(from: number, to: number): () => void {
     const link = this.#link(from, to);
     const { healCount } = link;
-    link.cuts++;
-    this.#updateSockets(link);
+    this.#setCuts(link, link.cuts + 1);
     let isCut = true;
     return () => {
-      if (isCut && link.healCount === healCount) link.cuts--;
+      this.#setCuts(link, isCut && link.healCount === healCount ? link.cuts - 1 : link.cuts);
       isCut = false;
-      this.#updateSockets(link);
     };
   }
 
   /** Removes all cuts, clogs and added latency from a link. */
   heal(from: number, to: number): void {
     const link = this.#link(from, to);
-    link.cuts = link.cloggedUntilMs = link.extraDelayMs = 0;
+    link.cloggedUntilMs = link.extraDelayMs = 0;
     link.healCount++;
-    this.#updateSockets(link);
+    this.#setCuts(link, 0);
   }
 
   isCut(from: number, to: number): boolean {
@@ -164,6 +164,13 @@ export class Network {
       link.epoch++;
       this.#updateSockets(link);
     }
+  }
+
+  #setCuts(link: Link, cuts: number): void {
+    const [wasCut, isCut] = [link.cuts > 0, cuts > 0];
+    link.cuts = cuts;
+    if (isCut !== wasCut) this.observer?.linkChanged(link.from, link.to, isCut);
+    this.#updateSockets(link);
   }
 
   #updateSockets(link: Link): void {
