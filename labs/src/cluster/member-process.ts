@@ -5,7 +5,7 @@ import { json } from 'node:stream/consumers';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import { Worker } from 'node:worker_threads';
-import { GrpcError, createChannel, createServer } from '@distrokv/grpc';
+import { GrpcError, type Handlers, createChannel, createServer } from '@distrokv/grpc';
 import { copy } from '../design/data.ts';
 import { replaceModules } from '../runner/module-hooks.ts';
 import { Replica } from '../service/replica.ts';
@@ -92,8 +92,7 @@ function step<T>(work: () => T): T {
 }
 
 let lastTurn = Promise.resolve();
-const server = createServer({ maxReceiveBytes: MAX_MESSAGE_BYTES });
-server.addService(PEER, {
+const peerHandlers: Handlers<typeof PEER> = {
   send({ from, message }) {
     step(() => replica.receive(from, message));
     return {};
@@ -106,7 +105,10 @@ server.addService(PEER, {
     });
     return { result };
   },
-});
+};
+
+const server = createServer({ maxReceiveBytes: MAX_MESSAGE_BYTES });
+server.addService(PEER, peerHandlers);
 addClientApi(server, new Gateway([...channels.values()]));
 await server.listen({ host: HOST, port: portOf(layout, id) });
 setInterval(() => step(() => replica.tick()), TICK_MS);
