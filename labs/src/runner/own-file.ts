@@ -2,6 +2,7 @@
 import { RAFT_TRACK } from '../design/stages.ts';
 import type { Sources } from '../labs/lab.ts';
 import type { Track } from '../labs/track.ts';
+import { IS_HANDOUT } from '../repository.ts';
 import { SERVICE_TRACK } from '../service/stages.ts';
 import { checkLab, hasPassed } from './check.ts';
 import { UsageError } from './errors.ts';
@@ -16,14 +17,11 @@ export type OwnFile =
 export const foundationOf = (track: Track): Track | undefined => (track === SERVICE_TRACK ? RAFT_TRACK : undefined);
 
 /**
- * A file is usable if it passes all stages. They are checked again, after `onCheck`, only if the file has changed.
- * `foundation` is the reader's file that they then run on.
+ * A file is usable if it passes all stages. `foundation` is the reader's file that they run on, if that is usable.
+ * They are checked again, after `onCheck`, only if one of the two files has changed.
  */
-export async function ownFileOf(
-  { lab, stages }: Track,
-  onCheck: (path: string) => void,
-  foundation: Sources = new Map(),
-): Promise<OwnFile> {
+export async function ownFileOf(track: Track, onCheck: (path: string) => void, foundation?: Sources): Promise<OwnFile> {
+  const { lab, stages } = track;
   const workspace = new Workspace(lab);
   if (workspace.status === 'new') return { isUsable: false, reason: 'is not started' };
   const path = workspace.copyOf(lab.file);
@@ -34,11 +32,15 @@ export async function ownFileOf(
     if (error instanceof UsageError) return { isUsable: false, reason: 'is missing' };
     throw error;
   }
-  if (!workspace.wasChecked(sources)) {
+  const needed = foundationOf(track);
+  if (IS_HANDOUT && needed !== undefined && foundation === undefined)
+    return { isUsable: false, reason: `cannot be checked until your ${needed.lab.name} passes` };
+  const files = new Map([...sources, ...(foundation ?? [])]);
+  if (!workspace.wasChecked(files)) {
     onCheck(path);
     let isPass = true;
-    for (const stage of stages) isPass &&= hasPassed(await checkLab(stage, new Map([...sources, ...foundation]), { stopsAtFailure: true }));
-    workspace.recordVerdict(sources, isPass);
+    for (const stage of stages) isPass &&= hasPassed(await checkLab(stage, files, { stopsAtFailure: true }));
+    workspace.recordVerdict(files, isPass);
   }
   return workspace.progress.hasPassed ? { isUsable: true, path, sources } : { isUsable: false, reason: 'does not pass all stages yet' };
 }

@@ -33,6 +33,7 @@ export interface Service {
   /**
    * From stage 4: replaces the whole state with a snapshot that some member took. It comes after a start, and when the
    * member has fallen behind. `index` is not below the last one applied, and the next one to apply is `index + 1`.
+   * After a start, the store may already hold the effects of later entries.
    */
   restore?(index: number, data: string): void;
   /** Tells the service that 10 ms have passed, in case it wants to know. */

@@ -8,13 +8,25 @@ import { MEMBER_IDS } from './node.ts';
 import type { Step } from './steps.ts';
 
 export type Episode =
-  'traffic' | 'lostResponse' | 'duplicate' | 'lateCopy' | 'handover' | 'deposedLeader' | 'crash' | 'crashAtWrite' | 'replay' | 'laggard';
+  | 'traffic'
+  | 'lostResponse'
+  | 'duplicate'
+  | 'lateCopy'
+  | 'handover'
+  | 'deposedLeader'
+  | 'crash'
+  | 'crashAtWrite'
+  | 'replay'
+  | 'laggard'
+  | 'crashInRestore';
 
 /**
  * Strings that break a format with separators, an object used as a map, a test for truth, or a scan with a made-up end.
  */
 const ODD_STRINGS = ['', '__proto__', 'constructor', 'null', '0', 'a b', 'a,b:c;d|e=f/g', '"\\', 'a\nb', '\0', 'é😀', '\uffff!'];
 const EPISODES = 8;
+/** A restore may delete and then put each of three keys and four sessions, and write some records of its own. */
+const RESTORE_WRITES = 18;
 
 export class Planner {
   readonly steps: Step[] = [];
@@ -137,13 +149,21 @@ export class Planner {
   }
 
   /** A follower misses some writes, perhaps more than the leader's log still has, and leads after it has caught up. */
-  laggard(): void {
+  laggard(crashesAfterWrites?: number): void {
     const member = this.#follower();
     this.#add({ kind: 'disconnect', member });
     for (let count = this.#random.between(2, 8); count > 0; count--)
       this.#add({ kind: 'call', operation: this.#write() }, { kind: 'settle', on: 'leader' });
+    if (crashesAfterWrites !== undefined) this.#add({ kind: 'crash', member, afterWrites: crashesAfterWrites });
     this.#add({ kind: 'reconnect' }, { kind: 'settle', on: 'all' });
     this.#elect(member, false);
+  }
+
+  /** The first writes of a laggard that is connected again are those with which it installs the leader's snapshot. */
+  crashInRestore(): void {
+    this.laggard(this.#random.below(RESTORE_WRITES));
+    this.#add({ kind: 'echo', age: this.#random.below(4) });
+    this.#readAll();
   }
 
   #has(episode: Episode): boolean {

@@ -61,6 +61,7 @@ export const CHECKS: Readonly<Record<StageName, readonly Check[]>> = {
     { scenario: 'the log gets longer than the interval of snapshots', seeds: 1, intervals: [10], plan: growsLog },
     { scenario: 'members fall behind a snapshot', seeds: 30, intervals: SHORT, plan: of('laggard', 'laggard', 'lostResponse', 'handover') },
     { scenario: 'members restart from a snapshot', seeds: 30, intervals: SHORT, plan: of('crash', 'replay', 'lostResponse', 'handover') },
+    { scenario: 'members crash while they restore a snapshot', seeds: 30, intervals: [2, 3, 5], plan: of('crashInRestore') },
     {
       scenario: 'snapshots have keys and values that are unusual strings',
       seeds: 16,

@@ -5,7 +5,10 @@ import { NOT_WRITTEN } from '../checks/property.ts';
 import type { CreateMember, Host } from '../design/interface.ts';
 import type { WriteLab } from '../labs/lab.ts';
 import type { Track } from '../labs/track.ts';
+import { IS_HANDOUT } from '../repository.ts';
 import type { StageName } from './properties.ts';
+
+const WITHOUT_OWN_RAFT = IS_HANDOUT ? 'so finish that track first' : "and otherwise on the model's";
 
 const LAB: WriteLab = {
   kind: 'write',
@@ -17,7 +20,7 @@ const LAB: WriteLab = {
   properties: async () => [],
   task: `
 Write a key-value service on Raft, in one file that exports createService. It runs on your own Raft
-if that passes all of its stages, and otherwise on the model's. These rules apply in every stage:
+if that passes all of its stages, ${WITHOUT_OWN_RAFT}. These rules apply in every stage:
 
 - Keep all state inside the service and its store. Use no module variable that changes, Math.random,
   clock, timer or promise.
@@ -69,7 +72,8 @@ Raft then applies its log again from the start, so empty the store first, or ski
   stage(
     'snapshots',
     `Call host.snapshot at least every host.snapshotInterval entries, and add restore. Snapshots and the
-store may grow with the keys and the clients, but not with the number of calls.`,
+store may grow with the keys and the clients, but not with the number of calls. After a crash, the
+store may be ahead of the snapshot that restore is given: take it back, or skip what it has.`,
   ),
 ];
 

@@ -206,6 +206,11 @@ export const WRONG_SERVICES: Readonly<Record<StageName, Readonly<Record<string, 
       'this.#replaceData(pairs);',
       `if (${PAIRS}.length === 0) this.#replaceData(pairs);`,
     ]),
+    'records the index of a snapshot before its data': {
+      rules: EITHER,
+      file: RESUMING_SERVICE,
+      edits: [['if (index <= storeIndex) return; clear();', 'if (index <= storeIndex) return; clear(); commit({ index, writes: [] });']],
+    },
     'takes the snapshot before it executes the entry': breaks('Linearizability', [TAKE_SNAPSHOT, ''], [APPLY, `${TAKE_SNAPSHOT} ${APPLY}`]),
     'copies the pairs into an object': breaks('Linearizability', [
       PAIRS,
