@@ -37,13 +37,22 @@ export interface ClusterRecording {
   readonly failedAtMs: number;
 }
 
-/** What happened in a case. It is shown only if the case fails. */
+/** A cost that was measured, such as write amplification. No verdict depends on it. */
+export interface Figure {
+  /** The heading under which a report lists it. */
+  readonly group: string;
+  readonly name: string;
+  readonly value: number;
+}
+
+/** What happened in a case. Except for its figures, it is shown only if the case fails. */
 export class Story {
   readonly steps: { readonly text: string; isRoutine: boolean }[] = [];
   /** Describes the state in which the case ended. */
   state: (() => readonly string[]) | undefined;
   /** Returns the run of a cluster, for the playground. */
   recording: (() => ClusterRecording) | undefined;
+  readonly figures: Figure[] = [];
 
   /** Routine steps, such as heartbeats, are left out of the summary. */
   tell(text: string, isRoutine = false): void {

@@ -37,7 +37,7 @@ export type Lengths = readonly [key: number, value: number];
 const reads = (calls: readonly Call[]): Call[] => calls.filter(({ method }) => method === 'read');
 const bytesOf = (calls: readonly Call[]): number => calls.reduce((sum, { length }) => sum + length, 0);
 const bytesRead = ({ calls }: Run): number => bytesOf(reads(calls));
-const bytesWritten = (run: Run): number => bytesOf(run.calls) - bytesRead(run);
+export const bytesWritten = (run: Run): number => bytesOf(run.calls) - bytesRead(run);
 const told = (step: Step, calls: readonly Call[]): string[] => [
   describeOperation(step),
   ...(calls.length === 0 ? ['    no I/O'] : describeCalls(calls)),
@@ -207,14 +207,14 @@ export const writesLittle =
   };
 
 /** A kind of read, the blocks that it may touch on average, and how many of them each round measures. */
-interface Lookup {
+export interface Lookup {
   readonly name: string;
   readonly blocks: number;
   readonly samples: number;
   readonly draw: (workload: Workload, keys: readonly string[]) => Step;
 }
 
-const LOOKUPS: readonly Lookup[] = [
+export const LOOKUPS: readonly Lookup[] = [
   { name: 'a get of a key that exists', blocks: 4, samples: 80, draw: (workload, keys) => ({ kind: 'get', key: workload.pick(keys) }) },
   { name: 'a get of a key that was never put', blocks: 1, samples: 80, draw: (workload) => ({ kind: 'get', key: workload.text(23) }) },
   {
@@ -234,7 +234,12 @@ const LOOKUPS: readonly Lookup[] = [
   },
 ];
 
-const blocksOf = (calls: readonly Call[]): number => reads(calls).reduce((sum, { length }) => sum + Math.ceil(length / BLOCK_BYTES), 0);
+export const blocksOf = (calls: readonly Call[]): number =>
+  reads(calls).reduce((sum, { length }) => sum + Math.ceil(length / BLOCK_BYTES), 0);
+
+/** These gets do not count, because an engine may load an index or a filter when it first needs it. */
+export const warmUp = (run: Run, workload: Workload, keys: readonly string[]): Promise<void> =>
+  run.playAll(range(WARM_UP_GETS).map((i) => ({ kind: 'get', key: i % 2 === 0 ? workload.pick(keys) : workload.text(23) })));
 
 /** Measures in several rounds, since the number of tables rises and falls while a store grows. */
 export const readsLittle =
@@ -253,8 +258,7 @@ export const readsLittle =
       // The last rounds follow a restart, which loses a filter or an index that was only in memory.
       if (round >= 2) await run.play({ kind: 'get', key: '', crash: PLAIN_CRASH });
       keys.sort();
-      // These do not count, because an engine may load an index or a filter when it first needs it.
-      await run.playAll(range(WARM_UP_GETS).map((i) => ({ kind: 'get', key: i % 2 === 0 ? workload.pick(keys) : workload.text(23) })));
+      await warmUp(run, workload, keys);
       for (const [{ name, blocks, samples, draw }, taken] of measured) {
         for (const step of range(samples).map(() => draw(workload, keys))) {
           await run.play(step);

@@ -9,15 +9,18 @@ import { defined } from '@distrokv/base';
 import { Story } from '../checks/property.ts';
 import { openEngine } from '../model/engine.ts';
 import { readSource } from '../repository.ts';
+import { costReportOf } from '../runner/cost-report.ts';
 import { comparisonOf } from '../runner/track-command.ts';
+import type { Engine } from './interface.ts';
 import { CHECKS, type Check, type StageName, scriptOf } from './properties.ts';
 import { REAL_ENGINE } from './real-engine.ts';
-import { RIGHT_DESIGNS } from './right-designs.ts';
+import { LEVELED, RIGHT_DESIGNS } from './right-designs.ts';
 import { Violation } from './rules.ts';
 import { Run, type Subject } from './run.ts';
 import { ENGINE_TRACK } from './stages.ts';
 import { checkTrial } from './trial.ts';
 import { MODEL_FILE, sourceOf, variantOf } from './variants.ts';
+import { MAX_LENGTH } from './workload.ts';
 import { WRONG_VARIANTS, type WrongVariant } from './wrong-variants.ts';
 
 const STAGE_NAMES = Object.keys(CHECKS) as StageName[];
@@ -29,8 +32,8 @@ const MAX_USAGE = 0.9;
 
 /** Of a stage, CI runs only the checks whose claims match. */
 const sampleOf = (stage: StageName, claims: RegExp): Check[] => CHECKS[stage].filter(({ claim }) => isSoak || claims.test(claim));
-const REAL_SAMPLE = /any strings|large values|interrupts|in a row|deleted keys|few blocks/;
-const DESIGN_SAMPLE = /large values|overwritten|deleted keys|growing|moment of a compaction|few blocks/;
+const REAL_SAMPLE = /any strings|longest keys|large values|interrupts|in a row|deleted keys|few blocks/;
+const DESIGN_SAMPLE = /longest keys|large values|overwritten|deleted keys|growing|deep tree|moment of a compaction|few blocks/;
 
 /** CI gives each check one seed. */
 async function assertPasses(subject: Subject, checks: readonly Check[]): Promise<void> {
@@ -112,6 +115,50 @@ test('a wrong compaction is shrunk to a few writes without a crash', async () =>
   const { lines } = await failureOf(await variantOf(variantNamed('drops tombstones too early').edits), CHECKS.compaction);
   assert.ok(lines.filter((line) => /^(put|delete)/.test(line)).length <= 8, lines.join('\n'));
   assert.doesNotMatch(lines.join('\n'), /CRASH/);
+});
+
+test('a report has an unusual key only if the failure needs one', async () => {
+  const odd = CHECKS.tables.filter(({ shape }) => shape?.keys === 'odd');
+  for (const mistake of ['searches on past a tombstone', 'does not flush tombstones']) {
+    const { violation, lines } = await failureOf(await variantOf(variantNamed(mistake).edits), odd);
+    for (const line of lines.filter((each) => /^(put|delete|get)/.test(each))) assert.match(line, /^\w+\("[a-z]"/);
+    assert.match(violation.key ?? '', /^[a-z]$/);
+  }
+  const losesProto = await variantOf([['this.#write(key, value);', "if (key !== '__proto__') this.#write(key, value);"]]);
+  assert.equal((await failureOf(losesProto, odd)).violation.key, '__proto__');
+});
+
+test('shrinking passes no longer value than the task allows', async () => {
+  const wrong = await variantOf(variantNamed('drops tombstones too early').edits);
+  let longest = 0;
+  const open: Subject['open'] = (disk) => {
+    const engine = wrong.open(disk) as Engine;
+    const put = engine.put.bind(engine);
+    engine.put = (key, value) => {
+      longest = Math.max(longest, value.length);
+      put(key, value);
+    };
+    return engine;
+  };
+  await failureOf(
+    { open },
+    CHECKS.compaction.filter(({ claim }) => claim.includes('many keys')),
+  );
+  assert.equal(longest, MAX_LENGTH);
+});
+
+test('the costs show that levels write more than the model, and take less space and fewer reads', async () => {
+  const costs = defined(ENGINE_TRACK.costs, 'the costs');
+  const reportOf = (source: string): Promise<string> => costReportOf(costs, new Map([[ENGINE_TRACK.lab.file, source]]));
+  const report = await reportOf(sourceOf(LEVELED));
+  const rows = [...report.matchAll(/ (\d+\.\d\d) +(\d+\.\d\d)$/gm)];
+  const [writes, space, peak, , , scan] = rows.map(([, own, model]) => Number(own) / Number(model));
+  assert.deepEqual(
+    [writes, space, peak, scan].map((ratio = 1) => Math.sign(ratio - 1)),
+    [1, -1, -1, -1],
+    report,
+  );
+  assert.match(await reportOf("export const openEngine = () => { throw new Error('mine'); };"), /could not be measured: .*mine$/);
 });
 
 test('the command hands out a blank file, reports a failure with its line, and passes the model', (t) => {

@@ -2,7 +2,7 @@
 import type { Property } from '../checks/property.ts';
 import { keepsDataOnDisk, opensAfterOverwrites, readsLittle, reclaimsDeletes, reclaimsOverwrites, writesLittle } from './bounds.ts';
 import type { Subject } from './run.ts';
-import { checkIsolation, crashesEverywhere, crashesInARow, readsAndWrites } from './scripts.ts';
+import { changesOldKeys, checkIsolation, crashesEverywhere, crashesInARow, readsAndWrites } from './scripts.ts';
 import { PLAIN_CRASH } from './steps.ts';
 import { type Script, checkTrial } from './trial.ts';
 import { type Shape, Workload } from './workload.ts';
@@ -22,6 +22,13 @@ const isolation = (large: number): Check => ({
   seeds: 2,
   shape: { keys: 6, large },
   script: (workload, subject) => () => checkIsolation(subject, workload),
+});
+
+const longKeys = (claim: string): Check => ({
+  claim,
+  seeds: 2,
+  shape: { keys: 'long', large: 0.2 },
+  script: (workload) => crashesInARow(workload, 12, 0.3, () => PLAIN_CRASH),
 });
 
 /** Without it, an engine that has everything in memory would pass the later stages if they are checked alone. */
@@ -46,12 +53,20 @@ export const CHECKS: Readonly<Record<StageName, readonly Check[]>> = {
       shape: { keys: 4 },
       script: (workload) => crashesInARow(workload, 20, 0.4, () => PLAIN_CRASH),
     },
+    // An engine that already has tables first flushes here, so that unusual keys are not suspected of a wrong flush.
+    {
+      claim: 'values may be large',
+      seeds: 4,
+      shape: { keys: 6, large: 0.25 },
+      script: (workload) => readsAndWrites(workload, 30, 1),
+    },
     {
       claim: 'keys and values may be any strings',
       seeds: 8,
       shape: { keys: 'odd', large: 0.04 },
       script: (workload) => readsAndWrites(workload, 100, 0.5),
     },
+    longKeys('keys may be as long as values'),
     {
       claim: 'a write that a crash interrupts happens entirely or not at all',
       seeds: 10,
@@ -91,6 +106,7 @@ export const CHECKS: Readonly<Record<StageName, readonly Check[]>> = {
       shape: { keys: 'odd', large: 0.06 },
       script: (workload) => readsAndWrites(workload, 100, 0.3),
     },
+    longKeys('tables may hold the longest keys'),
     { claim: 'large values stay on the disk', seeds: 1, script: (workload) => keepsDataOnDisk(workload, [24, 1000], true) },
     { claim: 'many small keys stay on the disk', seeds: 1, script: (workload) => keepsDataOnDisk(workload, [48, 16], false) },
     { claim: 'an open reads little, however often the same keys were written', seeds: 1, script: opensAfterOverwrites },
@@ -123,7 +139,7 @@ export const CHECKS: Readonly<Record<StageName, readonly Check[]>> = {
       script: (workload) => readsAndWrites(workload, 150, 0.5),
     },
     {
-      claim: 'that also holds in a deep tree',
+      claim: 'that also holds for many keys',
       seeds: 1,
       shape: { keys: 400, padding: 8000 },
       script: (workload) => readsAndWrites(workload, 1000, 0.03),
@@ -132,6 +148,8 @@ export const CHECKS: Readonly<Record<StageName, readonly Check[]>> = {
     { claim: 'the space of deleted keys is reclaimed', seeds: 1, script: reclaimsDeletes },
     { claim: 'a growing store is not rewritten again and again', seeds: 1, script: (workload) => writesLittle(workload, 'ascending') },
     { claim: 'that also holds for keys in random order', seeds: 1, script: (workload) => writesLittle(workload, 'random') },
+    // It comes after the bounds on writes, because an engine that breaks them would only run out of time here.
+    { claim: 'a write hides the old value of its key even at the bottom of a deep tree', seeds: 1, script: changesOldKeys },
     STILL_ON_DISK,
     {
       claim: 'a crash at any moment of a compaction loses nothing, and brings nothing back',
@@ -167,6 +185,7 @@ export const CHECKS: Readonly<Record<StageName, readonly Check[]>> = {
       shape: { keys: 'odd', large: 0.1 },
       script: (workload) => readsAndWrites(workload, 120, 0.5),
     },
+    longKeys('filters and indexes work for the longest keys'),
     { claim: 'a get or a short scan touches few blocks', seeds: 2, script: readsLittle },
     STILL_ON_DISK,
     {

@@ -15,6 +15,8 @@ export const OPEN: Step = { kind: 'open' };
 const SCRIPT_WORK = 60e6;
 const DAMAGES_PER_MOMENT = 6;
 const MAX_SWEEP_STEPS = 250;
+/** These 6 MiB reach level 3 even if level 1 holds ten logs of 48 KiB, and level 2 ten times as much. */
+const [DEEP_KEYS, DEEP_VALUE_LENGTH, DEEP_CHANGES] = [384, 16_384, 64];
 
 /** Writes, and reads after a share of the writes. */
 export const readsAndWrites =
@@ -26,6 +28,29 @@ export const readsAndWrites =
       if (workload.random.chance(reads)) await run.play(workload.read());
     }
     await run.playAll([...workload.readAll(), { ...SCAN_ALL, crash: PLAIN_CRASH }, ...workload.readAll()]);
+  };
+
+/**
+ * Ascending keys leave the oldest ones in the deepest level, with no table of the levels in between above them. Some of
+ * them are then deleted or overwritten, while further puts push those writes down.
+ */
+export const changesOldKeys =
+  (workload: Workload): Script =>
+  async (run) => {
+    const keys: string[] = [];
+    const putNew = (): Promise<void> => {
+      keys.push(`k${String(keys.length).padStart(4, '0')}`);
+      return run.play({ kind: 'put', key: keys.at(-1) as string, value: workload.text(DEEP_VALUE_LENGTH) });
+    };
+    await run.play(OPEN);
+    while (keys.length < DEEP_KEYS) await putNew();
+    for (let i = 0; i < DEEP_CHANGES; i++) {
+      const key = workload.pick(keys);
+      await run.play(workload.random.chance(0.7) ? { kind: 'delete', key } : { kind: 'put', key, value: `v${i + 1}` });
+      await putNew();
+    }
+    await run.playAll(keys.map((key) => ({ kind: 'get', key })));
+    await run.play(SCAN_ALL);
   };
 
 /** Crashes in a share of the writes, so that one recovery builds on what earlier ones have left. */

@@ -3,13 +3,15 @@
 // An engine flushes after some number of bytes, so removing steps moves its flushes and hides most failures. Where that
 // happens, one put of the same size takes the place of the steps.
 import { type Crash, PLAIN_CRASH, SCAN_ALL, type Step, isRead, sizeOf } from './steps.ts';
+import { MAX_LENGTH, isUnusual } from './workload.ts';
 
 /** Plays the steps, and returns those up to the failure, if there is one. */
 export type Attempt = (steps: readonly Step[]) => Promise<{ readonly failing: readonly Step[] | undefined; readonly work: number }>;
 
 /** Shrinking ends after this much work, so that its result does not depend on the machine. */
 const SHRINK_WORK = 150e6;
-const MAX_FILLER_LENGTH = 70_000;
+/** The work that is then left for making keys and values plain. */
+const PLAIN_WORK = 30e6;
 const LONG_HISTORY = 30;
 
 /** `key` is the one that was read wrongly, if any. */
@@ -36,16 +38,40 @@ export async function shrink(all: readonly Step[], key: string | undefined, atte
   // A wrong result may be read long after its cause. This ends the history at the write that spoils the key.
   if (key !== undefined) await accept(steps.flatMap((step) => (isRead(step) ? [step] : [step, { kind: 'get', key }])));
   await accept(steps.filter((step, i) => !isRead(step) || step.crash !== undefined || i === steps.length - 1));
-  for (const length of [MAX_FILLER_LENGTH, MAX_FILLER_LENGTH / 4])
-    if (steps.length > LONG_HISTORY) await accept(coarser(steps, key, length));
+  for (const length of [MAX_LENGTH, MAX_LENGTH / 4]) if (steps.length > LONG_HISTORY) await accept(coarser(steps, key, length));
   for (let before: readonly Step[] = []; steps !== before && work <= SHRINK_WORK;) {
     before = steps;
     for (let size = Math.ceil(steps.length / 2); size >= 1; size = size > 3 ? Math.ceil(size / 2) : size - 1) await removeRuns(size);
     for (let i = 0; i < steps.length && work <= SHRINK_WORK; i++)
       for (const simpler of simplerThan(steps[i] as Step)) if (await accept(steps.toSpliced(i, 1, ...simpler))) break;
   }
+  // A reader takes a key such as `__proto__` for the cause, so it stays only if the failure needs it.
+  work = Math.min(work, SHRINK_WORK - PLAIN_WORK);
+  if (keysOf(steps).some(isUnusual)) await accept(withPlainKeys(steps, keysOf(steps)));
+  for (const each of keysOf(steps).filter(isUnusual)) await accept(withPlainKeys(steps, [each]));
+  for (let i = 0; i < steps.length; i++) {
+    const step = steps[i];
+    if (step?.kind === 'put' && isUnusual(step.value)) await accept(steps.with(i, { ...step, value: `w${i}` }));
+  }
   return steps;
 }
+
+const keysOf = (steps: readonly Step[]): string[] => [...new Set(steps.flatMap((step) => ('key' in step ? [step.key] : [])))].sort();
+
+/** Gives `keys` new names, which are in the same order. */
+function withPlainKeys(steps: readonly Step[], keys: readonly string[]): Step[] {
+  const all = keysOf(steps);
+  const taken = all.filter((key) => !keys.includes(key));
+  const names = [...'abcdefghijklmnopqrstuvwxyz', ...all.map((_, i) => `z${100 + i}`)].filter((name) => !taken.includes(name));
+  const plain = (key: string): string => names[keys.indexOf(key)] ?? key;
+  return steps.map((step) => {
+    if (step.kind !== 'scan') return 'key' in step ? { ...step, key: plain(step.key) } : step;
+    return { ...step, start: step.start && plain(step.start), end: step.end && plain(step.end) };
+  });
+}
+
+/** An engine need not take a longer value, so a failure with one would prove nothing. */
+const dots = (length: number): string => '.'.repeat(Math.min(MAX_LENGTH, length));
 
 const lengthOf = (steps: readonly Step[]): number => steps.reduce((sum, step) => sum + (step.kind === 'put' ? sizeOf(step) : 0), 0);
 
@@ -57,7 +83,7 @@ function coarser(steps: readonly Step[], key: string | undefined, length: number
     const isOther = 'key' in step && step.key !== key && step.crash === undefined && i < steps.length - 1;
     if (isOther) pending.push(step);
     if (isOther && lengthOf(pending) < length) continue;
-    if (pending[0] !== undefined) result.push({ kind: 'put', key: pending[0].key, value: '.'.repeat(lengthOf(pending)) });
+    if (pending[0] !== undefined) result.push({ kind: 'put', key: pending[0].key, value: dots(lengthOf(pending)) });
     if (!isOther) result.push(step);
     pending = [];
   }
@@ -67,7 +93,7 @@ function coarser(steps: readonly Step[], key: string | undefined, length: number
 function fillerFor(steps: readonly Step[]): Step | undefined {
   const length = lengthOf(steps);
   if (steps.length < 2 || length < 100) return undefined;
-  return { kind: 'put', key: 'filler', value: '.'.repeat(Math.min(MAX_FILLER_LENGTH, length)) };
+  return { kind: 'put', key: 'filler', value: dots(length) };
 }
 
 /** Yields replacements for a step. Each is simpler in a way that cannot be undone, so shrinking comes to an end. */

@@ -1,6 +1,7 @@
 // The task of the track, and its four stages.
+import { example } from '../checks/property.ts';
 import type { WriteLab } from '../labs/lab.ts';
-import type { Track } from '../labs/track.ts';
+import type { Costs, Track } from '../labs/track.ts';
 import type { StageName } from './properties.ts';
 
 const LAB: WriteLab = {
@@ -52,7 +53,9 @@ are put, as large values, as small ones, or always to the same ten keys:
   ),
   stage(
     'compaction',
-    `Merge tables, and remove the files that you no longer need, also after a crash.
+    `Merge tables, and remove the files that you no longer need, also after a crash. For tiers,
+merge four tables at a time. For levels, try tables of 64 KiB, four tables in level 0, 256 KiB in
+level 1, and ten times as much in each further level.
 - While 6 MiB are put to the same 64 keys, with 64 KiB of live data, the files stay within 2 MiB.
 - While keys are put and soon deleted, the files shrink to 512 KiB at least once between the first
   and the sixth MiB of deleted keys.
@@ -68,10 +71,24 @@ for each 4 KiB that it begins. With 1 to 2 MiB of data, also after a restart, an
   ),
 ];
 
+const COSTS: Costs = {
+  lab: {
+    ...LAB,
+    name: `${LAB.name}-costs`,
+    task: '2 MiB of new keys and values, then 2 MiB of overwrites, in random order',
+    async properties() {
+      const [{ measureCosts }, { openEngine }] = [await import('./costs.ts'), await import('./engine.ts')];
+      return [example('the costs', 'a fixed workload', async (story) => story.figures.push(...(await measureCosts({ open: openEngine }))))];
+    },
+  },
+  ofModel: async () => (await import('./reference-costs.ts')).referenceCosts(),
+};
+
 export const ENGINE_TRACK: Track = {
   lab: LAB,
   stages: STAGES,
   chapter: 'docs/course/15-your-engine.md',
   interfaceFile: 'labs/src/engine/interface.ts',
   realFile: 'packages/lsm/src/open.ts',
+  costs: COSTS,
 };

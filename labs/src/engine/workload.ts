@@ -7,7 +7,8 @@ import { type Crash, SCAN_ALL, type Step } from './steps.ts';
 
 /** The kind of data in a history. */
 export interface Shape {
-  readonly keys: number | 'odd';
+  /** The number of plain keys, or a kind of unusual ones. */
+  readonly keys: number | 'odd' | 'long';
   /** The share of the puts whose value fills a memtable of the suggested size by itself, which keeps a history short. */
   readonly large?: number;
   /** The other values have up to this many characters after their number. */
@@ -21,10 +22,19 @@ const ODD_STRINGS: readonly string[] = [
   ...['', ' ', 'a', 'a ', 'ab', 'B', '9', '10', 'a\nb', '\r\n', '\0', 'a\0', '\t', ',', ':', '=', '"', '\\', '../a'],
   ...['null', 'undefined', '__proto__', 'constructor', 'é', 'e\u0301', 'ÿ', '日本語', '\u2028', '\uFEFFa', '\uFFFD', '\uFFFF', '😀'],
 ];
-/** Too long for a length of one byte, and of two. */
+/** The longest key or value that the task allows. It is too long for a length of two bytes. */
+export const MAX_LENGTH = 70_000;
+/** Too long for a length of one byte. */
 const LONG_KEY = 'k'.repeat(300);
-const LONG_VALUE_LENGTH = 70_000;
+const UNUSUAL_KEYS = {
+  odd: [...ODD_STRINGS, LONG_KEY],
+  // Two of them differ only at their end, which an index that cuts keys short loses.
+  long: ['a', 'k'.repeat(MAX_LENGTH), 'l'.padStart(MAX_LENGTH, 'k'), 'z'],
+};
 const LARGE_VALUE_LENGTH = 20_000;
+
+/** Whether a reader could suspect this key or value itself of a failure. */
+export const isUnusual = (text: string): boolean => text !== 'a' && (ODD_STRINGS.includes(text) || text.startsWith(LONG_KEY));
 
 /** Random text, which no engine can compress by much more than a quarter. */
 const NOISE = Buffer.from(seededRandom(1).bytes(3 << 18)).toString('base64');
@@ -40,7 +50,7 @@ export class Workload {
     this.#shape = shape;
     const { keys } = shape;
     this.#keys =
-      keys === 'odd' ? [...ODD_STRINGS, LONG_KEY] : range(keys).map((i) => (keys <= 26 ? String.fromCharCode(97 + i) : `k${2 * i + 1}`));
+      typeof keys === 'string' ? UNUSUAL_KEYS[keys] : range(keys).map((i) => (keys <= 26 ? String.fromCharCode(97 + i) : `k${2 * i + 1}`));
   }
 
   pick<T>(items: readonly T[]): T {
@@ -58,7 +68,7 @@ export class Workload {
     const key = this.#target();
     const name = `v${++this.#puts}`;
     if (this.random.chance(large)) {
-      const length = keys === 'odd' && this.random.chance(0.5) ? LONG_VALUE_LENGTH : LARGE_VALUE_LENGTH;
+      const length = typeof keys === 'string' && this.random.chance(0.5) ? MAX_LENGTH : LARGE_VALUE_LENGTH;
       return { kind: 'put', key, value: `${name} ${this.text(length)}`.slice(0, length) };
     }
     if (keys === 'odd') return { kind: 'put', key, value: this.random.chance(0.1) ? '' : this.pick(ODD_STRINGS) };
@@ -105,6 +115,6 @@ export class Workload {
   /** Returns a key, or now and then a string between two keys. */
   #probe(): string {
     const key = this.pick(this.#keys);
-    return this.random.chance(0.15) ? `${key}~` : key;
+    return this.random.chance(0.15) ? `${key.slice(0, MAX_LENGTH - 1)}~` : key;
   }
 }

@@ -58,6 +58,10 @@ export const WRONG_VARIANTS: Readonly<Record<StageName, readonly WrongVariant[]>
       'record.writeUInt32LE(JSON.stringify(content).length, 4)',
     ]),
     wrong('has a length of 16 bits', 'Durability', NO_FLUSH, ['writeUInt32LE(json.length, 4)', 'writeUInt32LE(json.length & 0xffff, 4)']),
+    wrong('has a key length of 16 bits', 'Integrity', NO_FLUSH, [
+      'encodeRecord([key, value])',
+      'encodeRecord([key.slice(0, key.length & 0xffff), value])',
+    ]),
     wrong('takes an empty value for a tombstone', 'Latest Value', ['this.#write(key, value);', 'this.#write(key, value || null);']),
     wrong('sorts by locale', 'Scan Order', [SORT, '.sort(([a], [b]) => a.localeCompare(b))']),
     wrong('sorts by UTF-8 bytes', 'Scan Order', [SORT, '.sort(([a], [b]) => Buffer.compare(Buffer.from(a), Buffer.from(b)))']),
@@ -124,6 +128,11 @@ export const WRONG_VARIANTS: Readonly<Record<StageName, readonly WrongVariant[]>
     ),
     wrong('loses the last block of a table', ['Latest Value', 'No Resurrection'], ['if (block.length > 0) yield block;', '']),
     wrong('misses the last key of a block', ['Latest Value', 'No Resurrection'], ['lastKey < start', 'lastKey <= start']),
+    wrong(
+      'cuts the keys of its index short',
+      ['Latest Value', 'No Resurrection', 'Durability'],
+      ['keys.at(-1) as string', 'keys.at(-1).slice(0, 1000)'],
+    ),
     wrong('flushes in a recovery, and empties the log first', 'Durability', [
       FLUSH_IN_RECOVERY[0],
       `this.#disk.truncate(this.#log, 0); ${FLUSH_IN_RECOVERY[1]}`,
@@ -152,6 +161,13 @@ export const WRONG_VARIANTS: Readonly<Record<StageName, readonly WrongVariant[]>
       'levelOf(table) > level + 1',
       'levelOf(table) > level + 2',
     ]),
+    wrong(
+      'is leveled, and looks only one level down before it drops a tombstone',
+      'No Resurrection',
+      ...LEVELED,
+      ['levelOf(table) > level + 1', 'levelOf(table) === level + 2'],
+      ['LOG_LIMIT_BYTES = 16', 'LOG_LIMIT_BYTES = 48'],
+    ),
     wrong('is leveled, and misses a table that only touches the range', ['Scan Order', 'Latest Value', 'No Resurrection'], ...LEVELED, [
       'table.first <= last',
       'table.first < last',

@@ -43,6 +43,7 @@ async function firstFailure(property: Property): Promise<Failure | undefined> {
       const { steps, state, recording } = story;
       return { given, seed, ...describe(error), steps, state: state?.(), recording: recording?.(), output };
     }
+    for (const figure of story.figures) emit({ kind: 'figure', figure });
   }
   return undefined;
 }
@@ -64,7 +65,8 @@ for (const method of ['log', 'info', 'warn', 'error', 'debug'] as const)
 const workerData: WatchdogData = { casesStarted, caseLimitMs: request.caseLimitMs };
 new Worker(new URL('./watchdog.js', import.meta.url), { workerData }).unref();
 
-const subject = [...LABS, STORE, ...TRACKS.flatMap(({ stages }) => stages)].find(({ name }) => name === request.lab);
+const ofTracks = TRACKS.flatMap(({ stages, costs }) => (costs === undefined ? stages : [...stages, costs.lab]));
+const subject = [...LABS, STORE, ...ofTracks].find(({ name }) => name === request.lab);
 const all = ((await subject?.properties()) ?? []).filter(({ claim }) => claim === (request.claim ?? claim));
 const properties = all.filter(
   (each) => (request.seed === undefined || 'seeds' in each) && (each.isCluster ? !request.skipsClusters : !request.isClusterOnly),

@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
+import type { Figure } from '../checks/property.ts';
 import type { Lab, Sources } from '../labs/lab.ts';
 import { type CompiledFile, compile } from './compile.ts';
 import { withHiddenCode } from './handout.ts';
@@ -24,7 +25,8 @@ export interface Verdict {
 
 export type CheckResult =
   /** The files have a syntax error, or cannot be loaded. */
-  { readonly kind: 'invalid'; readonly problem: string } | { readonly kind: 'checked'; readonly verdicts: readonly Verdict[] };
+  | { readonly kind: 'invalid'; readonly problem: string }
+  | { readonly kind: 'checked'; readonly verdicts: readonly Verdict[]; readonly figures: readonly Figure[] };
 
 export interface CheckOptions extends Partial<
   Pick<Request, 'seed' | 'firstSeed' | 'claim' | 'isClusterOnly' | 'skipsClusters' | 'stopsAtFailure' | 'caseLimitMs'>
@@ -48,7 +50,7 @@ export async function checkLab(lab: Lab, sources: Sources, options: CheckOptions
   const result = await checkFiles(lab.name, compileAll(withHiddenCode(lab, sources)), { ...options, stopsAtFailure });
   if (result.kind === 'invalid' || lab.kind !== 'bug') return result;
   // The properties after the symptom of a bug are more specific, so even their claims would give it away.
-  return { kind: 'checked', verdicts: result.verdicts.filter(({ outcome }) => outcome !== 'skip') };
+  return { ...result, verdicts: result.verdicts.filter(({ outcome }) => outcome !== 'skip') };
 }
 
 /** Checks the properties of the lab with this name, with `files` in place of the real modules. */
@@ -71,7 +73,7 @@ export async function checkFiles(lab: string, files: readonly CompiledFile[], op
     const places = (failure.stack ?? '').split('\n').flatMap((frame) => files.flatMap((file) => file.locate(frame) ?? []));
     return { claim: each, outcome: 'fail', failure: { ...failure, thrownAt: places[0] } };
   });
-  return { kind: 'checked', verdicts };
+  return { kind: 'checked', verdicts, figures: events.flatMap((event) => (event.kind === 'figure' ? [event.figure] : [])) };
 }
 
 async function runProcess(request: Request, wallLimitMs: number | undefined): Promise<{ events: CheckEvent[]; stderr: string }> {

@@ -1,5 +1,5 @@
 // What the runner and the process of a check send each other, as JSON.
-import type { ClusterRecording } from '../checks/property.ts';
+import type { ClusterRecording, Figure } from '../checks/property.ts';
 
 /** The runner writes the request to the standard input of the check. */
 export interface Request {
@@ -43,6 +43,7 @@ export interface Failure {
 export type CheckEvent =
   | { readonly kind: 'loaded'; readonly claims: readonly string[] }
   | { readonly kind: 'case'; readonly given: string; readonly seed: number | undefined }
+  | { readonly kind: 'figure'; readonly figure: Figure }
   /** Ends the current property. */
   | { readonly kind: 'verdict'; readonly failure: Failure | undefined }
   | { readonly kind: 'done' }

@@ -4,10 +4,12 @@ import type { Track } from '../labs/track.ts';
 import { TRACKS } from '../labs/tracks.ts';
 import { IS_HANDOUT, readSource } from '../repository.ts';
 import { checkLab } from './check.ts';
+import { costReportOf } from './cost-report.ts';
 import { UsageError } from './errors.ts';
 import { foundationOf, ownFileOf } from './own-file.ts';
 import { commandFor, describeFailure, failuresOf, tableOf, unwrittenFunction, withRule } from './report.ts';
 import { Workspace } from './workspace.ts';
+import { wrapReport } from './wrap.ts';
 
 export interface TrackCommand {
   readonly track: Track;
@@ -51,12 +53,12 @@ export async function runTrack({ track, name, action, seed }: TrackCommand): Pro
   if (action !== 'check') return 0;
 
   const stages = track.stages.filter((stage) => name === lab.name || name === stage.name);
-  const own = workspace.read();
-  const files = await filesOf(track, workspace, own);
+  const files = await filesOf(track, workspace, workspace.read());
   let isPass = true;
   for (const stage of stages) isPass &&= await checkStage(track, stage, workspace, files, seed);
-  if (seed === undefined && (name === lab.name || !isPass)) workspace.recordVerdict(own, isPass);
+  if (seed === undefined && (name === lab.name || !isPass)) workspace.recordVerdict(files.sources, isPass);
   if (!isPass) return 1;
+  if (seed === undefined && name === lab.name && track.costs !== undefined) print(`${await costReportOf(track.costs, files.sources)}\n`);
   if (seed !== undefined) print('These runs passed.');
   else if (name === lab.name) print(`All stages passed.${IS_HANDOUT ? '' : ` ${comparisonOf(track)}`}`);
   else print(`Passed. To check all stages in order: ${commandFor(lab)}`);
@@ -108,11 +110,11 @@ async function checkStage(track: Track, stage: WriteLab, workspace: Workspace, f
     return false;
   }
   print(`${headingOf(track, stage)}\n${tableOf(verdicts)}\n`);
-  const trace = workspace.leave('trace.txt', first && `${describeFailure(first, true)}\n`);
+  const trace = workspace.leave('trace.txt', first && `${wrapReport(describeFailure(first, true))}\n`);
   if (first === undefined) return true;
   // A shrunk history needs all of its steps, so its summary is not cut short as that of a lab is.
   const steps = (first.failure.steps ?? []).filter(({ isRoutine }) => seed !== undefined || !isRoutine);
-  print(`${describeFailure({ ...first, failure: { ...first.failure, steps } }, true)}\n`);
+  print(`${wrapReport(describeFailure({ ...first, failure: { ...first.failure, steps } }, true))}\n`);
   if (first.failure.isFatal && files.sources.size > 1 && !IS_HANDOUT)
     print(await blameOfFatal(stage, files, first.claim, first.failure.seed));
   if (seed === undefined) print(`Run only this seed:  ${commandFor(stage, `--seed ${first.failure.seed}`)}`);

@@ -72,6 +72,7 @@ const EVIDENCE: Readonly<Record<string, RegExp>> = {
   'recognizes only a copy of the last write': /took effect more than once[^]*gets a late copy of/,
   'applies the log again to the store that survived': /crashes, and restarts with Map\(1\)[^]*Compare what the store held/,
   'keeps old keys in a restore': /delete\('\w'\)[^]*restores the snapshot/,
+  'records the index of a snapshot before its data': /restores the snapshot .* does not get to [^]*while they restore a snapshot; seed/,
 };
 
 for (const stage of STAGE_NAMES)
@@ -141,4 +142,12 @@ test('the command hands out a blank file, and says on which Raft it runs and who
     /Running on your Raft, [^]*Broken: {2}Raft: .*not in your service\n.*\nProblem: Validity: [^]*exit 1$/,
   );
   if (isSoak) assert.match(lab('service-calls', '--seed', '1'), /^Running on your Raft, /);
+
+  // A verdict is about both files, so one that the Raft has caused is not recorded for the service alone.
+  writeFileSync(service, readSource(MODEL_SERVICE));
+  const report = lab('service-calls');
+  assert.match(report, /Broken: {2}Raft: /);
+  assert.doesNotMatch(report, /^(?!This report).{121}/m);
+  const { checked: recorded } = JSON.parse(readFileSync(join(directory, 'service/progress.json'), 'utf8')) as { checked: string };
+  assert.notEqual(recorded, createHash('sha256').update(readFileSync(service)).digest('hex'));
 });

@@ -5,6 +5,7 @@
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
 import { build } from 'rolldown';
+import { referenceCosts } from '../engine/reference-costs.ts';
 import { TRACKS } from '../labs/tracks.ts';
 import { ROOT, readSource } from '../repository.ts';
 import { UsageError } from '../runner/errors.ts';
@@ -26,6 +27,7 @@ const WITHHELD = /^\.\.?\/(model\/|teacher\/|store-command\.js)/;
 /** The catalog leads to the hints, the bugs and the real code of the labs in chapters 1 to 13. */
 const CATALOG = join(ROOT, 'labs/dist/labs/catalog.js');
 const EMPTY_CATALOG = "export const CHAPTERS = [], LABS = [], STORE = { name: 'store' }, chapterOf = () => undefined;";
+const REFERENCE_COSTS = join(ROOT, 'labs/dist/engine/reference-costs.js');
 
 export async function writeHandout(directory: string): Promise<void> {
   if (existsSync(directory) && readdirSync(directory).length > 0)
@@ -46,12 +48,16 @@ export async function writeHandout(directory: string): Promise<void> {
 }
 
 async function program(): Promise<File[]> {
+  const replacements = new Map([
+    [CATALOG, EMPTY_CATALOG],
+    [REFERENCE_COSTS, `export const referenceCosts = async () => ${JSON.stringify(await referenceCosts())};`],
+  ]);
   const { output } = await build({
     cwd: ROOT,
     input: ENTRIES.map((name) => join(ROOT, `labs/dist/${name}.js`)),
     platform: 'node',
     external: [/^rolldown\b/, WITHHELD],
-    plugins: [{ name: 'empty-catalog', load: (id) => (id === CATALOG ? EMPTY_CATALOG : null) }],
+    plugins: [{ name: 'replacements', load: (id) => replacements.get(id) }],
     write: false,
     output: { preserveModules: true, preserveModulesRoot: ROOT, minifyInternalExports: false },
   });

@@ -55,9 +55,16 @@ test('a handout has no solution, and its checks run without the checkout', (t) =
   assert.match(student('vote', '--solution'), /this handout has no "vote"/);
   assert.match(student('service'), /Write your code in[^]*your Raft is not started/);
   assert.match(student('--help'), /the cluster's throughput$/m);
-  assert.match(student('cluster'), /no model to stand in/);
+  assert.doesNotMatch(student('service', '--task'), /the model's/);
+  // A service cannot be judged without a Raft, so it gets no verdict that would outlast the Raft's repair.
+  write(directory, { 'lab-work/service/service/service.ts': modelOf('service') });
+  assert.match(student('cluster'), /no model to stand in[^]*your service cannot be checked until your raft passes/);
+  assert.doesNotMatch(readFileSync(join(directory, 'lab-work/service/progress.json'), 'utf8'), /hasPassed/);
   write(directory, { 'lab-work/raft/design/raft.ts': modelOf('raft'), 'lab-work/engine/engine/engine.ts': modelOf('engine') });
-  for (const stage of ['raft-elections', 'engine-log']) assert.match(student(stage, '--seed', '1'), /These runs passed/);
+  assert.match(student('raft-elections', '--seed', '1'), /These runs passed/);
+  // The file is the model, so its costs equal those that the handout has brought along.
+  const costs = ['Write', 'Space', 'Read'].map((kind, i) => `${kind} amplification\\n.* (\\d+\\.\\d\\d) +\\${i + 1}\\n`);
+  assert.match(student('engine'), new RegExp(`${costs.join('[^]*')}[^]*All stages passed`));
 });
 
 test("each submission fails only itself, with the teacher's seeds", (t) => {
