@@ -45,6 +45,7 @@ test('on a laptop, the tallest lesson shows its election message by message, wit
     page.evaluate(`document.querySelector('${selector}').getBoundingClientRect().toJSON()`);
   for (const part of ['.faults', '.cluster']) assert.ok((await boxOf(part)).bottom <= 768, `${part} is above the fold`);
   assert.ok((await boxOf('.time [stroke-dasharray="9 5"]')).width > 300, 'the votes are spread out');
+  assert.ok(await page.evaluate(`[...document.querySelectorAll('.time text')].some((text) => text.textContent === 'partition')`));
 });
 
 test('“Follow one write” steps through a put in the browser, and links each step to its source', async (t) => {
