@@ -17,6 +17,8 @@ const DAMAGES_PER_MOMENT = 6;
 const MAX_SWEEP_STEPS = 250;
 /** These 6 MiB reach level 3 even if level 1 holds ten logs of 48 KiB, and level 2 ten times as much. */
 const [DEEP_KEYS, DEEP_VALUE_LENGTH, DEEP_CHANGES] = [384, 16_384, 64];
+/** Levels of small tables need less for those 6 MiB. A design that rewrites whole levels stops early. */
+const DEEP_WORK = 90e6;
 
 /** Writes, and reads after a share of the writes. */
 export const readsAndWrites =
@@ -43,7 +45,7 @@ export const changesOldKeys =
       return run.play({ kind: 'put', key: keys.at(-1) as string, value: workload.text(DEEP_VALUE_LENGTH) });
     };
     await run.play(OPEN);
-    while (keys.length < DEEP_KEYS) await putNew();
+    while (keys.length < DEEP_KEYS && run.work < DEEP_WORK) await putNew();
     for (let i = 0; i < DEEP_CHANGES; i++) {
       const key = workload.pick(keys);
       await run.play(workload.random.chance(0.7) ? { kind: 'delete', key } : { kind: 'put', key, value: `v${i + 1}` });

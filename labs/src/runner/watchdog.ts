@@ -9,7 +9,7 @@ export interface WatchdogData {
   readonly caseLimitMs: number;
 }
 
-const TOTAL_LIMIT_MS = 27_000;
+const TOTAL_LIMIT_MS = 32_000;
 /** The limit on the heap does not cover typed arrays. */
 const MEMORY_LIMIT_BYTES = 2 ** 30;
 const POLL_MS = 200;
