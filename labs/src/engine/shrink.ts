@@ -62,7 +62,7 @@ const keysOf = (steps: readonly Step[]): string[] => [...new Set(steps.flatMap((
 function withPlainKeys(steps: readonly Step[], keys: readonly string[]): Step[] {
   const all = keysOf(steps);
   const taken = all.filter((key) => !keys.includes(key));
-  const names = [...'abcdefghijklmnopqrstuvwxyz', ...all.map((_, i) => `z${100 + i}`)].filter((name) => !taken.includes(name));
+  const names = [...'abcdefghijklmnopqrstuvwxyz'.split(''), ...all.map((_, i) => `z${100 + i}`)].filter((name) => !taken.includes(name));
   const plain = (key: string): string => names[keys.indexOf(key)] ?? key;
   return steps.map((step) => {
     if (step.kind !== 'scan') return 'key' in step ? { ...step, key: plain(step.key) } : step;
