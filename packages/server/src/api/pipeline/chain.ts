@@ -26,6 +26,7 @@ import { ForwardedRead, InternalCall, type OuterCall } from './internal-call.ts'
 import { lasting } from './lasting-calls.ts';
 import { policies } from './methods.ts';
 import { type Policy, authorize } from './policy.ts';
+import { SAFE_TIMEOUT_MS } from './redirector.ts';
 
 /**
  * The handlers of a service. Each also receives the caller, which is undefined while authentication is disabled. A
@@ -129,6 +130,8 @@ export class Chain {
     let result: unknown;
     let release: (() => void) | undefined;
     try {
+      if ((call.timeoutMs ?? Infinity) < SAFE_TIMEOUT_MS && !endpoint.isInternal && valueOf(endpoint.dependsOn, request) === 'member')
+        context.redirector.onLocalCall(call);
       if (context.redirector.isActive && !endpoint.isInternal)
         context.redirector.intercept(call, valueOf(endpoint.dependsOn, request) === 'cluster', admission.senders.of(call).isTenant);
       if (context.handover !== undefined && context.handover.state !== 'serving' && this.#isForNextMember(endpoint, request))

@@ -10,6 +10,8 @@ export interface Drain {
   readonly holdMs: number;
   /** The shortest timeout of its client's recent calls. */
   readonly shortestTimeoutMs: number;
+  /** The same for the calls that need only this member's own state. */
+  readonly localTimeoutMs: number;
   /** The timeout of the call at which it was drained. */
   readonly timeoutMs: number;
 }
