@@ -93,10 +93,15 @@ export class Route {
     this.channel.doubt();
   }
 
-  /** Sends a PING, or returns true if the last one is overdue and no call has had a response either. */
+  /**
+   * Sends a PING, or returns true if the last one is overdue and no call has had a response either. A PING is not overdue
+   * while the member is reading an upload that is ahead of it.
+   */
   probeForSilence(nowMs: number): boolean {
-    if (!this.channel.isReady)
-      return nowMs - this.#probedMs >= UNRESPONSIVE_MS && (!this.#hasRespondedSinceProbe || this.#isUnresponsive(nowMs));
+    if (!this.channel.isReady) {
+      const silentMs = nowMs - Math.max(this.#probedMs, this.channel.creditedMs ?? -Infinity);
+      return silentMs >= UNRESPONSIVE_MS && (!this.#hasRespondedSinceProbe || this.#isUnresponsive(nowMs));
+    }
     this.#probedMs = nowMs;
     this.#hasRespondedSinceProbe = false;
     this.channel.doubt();

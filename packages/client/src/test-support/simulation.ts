@@ -92,6 +92,11 @@ export class Simulation {
     for (const socket of this.#sockets.splice(0)) socket.write = () => true;
   }
 
+  /** Limits what clients can send to `host`. */
+  slowUplink(host: string, bytesPerSecond: number): void {
+    this.#network.shape('client', host, { delayMs: 20, jitterMs: 0, bytesPerSecond, loss: 0 });
+  }
+
   thaw(host: string): void {
     this.#network.heal('client', host);
     this.#network.heal(host, 'client');

@@ -71,6 +71,7 @@ class ClientChannel extends BaseChannel implements ConnectionEvents, TransportHo
   readonly env: Env;
   generation = 0;
   isLookingUp = false;
+  creditedMs: number = -Infinity;
   readonly #options: ChannelOptions;
   readonly #endpoints: readonly Endpoint[];
   readonly buffers: BufferPool = new BufferPool();
@@ -246,6 +247,10 @@ class ClientChannel extends BaseChannel implements ConnectionEvents, TransportHo
 
   onResponsive(connection: ClientConnection): void {
     if (connection === this.#current && this.isReady) for (const { resolve } of this.#readyWaiters.splice(0)) resolve();
+  }
+
+  onCredit(): void {
+    this.creditedMs = this.env.clock.monotonicMs();
   }
 
   onCapacity(connection: ClientConnection): void {

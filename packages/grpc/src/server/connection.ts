@@ -37,6 +37,8 @@ const FIRST_BYTES_TIMEOUT_MS = 10_000;
 const TIMEOUT_PERIOD_MS = 60_000;
 /** The first calls on a connection may have spent most of their timeouts waiting for it. */
 const FIRST_CALLS_MS = 1000;
+/** A client whose request is still arriving hears from the server this often. */
+const UPLOAD_CREDIT_MS = 200;
 
 /** The server state that its connections share. */
 export interface ConnectionHost extends TransportHost {
@@ -173,6 +175,8 @@ export class ServerConnection implements ConnectionHandler<StreamContext>, CallH
   #lastRequest: CallRequest | undefined;
   #reportedBadHeaders = false;
   #dataListeners: Set<() => void> | undefined;
+  /** When credit is next returned early. It is undefined unless a request is arriving in parts. */
+  #creditDueMs: number | undefined;
 
   constructor(socket: Socket, host: ConnectionHost, address: AddressState, hasAwaitedHandshake: boolean) {
     this.#host = host;
@@ -241,6 +245,21 @@ export class ServerConnection implements ConnectionHandler<StreamContext>, CallH
     const call = stream.context;
     if (call === undefined) stream.consume(bytes.length);
     else call.onData(bytes, endStream);
+    if (endStream) this.#creditDueMs = undefined;
+    else if (call instanceof UnaryCall) this.#acknowledgeUpload();
+  }
+
+  /**
+   * On a slow link, a client's PING waits behind its own upload, so the client cannot tell this server from one that hangs.
+   * Flow-control credit tells it that its data is being read.
+   */
+  #acknowledgeUpload(): void {
+    const nowMs = this.#host.env.clock.monotonicMs();
+    if (this.#creditDueMs !== undefined) {
+      if (nowMs < this.#creditDueMs) return;
+      this.#connection.returnCredit();
+    }
+    this.#creditDueMs = nowMs + UPLOAD_CREDIT_MS;
   }
 
   onTrailers(stream: Stream<StreamContext>): void {
