@@ -17,7 +17,9 @@ import { LOADS, startClusterFor } from './light/loads.mjs';
 
 /** A warm-up leaves background work, which this share of its time lets finish. */
 const SETTLE_SHARE = 0.2;
-const METRICS = { perSecond: 'Operations/s', p50: 'Median (ms)', cpuUs: 'CPU per operation (µs)' };
+/** The clusters warm up in turns of about this length. The one that warmed up first would otherwise go cold again. */
+const WARMUP_TURN_SECONDS = 1;
+const METRICS = { perSecond: 'Operations/s', p50: 'Median (ms)', p99: 'p99 (ms)', cpuUs: 'CPU per operation (µs)' };
 
 export const description = `Runs two clusters of three members at once, and alternates a load between them in short blocks, so that drift in the
 machine's speed affects both alike. Starts differ in what V8 compiles, so both clusters are started several times.
@@ -65,6 +67,19 @@ export async function run(settings, results) {
 const inTurn = (sides, turn) => (turn % 2 === 0 ? sides : sides.toReversed());
 
 /**
+ * Runs each side for `seconds` in all, in short turns.
+ *
+ * @template Side
+ * @param {Side[]} sides
+ * @param {number} seconds
+ * @param {(side: Side, seconds: number) => Promise<unknown>} runTurn
+ */
+async function alternate(sides, seconds, runTurn) {
+  const turns = Math.ceil(seconds / WARMUP_TURN_SECONDS);
+  for (let turn = 0; turn < turns; turn++) for (const side of inTurn(sides, turn)) await runTurn(side, seconds / turns);
+}
+
+/**
  * Returns the figures of each side. Its CPU time includes the other side's blocks, into which it may have deferred work.
  *
  * @param {(typeof LOADS)[string]} load
@@ -76,8 +91,8 @@ async function measure({ start, blockFactor = 1 }, clusters, { pairs, block, war
   const sides = [];
   for (const [name, cluster] of clusters)
     sides.push({ name, cluster, blocks: /** @type {Block[]} */ ([]), ...(await start(cluster, cleanup)) });
-  for (const { runBlock, warmUp = runBlock } of sides) await warmUp(warmup);
-  for (const { runBlock } of sides) await runBlock(SETTLE_SHARE * warmup);
+  await alternate(sides, warmup, ({ runBlock, warmUp = runBlock }, seconds) => warmUp(seconds));
+  await alternate(sides, SETTLE_SHARE * warmup, ({ runBlock }, seconds) => runBlock(seconds));
   const beforeUs = sides.map(({ cluster }) => serverTotals(cluster).cpuUs);
   for (let pair = 0; pair < pairs / blockFactor; pair++)
     for (const { runBlock, blocks } of inTurn(sides, pair)) blocks.push(await runBlock(block * blockFactor));
@@ -86,7 +101,8 @@ async function measure({ start, blockFactor = 1 }, clusters, { pairs, block, war
       /** @param {keyof Block} field */
       const all = (field) => blocks.map((each) => each[field]);
       const cpuUs = (serverTotals(cluster).cpuUs - beforeUs[i]) / sum(all('requests'));
-      return [name, { perSecond: sum(all('perSecond')) / blocks.length, p50: median(all('p50')), cpuUs, failures: sum(all('failures')) }];
+      const [perSecond, p50, p99] = [sum(all('perSecond')) / blocks.length, median(all('p50')), median(all('p99'))];
+      return [name, { perSecond, p50, p99, cpuUs, failures: sum(all('failures')) }];
     }),
   );
 }
@@ -105,10 +121,11 @@ function formatCell(rounds, metric) {
 
 /** @param {Record<string, Round[]>} rows */
 export function format(rows) {
+  const metrics = Object.keys(METRICS).filter((metric) => Object.values(rows).some((rounds) => formatCell(rounds, metric) !== '–'));
   /** @param {Round[]} rounds */
-  const cells = (rounds) => [...Object.keys(METRICS).map((metric) => formatCell(rounds, metric)), formatFailures(rounds)];
+  const cells = (rounds) => [...metrics.map((metric) => formatCell(rounds, metric)), formatFailures(rounds)];
   return formatTable(
-    ['Load', ...Object.values(METRICS), 'Failures'],
+    ['Load', ...metrics.map((metric) => METRICS[metric]), 'Failures'],
     Object.entries(LOADS).flatMap(([name, { label }]) => (name in rows ? [[label, ...cells(rows[name])]] : [])),
   );
 }

@@ -67,8 +67,8 @@ export function startBlocks({ endpoints }, job) {
     ...client,
     async runBlock(blockSeconds) {
       client.send(blockSeconds);
-      const { operations, seconds, failures, p50 = NaN } = JSON.parse(await client.nextLine());
-      return { requests: operations, perSecond: operations / seconds, failures, p50 };
+      const { operations, seconds, failures, p50 = NaN, p99 = NaN } = JSON.parse(await client.nextLine());
+      return { requests: operations, perSecond: operations / seconds, failures, p50, p99 };
     },
   };
 }

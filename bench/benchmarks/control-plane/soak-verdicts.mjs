@@ -13,7 +13,7 @@ const quarters = (samples) => [0, 1, 2, 3].map((i) => samples.slice((i * samples
 export const quarterPeaks = (samples) => quarters(samples).map((each) => Math.max(...each));
 
 /** @param {number[]} samples */
-function levelsOff(samples) {
+export function levelsOff(samples) {
   const [peaks, means] = [quarterPeaks(samples), quarters(samples).map((each) => sum(each) / each.length)];
   return peaks[3] <= LEVEL.peak * peaks[2] && means[3] <= LEVEL.mean * means[2];
 }

@@ -6,7 +6,7 @@ import { startDialog, temporaryDirectory, toFlags } from '../../lib/processes.mj
 import { workloads } from '../workloads/catalog.mjs';
 
 /**
- * @typedef {{ requests: number, failures: number, perSecond?: number, p50?: number }} Block
+ * @typedef {{ requests: number, failures: number, perSecond?: number, p50?: number, p99?: number }} Block
  * @typedef {(seconds: number) => Promise<Block>} RunBlock
  * @typedef {{ runBlock: RunBlock, warmUp?: RunBlock }} Client
  * @typedef {Awaited<ReturnType<typeof startCluster>>} Cluster
@@ -27,6 +27,8 @@ export const LOADS = {
   idle: { label: 'No requests; CPU time is per second', group: 'puts', start: idle },
   leases: { label: '64 callers renew leases', group: 'leases', start: closedLoop('leases', 'leader') },
   lock: { label: '16 callers contend for one lock', group: 'leases', start: closedLoop('lock', 'leader'), blockFactor: 4 },
+  kubernetes: { label: '64 callers get, update and list 4 KiB', group: 'small', start: closedLoop('kubernetes', 'leader'), blockFactor: 2 },
+  'put-100k': { label: '16 callers put 100 KiB', group: 'large', start: closedLoop('put-100k', 'leader'), blockFactor: 2 },
 };
 
 /**
@@ -47,8 +49,8 @@ async function steady({ endpoints, directory }, cleanup) {
   /** @type {(phase: string) => RunBlock} */
   const runnerOf = (phase) => async (seconds) => {
     client.send(`${phase} ${seconds}`);
-    const { requests, failures, p50 } = JSON.parse(await client.nextLine());
-    return { requests, failures, p50 };
+    const { requests, failures, p50, p99 } = JSON.parse(await client.nextLine());
+    return { requests, failures, p50, p99 };
   };
   await client.nextLine();
   return { runBlock: runnerOf('steady'), warmUp: runnerOf('capacity') };

@@ -1,0 +1,41 @@
+// Measures the memory of an application whose embedded store is lightly used. Its process has no flags of DistroKV's.
+import { randomBytes } from 'node:crypto';
+import { open } from 'distrokv';
+import { sleep } from '../lib/async.mjs';
+import { integer } from '../lib/options.mjs';
+import { temporaryDirectory } from '../lib/processes.mjs';
+import { memoryMiB } from '../lib/procfs.mjs';
+import { MISSED_TARGET, formatNumber, logProgress, printTable } from '../lib/report.mjs';
+import { levelsOff, quarterPeaks } from './control-plane/soak-verdicts.mjs';
+
+export const description = `This process opens a store, and gets and sets one record after another at a low rate. The history is compacted as by
+default. The exit code is ${MISSED_TARGET} unless the anonymous memory levels off, by the rule of "control-plane-soak".`;
+
+export const options = {
+  minutes: integer('duration', 30),
+  rate: integer('records that are read and written per second', 50),
+  records: integer('records', 5000),
+  bytes: integer('size of a record', 2000),
+};
+
+/** @param {{ minutes: number, rate: number, records: number, bytes: number }} settings */
+export async function run({ minutes, rate, records, bytes }) {
+  using directory = temporaryDirectory();
+  await using kv = await open(directory.path);
+  const startMs = performance.now();
+  /** @type {number[]} */
+  const samples = [];
+  for (let i = 1; i <= 60 * minutes * rate; i++) {
+    const key = `records/${i % records}`;
+    await kv.get(key);
+    await kv.set(key, randomBytes(bytes >> 1).toString('hex'));
+    await sleep(Math.max(0, startMs + (1000 * i) / rate - performance.now()));
+    if (i % rate === 0) samples.push(memoryMiB(process.pid).anonymous);
+    if (i % (60 * rate) === 0) logProgress(`minute ${i / rate / 60}: at most ${formatNumber(Math.max(...samples.slice(-60)))} MiB`);
+  }
+  printTable(
+    ['Measurement', 'Result'],
+    [['Anonymous memory, peak of each quarter (MiB)', quarterPeaks(samples).map(Math.round).join(', ')]],
+  );
+  if (!levelsOff(samples)) process.exitCode = MISSED_TARGET;
+}

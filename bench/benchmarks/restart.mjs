@@ -1,0 +1,88 @@
+// Compares how long DistroKV and etcd take to serve again after a crash, with the same data on both sides.
+import { secondsSince, sleep } from '../lib/async.mjs';
+import { comparisonOptions } from '../lib/cluster.mjs';
+import { integer } from '../lib/options.mjs';
+import { serverTotals } from '../lib/procfs.mjs';
+import { formatNumber, formatPair, formatTable, logProgress, serversOf } from '../lib/report.mjs';
+import { versionOf } from '../lib/results.mjs';
+import { sum } from '../lib/statistics.mjs';
+import { startSides } from './fleet/side.mjs';
+
+/** The load runs for this long before a kill. */
+const LEAD_MS = 300;
+/** `seconds` is how long the load runs, and `victims` returns the positions of the members to kill. */
+const INCIDENTS = {
+  'kill-all': { label: 'All three members crash', seconds: 9, victims: () => [0, 1, 2] },
+  'kill-one': { label: 'One member crashes', seconds: 5, victims: (/** @type {number} */ round) => [round % 3] },
+};
+
+/** @typedef {{ readySeconds: number, cpuSeconds: number }} Figures */
+
+export const description = `Three members with mutual TLS are killed and started again under the load of "fleet". Both clusters get the same pods
+and the same rate, never a burst, so they hold the same data. The kills alternate between them.
+
+What a start replays grows until the next flush, and four rounds span one such cycle, so the figures are means. A cell
+reads "DistroKV / etcd = ratio".`;
+
+export const options = {
+  rounds: integer('kills of each kind', 4),
+  rate: integer('requests per second', 400),
+  pods: integer('pods of 10 KiB', 10_000),
+  ...comparisonOptions,
+};
+
+/**
+ * @param {Parameters<typeof startSides>[0] & { rounds: number }} settings
+ * @param {import('../lib/results.mjs').Results} results
+ */
+export async function run(settings, results) {
+  if (settings.servers.includes('etcd')) results.compareWith('etcd', () => versionOf(settings.etcd));
+  await using cleanup = new AsyncDisposableStack();
+  const sides = await startSides(settings, cleanup);
+  for (const { runPhase } of sides) await runPhase('steady', 3);
+  for (let round = 0; round < settings.rounds; round++)
+    for (const [name, { seconds, victims }] of Object.entries(INCIDENTS)) {
+      /** @type {Record<string, Figures>} */
+      const figures = {};
+      for (const side of round % 2 === 0 ? sides : sides.toReversed()) {
+        const result = (figures[side.server] = await crash(side, victims(round), seconds));
+        logProgress(`${side.server}, ${name}: serving after ${formatNumber(result.readySeconds)} s`);
+      }
+      results.add(name, figures);
+    }
+}
+
+/**
+ * @param {import('./fleet/side.mjs').Side} side
+ * @param {number[]} victims
+ * @param {number} seconds
+ * @returns {Promise<Figures>}
+ */
+async function crash({ cluster, runPhase }, victims, seconds) {
+  const load = runPhase('steady', seconds);
+  await sleep(LEAD_MS);
+  const startMs = performance.now();
+  const restarts = cluster.members
+    .filter((_, i) => victims.includes(i))
+    .map(async (victim) => {
+      await victim.stop('SIGKILL');
+      const member = cluster.restart(victim);
+      await member.ready();
+      return serverTotals({ members: [member] }).cpuUs / 1e6;
+    });
+  const cpuSeconds = sum(await Promise.all(restarts)) / victims.length;
+  const readySeconds = secondsSince(startMs);
+  await load;
+  return { readySeconds, cpuSeconds };
+}
+
+/** @param {Record<string, Record<string, Figures>[]>} rows */
+export function format(rows) {
+  const lines = Object.entries(INCIDENTS).map(([name, { label }]) => {
+    const rounds = rows[name];
+    const means = (/** @type {keyof Figures} */ metric) =>
+      serversOf(rounds).map((server) => sum(rounds.map((round) => round[server][metric])) / rounds.length);
+    return [label, formatPair(means('readySeconds')), formatPair(means('cpuSeconds'))];
+  });
+  return formatTable(['Incident', 'Until all serve (s)', 'CPU time of a start (s)'], lines);
+}
