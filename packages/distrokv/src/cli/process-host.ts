@@ -11,7 +11,7 @@ import { STOP_PATIENCE } from './command-env.ts';
 import { gcFlags } from './runtime/gc-flags.ts';
 import { endProcess } from './end-process.ts';
 import { CommandError, exitCodes, usage } from './errors.ts';
-import { collectAbove, collectWhenIdle } from './runtime/gc-scheduler.ts';
+import { collectAbove, collectWhenIdle, tuneHeapGrowth } from './runtime/gc-scheduler.ts';
 import type { Host, Input, Output, StopListener } from './host.ts';
 import { linesOf } from './lines.ts';
 import { forTerminal } from './output/terminal.ts';
@@ -76,10 +76,11 @@ export function createProcessHost(): ProcessHost {
       process.on('uncaughtException', crash);
       process.on('unhandledRejection', crash);
     },
-    tuneGc(memoryLimitBytes) {
+    tuneGc(memoryLimitBytes = Infinity) {
       // Node (22.10 and later) would write its compile cache only at exit, which a server that is killed never reaches.
       (process.getBuiltinModule('node:module') as { flushCompileCache?: () => void }).flushCompileCache?.();
       for (const flag of gcFlags(process.versions.v8, memoryLimitBytes)) setFlagsFromString(flag);
+      tuneHeapGrowth(memoryLimitBytes);
     },
     onStopRequest: (listener, options) =>
       onStopRequest(options?.needsParent === true, (reason) => {

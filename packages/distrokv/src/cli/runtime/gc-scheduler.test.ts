@@ -1,7 +1,8 @@
 // Tests when garbage collections are forced, using simulated CPU and memory readings.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { idleCollector, limitCollector, ignoreFdExhaustion } from './gc-scheduler.ts';
+import { gcFlags } from './gc-flags.ts';
+import { growthTuner, idleCollector, limitCollector, ignoreFdExhaustion } from './gc-scheduler.ts';
 
 const MIB = 1 << 20;
 
@@ -83,22 +84,55 @@ test('near its limit, a server collects once enough has been allocated since the
   assert.equal(checkAt(170, 66), 2);
 });
 
-test('a server with an ordinary limit leaves collections to V8, with less growth, until it is very near that limit', () => {
+test('a server with an ordinary limit leaves collections to V8 until it is very near that limit', () => {
   const now = { rss: 0, heapUsed: 20 * MIB, external: 200 * MIB };
   const actions: string[] = [];
   const host = { cpuMicros: () => 0, memory: () => now, collectYoung: () => {}, collect: () => void actions.push('collect') };
-  const check = limitCollector(host, 1000 * MIB, (flag) => actions.push(flag));
+  const check = limitCollector(host, 1000 * MIB);
   const checkAt = (rss: number): string => {
     now.rss = rss * MIB;
     check();
     return actions.splice(0).join();
   };
-  assert.deepEqual([690, 710, 890, 910, 600].map(checkAt), ['', '--heap-growing-percent=30', '', 'collect', '--heap-growing-percent=150']);
+  assert.deepEqual([690, 710, 890, 910, 600].map(checkAt), ['', '', '', 'collect', '']);
   const withGarbageAt = (rss: number): boolean => {
     now.external += 50 * MIB;
     return checkAt(rss).includes('collect');
   };
   assert.deepEqual([910, 910, 912, 920].map(withGarbageAt), [true, false, false, true], 'only if the garbage takes new memory');
+});
+
+/** Returns a function that runs a check, and returns the percentage by which the heap may then grow. */
+function growthUnder(limitMiB: number): (loopShare: number, rssMiB?: number) => number {
+  const now = { loopShare: 0, rss: 0, percent: NaN };
+  const setFlag = (flag: string): void => void (now.percent = Number(/^--heap-growing-percent=(\d+)$/.exec(flag)?.[1] ?? now.percent));
+  for (const flag of gcFlags('13.6.1', limitMiB * MIB)) setFlag(flag);
+  const check = growthTuner({ loopShare: () => now.loopShare, rss: () => now.rss, setFlag }, limitMiB * MIB);
+  return (loopShare, rssMiB = 50) => {
+    Object.assign(now, { loopShare, rss: rssMiB * MIB });
+    check();
+    return now.percent;
+  };
+}
+
+test('a server collects early once it has been quiet for a while, and stops at the first sign of a burst', () => {
+  for (const [limitMiB, busy] of [
+    [Infinity, 150],
+    [608, 150],
+    [128, 50],
+  ] as const) {
+    const checkAt = growthUnder(limitMiB);
+    const percents = [0.1, 0.1, 0.1, 0.1, 0.2, 0.9, 0, 0, 0.9, 0, 0, 0, 0].map((share) => checkAt(share));
+    assert.deepEqual(percents, [busy, busy, busy, 30, 30, busy, busy, busy, busy, busy, busy, busy, 30]);
+  }
+});
+
+test('a busy server collects early only near its limit', () => {
+  const checkAt = growthUnder(1000);
+  assert.deepEqual(
+    [690, 710, 600].map((rssMiB) => checkAt(1, rssMiB)),
+    [150, 30, 150],
+  );
 });
 
 test('buffers that are swept after a collection do not count as live', () => {

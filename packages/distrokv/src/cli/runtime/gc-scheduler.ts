@@ -4,12 +4,14 @@
 // server is idle. Most of that garbage is buffers, which a collection frees entirely. `idleCollector` detects this case
 // and collects.
 //
-// V8 also lets garbage grow in proportion to the live heap, regardless of --memory-limit. As the process approaches that
-// limit, `limitCollector` first has V8 start its own collections sooner, because they are incremental and pause for a
-// quarter as long, and only then forces them.
+// V8 also lets garbage grow in proportion to the live heap. That saves a busy server CPU time, but a quiet one would keep
+// its garbage for many minutes, and neither heeds --memory-limit. `growthTuner` therefore has V8 start its own collections
+// sooner unless the server is busy and has memory to spare. Those are incremental, and pause for a quarter as long as the
+// ones that `limitCollector` forces just below the limit.
 //
-// A forced collection blocks the event loop, so neither policy runs one when the heap is large.
+// A forced collection blocks the event loop, so no policy runs one when the heap is large.
 
+import { performance } from 'node:perf_hooks';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { heapGrowthFlag } from './gc-flags.ts';
@@ -42,6 +44,14 @@ const MAX_HEAP_BYTES = 128 << 20;
  */
 const SMALL_HEAP_BYTES = 40 << 20;
 
+const GROWTH_PERIOD_MS = 500;
+/**
+ * A server is busy if its event loop has waited for events less than the rest of this share of the time. CPU time would not
+ * do: it includes LSM compactions, and stays low on a server that is at its CPU limit.
+ */
+const BUSY_LOOP_SHARE = 0.5;
+/** It stays busy for this many checks, so that a pause in a burst does not start a collection. */
+const BUSY_CHECKS = 4;
 /** The fraction of the memory limit above which V8 lets less garbage accumulate. */
 const NEAR_LIMIT_SHARE = 0.7;
 /** The fraction of the memory limit above which collections are forced. The rest must last until the next check. */
@@ -90,19 +100,38 @@ export function idleCollector(host: MemoryHost, periodMs: number): () => void {
   };
 }
 
+export interface GrowthHost {
+  /** The share of the time since the last call in which the event loop did not wait for events. */
+  loopShare(): number;
+  rss(): number;
+  setFlag(flag: string): void;
+}
+
+/**
+ * Returns a check that tells V8 how far the heap may grow. V8 reads that at the end of a full collection, to plan the next
+ * one. So a burst that finds the server quiet pays for one early collection.
+ */
+export function growthTuner(host: GrowthHost, limitBytes: number): () => void {
+  let quietChecks = 0;
+  let flag = heapGrowthFlag(limitBytes, { isBusy: true, isNearLimit: false });
+  return () => {
+    quietChecks = host.loopShare() >= BUSY_LOOP_SHARE ? 0 : quietChecks + 1;
+    const isBusy = quietChecks < BUSY_CHECKS;
+    const wanted = heapGrowthFlag(limitBytes, { isBusy, isNearLimit: isBusy && host.rss() >= limitBytes * NEAR_LIMIT_SHARE });
+    if (wanted !== flag) host.setFlag((flag = wanted));
+  };
+}
+
 /**
  * Returns a check that keeps garbage from pushing the process past `limitBytes`. Call it frequently. Live data alone
  * may exceed the limit, so the check collects only if enough has been allocated since the last collection. With a high
  * limit, malloc keeps what a burst has freed, so the RSS must also have grown: garbage that fits there costs nothing.
  */
-export function limitCollector(host: MemoryHost, limitBytes: number, setFlag: (flag: string) => void = setFlagsFromString): () => void {
+export function limitCollector(host: MemoryHost, limitBytes: number): () => void {
   let liveBytes = 0;
   let lowestRss = 0;
-  let growthFlag = heapGrowthFlag(limitBytes, false);
   const shouldCollect = (): boolean => {
     const { rss, heapUsed, external } = host.memory();
-    const wanted = heapGrowthFlag(limitBytes, rss >= limitBytes * NEAR_LIMIT_SHARE);
-    if (wanted !== growthFlag) setFlag((growthFlag = wanted));
     // Dead buffers are counted until they are swept, some time after the collection that found them.
     liveBytes = Math.min(liveBytes, heapUsed + external);
     lowestRss = Math.min(lowestRss, rss);
@@ -128,6 +157,18 @@ export function limitCollector(host: MemoryHost, limitBytes: number, setFlag: (f
 /** Runs `idleCollector` for the lifetime of the process. */
 export function collectWhenIdle(): void {
   schedule(IDLE_CHECK_PERIOD_MS, (host) => idleCollector(host, IDLE_CHECK_PERIOD_MS));
+}
+
+/** Runs `growthTuner` for the lifetime of the process. */
+export function tuneHeapGrowth(limitBytes: number): void {
+  let last = performance.eventLoopUtilization();
+  const loopShare = (): number => {
+    const previous = last;
+    last = performance.eventLoopUtilization();
+    return performance.eventLoopUtilization(last, previous).utilization;
+  };
+  const check = growthTuner({ loopShare, rss: () => process.memoryUsage.rss(), setFlag: setFlagsFromString }, limitBytes);
+  setInterval(() => ignoreFdExhaustion(check), GROWTH_PERIOD_MS).unref();
 }
 
 /** Runs `limitCollector` for the lifetime of the process. */
