@@ -53,12 +53,13 @@ function readUsage(): ProcessUsage {
   };
   const virtualKiB = numberIn(status, /^VmSize:\s+(\d+) kB/m);
   const { user, system } = process.cpuUsage();
-  const { rss, heapTotal, heapUsed, external } = process.memoryUsage();
+  const { rss, heapTotal, heapUsed, external, arrayBuffers } = process.memoryUsage();
   return {
     cpuSeconds: (user + system) / 1e6,
     residentBytes: rss,
     heapBytes: heapTotal,
-    bufferBytes: external,
+    // Only `arrayBuffers` includes shared memory, such as that of memtables. Not every runtime reports it.
+    bufferBytes: Math.max(external, arrayBuffers),
     usedHeapBytes: heapUsed,
     runtime: `Node.js ${process.versions.node}`,
     threads: numberIn(status, /^Threads:\s+(\d+)/m),
