@@ -43,7 +43,12 @@ function randomWrites(random: Random, count: number): Write[] {
     const size = random.between(hardState ? 0 : 1, 4);
     const entries = Array.from({ length: size }, (_, k): Entry => {
       const data = utf8(`${i}.${k} `.repeat(random.below(12)));
-      return { index: logIndex(first + k), term: term(currentTerm), kind: data.length > 0 ? 'command' : 'noop', data };
+      return {
+        index: logIndex(first + k),
+        term: term(currentTerm),
+        kind: data.length === 0 ? 'noop' : (i + k) % 7 === 0 ? 'config' : 'command',
+        data,
+      };
     });
     if (size > 0) last = first + size - 1;
     writes.push({ hardState, entries });
@@ -72,6 +77,7 @@ function contents(log: RaftLog): { entries: Entry[]; hardState: HardState } {
     from = logIndex(from + some.length - 1);
   }
   for (const entry of entries) assert.equal(log.termAt(entry.index), entry.term);
+  assert.ok(log.lastConfigurationIndex() >= (entries.findLast(({ kind }) => kind === 'config')?.index ?? 0));
   return { entries, hardState: log.hardState };
 }
 
