@@ -3,12 +3,13 @@
 import assert from 'node:assert/strict';
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
+import { readdirSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { reservePort } from '@distrokv/env';
-import { createAuthClient, createClient, open } from './index.ts';
+import { type Store, createAuthClient, createClient, open } from './index.ts';
 import { startRealServer } from './test-support/real-server.ts';
 import { temporaryDirectory } from './test-support/temporary-directory.ts';
 import { slowTest } from './test-support/tier.ts';
@@ -16,6 +17,22 @@ import { slowTest } from './test-support/tier.ts';
 const directory = temporaryDirectory();
 
 const program = fileURLToPath(new URL('./test-support/embedded-writer.js', import.meta.url));
+
+test('a store that is only read gains no SSTable, and one that is written is flushed when it closes', async () => {
+  const folder = join(directory, 'read');
+  const tablesAfter = async (use: (kv: Store) => Promise<unknown>): Promise<string[]> => {
+    const kv = await open(folder);
+    await use(kv);
+    await kv.close();
+    return readdirSync(join(folder, 'db')).filter((name) => name.endsWith('.sst'));
+  };
+  const tables = await tablesAfter((kv) => kv.set('key', 'value'));
+  for (let i = 0; i < 3; i++) {
+    const now = await tablesAfter(async (kv) => assert.equal(await kv.get('key'), 'value'));
+    assert.deepEqual(now, tables);
+  }
+  assert.notDeepEqual(await tablesAfter((kv) => kv.set('key', 'other')), tables);
+});
 
 test('acknowledged writes survive a crash and locks do not; an open directory is locked; an idle process exits', async () => {
   const folder = join(directory, 'killed');
