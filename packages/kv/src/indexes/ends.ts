@@ -1,4 +1,18 @@
 // Reads both ends of a range, as a sample. To read a range in reverse, etcd loads and sorts all of it. To count one, it loads nothing.
+//
+// A migration checks a sample from each end of an index (mismatches.ts).
+// DistroKV reads the end directly. On etcd, a long range is first narrowed to a short end by counting, and only that is reversed.
+//
+// For example, take a sample of 100 from the keys "0000" to "9999", so that etcd may sort at most 3,300 keys. `findTail` looks for a
+// start after which 100 to 3,300 keys remain. It knows only the first key, so it tries to skip all keys that share a prefix with that:
+//
+//   skip what starts with "00"    from "0100", 9,900 keys remain: too many, so try a shorter prefix, which skips more
+//   skip what starts with "0"     from "1000", 9,000 keys remain: still too many
+//   skip its first 4 bits         all digits share them, so no key remains: too few, so try a longer prefix
+//   skip its first 6 bits         from "4000", 6,000 keys remain: too many
+//   skip its first 5 bits         from "8000", 2,000 keys remain: this end is read in reverse
+//
+// That is why the search goes by bits: no prefix of whole bytes lies between "0" and the empty one, which skips every key.
 import { prefixEnd } from '@distrokv/base';
 import type { Call } from '../call.ts';
 import { type Range, narrow, successor } from '../key-range.ts';

@@ -1,6 +1,11 @@
 // Executes the operations of a transaction that is being applied from the log. Each operation sees the writes of the
 // operations before it. A long range is read after the command has ended, at a revision that has the same keys, so that it
 // does not hold up the log. So are the further gets of a response that is already large.
+//
+// Such a postponed read belongs to the command's remainder (remainder.ts): the work that completes a response after the command has
+// been applied. It changes nothing, so only the member whose client waits does it. For example, a transaction puts `a` at revision 8
+// and then reads a million keys under `logs/`. The put is applied at once, and the range gets an empty response. While later entries
+// are applied, the remainder reads `logs/` at revision 7 and fills that response in, and only then is the client answered.
 import { type Revision, isYieldForced, revision } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { ApplyContext, ApplyOptions } from '../commands/definition.ts';

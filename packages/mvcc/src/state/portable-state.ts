@@ -1,4 +1,8 @@
 // The replicated state in the terms of an etcd snapshot. The server converts between this and the file.
+//
+// A key can have a deadline of its own, as with the TTL of the TypeScript API, but in etcd's format only a lease can expire a key. So
+// an export invents one lease for all keys that expire in the same second, and encodes that deadline in the lease's ID. These are the
+// leases that stand for deadlines. etcd treats them as any other lease, and an import turns them back into deadlines.
 import type { leasepb, mvccpb, quotapb } from '@distrokv/proto';
 import { type AuthRecords, NO_AUTH } from '../auth/records.ts';
 import type { Change } from '../storage/history.ts';

@@ -1,14 +1,29 @@
 // The rows for the calls on keys: those of a space, a transaction, a live map and the store for sessions.
+//
+// A row tells the sweep how to make one call, and how to judge it. The compiler demands a row for each method. Take this one:
+//
+//   update: [write(({ kv, call }, i) => kv.update(KEY, (old = '') => old + mark(i), call), IN_ORDER)],
+//
+// - `update` is the method. Its list may have several rows, each with a `variant` that becomes part of the cells' names.
+// - `write` makes a row of the kind "write", so the call must end within its timeout, whatever the failure.
+// - The sweep runs the function once alone, and then 100 times at once with `i` from 0 to 99. It repeats that for each failure, at
+//   each request that the call makes. `kv` is the store that meets the failure, and `call` has the signal that may cancel the call.
+// - `mark(i)` is a text that only call `i` writes. With the `effects` of `IN_ORDER`, the sweep finds these marks in the key's history.
+//   A call that has succeeded must be there exactly once, and one that was rejected without `maybeApplied` must not be there.
+// - `isOrdered`, also in `IN_ORDER`, demands that the marks are in the order of the calls.
+//
+// A read needs only the call and its result, as the row of `get` shows. row.ts describes every field. To try the row above, run
+// `npm run sim -- --sweep "kv.update on DistroKV, alone"`.
 import { type Live, type Space, type StandardSchemaV1, type Transaction, json, sessionStore, text } from '@distrokv/kv';
 import { range } from '../random-choice.ts';
 import { APP, type Row, type RowsOf, type Scene, counterAt, expect, mark, marksUnder } from './row.ts';
 
 const KEY = `${APP}key`;
-/** More than the first page of a listing. */
+/** These are more items than fit in the first page of a listing. */
 const ITEMS = range(101).map((i): [string, string] => [`item/${String(i).padStart(3, '0')}`, 'value']);
 const NAMES = ITEMS.map(([key]) => key);
 
-/** A read of a space that has `ITEMS`, of which the first has a TTL. */
+/** Returns a row whose call must return `wanted` from a space that has `ITEMS`. The first item has a TTL. */
 function read(run: (space: Space<string>, call: Scene['call']) => Promise<unknown>, wanted: unknown, more: Partial<Row> = {}): Row {
   return {
     kind: 'read',
@@ -20,7 +35,7 @@ function read(run: (space: Space<string>, call: Scene['call']) => Promise<unknow
   };
 }
 
-/** A write to `KEY`, which exists if there is an `initial` value. */
+/** Returns a row whose call writes to `KEY`. That key exists beforehand only if the row has an `initial` value. */
 function write(run: (scene: Scene, i: number) => Promise<unknown>, more: Partial<Row> & { readonly initial?: string } = {}): Row {
   return {
     kind: 'write',
@@ -32,7 +47,7 @@ function write(run: (scene: Scene, i: number) => Promise<unknown>, more: Partial
   };
 }
 
-/** It may first wait for one that it has conflicted with. */
+/** Returns a row that runs a transaction. It gets two timeouts, because after a conflict it may first wait for the other transaction. */
 function transaction(
   run: (tx: Transaction<string>, i: number, scene: Scene) => Promise<unknown>,
   effects: NonNullable<Row['effects']>,
@@ -40,7 +55,7 @@ function transaction(
   return write((scene, i) => scene.kv.transaction((tx) => run(tx, i, scene), scene.call), { effects, errors: ['conflict'], timeouts: 2 });
 }
 
-/** The client checks that such a codec reads the amount. */
+/** With a custom codec, the client checks that the codec can read the amount of an increment. */
 const CHECKED = { encode: (value: string) => text.encode(value), decode: (stored: Uint8Array) => text.decode(stored) };
 const schemaOf = <T>(validate: StandardSchemaV1<T>['~standard']['validate']): StandardSchemaV1<T> => ({
   '~standard': { version: 1, vendor: 'sweep', validate },
@@ -74,7 +89,7 @@ class Price {
   }
 }
 
-/** It strips every other field. */
+/** The schema of a product turns its price into an instance, and strips every field but the name and the price. */
 const PRODUCT = json<unknown, unknown>(
   schemaOf<unknown>((value) => {
     const { name, price } = value as Record<string, unknown>;
@@ -238,7 +253,7 @@ function onSessions(run: (store: Sessions, i: number, done: Done) => void, more:
   };
 }
 
-/** Its other methods are calls of a space. */
+/** The session store's other methods only call a space, so the rows of the space cover them. */
 export const SESSION_STORE_ROWS: RowsOf<Sessions> = {
   get: [onSessions((store, _i, done) => store.get('key', done), { kind: 'read' })],
   set: [onSessions((store, i, done) => store.set('key', { mark: mark(i) }, done), IN_ORDER)],
