@@ -1,6 +1,7 @@
 // Checks that the simulator detects a sample of the mutations. To test all of them, run `npm run sim -- --mutations 500`.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { MISSED_MUTATIONS } from './host/ci-seeds.ts';
 import { mutations } from './host/mutations.ts';
 import { MutationSandbox, ciRuns, consecutiveRuns, isApplicable } from './host/mutation-runner.ts';
 
@@ -21,6 +22,11 @@ test('every mutation matches the compiled code exactly once', () => {
 test('CI runs every seed that a mutation names', () => {
   for (const mutation of mutations)
     if (mutation.ciSeed !== undefined) assert.equal(ciRuns(mutation)[0]?.seed, mutation.ciSeed, mutation.name);
+});
+
+test('each mutation either names the seed of CI that detects it, or is listed as missed', () => {
+  const withoutSeed = mutations.filter(({ ciSeed }) => ciSeed === undefined).map(({ name }) => name);
+  assert.deepEqual(withoutSeed.sort(), [...MISSED_MUTATIONS].sort());
 });
 
 test('the simulator detects a sample of the mutations', async (t) => {

@@ -3,8 +3,12 @@
 import { FEATURE_NAMES, type FeatureName, drawFeatures } from '../features/names.ts';
 import type { ScenarioName } from '../scenarios/run.ts';
 
-/** The soak fails if these seeds miss more mutations. */
-export const MAX_MISSED_MUTATIONS = 10;
+/** The mutations that these seeds miss, and that only the soak's longer campaign detects. The soak fails if they miss another. */
+export const MISSED_MUTATIONS: readonly string[] = [
+  'serves reads without confirming leadership',
+  'backup: a restore beyond the end or across a gap reports success',
+  'usage by prefix ignores the permissions of the caller',
+];
 
 /** All features but the held level, under which a cluster refuses several of the others. */
 export const COMPATIBLE_FEATURES: readonly FeatureName[] = FEATURE_NAMES.filter((name) => name !== 'held-level');

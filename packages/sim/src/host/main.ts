@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { type WorkerRequest, runCampaign } from './campaign.ts';
-import { MAX_MISSED_MUTATIONS } from './ci-seeds.ts';
+import { MISSED_MUTATIONS } from './ci-seeds.ts';
 import { runLeakSweep } from './leak-runner.ts';
 import { mutations } from './mutations.ts';
 import { type MutationResult, ciRuns, consecutiveRuns, isApplicable, runMutations } from './mutation-runner.ts';
@@ -30,6 +30,7 @@ import {
 } from '../report.ts';
 import { recordingFileOf } from '../recording/file.ts';
 import { runPlan } from '../run.ts';
+import { knownFailureOf } from '../sweep/known-failures.ts';
 import type { CellResult } from '../sweep/sweep.ts';
 
 const HELP = `Deterministic simulator: runs clusters of the real server on simulated clocks, disks and networks, with faults
@@ -39,7 +40,7 @@ Usage:
   npm run sim -- --seed N        replay one seed and print its plan, timeline and verdict; a failure is shrunk first
   npm run sim -- --seeds N       run a campaign of N seeds on all cores
   npm run sim -- --mutations N   apply each known bug to a copy of the code, and run up to N seeds until it is detected
-  npm run sim -- --mutations ci  count the known bugs that CI's seeds detect, which may miss ${MAX_MISSED_MUTATIONS}; --seeds N tries only N for each
+  npm run sim -- --mutations ci  check that CI's seeds miss only the bugs that ci-seeds.ts lists; --seeds N tries only N for each
   npm run sim -- --sweep TEXT    run the sweep of calls against failures: "all", or the cells whose names start with TEXT
   npm run sim -- --leaks TEXT    run the leak sweep: "all", "sample", or the calls whose names start with TEXT
 
@@ -187,15 +188,23 @@ async function runMutationTests(maxSeeds: number | 'ci', { from, seeds: maxCiSee
     maxSeeds === 'ci' ? ciRuns(mutation).slice(0, maxCiSeeds) : consecutiveRuns(mutation, from, maxSeeds, seconds * 1000);
   const results = await runMutations(applicable, { runsOf, workers, onResult });
   print(mutationTable(results));
-  const missed = results.filter(({ seeds }) => seeds === undefined).length;
-  if (maxSeeds === 'ci') print(`CI's seeds detect ${results.length - missed} of ${selected.length} mutations`);
-  return missed <= (maxSeeds === 'ci' && selected.length === mutations.length ? MAX_MISSED_MUTATIONS : 0) && stale.length === 0;
+  const missed = results.filter(({ seeds }) => seeds === undefined).map(({ mutation }) => mutation.name);
+  if (maxSeeds !== 'ci') return missed.length === 0 && stale.length === 0;
+  print(`CI's seeds detect ${results.length - missed.length} of ${selected.length} mutations`);
+  const unlisted = missed.filter((name) => !MISSED_MUTATIONS.includes(name));
+  for (const name of unlisted) print(`FAILED  newly missed: ${name}; find a seed for ci-seeds.ts with --mutations 500 --bug "${name}"`);
+  for (const { name } of applicable)
+    if (MISSED_MUTATIONS.includes(name) && !missed.includes(name))
+      print(`now detected: ${name}; remove it from MISSED_MUTATIONS in ci-seeds.ts`);
+  return unlisted.length === 0 && stale.length === 0;
 }
 
 async function runSweepCells(text: string, { from: seed, part }: Arguments): Promise<boolean> {
   const includes = (name: string): boolean => hashOf(name, seed) % part.count === part.index - 1;
-  const onResult = ({ name, violation }: CellResult): void => {
-    if (violation !== undefined) print(`FAILED  ${name}: ${violation}`);
+  const onResult = (result: CellResult): void => {
+    const known = knownFailureOf(result);
+    if (known !== undefined) print(`KNOWN   ${result.name}: ${known.reason}`);
+    else if (result.violation !== undefined) print(`FAILED  ${result.name}: ${result.violation}`);
   };
   const { cells, omitted, missed, failed } = await runSweep({ seed, prefix: text === 'all' ? '' : text, includes }, onResult);
   print(`${cells} cells of the sweep with seed ${seed}, ${failed} failed`);

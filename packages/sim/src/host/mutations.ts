@@ -61,6 +61,7 @@ export const mutations: readonly Mutation[] = [
     file: 'raft/dist/leader.js',
     find: '? log.stableIndex :',
     replace: '? log.lastIndex :',
+    ciSeed: 12,
   },
   // --- Fail-stop ---
   // A lab uses the last.

@@ -1,10 +1,12 @@
 // Runs the sweep of calls against failures in this process, and catches what its cells throw outside any call.
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { knownFailureOf } from '../sweep/known-failures.ts';
 import { type CellResult, type SweepOptions, sweep } from '../sweep/sweep.ts';
 import { preloadServer } from './preload.ts';
 
 export interface SweepSummary {
   cells: number;
+  /** It does not count the known failures. */
   failed: number;
   /** The number of cells that `includes` left out. */
   omitted: number;
@@ -29,7 +31,7 @@ export async function runSweep(options: Omit<SweepOptions, 'takeUncaught'>, onRe
   try {
     for await (const result of sweep({ ...options, includes, takeUncaught })) {
       summary.cells++;
-      if (result.violation !== undefined) summary.failed++;
+      if (result.violation !== undefined && knownFailureOf(result) === undefined) summary.failed++;
       if (result.hasMissed) summary.missed++;
       onResult(result);
     }

@@ -1,4 +1,5 @@
-// The failures of the sweep, each with the errors that it may cause. The table in docs/guides/typescript.md is made from them.
+// The failures of the sweep, each with the errors that it may cause. `UPDATE_DOCS=1 npm test -- --quick sweep/sweep`
+// writes the table in docs/guides/typescript.md from them.
 import { GrpcError } from '@distrokv/grpc';
 import type { KvErrorCode, KvErrorReason } from '@distrokv/kv';
 import { etcdserverpb as pb, type quotapb } from '@distrokv/proto';

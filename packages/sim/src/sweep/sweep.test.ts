@@ -1,11 +1,12 @@
-// Two cells of every row of the sweep, the cells that have shown a bug, and the guide's table of failures.
+// Two cells of every row of the sweep, the cells that have shown a bug, the known failures, and the guide's table of failures.
 // `npm run sim -- --sweep all` runs every cell.
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { runSweep } from '../host/sweep-runner.ts';
 import { hashOf } from '../random-choice.ts';
 import { TOPICS } from './failures.ts';
+import { KNOWN_FAILURES, knownFailureOf } from './known-failures.ts';
 import { ROWS } from './rows.ts';
 import type { CellResult, SweepOptions } from './sweep.ts';
 
@@ -62,19 +63,48 @@ const REGRESSIONS = [
 for (const prefix of isFullRun ? REGRESSIONS : [])
   test(prefix, async () => assert.notEqual(await expectPass({ seed: 1, prefix }), 0, 'no such cell ran'));
 
-test("the guide's table has each kind of failure, with the errors that the sweep allows", () => {
-  const guide = readFileSync(new URL('../../../../docs/guides/typescript.md', import.meta.url), 'utf8');
-  const [, , ...lines] = /^\| Failure +\|.*?\n\n/ms.exec(guide)?.[0].trim().split('\n') ?? [];
-  const rows = lines.map((line) =>
-    line
-      .split('|')
-      .slice(1, -1)
-      .map((cell) => cell.trim()),
-  );
-  const expected = Object.values(TOPICS).map(({ title, errors, isFinal }) => [
+for (const known of isFullRun ? KNOWN_FAILURES : [])
+  test(`a known failure still occurs: ${known.cells}…`, async () => {
+    let hasFailed = false;
+    await runSweep({ seed: known.seed, prefix: known.cells, includes: () => !hasFailed }, (result) => {
+      hasFailed ||= knownFailureOf(result) === known;
+    });
+    assert.ok(
+      hasFailed,
+      'if it is fixed, remove it from known-failures.ts and the manual; if only the timing has changed, find a new seed',
+    );
+  });
+
+test('a known failure excuses neither another cell nor another violation', () => {
+  const name = 'kv.set with a TTL on etcd, 100 at once, no leader at request 26';
+  const late = (ms: number): string => `sweep: call 22 ended ${ms} ms after the failure, and the limit is 6500`;
+  assert.ok(knownFailureOf({ name, violation: late(7727) }));
+  assert.ok(!knownFailureOf({ name: name.replace('etcd', 'DistroKV'), violation: late(7727) }));
+  for (const violation of [late(15_000), 'sweep: call 22 took effect twice']) assert.ok(!knownFailureOf({ name, violation }));
+});
+
+/** Returns a Markdown table as Prettier formats it. */
+function tableOf(header: readonly string[], rows: readonly (readonly string[])[]): string {
+  const widths = header.map((title, i) => Math.max(title.length, ...rows.map((row) => row[i]?.length ?? 0)));
+  const lines = [header, widths.map((width) => '-'.repeat(width)), ...rows];
+  return lines.map((cells) => `| ${cells.map((cell, i) => cell.padEnd(widths[i] ?? 0)).join(' | ')} |`).join('\n');
+}
+
+test("the guide's table of failures is up to date (regenerate it with UPDATE_DOCS=1)", () => {
+  const page = new URL('../../../../docs/guides/typescript.md', import.meta.url);
+  const guide = readFileSync(page, 'utf8');
+  const rows = Object.values(TOPICS).map(({ title, errors, isFinal }) => [
     title,
     errors.map((name) => `\`${name}\``).join(', ') || 'Nothing',
     isFinal ? 'May stop' : 'Keep running',
   ]);
-  assert.deepEqual(rows, expected);
+  const table = tableOf(['Failure', 'A call may reject with', 'Queue workers and `wait`'], rows);
+  const part = /(?<=<!-- begin: errors by failure -->\n\n).*?(?=\n\n<!-- end: errors by failure -->)/s;
+  const shown = part.exec(guide)?.[0] ?? assert.fail('the guide has no markers for the table');
+  if (process.env['UPDATE_DOCS'] === '1')
+    writeFileSync(
+      page,
+      guide.replace(part, () => table),
+    );
+  else assert.equal(shown, table);
 });
