@@ -1,16 +1,16 @@
 // `npm run soak`: the long run. The other tiers repeat fixed seeds, so that a failure points to a change. This one looks
-// for the bugs that those seeds miss. It runs in parts (parts.mjs), and skips those that have passed on this commit.
+// for the bugs that those seeds miss. It runs in parts (parts.mjs), and skips those that have passed on this code.
 import { randomInt } from 'node:crypto';
 import { parseArgs } from 'node:util';
 import { Failure, log, run } from '../processes.mjs';
 import { commandOf, defaultSizes, soakParts } from './parts.mjs';
-import { cleanCommit, readRecord, writeRecord } from './record.mjs';
+import { keyOfCode, readRecord, writeRecord } from './record.mjs';
 
-const HELP = `npm run soak -- [OPTION…]   run the parts of the soak that have not passed on this commit yet
+const HELP = `npm run soak -- [OPTION…]   run the parts of the soak that have not passed on this code yet
 
   --list          print the parts, their commands and which have passed, and run nothing
   --only TEXT     run only the parts whose name contains TEXT
-  --from N        first seed (default: that of this commit's soak, or a random one); a commit records only one seed
+  --from N        first seed (default: that of this code's soak, or a random one); only one seed is recorded
   --seeds N       number of simulator seeds (default ${defaultSizes.seeds})
   --calls N       number of slices of the sweep of calls against failures, which has 24 (default ${defaultSizes.calls})
   --leaks N       repetitions of each call and ending in the leak sweep (default ${defaultSizes.leaks})
@@ -30,19 +30,20 @@ export async function runSoak({ root, node }, args) {
     return;
   }
   const { list, only = '', numbers } = parseOptions(args);
-  const commit = cleanCommit(root);
-  const record = readRecord(root, commit);
+  const key = keyOfCode(root);
+  const record = readRecord(root, key);
   const from = numbers.from ?? record.from ?? randomInt(1_000_000, 900_000_000);
   const parts = soakParts(root, { ...defaultSizes, ...numbers, from }).filter(({ name }) => name.includes(only));
   if (parts.length === 0) throw new Failure('these options select no part of the soak; `npm run soak -- --list` shows the parts');
   if (list) return printParts(parts, record);
 
-  // A commit or an edit during the run changes what the remaining parts test.
+  // An edit of the code during the run changes what the remaining parts test.
   const save = (passed) => {
     if (from !== (record.from ?? from))
-      log(`the soak of this commit has seed ${record.from}, so nothing is recorded; omit --from to go on with it`);
-    else if (commit === undefined || cleanCommit(root) !== commit) log('the files differ from the commit, so nothing is recorded');
-    else writeRecord(root, commit, { from, passed: { ...readRecord(root, commit).passed, ...passed } });
+      log(`the soak of this code has seed ${record.from}, so nothing is recorded; omit --from to go on with it`);
+    else if (key === undefined || keyOfCode(root) !== key)
+      log('the code is uncommitted or has changed during the run, so nothing is recorded');
+    else writeRecord(root, key, { from, passed: { ...readRecord(root, key).passed, ...passed } });
   };
   save({});
   // The simulator ends a campaign normally on Ctrl-C. That part has not passed, and the next must not start.

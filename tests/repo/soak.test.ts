@@ -20,7 +20,7 @@ if (process.argv.includes(process.env.INTERRUPT)) {
   process.kill(process.ppid, 'SIGINT');
 }`;
 
-test('the soak resumes with the parts that have not passed, and only a commit that passed all can be released', (t) => {
+test('the soak resumes with the parts that have not passed, and only code that passed all can be released', (t) => {
   const root = temporaryDirectory();
   t.after(() => fs.rmSync(root, { recursive: true }));
   for (const folder of ['packages', 'labs/src', 'tests', 'scripts']) fs.mkdirSync(path.join(root, folder), { recursive: true });
@@ -61,6 +61,13 @@ test('the soak resumes with the parts that have not passed, and only a commit th
   requireSoak(root);
   assert.deepEqual(soak({}, '--only', 'seeds', '--seeds', '1', '--from', '7').ran, ['sim --from 7 --seeds 1']);
   requireSoak(root);
+
+  fs.mkdirSync(path.join(root, 'docs'));
+  for (const prose of ['README.md', 'packages/DESIGN.md', 'docs/picture.svg']) fs.writeFileSync(path.join(root, prose), 'corrected');
+  requireSoak(root);
+  commit();
+  requireSoak(root);
+  assert.deepEqual(soak({}), { status: 0, ran: [] });
 
   fs.writeFileSync(path.join(root, 'changed'), '');
   assert.throws(() => requireSoak(root), /uncommitted/);
