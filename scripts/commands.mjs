@@ -94,7 +94,7 @@ const commands = {
     action: packageLibrary,
   },
   release: {
-    description: '`release -- VERSION` sets the version everywhere, and builds the package, the chart and their checksums',
+    description: '`release -- VERSION` sets the version and builds the package and the chart; `release -- --record` records it',
     // The bundler is available only after the dependencies have been installed.
     action: async (context, args) => (await import('./release/main.mjs')).release(context, args),
   },

@@ -1,17 +1,21 @@
 // `npm run release -- VERSION` sets the version everywhere, and builds the files of that release (RELEASING.md).
+// `npm run release -- --record` later records the released commit.
 import { readFileSync } from 'node:fs';
 import { build } from '../build.mjs';
 import { Failure, log } from '../processes.mjs';
 import { requireSoak } from '../soak/record.mjs';
 import { mustRun, writeArtifacts } from './artifacts.mjs';
+import { record } from './record.mjs';
 import { setVersion, versionOf, withVersion } from './version.mjs';
 
 /** Drops a suffix such as `-rc.1`. */
 const numberOf = (version) => version.split('-')[0];
 
-export async function release({ root }, args) {
+export async function release({ root, node }, args) {
+  if (args.join(' ') === '--record') return record({ root, node });
   const [version, ...others] = args.filter((arg) => arg !== '--skip-soak');
-  if (version === undefined || others.length > 0) throw new Failure('usage: npm run release -- VERSION [--skip-soak]');
+  if (version === undefined || others.length > 0)
+    throw new Failure('usage: npm run release -- VERSION [--skip-soak], or npm run release -- --record');
   // Whatever can be checked is checked before a file changes.
   withVersion(root, version);
   const current = versionOf(root);

@@ -43,6 +43,15 @@ test('a malformed version is refused', () => {
   for (const bad of ['v1.2.3', '1.2', '1.2.3 ', '$&']) assert.throws(() => withVersion(repository, bad), /is not a version/);
 });
 
+test('recording adds a release to the end of each list, and refuses a version that is recorded', async () => {
+  const { withRelease } = await load<{ withRelease: (root: string, commit: string, version: string) => Map<string, string> }>('record.mjs');
+  const lists = withRelease(repository, 'abcdef12', '9.8.7');
+  assert.match(lists.get('tests/support/released.ts') ?? '', /', 'abcdef12',?\s*\] as const/);
+  assert.match(lists.get('tests/sdk/oracle/builds.ts') ?? '', /'9\.8\.7': 'abcdef12',\n\} as const/);
+  assert.match(lists.get('RELEASING.md') ?? '', /\|\n\| 9\.8\.7 \| abcdef12 \|\n\n/);
+  assert.throws(() => withRelease(repository, 'abcdef12', '0.4.0'), /is recorded already/);
+});
+
 test('the files of a release have its version, and their checksums match', { skip: unless('helm') }, async (t) => {
   const directory = temporaryDirectory();
   t.after(() => fs.rmSync(directory, { recursive: true }));

@@ -6,15 +6,16 @@ import { pathToFileURL } from 'node:url';
 import type { Codec, StandardSchemaV1, Store } from '@distrokv/kv';
 import type { Row } from '@distrokv/sim';
 import { repository, temporaryDirectory } from '../../support/cluster.ts';
-import { type Release, buildRelease, missingReason } from '../../support/released.ts';
+import { buildRelease, missingReason } from '../../support/released.ts';
 
-export type Version = '0.3.0' | '0.4.0' | '0.5.0' | '0.6.0';
-export const RELEASES: Readonly<Record<Version, Release>> = {
+export type Version = keyof typeof RELEASES;
+/** `npm run release -- --record` extends this list. */
+export const RELEASES = {
   '0.3.0': 'f964c899',
   '0.4.0': '949cfac7',
   '0.5.0': '7d983a64',
   '0.6.0': '04bb424d',
-};
+} as const;
 export const skip: string | false = Object.values(RELEASES).map(missingReason).find(Boolean) ?? false;
 
 export type CodecName = 'json' | 'cbor';
