@@ -11,7 +11,8 @@ export interface AcceptedChange {
 }
 
 const reasons = {
-  'more members': 'An object that the package returns has gained members. A stub of the whole type must add them.',
+  'more members':
+    'An object that the package returns has gained members other than methods (own-interfaces.ts). A stub of the whole type must add them.',
   'more fields': 'A protobuf message has gained fields. `create` fills them in, but an object literal must add them.',
   'more cases': 'A union of codes or modes has gained a case. A `switch` without a default must add it.',
   'wider option': 'An option accepts more. A program that reads the option back must handle that.',

@@ -22,6 +22,12 @@ const changes: readonly (readonly [failure: string | undefined, released: string
   ['read G extends', 'interface G extends Error { a: 1 }', 'interface G { a: 1 }'],
   ['write H', "type H = 'a' | 'b';", "type H = 'a';"],
   ['read value', 'declare const value: { a: 1 };', 'declare const value: { b: 1 };'],
+  ['build Codec', 'interface Codec { encode(): void }', 'interface Codec { encode(): void; check(): void }'],
+  // Only the package implements these four, so they may gain methods, but nothing else may change.
+  [undefined, 'interface Space { get(): void }', 'interface Space { get(): void; has(): void }'],
+  ['call Store.close', 'interface Store { close(): void }', 'interface Store { end(): void }'],
+  ['call Queue.send', 'interface Queue { send(job: 1 | 2): void }', 'interface Queue { send(job: 1): void; peek(): void }'],
+  ['build Job', 'interface Job { id: 1 }', 'interface Job { id: 1; owner: 1 }'],
   [undefined, 'interface I { a: 1 }', 'interface I { a: 1; b?: 1 }'],
   [undefined, 'declare function wider(a: I): 1 | 2;', 'declare function wider(a: I | 1, b?: 1): 1;'],
   [undefined, 'declare class J { #private; copy(): J; }', 'declare class J { #private; copy(): J; more(): void; }'],

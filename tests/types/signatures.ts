@@ -9,13 +9,15 @@
 //   return the released type.
 // - read: a constant, a property or a type alias must be assignable to its released type.
 // - write: a value of a released type alias, or of a member of a released interface, must be assignable to today's.
-// - build: an object with the released members of an interface must be complete, as options and stubs have to be.
+// - build: an object with the released members of an interface must be complete, as options and stubs have to be. An
+//   interface that only the package implements may gain methods (own-interfaces.ts).
 //
 // What the release marked as internal is not checked.
 import assert from 'node:assert/strict';
 import type { ESTree } from 'rolldown/utils';
 import { compile } from './compile.ts';
 import { type Declaration, type Declared, type Module, type Target, moduleAt, qualifiedExports } from './declarations.ts';
+import { OWN_INTERFACES } from './own-interfaces.ts';
 import { type EntryPoints, hiddenDeclarations, internalNames, publicNames } from './public-api.ts';
 
 /** One line of the program. `id` is like `call Store.close`. */
@@ -185,7 +187,10 @@ class SignatureChecks {
     const assign = (id: string, type: string): void =>
       this.#add(id, fn(parameters, `value: ${this.#copy(released)}${args}`, `${type} & object`, 'value'));
     for (const key of kept) if (!internalKeys.has(key)) assign(`write ${label}.${key.replaceAll("'", '')}`, `Pick<${name}${args}, ${key}>`);
-    assign(`build ${label}`, `Omit<${name}${args}, ${kept.join(' | ') || 'never'}>`);
+    const methods = OWN_INTERFACES.has(label)
+      ? keysOf(members.filter((each) => each.type === 'TSMethodSignature' && each.kind === 'method'))
+      : [];
+    assign(`build ${label}`, `Omit<${name}${args}, ${[...new Set([...kept, ...methods])].join(' | ') || 'never'}>`);
   }
 
   /** Returns an expression for the key of a member, or undefined if it has none that a program can use. */

@@ -17,6 +17,8 @@ const CALLERS = 16;
 /** A constant of the smaller store can pass for growth by this share of its cost. */
 const GROWTH_SLACK = 0.1;
 
+const MISSING_METHOD = /TypeError: .*\.\w+ is not a function/;
+
 const RUNS = ['alone', 'together', 'small', 'large'] as const;
 
 /** The runs of one row on one build and server. */
@@ -26,7 +28,16 @@ async function runsOf(player: Player, group: Pick<Setting, 'row' | 'isEtcd'>): P
   // Even the smaller store must exceed the sample that a migration checks.
   const size = isSoak || group.row.includes('migrate') ? 110 : 20;
   const run = (callers: number, ballast: number): Promise<Played> => play(player, { ...group, callers, ballast });
-  return { alone: await run(1, 0), together: await run(CALLERS, 0), small: await run(1, size), large: await run(1, 10 * size) };
+  const alone = await run(1, 0);
+  const missing = alone.outcomes.find((outcome) => MISSING_METHOD.test(outcome));
+  if (missing !== undefined) throw new TypeError(`${group.row}: ${missing}`);
+  return { alone, together: await run(CALLERS, 0), small: await run(1, size), large: await run(1, 10 * size) };
+}
+
+/** A release is no oracle for a row that calls a later method. If today's code lacks the method, the same error fails the test. */
+function unlessLater(error: unknown): undefined {
+  if (!MISSING_METHOD.test(String(error))) throw error;
+  return undefined;
 }
 
 /** Returns a line for each difference that `allowed` does not cover. */
@@ -65,7 +76,8 @@ async function compare(subject: Player, oracles: ReadonlyMap<Version, Player>, r
       const now = await runsOf(subject, { row, isEtcd });
       for (const [release, oracle] of oracles) {
         if (LATER_CALLS[release]?.includes(row) === true) continue;
-        const old = await runsOf(oracle, { row, isEtcd });
+        const old = await runsOf(oracle, { row, isEtcd }).catch(unlessLater);
+        if (old === undefined) continue;
         const allowed = CALL_DIFFERENCES.find(
           (each) => each.release === release && each.rows.includes(row) && (isEtcd || !each.isOnlyOnEtcd),
         );
@@ -102,6 +114,12 @@ test('the comparison finds each call that 0.5.0 broke or made expensive', { skip
     expected.filter((each) => !faults.some((fault) => fault.startsWith(each))),
     [],
   );
+});
+
+test('a method that a release lacks needs no excuse, but one that has been removed fails', { skip }, async () => {
+  const rows = ['index.count'];
+  assert.deepEqual((await compare(await playerOf('0.5.0'), await oraclesOf(['0.4.0']), rows)).faults, []);
+  await assert.rejects(compare(await playerOf('0.4.0'), await oraclesOf(['0.5.0']), rows), /count is not a function/);
 });
 
 test('each intended difference of a call names a test or a limit that exists', () => {
