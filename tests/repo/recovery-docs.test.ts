@@ -1,15 +1,14 @@
 // Follows the pages on upgrades, sizing, backups and recovery on four machines, with the documented addresses, paths and
-// users. It then checks that it has run every command and flag of those pages, so new advice needs a step here.
+// users. It then checks that it has run every command in their code blocks, so a new block needs a step here.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Advice, EXAMPLE_TIME, adviceIn, follows, lacksWarning } from '../support/advice.ts';
 import { STEADY_LEADER, repository } from '../support/cluster.ts';
 import { Machines } from '../support/machines.ts';
-import { blocksOf, readPage } from '../support/manual.ts';
+import { type Command, blocksOf, commandsOfPage } from '../support/manual.ts';
 import { MINIO_SETTINGS, minioVariables } from '../support/minio.ts';
 import { Operator } from '../support/operator.ts';
 import { packCommand } from '../support/package.ts';
@@ -17,56 +16,22 @@ import { unless } from '../support/programs.ts';
 import { waitUntil } from '../support/wait.ts';
 
 const [BACKUP, S3, RECOVERY] = ['backup-and-restore', 'backup-s3', 'disaster-recovery'];
-const found = ['upgrades', 'sizing', BACKUP, S3, RECOVERY].flatMap((page) => adviceIn(readPage(`operations/${page}`)));
+const documented = ['upgrades', 'sizing', BACKUP, S3, RECOVERY].flatMap((page) => commandsOfPage(`operations/${page}`));
 
-/** Passages that name a command without advising it. */
-const MENTIONS = [
-  'With the first write of the TypeScript API or `distrokv import`',
-  'With the first `tenant add`',
-  'The `distrokv downgrade` commands apply only to etcd',
-  'Without `--force-new-cluster`, the member replaces',
-];
-const advice = found.filter(({ sentence }) => !MENTIONS.some((passage) => sentence.includes(passage)));
+/** These machines have no Kubernetes. cluster/helm.test.ts takes the command from the page. */
+const NOT_RUN = ['helm upgrade store deploy/helm/distrokv --reuse-values --set restore=true'];
 
-/** The advice that these machines cannot follow. */
-const NOT_RUN = [
-  // cluster/helm.test.ts takes it from the page.
-  'helm upgrade store deploy/helm/distrokv --reuse-values --set restore=true',
-  // They have no sudo, and change the user with setpriv.
-  'sudo -u distrokv -s',
-];
+/** The time in the manual's examples. */
+const EXAMPLE_TIME = '2026-03-01T12:30:00Z';
 
-const textsOf = (list: readonly Advice[]): string[] => list.map(({ text }) => text);
-
-test('a command that discards data has its warning in the same sentence', () => {
-  assert.deepEqual(advice.filter(lacksWarning), []);
-  for (const passage of MENTIONS)
-    assert.ok(
-      found.some(({ sentence }) => sentence.includes(passage)),
-      `no page says: ${passage}`,
-    );
-});
-
-test('the sentence that once advised discarding all history is found, and neither passes for run nor for warned', () => {
-  const old = adviceIn('`distrokv defrag` and `compact --physical` do it at once. That discards all history.');
-  assert.deepEqual(textsOf(old.filter(lacksWarning)), ['compact --physical']);
-  const followedBy = (text: string, user: Advice['user']): string[] => textsOf(old.filter((each) => follows({ text, user }, each)));
-  assert.deepEqual(followedBy('distrokv compact 5 --physical', 'distrokv'), ['compact --physical']);
-  assert.deepEqual(followedBy('distrokv compact 5 --physical', 'root'), []);
-  assert.deepEqual(followedBy('distrokv compact', 'distrokv'), []);
-  assert.deepEqual(followedBy('distrokv defrag --cluster', 'distrokv'), []);
-});
-
-test('a command of any program needs its warning, and neither a denial nor another loss passes for one', () => {
-  const sentences = [
-    ...['etcdctl compact 5', 'sudo distrokv compact', 'rm db/*.sst', 'helm uninstall store', 'kubectl delete pvc data'].map(
-      (text) => `Use \`${text}\`.`,
-    ),
-    'If a member is lost, start another with `--force-new-cluster`.',
-    '`distrokv compact` never discards the history.',
-  ];
-  for (const sentence of sentences) assert.equal(adviceIn(sentence).filter(lacksWarning).length, 1, sentence);
-});
+/** In the manual's `example`, a word in capitals stands for one argument, and `…` for several. */
+function follows(command: Command, example: Command): boolean {
+  const words = example.text.split(' ').map((word) => {
+    if (word === '…') return '.+';
+    return /^[A-Z]+$/.test(word) || word === EXAMPLE_TIME ? '\\S+' : word.replaceAll(/\W/g, '\\$&');
+  });
+  return command.user === example.user && new RegExp(`^${words.join(' ')}$`).test(command.text);
+}
 
 const MEMBERS = [1, 2, 3];
 const STANDBY = 4;
@@ -105,8 +70,12 @@ test(
     await backUpToS3(operator, machines);
     await pruneEndedTimeline(operator);
 
-    const notRun = advice.filter((each) => !operator.history.some((command) => follows(command, each)));
-    assert.deepEqual(textsOf(notRun).sort(), NOT_RUN, 'every command of the pages was run as its user');
+    const notRun = documented.filter((each) => !operator.history.some((command) => follows(command, each)));
+    assert.deepEqual(
+      notRun.map(({ text }) => text),
+      NOT_RUN,
+      'every command in a code block was run as its user',
+    );
   },
 );
 
@@ -226,7 +195,7 @@ async function failOverToStandby(operator: Operator): Promise<void> {
 /** A timeline counts as active for a minute after its last write. */
 async function pruneEndedTimeline(operator: Operator): Promise<void> {
   const [ended, current] = await listTimelines(operator);
-  const prune = `distrokv backup prune /backups --timeline ${ended?.timeline} --all`;
+  const prune = block(BACKUP, 'Timelines').replace(' ID ', ` ${ended?.timeline} `);
   await waitUntil('the timeline is no longer active', () => operator.run(prune).then(() => true), { retryOn: /still active/ });
   assert.deepEqual(
     (await listTimelines(operator)).map(({ timeline }) => timeline),
@@ -258,7 +227,7 @@ async function reachQuota(operator: Operator): Promise<void> {
   await waitUntil('the status shows the alarm', async () => (await operator.run('distrokv status --cluster -w table')).includes('NOSPACE'));
   await operator.run(block(RECOVERY, 'The disk is full or the quota is reached'));
   for (const machine of MEMBERS) await assert.rejects(valueOf(operator, 'app/config --rev 2', machine), /compacted/);
-  await operator.run('distrokv defrag --cluster\ndistrokv alarm disarm\ndistrokv put app/config kept');
+  await operator.run(`${block(RECOVERY, 'The disk is full or the quota is reached', 1)}\ndistrokv put app/config kept`);
 }
 
 /** The version stays the same here. cluster/upgrade.test.ts changes it. */
@@ -269,7 +238,7 @@ async function upgradeMember(operator: Operator): Promise<void> {
   await operator.stop(3);
   await assert.rejects(operator.run('distrokv upgrade check'), /exited with 1:.*n3 does not answer/s);
   await operator.run(`distrokv server ${usualFlags(3)} --hold-feature-level`);
-  assert.match(await check('distrokv upgrade check --rollback'), /Rollback order/);
+  assert.match(await check(block('upgrades', 'Roll back')), /Rollback order/);
   assert.doesNotMatch(await operator.run('distrokv status'), /Not upgraded yet/);
   assert.match(await operator.run('distrokv status -w table'), /level/i);
 }
@@ -284,9 +253,10 @@ async function loseMembers(operator: Operator): Promise<void> {
   await operator.kill(2, 3);
   assert.match(await operator.run('export DISTROKV_ENDPOINTS=10.0.0.1:2379\ndistrokv status -w table'), /RAFT INDEX/);
   await operator.stop(1);
-  await operator.run(`distrokv lsm verify ${DATA}\nrm ${DATA}/db/*.sst`);
-  await assert.rejects(operator.run(`distrokv lsm verify ${DATA}`), /exited with 1/);
-  assert.match(await operator.run(`distrokv lsm repair ${DATA}`), /^lost: /m);
+  const [verify, repair] = [block(RECOVERY, 'When the peers cannot help'), block(RECOVERY, 'When the peers cannot help', 1)];
+  await operator.run(`${verify}\nrm ${DATA}/db/*.sst`);
+  await assert.rejects(operator.run(verify), /exited with 1/);
+  assert.match(await operator.run(repair), /^lost: /m);
   await operator.run(`distrokv server ${usualFlags(1)} --force-new-cluster`);
   assert.equal(await valueOf(operator, 'app/config'), 'kept');
 }

@@ -1,9 +1,8 @@
 // Types commands on machines as an operator would, and records those that succeeded.
 import assert from 'node:assert/strict';
-import type { Command } from './advice.ts';
 import { LONG_TIMEOUTS, READY } from './cluster.ts';
 import type { Machines, Shell } from './machines.ts';
-import { commandsOf } from './manual.ts';
+import { type Command, commandsOf } from './manual.ts';
 
 interface RunOptions {
   /** The default is the machine whose peer URL the command has, or else the first. */

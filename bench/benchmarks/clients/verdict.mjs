@@ -49,13 +49,12 @@ export const cellNames = (rounds) => Object.keys(Object.values(rounds[0])[0]);
 export const worseCells = (rounds) => cellNames(rounds).filter((cell) => verdictOf(rounds, cell) === 'worse');
 
 /**
- * The exceptions under "Clients during a failure" in docs/reference/etcd-compatibility.md. A test compares `manual` with
- * that list. If a round's figures are within the bound, `excused` replaces them. The bound also gets those of all rounds.
+ * The exceptions under "Clients during a failure" in docs/reference/etcd-compatibility.md. A test looks for each `subject`
+ * there. If a round's figures are within the bound, `excused` replaces them. The bound also gets those of all rounds.
  */
 export const EXCUSES = [
   {
-    manual:
-      '**Give Patroni all endpoints.** If its only endpoint is a cut-off leader, it can stop its primary sooner, because DistroKV renews no lease without a majority.',
+    subject: 'Patroni',
     failures: /^cut-leader$/,
     cells: /^patroni-.*:1$/,
     // It stops its primary once, and begins at most one cycle in each second of the failure.
@@ -63,14 +62,14 @@ export const EXCUSES = [
     excused: { failedCalls: 0, demotions: 0 },
   },
   {
-    manual: 'nginx can keep sending a cut-off follower its third of the calls.',
+    subject: 'nginx',
     failures: /^cut-follower$/,
     cells: /^nginx:3$/,
     isWithinBound: ({ calls, failedCalls }) => failedCalls <= calls / 3,
     excused: { failedCalls: 0 },
   },
   {
-    manual: 'jetcd sometimes ends its watch if a member is killed during a call.',
+    subject: 'jetcd',
     failures: /^kill-/,
     cells: /^jetcd:/,
     // The watch must survive some round, and must not miss an event while it is open.

@@ -16,12 +16,12 @@ export interface CallDifference {
   readonly excuse: Excuse;
 }
 
-const REGISTRATIONS = ['register', 'register after its key was deleted', 'update', 'release'].map((name) => `registration.${name}`);
-
-/** The rows for which a release is no oracle, because it lacks the call. */
+/**
+ * The rows for which a release is no oracle, because they pass an option or read a property that it lacks. A row that calls a later
+ * method need not be listed, because the comparison notices that the release lacks it.
+ */
 export const LATER_CALLS: Readonly<Partial<Record<Version, readonly string[]>>> = {
-  '0.4.0': ['index.count', 'index.clear', 'tx.index.find', 'tx.index.list', 'listing.page backward', ...REGISTRATIONS],
-  '0.5.0': REGISTRATIONS,
+  '0.4.0': ['tx.index.find', 'tx.index.list', 'listing.page backward'],
 };
 
 const MIGRATIONS = 'packages/distrokv/src/index-migration.test.ts';
@@ -80,13 +80,13 @@ export const CALL_DIFFERENCES: readonly CallDifference[] = [
     rows: ['indexed.migrate to a higher version'],
     // 0.4.0 read no record, so no factor would do. The comparison with 0.5.0 bounds this cost.
     times: Infinity,
-    excuse: { file: 'docs/guides/index-migrations.md', limit: 'checks every record against its entries if the version is raised' },
+    excuse: { limit: 'A higher version checks every record.', page: 'guides/index-migrations', heading: 'What `migrate` notices' },
   },
   {
     release: '0.4.0',
     rows: ['indexed.migrate with a rewrite'],
     times: 8,
     plus: { requests: 14, 'round trips': 10, 'bytes read': 50_000, 'values decoded': 330 },
-    excuse: { file: 'docs/guides/index-migrations.md', limit: 'That makes it several times slower than a build' },
+    excuse: { limit: 'A rewrite checks every record first.', page: 'guides/index-migrations', heading: 'Rewrite the records' },
   },
 ];

@@ -37,7 +37,7 @@ const bounds = shownBy(STORE, 'concurrent increments stop at either bound of a s
 const error = shownBy(CBOR, 'an error keeps its name, cause and properties');
 const bytes = shownBy(CBOR, 'an ArrayBuffer and a DataView are read as their bytes');
 const libraries = shownBy('tests/sdk/oracle/instances.test.ts', 'a schema that makes an instance keeps all that held on any release');
-const documented = (limit: string): Excuse => ({ file: 'docs/guides/data.md', limit });
+const documented = (limit: string): Excuse => ({ limit, page: 'guides/data', heading: 'Codecs' });
 
 const ERRORS_WITH_DATA = ['error with a code', 'error with a cause', 'error of a class'];
 

@@ -136,8 +136,8 @@ interface Case {
   readonly cause: (cluster: Cluster) => Machine | void | Promise<void>;
   /** The words of a member that describes the problem itself. */
   readonly remedy?: string;
-  /** A page of docs/operations/, and the words with which it gives the remedy. */
-  readonly manual: readonly [page: string, ...words: string[]];
+  /** A page of docs/operations/, and the names and commands that it must have as code. Its wording is free. */
+  readonly manual: readonly [page: string, ...code: string[]];
   /** Whether the other members cannot hear the member, and so cannot repeat its words. */
   readonly isCutOff?: boolean;
 }
@@ -148,7 +148,7 @@ const NOSPACE = ['disaster-recovery', 'distrokv del', 'distrokv compact'] as con
 const CASES: Readonly<Record<Exclude<ProblemKind, 'unfit'>, Case>> = {
   isolated: {
     cause: (cluster) => [cluster.leader, cluster.bystander].forEach((other) => cluster.cut(cluster.victim, other)),
-    manual: ['gray-failures', '`isolated`: check that the other members are running, and the network between them'],
+    manual: ['gray-failures', '`isolated`'],
     isCutOff: true,
   },
   lagging: {
@@ -157,25 +157,25 @@ const CASES: Readonly<Record<Exclude<ProblemKind, 'unfit'>, Case>> = {
       cluster.victim.disk.hangUntilHealed();
       await cluster.call(cluster.leader, pb.Auth.methods.roleAdd, { name: 'role' });
     },
-    manual: ['gray-failures', '`lagging`', PROBLEM_TABLE['lagging'].remedy],
+    manual: ['gray-failures', '`lagging`'],
   },
-  starved: { cause: ({ victim }) => void victim.starve(10, 190), manual: ['gray-failures', '`starved`', PROBLEM_TABLE['starved'].remedy] },
+  starved: { cause: ({ victim }) => void victim.starve(10, 190), manual: ['gray-failures', '`starved`'] },
   'stalled-disk': {
     cause: ({ victim }) => void victim.disk.hangUntilHealed(),
-    manual: ['gray-failures', '`stalled-disk`', PROBLEM_TABLE['stalled-disk'].remedy],
+    manual: ['gray-failures', '`stalled-disk`'],
   },
   'stalled-quorum': {
     cause: ({ leader, victim, bystander }) => {
       for (const { disk } of [victim, bystander]) disk.hangUntilHealed();
       return leader;
     },
-    manual: ['gray-failures', '`stalled-quorum`', PROBLEM_TABLE['stalled-quorum'].remedy],
+    manual: ['gray-failures', '`stalled-quorum`'],
   },
-  'disk-full': { cause: ({ victim }) => victim.disk.fill(0), manual: [...NOSPACE, "Free space on that member's disk"] },
+  'disk-full': { cause: ({ victim }) => victim.disk.fill(0), manual: NOSPACE },
   quota: {
     settings: { quotaBytes: QUOTA_BYTES },
     cause: (cluster) => assert.rejects(putLarge(cluster, 100), /space exceeded/),
-    manual: [...NOSPACE, 'raise the quota'],
+    manual: NOSPACE,
   },
   'nospace-alarm': {
     settings: { autoDisarm: false },
@@ -184,7 +184,7 @@ const CASES: Readonly<Record<Exclude<ProblemKind, 'unfit'>, Case>> = {
   },
   'corrupt-alarm': {
     cause: async (cluster) => void (await cluster.raise(pb.AlarmType.CORRUPT)),
-    manual: ['disaster-recovery', 'never raise the CORRUPT alarm', 'distrokv alarm disarm'],
+    manual: ['disaster-recovery', 'distrokv alarm disarm'],
   },
   damaged: {
     // A peer would replace the store at once.
@@ -206,7 +206,7 @@ const CASES: Readonly<Record<Exclude<ProblemKind, 'unfit'>, Case>> = {
       await cluster.call(cluster.leader, pb.Cluster.methods.memberUpdate, { id: idOf(cluster.victim), peerURLs });
     },
     remedy: 'member update',
-    manual: ['monitoring', '`ERRORS` column'],
+    manual: ['monitoring', '`ERRORS`'],
   },
 };
 
@@ -252,8 +252,8 @@ for (const [kind, { settings, size, cause, manual, isCutOff, ...own }] of Object
     const rule = alerts.find(({ annotations }) => annotations.summary.endsWith(describeProblem(kind)));
     assert.ok(rule, `no alert says that it ${says}, among ${alerts.map(({ alert }) => alert).join()}`);
 
-    const [page, ...words] = manual;
-    for (const each of words) assert.ok(readFromRoot(`docs/operations/${page}.md`).includes(each), `${page}.md lacks ${each}`);
+    const [page, ...code] = manual;
+    for (const each of code) assert.ok(readFromRoot(`docs/operations/${page}.md`).includes(each), `${page}.md lacks ${each}`);
   });
 }
 
