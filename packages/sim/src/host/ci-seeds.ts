@@ -5,7 +5,6 @@ import type { ScenarioName } from '../scenarios/run.ts';
 
 /** The mutations that these seeds miss, and that only the soak's longer campaign detects. The soak fails if they miss another. */
 export const MISSED_MUTATIONS: readonly string[] = [
-  'serves reads without confirming leadership',
   'backup: a restore beyond the end or across a gap reports success',
   'usage by prefix ignores the permissions of the caller',
 ];

@@ -139,6 +139,7 @@ export const mutations: readonly Mutation[] = [
     file: 'raft/dist/read-index-queue.js',
     find: 'this.#rounds[count].number <= confirmed',
     replace: 'confirmed <= Infinity',
+    ciSeed: 1,
   },
   // --- Replicas ---
   {
