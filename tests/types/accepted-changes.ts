@@ -21,7 +21,7 @@ const reasons = {
 } as const;
 
 export const acceptedChanges: readonly AcceptedChange[] = [
-  { until: 'cbb3d05', reason: 'more members', checks: ['build Held'] },
+  { until: 'cbb3d05', reason: 'more members', checks: ['build Held', 'build Engine'] },
   { until: 'cbb3d05', reason: 'more cases', checks: ['read ServerErrorCode'] },
   { until: 'cbb3d05', reason: 'wider option', checks: ['read WatchOptions.onCreated'] },
 
@@ -29,9 +29,8 @@ export const acceptedChanges: readonly AcceptedChange[] = [
     until: '53872517',
     reason: 'more members',
     checks: [
-      ...['build Client', 'build Job', 'build Queue', 'build Space', 'build Store', 'write Store.queue', 'build Transaction'],
-      ...['build EngineStats', 'build Keyspace', 'build Peek', 'build StoreSummary', 'build UnloggedWriter'],
-      ...['build OwnServer', 'build TestClock'],
+      ...['build Client', 'build Queue', 'write Store.queue'],
+      ...['build EngineStats', 'build Keyspace', 'build Peek', 'build StoreSummary'],
     ],
   },
   { until: '53872517', reason: 'more fields', checks: ['build etcdserverpb.StatusResponse'] },
@@ -41,7 +40,7 @@ export const acceptedChanges: readonly AcceptedChange[] = [
   { until: '53872517', reason: 'parsed CRL', checks: ['read Env.net', 'write Env.net'] },
 
   // A stub of `rateLimit` may still omit `resetAfterMs` (tests/released/typed-api.ts).
-  { until: 'ac9578ca', reason: 'more members', checks: ['build RateLimit', 'build Engine', 'build KeyIterator'] },
+  { until: 'ac9578ca', reason: 'more members', checks: ['build RateLimit', 'build KeyIterator'] },
   {
     until: 'ac9578ca',
     reason: 'more fields',
@@ -54,6 +53,5 @@ export const acceptedChanges: readonly AcceptedChange[] = [
 
   { until: 'd720c1df', reason: 'more cases', checks: ['read KvErrorReason'] },
 
-  { until: '949cfac7', reason: 'more members', checks: ['build Index', 'build IndexedSpace'] },
   { until: '949cfac7', reason: 'wider option', checks: ['read IndexKey'] },
 ];
