@@ -55,15 +55,15 @@ async function withMember(cwd: string, flags: readonly string[], use: (url: stri
   }
 }
 
-/** No table has the routes for GET, so they are those of the previous release. */
+/** Extends the previous release's list. No table has the routes for GET, so a new one is not found. */
 async function listHttp(url: string): Promise<string> {
   const previous = parseInterface(fs.readFileSync(path.join(released, `${releases.at(-1)}/http.txt`), 'utf8'));
   const gateway = pathToFileURL(path.join(repository, 'packages/server/dist/http/gateway/routes.js')).href;
   const { routes } = (await import(gateway)) as { routes: ReadonlyMap<string, string> };
   const metrics = (await (await fetch(`${url}/metrics`)).text()).match(PORTABLE_METRIC) ?? assert.fail('the member has no metrics');
-  return formatInterface(
-    previous.set('POST', new Set([...(previous.get('POST') ?? []), ...routes.keys()])).set('metrics', new Set(metrics)),
-  );
+  for (const [title, names] of Object.entries({ POST: [...routes.keys()], metrics }))
+    previous.set(title, new Set([...(previous.get(title) ?? []), ...names]));
+  return formatInterface(previous);
 }
 
 async function fillMember(url: string, cwd: string): Promise<void> {
