@@ -19,6 +19,7 @@ import { LOADS, startClusterFor } from './light/loads.mjs';
 const SETTLE_SHARE = 0.2;
 /** The clusters warm up in turns of about this length. The one that warmed up first would otherwise go cold again. */
 const WARMUP_TURN_SECONDS = 1;
+/** @type {Record<string, string>} */
 const METRICS = { perSecond: 'Operations/s', p50: 'Median (ms)', p99: 'p99 (ms)', cpuUs: 'CPU per operation (µs)' };
 
 export const description = `Runs two clusters of three members at once, and alternates a load between them in short blocks, so that drift in the

@@ -16,7 +16,7 @@ const LABELS = {
   failures: 'Failed requests',
 };
 
-/** @typedef {Record<keyof LABELS, number>} Figures */
+/** @typedef {Record<keyof typeof LABELS, number>} Figures */
 
 export const description = `Three members with mutual TLS take the load of "fleet" at a low rate, with a history compaction every third minute.
 Both clusters run at once, and the second half of the run counts. Anonymous memory omits mapped files, such as etcd's
