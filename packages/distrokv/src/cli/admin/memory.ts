@@ -26,7 +26,7 @@ const descriptions: ReadonlyMap<string, string> = new Map([
   ['engine', 'Storage engine'],
   ['engine/memtables', '  Memtables'],
   ['engine/blocks', '  Block cache'],
-  ['engine/indexes', '  SSTable indexes'],
+  ['engine/indexes', '  Indexes and filters'],
   ['engine/rows', '  Row cache'],
   ['engine/held_by_readers', '  Held by open reads'],
 ]);
