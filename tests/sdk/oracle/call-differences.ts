@@ -16,12 +16,22 @@ export interface CallDifference {
   readonly excuse: Excuse;
 }
 
+const GROUPS = [
+  'queue.send in a group',
+  'queue.send with a group and an ID',
+  'queue.work on groups',
+  'queue.retry in a group',
+  'tx.send in a group',
+];
+
 /**
  * The rows for which a release is no oracle, because they pass an option or read a property that it lacks. A row that calls a later
  * method need not be listed, because the comparison notices that the release lacks it.
  */
 export const LATER_CALLS: Readonly<Partial<Record<Version, readonly string[]>>> = {
-  '0.4.0': ['tx.index.find', 'tx.index.list', 'listing.page backward'],
+  '0.4.0': ['tx.index.find', 'tx.index.list', 'listing.page backward', ...GROUPS],
+  '0.5.0': GROUPS,
+  '0.6.0': GROUPS,
 };
 
 const MIGRATIONS = 'packages/distrokv/src/index-migration.test.ts';

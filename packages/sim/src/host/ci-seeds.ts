@@ -42,6 +42,7 @@ export const CI_SCENARIOS: Readonly<Record<ScenarioName, readonly [number, ...nu
   'auto-recovery': [68],
   copies: [64],
   registrations: [58],
+  'job-groups': [78],
   repair: [3],
   'exactly-once': [36],
   records: [1],

@@ -267,6 +267,14 @@ export const mutations: readonly Mutation[] = [
     features: ['sdk'],
     ciSeed: 109,
   },
+  {
+    name: 'queue: a requeued job goes to the end of its group',
+    file: 'kv/dist/queue/group-lane.js',
+    find: 'turn === REQUEUED_TURN ? 0 : createRevision',
+    replace: 'createRevision',
+    scenario: 'job-groups',
+    ciSeed: 78,
+  },
   // --- Exactly once ---
   {
     name: 'write sessions: the outcome of a write is forgotten',

@@ -6,15 +6,12 @@
 //
 // At the end, the history must show that only the first write of a service has ever replaced the value of another.
 import { fromUtf8 } from '@distrokv/base';
-import { type Client, createClient, mvccpb } from '@distrokv/client';
-import { createMemoryEnv } from '@distrokv/env';
-import { KvError, type Registration, type Store, register, storeOn } from '@distrokv/kv';
+import { type Client, mvccpb } from '@distrokv/client';
+import { type KvError, type Registration, register } from '@distrokv/kv';
 import { pick, range } from '../random-choice.ts';
 import { Violation } from '../violation.ts';
-import { EventGate } from '../world/event-gate.ts';
+import { type ApplicationProcess, ignoreKvError, startProcess } from '../world/application-process.ts';
 import { startCluster, untilHealthy, untilLeader } from '../world/health.ts';
-import { MachineClock, processTimers } from '../world/machine-time.ts';
-import { ProcessNetwork } from '../world/process-network.ts';
 import type { World } from '../world/world.ts';
 import { injectFault } from './exactly-once.ts';
 
@@ -57,25 +54,6 @@ export async function registrationsScenario(world: World): Promise<void> {
   await client.close();
 }
 
-interface Process {
-  readonly gate: EventGate;
-  readonly net: ProcessNetwork;
-  readonly client: Client;
-  readonly kv: Store;
-}
-
-function startProcess({ time, random, network, machines }: World): Process {
-  const gate = new EventGate();
-  const net = new ProcessNetwork(network.sockets.at('client'), gate, { canDial: () => true, onListen: async () => {} });
-  const env = {
-    ...createMemoryEnv({ seed: random.uint32(), time }),
-    net,
-    timers: processTimers(time, new MachineClock(time, 1, 0), gate, () => 0),
-  };
-  const client = createClient({ endpoints: machines.map(({ name }) => `${name}:2379`), waitsOutOutages: true, env });
-  return { gate, net, client, kv: storeOn(client, { env, close: () => client.close() }) };
-}
-
 /** A process with one registration. Its values are `NAME:N`, where N counts its updates. */
 class Service {
   readonly key: string;
@@ -85,7 +63,7 @@ class Service {
   registration: Registration<string> | undefined;
   readonly #world: World;
   readonly #name: string;
-  readonly #process: Process;
+  readonly #process: ApplicationProcess;
   #updates = 0;
 
   constructor(world: World, name: string) {
@@ -203,8 +181,4 @@ async function checkHistory(client: Client): Promise<void> {
 
 function fail(detail: string): never {
   throw new Violation('lease', detail);
-}
-
-function ignoreKvError(error: unknown): undefined {
-  if (!(error instanceof KvError)) throw error as Error;
 }

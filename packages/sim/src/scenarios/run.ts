@@ -8,6 +8,7 @@
 // - repair.ts: a repaired store is consistent, and etcd's procedure for NOSPACE frees the space.
 // - exactly-once.ts: no write of the typed API fails or is applied twice while members fail.
 // - records.ts: an index agrees with its records through writes, expiry, migrations and crashes.
+// - job-groups.ts: the jobs of a group run one at a time and in order, together with the queue's other features.
 // - registrations.ts: a registered key exists exactly while its process runs, and never replaces a successor's.
 // - stress.ts: the cluster stays available through silent connections, slow disks, stalls and large requests.
 // - backup.ts: a restore reproduces a state that the cluster really had, or is rejected.
@@ -43,6 +44,7 @@ import { standbyScenario } from './standby.ts';
 import { autoRecoveryScenario, membershipScenario } from './membership.ts';
 import { bookingsScenario } from './bookings.ts';
 import { recordsScenario } from './records.ts';
+import { jobGroupsScenario } from './job-groups.ts';
 import { registrationsScenario } from './registrations.ts';
 import { repairScenario } from './repair.ts';
 import { ScenarioWitness } from './scenario-witness.ts';
@@ -58,6 +60,7 @@ export type ScenarioName =
   | 'auto-recovery'
   | 'copies'
   | 'registrations'
+  | 'job-groups'
   | 'repair'
   | 'exactly-once'
   | 'records'
@@ -91,6 +94,7 @@ const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   'auto-recovery': autoRecoveryScenario,
   copies: copiesScenario,
   registrations: registrationsScenario,
+  'job-groups': jobGroupsScenario,
   repair: repairScenario,
   'exactly-once': exactlyOnceScenario,
   records: recordsScenario,
@@ -163,6 +167,7 @@ export interface ScenarioReport {
 export function scenarioOf(seed: number): ScenarioName | undefined {
   if (seed % 200 === 64) return 'copies';
   if (seed % 100 === 58) return 'registrations';
+  if (seed % 100 === 78) return 'job-groups';
   if (seed % 200 === 38) return 'repair';
   if (seed % 100 === 36) return 'exactly-once';
   if (seed % 100 === 42) return 'records';

@@ -16,9 +16,17 @@ import { APP, type Row, type RowsOf, type Scene, expect, mark, marksUnder, persi
 type Jobs = Queue<string>;
 
 const ID = 'job';
+const GROUP = 'account/7';
+/** The number of groups among which a worker's jobs are spread. */
+const GROUPS = 20;
 const POLL_MS = 200;
 const CRON = { cron: '0 0 1 1 *' };
 const queueOf = (kv: Store): Jobs => kv.queue(`${APP}queue`, text);
+
+async function killJob(kv: Store): Promise<void> {
+  await using _worker = queueOf(kv).work(() => Promise.reject(new PermanentError('failed')));
+  await queueOf(kv).wait(ID);
+}
 
 /** The states in which another process can leave the job `ID` before the calls. */
 const STATES = {
@@ -30,14 +38,17 @@ const STATES = {
   },
   async dead(scene) {
     await STATES.waiting(scene);
-    await using _worker = queueOf(scene.other).work(() => Promise.reject(new PermanentError('failed')));
-    await queueOf(scene.other).wait(ID);
+    await killJob(scene.other);
+  },
+  async deadInGroup({ other }) {
+    await queueOf(other).send('value', { id: ID, group: GROUP });
+    await killJob(other);
   },
   paused: ({ other }) => queueOf(other).pause(),
   scheduled: ({ other }) => queueOf(other).schedule(ID, 'value', CRON),
 } satisfies Record<string, (scene: Scene) => Promise<unknown>> as Record<State, (scene: Scene) => Promise<unknown>>;
 
-type State = 'absent' | 'waiting' | 'running' | 'dead' | 'paused' | 'scheduled';
+type State = 'absent' | 'waiting' | 'running' | 'dead' | 'deadInGroup' | 'paused' | 'scheduled';
 
 function on(
   state: State,
@@ -65,17 +76,20 @@ function send(variant: string, state: State, options: QueueSendOptions, more: Pa
 function work(
   variant: string,
   handler: (job: Job, runs: number, replace: () => Promise<unknown>) => unknown,
-  options: WorkOptions & { readonly hasResults?: true } = {},
+  options: WorkOptions & { readonly hasResults?: true; readonly hasGroups?: true } = {},
 ): Row {
-  const { hasResults, ...workOptions } = options;
+  const { hasResults, hasGroups, ...workOptions } = options;
   return {
     variant,
     kind: 'background',
     isInvisible: true,
-    async prepare({ kv, other, count, call, own, sleep }) {
-      await Promise.all(range(count).map((i) => queueOf(other).send(mark(i))));
+    async prepare({ kv, other, count, call, own, sleep, mayRollBack }) {
+      await Promise.all(range(count).map((i) => queueOf(other).send(mark(i), hasGroups && { group: `${i % GROUPS}` })));
       const runs = new Map<string, number>();
+      /** The calls in the order in which their jobs have started. */
+      const starts: number[] = [];
       const run = async (value: string, job: Job): Promise<string> => {
+        if (hasGroups) starts.push(Number(/\d+/.exec(value)?.[0]));
         const replace = (): Promise<unknown> =>
           persist(sleep, () => queueOf(other).send(value, { id: job.id, onDuplicate: 'replace', followUp: true }));
         await handler(job, runs.set(value, (runs.get(value) ?? 0) + 1).get(value) as number, replace);
@@ -88,6 +102,8 @@ function work(
         const ended = worker.ended.finally(() => (hasEnded = true));
         ended.catch(() => undefined);
         while (!hasEnded && (await persist(sleep, () => other.count({ prefix: `${APP}queue/todo/` }))) > 0) await sleep(POLL_MS);
+        // A restore brings back jobs that were done.
+        if (!mayRollBack) expect(startsOutOfTurn(starts), []);
         if (!hasEnded) return expect(runs.size, count);
         await ended;
         throw new KvError(call.signal?.aborted ? 'cancelled' : 'closed', 'the worker has stopped', { maybeApplied: true });
@@ -96,6 +112,16 @@ function work(
       return () => (draining ??= drain());
     },
   };
+}
+
+/** Returns the starts that neither repeat nor directly follow the previous one of their group. */
+function startsOutOfTurn(starts: readonly number[]): number[] {
+  const latest = range(GROUPS).map((group) => group - GROUPS);
+  return starts.filter((i) => {
+    const step = i - (latest[i % GROUPS] as number);
+    latest[i % GROUPS] = i;
+    return step !== 0 && step !== GROUPS;
+  });
 }
 
 function failOnce(error: () => Error): (job: Job, runs: number) => void {
@@ -111,6 +137,8 @@ export const QUEUE_ROWS: RowsOf<Jobs> = {
   send: [
     send('with a generated ID', 'absent', {}),
     send('with an ID', 'absent', { id: ID, onDuplicate: 'throw' }, { errors: ['conflict'] }),
+    send('in a group', 'absent', { group: GROUP }, { isOrdered: true }),
+    send('with a group and an ID', 'absent', { group: GROUP, id: ID, onDuplicate: 'throw' }, { errors: ['conflict'] }),
     send('in place of a job', 'waiting', DEBOUNCE, LAST_WINS),
     send('with a longest delay', 'waiting', { ...DEBOUNCE, maxDelay: '30m' }, LAST_WINS),
     send('as a follow-up', 'running', { ...DEBOUNCE, followUp: true }, LAST_WINS),
@@ -127,6 +155,11 @@ export const QUEUE_ROWS: RowsOf<Jobs> = {
     work(
       'on jobs that are postponed',
       failOnce(() => new PostponeError('100ms')),
+    ),
+    work(
+      'on groups',
+      failOnce(() => new Error('failed')),
+      { hasGroups: true },
     ),
     work('on jobs that get a follow-up', (_job, runs, replace) => runs === 1 && replace()),
   ],
@@ -158,7 +191,10 @@ export const QUEUE_ROWS: RowsOf<Jobs> = {
   counts: [on('running', 'read', async (queue, call) => expect((await queue.counts(call)).dead, 0), { isBulk: true })],
   list: [on('waiting', 'read', async (queue, call) => expect((await queue.list('waiting', call).toArray()).length, 1), { isBulk: true })],
   cancel: [on('waiting', 'write', (queue, call) => queue.cancel(ID, call))],
-  retry: [on('dead', 'write', (queue, call) => queue.retry(ID, call))],
+  retry: [
+    on('dead', 'write', (queue, call) => queue.retry(ID, call)),
+    on('deadInGroup', 'write', (queue, call) => queue.retry(ID, call), { variant: 'in a group' }),
+  ],
   pause: [on('absent', 'write', (queue, call) => queue.pause(call))],
   resume: [on('paused', 'write', (queue, call) => queue.resume(call))],
   schedule: [

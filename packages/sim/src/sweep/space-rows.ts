@@ -199,6 +199,10 @@ export const TRANSACTION_ROWS: RowsOf<Transaction<string>, 'set' | 'delete' | 'i
       ),
       variant: 'in place of a job',
     },
+    {
+      ...transaction(async (tx, i, { kv }) => tx.send(kv.queue(`${APP}queue`, text), mark(i), { group: 'a' }), marksUnder('queue/todo/')),
+      variant: 'in a group',
+    },
   ],
 };
 
