@@ -30,7 +30,7 @@ const summaries = {
   app: 'starts, listings and single calls of the TypeScript API, compared with SQLite and Redis',
   reloads: 'failed requests and dead or repeated jobs while the example application is reloaded',
   'exactly-once': 'errors and the final count of increments while leaders or owners are killed',
-  queue: 'jobs per second compared with BullMQ, and the cost of a job after a million others',
+  queue: 'jobs per second compared with BullMQ, the cost of a job after a million others, and groups',
   mechanisms: 'CPU time saved by the row cache, cached counts and the HTTP fast path',
   engine: 'the storage engine, compared with LevelDB and LMDB',
   manual: 'all benchmarks that the README and docs/performance.md show, on one commit',

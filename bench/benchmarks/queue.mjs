@@ -1,13 +1,14 @@
-// Compares the job queue with BullMQ on Redis, and a queue that has run many jobs with a new one.
+// Compares the job queue with BullMQ on Redis, with a queue that has run many jobs and with another release, and measures groups.
 import fs from 'node:fs';
 import { distrokvOption, pairedRounds, startCluster } from '../lib/cluster.mjs';
-import { UsageError, integer, list } from '../lib/options.mjs';
+import { UsageError, integer, list, string } from '../lib/options.mjs';
 import { runJob } from '../lib/processes.mjs';
 import { serverTotals } from '../lib/procfs.mjs';
 import { redisOption, startRedis } from '../lib/redis.mjs';
 import { formatNumber, formatPair, formatTable, logProgress } from '../lib/report.mjs';
 import { versionOf } from '../lib/results.mjs';
-import { medianOf } from '../lib/statistics.mjs';
+import { meanRatio, medianOf } from '../lib/statistics.mjs';
+import { measureKills, measureMemory, measureWorkers } from './queue/workers.mjs';
 
 const APPLICATION = new URL('queue/application.mjs', import.meta.url);
 const BULLMQ_MANIFEST = new URL('../node_modules/bullmq/package.json', import.meta.url);
@@ -15,12 +16,33 @@ const BULLMQ_MANIFEST = new URL('../node_modules/bullmq/package.json', import.me
 const COMPARISONS = {
   bullmq: { sides: ['distrokv', 'bullmq'], title: 'DistroKV / BullMQ' },
   aged: { sides: ['aged', 'new'], title: 'Aged queue / new queue' },
+  groups: { sides: ['grouped', 'plain'], title: 'With groups / without' },
+  release: { sides: ['current', 'baseline'], title: 'This library / the baseline' },
 };
 const SCENARIOS = {
   backlog: 'A backlog on a new server',
   'backlog-warm': 'A backlog on a warmed-up server',
   stream: 'Jobs that arrive meanwhile',
   single: 'One job at a time',
+};
+/** The comparisons "groups" and "release" have only this scenario. */
+const WORKERS_SCENARIO = 'A backlog on three workers';
+/** The parts that compare nothing, with the headings of their figures. */
+const MEASUREMENTS = {
+  kills: {
+    jobs: 'Grouped jobs',
+    lost: 'Lost',
+    misordered: 'Out of order',
+    repeated: 'Repeated',
+    workerKills: 'Workers killed',
+    leaderKills: 'Leaders killed',
+  },
+  memory: {
+    jobs: 'Waiting jobs of a group',
+    bytesPerJob: 'Bytes per job',
+    startMs: "A worker's start (ms)",
+    startCpuMs: 'Its CPU time (ms)',
+  },
 };
 /** The aged queue is filled and drained in waves of this many jobs. */
 const WAVE_JOBS = 100_000;
@@ -34,14 +56,23 @@ export const description = `Runs empty jobs through one worker and one server. T
 worker, and includes its start. "backlog-warm" is a backlog on a server that has just drained two others.
 
 "bullmq" compares with BullMQ on Redis with "appendfsync always"; install it first with "npm --prefix bench ci".
-"aged" compares a queue that has run --history jobs with a new one, on a member that never compacts its history.`;
+"aged" compares a queue that has run --history jobs with a new one, on a member that never compacts its history.
+
+The other parts ignore --scenarios, and run only if --only names them. "groups" compares a backlog in --groups groups with
+one without groups, on three workers. "release" compares the library with that of the built checkout --baseline, without
+groups, on three workers and the same server. "kills" counts the grouped jobs that three workers lose or start out of order
+on three members, while workers and leaders are killed. "memory" measures the heap and the start of a worker beside one
+group of --waiting jobs, and of a tenth of that.`;
 
 export const options = {
-  only: list('comparisons', Object.keys(COMPARISONS)),
+  only: list('parts', [...Object.keys(COMPARISONS), ...Object.keys(MEASUREMENTS)], ['bullmq', 'aged']),
   scenarios: list('scenarios', Object.keys(SCENARIOS)),
   jobs: integer('jobs per measurement', 30_000, { min: 10 }),
   concurrency: integer("the worker's concurrency", 50),
   history: integer('jobs that the aged queue runs first', 1_000_000),
+  groups: integer('groups', 200),
+  waiting: integer('jobs of the group in "memory"', 2_000_000, { min: 100 }),
+  baseline: string('DIRECTORY', 'a built checkout of another release'),
   rounds: integer('rounds', 3),
   distrokv: distrokvOption(),
   redis: redisOption,
@@ -52,6 +83,8 @@ export async function run(settings, results) {
     for (const scenario of settings.scenarios)
       results.add(`${comparison} ${scenario}`, Object.fromEntries(Object.entries(round).map(([side, all]) => [side, all[scenario]])));
   };
+  if (settings.only.includes('release') && settings.baseline === undefined)
+    throw new UsageError('"release" needs --baseline, a built checkout of the release to compare with');
   if (settings.only.includes('bullmq')) {
     if (!fs.existsSync(BULLMQ_MANIFEST)) throw new UsageError('BullMQ is not installed; run "npm --prefix bench ci", or pass --only aged');
     results.compareWith('Redis', () => versionOf(settings.redis));
@@ -59,6 +92,18 @@ export async function run(settings, results) {
     for await (const round of compareWithBullmq(settings)) addRound('bullmq', round);
   }
   if (settings.only.includes('aged')) for await (const round of compareWithAged(settings)) addRound('aged', round);
+  const sides = { grouped: { groups: settings.groups }, plain: {}, current: {}, baseline: { checkout: settings.baseline } };
+  for (const comparison of ['groups', 'release'].filter((name) => settings.only.includes(name))) {
+    const rounds = pairedRounds({ ...settings, servers: COMPARISONS[comparison].sides }, (side) => measureWorkers(settings, sides[side]));
+    for await (const round of rounds) {
+      logProgress(`${comparison}: ${formatPair(Object.values(round).map(({ perSecond }) => perSecond))} jobs/s`);
+      results.add(`${comparison} workers`, round);
+    }
+  }
+  if (settings.only.includes('kills')) results.add('kills all', await measureKills(settings));
+  if (settings.only.includes('memory'))
+    for await (const figures of measureMemory(settings, [Math.ceil(settings.waiting / 10), settings.waiting]))
+      results.add(`memory ${figures.jobs}`, figures);
 }
 
 function compareWithBullmq(settings) {
@@ -109,8 +154,29 @@ export function format(rows) {
     const cell = (rounds, metric) => formatPair(sides.map((side) => medianOf(rounds, (round) => round[side][metric])));
     const lines = Object.entries(rows)
       .filter(([row]) => row.startsWith(`${comparison} `))
-      .map(([row, rounds]) => [SCENARIOS[row.split(' ')[1]], ...Object.keys(metrics).map((metric) => cell(rounds, metric))]);
+      .map(([row, rounds]) => [
+        SCENARIOS[row.split(' ')[1]] ?? WORKERS_SCENARIO,
+        ...Object.keys(metrics).map((metric) => cell(rounds, metric)),
+      ]);
     return lines.length === 0 ? [] : [formatTable([title, ...Object.values(metrics)], lines)];
   });
+  for (const comparison of ['groups', 'release']) {
+    const rounds = rows[`${comparison} workers`] ?? [];
+    const { sides, title } = COMPARISONS[comparison];
+    const ratio = (metric) => {
+      const { mean, low, high } = meanRatio(rounds.map((round) => round[sides[0]][metric] / round[sides[1]][metric]));
+      return `${mean.toFixed(2)} (${low.toFixed(2)} to ${high.toFixed(2)})`;
+    };
+    if (rounds.length > 1)
+      tables.push(
+        `${title}, as the mean of the pairs with its 95% interval:\n${ratio('perSecond')} in jobs/s, and ${ratio('totalUs')} in CPU time.`,
+      );
+  }
+  for (const [part, headings] of Object.entries(MEASUREMENTS)) {
+    const lines = Object.entries(rows)
+      .filter(([row]) => row.startsWith(`${part} `))
+      .flatMap(([, rounds]) => rounds.map((round) => Object.keys(headings).map((name) => round[name])));
+    if (lines.length > 0) tables.push(formatTable(Object.values(headings), lines));
+  }
   return tables.join('\n\n');
 }
