@@ -76,3 +76,33 @@ test('the dashboard shows queues and retries dead jobs, opens folder chains, and
   await clickButton(page, 'registry/');
   await page.waitForText(/▸ pods\/default\//);
 });
+
+test("the dashboard shows a dead job's group, and retries it at the end of that group", { timeout: HANG_MS }, async (t) => {
+  await using browser = Browser.start();
+  if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');
+  await using cluster = await TestCluster.start(1);
+  await using kv = await connect(cluster.endpoints);
+  const [events, group] = [kv.queue('queues/events', text), `é/%2F${MARKUP}`];
+  const id = await events.send('dies', { group });
+  {
+    await using _failing = events.work(() => Promise.reject(new PermanentError('no account')));
+    await events.wait(id);
+  }
+  for (const value of ['second', 'third']) await events.send(value, { group });
+
+  const page = await browser.open(`http://${cluster.endpoint(0)}/#queues`);
+  await page.waitForText(/queues\/events\s+2\s+0\s+0\s+1/);
+  await page.evaluate(`document.querySelector('tbody a').click()`);
+  await page.waitForText(/no account[^]*after attempt 1, in group é\/%2F<img src onerror=alert\(1\)>/);
+  assert.equal(await page.evaluate('document.querySelectorAll("main img").length'), 0);
+  await saveScreenshot(page, 'queue-group');
+  await clickButton(page, 'Retry');
+  await page.waitForText(/3\s+Waiting[^]*No dead jobs/);
+
+  assert.equal((await events.get(id))?.group, group);
+  const last = await events.send('last', { group });
+  const ran: string[] = [];
+  await using _worker = events.work((value) => void ran.push(value), { concurrency: 4 });
+  await events.wait(last);
+  assert.deepEqual(ran, ['second', 'third', 'dies', 'last']);
+});

@@ -23,6 +23,7 @@ function start(name: string, port = 0): Distrokv {
 const [fleetPort, settingsPort] = await freePorts(2);
 const invoices = start('invoices.mjs');
 const queue = start('mail-queue.mjs');
+const accounts = start('account-events.mjs');
 const fleet = start('fleet-job.mjs', fleetPort);
 const settings = start('live-settings.mjs', settingsPort);
 const tracker = start('issue-tracker.mjs');
@@ -80,6 +81,13 @@ test('fleet job: exactly one process sends the report, and the others skip it', 
   assert.equal(new Set(days).size, days.length, fleet.output);
   assert.equal(fleet.output.match(/: report sent/g)?.length, days.length, fleet.output);
   assert.equal(fleet.output.match(/: nothing to do/g)?.length, 3 - days.length, fleet.output);
+});
+
+test("account events: each account's events are applied in order, although one fails once", async () => {
+  assert.deepEqual(await accounts.exited, { code: 0, signal: null });
+  assert.match(accounts.stderr, /failed, attempt 1 of 5: the bank is busy/);
+  assert.match(accounts.output, /ada: deposited 100, and has 100\n.*ada: withdrew 70, and has 30\n/s);
+  assert.match(accounts.output, /bob: deposited 20, and has 20\n.*bob: withdrew 5, and has 15\n/s);
 });
 
 test('service registry: a service leaves the list when it shuts down, and when it crashes', async () => {
