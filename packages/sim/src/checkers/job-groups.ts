@@ -15,7 +15,7 @@ import type { KeyChange } from './queue.ts';
 export const GROUPED_QUEUE = 'grouped/jobs';
 /** The prefix of guarded writes. Each value is the ID of the job that made it. */
 export const GROUPED_WRITES = 'grouped/writes/';
-const TODO = new RegExp(`^${GROUPED_QUEUE}/todo/g/\\d{15}/[0-9a-z]+/([^/]+)/(.+)$`, 's');
+const GROUPED_KEY = new RegExp(`^${GROUPED_QUEUE}/todo/g/\\d{15}/[0-9a-z]+/([^/]+)/(.+)$`, 's');
 
 /** A send that was acknowledged. Its value is unique. */
 export interface GroupedSend {
@@ -44,7 +44,7 @@ export class GroupChecker {
     const has = (folder: string, id: string): boolean =>
       changes.some(({ isPut, key }) => isPut && key === `${GROUPED_QUEUE}/${folder}/${id}`);
     const todos = changes.flatMap(({ key, isPut, kv }) => {
-      const [, group = '', id] = TODO.exec(key) ?? [];
+      const [, group = '', id] = GROUPED_KEY.exec(key) ?? [];
       return id === undefined ? [] : [{ id, group: decodeURIComponent(group), isPut, value: textOf(kv.value) }];
     });
     // A claim may share a revision with the end of another job, but only if it did not need that end.
@@ -61,7 +61,7 @@ export class GroupChecker {
       else this.#leave(id, has('dead', id), revision);
     }
     for (const { isPut, key, kv } of changes)
-      if (isPut && key.startsWith(`${GROUPED_QUEUE}/todo/`) && !TODO.test(key) && this.#sent.has(textOf(kv.value)))
+      if (isPut && key.startsWith(`${GROUPED_QUEUE}/todo/`) && !GROUPED_KEY.test(key) && this.#sent.has(textOf(kv.value)))
         fail(`job ${textOf(kv.value)} returned without its group at revision ${revision}`);
   }
 
