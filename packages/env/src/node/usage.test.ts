@@ -25,8 +25,3 @@ test('usage is reported while every thread of the pool is blocked', { skip: proc
     assert.ok(threads > 1 && residentBytes > 0);
   }
 });
-
-test('the size of the buffers includes shared ones, such as those of memtables', async () => {
-  const shared = new SharedArrayBuffer(256 << 20);
-  assert.ok(((await processUsage()).bufferBytes ?? 0) >= shared.byteLength);
-});

@@ -53,13 +53,12 @@ function readUsage(): ProcessUsage {
   };
   const virtualKiB = numberIn(status, /^VmSize:\s+(\d+) kB/m);
   const { user, system } = process.cpuUsage();
-  const { rss, heapTotal, heapUsed, external, arrayBuffers } = process.memoryUsage();
+  const { rss, heapTotal, heapUsed, external } = process.memoryUsage();
   return {
     cpuSeconds: (user + system) / 1e6,
     residentBytes: rss,
     heapBytes: heapTotal,
-    // Only `arrayBuffers` includes shared memory, such as that of memtables. Not every runtime reports it.
-    bufferBytes: Math.max(external, arrayBuffers),
+    bufferBytes: external,
     usedHeapBytes: heapUsed,
     runtime: `Node.js ${process.versions.node}`,
     threads: numberIn(status, /^Threads:\s+(\d+)/m),
