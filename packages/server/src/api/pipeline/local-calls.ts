@@ -5,25 +5,39 @@
 import type { Clock } from '@distrokv/env';
 import type { CallConnection } from '@distrokv/grpc';
 
-/** A connection is forgotten this long after its last such call. */
-const MEMORY_MS = 120_000;
+/** A timeout is remembered for the rest of its period, and for the next one. */
+const PERIOD_MS = 60_000;
+
+/** The shortest timeouts of a period, and of the one before it. */
+interface Timeouts {
+  readonly period: number;
+  readonly currentMs: number;
+  readonly earlierMs: number;
+}
 
 export class LocalCalls {
   readonly #clock: Clock;
-  readonly #recent = new WeakMap<CallConnection, { timeoutMs: number; untilMs: number }>();
+  readonly #timeouts = new WeakMap<CallConnection, Timeouts>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
   add(connection: CallConnection, timeoutMs: number): void {
-    const untilMs = this.#clock.monotonicMs() + MEMORY_MS;
-    this.#recent.set(connection, { timeoutMs: Math.min(timeoutMs, this.shortestTimeoutMs(connection)), untilMs });
+    const timeouts = this.#timeoutsOf(connection);
+    if (timeoutMs < timeouts.currentMs) this.#timeouts.set(connection, { ...timeouts, currentMs: timeoutMs });
   }
 
   /** Returns Infinity if the connection has had no such call recently. */
   shortestTimeoutMs(connection: CallConnection): number {
-    const recent = this.#recent.get(connection);
-    return recent !== undefined && this.#clock.monotonicMs() < recent.untilMs ? recent.timeoutMs : Infinity;
+    const { currentMs, earlierMs } = this.#timeoutsOf(connection);
+    return Math.min(currentMs, earlierMs);
+  }
+
+  #timeoutsOf(connection: CallConnection): Timeouts {
+    const period = Math.floor(this.#clock.monotonicMs() / PERIOD_MS);
+    const known = this.#timeouts.get(connection);
+    if (known?.period === period) return known;
+    return { period, currentMs: Infinity, earlierMs: known?.period === period - 1 ? known.currentMs : Infinity };
   }
 }
