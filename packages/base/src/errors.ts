@@ -39,7 +39,7 @@ const MAX_NESTED_ERRORS = 16;
  * an AggregateError when every address of a host refuses a connection.
  */
 export function messageOf(thrown: unknown): string {
-  return ownMessageOf(thrown) || withNestedErrors(thrown).map(ownMessageOf).filter(Boolean).join('; ');
+  return ownMessageOf(thrown) || withNestedErrors(thrown).filter(hasText).map(ownMessageOf).filter(Boolean).join('; ');
 }
 
 /**
@@ -60,6 +60,11 @@ export function withNestedErrors(thrown: unknown): unknown[] {
     }
   }
   return [...found];
+}
+
+/** An object without a message would read "[object Object]". */
+function hasText(thrown: unknown): boolean {
+  return !isObject(thrown) || 'message' in thrown;
 }
 
 function ownMessageOf(thrown: unknown): string {
