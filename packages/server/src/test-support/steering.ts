@@ -40,7 +40,7 @@ export class Fixture {
     return fixture;
   }
 
-  channel(name = this.victim, userAgent?: string): Channel {
+  channel(name: string = this.victim, userAgent?: string): Channel {
     const channel = this.members.channel(name, userAgent);
     this.#t.after(() => channel.close());
     return channel;
