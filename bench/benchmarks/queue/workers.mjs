@@ -160,7 +160,11 @@ export async function* measureMemory({ distrokv }, sizes) {
       kv.transaction(async (tx) => {
         for (let i = from + batch * BATCH_JOBS; i < Math.min(jobs, from + (batch + 1) * BATCH_JOBS); i++) tx.set(keyOf(i), '0');
       }),
-    ).finally(() => server.members[0].assertRunning());
+    ).catch(async (/** @type {unknown} */ error) => {
+      // If the member has died, its log says more.
+      await server.members[0].assertRunning();
+      throw error;
+    });
     written = jobs;
     // The previous worker was killed, and its claim would block the group.
     await kv.clear({ prefix: 'jobs/busy/' });

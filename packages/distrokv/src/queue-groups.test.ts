@@ -53,7 +53,10 @@ test('a group runs one job at a time, beside other groups and jobs without one',
 
 test('unawaited sends keep their order and share requests, also around duplicates', async (t) => {
   let requests = 0;
-  const { queue, drain } = await setUpGroups(t, (_path, send) => (requests++, send()));
+  const { queue, drain } = await setUpGroups(t, (_path, send) => {
+    requests++;
+    return send();
+  });
   const sends = numbers(220).map((value) => queue.send(value, { group, id: `id/${value === '200' ? 199 : value}`, onDuplicate: 'throw' }));
   const refused = (await Promise.allSettled(sends)).flatMap((result, i) => (result.status === 'rejected' ? [[i, result.reason.code]] : []));
   assert.deepEqual(refused, [[200, 'conflict']]);
