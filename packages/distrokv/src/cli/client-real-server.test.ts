@@ -448,7 +448,7 @@ esc/f
   test('status --memory describes every part on a terminal, and names it in a pipe', async () => {
     const { host, code } = start(['status', '--memory'], { terminal: true });
     assert.equal(await code, 0);
-    assert.match(host.out, /^\| Unsent responses \(limit per connection\) /m);
+    assert.match(host.out, /^\| Unsent responses +\| +[\d.]+ +\|$/m);
     assert.doesNotMatch(host.out, /^\| +[a-z]/m);
     assert.match(await ok('status', '--memory', '-w', 'table'), /^\| heads /m);
   });

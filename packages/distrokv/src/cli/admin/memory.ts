@@ -22,7 +22,7 @@ const descriptions: ReadonlyMap<string, string> = new Map([
   ['lists', 'Reads in progress'],
   ['calls', 'Calls of tenants'],
   ['events', 'Unread watch events'],
-  ['answers', 'Unsent responses (limit per connection)'],
+  ['answers', 'Unsent responses'],
   ['engine', 'Storage engine'],
   ['engine/memtables', '  Memtables'],
   ['engine/blocks', '  Block cache'],
@@ -63,7 +63,10 @@ async function memoryTable(reports: readonly EndpointMemory[], { isTerminal, col
   const cell = ({ parts }: EndpointMemory, name: string): string => {
     const part = parts.find((candidate) => candidate.name === name);
     if (part === undefined) return '';
-    return part.limitBytes === 0 ? mib(part.bytes) : `${mib(part.bytes)} of ${Math.round(part.limitBytes / 2 ** 20)}`;
+    // The limit on unsent responses is that of one connection, and would seem to exceed the process's.
+    return part.limitBytes === 0 || (isTerminal && name === 'answers')
+      ? mib(part.bytes)
+      : `${mib(part.bytes)} of ${Math.round(part.limitBytes / 2 ** 20)}`;
   };
   const names = new Set(reports.flatMap(({ parts }) => parts.map(({ name }) => name)));
   const labelOf = (name: string): string => (isTerminal ? descriptions.get(name) : undefined) ?? name.replace(/^\w+\//, '  ');

@@ -110,3 +110,12 @@ test('a quiet cluster shows warnings until it stops, and always errors and lines
   for (const line of lines) printer.member('node1', 0, line);
   assert.deepEqual(host.out.match(/\w+$/gm), ['b', 'c', 'd', 'stopping', 'c', 'd']);
 });
+
+test('a quiet cluster shows that a member cannot reach another only after its start', () => {
+  const host = new FakeHost();
+  const printer = new Printer(host, true);
+  printer.member('node1', 0, '[10:00:00.000] WARN: failed to reach peer early');
+  printer.endStart();
+  printer.member('node1', 0, '[10:00:00.000] WARN: failed to reach peer late');
+  assert.deepEqual(host.out.match(/\w+$/gm), ['late']);
+});

@@ -12,12 +12,15 @@ export class Printer {
   readonly #host: Host;
   readonly #paint: ReturnType<typeof picocolors.createColors>;
   readonly #hiddenLevels: Set<string>;
+  /** Members start a moment apart, so the first ones fail to reach the others. A quiet printer hides that. */
+  #hidesUnreachedPeers: boolean;
 
   /** A quiet printer shows only the warnings, errors and leader changes of the members. */
   constructor(host: Host, isQuiet: boolean) {
     this.#host = host;
     this.#paint = picocolors.createColors(usesColor(host.stdout, host.env));
     this.#hiddenLevels = new Set(isQuiet ? ['INFO'] : []);
+    this.#hidesUnreachedPeers = isQuiet;
   }
 
   cluster(line: string): void {
@@ -31,8 +34,14 @@ export class Printer {
       if (term !== undefined) this.cluster(`${name} is the leader in term ${term}`);
       return;
     }
+    if (this.#hidesUnreachedPeers && text.startsWith('failed to reach peer')) return;
     const color = colors[index % colors.length] ?? 'cyan';
     this.#host.stdout.write(`${this.#paint[color](name.padEnd('cluster'.length))} | ${line}\n`, STYLED);
+  }
+
+  /** Call it when all members are ready, or when one is overdue. */
+  endStart(): void {
+    this.#hidesUnreachedPeers = false;
   }
 
   /** While all members stop, each warns that it has lost the others. A quiet printer hides that. */

@@ -29,10 +29,10 @@ export async function runCluster(host: Host, options: ClusterOptions): Promise<v
   let stopping = false;
   const seeLog = isQuiet ? 'see its log with --log-level info' : 'see its log';
   for (const [{ name }, member] of members) {
-    const timer = setTimeout(
-      () => print.cluster(`${name} is not ready after ${slowStartMs / 1000} s: ${seeLog}, or check the CPU load`),
-      slowStartMs,
-    );
+    const timer = setTimeout(() => {
+      print.endStart();
+      print.cluster(`${name} is not ready after ${slowStartMs / 1000} s: ${seeLog}, or check the CPU load`);
+    }, slowStartMs);
     void Promise.race([member.ready, member.exited]).then(() => clearTimeout(timer));
   }
   host.onStopRequest(() => {
@@ -41,6 +41,7 @@ export async function runCluster(host: Host, options: ClusterOptions): Promise<v
     for (const member of members.values()) member.stop(graceMs);
   });
   void Promise.all([...members.values()].map((member) => member.ready)).then(() => {
+    print.endStart();
     const serves = ({ name, clientPort }: PlannedMember): string => `${name} serves clients on 127.0.0.1:${clientPort}`;
     if (isTerminal) for (const [planned, { pid }] of members) print.cluster(`${serves(planned)}, process ID ${pid}`);
     else {
