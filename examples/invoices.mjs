@@ -1,6 +1,6 @@
 // Validated records: an ordinary one, one with a date, and one with an amount of money.
 //
-// Run it with `node examples/invoices.mjs`.
+// Run it with `node examples/invoices.mjs`, after `npm run build` has installed Zod and decimal.js.
 import { Decimal } from 'decimal.js';
 import { SchemaError, open, strict } from 'distrokv';
 import { z } from 'zod';

@@ -1,6 +1,6 @@
 // A complete Express application with sessions, a rate limit and background jobs, and no Redis.
 //
-//   npm install express express-session           # in your own project
+//   npm run build                                 # in a clone; in your own project, install express and express-session
 //   node examples/web-app.mjs                     # embedded: start more with other PORTs, and they share the store
 //   DISTROKV_ENDPOINTS=10.0.0.1:2379,10.0.0.2:2379 node examples/web-app.mjs     # the same code on a cluster
 //
