@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { deferred, fromUtf8, utf8 } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/client';
+import { GrpcError } from '@distrokv/grpc';
 import { PermanentError, PostponeError, type Queue, type SendOptions, text } from '@distrokv/kv';
 import { type Fixture, type Interceptor, setUp } from './test-support/store-fixture.ts';
 
@@ -62,6 +63,32 @@ test('unawaited sends keep their order and share requests, also around duplicate
   assert.deepEqual(refused, [[200, 'conflict']]);
   assert.ok(requests < 20, `${requests} requests`);
   assert.deepEqual(await drain(), numbers(220).toSpliced(200, 1));
+});
+
+test('a failed request rejects only the sends that were in it', async (t) => {
+  let writes = -Infinity;
+  const { queue, drain } = await setUpGroups(t, (path, send) =>
+    path.endsWith('/Txn') && ++writes === 2 ? Promise.reject(new GrpcError('permission-denied', 'etcdserver: permission denied')) : send(),
+  );
+  await queue.send('first', { group });
+  writes = 0;
+  const results = await Promise.allSettled(numbers(300).map((value) => queue.send(value, { group })));
+  const accepted = numbers(300).filter((_, i) => results[i]?.status === 'fulfilled');
+  assert.equal(accepted.length, 200);
+  assert.deepEqual(await drain(), ['first', ...accepted]);
+});
+
+test('the search for lanes skips the keys of a name that is nested between them', async (t) => {
+  let requests = 0;
+  const { kv, queue } = await setUpGroups(t, (_path, send) => {
+    requests++;
+    return send();
+  });
+  await kv.setMany(numbers(100).map((key) => [`q/todo/items/${key}`, '']));
+  const ids = [await queue.send('grouped', { group }), await queue.send('urgent', { priority: 1 })];
+  requests = 0;
+  assert.deepEqual((await queue.list('waiting').toArray()).map(({ id }) => id).sort(), ids.sort());
+  assert.ok(requests < 20, `${requests} requests`);
 });
 
 test('a transaction sends 125 jobs in order through two handles, or none', async (t) => {
