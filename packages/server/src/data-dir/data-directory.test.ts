@@ -61,6 +61,7 @@ test('a configured path excuses neither other files, nor the data of etcd, nor a
     [/\(it contains one\)/, '/d/one/log', '/d/one/db/manifest'],
     [/\(it contains one\)/, '/d/one/log', '/d/one/member/snap/db'],
     [/\(it contains one\)/, '/d/one/log', '/d/one/data/db/manifest'],
+    [/\(it contains one\)/, '/d/one/log', '/d/one/.data/db/manifest'],
     [/\(it contains DB\)/, '/d/DB/log'],
     [/\(it contains VERSION.tmp\)/, '/d/VERSION.tmp'],
   ];
