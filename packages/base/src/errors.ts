@@ -62,9 +62,9 @@ export function withNestedErrors(thrown: unknown): unknown[] {
   return [...found];
 }
 
-/** An object without a message would read "[object Object]". */
+/** Anything else would read "null" or "[object Object]". */
 function hasText(thrown: unknown): boolean {
-  return !isObject(thrown) || 'message' in thrown;
+  return isObject(thrown) ? 'message' in thrown && typeof thrown.message === 'string' : thrown !== null;
 }
 
 function ownMessageOf(thrown: unknown): string {

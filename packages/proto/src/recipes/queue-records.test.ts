@@ -37,5 +37,5 @@ test('a failure has a reason without a message, without a stack, and despite a g
   assert.equal(describeError(Object.defineProperty(new Error('a'), 'errors', { get: () => assert.fail() })).message, 'a');
   const cause = Object.defineProperty(new Error('b'), 'stack', { get: () => assert.fail() });
   assert.equal(describeError(new Error('a', { cause })).message, 'a');
-  assert.equal(describeError(new AggregateError([{ field: 'name' }])).message, 'AggregateError');
+  assert.equal(describeError(new AggregateError([{ field: 'name' }, { message: {} }, null])).message, 'AggregateError');
 });
