@@ -33,6 +33,9 @@ export const slowUnitTests = [
   'packages/server/src/operations/migration/interruptions.test.ts',
   'packages/server/src/operations/recovery/damage-sweep.test.ts',
   'packages/server/src/operations/recovery/revision-pairs.test.ts',
+  // These start a simulated cluster for each failure.
+  'packages/sim/src/sweep/group-failures.test.ts',
+  'packages/sim/src/sweep/registration-failures.test.ts',
   // This runs the conformance suite of another project.
   'packages/abstract-level/src/suite.test.ts',
   // This starts and kills many processes.

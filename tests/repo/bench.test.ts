@@ -69,7 +69,7 @@ export const format = (rows) => JSON.stringify(rows);
 
 /** Commits a copy of the benchmarks and their docs, without any results, to a new repository in `checkout`. */
 function copyBenchmarks(checkout: string): void {
-  for (const file of ['bench/main.mjs', 'bench/lib', 'bench/benchmarks', 'README.md', 'docs/performance.md'])
+  for (const file of ['bench/main.mjs', 'bench/lib', 'bench/benchmarks', 'scripts/tracked-files.mjs', 'README.md', 'docs/performance.md'])
     fs.cpSync(path.join(repository, file), path.join(checkout, file), { recursive: true });
   fs.writeFileSync(path.join(checkout, 'bench/benchmarks/migration.mjs'), INSTANT_BENCHMARK);
   for (const name of ['node_modules', 'bin']) fs.symlinkSync(path.join(repository, name), path.join(checkout, name));
