@@ -104,14 +104,15 @@ test('a server with an ordinary limit leaves collections to V8 until it is very 
 
 /** Returns a function that runs a check, and returns the percentage by which the heap may then grow. */
 function growthUnder(limitMiB: number): (loopShare: number, rssMiB?: number) => number {
-  const now = { loopShare: 0, rss: 0, percent: NaN };
-  const setFlag = (flag: string): void => void (now.percent = Number(/^--heap-growing-percent=(\d+)$/.exec(flag)?.[1] ?? now.percent));
+  const now = { loopShare: 0, rss: 0 };
+  const flags = new Map<string, number>();
+  const setFlag = (flag: string): void => void flags.set(flag.replace(/=.*/, ''), Number(flag.split('=')[1]));
   for (const flag of gcFlags('13.6.1', limitMiB * MIB)) setFlag(flag);
   const check = growthTuner({ loopShare: () => now.loopShare, rss: () => now.rss, setFlag }, limitMiB * MIB);
   return (loopShare, rssMiB = 50) => {
     Object.assign(now, { loopShare, rss: rssMiB * MIB });
     check();
-    return now.percent;
+    return ((flags.get('--heap-growing-percent') ?? NaN) * (flags.get('--incremental-marking-soft-trigger') || 100)) / 100;
   };
 }
 

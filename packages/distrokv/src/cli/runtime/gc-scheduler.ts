@@ -14,7 +14,7 @@
 import { performance } from 'node:perf_hooks';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { heapGrowthFlag } from './gc-flags.ts';
+import { heapGrowthFlags } from './gc-flags.ts';
 import { LOW_MEMORY_BYTES } from './runtime-flags.ts';
 
 const IDLE_CHECK_PERIOD_MS = 10_000;
@@ -46,10 +46,10 @@ const SMALL_HEAP_BYTES = 40 << 20;
 
 const GROWTH_PERIOD_MS = 500;
 /**
- * A server is busy if its event loop has waited for events less than the rest of this share of the time. CPU time would not
+ * A server is busy if its event loop was occupied for this share of the time between two checks. CPU time would not
  * do: it includes LSM compactions, and stays low on a server that is at its CPU limit.
  */
-const BUSY_LOOP_SHARE = 0.5;
+const BUSY_LOOP_SHARE = 0.25;
 /** It stays busy for this many checks, so that a pause in a burst does not start a collection. */
 const BUSY_CHECKS = 4;
 /** The fraction of the memory limit above which V8 lets less garbage accumulate. */
@@ -107,18 +107,16 @@ export interface GrowthHost {
   setFlag(flag: string): void;
 }
 
-/**
- * Returns a check that tells V8 how far the heap may grow. V8 reads that at the end of a full collection, to plan the next
- * one. So a burst that finds the server quiet pays for one early collection.
- */
+/** Returns a check that tells V8 how far the heap may grow before it collects. */
 export function growthTuner(host: GrowthHost, limitBytes: number): () => void {
   let quietChecks = 0;
-  let flag = heapGrowthFlag(limitBytes, { isBusy: true, isNearLimit: false });
+  let flags = heapGrowthFlags(limitBytes, { isBusy: true, isNearLimit: false });
   return () => {
     quietChecks = host.loopShare() >= BUSY_LOOP_SHARE ? 0 : quietChecks + 1;
-    const isBusy = quietChecks < BUSY_CHECKS;
-    const wanted = heapGrowthFlag(limitBytes, { isBusy, isNearLimit: isBusy && host.rss() >= limitBytes * NEAR_LIMIT_SHARE });
-    if (wanted !== flag) host.setFlag((flag = wanted));
+    const isNearLimit = host.rss() >= limitBytes * NEAR_LIMIT_SHARE;
+    const wanted = heapGrowthFlags(limitBytes, { isBusy: quietChecks < BUSY_CHECKS, isNearLimit });
+    for (const flag of wanted) if (!flags.includes(flag)) host.setFlag(flag);
+    flags = wanted;
   };
 }
 
