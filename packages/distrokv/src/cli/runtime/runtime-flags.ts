@@ -21,8 +21,8 @@ export const SERVER_FLAGS: readonly string[] = [
   // The initial semi-space size in MiB, large enough that a request's objects die before it fills. V8 would start at 1
   // MiB and double it.
   '--min-semi-space-size=8',
-  // Under load a semi-space would grow to 32 MiB, and the young generation takes twice that.
-  '--max-semi-space-size=16',
+  // Even under a light load, a semi-space would grow to 32 MiB in time, and the young generation takes twice that.
+  '--max-semi-space-size=8',
 ];
 
 /**
