@@ -80,7 +80,7 @@ export class IdleReclaimer {
     const isBusy = operations - this.#lastOperations >= BUSY_OPERATIONS;
     this.#lastOperations = operations;
     if (isBusy) return false;
-    rows.clear();
+    rows.releaseIdleMemory();
     reader.releaseIdleMemory();
     cache.releaseIdleMemory();
     memtables.releaseIdleMemory();

@@ -26,6 +26,18 @@ export interface FrozenMemtable extends FlushPoint {
   readonly generation: number;
 }
 
+/** Buffers that are kept for reuse. */
+interface Spare {
+  readonly memory: MemtableMemory;
+  /** The most that any user has written to them. The OS has committed that much. */
+  readonly usedBytes: number;
+}
+
+/**
+ * Buffers that were never filled beyond this share are lightly used, and even an idle engine keeps a set of them. Under a
+ * trickle of writes it flushes early and often, and the buffers that it discarded would pile up as garbage.
+ */
+const LIGHT_SHARE = 0.25;
 /** A negligible amount by which recycled buffers may exceed their size limit. */
 const SLACK_BYTES = 64 << 10;
 
@@ -41,17 +53,17 @@ export class Memtables {
    * Buffers of flushed memtables, kept for reuse. Neither thread's garbage collector would notice their size soon
    * enough to free them promptly.
    */
-  readonly #spares: MemtableMemory[] = [];
+  readonly #spares: Spare[] = [];
   /** The number of buffer sets on loan (see `lend`). */
   #lent = 0;
   #onFreeze: () => void = () => {};
   /** Flushed memtables that only readers still reference. */
   readonly #pinnedByReaders = new Set<Memtable>();
   #generation = 0;
-  /** Set while the write rate is low. Buffers are then not kept for reuse. */
+  /** Set while the write rate is low. Only lightly used buffers are then kept for reuse. */
   #isIdle = false;
-  /** Whether the active memtable uses recycled buffers, whose pages the OS has already committed. */
-  #isActiveRecycled = false;
+  /** The bytes that earlier users have written to the active memtable's buffers. */
+  #inheritedBytes = 0;
 
   constructor(memtableBytes: number, sequence: number, keyspaces: readonly (KeyspaceState | undefined)[]) {
     this.#memtableBytes = memtableBytes;
@@ -132,32 +144,45 @@ export class Memtables {
     return sum;
   }
 
-  /** The resident memory of the active memtable. */
+  /** The size of the active memtable, or the resident memory of its buffers if an idle engine would not keep them. */
   get activeBytes(): number {
-    return this.#isActiveRecycled ? Math.max(this.active.byteLength, this.#memtableBytes) : this.active.byteLength;
+    return Math.max(this.active.byteLength, this.#isLight(this.#inheritedBytes) ? 0 : this.#inheritedBytes);
+  }
+
+  /** The resident memory of all buffers that are in use by memtables, or kept for reuse. */
+  get residentBytes(): number {
+    let sum = Math.max(this.active.byteLength, this.#inheritedBytes) + this.heldBytes;
+    for (const { memtable } of this.frozen) sum += memtable.byteLength;
+    for (const { usedBytes } of this.#spares) sum += usedBytes;
+    return sum;
+  }
+
+  #isLight(usedBytes: number): boolean {
+    return usedBytes <= LIGHT_SHARE * this.#memtableBytes;
   }
 
   #newMemtable(): Memtable {
     const spare = this.#spares.pop();
-    this.#isActiveRecycled = spare !== undefined;
-    const memtable = new Memtable(spare ?? this.#memtableBytes, (free) => {
+    const inheritedBytes = (this.#inheritedBytes = spare?.usedBytes ?? 0);
+    const memtable: Memtable = new Memtable(spare?.memory ?? this.#memtableBytes, (free) => {
       this.#pinnedByReaders.delete(memtable);
-      this.#recycle(free);
+      this.#recycle(free, Math.max(memtable.byteLength, inheritedBytes));
     });
     return memtable;
   }
 
-  #recycle(memory: MemtableMemory): void {
-    if (this.#isIdle || memory.arena.byteLength < this.#memtableBytes) return;
+  #recycle(memory: MemtableMemory, usedBytes: number): void {
+    if (memory.arena.byteLength < this.#memtableBytes) return;
+    if (this.#isIdle && (this.#spares.length > 0 || !this.#isLight(usedBytes))) return;
     // Do not keep buffers that grew much too large, or more of them than can be in use at once.
     const isInBounds = memory.arena.byteLength + memory.nodes.byteLength <= 2 * this.#memtableBytes + SLACK_BYTES;
-    if (isInBounds && this.#spares.length + this.#lent + this.frozen.length < MAX_FROZEN) this.#spares.push(memory);
+    if (isInBounds && this.#spares.length + this.#lent + this.frozen.length < MAX_FROZEN) this.#spares.push({ memory, usedBytes });
   }
 
-  /** Frees the spare buffers, and stops keeping any until a memtable fills up again. */
+  /** Frees the spare buffers except one lightly used set, and keeps no more than that until a memtable fills up again. */
   releaseIdleMemory(): void {
     this.#isIdle = true;
-    this.#spares.length = 0;
+    for (const { memory, usedBytes } of this.#spares.splice(0)) this.#recycle(memory, usedBytes);
   }
 
   /** Sets a listener that is called before each freeze, which may need the buffers that are on loan. */
@@ -172,12 +197,12 @@ export class Memtables {
   lend(): MemtableMemory | undefined {
     if (this.frozen.length > 0 || this.#lent === MAX_FROZEN) return undefined;
     this.#lent++;
-    return this.#spares.pop() ?? allocateMemtableMemory(this.#memtableBytes);
+    return this.#spares.pop()?.memory ?? allocateMemtableMemory(this.#memtableBytes);
   }
 
   takeBack(memory: MemtableMemory): void {
     this.#lent--;
-    this.#recycle(memory);
+    this.#recycle(memory, this.#memtableBytes);
   }
 
   /** Returns all memtables, newest first. */

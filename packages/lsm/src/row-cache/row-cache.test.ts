@@ -13,7 +13,7 @@ import { LookupResult, type LookupKey } from '../keys/point-lookup.ts';
 import type { Engine, EngineOptions } from '../engine.ts';
 import { type MemtableMemory, allocateMemtableMemory } from '../memtable/memtable.ts';
 import { openEngine } from '../open.ts';
-import { RowCache } from './row-cache.ts';
+import { ROWS_TO_WAKE, RowCache } from './row-cache.ts';
 import { TableFileWriter } from '../table/table-file.ts';
 import { Model, type Operation, keyspaces, textOf, writeTo } from '../test-support/model.ts';
 import { isSampled, isSoak, slowTest } from '../test-support/scale.ts';
@@ -52,6 +52,19 @@ function find(cache: RowCache, epoch: number, key: string, hash?: number): strin
   assert.equal(found.version, 7);
   return textOf(found.bytes.slice(found.start, found.end));
 }
+
+test('after an idle check, a trickle of reads borrows no memory, but a burst does', () => {
+  const { cache, lent } = cacheOf();
+  add(cache, 1, 'kiwi', 'green');
+  assert.equal(lent.size, 2);
+  for (let check = 0; check < 3; check++) {
+    cache.releaseIdleMemory();
+    for (let i = 0; i < ROWS_TO_WAKE; i++) add(cache, 1, 'kiwi', 'green');
+    assert.equal(lent.size, 0);
+  }
+  add(cache, 1, 'kiwi', 'green');
+  assert.equal(find(cache, 1, 'kiwi'), 'green');
+});
 
 test('a lookup compares the whole key when hashes collide', () => {
   const { cache } = cacheOf();

@@ -31,6 +31,12 @@ const SHORT_LIVED_GETS = 16 << 20;
 /** The write rate for that estimate is sampled once per this many gets. */
 const GETS_PER_CHECK = 1024;
 
+/**
+ * An engine that was found idle turns this many rows away before it borrows memory again. A trickle of reads would otherwise
+ * clear an index of several MiB after every idle check, only to discard it at the next.
+ */
+export const ROWS_TO_WAKE = 5000;
+
 /** Lends out memtable memory that is currently unused. */
 export interface MemoryLender {
   /** The size limit of a memtable. Rows use at most this much of each borrowed arena. */
@@ -55,6 +61,7 @@ export class RowCache {
   /** The size of the memtable at the last sample. */
   #writtenBytes = 0;
   #isShortLived = false;
+  #rowsUntilAwake = 0;
 
   constructor(cache: BlockCache, lender: MemoryLender) {
     this.#cache = cache;
@@ -86,6 +93,10 @@ export class RowCache {
    * This may allocate from the block cache, so the value must be in a block that is held or cached.
    */
   add(epoch: number, lookup: LookupKey, found: LookupResult): boolean {
+    if (this.#rowsUntilAwake > 0) {
+      this.#rowsUntilAwake--;
+      return false;
+    }
     if (this.#isBypassed()) return false;
     if (epoch !== this.#epoch) {
       // Ignore a read of an older version.
@@ -110,6 +121,12 @@ export class RowCache {
       this.#writtenBytes = writtenBytes;
     }
     return this.#isShortLived;
+  }
+
+  /** Drops all rows, and caches no more until reads are frequent again. */
+  releaseIdleMemory(): void {
+    this.clear();
+    this.#rowsUntilAwake = ROWS_TO_WAKE;
   }
 
   /** Records the creation of an iterator. Iterators do not use rows. */
