@@ -190,6 +190,8 @@ describe('the metrics of a three-member cluster', () => {
     assert.ok(increase('etcd_disk_wal_fsync_duration_seconds_count') >= 1);
     assert.ok(increase('etcd_disk_backend_commit_duration_seconds_count') >= 4);
     assert.ok(now.value('process_resident_memory_bytes') > 1e7);
+    const memtableBytes = now.value('distrokv_process_memory_bytes', { part: 'memtables' });
+    assert.ok(memtableBytes > 0 && memtableBytes < 1e7, `the written part of the memtables is ${memtableBytes} bytes`);
   });
 
   test('mark the leader, and no other member', async () => {

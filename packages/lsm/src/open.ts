@@ -210,7 +210,7 @@ class LsmEngine implements Engine {
 
   stats(): EngineStats {
     const { settings, files, cache, rows, sealed, wal, flusher, compactor, ingester, commit, writeController } = this.#components;
-    const { active, frozen, heldBytes: heldMemtableBytes } = this.#components.memtables;
+    const { active, frozen, heldBytes: heldMemtableBytes, residentBytes } = this.#components.memtables;
     const { version, valueFiles, byteLength: tableBytes } = this.#components.tree;
     const memtables = this.#components.memtables.newestFirst();
     const memtableBytes = memtables.reduce((sum, memtable) => sum + memtable.byteLength, 0);
@@ -233,6 +233,7 @@ class LsmEngine implements Engine {
       tableIndexBytes,
       rowCacheBytes,
       heldMemtableBytes,
+      residentMemtableBytes: residentBytes + rowCacheBytes,
       heldBlockBytes,
       memoryBytes: memtableBytes + heldMemtableBytes + heldBlockBytes + rowCacheBytes + blockCacheBytes + tableIndexBytes,
       memoryLimitBytes: settings.memoryLimitBytes,

@@ -44,6 +44,8 @@ export interface EngineStats {
   readonly rowCacheBytes: number;
   /** The memory of flushed memtables that snapshots or iterators still pin. */
   readonly heldMemtableBytes: number;
+  /** The written part of all memtable buffers: those in use, those kept for reuse, and those lent to the row cache. */
+  readonly residentMemtableBytes?: number;
   /** The memory of evicted blocks and indexes that iterators still pin, and of asynchronous reads in flight. */
   readonly heldBlockBytes: number;
   /**

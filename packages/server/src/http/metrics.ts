@@ -84,6 +84,7 @@ async function gather(
 ): Promise<Metric[]> {
   const { engine, env, store, peers, memberId } = context;
   const [keyCount, usage] = await Promise.all([keys.get(), env.usage?.()]);
+  const engineStats = engine.stats();
   return [
     ...serverMetrics(context, events),
     ...maintenanceMetrics.metrics(),
@@ -91,12 +92,12 @@ async function gather(
     ...(context.audit?.log.metrics() ?? []),
     ...quotaMetrics(store, context.admission.rateLimited),
     ...etcdPlaceholderMetrics(),
-    ...engineMetrics(engine.stats()),
+    ...engineMetrics(engineStats),
     ...budgetMetrics(budgetParts(context)),
     ...(clients.counts ? clientMetrics(clients.counts) : []),
     ...(clients.callTimes ? [clients.callTimes.metrics()] : []),
     ...peerMetrics(memberId, peers.traffic?.() ?? []),
-    ...(usage ? processMetrics(usage) : []),
+    ...(usage ? processMetrics(usage, engineStats.residentMemtableBytes) : []),
     gauge('promhttp_metric_handler_requests_in_flight', 'Number of scrapes currently being served.', scrapes.inFlight),
     counter('promhttp_metric_handler_requests_total', 'Total number of scrapes, by HTTP status code.', [[scrapes.total, { code: '200' }]]),
   ];

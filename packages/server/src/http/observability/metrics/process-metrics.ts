@@ -3,17 +3,22 @@ import type { ProcessUsage } from '@distrokv/env';
 import type { usage as pb } from '@distrokv/proto';
 import { type Metric, type Sample, counter, gauge } from '../../../common/metrics-format.ts';
 
-export function* processMetrics(usage: ProcessUsage): Iterable<Metric> {
+/**
+ * The memtables' size comes from the engine. Their buffers are shared between threads, so V8 does not count them, and Node
+ * counts the address space that they reserve, which can be several times the memory of the whole process.
+ */
+export function* processMetrics(usage: ProcessUsage, memtableBytes: number | undefined): Iterable<Metric> {
   const { cpuSeconds, residentBytes, startSeconds, virtualBytes, openFiles, mostFiles: maxFiles } = usage;
   const ifKnown = (value: number | undefined): Sample[] => (value === undefined ? [] : [[value]]);
   yield counter('process_cpu_seconds_total', 'Total user and system CPU time in seconds.', cpuSeconds);
   yield gauge('process_resident_memory_bytes', 'Resident memory size in bytes.', residentBytes);
   yield gauge(
     'distrokv_process_memory_bytes',
-    'Size in bytes of the JavaScript heap and of off-heap buffers, including uncollected garbage.',
+    'Size in bytes of the JavaScript heap and of off-heap buffers, including uncollected garbage, and of memtables.',
     [
       ...ifKnown(usage.heapBytes).map(([value]): Sample => [value, { part: 'heap' }]),
       ...ifKnown(usage.bufferBytes).map(([value]): Sample => [value, { part: 'buffers' }]),
+      ...ifKnown(memtableBytes).map(([value]): Sample => [value, { part: 'memtables' }]),
     ],
   );
   yield gauge('process_virtual_memory_bytes', 'Virtual memory size in bytes.', ifKnown(virtualBytes));
