@@ -13,9 +13,10 @@ function fillAndFlush(memtables: Memtables, share: number): ArrayBufferLike {
   const { active } = memtables;
   for (let i = 0; active.byteLength < share * LIMIT_BYTES; i++) active.insert(PendingEntry.of(1, utf8(`key ${i}`), i + 1, VALUE));
   active.publish();
+  const { arena } = active.share();
   memtables.freeze(0);
   memtables.removeFlushed();
-  return active.arena.buffer;
+  return arena;
 }
 
 test('under a trickle of writes, an idle engine alternates between two buffers', () => {
