@@ -8,6 +8,8 @@ const VERSION = String.raw`\d+\.\d+\.\d+(?:-[0-9A-Za-z]+(?:\.[0-9]+)?)?`;
 /** Text that is followed by the current version, and the files in which it is. Elsewhere, a version names a past release. */
 const PLACES = [
   [/^(docs|deploy)\/|^README\.md$/, String.raw`distrokv-(?=\S+\.tgz)|/distrokv:|^DistroKV (?=\S+ \(etcd API)|This is version `],
+  // The tag of the image for kubeadm is the version with 10 in front.
+  [/^docs\/|^README\.md$/, String.raw`/etcd:10|imageTag: ['"]?10`],
   [/^deploy\/helm\/distrokv\/(Chart|values)\.yaml$/, String.raw`^version: |^appVersion: |^  tag: `],
   [/^packages\/base\/src\/release\.ts$|^tests\/types\/reports\//, String.raw`const RELEASE = ['"]`],
 ];

@@ -26,8 +26,9 @@ test('all files agree on the version', () => {
 
 test('a new version replaces every mention of the current one', () => {
   const changed = withVersion(repository, '9.8.7-rc.1');
-  const mention = new RegExp(`\\b${version.replaceAll('.', '\\.')}\\b`);
-  const remaining = output(repository, 'git', 'grep', '-lwF', version)
+  // The tag of the image for kubeadm has 10 in front of the version.
+  const mention = new RegExp(`\\b(10)?${version.replaceAll('.', '\\.')}\\b`);
+  const remaining = output(repository, 'git', 'grep', '-lwF', '-e', version, '-e', `10${version}`)
     .trim()
     .split('\n')
     .filter((file) => !HISTORY.test(file) && mention.test(changed.get(file) ?? version));
