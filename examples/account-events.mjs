@@ -18,7 +18,10 @@ for (const [name, amount] of [
   ids.push(await events.send({ name, amount }, { group: `account/${name}` }));
 
 async function apply({ name, amount }, job) {
-  if (name === 'ada' && amount > 0 && job.attempt === 1) throw new Error('the bank is busy');
+  if (name === 'ada' && amount > 0 && job.attempt === 1) {
+    console.log(`${name}: this attempt fails on purpose, so Node prints a warning, and the queue tries again`);
+    throw new Error('the bank is busy');
+  }
   // A job can run twice. Because its group runs in order, the ID of the last job is enough to notice that.
   const book = (account = { balance: 0 }) =>
     account.lastJob === job.id ? account : { balance: account.balance + amount, lastJob: job.id };

@@ -22,8 +22,8 @@ async function runWorker() {
 }
 
 /**
- * If the process crashes here, the next process starts the job over. A job can therefore run twice, but not
- * concurrently.
+ * If the process crashes here, the next process starts the job over, so a job can run twice. The two runs can even overlap,
+ * if this process is paused for so long that it loses its lock. "Fence your writes" in docs/guides/locks.md has the remedy.
  */
 async function sendReport(day) {
   console.log(`${name}: sending the report for ${day} …`);

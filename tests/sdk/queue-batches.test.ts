@@ -13,7 +13,8 @@ const { stripTypeScriptTypes } = module as unknown as { stripTypeScriptTypes: (c
 type Batched = (run: (values: number[]) => Promise<void>, size: number, waitMs: number) => (value: number, job: Job) => Promise<void>;
 
 test('a partial batch runs after its wait, and one bad value kills only its own job', { timeout: HANG_MS }, async (t) => {
-  const [recipe] = /^function batched<.*?^}/ms.exec(fs.readFileSync(`${repository}/docs/guides/queues.md`, 'utf8')) ?? assert.fail();
+  const [recipe] =
+    /^function batched<.*?^}/ms.exec(fs.readFileSync(`${repository}/docs/guides/job-throughput.md`, 'utf8')) ?? assert.fail();
   const source = `data:text/javascript,${encodeURIComponent(`export ${stripTypeScriptTypes(recipe)}`)}`;
   const { batched } = (await import(source)) as { batched: Batched };
   const directory = temporaryDirectory();
