@@ -1,5 +1,6 @@
 // Measures the memory of an application whose embedded store is lightly used. Its process has no flags of DistroKV's.
 import { randomBytes } from 'node:crypto';
+import { getHeapSpaceStatistics } from 'node:v8';
 import { open } from 'distrokv';
 import { sleep } from '../lib/async.mjs';
 import { integer } from '../lib/options.mjs';
@@ -25,17 +26,33 @@ export async function run({ minutes, rate, records, bytes }) {
   const startMs = performance.now();
   /** @type {number[]} */
   const samples = [];
+  /** @type {number[]} */
+  const young = [];
   for (let i = 1; i <= 60 * minutes * rate; i++) {
     const key = `records/${i % records}`;
     await kv.get(key);
     await kv.set(key, randomBytes(bytes >> 1).toString('hex'));
     await sleep(Math.max(0, startMs + (1000 * i) / rate - performance.now()));
-    if (i % rate === 0) samples.push(memoryMiB(process.pid).anonymous);
+    if (i % rate !== 0) continue;
+    samples.push(memoryMiB(process.pid).anonymous);
+    young.push(youngGenerationMiB());
     if (i % (60 * rate) === 0) logProgress(`minute ${i / rate / 60}: at most ${formatNumber(Math.max(...samples.slice(-60)))} MiB`);
   }
   printTable(
     ['Measurement', 'Result'],
-    [['Anonymous memory, peak of each quarter (MiB)', quarterPeaks(samples).map(Math.round).join(', ')]],
+    [
+      ['Anonymous memory, peak of each quarter (MiB)', formatPeaks(samples)],
+      ["V8's young generation (MiB)", formatPeaks(young)],
+      ['The rest (MiB)', formatPeaks(samples.map((mib, i) => mib - young[i]))],
+    ],
   );
   if (!levelsOff(samples)) process.exitCode = MISSED_TARGET;
+}
+
+/** @param {number[]} samples */
+const formatPeaks = (samples) => quarterPeaks(samples).map(Math.round).join(', ');
+
+/** V8 doubles this space now and then, up to a maximum that only the application can set. */
+function youngGenerationMiB() {
+  return (getHeapSpaceStatistics().find((space) => space.space_name === 'new_space')?.physical_space_size ?? NaN) / 2 ** 20;
 }
