@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
-import { gcFlags } from './gc-flags.ts';
+import { gcFlags, heapGrowthFlags } from './gc-flags.ts';
 
 test('external memory accounting is enabled only on V8 versions known to support it', () => {
   const counts = (version: string): boolean => gcFlags(version).includes('--external-memory-accounted-in-global-limit');
@@ -18,4 +18,28 @@ test('this V8 knows every flag that it is given', () => {
 test('the heap grows less between full collections under a low memory limit', () => {
   const growth = (mib: number): number => Number(/--heap-growing-percent=(\d+)/.exec(gcFlags('13.6.1', mib * 2 ** 20).join(' '))?.[1]);
   assert.ok(growth(128) < growth(608));
+});
+
+test('a server that has become quiet collects early, although it was busy at its last collection', () => {
+  /** Returns whether V8 starts a full collection while the heap grows from about 40 MiB to twice that. */
+  const collects = (isBusy: boolean): boolean => {
+    const script = `
+      const { setFlagsFromString } = require('node:v8');
+      ${JSON.stringify(gcFlags(process.versions.v8))}.forEach(setFlagsFromString);
+      const grow = (kept) => kept.push(Array.from({ length: 128 }, () => new Array(1024).fill(0)));
+      const kept = [];
+      for (let mib = 0; mib < 40; mib++) grow(kept);
+      setImmediate(async () => {
+        require('node:vm').runInNewContext('gc')();
+        setFlagsFromString('--trace-incremental-marking');
+        ${JSON.stringify(heapGrowthFlags(Infinity, { isBusy, isNearLimit: false }))}.forEach(setFlagsFromString);
+        for (let mib = 0; mib < 40; mib++) await new Promise((resolve) => setTimeout(resolve, 1, grow(kept)));
+      });`;
+    // The memory reducer would start a collection on a timer.
+    const flags = ['--max-semi-space-size=2', '--no-memory-reducer'];
+    const { stdout, status } = spawnSync(process.execPath, [...flags, '-e', script], { encoding: 'utf8' });
+    assert.equal(status, 0);
+    return stdout.includes('[IncrementalMarking] Start (');
+  };
+  assert.deepEqual([collects(true), collects(false)], [false, true]);
 });
