@@ -13,7 +13,7 @@ const summaries = {
   kubeadm: "the manual's procedures on that control plane: setup, upgrade, restore, a second cluster and migration",
   clients: 'what real clients, proxies and Patroni lose through each failure of a member, compared with etcd',
   tenants: 'what each kind of careless tenant does to a quiet one',
-  honest: 'the burst of an honest client for every method, compared with etcd and an earlier version',
+  honest: 'the burst of a well-behaved client for every method, compared with etcd and an earlier version',
   workloads: "typical workloads through etcd's Go client, compared with etcd",
   light: 'light loads and an idle cluster in alternating blocks, compared with etcd or with a commit',
   memory: 'the memory of a cluster that is never busy and never idle, compared with etcd',
@@ -34,7 +34,7 @@ const summaries = {
   mechanisms: 'CPU time saved by the row cache, cached counts and the HTTP fast path',
   engine: 'the storage engine, compared with LevelDB and LMDB',
   manual: 'all benchmarks that the README and docs/performance.md show, on one commit',
-  report: 'not a benchmark: updates the tables and the chart in the docs from the saved results',
+  report: 'not a benchmark: updates the tables and the charts in the docs from the saved results',
 };
 
 const isHelp = (argument) => argument === '--help' || argument === '-h';

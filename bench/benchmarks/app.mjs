@@ -3,41 +3,44 @@ import fs from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { distrokvOption, pairedRounds, startCluster } from '../lib/cluster.mjs';
+import { boldHighest, boldLowest, formatMeasurements, joinParagraphs, mediansOf } from '../lib/comparison.mjs';
 import { UsageError, integer, list, number } from '../lib/options.mjs';
 import { outputLines, temporaryDirectory } from '../lib/processes.mjs';
 import { redisOption, startRedis } from '../lib/redis.mjs';
-import { formatPair, formatTable, logProgress } from '../lib/report.mjs';
+import { formatNumber, logProgress } from '../lib/report.mjs';
 import { versionOf } from '../lib/results.mjs';
-import { medianOf } from '../lib/statistics.mjs';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const APPLICATION = fileURLToPath(new URL('app/application.mjs', import.meta.url));
 const RECORDS = fileURLToPath(new URL('app/records.mjs', import.meta.url));
-const COMPARISONS = {
-  open: { sides: ['open', 'sqlite'], title: 'Embedded / SQLite' },
-  connect: { sides: ['connect', 'redis'], title: 'Client of a server / Redis' },
+/** Maps the sides of each comparison to the headings of their columns. */
+const SIDES = {
+  open: { open: 'DistroKV', sqlite: 'SQLite' },
+  connect: { connect: 'DistroKV', redis: 'Redis' },
+  backfill: { large: 'Ten times the records', small: 'The usual number' },
 };
 const METRICS = {
   startMs: 'Process start to first read (ms)',
-  get1: 'Gets/s, 1 caller',
-  get64: 'Gets/s, 64 callers',
-  list: 'Lists/s, of 100 records each',
-  set1: 'Sets/s, 1 caller',
-  set64: 'Sets/s, 64 callers',
-  transfer1: 'Transfers/s, 1 caller',
-  transfer64: 'Transfers/s, 64 callers',
-  load: 'Bulk load (keys/s)',
+  get1: 'Reads per second, 1 caller',
+  get64: 'Reads per second, 64 callers',
+  list: 'Lists per second, of 100 records each',
+  set1: 'Writes per second, 1 caller',
+  set64: 'Writes per second, 64 callers',
+  transfer1: 'Transfers per second, 1 caller',
+  transfer64: 'Transfers per second, 64 callers',
+  load: 'Bulk load (keys per second)',
   stallMs: 'Longest event-loop pause during that load (ms)',
   startMiB: "The application's memory at its start (MiB)",
   endMiB: "The application's memory at its end (MiB)",
 };
 const INDEX_METRICS = {
-  find: 'Lookups/s, by a unique field',
-  page: 'Pages/s, of 100 records each',
-  write64: 'Writes/s that change both indexes, 64 callers',
+  find: 'Lookups per second, by a unique field',
+  page: 'Pages per second, of 100 records each',
+  write64: 'Writes per second that change both indexes, 64 callers',
   backfillS: 'Building both indexes (s)',
 };
 const BACKFILL_METRICS = { backfillS: 'Time (s)', backfillCpuS: 'CPU time (s)', backfillMiB: 'Peak RSS (MiB)' };
+const RATES = ['get1', 'get64', 'list', 'set1', 'set64', 'transfer1', 'transfer64', 'load', 'find', 'page', 'write64'];
 const BACKFILL_SCALE = 10;
 
 export const description = `An application loads JSON records of about 300 bytes, restarts, and makes one kind of call at a time. It uses the
@@ -45,8 +48,12 @@ bundled package. "open" compares with node:sqlite in WAL mode with "synchronous=
 "appendfsync always" through ioredis; install that first with "npm --prefix bench ci". "indexes" compares records with
 a unique and a composite index with node:sqlite. "backfill" builds those indexes for ten times as many records.`;
 
+export const conditions = ({ keys }) =>
+  `An application has ${formatNumber(keys)} JSON records of about 300 bytes, and makes one kind of call at a time. Writes are durable ` +
+  'on all sides: SQLite runs in WAL mode with `synchronous=FULL`, and Redis with `appendfsync always`. A server is a single member.';
+
 export const options = {
-  only: list('comparisons', [...Object.keys(COMPARISONS), 'indexes', 'backfill']),
+  only: list('comparisons', ['open', 'connect', 'indexes', 'backfill']),
   keys: integer('records, a multiple of 1,000', 200_000, { min: 1000 }),
   seconds: number('duration of each measurement, and of its warm-up', 1.5),
   rounds: integer('rounds', 3),
@@ -71,7 +78,7 @@ export async function run(settings, results) {
         ['large', 'small'],
         (size) => measureRecords({ ...job, store: 'open', keys: (size === 'large' ? BACKFILL_SCALE : 1) * job.keys }, ['load', 'backfill']),
       ],
-    }[comparison] ?? [COMPARISONS[comparison].sides, (store) => measure({ ...job, store }, settings)];
+    }[comparison] ?? [Object.keys(SIDES[comparison]), (store) => measure({ ...job, store }, settings)];
     const rounds = pairedRounds({ ...settings, servers }, measureSide);
     for await (const round of rounds) results.add(comparison, round);
   }
@@ -99,24 +106,18 @@ async function runSteps(program, job, steps) {
 }
 
 export function format(rows) {
-  const tables = [
-    formatComparisons(rows, 'Measurement', METRICS, COMPARISONS),
-    formatComparisons(rows, 'With two indexes', INDEX_METRICS, { indexes: COMPARISONS.open }),
-    formatComparisons(rows, 'Backfill', BACKFILL_METRICS, {
-      backfill: { sides: ['large', 'small'], title: 'Ten times the records / once' },
-    }),
-  ];
-  return tables.filter((table) => table !== undefined).join('\n\n');
-}
-
-function formatComparisons(rows, heading, metrics, all) {
-  const comparisons = Object.entries(all).filter(([name]) => name in rows);
-  if (comparisons.length === 0) return undefined;
-  const cell = (rounds, sides, metric) =>
-    formatPair(sides.filter((side) => metric in rounds[0][side]).map((side) => medianOf(rounds, (round) => round[side][metric])));
-  const lines = Object.entries(metrics).map(([metric, label]) => [
-    label,
-    ...comparisons.map(([name, { sides }]) => cell(rows[name], sides, metric)),
+  const table = (heading, rounds, sides, metrics, isContest = true) => {
+    const lines = Object.entries(rounds === undefined ? {} : metrics).map(([metric, label]) => {
+      const medians = mediansOf(rounds, metric, Object.keys(sides));
+      const bold = RATES.includes(metric) ? boldHighest : boldLowest;
+      return [label, isContest ? bold(medians) : medians.map(formatNumber)];
+    });
+    return formatMeasurements(heading, Object.values(sides), lines);
+  };
+  return joinParagraphs([
+    table('Embedded', rows.open, SIDES.open, METRICS),
+    table('Embedded, with two indexes', rows.indexes, SIDES.open, INDEX_METRICS),
+    table('As the client of a server', rows.connect, SIDES.connect, METRICS),
+    table('Backfill', rows.backfill, SIDES.backfill, BACKFILL_METRICS, false),
   ]);
-  return formatTable([heading, ...comparisons.map(([, { title }]) => title)], lines);
 }

@@ -1,7 +1,8 @@
 // Runs a real Kubernetes control plane for hours, on DistroKV and on etcd. See control-plane/README.md.
 import { comparisonOptions } from '../lib/cluster.mjs';
+import { boldLowest, formatCases, formatMeasurements, joinParagraphs, serversOf, titlesOf } from '../lib/comparison.mjs';
 import { integer } from '../lib/options.mjs';
-import { MISSED_TARGET, formatTable } from '../lib/report.mjs';
+import { MISSED_TARGET, formatNumber } from '../lib/report.mjs';
 import { loadOptions, prepareHost } from './control-plane/host.mjs';
 import { FULL_MINUTES, quarterPeaks, soakVerdicts } from './control-plane/soak-verdicts.mjs';
 
@@ -12,6 +13,12 @@ const JOB = new URL('control-plane/soak.mjs', import.meta.url);
 export const description = `Runs the load of "control-plane" without incidents, through the API server's own compactions and consistency checks.
 Nothing is timed, so both servers run at once. It needs root, micromamba, Go and OpenSSL. The exit code is ${MISSED_TARGET} unless every
 verdict holds, which takes both servers and more than five minutes.`;
+
+/** @param {import('./control-plane/host.mjs').LoadSettings & { minutes: number }} settings */
+export const conditions = ({ nodes, pods, churn, minutes }) =>
+  `Three members with mutual TLS store a real control plane of ${nodes} simulated nodes for ${minutes} minutes, without incidents. ` +
+  `Every minute, a Deployment is scaled to ${pods} pods and back, and ${churn} single pods are created and deleted per second. ` +
+  'Events expire after half of the run, so the data grows until then. Both stores run at once.';
 
 export const options = {
   minutes: integer('duration; a shorter run also compacts and expires events sooner', FULL_MINUTES),
@@ -32,24 +39,39 @@ export async function run(settings, results) {
   if (soakVerdicts(round).some(([, holds]) => !holds)) process.exitCode = MISSED_TARGET;
 }
 
-/** @param {{ soak: Record<string, SoakFigures>[] }} rows */
-export function format({ soak: [round] }) {
-  /** @param {number[]} samples */
-  const peaks = (samples) => quarterPeaks(samples).map(Math.round).join(', ');
-  /** @type {Record<string, (figures: SoakFigures) => string | number>} */
-  const measurements = {
-    'Anonymous memory of all members, peak of each quarter (MiB)': (each) => peaks(each.memoryMiB),
-    'Disk space of a member, peak of each quarter (MB)': (each) => peaks(each.diskMB),
-    Compactions: (each) => each.compactions,
-    'Consistency checks that passed': (each) => each.passedChecks,
-    'Consistency checks that did not': (each) => each.failedChecks,
-    'Watch caches that listed again': (each) => each.relists,
-    'Failed API calls': (each) => each.failedCalls,
-    'Restarts of components': (each) => each.restarts,
-    'NotReady nodes': (each) => each.notReady,
-    'Host CPU (%)': (each) => each.cpuPercent,
-  };
-  const rows = Object.entries(measurements).map(([label, pick]) => [label, ...Object.values(round).map(pick)]);
+/** @typedef {{ soak: Record<string, SoakFigures>[] }} Rows */
+
+/** @param {Rows} rows */
+export function summarize({ soak }) {
+  const sides = serversOf(soak).map((server) => soak[0][server]);
+  /** @type {[string, number][]} */
+  const quarters = ['First', 'Second', 'Third', 'Fourth'].map((label, i) => [label, i]);
+  /** @type {(samples: 'memoryMiB' | 'diskMB') => (quarter: number) => string[]} */
+  const peakOf = (samples) => (quarter) => boldLowest(sides.map((side) => quarterPeaks(side[samples])[quarter]));
+  /** @param {SoakFigures} side */
+  const ownErrors = (side) => side.errors.filter((kind) => sides.every((other) => other === side || !other.errors.includes(kind)));
+  return joinParagraphs([
+    formatCases('Quarter of the run', titlesOf(soak), quarters, {
+      'peak anonymous memory of all members (MiB)': peakOf('memoryMiB'),
+      'peak disk space of a member (MB)': peakOf('diskMB'),
+    }),
+    formatMeasurements('During the whole run', titlesOf(soak), [
+      ['History compactions', sides.map((side) => formatNumber(side.compactions))],
+      ["The API server's consistency checks that passed", sides.map((side) => formatNumber(side.passedChecks))],
+      ['Consistency checks that did not pass', boldLowest(sides.map((side) => side.failedChecks))],
+      ['Relists of watch caches', boldLowest(sides.map((side) => side.relists))],
+      ['Failed API calls', boldLowest(sides.map((side) => side.failedCalls))],
+      ['Restarts of components', boldLowest(sides.map((side) => side.restarts))],
+      ['NotReady nodes', boldLowest(sides.map((side) => side.notReady))],
+      ['Kinds of storage errors that the API server logged only on this store', boldLowest(sides.map((side) => ownErrors(side).length))],
+    ]),
+  ]);
+}
+
+/** Adds what only the developer who runs the benchmark needs. @param {Rows} rows */
+export function format(rows) {
+  const [round] = rows.soak;
   const verdicts = soakVerdicts(round).map(([claim, holds]) => `- ${holds ? 'Holds' : 'MISSED'}: ${claim}.`);
-  return [formatTable(['Measurement', ...Object.keys(round)], rows), verdicts.join('\n')].join('\n\n');
+  const cpu = `The host used ${formatNumber(Object.values(round)[0].cpuPercent)}% of its CPU time.`;
+  return joinParagraphs([summarize(rows), cpu, verdicts.join('\n')]);
 }

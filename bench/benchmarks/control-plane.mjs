@@ -9,7 +9,7 @@ import { MODES, missedTargets, rowOf, summarizeFigures } from './control-plane/f
 import { loadOptions, prepareHost } from './control-plane/host.mjs';
 import { INCIDENTS } from './control-plane/incidents.mjs';
 
-export { format } from './control-plane/figures.mjs';
+export { format, summarize } from './control-plane/figures.mjs';
 
 /**
  * @typedef {import('./control-plane/host.mjs').LoadSettings & import('../lib/cluster.mjs').ComparisonSettings &
@@ -20,10 +20,17 @@ const JOB = new URL('control-plane/round.mjs', import.meta.url);
 
 export const description = `A control plane that kubeadm has configured stores its data in three members with mutual TLS. Pods come and go on
 simulated nodes, and a Deployment is scaled up as each incident begins. It needs root, a full clone, micromamba, Go,
-OpenSSL, strace and nft. The exit code is ${MISSED_TARGET} if a target is missed.
+OpenSSL, strace and nft. The exit code is ${MISSED_TARGET} if a target is missed. The targets compare medians, whereas
+the tables add up counts over all rounds.
 
 With --save, it measures only the rounds that this commit still lacks. So the same command resumes, and --rounds,
 --endpoints, --servers and --only can divide the work.`;
+
+/** @param {Settings} settings */
+export const conditions = ({ nodes, pods, churn, seconds }) =>
+  `Three members with mutual TLS store a control plane of ${nodes} simulated nodes, on which ${churn} single pods are created and ` +
+  `deleted per second. As each incident begins, a Deployment is scaled from 0 to ${pods} pods. A slow disk adds 200 ms to each ` +
+  `sync, and a hung one adds 10 s. Both last ${seconds} s, and the leader is cut off from its peers for as long.`;
 
 export const options = {
   only: list('incidents', Object.keys(INCIDENTS)),

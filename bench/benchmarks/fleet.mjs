@@ -1,15 +1,25 @@
 // Compares DistroKV and etcd under a Kubernetes control plane's load, through the incidents of an ordinary week.
 import { comparisonOptions, pairedRounds } from '../lib/cluster.mjs';
+import {
+  boldHighest,
+  boldLowest,
+  failureCells,
+  formatCases,
+  formatMeasurements,
+  joinParagraphs,
+  mediansOf,
+  titlesOf,
+} from '../lib/comparison.mjs';
 import { buildGoClient } from '../lib/go-client.mjs';
 import { footprint } from '../lib/large-store.mjs';
 import { UsageError, integer, list, number } from '../lib/options.mjs';
 import { startDialog, toFlags } from '../lib/processes.mjs';
 import { serverTotals } from '../lib/procfs.mjs';
-import { formatFailures, formatNumber, formatPair, formatTable, logProgress, serverMedians } from '../lib/report.mjs';
+import { formatNumber, logProgress } from '../lib/report.mjs';
 import { versionOf } from '../lib/results.mjs';
 import { startRestartableCluster } from './fleet/cluster.mjs';
 import { canCutOff, incidents } from './fleet/incidents.mjs';
-import { formatPercentilePair } from './fleet/percentiles.mjs';
+import { percentileCells } from './fleet/percentiles.mjs';
 import { DESCRIPTIONS, GRAY_PHASES, LARGE_STORE_PHASES, PHASES, SLOT_MS, affectedPercent } from './fleet/phases.mjs';
 import { preparations } from './fleet/preparations.mjs';
 
@@ -20,7 +30,7 @@ const FLAGS = { 'quota-backend-bytes': 8 * 2 ** 30, 'log-level': 'info' };
 
 export const description = `Three warmed-up members with mutual TLS take a Kubernetes control plane's requests: first as many as they can, and then
 a fixed rate through one incident after another. A round of both servers takes ten minutes. CPU time and memory are
-those of all members together. A cell reads "DistroKV / etcd = ratio".
+those of all members together.
 
 The phases that cut a member off need nft, root and a network namespace of their own, and are left out otherwise:
 
@@ -28,6 +38,10 @@ The phases that cut a member off need nft, root and a network namespace of their
 
 const ALL_PHASES = [...Object.keys(PHASES), ...Object.keys(GRAY_PHASES)];
 const cutsOff = (phase) => phase.startsWith('cut-');
+
+export const conditions = ({ pods, rate }) =>
+  `Three warmed-up members with mutual TLS hold ${formatNumber(pods)} pods of 10 KiB. After a burst at full speed, ${rate} requests ` +
+  'arrive per second. Medians and p99s are latencies of requests, and CPU time covers all members.';
 
 export const options = {
   only: list(
@@ -116,28 +130,31 @@ const COSTS = [
 ];
 
 export function format(rows) {
-  const cell = (phase, metric) => formatPair(serverMedians(rows[phase], metric));
-  const latencies = Object.keys(PHASES)
-    .filter((phase) => phase in rows)
-    .map((phase) => [
-      DESCRIPTIONS[phase],
-      ...['p50', 'p99'].map((each) => formatPercentilePair(rows[phase], each)),
-      formatFailures(rows[phase]),
-    ]);
-  const costs = COSTS.filter(([phase]) => phase in rows).map(([phase, metric, label]) => [label, cell(phase, metric)]);
-  const gray = Object.entries(GRAY_PHASES)
-    .filter(([phase]) => phase in rows)
-    .map(([phase, what]) => [what, formatPair(affectedPercent(rows[phase])), formatFailures(rows[phase])]);
-  const tables = [
-    [['Phase', 'Median (ms)', 'p99 (ms)', 'Failures'], latencies],
-    [['Measurement', 'Result'], costs],
-    [['Partial failure of a member', 'Failed or over 250 ms (%)', 'Failures'], gray],
-  ];
-  return tables.flatMap(([head, lines]) => (lines.length > 0 ? formatTable(head, lines) : [])).join('\n\n');
+  const systems = titlesOf(Object.values(rows)[0]);
+  const casesOf = (labels) => Object.entries(labels).flatMap(([phase, label]) => (phase in rows ? [[label, rows[phase]]] : []));
+  const costs = COSTS.filter(([phase]) => phase in rows).map(([phase, metric, label]) => {
+    const bold = metric === 'perSecond' ? boldHighest : boldLowest;
+    return [label, bold(mediansOf(rows[phase], metric))];
+  });
+  return joinParagraphs([
+    formatCases('Phase', systems, casesOf(DESCRIPTIONS), {
+      'median (ms)': (rounds) => percentileCells(rounds, 'p50'),
+      'p99 (ms)': (rounds) => percentileCells(rounds, 'p99'),
+      'failed requests': failureCells,
+    }),
+    formatMeasurements('Measurement', systems, costs),
+    formatCases('Gray failure', systems, casesOf(GRAY_PHASES), {
+      'requests that failed or took over 250 ms (%)': (rounds) => boldLowest(affectedPercent(rounds)),
+      'failed requests': failureCells,
+    }),
+  ]);
 }
 
-/** The manual shows the other phases only in the chart. */
+/**
+ * The manual shows the other phases only in the chart. It takes crashes of all members from `restart`, because here the
+ * server that was faster during the burst has more to replay.
+ */
 export function summarize(rows) {
-  const shown = ['capacity', 'steady', 'compact', 'stream', 'restart-leader', 'kill-all', ...Object.keys(GRAY_PHASES)];
+  const shown = ['capacity', 'steady', 'compact', 'stream', 'restart-leader', ...Object.keys(GRAY_PHASES)];
   return format(Object.fromEntries(Object.entries(rows).filter(([phase]) => shown.includes(phase))));
 }

@@ -1,12 +1,13 @@
-// Times the bursts of honest clients on DistroKV, on etcd and on an earlier version.
+// Times the bursts of well-behaved clients on DistroKV, on etcd and on an earlier version.
 import { randomBytes } from 'node:crypto';
 import { BURSTS, BURST_PREFIX, HonestClient, IDENTITIES, addAccounts, burstsOf, logIn } from '@distrokv/sim/bursts';
 import { sleep } from '../lib/async.mjs';
 import { comparisonOptions, membersOption, startCluster } from '../lib/cluster.mjs';
+import { boldLowest, formatMeasurements } from '../lib/comparison.mjs';
 import { freePort, loopbackUrl, startTcpProxy } from '../lib/network.mjs';
 import { command, integer, list, number } from '../lib/options.mjs';
 import { memoryMiB } from '../lib/procfs.mjs';
-import { MISSED_TARGET, formatNumber, formatPair, formatTable, logProgress } from '../lib/report.mjs';
+import { MISSED_TARGET, formatNumber, formatTable, logProgress } from '../lib/report.mjs';
 import { roundsByRow, versionOf } from '../lib/results.mjs';
 import { openChannel } from '../lib/rpc.mjs';
 import { median, sum } from '../lib/statistics.mjs';
@@ -28,6 +29,10 @@ round has a new cluster for each server, and a server skips the bursts whose met
 
 The exit code is ${MISSED_TARGET} if a burst fails on DistroKV but not on etcd, or if, without a tenant's limits, it takes more than
 ${ALLOWED_RATIO} times as long as on the faster of the other servers.`;
+
+export const conditions = ({ members }) =>
+  `A well-behaved client sends a short burst of each method, without retries, to a new ${members === 1 ? 'member' : `cluster of ${members}`}. ` +
+  'It does so anonymously, as root and as a tenant, and a row shows whichever of those three is worst for DistroKV.';
 
 export const options = {
   only: list(
@@ -175,9 +180,9 @@ export function summarize(rows) {
     return worst === undefined ? [] : [{ label, worst }];
   }).sort((a, b) => ratio(b.worst) - ratio(a.worst));
   const failures = sum(Object.entries(rows).map(([row, rounds]) => (row === MEMORY_ROW ? 0 : failuresOf(rounds, 'distrokv'))));
-  const lines = bursts.slice(0, 2).map(({ label, worst }) => [label, formatPair(worst)]);
+  const lines = bursts.slice(0, 2).map(({ label, worst }) => [label, boldLowest(worst)]);
   return [
     `In ${bursts.length} kinds of burst, ${failures || 'no'} calls failed on DistroKV. These were furthest behind etcd:`,
-    formatTable(['Burst', 'Time (ms)'], lines),
+    formatMeasurements('Duration of the burst (ms)', ['DistroKV', 'etcd'], lines),
   ].join('\n\n');
 }

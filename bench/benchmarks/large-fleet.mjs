@@ -1,4 +1,4 @@
-// The `fleet` benchmark on a store of 1.5 GB. Most of the README's figures come from it.
+// The `fleet` benchmark on a store of 1.5 GB.
 import * as fleet from './fleet.mjs';
 
 export const description = `The "fleet" benchmark with 150,000 pods of 10 KiB. The history is compacted last, because a server may
@@ -14,4 +14,4 @@ export const options = {
   ...withDefault('warmup', 20),
 };
 
-export const { run, format } = fleet;
+export const { conditions, run, format } = fleet;

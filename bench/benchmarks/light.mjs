@@ -1,9 +1,10 @@
 // Compares DistroKV with etcd, or with one of its own commits, under loads that are too light to compare in separate runs.
 import { serverOfCommit } from '../lib/build-commit.mjs';
 import { comparisonOptions } from '../lib/cluster.mjs';
+import { boldHighest, boldLowest, formatFailures, formatMeasurements, joinParagraphs, mediansOf } from '../lib/comparison.mjs';
 import { UsageError, integer, list, number, string } from '../lib/options.mjs';
 import { serverTotals } from '../lib/procfs.mjs';
-import { formatFailures, formatNumber, formatTable, logProgress, serverMedians } from '../lib/report.mjs';
+import { formatNumber, logProgress } from '../lib/report.mjs';
 import { versionOf } from '../lib/results.mjs';
 import { meanRatio, median, sum } from '../lib/statistics.mjs';
 import { LOADS, startClusterFor } from './light/loads.mjs';
@@ -20,13 +21,23 @@ const SETTLE_SHARE = 0.2;
 /** The clusters warm up in turns of about this length. The one that warmed up first would otherwise go cold again. */
 const WARMUP_TURN_SECONDS = 1;
 /** @type {Record<string, string>} */
-const METRICS = { perSecond: 'Operations/s', p50: 'Median (ms)', p99: 'p99 (ms)', cpuUs: 'CPU per operation (µs)' };
+const METRICS = {
+  perSecond: 'operations per second',
+  p50: 'median latency (ms)',
+  p99: 'p99 latency (ms)',
+  cpuUs: 'CPU time per operation (µs)',
+};
 
 export const description = `Runs two clusters of three members at once, and alternates a load between them in short blocks, so that drift in the
 machine's speed affects both alike. Starts differ in what V8 compiles, so both clusters are started several times.
 
-A cell reads "DistroKV / other = ratio (interval)". The first two are medians over the starts. The ratio is the geometric
-mean of the starts' ratios, with its 95% confidence interval. If that includes 1, the run has shown no difference.`;
+A result is the median over the starts. The ratio of DistroKV's result to the other's is the geometric mean of the starts'
+ratios, with its 95% confidence interval. If that includes 1, the run has shown no difference, and neither result is bold.`;
+
+/** @param {Settings} settings */
+export const conditions = ({ block }) =>
+  `Two warmed-up clusters of three members run at once, and the load alternates between them every ${block} s. Each round starts ` +
+  'both anew. CPU time covers all members.';
 
 export const options = {
   only: list('loads', Object.keys(LOADS)),
@@ -56,7 +67,7 @@ export async function run(settings, results) {
       for (const [side, command] of inTurn(commands, start)) clusters.set(side, await startClusterFor(command, group, cleanup));
       for (const name of names) {
         const round = await measure(LOADS[name], clusters, settings);
-        const cells = Object.entries(METRICS).map(([metric, label]) => `${label} ${formatCell([round], metric)}`);
+        const cells = measuredIn([round]).map(([metric, label]) => `${label} ${mediansOf([round], metric).map(formatNumber).join(' / ')}`);
         logProgress(`${name}, start ${start} of ${starts}: ${cells.join(', ')}`);
         if (round.distrokv.failures + round.etcd.failures > 0) process.exitCode = 1;
         results.add(name, round);
@@ -108,25 +119,44 @@ async function measure({ start, blockFactor = 1 }, clusters, { pairs, block, war
   );
 }
 
+/** Returns the metrics that a load has, with their labels. @param {Round[]} rounds */
+const measuredIn = (rounds) => Object.entries(METRICS).filter(([metric]) => mediansOf(rounds, metric).every(Number.isFinite));
+
+/** @typedef {ReturnType<typeof meanRatio>} Ratio */
+
+/** One start gives no interval. @param {Ratio} ratio */
+const formatInterval = ({ low, high }) => (Number.isFinite(low) ? `${low.toFixed(2)} to ${high.toFixed(2)}` : '–');
+
 /**
- * @param {Round[]} rounds
- * @param {string} metric
+ * @param {Record<string, Round[]>} rows
+ * @param {string[]} systems
+ * @param {string} ratioHeading
+ * @param {(ratio: Ratio) => string} formatRatio
  */
-function formatCell(rounds, metric) {
-  const medians = serverMedians(rounds, metric);
-  if (!medians.every(Number.isFinite)) return '–';
-  const { mean, low, high } = meanRatio(rounds.map(({ distrokv, etcd }) => distrokv[metric] / etcd[metric]));
-  const interval = Number.isFinite(low) ? ` (${low.toFixed(2)}–${high.toFixed(2)})` : '';
-  return `${medians.map(formatNumber).join(' / ')} = ${mean.toFixed(2)}${interval}`;
+function formatLoads(rows, systems, ratioHeading, formatRatio) {
+  /** @type {[string, Round[]][]} */
+  const cases = Object.entries(LOADS).flatMap(([name, { label }]) => (name in rows ? [[label, rows[name]]] : []));
+  /** @type {(rounds: Round[], metric: string) => string[]} */
+  const cellsOf = (rounds, metric) => {
+    const medians = mediansOf(rounds, metric);
+    const ratio = meanRatio(rounds.map(({ distrokv, etcd }) => distrokv[metric] / etcd[metric]));
+    const bold = metric === 'perSecond' ? boldHighest : boldLowest;
+    return [...(ratio.low > 1 || ratio.high < 1 ? bold(medians) : medians.map(formatNumber)), formatRatio(ratio)];
+  };
+  /** @type {[string, string[]][]} */
+  const lines = cases.flatMap(([load, rounds]) =>
+    measuredIn(rounds).map(([metric, label]) => [`${load}: ${label}`, cellsOf(rounds, metric)]),
+  );
+  return joinParagraphs([formatMeasurements('Load and measurement', [...systems, ratioHeading], lines), formatFailures(systems, cases)]);
 }
 
 /** @param {Record<string, Round[]>} rows */
-export function format(rows) {
-  const metrics = Object.keys(METRICS).filter((metric) => Object.values(rows).some((rounds) => formatCell(rounds, metric) !== '–'));
-  /** @param {Round[]} rounds */
-  const cells = (rounds) => [...metrics.map((metric) => formatCell(rounds, metric)), formatFailures(rounds)];
-  return formatTable(
-    ['Load', ...metrics.map((metric) => METRICS[metric]), 'Failures'],
-    Object.entries(LOADS).flatMap(([name, { label }]) => (name in rows ? [[label, ...cells(rows[name])]] : [])),
-  );
-}
+export const format = (rows) =>
+  formatLoads(rows, ['DistroKV', 'Other'], 'Ratio (95% interval)', (ratio) => `${ratio.mean.toFixed(2)} (${formatInterval(ratio)})`);
+
+/**
+ * The mean of the ratios is not the ratio of the medians, and would look wrong beside them. So the manual shows only its interval.
+ *
+ * @param {Record<string, Round[]>} rows
+ */
+export const summarize = (rows) => formatLoads(rows, ['DistroKV', 'etcd'], '95% interval of the ratio', formatInterval);

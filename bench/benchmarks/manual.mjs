@@ -13,8 +13,12 @@ const ISOLATED = ['unshare', '--net', 'sh', '-c', 'ip link set lo up && exec "$@
 
 /** The benchmarks that the manual shows, with their arguments. */
 export const PARTS = {
+  'control-plane': [],
   'large-fleet': [],
   fleet: ['--warmup', '20'],
+  restart: [],
+  'control-plane-soak': [],
+  memory: [],
   workloads: ['--warmup', '14', '--seconds', '4', '--only', 'kubernetes,put-4k,get-4k,get-100k,list-aged,fanout,leases,lock'],
   light: ['--only', 'steady,put-leader,put-follower,idle'],
   tenants: ['--nice', '19', '--seconds', '3', '--warmup', '8'],

@@ -1,8 +1,9 @@
 // Compares the memory of DistroKV and etcd in a cluster that is never busy and never idle, as most are.
 import { comparisonOptions } from '../lib/cluster.mjs';
+import { boldLowest, formatMeasurements, mediansOf, titlesOf } from '../lib/comparison.mjs';
 import { integer } from '../lib/options.mjs';
 import { serverTotals } from '../lib/procfs.mjs';
-import { formatNumber, formatPair, formatTable, logProgress, serverMedians } from '../lib/report.mjs';
+import { formatNumber, logProgress } from '../lib/report.mjs';
 import { versionOf } from '../lib/results.mjs';
 import { median, sum } from '../lib/statistics.mjs';
 import { startSides } from './fleet/side.mjs';
@@ -12,7 +13,7 @@ const LABELS = {
   anonymous: 'Anonymous memory of a member, peak (MiB)',
   resident: 'Resident memory of a member, peak (MiB)',
   cpuUs: 'CPU time per request (µs)',
-  p99: 'p99 (ms)',
+  p99: 'p99 latency (ms)',
   failures: 'Failed requests',
 };
 
@@ -20,7 +21,13 @@ const LABELS = {
 
 export const description = `Three members with mutual TLS take the load of "fleet" at a low rate, with a history compaction every third minute.
 Both clusters run at once, and the second half of the run counts. Anonymous memory omits mapped files, such as etcd's
-database, which the kernel can reclaim. Resident memory includes them. A cell reads "DistroKV / etcd = ratio".`;
+database, which the kernel can reclaim. Resident memory includes them.`;
+
+/** @param {{ minutes: number, rate: number, pods: number }} settings */
+export const conditions = ({ minutes, rate, pods }) =>
+  `Three members with mutual TLS hold ${formatNumber(pods)} pods of 10 KiB, and take ${rate} requests per second of the generated ` +
+  `Kubernetes load. The history is compacted every third minute. Both stores run at once for ${minutes} minutes, of which the ` +
+  'second half counts.';
 
 export const options = {
   minutes: integer('duration', 12),
@@ -79,8 +86,9 @@ async function runMinute({ cluster, runPhase }, phase) {
 
 /** @param {{ memory: Record<string, Figures>[] }} rows */
 export function format({ memory }) {
-  return formatTable(
-    ['Measurement', 'Result'],
-    Object.entries(LABELS).map(([metric, label]) => [label, formatPair(serverMedians(memory, metric))]),
+  return formatMeasurements(
+    'Measurement',
+    titlesOf(memory),
+    Object.entries(LABELS).map(([metric, label]) => [label, boldLowest(mediansOf(memory, metric))]),
   );
 }

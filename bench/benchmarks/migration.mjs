@@ -6,7 +6,7 @@ import { forEachConcurrently, secondsSince, sleep } from '../lib/async.mjs';
 import { DISTROKV_BIN, DISTROKV_SERVER, allocateAddresses, comparisonOptions, startCluster, startMember } from '../lib/cluster.mjs';
 import { integer } from '../lib/options.mjs';
 import { startProcess, temporaryDirectory, toFlags } from '../lib/processes.mjs';
-import { formatTable, logProgress } from '../lib/report.mjs';
+import { formatNumber, formatTable, logProgress } from '../lib/report.mjs';
 import { versionOf } from '../lib/results.mjs';
 
 const WRITE_INTERVAL_MS = 10;
@@ -14,6 +14,9 @@ const WRITE_INTERVAL_MS = 10;
 export const description = `Fills one etcd member, copies it to three members while a client writes, and fences it. The pause lasts from the last
 write that etcd acknowledged to the first that DistroKV did. A run with a hundredth of the data and the leases comes
 first, to show whether the pause grows.`;
+
+export const conditions = ({ size }) =>
+  `One etcd member with values of ${formatNumber(size)} bytes is moved to three members, while a client keeps writing to it.`;
 
 export const options = {
   megabytes: integer('size of the values in etcd', 1000),

@@ -1,23 +1,24 @@
 // Compares the job queue with BullMQ on Redis, with a queue that has run many jobs and with another release, and measures groups.
 import fs from 'node:fs';
 import { distrokvOption, pairedRounds, startCluster } from '../lib/cluster.mjs';
+import { boldHighest, boldLowest, formatMeasurements, joinParagraphs, mediansOf } from '../lib/comparison.mjs';
 import { UsageError, integer, list, string } from '../lib/options.mjs';
 import { runJob } from '../lib/processes.mjs';
 import { serverTotals } from '../lib/procfs.mjs';
 import { redisOption, startRedis } from '../lib/redis.mjs';
-import { formatNumber, formatPair, formatTable, logProgress } from '../lib/report.mjs';
+import { formatNumber, formatTable, logProgress } from '../lib/report.mjs';
 import { versionOf } from '../lib/results.mjs';
-import { meanRatio, medianOf } from '../lib/statistics.mjs';
+import { meanRatio } from '../lib/statistics.mjs';
 import { measureKills, measureMemory, measureWorkers } from './queue/workers.mjs';
 
 const APPLICATION = new URL('queue/application.mjs', import.meta.url);
 const BULLMQ_MANIFEST = new URL('../node_modules/bullmq/package.json', import.meta.url);
-/** The sides of each comparison, in the order of its ratios. */
+/** The sides of each comparison, in the order of its ratios, and the headings of their columns. */
 const COMPARISONS = {
-  bullmq: { sides: ['distrokv', 'bullmq'], title: 'DistroKV / BullMQ' },
-  aged: { sides: ['aged', 'new'], title: 'Aged queue / new queue' },
-  groups: { sides: ['grouped', 'plain'], title: 'With groups / without' },
-  release: { sides: ['current', 'baseline'], title: 'This library / the baseline' },
+  bullmq: { sides: ['distrokv', 'bullmq'], titles: ['DistroKV', 'BullMQ'] },
+  aged: { sides: ['aged', 'new'], titles: ['Aged queue', 'New queue'] },
+  groups: { sides: ['grouped', 'plain'], titles: ['With groups', 'Without groups'] },
+  release: { sides: ['current', 'baseline'], titles: ['This library', 'The baseline'] },
 };
 const SCENARIOS = {
   backlog: 'A backlog on a new server',
@@ -64,6 +65,10 @@ groups, on three workers and the same server. "kills" counts the grouped jobs th
 on three members, while workers and leaders are killed. "memory" measures the heap and the start of a worker beside one
 group of --waiting jobs, and of a tenth of that.`;
 
+export const conditions = ({ jobs, concurrency }) =>
+  `One worker runs ${formatNumber(jobs)} empty jobs, ${concurrency} at a time, on one member or through BullMQ on Redis with ` +
+  '`appendfsync always`.';
+
 export const options = {
   only: list('parts', [...Object.keys(COMPARISONS), ...Object.keys(MEASUREMENTS)], ['bullmq', 'aged']),
   scenarios: list('scenarios', Object.keys(SCENARIOS)),
@@ -96,7 +101,7 @@ export async function run(settings, results) {
   for (const comparison of ['groups', 'release'].filter((name) => settings.only.includes(name))) {
     const rounds = pairedRounds({ ...settings, servers: COMPARISONS[comparison].sides }, (side) => measureWorkers(settings, sides[side]));
     for await (const round of rounds) {
-      logProgress(`${comparison}: ${formatPair(Object.values(round).map(({ perSecond }) => perSecond))} jobs/s`);
+      logProgress(`${comparison}: ${mediansOf([round], 'perSecond', COMPARISONS[comparison].sides).map(formatNumber).join(' / ')} jobs/s`);
       results.add(`${comparison} workers`, round);
     }
   }
@@ -149,27 +154,32 @@ async function measure(server, { library, queue, scenario, jobs, concurrency }) 
 }
 
 export function format(rows) {
-  const metrics = { perSecond: 'Jobs/s', totalUs: 'CPU per job (µs)', serverUs: 'In the server', clientUs: 'In the worker' };
-  const tables = Object.entries(COMPARISONS).flatMap(([comparison, { sides, title }]) => {
-    const cell = (rounds, metric) => formatPair(sides.map((side) => medianOf(rounds, (round) => round[side][metric])));
-    const lines = Object.entries(rows)
-      .filter(([row]) => row.startsWith(`${comparison} `))
-      .map(([row, rounds]) => [
-        SCENARIOS[row.split(' ')[1]] ?? WORKERS_SCENARIO,
-        ...Object.keys(metrics).map((metric) => cell(rounds, metric)),
-      ]);
-    return lines.length === 0 ? [] : [formatTable([title, ...Object.values(metrics)], lines)];
+  const metrics = {
+    perSecond: 'Jobs per second',
+    totalUs: 'CPU time per job (µs)',
+    serverUs: "The server's part of that (µs)",
+    clientUs: "The worker's part of that (µs)",
+  };
+  const tables = Object.entries(rows).flatMap(([row, rounds]) => {
+    const [comparison, scenario] = row.split(' ');
+    if (!(comparison in COMPARISONS)) return [];
+    const { sides, titles } = COMPARISONS[comparison];
+    const lines = Object.entries(metrics).map(([metric, label]) => {
+      const bold = metric === 'perSecond' ? boldHighest : boldLowest;
+      return [label, bold(mediansOf(rounds, metric, sides))];
+    });
+    return formatMeasurements(SCENARIOS[scenario] ?? WORKERS_SCENARIO, titles, lines);
   });
   for (const comparison of ['groups', 'release']) {
     const rounds = rows[`${comparison} workers`] ?? [];
-    const { sides, title } = COMPARISONS[comparison];
+    const { sides, titles } = COMPARISONS[comparison];
     const ratio = (metric) => {
       const { mean, low, high } = meanRatio(rounds.map((round) => round[sides[0]][metric] / round[sides[1]][metric]));
       return `${mean.toFixed(2)} (${low.toFixed(2)} to ${high.toFixed(2)})`;
     };
     if (rounds.length > 1)
       tables.push(
-        `${title}, as the mean of the pairs with its 95% interval:\n${ratio('perSecond')} in jobs/s, and ${ratio('totalUs')} in CPU time.`,
+        `${titles.join(' / ')}, as the mean of the pairs with its 95% interval:\n${ratio('perSecond')} in jobs/s, and ${ratio('totalUs')} in CPU time.`,
       );
   }
   for (const [part, headings] of Object.entries(MEASUREMENTS)) {
@@ -178,5 +188,5 @@ export function format(rows) {
       .flatMap(([, rounds]) => rounds.map((round) => Object.keys(headings).map((name) => round[name])));
     if (lines.length > 0) tables.push(formatTable(Object.values(headings), lines));
   }
-  return tables.join('\n\n');
+  return joinParagraphs(tables);
 }

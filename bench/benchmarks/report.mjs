@@ -9,7 +9,7 @@ import { PARTS } from './manual.mjs';
 import { headline } from './report/headline.mjs';
 import { describeMachines, describeRuns } from './report/runs.mjs';
 
-const PAGES = ['README.md', 'docs/performance.md', 'bench/benchmarks/control-plane/README.md'];
+const PAGES = ['README.md', 'docs/performance.md'];
 const CHARTS = {
   fleet: {
     file: 'docs/pictures/fleet.svg',
@@ -18,14 +18,14 @@ const CHARTS = {
   },
   'control-plane': {
     file: 'docs/pictures/ready-pods.svg',
-    image: "![Ready pods over time on DistroKV and on etcd, while a follower's disk hangs](../../../docs/pictures/ready-pods.svg)",
+    image: "![Ready pods over time on DistroKV and on etcd, while a follower's disk hangs](pictures/ready-pods.svg)",
     render: renderReadyPods,
   },
 };
 const BLOCK = /^<!-- begin: results of (\S+) -->\n[^]*?^<!-- end: results of \1 -->$/gm;
 
 export const description = `Measures nothing. It fills each block between "<!-- begin: results of NAME -->" and "<!-- end: results of NAME -->" in
-${PAGES.join(', ')} with what "NAME --save" has recorded,
+${PAGES.join(' and ')} with what "NAME --save" has recorded,
 and draws the charts. The block of a benchmark without results stays empty.`;
 
 export const options = {
@@ -51,19 +51,20 @@ export async function run({ check }) {
 async function fillBlocks(page, files) {
   const contents = {};
   for (const [, name] of page.matchAll(BLOCK)) contents[name] = await ({ headline, machines }[name] ?? tablesOf)(name);
-  for (const [name, { file, image }] of Object.entries(CHARTS)) if (files[file] !== undefined) contents[name]?.unshift(image);
+  for (const [name, { file, image }] of Object.entries(CHARTS)) if (files[file] !== undefined) contents[name]?.splice(1, 0, image);
   return page.replace(BLOCK, (_, name) => {
     const paragraphs = contents[name].map((paragraph) => `\n${paragraph}\n`).join('');
     return `<!-- begin: results of ${name} -->\n${paragraphs && `${paragraphs}\n`}<!-- end: results of ${name} -->`;
   });
 }
 
-/** Returns the paragraphs of a benchmark's block. */
+/** Returns the paragraphs of a benchmark's block: the caption, and then the tables. */
 async function tablesOf(name) {
   const rows = readResults(name);
   if (Object.keys(rows).length === 0) return [];
-  const { format, summarize = format } = await import(`./${name}.mjs`);
-  return [summarize(roundsByRow(rows)), describeRuns(rows)];
+  const benchmark = await import(`./${name}.mjs`);
+  const { format, summarize = format } = benchmark;
+  return [describeRuns(rows, benchmark), summarize(roundsByRow(rows))];
 }
 
 function machines() {

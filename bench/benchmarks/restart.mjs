@@ -1,9 +1,10 @@
 // Compares how long DistroKV and etcd take to serve again after a crash, with the same data on both sides.
 import { secondsSince, sleep } from '../lib/async.mjs';
 import { comparisonOptions } from '../lib/cluster.mjs';
+import { boldLowest, formatCases, titlesOf, totalsOf } from '../lib/comparison.mjs';
 import { integer } from '../lib/options.mjs';
 import { serverTotals } from '../lib/procfs.mjs';
-import { formatNumber, formatPair, formatTable, logProgress, serversOf } from '../lib/report.mjs';
+import { formatNumber, logProgress } from '../lib/report.mjs';
 import { versionOf } from '../lib/results.mjs';
 import { sum } from '../lib/statistics.mjs';
 import { startSides } from './fleet/side.mjs';
@@ -16,13 +17,20 @@ const INCIDENTS = {
   'kill-one': { label: 'One member crashes', seconds: 5, victims: (/** @type {number} */ round) => [round % 3] },
 };
 
+/** @import { Rounds } from '../lib/comparison.mjs' */
 /** @typedef {{ readySeconds: number, cpuSeconds: number }} Figures */
 
 export const description = `Three members with mutual TLS are killed and started again under the load of "fleet". Both clusters get the same pods
 and the same rate, never a burst, so they hold the same data. The kills alternate between them.
 
-What a start replays grows until the next flush, and four rounds span one such cycle, so the figures are means. A cell
-reads "DistroKV / etcd = ratio".`;
+What a start replays grows until the next flush, and four rounds span one such cycle, so the figures are means.`;
+
+/** @param {{ rate: number, pods: number }} settings */
+export const conditions = ({ rate, pods }) =>
+  `Three members with mutual TLS hold ${formatNumber(pods)} pods of 10 KiB, and take ${rate} requests per second of the generated ` +
+  'Kubernetes load. Both stores get the same data. Members are killed with SIGKILL, and started again at once.';
+
+export const averages = 'means';
 
 export const options = {
   rounds: integer('kills of each kind', 4),
@@ -76,13 +84,15 @@ async function crash({ cluster, runPhase }, victims, seconds) {
   return { readySeconds, cpuSeconds };
 }
 
-/** @param {Record<string, Record<string, Figures>[]>} rows */
+/** @type {(rounds: Rounds, metric: keyof Figures) => number[]} */
+export const meansOf = (rounds, metric) => totalsOf(rounds, metric).map((total) => total / rounds.length);
+
+/** @param {Record<string, Rounds>} rows */
 export function format(rows) {
-  const lines = Object.entries(INCIDENTS).map(([name, { label }]) => {
-    const rounds = rows[name];
-    const means = (/** @type {keyof Figures} */ metric) =>
-      serversOf(rounds).map((server) => sum(rounds.map((round) => round[server][metric])) / rounds.length);
-    return [label, formatPair(means('readySeconds')), formatPair(means('cpuSeconds'))];
+  /** @type {[string, Rounds][]} */
+  const cases = Object.entries(INCIDENTS).flatMap(([name, { label }]) => (name in rows ? [[label, rows[name]]] : []));
+  return formatCases('Incident', titlesOf(cases[0][1]), cases, {
+    'until all members serve (s)': (rounds) => boldLowest(meansOf(rounds, 'readySeconds')),
+    "CPU time of a member's start (s)": (rounds) => boldLowest(meansOf(rounds, 'cpuSeconds')),
   });
-  return formatTable(['Incident', 'Until all serve (s)', 'CPU time of a start (s)'], lines);
 }

@@ -28,6 +28,10 @@ process. A round takes about seven minutes.
 The exit code is ${MISSED_TARGET} unless the quiet tenant has no failure, the p99 latency of each of its operations is at most
 ${MAX_P99_MS} ms, and every member stays within its memory limit.`;
 
+export const conditions = ({ tenantFlags }) =>
+  'Three members run with authentication and the audit log. A quiet tenant calls all of them at a fixed rate, while one careless ' +
+  `tenant at a time, with ${tenantFlags.length === 0 ? 'the default' : 'changed'} limits, sends the leader as much as it can.`;
+
 export const options = {
   only: list('careless tenants', Object.keys(kinds)),
   seconds: number('duration of a measurement', 10),
@@ -191,6 +195,9 @@ export function summarize(rows) {
   return [
     `Of the ${rounds.length} tenants measured, ${missing('failures')} made the quiet one's calls fail, and ${missing('memory')} took a member over its memory limit.\n` +
       'These slowed the quiet one down most:',
-    formatTable(['The careless tenant', "The quiet one's slowest call", 'Its p99 alone (ms)', 'Beside the tenant (ms)'], lines),
+    formatTable(
+      ['The careless tenant', "The quiet one's slowest call", 'Its p99 alone (ms)', 'Its p99 beside the careless one (ms)'],
+      lines,
+    ),
   ].join('\n\n');
 }

@@ -1,11 +1,11 @@
 // Compares DistroKV and etcd on long, thin and lossy links, with real packets between network namespaces.
 import { comparisonOptions, pairedRounds } from '../lib/cluster.mjs';
+import { boldLowest, formatMeasurements, mediansOf, titlesOf, totalsOf } from '../lib/comparison.mjs';
 import { buildGoClient } from '../lib/go-client.mjs';
 import { integer, list, number } from '../lib/options.mjs';
 import { runIsolated } from '../lib/processes.mjs';
-import { formatNumber, formatPair, formatTable, logProgress, serverMedians, serversOf } from '../lib/report.mjs';
+import { logProgress } from '../lib/report.mjs';
 import { versionOf } from '../lib/results.mjs';
-import { sum } from '../lib/statistics.mjs';
 import { CASES } from './wide-area/cases.mjs';
 
 const JOB = new URL('wide-area/job.mjs', import.meta.url);
@@ -41,11 +41,11 @@ async function measure(job) {
 
 export function format(rows) {
   // A median would hide a rare election.
-  const totals = (rounds, figure) => serversOf(rounds).map((server) => formatNumber(sum(rounds.map((round) => round[server][figure]))));
-  const cell = (kind, rounds, figure) =>
-    kind === 'elections' ? totals(rounds, figure).join(' / ') : formatPair(serverMedians(rounds, figure));
+  const cells = (kind, rounds, figure) => boldLowest((kind === 'elections' ? totalsOf : mediansOf)(rounds, figure));
   const lines = Object.entries(CASES)
     .filter(([name]) => name in rows)
-    .flatMap(([name, { kind, lines: labels }]) => Object.entries(labels).map(([figure, label]) => [label, cell(kind, rows[name], figure)]));
-  return formatTable(['Across regions', serversOf(Object.values(rows)[0]).join(' / ')], lines);
+    .flatMap(([name, { kind, lines: labels }]) =>
+      Object.entries(labels).map(([figure, label]) => [label, cells(kind, rows[name], figure)]),
+    );
+  return formatMeasurements('Across regions', titlesOf(Object.values(rows)[0]), lines);
 }

@@ -1,14 +1,19 @@
 // Compares DistroKV and etcd on the workloads of typical applications, through etcd's Go client.
 import { comparisonOptions, endpointsFrom, pairedRounds, startCluster } from '../lib/cluster.mjs';
+import { boldHighest, boldLowest, formatCases, formatFailures, joinParagraphs, mediansOf, titlesOf } from '../lib/comparison.mjs';
 import { buildGoClient, loadDataset, runWorkload } from '../lib/go-client.mjs';
 import { integer, list, number, string } from '../lib/options.mjs';
-import { continueOnFailure, formatFailures, formatNumber, formatPair, formatTable, logProgress, serverMedians } from '../lib/report.mjs';
+import { continueOnFailure, formatNumber, logProgress } from '../lib/report.mjs';
 import { versionOf } from '../lib/results.mjs';
 import { descriptions, workloads } from './workloads/catalog.mjs';
 
 export const description = `Measures typical workloads through etcd's Go client, with one request in flight per caller. Every round starts each
 server on an empty data directory and loads the workload's data set. The results are medians over the rounds. CPU time
-is that of all members together, and disk writes are those of the machine. A cell reads "DistroKV / etcd = ratio".`;
+is that of all members together, and disk writes are those of the machine.`;
+
+export const conditions = ({ members, warmup, seconds }) =>
+  `etcd's Go client calls a new ${members === 1 ? 'member' : `cluster of ${members} members`}, and each caller has one request in flight. A workload is measured for ` +
+  `${seconds} s, after a warm-up of ${warmup} s. CPU time and disk writes cover all members.`;
 
 export const options = {
   only: list('workloads', Object.keys(workloads)),
@@ -31,18 +36,19 @@ export async function run(settings, results) {
 }
 
 export function format(rows) {
-  const metrics = {
-    perSecond: 'Operations/s',
-    p99: 'p99 (ms)',
-    cpuUs: 'CPU per operation (µs)',
-    writtenBytes: 'Disk writes per operation (bytes)',
-  };
-  const cells = (rounds) => [...Object.keys(metrics).map((metric) => formatPair(serverMedians(rounds, metric))), formatFailures(rounds)];
-  const names = Object.keys(workloads).filter((name) => name in rows);
-  return formatTable(
-    ['Workload', ...Object.values(metrics), 'Failures'],
-    names.map((name) => [descriptions[name], ...cells(rows[name])]),
-  );
+  const cases = Object.keys(workloads).flatMap((name) => (name in rows ? [[descriptions[name], rows[name]]] : []));
+  const systems = titlesOf(cases[0][1]);
+  return joinParagraphs([
+    formatCases('Workload', systems, cases, {
+      'operations per second': (rounds) => boldHighest(mediansOf(rounds, 'perSecond')),
+      'p99 (ms)': (rounds) => boldLowest(mediansOf(rounds, 'p99')),
+    }),
+    formatCases('Cost of one operation', systems, cases, {
+      'CPU time (µs)': (rounds) => boldLowest(mediansOf(rounds, 'cpuUs')),
+      'disk writes (bytes)': (rounds) => boldLowest(mediansOf(rounds, 'writtenBytes')),
+    }),
+    formatFailures(systems, cases),
+  ]);
 }
 
 async function measure(server, name, settings) {

@@ -1,6 +1,6 @@
 // Output. Results go to stdout and progress to stderr, so that redirecting stdout captures only the results.
 import os from 'node:os';
-import { median, medianOf, sum } from './statistics.mjs';
+import { median } from './statistics.mjs';
 
 /** The exit code of a benchmark that has measured everything, but missed a target. */
 export const MISSED_TARGET = 3;
@@ -30,24 +30,6 @@ export function formatTable(header, rows) {
 export function printTable(header, rows) {
   console.log(formatTable(header, rows));
 }
-
-/** Returns "a / b = ratio" for two figures, and the figure itself for one. */
-export function formatPair(figures) {
-  if (!figures.some(Number.isFinite)) return '–';
-  const ratio = figures[0] / figures[1];
-  return figures.map(formatNumber).join(' / ') + (Number.isFinite(ratio) ? ` = ${ratio.toFixed(2)}` : '');
-}
-
-/** Returns each server's median of a metric. A round maps the name of a server to its figures; DistroKV comes first. */
-export const serverMedians = (rounds, metric) => serversOf(rounds).map((server) => medianOf(rounds, (round) => round[server][metric]));
-
-/** Returns each server's failures in all rounds together, because a median would hide the rare ones. */
-export const formatFailures = (rounds) =>
-  serversOf(rounds)
-    .map((server) => formatNumber(sum(rounds.map((round) => round[server].failures))))
-    .join(' / ');
-
-export const serversOf = (rounds) => Object.keys(rounds[0]).sort();
 
 /**
  * Prints each server's median of each metric, and the ratio of the medians if both servers ran.

@@ -51,6 +51,17 @@ test('a mean ratio has the 95% interval of Student, and one ratio has none', asy
   assert.deepEqual(logsOf([1]), ['1.0', 'NaN', 'NaN']);
 });
 
+test('the better result is bold, unless the cells read the same or a system lacks the figure', async () => {
+  type Bold = (values: number[], texts?: string[]) => string[];
+  const { boldLowest, boldHighest } = await load<{ boldLowest: Bold; boldHighest: Bold }>('lib/comparison.mjs');
+  assert.deepEqual(boldLowest([1, 2000]), ['**1**', '2,000']);
+  assert.deepEqual(boldHighest([1, 2000]), ['1', '**2,000**']);
+  assert.deepEqual(boldLowest([100.1, 100.2]), ['100', '100']);
+  assert.deepEqual(boldLowest([7000, 9000], ['timed out', 'timed out']), ['timed out', 'timed out']);
+  assert.deepEqual(boldHighest([720, NaN]), ['720', '–']);
+  assert.deepEqual(boldLowest([1]), ['1']);
+});
+
 test('the engine benchmark fills and reads a store', () => {
   const output = bench('engine --engines distrokv --keys 1000 --rounds 1 --seconds 0.02 --only fillrandom,getsync,put1');
   assert.match(output, /^\| put, not synced, 1 at a time +\| +[\d.]+[kM]\/s \|$/m);
@@ -61,6 +72,7 @@ test('the engine benchmark fills and reads a store', () => {
 const INSTANT_BENCHMARK = `
 import { integer, list } from '../lib/options.mjs';
 export const options = { only: list('rows', ['callers', 'pipelined']), rounds: integer('rounds', 1) };
+export const conditions = ({ only }) => \`It measures \${only.join(' and ')}.\`;
 export function run({ only, rounds }, results) {
   for (const row of only) for (let round = 1; round <= rounds; round++) results.add(row, { figure: round / 3 });
 }
@@ -113,8 +125,41 @@ describe('on Linux with Node 24', { skip: !isSupported && 'the server benchmarks
     bench('report --check', 0, checkout);
     const page = read('docs/performance.md').replace(/\s+/g, ' ');
     assert.ok(page.includes(JSON.stringify({ callers: [{ figure: 0.33333 }], pipelined: [{ figure: 0.33333 }, { figure: 0.66667 }] })));
-    assert.match(page, /For `callers`: One round of `npm run bench -- migration --rounds 1`, at commit \w{8} on /);
-    assert.match(page, /For `pipelined`: Medians of 2 rounds of `[^`]* --only pipelined`, at commit \w{8} with uncommitted changes /);
+    assert.match(
+      page,
+      /For `callers`: It measures callers and pipelined\. The figures are from one round of `npm run bench -- migration --rounds 1`, at commit \w{8} on /,
+    );
+    assert.match(
+      page,
+      /For `pipelined`: It measures pipelined\. The figures are medians of 2 rounds of `[^`]* --only pipelined`, at commit \w{8} with uncommitted changes /,
+    );
+  });
+
+  test('results of restarts and of memory reach the docs once they are saved, without the paths of the machine', (t) => {
+    const checkout = temporaryDirectory();
+    t.after(() => fs.rmSync(checkout, { recursive: true, force: true }));
+    copyBenchmarks(checkout);
+    const save = (name: string, args: string, row: string, rounds: object[]): void => {
+      const command = `npm run bench -- ${name} ${args}`;
+      const run = { commit: 'abcdef12', command, date: '2030-01-01', hardware: {}, versions: { etcd: '3.7.5' } };
+      fs.mkdirSync(path.join(checkout, 'bench/results'), { recursive: true });
+      const lines = rounds.map((figures) => `${JSON.stringify({ row, figures, run })}\n`);
+      fs.writeFileSync(path.join(checkout, `bench/results/${name}.jsonl`), lines.join(''));
+    };
+    const restarts = [1, 2, 9].map((readySeconds) => ({ distrokv: { readySeconds }, etcd: { readySeconds: 3 } }));
+    save('restart', '--pods 500', 'kill-all', restarts);
+    save('memory', "--distrokv 'node /path/to/old.mjs server'", 'memory', [{ distrokv: { anonymous: 50 }, etcd: { anonymous: 60 } }]);
+    bench('report', 0, checkout);
+    const read = (file: string): string => fs.readFileSync(path.join(checkout, file), 'utf8').replace(/\s+/g, ' ');
+    assert.match(read('README.md'), /recovery after all members crash \(s\) \| 4 \| \*\*3\*\* \|/);
+    const page = read('docs/performance.md');
+    assert.match(page, /hold 500 pods [^|]* are means of 3 rounds of `npm run bench -- restart --pods 500`, at commit abcdef12 /);
+    assert.match(page, /'node DIRECTORY\/old\.mjs server'.*Anonymous memory of a member, peak \(MiB\) \| \*\*50\*\* \| 60 \|/);
+  });
+
+  test('the docs show no verdicts on targets, and no paths of the machine that measured', () => {
+    for (const file of ['README.md', 'docs/performance.md'])
+      assert.doesNotMatch(fs.readFileSync(path.join(repository, file), 'utf8'), /MISSED|Holds:|missed:|\/path\/to|--logs/, file);
   });
 
   test('the control plane misses a target only in the incidents that it covers, and only beyond the noise', async () => {
@@ -131,9 +176,9 @@ describe('on Linux with Node 24', { skip: !isSupported && 'the server benchmarks
       'own/upgrade/etcd': rounds(10, 10, 12),
     };
     assert.deepEqual(missedTargets(rows), [
-      'With all endpoints, "The leader is cut off": New pods ready (s) is 21, above twice the time when all is well (20)',
+      'With all endpoints, "The leader is cut off": Deployment ready (s) is 21, above twice the time when all is well (20)',
       'With all endpoints, "The leader is cut off": Restarts is 1, above the limit while a majority is up (0)',
-      `With only its own member, "A rolling upgrade": New pods ready (s) is 15, above etcd's (10)`,
+      `With one endpoint, "A rolling upgrade": Deployment ready (s) is 15, above etcd's (10)`,
     ]);
   });
 

@@ -1,5 +1,6 @@
 // The tables of the `clients` benchmark: the figures of one failure, and the verdicts of all.
-import { formatTable, serversOf } from '../../lib/report.mjs';
+import { serversOf } from '../../lib/comparison.mjs';
+import { formatTable } from '../../lib/report.mjs';
 import { cellNames, verdictOf, worseCells } from './verdict.mjs';
 
 /** @typedef {import('./verdict.mjs').Round} Round */

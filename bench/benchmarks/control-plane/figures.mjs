@@ -1,16 +1,19 @@
 // The figures of the `control-plane` benchmark, their tables and their targets.
-import { formatNumber, formatTable } from '../../lib/report.mjs';
-import { median } from '../../lib/statistics.mjs';
+import { boldLowest, formatCases, joinParagraphs, mediansOf, titlesOf, totalsOf } from '../../lib/comparison.mjs';
+import { formatNumber } from '../../lib/report.mjs';
+import { median, sum } from '../../lib/statistics.mjs';
 import { INCIDENTS } from './incidents.mjs';
 
+/** @import { Rounds } from '../../lib/comparison.mjs' */
 /** @typedef {keyof typeof FIGURES} Figure */
 /** @typedef {Record<Figure, number> & { timeline: number[], load: Record<string, number> }} Round */
 /** @typedef {Record<string, Round[]>} Rows The rounds of each row. */
 
-export const MODES = { all: 'With all endpoints', own: 'With only its own member' };
+export const MODES = { all: 'With all endpoints', own: 'With one endpoint' };
 
+const SERVERS = ['distrokv', 'etcd'];
 const FIGURES = {
-  readySeconds: 'New pods ready (s)',
+  readySeconds: 'Deployment ready (s)',
   podMs: 'Median pod (ms)',
   slowestPodSeconds: 'Slowest pod (s)',
   createMs: 'Median create (ms)',
@@ -34,7 +37,7 @@ export const rowOf = (mode, incident, server) => `${mode}/${incident}/${server}`
  * @type {(rows: Rows, mode: string, incident: string, figure: Figure) => number[][]}
  */
 const valuesOf = (rows, mode, incident, figure) =>
-  ['distrokv', 'etcd'].map((server) => (rows[rowOf(mode, incident, server)] ?? []).map((round) => round[figure]));
+  SERVERS.map((server) => (rows[rowOf(mode, incident, server)] ?? []).map((round) => round[figure]));
 
 /** @param {Record<string, number>} figures */
 export const summarizeFigures = (figures) =>
@@ -98,16 +101,75 @@ export function missedTargets(rows) {
   );
 }
 
+/**
+ * This benchmark saves a row for each server. Returns the rounds that all servers have completed, in the form of the others.
+ *
+ * @type {(rows: Rows, mode: string, incident: string) => Rounds | undefined}
+ */
+export function pairedIncident(rows, mode, incident) {
+  const servers = SERVERS.filter((server) => Object.keys(rows).some((row) => row.endsWith(`/${server}`)));
+  const sides = servers.map((server) => rows[rowOf(mode, incident, server)] ?? []);
+  const length = Math.min(...sides.map((rounds) => rounds.length));
+  if (servers.length === 0 || length === 0) return undefined;
+  return Array.from({ length }, (_, round) => Object.fromEntries(servers.map((server, i) => [server, sides[i][round]])));
+}
+
+/** @type {(figure: Figure) => (rounds: Rounds) => string[]} */
+const lowestMedian = (figure) => (rounds) => boldLowest(mediansOf(rounds, figure));
+
+const TIMES = {
+  'Deployment ready (s)': lowestMedian('readySeconds'),
+  'median pod (ms)': lowestMedian('podMs'),
+  'slowest pod (s)': lowestMedian('slowestPodSeconds'),
+};
+const DETAILS = {
+  'median create (ms)': lowestMedian('createMs'),
+  /** A store that stalls the control plane uses less, so neither result is the better one. @param {Rounds} rounds */
+  'host CPU (%)': (rounds) => mediansOf(rounds, 'cpuPercent').map(formatNumber),
+};
+const SYMPTOMS = { failedCalls: 'failed API calls', restarts: 'restarts of components', relists: 'relists', notReady: 'NotReady nodes' };
+
+/**
+ * Returns the tables of each mode: one for each group of measurements, and one with the symptoms that have occurred.
+ *
+ * @param {Rows} rows
+ * @param {Record<string, (rounds: Rounds) => string[]>[]} groups
+ */
+function tablesOf(rows, groups) {
+  return Object.entries(MODES).flatMap(([mode, title]) => {
+    /** @type {[string, Rounds][]} */
+    const cases = [];
+    for (const [incident, { label }] of Object.entries({ healthy: INCIDENTS.healthy, ...INCIDENTS })) {
+      const rounds = pairedIncident(rows, mode, incident);
+      if (rounds !== undefined) cases.push([label, rounds]);
+    }
+    if (cases.length === 0) return [];
+    const systems = titlesOf(cases[0][1]);
+    return [...groups.map((measurements) => formatCases(title, systems, cases, measurements)), ...symptomsOf(title, systems, cases)];
+  });
+}
+
+/** @type {(title: string, systems: string[], cases: [string, Rounds][]) => string[]} */
+function symptomsOf(title, systems, cases) {
+  /** @type {(rounds: Rounds, figure: string) => boolean} */
+  const occurs = (rounds, figure) => sum(totalsOf(rounds, figure)) > 0;
+  const all = Object.entries(SYMPTOMS);
+  const seen = all.filter(([figure]) => cases.some(([, rounds]) => occurs(rounds, figure)));
+  const unseen = all.filter((symptom) => !seen.includes(symptom)).map(([, label]) => label);
+  const affected = cases.filter(([, rounds]) => seen.some(([figure]) => occurs(rounds, figure)));
+  const columns = seen.map(([figure, label]) => [label, (/** @type {Rounds} */ rounds) => boldLowest(totalsOf(rounds, figure))]);
+  const sentences = [
+    seen.length > 0 ? 'The next table lists only the incidents that caused symptoms.' : [],
+    unseen.length > 0 ? `There were no ${new Intl.ListFormat('en-GB', { type: 'disjunction' }).format(unseen)}.` : [],
+  ];
+  return [sentences.flat().join(' '), formatCases(title, systems, affected, Object.fromEntries(columns))];
+}
+
 /** @param {Rows} rows */
 export function format(rows) {
-  const tables = Object.entries(MODES).flatMap(([mode, title]) => {
-    /** @type {(incident: string, figure: Figure) => string} */
-    const cell = (incident, figure) => valuesOf(rows, mode, incident, figure).map(median).map(formatNumber).join(' / ');
-    const lines = Object.entries({ healthy: INCIDENTS.healthy, ...INCIDENTS })
-      .filter(([incident]) => valuesOf(rows, mode, incident, 'readySeconds').flat().length > 0)
-      .map(([incident, { label }]) => [label, ...FIGURE_NAMES.map((figure) => cell(incident, figure))]);
-    return lines.length === 0 ? [] : formatTable([`${title}: DistroKV / etcd`, ...Object.values(FIGURES)], lines);
-  });
   const missed = missedTargets(rows).map((line) => `- MISSED: ${line}.`);
-  return [...tables, missed.join('\n') || 'These figures miss no target.'].join('\n\n');
+  return joinParagraphs([...tablesOf(rows, [TIMES, DETAILS]), missed.join('\n') || 'These figures miss no target.']);
 }
+
+/** The targets are for the developer who runs the benchmark, so the manual leaves them out. @param {Rows} rows */
+export const summarize = (rows) => joinParagraphs(tablesOf(rows, [TIMES]));

@@ -1,5 +1,6 @@
 // Tells a latency from a timeout. A failed request is recorded with the time that it took, which is not a latency.
-import { formatNumber, formatPair, serverMedians, serversOf } from '../../lib/report.mjs';
+import { boldLowest, mediansOf, serversOf } from '../../lib/comparison.mjs';
+import { formatNumber } from '../../lib/report.mjs';
 import { medianOf } from '../../lib/statistics.mjs';
 
 /** @typedef {Record<string, { p50: number, p99: number, failures: number, requests: number }>} Round The figures of each server. */
@@ -23,13 +24,5 @@ export function formatPercentiles(rounds, percentile) {
   });
 }
 
-/**
- * Like `formatPair`, except that a timeout has no ratio.
- *
- * @param {Round[]} rounds
- * @param {'p50' | 'p99'} percentile
- */
-export function formatPercentilePair(rounds, percentile) {
-  const texts = formatPercentiles(rounds, percentile);
-  return texts.includes(TIMED_OUT) ? texts.join(' / ') : formatPair(serverMedians(rounds, percentile));
-}
+/** @type {(rounds: Round[], percentile: 'p50' | 'p99') => string[]} */
+export const percentileCells = (rounds, percentile) => boldLowest(mediansOf(rounds, percentile), formatPercentiles(rounds, percentile));

@@ -1,5 +1,5 @@
 // The phases of the `fleet` benchmark, of which go-client/fleet/main.go knows those with a job of their own.
-import { serversOf } from '../../lib/report.mjs';
+import { serversOf } from '../../lib/comparison.mjs';
 import { medianOf } from '../../lib/statistics.mjs';
 
 /** Maps each phase, in the order of a round, to the lines of its label in the chart. */

@@ -24,7 +24,7 @@ export const LOADS = {
   steady: { label: `A control plane's ${STEADY_RATE} requests per second, with mutual TLS`, group: 'tls', start: steady },
   'put-leader': { label: 'One caller puts 1 KiB on the leader', group: 'puts', start: closedLoop('put-lone', 'leader') },
   'put-follower': { label: 'One caller puts 1 KiB on a follower', group: 'puts', start: closedLoop('put-lone', 'follower') },
-  idle: { label: 'No requests; CPU time is per second', group: 'puts', start: idle },
+  idle: { label: 'An idle cluster, where a second counts as one operation', group: 'puts', start: idle },
   leases: { label: '64 callers renew leases', group: 'leases', start: closedLoop('leases', 'leader') },
   lock: { label: '16 callers contend for one lock', group: 'leases', start: closedLoop('lock', 'leader'), blockFactor: 4 },
   kubernetes: { label: '64 callers get, update and list 4 KiB', group: 'small', start: closedLoop('kubernetes', 'leader'), blockFactor: 2 },

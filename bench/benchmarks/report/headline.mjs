@@ -1,59 +1,64 @@
-// The README's table: the largest wins and losses beside etcd, from several benchmarks.
-import { formatNumber, formatTable, serverMedians, serversOf } from '../../lib/report.mjs';
-import { readResults } from '../../lib/results.mjs';
-import { sum } from '../../lib/statistics.mjs';
-import { rowOf } from '../control-plane/figures.mjs';
+// The README's table: the largest wins and losses beside etcd. Each row names its load, and links to the table that it is from.
+import { boldHighest, boldLowest, mediansOf, totalsOf } from '../../lib/comparison.mjs';
+import { formatNumber, formatTable } from '../../lib/report.mjs';
+import { readResults, roundsByRow } from '../../lib/results.mjs';
+import { pairedIncident } from '../control-plane/figures.mjs';
 import { formatPercentiles } from '../fleet/percentiles.mjs';
 import { hasBothServers } from '../fleet/phases.mjs';
+import { meansOf } from '../restart.mjs';
 import { summarizeRuns } from './runs.mjs';
 
-const ROWS = [
-  ['control-plane', 'hung-follower', 'readySeconds', "Kubernetes: 200 pods while a follower's disk hangs (s)"],
-  ['control-plane', 'cut-leader', 'readySeconds', 'Kubernetes: 200 pods while the leader is cut off (s)'],
-  ['control-plane', 'healthy', 'podMs', 'Kubernetes: one pod when all is well (ms)'],
-  ['control-plane', 'upgrade', 'podMs', 'Kubernetes: one pod during a rolling upgrade (ms)'],
-  ['control-plane-soak', 'soak', 'peakMiB', 'Kubernetes: peak anonymous memory of all members (MiB)'],
-  ['large-fleet', 'capacity', 'perSecond', 'Requests per second in a burst'],
-  ['large-fleet', 'compact', 'p99', 'p99 during history compaction (ms)'],
-  ['fleet', 'kill-all', 'jobSeconds', 'Recovery after all members crash, with 100 MB (s)'],
-];
+/** @import { Rounds } from '../../lib/comparison.mjs' */
 
-/** @type {Record<string, (name: string) => import('../../lib/results.mjs').Row | undefined>} */
-const READERS = { 'control-plane': pairedIncident, 'control-plane-soak': peakMemory };
+/** @type {Record<string, [load: string, section: string]>} */
+const LOADS = {
+  'control-plane': ['Real Kubernetes', 'a-real-kubernetes-control-plane'],
+  'control-plane-soak': ['Real Kubernetes for two hours', 'memory'],
+  'large-fleet': ['Generated load on 1.5 GB', 'with-15-gb-of-pods'],
+  restart: ['Generated load on 100 MB', 'restarting-after-a-crash'],
+};
+
+/** @type {(metric: string) => (rounds: Rounds) => string[]} */
+const lowestMedian = (metric) => (rounds) => boldLowest(mediansOf(rounds, metric));
+
+/** @type {[benchmark: string, row: string, label: string, cellsOf: (rounds: Rounds) => string[]][]} */
+const ROWS = [
+  ['control-plane', 'hung-follower', "starting 200 pods while a follower's disk hangs for a minute (s)", lowestMedian('readySeconds')],
+  ['control-plane', 'cut-leader', 'starting 200 pods while the leader is cut off for a minute (s)', lowestMedian('readySeconds')],
+  ['control-plane', 'healthy', 'starting one pod when all is well (ms)', lowestMedian('podMs')],
+  ['control-plane', 'upgrade', 'starting one pod during a rolling upgrade (ms)', lowestMedian('podMs')],
+  ['control-plane-soak', 'soak', 'peak anonymous memory of all members (MiB)', peakMemoryCells],
+  ['large-fleet', 'capacity', 'requests per second in a burst', (rounds) => boldHighest(mediansOf(rounds, 'perSecond'))],
+  ['large-fleet', 'compact', 'p99 latency during history compaction (ms)', p99Cells],
+  ['restart', 'kill-all', 'recovery after all members crash (s)', (rounds) => boldLowest(meansOf(rounds, 'readySeconds'))],
+];
 
 /** Returns the paragraphs of the block, which has none if there is nothing to compare. */
 export function headline() {
-  const rows = ROWS.flatMap(([benchmark, name, metric, label]) => {
-    const row = benchmark in READERS ? READERS[benchmark](name) : readResults(benchmark)[name];
-    return row !== undefined && hasBothServers(row.rounds) ? [{ ...row, metric, label }] : [];
+  const rows = ROWS.flatMap(([benchmark, name, label, cellsOf]) => {
+    const saved = readResults(benchmark);
+    const rounds = benchmark === 'control-plane' ? pairedIncident(roundsByRow(saved), 'all', name) : saved[name]?.rounds;
+    if (rounds === undefined || !hasBothServers(rounds)) return [];
+    const [load, section] = LOADS[benchmark];
+    const { run } = saved[name] ?? Object.values(saved)[0];
+    return [{ run, cells: [`[${load}](docs/performance.md#${section}): ${label}`, ...cellsOf(rounds)] }];
   });
-  const lines = rows.map(({ rounds, metric, label }) => {
-    const medians = serverMedians(rounds, metric);
-    const best = (metric === 'perSecond' ? Math.max : Math.min)(...medians);
-    const cells = metric === 'p99' ? p99Cells(rounds) : medians.map(formatNumber);
-    return [label, ...cells.map((cell, i) => (medians[i] === best ? `**${cell}**` : cell))];
-  });
-  return rows.length === 0 ? [] : [formatTable(['The better result is bold', 'DistroKV', 'etcd'], lines), summarizeRuns(rows)];
+  if (rows.length === 0) return [];
+  const lines = rows.map(({ cells }) => cells);
+  return [summarizeRuns(rows.map(({ run }) => run)), formatTable(['Load and measurement', 'DistroKV', 'etcd'], lines)];
 }
 
-/** `control-plane` saves a row for each server, where the others save both in one round. @param {string} incident */
-function pairedIncident(incident) {
-  const [ours, theirs] = ['distrokv', 'etcd'].map((server) => readResults('control-plane')[rowOf('all', incident, server)]);
-  if (ours === undefined || theirs === undefined) return undefined;
-  return { run: theirs.run, rounds: theirs.rounds.slice(0, ours.rounds.length).map((etcd, i) => ({ distrokv: ours.rounds[i], etcd })) };
+/** `control-plane-soak` has one round, and saves every sample of memory. @param {Rounds} rounds */
+function peakMemoryCells([{ distrokv, etcd }]) {
+  return boldLowest([distrokv, etcd].map(({ memoryMiB }) => Math.max(...memoryMiB)));
 }
 
-/** `control-plane-soak` saves every sample of memory. @param {string} name */
-function peakMemory(name) {
-  const row = readResults('control-plane-soak')[name];
-  if (!hasBothServers(row?.rounds)) return undefined;
-  /** @param {{ memoryMiB: number[] }} figures */
-  const peakOf = ({ memoryMiB }) => ({ peakMiB: Math.max(...memoryMiB) });
-  return { run: row.run, rounds: row.rounds.map(({ distrokv, etcd }) => ({ distrokv: peakOf(distrokv), etcd: peakOf(etcd) })) };
-}
-
-/** @param {import('../fleet/percentiles.mjs').Round[]} rounds */
+/** @param {Rounds} rounds */
 function p99Cells(rounds) {
-  const failures = serversOf(rounds).map((server) => sum(rounds.map((round) => round[server].failures)));
-  return formatPercentiles(rounds, 'p99').map((text, i) => (failures[i] === 0 ? text : `${text} (${formatNumber(failures[i])} failed)`));
+  const failures = totalsOf(rounds, 'failures');
+  const texts = formatPercentiles(rounds, 'p99');
+  return boldLowest(
+    mediansOf(rounds, 'p99'),
+    texts.map((text, i) => (failures[i] === 0 ? text : `${text} (${formatNumber(failures[i])} requests failed)`)),
+  );
 }

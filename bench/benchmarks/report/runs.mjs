@@ -1,29 +1,41 @@
-// Says how the rows of a table were measured.
+// The captions, which say how the rows of a table were measured.
+import { parseOptions } from '../../lib/options.mjs';
 
 const NOTABLE_STOLEN_SHARE = 0.02;
 
 const LINE_LENGTH = 120;
 
 /** Returns a paragraph for each run that the rows come from. It names the rows unless they all come from one. */
-export function describeRuns(rows) {
-  const groups = Map.groupBy(Object.keys(rows), (name) => describe(rows[name].run, rows[name].rounds.length));
-  const listOf = (names) => (names.length > Object.keys(rows).length / 2 ? 'most rows' : names.map((name) => `\`${name}\``).join(', '));
-  const prefixOf = (names) => (groups.size === 1 ? '' : `For ${listOf(names)}: `);
+export function describeRuns(rows, benchmark) {
+  const groups = Map.groupBy(Object.keys(rows), (name) => describe(rows[name], benchmark));
+  const namesOf = (names) => (names.length > Object.keys(rows).length / 2 ? 'most rows' : names.map((name) => `\`${name}\``).join(', '));
+  const prefixOf = (names) => (groups.size === 1 ? '' : `For ${namesOf(names)}: `);
   return [...groups].map(([text, names]) => wrap(prefixOf(names) + text)).join('\n\n');
 }
 
-/** One line about all rows, for a page that links to the details. */
-export function summarizeRuns(rows) {
-  const counts = new Set(rows.map(({ rounds }) => rounds.length));
-  const count = countOf(counts.size === 1 ? Math.max(...counts) : `${Math.min(...counts)} to ${Math.max(...counts)}`);
-  return `${count}, beside etcd ${rows[0].run.versions.etcd}. Failed requests are totals.`;
+/** Returns the caption of a table whose rows link to the details. */
+export function summarizeRuns(runs) {
+  const versions = listOf(runs.map((run) => run.versions.etcd));
+  const commits = listOf(runs.map((run) => run.commit));
+  return wrap(
+    `Three members of DistroKV (measured on ${commits}) are compared with three of etcd ${versions}. ` +
+      'The better result is bold, and each link leads to the conditions and the command.',
+  );
 }
 
-const countOf = (rounds) => (rounds === 1 ? 'One round' : `Medians of ${rounds} rounds`);
+const listOf = (texts) => new Intl.ListFormat('en-GB').format(new Set(texts));
 
-function describe({ command, commit, isDirty, date }, rounds) {
-  return `${countOf(rounds)} of \`${command}\`, at commit ${commit}${isDirty ? ' with uncommitted changes' : ''} on ${date.slice(0, 10)}.`;
+/** The conditions follow from the options of the saved command, so they stay true for a run that changes the defaults. */
+function describe({ run: { command, commit, isDirty, date }, rounds }, { options, conditions, averages = 'medians' }) {
+  const words = command.match(/'[^']*'|\S+/g).map((word) => word.replace(/^'(.*)'$/, '$1'));
+  const settings = parseOptions(options, words.slice(words.indexOf('--') + 2));
+  const source = rounds.length === 1 ? 'from one round' : `${averages} of ${rounds.length} rounds`;
+  const state = `${commit}${isDirty ? ' with uncommitted changes' : ''}`;
+  return `${conditions(settings)} The figures are ${source} of \`${publicCommand(command)}\`, at commit ${state} on ${date.slice(0, 10)}.`;
 }
+
+/** Where the logs went does not affect a result. Any other path gets the manual's placeholder. */
+const publicCommand = (command) => command.replace(/ --logs[ =]\S+/, '').replaceAll('/path/to/', 'DIRECTORY/');
 
 /** Returns one paragraph about the machines and the programs of all runs. */
 export function describeMachines(runs) {
@@ -31,10 +43,10 @@ export function describeMachines(runs) {
   const machines = distinct(
     runs.map(({ hardware: { system, cores, cpu, memoryGiB } }) => `${system} with ${cores} cores (${cpu}) and ${memoryGiB} GiB of memory`),
   );
-  const programs = distinct(runs.flatMap(({ versions }) => Object.entries(versions).map((entry) => entry.join(' '))));
+  const programs = listOf(runs.flatMap(({ versions }) => Object.entries(versions).map((entry) => entry.join(' '))));
   const stolenShare = Math.max(...runs.map((run) => run.stolenShare ?? 0));
   return wrap(
-    `The benchmarks ran on ${machines.join(', and on ')}. They used ${programs.join(', ')}.` +
+    `The benchmarks ran on ${machines.join(', and on ')}. They used ${programs}.` +
       (stolenShare >= NOTABLE_STOLEN_SHARE ? ` Other virtual machines took up to ${Math.round(100 * stolenShare)}% of the CPU time.` : ''),
   );
 }
