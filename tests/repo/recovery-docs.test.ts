@@ -8,18 +8,31 @@ import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { STEADY_LEADER, repository } from '../support/cluster.ts';
 import { Machines } from '../support/machines.ts';
-import { type Command, blocksOf, commandsOfPage } from '../support/manual.ts';
+import { type Command, blocksOf, commandsOf, commandsOfPage } from '../support/manual.ts';
 import { MINIO_SETTINGS, minioVariables } from '../support/minio.ts';
 import { Operator } from '../support/operator.ts';
 import { packCommand } from '../support/package.ts';
 import { unless } from '../support/programs.ts';
 import { waitUntil } from '../support/wait.ts';
 
-const [BACKUP, S3, RECOVERY] = ['backup-and-restore', 'backup-s3', 'disaster-recovery'];
-const documented = ['upgrades', 'sizing', BACKUP, S3, RECOVERY].flatMap((page) => commandsOfPage(`operations/${page}`));
+const [BACKUP, S3, RECOVERY, WARM_STANDBY] = ['backup-and-restore', 'backup-s3', 'disaster-recovery', 'warm-standby'];
+const DETAILS = '../reference/backups';
 
-/** These machines have no Kubernetes. cluster/helm.test.ts takes the command from the page. */
-const NOT_RUN = ['helm upgrade store deploy/helm/distrokv --reuse-values --set restore=true'];
+/** These restore the cluster with TLS, which deployment-docs.test.ts sets up and restores. */
+const runWithTls = ['Restore a snapshot', 'Restore a continuous backup']
+  .flatMap((heading) => ['sh', 'sh root'].flatMap((language) => blocksOf(`operations/${BACKUP}`, heading, language)))
+  .flatMap(commandsOf);
+
+const documented = ['upgrades', 'sizing', BACKUP, S3, RECOVERY, WARM_STANDBY, DETAILS]
+  .flatMap((page) => commandsOfPage(`operations/${page}`))
+  .filter(({ text }) => !runWithTls.includes(text));
+
+/** These machines have neither systemd nor Kubernetes. cluster/helm.test.ts takes the last command from the page. */
+const NOT_RUN = [
+  'systemctl stop distrokv',
+  'systemctl start distrokv',
+  'helm upgrade store deploy/helm/distrokv --reuse-values --set restore=true',
+];
 
 /** The time in the manual's examples. */
 const EXAMPLE_TIME = '2026-03-01T12:30:00Z';
@@ -146,8 +159,6 @@ async function restoreCluster(operator: Operator, goodTime: string): Promise<voi
 
   const newDirectory = (machine = 1): Promise<string> =>
     operator.run(`rm -rf ${NEW_DATA}\n${block(BACKUP, 'Restore a cluster', 0, 'sh root')}`, { machine, user: 'root' });
-  await newDirectory();
-  await operator.run(`${block(BACKUP, 'Restore a snapshot')}\ntest -d ${NEW_DATA}/db`);
 
   const restore = block(BACKUP, 'Restore a cluster');
   const restoreWith = async (flags: string, revision: number): Promise<string> => {
@@ -162,7 +173,7 @@ async function restoreCluster(operator: Operator, goodTime: string): Promise<voi
   await restoreWith(`--position ${position}`, 4);
   await restoreWith('--before-key-change app/config', before.revision - 1);
   await restoreWith(`--revision 1000 --allow-incomplete ${BUMP}`, before.revision + 1e9);
-  const bump = Number(await operator.run(block(BACKUP, 'Revisions after a restore')));
+  const bump = Number(await operator.run(block(DETAILS, 'A second restore needs a larger bump')));
   await restoreWith(`--bump-revision ${bump} --mark-compacted`, before.revision + bump);
 
   for (const machine of MEMBERS) await newDirectory(machine);
@@ -177,7 +188,7 @@ async function restoreCluster(operator: Operator, goodTime: string): Promise<voi
 
 async function failOverToStandby(operator: Operator): Promise<void> {
   await operator.run('install -d -o distrokv -m 700 /var/lib/distrokv-standby', { machine: STANDBY, user: 'root' });
-  await operator.run(block(BACKUP, 'A warm standby'));
+  await operator.run(block(WARM_STANDBY, 'Start a standby'));
   assert.match(await operator.run('curl -sS http://10.0.0.4:2379/metrics'), /^distrokv_standby_lag_seconds \d/m);
   await operator.run('distrokv put last write');
   await waitForBackup(operator);
@@ -187,7 +198,7 @@ async function failOverToStandby(operator: Operator): Promise<void> {
   // A promotion cannot be repeated, so its flags are tried on a copy.
   const promoteCopy = `cp -a /var/lib/distrokv-standby/. ${DATA}\ndistrokv backup promote --name standby --data-dir ${DATA} --allow-incomplete ${BUMP}`;
   assert.match(await operator.run(promoteCopy, { machine: STANDBY }), /\b10000000\d\d\b/);
-  await operator.run(block(BACKUP, 'A warm standby', 1), { machine: STANDBY });
+  await operator.run(block(WARM_STANDBY, 'Fail over to a standby'), { machine: STANDBY });
   assert.equal(await valueOf(operator, 'last', STANDBY), 'write');
   await operator.kill(STANDBY);
 }
@@ -195,7 +206,7 @@ async function failOverToStandby(operator: Operator): Promise<void> {
 /** A timeline counts as active for a minute after its last write. */
 async function pruneEndedTimeline(operator: Operator): Promise<void> {
   const [ended, current] = await listTimelines(operator);
-  const prune = block(BACKUP, 'Timelines').replace(' ID ', ` ${ended?.timeline} `);
+  const prune = block(DETAILS, 'Timelines').replace(' ID ', ` ${ended?.timeline} `);
   await waitUntil('the timeline is no longer active', () => operator.run(prune).then(() => true), { retryOn: /still active/ });
   assert.deepEqual(
     (await listTimelines(operator)).map(({ timeline }) => timeline),
@@ -237,6 +248,7 @@ async function upgradeMember(operator: Operator): Promise<void> {
   assert.match(await check('distrokv upgrade check'), /safe to stop one\.\nUpgrade order: n\d, then n\d, then n\d\./);
   await operator.stop(3);
   await assert.rejects(operator.run('distrokv upgrade check'), /exited with 1:.*n3 does not answer/s);
+  await operator.run('npm install --prefix /opt/distrokv ./distrokv-*.tgz', { machine: 3, user: 'root' });
   await operator.run(`distrokv server ${usualFlags(3)} --hold-feature-level`);
   assert.match(await check(block('upgrades', 'Roll back')), /Rollback order/);
   assert.doesNotMatch(await operator.run('distrokv status'), /Not upgraded yet/);
