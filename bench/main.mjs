@@ -10,7 +10,7 @@ const summaries = {
   'large-fleet': 'the same on a store of 1.5 GB',
   'control-plane': 'a real Kubernetes control plane with simulated nodes through incidents, compared with etcd',
   'control-plane-soak': 'two hours of that control plane: memory, disk, watch caches and errors, compared with etcd',
-  kubeadm: "the manual's procedures on that control plane: setup, upgrade, restore, a second cluster and migration",
+  kubeadm: "the manual's procedures on that control plane, and a hung disk on three stacked nodes, compared with etcd",
   clients: 'what real clients, proxies and Patroni lose through each failure of a member, compared with etcd',
   tenants: 'what each kind of careless tenant does to a quiet one',
   honest: 'the burst of a well-behaved client for every method, compared with etcd and an earlier version',

@@ -1,32 +1,95 @@
 // Follows the manual's procedures on a control plane that kubeadm has configured. See control-plane/README.md.
-import { previousRelease } from '../../scripts/guest/downloads.mjs';
+import { KUBERNETES, previousRelease } from '../../scripts/guest/downloads.mjs';
 import { packedPackage } from '../../tests/dist/support/package.js';
-import { list } from '../lib/options.mjs';
-import { continueOnFailure, logProgress, printTable } from '../lib/report.mjs';
+import { releasedProgram, releases } from '../../tests/dist/support/released.js';
+import { comparisonOptions } from '../lib/cluster.mjs';
+import { UsageError, choice, list } from '../lib/options.mjs';
+import { continueOnFailure, logProgress, printComparison, printTable } from '../lib/report.mjs';
 import { loadOptions, prepareHost } from './control-plane/host.mjs';
-
-export const description = `Runs the manual's commands on machines that are namespaces, and fails if a procedure changes an object, or if pods do not
-start after it. "external" sets a control plane up on the previous release, upgrades the members, restores them to a
-point in time, moves events to a second cluster and enables authentication. "stacked" migrates from kubeadm's own etcd.
-It needs root, a full clone, micromamba, Go, curl and etcd.`;
-
-export const options = { only: list('topologies', ['external', 'stacked']), ...loadOptions };
+import { STEPS } from './kubeadm/life.mjs';
+import { NEWEST, newestKubeadm } from './kubeadm/newest.mjs';
 
 /**
- * @param {import('./control-plane/host.mjs').LoadSettings & { only: string[] }} settings
+ * @typedef {import('./control-plane/host.mjs').LoadSettings &
+ *   { only: string[], steps: string[], kubeadmVersion: string, servers: string[] }} Settings
+ * @typedef {Awaited<ReturnType<typeof prepareHost>>} RunJob
+ */
+
+export const description = `Runs the manual's commands on machines that are namespaces, and fails if a procedure changes an object, loses an
+acknowledged write, or leaves pods unable to start. It needs root, a full clone, micromamba, Go, curl, OpenSSL, strace
+and etcd.
+
+  life       kubeadm runs DistroKV in place of etcd on three nodes: init, two joins, and then the --steps.
+  switch     Moves such a control plane from etcd to DistroKV and back, after a change of only the image.
+  hung-disk  Measures such a control plane on each of the --servers, while the disk of one node hangs for a minute.
+  external   Sets a control plane up on an external cluster of the previous release, upgrades the members, restores
+             them to a point in time, moves events to a second cluster and enables authentication.
+  stacked    Migrates from kubeadm's own etcd to a service on the same nodes.`;
+
+export const options = {
+  only: list('parts', ['life', 'switch', 'hung-disk', 'external', 'stacked']),
+  steps: list('steps of "life"', Object.keys(STEPS)),
+  kubeadmVersion: choice('kubeadm of the first three parts', [KUBERNETES, NEWEST], KUBERNETES),
+  servers: comparisonOptions.servers,
+  ...loadOptions,
+};
+
+const STACKED_COLUMNS = { acknowledged: 'Acknowledged writes', failed: 'Failed writes' };
+const SINGLE_COLUMNS = { failedCalls: 'Failed calls', relists: 'Relists', slowestPodSeconds: 'Slowest pod (s)' };
+const FIGURES = {
+  readySeconds: 'New pods ready (s)',
+  podMs: 'Median pod (ms)',
+  slowestPodSeconds: 'Slowest pod (s)',
+  failedCalls: 'Failed calls',
+  restarts: 'Restarts',
+  notReady: 'NotReady',
+  cpuPercent: 'Host CPU (%)',
+};
+
+/**
+ * @param {Settings} settings
  * @param {import('../lib/results.mjs').Results} results
  */
 export async function run(settings, results) {
-  const runJob = await prepareHost(settings, results, ['curl', ...(settings.only.includes('stacked') ? ['etcd'] : [])]);
-  const packages = { previous: `${await previousRelease()}/distrokv.tgz`, latest: packedPackage() };
-  /** @type {(string | number)[][]} */
-  const rows = [];
+  const runJob = await prepareHost(settings, results, ['curl', ...new Set(settings.only.flatMap((name) => NEEDS[name]))]);
+  const kubeadm = settings.kubeadmVersion === NEWEST ? { kubeadm: await newestKubeadm(), version: NEWEST } : {};
   for (const name of settings.only)
     await continueOnFailure(name, async () => {
-      for await (const step of runJob(new URL(`kubeadm/${name}.mjs`, import.meta.url), name, { packages })) {
-        rows.push([step.title, step.seconds, step.objects, step.restarts, step.failedCalls, step.relists, step.slowestPodSeconds ?? NaN]);
-        logProgress(`  ${step.title}: passed`);
-      }
+      if (name === 'hung-disk') return await measureHungDisk(runJob, settings.servers, kubeadm);
+      const hasThreeNodes = name === 'life' || name === 'switch';
+      const packages = { latest: packedPackage(), previous: name === 'external' && `${await previousRelease()}/distrokv.tgz` };
+      const fields = { packages, ...(hasThreeNodes && kubeadm), ...(name === 'life' && { previousProgram: previousProgram() }) };
+      const columns = { title: 'Procedure', seconds: 'Duration (s)', objects: 'Equal objects', restarts: 'Restarts' };
+      await runProcedures(runJob, name, fields, { ...columns, ...(hasThreeNodes ? STACKED_COLUMNS : SINGLE_COLUMNS) });
     });
-  printTable(['Procedure', 'Duration (s)', 'Equal objects', 'Restarts', 'Failed calls', 'Relists', 'Slowest pod (s)'], rows);
+}
+
+/** @type {Record<string, string[]>} */
+const NEEDS = { life: ['openssl'], switch: ['etcd', 'etcdutl'], 'hung-disk': ['etcd', 'strace'], external: [], stacked: ['etcd'] };
+
+function previousProgram() {
+  const release = releasedProgram(releases[releases.length - 1]);
+  if ('missing' in release) throw new UsageError(release.missing);
+  return release.program;
+}
+
+/** @type {(runJob: RunJob, name: string, fields: object, columns: Record<string, string>) => Promise<void>} */
+async function runProcedures(runJob, name, fields, columns) {
+  const rows = [];
+  for await (const step of runJob(new URL(`kubeadm/${name}.mjs`, import.meta.url), name, fields)) {
+    rows.push(Object.keys(columns).map((column) => step[column] ?? NaN));
+    logProgress(`  ${step.title}: passed`);
+  }
+  printTable(Object.values(columns), rows);
+}
+
+/** @type {(runJob: RunJob, servers: string[], fields: object) => Promise<void>} */
+async function measureHungDisk(runJob, servers, fields) {
+  /** @type {Record<string, object[]>} */
+  const rounds = {};
+  for (const server of servers)
+    rounds[server] = await Array.fromAsync(
+      runJob(new URL('kubeadm/hung-disk.mjs', import.meta.url), `hung-disk-${server}`, { ...fields, server }),
+    );
+  printComparison(rounds, FIGURES);
 }

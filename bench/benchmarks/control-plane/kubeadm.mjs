@@ -12,10 +12,10 @@ import { PATIENCE } from './machine.mjs';
 export const PKI = '/etc/kubernetes/pki';
 export const KUBECONFIG = '/etc/kubernetes/super-admin.conf';
 const CONFIG = '/etc/kubeadm.yaml';
-const RESTART_DELAY_MS = 1000;
+export const RESTART_DELAY_MS = 1000;
 
-/** Returns the YAML under a heading of the manual's page on control planes. @param {string} heading */
-export const manualConfig = (heading) => blocksOf('operations/control-plane', heading, 'yaml')[0];
+/** Returns the YAML under a heading of the manual's page on external clusters. @param {string} heading */
+export const manualConfig = (heading) => blocksOf('operations/external-control-plane', heading, 'yaml')[0];
 
 /**
  * Writes kubeadm's configuration. It adds only what kubeadm would otherwise look up on the network.
@@ -31,6 +31,9 @@ export function configure(machine, { version }, clusterConfiguration) {
 export const runPhases = (machine, ...phases) =>
   machine.sh(phases.map((phase) => `kubeadm init phase ${phase} --config ${CONFIG} 2>&1`).join('\n'));
 
+/** @type {(manifest: string) => string[]} */
+export const commandOf = (manifest) => mustMatch(/- command:\n((?: {4}- .*\n)+)/, manifest)[1].match(/(?<=^ {4}- ).*/gm) ?? [];
+
 /**
  * Runs the command of a manifest, and runs it again after each exit, once the manifest exists.
  *
@@ -40,8 +43,7 @@ export const runPhases = (machine, ...phases) =>
 export function runStaticPod(machine, name) {
   const manifest = machine.pathOf(`/etc/kubernetes/manifests/${name}.yaml`);
   function start() {
-    const [, items] = mustMatch(/- command:\n((?: {4}- .*\n)+)/, fs.readFileSync(manifest, 'utf8'));
-    const child = machine.start(name, items.match(/(?<=^ {4}- ).*/gm) ?? []);
+    const child = machine.start(name, commandOf(fs.readFileSync(manifest, 'utf8')));
     void child.exited.then(async () => {
       pod.exits++;
       do await sleep(RESTART_DELAY_MS);

@@ -13,7 +13,7 @@ const COUNTERS = {
 /**
  * Returns a function that resolves with the counts since this call.
  *
- * @param {import('./kubeadm.mjs').ControlPlane} plane
+ * @param {{ api: import('./api.mjs').Api, apiServer: { exits: number }, components: { exits: number }[] }} plane
  * @param {import('./workload.mjs').Workload} workload
  * @returns {Promise<() => Promise<Record<string, number>>>}
  */

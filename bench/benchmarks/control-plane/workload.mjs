@@ -41,7 +41,7 @@ export class Workload {
   /**
    * Resolves when every node is ready and has its pod of kube-proxy.
    *
-   * @param {import('./kubeadm.mjs').ControlPlane} plane
+   * @param {Pick<import('./kubeadm.mjs').ControlPlane, 'api' | 'machine'>} plane
    * @param {import('./host.mjs').Job} job
    */
   static async start({ api, machine }, job) {

@@ -6,7 +6,7 @@ import { secondsSince, sleep } from '../../lib/async.mjs';
 import { startProcess } from '../../lib/processes.mjs';
 
 const SLOW_SYNC_MS = 200;
-const HUNG_SYNC_MS = 10_000;
+export const HUNG_SYNC_MS = 10_000;
 /** How far into its phase the leader is stopped. */
 const STOP_AFTER_MS = 1000;
 
@@ -47,7 +47,7 @@ export const incidents = {
 
 const stopSoon = (member, signal) => sleep(STOP_AFTER_MS).then(() => member.stop(signal));
 
-function delaySyncs({ directory }, { pid }, ms) {
+export function delaySyncs({ directory }, { pid }, ms) {
   const command = `strace -f -qq -o /dev/null -e trace=fdatasync,fsync -e inject=fdatasync,fsync:delay_exit=${ms * 1000} -p ${pid}`;
   const tracer = startProcess(command.split(' '), join(directory, 'strace.log'));
   return async () => {

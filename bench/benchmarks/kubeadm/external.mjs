@@ -49,7 +49,7 @@ export async function* run(job) {
   yield await verify('Enable authentication', { isLive: true }, () =>
     members.client(`distrokv user add root --no-password
       distrokv user grant-role root root
-      ${blocksOf('operations/control-plane', 'Running a Kubernetes control plane on DistroKV')[0]}
+      ${blocksOf('operations/external-control-plane', 'Set the members up')[0]}
       distrokv auth enable`),
   );
 }

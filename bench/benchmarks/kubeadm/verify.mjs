@@ -5,11 +5,13 @@ import { forEachConcurrently, secondsSince, waitFor } from '../../lib/async.mjs'
 import { PATIENCE } from '../control-plane/machine.mjs';
 import { trackSymptoms } from '../control-plane/symptoms.mjs';
 
+/** @import { Api } from '../control-plane/api.mjs' */
+
 /** These change all the time. */
 const VOLATILE = ['events', 'leases'];
 
-/** Returns every object's resource version, by its path. @param {import('../control-plane/api.mjs').Api} api */
-async function listVersions(api) {
+/** Returns every object's resource version, by its path. @type {(api: Api, ignored?: RegExp) => Promise<Map<string, string>>} */
+async function listVersions(api, ignored) {
   /** @type {{ groups: { preferredVersion: { groupVersion: string } }[] }} */
   const { groups } = await api.retry('GET', '/apis');
   const versions = new Map();
@@ -18,7 +20,8 @@ async function listVersions(api) {
       if (!verbs.includes('watch') || VOLATILE.includes(name)) continue;
       for (const { metadata } of (await api.retry('GET', `${base}/${name}`)).items) {
         const scope = metadata.namespace === undefined ? '' : `/namespaces/${metadata.namespace}`;
-        versions.set(`${base}${scope}/${name}/${metadata.name}`, metadata.resourceVersion);
+        const path = `${base}${scope}/${name}/${metadata.name}`;
+        if (!ignored?.test(path)) versions.set(path, metadata.resourceVersion);
       }
     }
   return versions;
@@ -27,11 +30,12 @@ async function listVersions(api) {
 /**
  * Waits until the controllers are idle, and gets each object singly, which bypasses the watch cache.
  *
- * @param {import('../control-plane/api.mjs').Api} api
+ * @param {Api} api
+ * @param {RegExp} [ignored] Matches the paths of objects that may change.
  */
-async function readObjects(api) {
+export async function readObjects(api, ignored) {
   let versions = new Map();
-  const isIdle = async () => isDeepStrictEqual(versions, (versions = await listVersions(api)));
+  const isIdle = async () => isDeepStrictEqual(versions, (versions = await listVersions(api, ignored)));
   await waitFor('the objects to stop changing', isIdle, { ...PATIENCE, intervalMs: 1000 });
   const [paths, objects] = [[...versions.keys()], new Map()];
   await forEachConcurrently(paths.length, 8, async (/** @type {number} */ i) => {
@@ -40,6 +44,12 @@ async function readObjects(api) {
     objects.set(paths[i], object.kind === 'Node' ? [object.metadata.uid, object.metadata.labels, object.spec] : object);
   });
   return objects;
+}
+
+/** @type {(after: Map<string, unknown>, before: Map<string, unknown>) => void} */
+export function assertSameObjects(after, before) {
+  for (const path of new Set([...before.keys(), ...after.keys()]))
+    assert.deepEqual({ [path]: after.get(path) }, { [path]: before.get(path) });
 }
 
 /**
@@ -58,9 +68,7 @@ export const verifier =
     const [startMs, stopChurn] = [performance.now(), isLive ? workload.churn() : undefined];
     await procedure();
     const figures = { seconds: secondsSince(startMs), ...(await stopChurn?.()) };
-    const after = await readObjects(plane.api);
-    for (const path of new Set([...before.keys(), ...after.keys()]))
-      assert.deepEqual({ [path]: after.get(path) }, { [path]: before.get(path) });
+    assertSameObjects(await readObjects(plane.api), before);
     await workload.scaleUp();
     await workload.scaleDown();
     const counts = await symptoms();

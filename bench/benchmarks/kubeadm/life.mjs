@@ -1,0 +1,144 @@
+// The life of a control plane whose kubeadm runs DistroKV in place of etcd, by the manual's page on control planes.
+import assert from 'node:assert/strict';
+import { waitFor } from '../../lib/async.mjs';
+import { mustMatch } from '../../lib/match.mjs';
+import { PKI } from '../control-plane/kubeadm.mjs';
+import { PATIENCE } from '../control-plane/machine.mjs';
+import { KUBE_PROXY } from '../control-plane/workload.mjs';
+import { Cluster, TAGS, imageOf, manual, withVariables } from './cluster.mjs';
+import { install } from './machines.mjs';
+import { JOIN, stepRunner } from './steps.mjs';
+
+/** @import { Job, Node } from './cluster.mjs' */
+
+const MANIFEST = '/etc/kubernetes/manifests/etcd.yaml';
+/** kubeadm checks a failed member ten times, and each check would otherwise take two minutes. */
+const SHORT_TIMEOUTS = 'apiVersion: kubeadm.k8s.io/v1beta4\nkind: UpgradeConfiguration\ntimeouts: { etcdAPICall: 3s }\n';
+
+/** @type {Record<string, import('./steps.mjs').Step>} */
+export const STEPS = {
+  upgrade: { title: 'Upgrade from the previous release', run: upgrade },
+  rollback: { title: 'Roll a failed upgrade back', run: failUpgrade },
+  'stale-copy': { title: 'Put an older copy of the data back, reset and join', run: putCopyBack },
+  certificates: { title: 'Renew the certificates', run: renewCertificates },
+  reset: { title: 'Reset the first node, and join it again', run: (cluster) => replace(cluster, cluster.nodes[0]) },
+  restore: { title: 'Restore a snapshot', run: restore, isOffline: true },
+};
+
+/** @param {Job} job */
+export async function* run(job) {
+  const cluster = await Cluster.init(job, job.steps.includes('upgrade') ? TAGS.previous : TAGS.latest);
+  const runStep = await stepRunner(cluster, job);
+  yield await runStep(JOIN);
+  for (const [name, step] of Object.entries(STEPS)) if (job.steps.includes(name)) yield await runStep(step);
+}
+
+/** @type {(cluster: Cluster, tag: string) => Promise<void>} */
+async function chooseImage(cluster, tag) {
+  await cluster.setImage(tag);
+  await cluster.machine.sh(manual('Upgrade the members')[0]);
+}
+
+/** @type {(cluster: Cluster, node: Node, tag: string) => Promise<void>} */
+async function waitForImage(cluster, node, tag) {
+  await waitFor(`${node.machine.name} to run ${tag}`, () => node.member.image === imageOf(tag), PATIENCE);
+  await cluster.ready([node]);
+}
+
+/** @type {(cluster: Cluster, job: Job) => Promise<void>} */
+async function upgrade(cluster, job) {
+  await chooseImage(cluster, TAGS.latest);
+  const [, usual] = manual('Upgrade the members');
+  if (job.kubeadm !== undefined) {
+    await assert.rejects(cluster.machine.sh(usual), /failed to back up etcd data.*LOCK.*no such device or address/);
+    assert.equal(cluster.nodes[0].member.image, imageOf(TAGS.previous));
+  }
+  for (const node of cluster.nodes) {
+    await node.machine.sh(job.kubeadm === undefined ? usual : manual('With a newer kubeadm').join(''));
+    await waitForImage(cluster, node, TAGS.latest);
+  }
+}
+
+/** @type {(cluster: Cluster, job: Job) => Promise<void>} */
+async function failUpgrade(cluster, job) {
+  const node = cluster.nodes[1];
+  const [, writeManifest] = manual('With a newer kubeadm');
+  await chooseImage(cluster, TAGS.broken);
+  if (job.kubeadm === undefined) {
+    await node.machine.write('/etc/timeouts.yaml', SHORT_TIMEOUTS);
+    const command = `${manual('Upgrade the members')[1].trim()} --config /etc/timeouts.yaml`;
+    await assert.rejects(node.machine.sh(command), /Etcd data rollback successful[^]*Etcd was rolled back and is now available/);
+    // The manual says where this kubeadm puts the copy.
+    await node.machine.sh('test -f /var/lib/etcd/kubeadm-backup-etcd-*/etcd/VERSION');
+  } else {
+    await node.machine.sh(writeManifest);
+    await waitForImage(cluster, node, TAGS.broken);
+  }
+  await chooseImage(cluster, TAGS.latest);
+  if (job.kubeadm !== undefined) await node.machine.sh(writeManifest);
+  await waitForImage(cluster, node, TAGS.latest);
+}
+
+/** Does by hand what a rollback means to do: copies the running member's data, restarts the member, and puts the copy in place. @param {Cluster} cluster */
+async function putCopyBack(cluster) {
+  const node = cluster.nodes[2];
+  /** @param {string} script */
+  const whileStopped = (script) =>
+    node.machine.sh(`mv ${MANIFEST} /etc/kubernetes/
+      while crictl ps -q --name '^etcd$' | grep -q .; do sleep 0.2; done
+      ${script}
+      mv /etc/kubernetes/etcd.yaml ${MANIFEST}`);
+  await node.machine.sh('cp -r /var/lib/etcd /var/tmp/copy');
+  await whileStopped('');
+  await cluster.ready([node]);
+  await whileStopped('rm -r /var/lib/etcd/*; cp -r /var/tmp/copy/* /var/lib/etcd');
+  // Restarts must not wear the peers' objection down.
+  for (let attempt = 0; attempt < 3; attempt++) {
+    const { exits } = node.member;
+    await waitFor('the stale member to exit', () => node.member.exits > exits, PATIENCE);
+    assert.match(node.member.process?.output() ?? '', /this member has a stale data directory/);
+  }
+  await replace(cluster, node);
+}
+
+/** @type {(cluster: Cluster, node: Node) => Promise<void>} */
+async function replace(cluster, node) {
+  await node.machine.sh(manual('Remove or replace a node')[0]);
+  await waitFor('the pods to end', () => node.components.every(({ manifest }) => manifest === ''), PATIENCE);
+  assert.equal(await node.machine.sh('ls -A /var/lib/etcd'), '');
+  await cluster.api.retry('DELETE', `/api/v1/nodes/${node.machine.name}`);
+  await cluster.join(node);
+}
+
+/** @param {Cluster} cluster */
+async function renewCertificates(cluster) {
+  for (const node of cluster.nodes) {
+    const { machine, member, apiServer } = node;
+    /** @param {string} name */
+    const serialOf = (name) => machine.sh(`openssl x509 -noout -serial -in ${PKI}/etcd/${name}.crt`);
+    const [before, pid] = [await serialOf('server'), member.process?.pid];
+    await machine.sh(manual('Renew the certificates')[0]);
+    assert.notEqual(await serialOf('server'), before);
+    for (const [name, port] of Object.entries({ server: 2379, peer: 2380 })) {
+      const served = () => machine.sh(`openssl s_client -connect ${machine.address}:${port} | openssl x509 -noout -serial`);
+      const serial = await serialOf(name);
+      await waitFor(`the new ${name} certificate`, async () => (await served()) === serial, { ...PATIENCE, intervalMs: 1000 });
+    }
+    assert.equal(member.process?.pid, pid, 'the member has restarted');
+    await apiServer.process?.stop('SIGKILL');
+    await cluster.ready([node]);
+  }
+}
+
+/** Undoes the deletion of a DaemonSet and the creation of a namespace. @type {(cluster: Cluster, job: Job) => Promise<void>} */
+async function restore(cluster, job) {
+  const [, save, stop, restoreData, start] = manual('Restore a snapshot');
+  await Promise.all(cluster.nodes.map(({ machine }) => install(machine, job.packages.latest)));
+  await cluster.machine.sh(withVariables(cluster.nodes[0], save));
+  await cluster.api.retry('DELETE', KUBE_PROXY);
+  await cluster.api.retry('POST', '/api/v1/namespaces', { metadata: { name: 'mistake' } });
+  await cluster.onEach(stop);
+  await cluster.distribute(mustMatch(/\S+\.db/, save)[0]);
+  await cluster.onEach(restoreData);
+  await cluster.onEach(start);
+}
