@@ -22,6 +22,7 @@ test('a directory with foreign data is rejected with a specific error and left u
       '/d/member/snap/db',
       '/d/member/wal/0.wal',
     ],
+    [/nothing was changed: under kubeadm, put the image of etcd back, and follow .*kubeadm-migration\.md; otherwise/, '/d/member/snap/db'],
     [/^data-dir: \/d is an etcd data directory/, '/d/member/wal/0.wal', '/d/LOCK/'],
     [/^data-dir: \/d contains an unfinished restore.* run the same restore again$/, '/d/RESTORING', '/d/db/manifest'],
     [/^data-dir: \/d is a LevelDB or RocksDB database/, '/d/CURRENT', '/d/LOCK', '/d/MANIFEST-000004'],
