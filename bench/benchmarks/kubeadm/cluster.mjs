@@ -11,7 +11,7 @@ import { KUBECONFIG, configure } from '../control-plane/kubeadm.mjs';
 import { PATIENCE } from '../control-plane/machine.mjs';
 import { startBalancer } from './balancer.mjs';
 import { startKubelet } from './kubelet.mjs';
-import { bootMachines, createNetwork } from './machines.mjs';
+import { GATEWAY, bootMachines, createNetwork } from './machines.mjs';
 
 /** @import { Machine } from '../control-plane/machine.mjs' */
 /** @typedef {import('./kubelet.mjs').Kubelet & { api: Api }} Node */
@@ -41,6 +41,8 @@ export class Cluster {
     createNetwork();
     const programs = job.programs.map((program) => (basename(program) === 'kubeadm' ? (job.kubeadm ?? program) : program));
     const machines = await bootMachines({ ...job, programs }, { prefix: 'cp', subnet: '10.0.0' });
+    // kubeadm finds a machine's address by its default route.
+    for (const machine of machines) await machine.sh(`ip route add default via ${GATEWAY}`);
     await buildImages(machines[0], job);
     await writeConfiguration(machines, job, tag);
 

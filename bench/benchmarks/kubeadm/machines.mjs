@@ -10,7 +10,7 @@ import { createMachine } from '../control-plane/machine.mjs';
 /** @param {string[]} commands */
 const ip = (...commands) => execFileSync('ip', ['-batch', '-'], { input: commands.join('\n') });
 
-/** The job's own address. It leads nowhere, but kubeadm finds a machine's address by its default route. */
+/** The job's own address on the network. It forwards nothing. */
 export const GATEWAY = '10.0.0.254';
 
 export const createNetwork = () => ip('link add lan type bridge', `address add ${GATEWAY}/16 dev lan`, 'link set lan up');
@@ -42,7 +42,6 @@ export async function bootMachines(job, { prefix, subnet }) {
     ip(`link add ${machine.name} type veth peer name eth0 netns ${machine.pid}`, `link set ${machine.name} master lan up`);
     // The user distrokv may be unable to reach the pinned Node where it is.
     await machine.sh(`ip link set lo up; ip address add ${machine.address}/16 dev eth0; ip link set eth0 up
-      ip route add default via ${GATEWAY}
       touch /run/node; mount --bind '${process.execPath}' /run/node; ln -sf /run/node /usr/bin/; ln -sf /run/node /usr/local/bin/`);
   }
   return machines;
