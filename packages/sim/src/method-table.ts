@@ -1,5 +1,5 @@
 // Two ways to use each method of the server. A load (loads/) is the most expensive way in which a careless tenant can use
-// it, and a burst (bursts/) is what an honest client does when it is busiest. The table's type is derived from the
+// it, and a burst (bursts/) is what a well-behaved client does when it is busiest. The table's type is derived from the
 // server's, so a method without both does not compile.
 //
 // The `sweep` and `honest` scenarios run them in the simulator, and the `tenants` and `honest` benchmarks on real

@@ -19,7 +19,7 @@
 // - wide-area.ts: a majority keeps its leader and serves across long, thin and lossy links.
 // - low-space.ts: automatic history compaction prevents rejected writes, and keeps the last hour.
 // - membership.ts: automatic membership loses no write, never forms a second cluster, and converges.
-// - honest.ts: no burst of an honest client fails or stalls.
+// - honest.ts: no burst of a well-behaved client fails or stalls.
 // - tenants.ts: a careless tenant neither fails nor delays a quiet one, and a revoked watch ends.
 // - thresholds.ts: writes keep their order and leases live, whichever paths the drawn sizes and times select.
 //
