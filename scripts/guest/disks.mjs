@@ -4,9 +4,12 @@ import fs from 'node:fs';
 import { packedPackage } from '../../tests/dist/support/package.js';
 import { cached, debian, previousRelease, programs, slimDebian } from './downloads.mjs';
 import { GUEST, Guest, HOST, SSH_KEY } from './guest.mjs';
-import { read, sh } from './host.mjs';
+import { manual, read, root, sh } from './host.mjs';
+import { importImages } from './kubernetes.mjs';
 
 export const REGISTRY_PORT = 4873;
+const CONTAINERFILE = 'deploy/container/Containerfile';
+const KUBEADM_COMMANDS = 'deploy/container/kubeadm';
 
 /** @typedef {{ kernel: string, from: string }} Disk */
 
@@ -25,7 +28,7 @@ async function system() {
     printf 'root:x:0:0::/root:/bin/bash\\nnode:x:1000:1000::/home/node:/bin/bash\\n' >image/etc/passwd
     echo 'hosts: files dns' >image/etc/nsswitch.conf
     tar -cf root/root/image.tar -C image .
-    install '${tools}'/env/bin/{kubelet,kube-proxy} root/usr/local/bin/
+    install '${tools}'/env/bin/{kubeadm,kubelet,kube-apiserver,kube-controller-manager,kube-scheduler,kube-proxy} root/usr/local/bin/
     install -D '${tools}/env/bin/docker-compose' root/usr/local/lib/docker/cli-plugins/docker-compose
     [ -f '${SSH_KEY}' ] || ssh-keygen -q -t ed25519 -N '' -f '${SSH_KEY}'
     install -D -m 600 '${SSH_KEY}.pub' root/root/.ssh/authorized_keys
@@ -54,24 +57,48 @@ async function layer(name, below, inputs, fill) {
 
 /** A disk whose Docker has an image under the name of the Containerfile's base: Node, npm, and a part of Debian. */
 export async function withBaseImage() {
-  const [, name] = /^FROM (\S+)/m.exec(read('deploy/container/Containerfile'));
+  const [, name] = /^FROM (\S+)/m.exec(read(CONTAINERFILE));
   const env = `PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin npm_config_registry=http://${HOST}:${REGISTRY_PORT}`;
   return layer('base', await system(), name + env, (guest) => guest.sh(`docker import -c 'ENV ${env}' image.tar ${name} && rm image.tar`));
 }
 
+/** The Containerfile without its first stage, whose result it takes from the directory `app` of the context instead. */
+const laterStages = () =>
+  read(CONTAINERFILE)
+    .replace(/^FROM[^]*?(?=^FROM)/m, '')
+    .replace('--from=package /app', 'app');
+
 /**
- * Adds the images distrokv:previous and distrokv:latest, and their packages in /root/previous and /root/latest. To save
- * time, the host does the work of the Containerfile's first stage. The trial `image` builds both stages.
+ * Fills a directory of the guest, in which the manual's commands then build images of a package. To save time, the host
+ * does the work of the Containerfile's first stage. The trial `image` builds all stages.
+ *
+ * @type {(guest: Guest, directory: string, tarball: string) => Promise<void>}
  */
+async function writeContext(guest, directory, tarball) {
+  await sh(`rm -rf context && npm install --prefix context/app --offline --omit=optional --no-audit --no-fund '${tarball}'`);
+  await guest.unpack(`tar -c -C context app -C '${root}' ${KUBEADM_COMMANDS}`, directory);
+  await guest.write(`${directory}/${CONTAINERFILE}`, laterStages());
+}
+
+/** Adds the images distrokv:previous and distrokv:latest, and their packages in /root/previous and /root/latest. */
 export async function withImages() {
   const packages = { previous: `${await previousRelease()}/distrokv.tgz`, latest: packedPackage() };
-  const lastStage = /^FROM(?![^]*^FROM)[^]*/m.exec(read('deploy/container/Containerfile'))[0].replace('--from=package /app', 'app');
-  return layer('images', await withBaseImage(), JSON.stringify(packages) + lastStage, async (guest) => {
+  return layer('images', await withBaseImage(), JSON.stringify(packages) + laterStages(), async (guest) => {
     for (const [tag, file] of Object.entries(packages)) {
-      await sh(`rm -rf context && npm install --prefix context/app --offline --omit=optional --no-audit --no-fund '${file}'`);
-      await guest.unpack('tar -c -C context app', tag);
+      await writeContext(guest, tag, file);
       await guest.write(`${tag}/distrokv.tgz`, fs.readFileSync(file));
-      await guest.sh(`cd ${tag} && cat >Dockerfile && docker build -t distrokv:${tag} .`, lastStage);
+      await guest.sh(`cd ${tag} && docker build -f ${CONTAINERFILE} -t distrokv:${tag} .`);
     }
+  });
+}
+
+/** Builds the image for kubeadm with the manual's command, and gives it to the kubelet's container engine. */
+export async function withKubeadmImage() {
+  const [build] = manual('deploy', 'The image for kubeadm');
+  const inputs = packedPackage() + laterStages() + build + (await sh(`cat '${root}'/${KUBEADM_COMMANDS}/*`));
+  return layer('kubeadm', await withBaseImage(), inputs, async (guest) => {
+    await writeContext(guest, 'latest', packedPackage());
+    await guest.sh(`cd latest && ${build}`);
+    await importImages(guest, [/ -t (\S+)/.exec(build)[1]]);
   });
 }

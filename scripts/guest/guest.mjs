@@ -14,6 +14,8 @@ export const hasKvm = fs.existsSync('/dev/kvm') && /\b(vmx|svm)\b/.test(fs.readF
 // The emulator is slow at the vector and string instructions of newer processors, at the kernel's mitigations, and at
 // translating the same library for a new random address.
 const MACHINE = hasKvm ? '-accel kvm -cpu host -smp 2' : '-accel tcg,tb-size=1024 -cpu Westmere';
+/** The guest's clock advances by 1 ns for each instruction, so that its timeouts do not depend on the emulator's speed. */
+const VIRTUAL_CLOCK = hasKvm ? [] : ['-icount', 'shift=0'];
 const KERNEL_FLAGS = 'root=/dev/vda rw console=ttyS0 quiet apparmor=0 net.ifnames=0 mitigations=off norandmaps';
 /** Each context switch empties the emulator's caches. With the default time slices, three members saturate it. */
 const LONG_TIME_SLICES =
@@ -29,18 +31,21 @@ export const createNetwork = () =>
 export class Guest {
   #kernel;
   #disk;
+  #clock;
   #processes = [];
 
   /**
    * Boots a guest whose writes go to the new file `disk`, so that the disk `from` stays as it is.
    *
-   * @param {{ kernel: string, from: string, disk?: string }} files `kernel` is the directory with the kernel.
+   * @param {{ kernel: string, from: string, disk?: string, hasVirtualClock?: boolean }} options `kernel` is the directory
+   *   with the kernel.
    */
-  static async boot({ kernel, from, disk = `${work}/disk.qcow2` }) {
+  static async boot({ kernel, from, disk = `${work}/disk.qcow2`, hasVirtualClock = false }) {
     await sh(`qemu-img create -q -f qcow2 -b '${from}' -F ${from.endsWith('.raw') ? 'raw' : 'qcow2'} '${disk}'`);
     const guest = new Guest();
     guest.#kernel = kernel;
     guest.#disk = disk;
+    guest.#clock = hasVirtualClock ? VIRTUAL_CLOCK : [];
     await guest.#powerOn();
     return guest;
   }
@@ -75,7 +80,9 @@ export class Guest {
     const devices = '-m 6G -nodefaults -display none -serial stdio -nic tap,ifname=tap0,script=no,downscript=no,model=virtio-net-pci';
     const boot = ['-kernel', file('vmlinuz'), '-initrd', file('initrd'), '-append', KERNEL_FLAGS];
     const drive = ['-drive', `file=${this.#disk},if=virtio`];
-    this.#processes.push(start('console', ['qemu-system-x86_64', ...`${MACHINE} ${devices}`.split(' '), ...boot, ...drive]));
+    this.#processes.push(
+      start('console', ['qemu-system-x86_64', ...`${MACHINE} ${devices}`.split(' '), ...this.#clock, ...boot, ...drive]),
+    );
     await until('the guest has booted', () => this.sh(hasKvm ? 'true' : LONG_TIME_SLICES));
     const forwards = FORWARDED_PORTS.flatMap((port) => ['-L', `127.0.0.1:${port}:127.0.0.1:${port}`]);
     this.#processes.push(start('ssh', [...SSH, '-M', '-N', ...forwards, `root@${GUEST}`]));

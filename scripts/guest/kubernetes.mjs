@@ -10,13 +10,45 @@ const [PODS, SERVICES] = ['10.244.0.0/24', '10.96.0.0/24'];
 /** A volume is never reused, so every claim of the trial needs one. */
 const VOLUMES = 8;
 
+export const KUBELET = {
+  apiVersion: 'kubelet.config.k8s.io/v1beta1',
+  kind: 'KubeletConfiguration',
+  runtimeRequestTimeout: '10m',
+  // Under emulation, the statistics for these two take much of the CPU.
+  evictionHard: {},
+  localStorageCapacityIsolation: false,
+};
+
 /** @param {object[]} items */
 export const apply = (items) => sh('kubectl apply -f -', JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
 
-/** @param {import('./guest.mjs').Guest} guest */
-export async function startKubernetes(guest) {
+/** Lets the trial's commands on the host find the programs of Kubernetes, and the file `kubeconfig` in its directory. */
+export async function usePrograms() {
   const PATH = `${await programs()}/env/bin:${process.env.PATH}`;
   Object.assign(process.env, { PATH, KUBECONFIG: `${work}/kubeconfig`, KUBECACHEDIR: `${work}/kube-cache` });
+}
+
+/**
+ * Copies images from Docker to the kubelet's container engine, with a stand-in for `pause` that is made from the first.
+ *
+ * @type {(guest: import('./guest.mjs').Guest, images: string[]) => Promise<string>}
+ */
+export const importImages = (guest, images) =>
+  guest.sh(`printf 'FROM ${images[0]}\\nENTRYPOINT ["sleep", "infinity"]' | docker build -t pause -
+    docker save pause ${images.join(' ')} | ctr -n k8s.io images import -`);
+
+/** Starts the kubelet's container engine, with a network for pods. @param {import('./guest.mjs').Guest} guest */
+export async function startContainerd(guest) {
+  const bridge = { type: 'bridge', isDefaultGateway: true, hairpinMode: true, ipam: { type: 'host-local', subnet: PODS } };
+  await guest.write('/etc/cni/net.d/pods.conflist', JSON.stringify({ cniVersion: '0.3.1', name: 'pods', plugins: [bridge] }));
+  const cri = '[plugins."io.containerd.grpc.v1.cri"]\nsandbox_image = "pause:latest"\ncni.bin_dir = "/usr/lib/cni"\n';
+  await guest.write('/etc/containerd/config.toml', `version = 2\n${cri}`);
+  await guest.sh('systemctl start containerd && modprobe br_netfilter && sysctl -q net.ipv4.ip_forward=1');
+}
+
+/** @param {import('./guest.mjs').Guest} guest */
+export async function startKubernetes(guest) {
+  await usePrograms();
   await startControlPlane(guest);
   await startNode(guest);
   // The client on the host resolves and reaches services as a pod does. The mount is private to this trial.
@@ -57,26 +89,17 @@ async function startControlPlane(guest) {
 
 async function startNode(guest) {
   const kubelet = {
-    apiVersion: 'kubelet.config.k8s.io/v1beta1',
-    kind: 'KubeletConfiguration',
+    ...KUBELET,
     authentication: { anonymous: { enabled: true }, webhook: { enabled: false } },
     authorization: { mode: 'AlwaysAllow' },
     clusterDNS: [HOST],
     clusterDomain: 'cluster.local',
-    runtimeRequestTimeout: '10m',
-    // Under emulation, the statistics for these two take much of the CPU.
-    evictionHard: {},
-    localStorageCapacityIsolation: false,
   };
-  const bridge = { type: 'bridge', isDefaultGateway: true, hairpinMode: true, ipam: { type: 'host-local', subnet: PODS } };
   await guest.write('kubeconfig', fs.readFileSync(`${work}/kubeconfig`));
   await guest.write('kubelet.json', JSON.stringify(kubelet));
-  await guest.write('/etc/cni/net.d/pods.conflist', JSON.stringify({ cniVersion: '0.3.1', name: 'pods', plugins: [bridge] }));
-  const cri = '[plugins."io.containerd.grpc.v1.cri"]\nsandbox_image = "pause:latest"\ncni.bin_dir = "/usr/lib/cni"\n';
-  await guest.write('/etc/containerd/config.toml', `version = 2\n${cri}`);
+  await startContainerd(guest);
   const devices = await guest.sh(`
-    systemctl start containerd
-    modprobe -a br_netfilter loop && sysctl -q net.ipv4.ip_forward=1
+    modprobe loop
     systemd-run -q -u kubelet -E GOGC=800 kubelet --housekeeping-interval=5m \\
       --config=/root/kubelet.json --kubeconfig=/root/kubeconfig --node-ip=${GUEST}
     systemd-run -q -u kube-proxy kube-proxy --kubeconfig=/root/kubeconfig --cluster-cidr=${PODS}

@@ -1,4 +1,4 @@
-// `npm run guest`: runs the systemd unit, the image, the Compose file and the Helm chart in QEMU guests. See README.md.
+// `npm run guest`: runs the systemd unit, the images, the Compose file and the Helm chart in QEMU guests. See README.md.
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
@@ -10,7 +10,7 @@ import { hasKvm } from './guest.mjs';
 import { root, work } from './host.mjs';
 
 /** The longest trials come first, so that those that run side by side end at about the same time. */
-const TRIALS = ['helm', 'image', 'compose', 'limits', 'systemd', 'container'];
+const TRIALS = ['helm', 'image', 'kubeadm', 'compose', 'limits', 'systemd', 'container'];
 const PROGRAMS = ['qemu-system-x86_64', 'qemu-img', 'mmdebstrap', 'mke2fs', 'ssh', 'ip', 'micromamba'];
 const BYTES_PER_GUEST = 7 * 2 ** 30;
 

@@ -7,7 +7,7 @@ import { underLoad } from '../../../tests/dist/support/kubernetes/load.js';
 import { releases } from '../../../tests/dist/support/released.js';
 import { hasKvm } from '../guest.mjs';
 import { manual, root, sh, until, work } from '../host.mjs';
-import { apply, startKubernetes } from '../kubernetes.mjs';
+import { apply, importImages, startKubernetes } from '../kubernetes.mjs';
 import { connect, whileWriting } from '../writes.mjs';
 import { untilVoters } from './compose.mjs';
 
@@ -89,10 +89,9 @@ const evict = (name) =>
 /** @type {import('../trial.mjs').Steps} */
 export const steps = {
   async 'start Kubernetes'(guest) {
-    await guest.sh(`systemctl start docker
-      printf 'FROM distrokv\\nENTRYPOINT ["sleep", "infinity"]' | docker build -t pause -
-      docker save pause distrokv:previous distrokv:latest | ctr -n k8s.io images import -
-      systemctl stop docker.socket docker containerd && iptables -P FORWARD ACCEPT`);
+    await guest.sh('systemctl start docker');
+    await importImages(guest, ['distrokv:latest', 'distrokv:previous']);
+    await guest.sh('systemctl stop docker.socket docker containerd && iptables -P FORWARD ACCEPT');
     await startKubernetes(guest);
     await createSecretsAndClaims();
   },
