@@ -1,5 +1,7 @@
 // Tests when garbage collections are forced, using simulated CPU and memory readings.
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { extname } from 'node:path';
 import { test } from 'node:test';
 import { gcFlags } from './gc-flags.ts';
 import { growthTuner, idleCollector, limitCollector, ignoreFdExhaustion } from './gc-scheduler.ts';
@@ -103,35 +105,52 @@ test('a server with an ordinary limit leaves collections to V8 until it is very 
 });
 
 /** Returns a function that runs a check, and returns the percentage by which the heap may then grow. */
-function growthUnder(limitMiB: number): (loopShare: number, rssMiB?: number) => number {
-  const now = { loopShare: 0, rss: 0 };
+function growthUnder(limitMiB: number): (hasCollected: boolean, rssMiB?: number) => number {
+  const now = { collections: 0, rss: 0 };
   const flags = new Map<string, number>();
   const setFlag = (flag: string): void => void flags.set(flag.replace(/=.*/, ''), Number(flag.split('=')[1]));
   for (const flag of gcFlags('13.6.1', limitMiB * MIB)) setFlag(flag);
-  const check = growthTuner({ loopShare: () => now.loopShare, rss: () => now.rss, setFlag }, limitMiB * MIB);
-  return (loopShare, rssMiB = 50) => {
-    Object.assign(now, { loopShare, rss: rssMiB * MIB });
+  const check = growthTuner({ collections: () => now.collections, rss: () => now.rss, setFlag }, limitMiB * MIB);
+  return (hasCollected, rssMiB = 50) => {
+    Object.assign(now, { collections: now.collections + Number(hasCollected), rss: rssMiB * MIB });
     check();
     return ((flags.get('--heap-growing-percent') ?? NaN) * (flags.get('--incremental-marking-soft-trigger') || 100)) / 100;
   };
 }
 
-test('a server collects early once it has been quiet for a while, and stops at the first sign of a burst', () => {
+test('a server collects early only after ten seconds without a full collection', () => {
   for (const [limitMiB, busy] of [
     [Infinity, 150],
     [608, 150],
     [128, 50],
   ] as const) {
     const checkAt = growthUnder(limitMiB);
-    const percents = [0.1, 0.1, 0.1, 0.1, 0.2, 0.9, 0, 0, 0.9, 0, 0, 0, 0].map((share) => checkAt(share));
-    assert.deepEqual(percents, [busy, busy, busy, 30, 30, busy, busy, busy, busy, busy, busy, busy, 30]);
+    for (let round = 0; round < 2; round++) {
+      const percents = Array.from({ length: 22 }, (_, i) => checkAt(i === 0));
+      assert.deepEqual(percents, [...new Array<number>(20).fill(busy), 30, 30]);
+    }
   }
+});
+
+test('full collections are counted, and those of the young generation are not', () => {
+  const script = `
+    import { countFullCollections } from ${JSON.stringify(import.meta.resolve(`./gc-scheduler${extname(import.meta.filename)}`))};
+    const collections = countFullCollections();
+    const counts = [];
+    for (const type of ['minor', 'major', 'minor', 'minor', 'major', 'major']) {
+      await gc({ type, execution: 'async' });
+      for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setTimeout(resolve, 1));
+      counts.push(collections());
+    }
+    console.log(counts.join());`;
+  const flags = ['--expose-gc', '--no-memory-reducer', '--input-type=module'];
+  assert.equal(execFileSync(process.execPath, [...flags, '-e', script], { encoding: 'utf8' }), '0,1,1,1,2,3\n');
 });
 
 test('a busy server collects early only near its limit', () => {
   const checkAt = growthUnder(1000);
   assert.deepEqual(
-    [690, 710, 600].map((rssMiB) => checkAt(1, rssMiB)),
+    [690, 710, 600].map((rssMiB) => checkAt(true, rssMiB)),
     [150, 30, 150],
   );
 });

@@ -11,7 +11,6 @@
 //
 // A forced collection blocks the event loop, so no policy runs one when the heap is large.
 
-import { performance } from 'node:perf_hooks';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { heapGrowthFlags } from './gc-flags.ts';
@@ -46,12 +45,11 @@ const SMALL_HEAP_BYTES = 40 << 20;
 
 const GROWTH_PERIOD_MS = 500;
 /**
- * A server is busy if its event loop was occupied for this share of the time between two checks. CPU time would not
- * do: it includes LSM compactions, and stays low on a server that is at its CPU limit.
+ * A server counts as busy until this many checks have passed without a full collection. Early collections are therefore at least
+ * ten seconds apart, which bounds their cost under any load. The event loop's utilization would not do, because it is also high on
+ * a quiet server that waits for a CPU. Nor would CPU time, which stays low on a busy server that is at its CPU limit.
  */
-const BUSY_LOOP_SHARE = 0.25;
-/** It stays busy for this many checks, so that a pause in a burst does not start a collection. */
-const BUSY_CHECKS = 4;
+const BUSY_CHECKS = 20;
 /** The fraction of the memory limit above which V8 lets less garbage accumulate. */
 const NEAR_LIMIT_SHARE = 0.7;
 /** The fraction of the memory limit above which collections are forced. The rest must last until the next check. */
@@ -101,8 +99,8 @@ export function idleCollector(host: MemoryHost, periodMs: number): () => void {
 }
 
 export interface GrowthHost {
-  /** The share of the time since the last call in which the event loop did not wait for events. */
-  loopShare(): number;
+  /** The number of full collections so far. */
+  collections(): number;
   rss(): number;
   setFlag(flag: string): void;
 }
@@ -110,9 +108,11 @@ export interface GrowthHost {
 /** Returns a check that tells V8 how far the heap may grow before it collects. */
 export function growthTuner(host: GrowthHost, limitBytes: number): () => void {
   let quietChecks = 0;
+  let collections = host.collections();
   let flags = heapGrowthFlags(limitBytes, { isBusy: true, isNearLimit: false });
   return () => {
-    quietChecks = host.loopShare() >= BUSY_LOOP_SHARE ? 0 : quietChecks + 1;
+    quietChecks = host.collections() === collections ? quietChecks + 1 : 0;
+    collections = host.collections();
     const isNearLimit = host.rss() >= limitBytes * NEAR_LIMIT_SHARE;
     const wanted = heapGrowthFlags(limitBytes, { isBusy: quietChecks < BUSY_CHECKS, isNearLimit });
     for (const flag of wanted) if (!flags.includes(flag)) host.setFlag(flag);
@@ -159,14 +159,22 @@ export function collectWhenIdle(): void {
 
 /** Runs `growthTuner` for the lifetime of the process. */
 export function tuneHeapGrowth(limitBytes: number): void {
-  let last = performance.eventLoopUtilization();
-  const loopShare = (): number => {
-    const previous = last;
-    last = performance.eventLoopUtilization();
-    return performance.eventLoopUtilization(last, previous).utilization;
-  };
-  const check = growthTuner({ loopShare, rss: () => process.memoryUsage.rss(), setFlag: setFlagsFromString }, limitBytes);
+  const collections = countFullCollections();
+  const check = growthTuner({ collections, rss: () => process.memoryUsage.rss(), setFlag: setFlagsFromString }, limitBytes);
   setInterval(() => ignoreFdExhaustion(check), GROWTH_PERIOD_MS).unref();
+}
+
+/** Returns a function that tells how many full collections V8 has run since this call. */
+export function countFullCollections(): () => number {
+  let count = 0;
+  // Only a full collection frees a registered object. Unlike a `PerformanceObserver`, this costs nothing in the other collections.
+  const registry: FinalizationRegistry<undefined> = new FinalizationRegistry(() => {
+    count++;
+    registry.register({}, undefined);
+  });
+  registry.register({}, undefined);
+  // The returned function shares this scope, and so keeps the registry alive.
+  return () => count;
 }
 
 /** Runs `limitCollector` for the lifetime of the process. */
