@@ -45,8 +45,8 @@ const SMALL_HEAP_BYTES = 40 << 20;
 
 const GROWTH_PERIOD_MS = 500;
 /**
- * A server counts as busy until this many checks have passed without a full collection. Early collections are therefore at least
- * ten seconds apart, which bounds their cost under any load. The event loop's utilization would not do, because it is also high on
+ * A server counts as busy until this many checks have passed without a full collection. The check after an early one therefore stops
+ * them for ten seconds, which bounds their cost under any load. The event loop's utilization would not do, because it is also high on
  * a quiet server that waits for a CPU. Nor would CPU time, which stays low on a busy server that is at its CPU limit.
  */
 const BUSY_CHECKS = 20;
