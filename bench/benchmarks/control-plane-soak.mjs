@@ -3,6 +3,7 @@ import { comparisonOptions } from '../lib/cluster.mjs';
 import { boldLowest, formatCases, formatMeasurements, joinParagraphs, serversOf, titlesOf } from '../lib/comparison.mjs';
 import { integer } from '../lib/options.mjs';
 import { MISSED_TARGET, formatNumber } from '../lib/report.mjs';
+import { readResults, roundsByRow } from '../lib/results.mjs';
 import { loadOptions, prepareHost } from './control-plane/host.mjs';
 import { FULL_MINUTES, quarterPeaks, soakVerdicts } from './control-plane/soak-verdicts.mjs';
 
@@ -11,14 +12,14 @@ import { FULL_MINUTES, quarterPeaks, soakVerdicts } from './control-plane/soak-v
 const JOB = new URL('control-plane/soak.mjs', import.meta.url);
 
 export const description = `Runs the load of "control-plane" without incidents, through the API server's own compactions and consistency checks.
-Nothing is timed, so both servers run at once. It needs root, micromamba, Go and OpenSSL. The exit code is ${MISSED_TARGET} unless every
-verdict holds, which takes both servers and more than five minutes.`;
+Nothing is timed, so both servers run at once, and each has a row of its own: "--servers distrokv" measures only DistroKV again.
+It needs root, micromamba, Go and OpenSSL. The exit code is ${MISSED_TARGET} unless every verdict holds, which takes more than five minutes.`;
 
 /** @param {import('./control-plane/host.mjs').LoadSettings & { minutes: number }} settings */
 export const conditions = ({ nodes, pods, churn, minutes }) =>
   `Three members with mutual TLS store a real control plane of ${nodes} simulated nodes for ${minutes} minutes, without incidents. ` +
   `Every minute, a Deployment is scaled to ${pods} pods and back, and ${churn} single pods are created and deleted per second. ` +
-  'Events expire after half of the run, so the data grows until then. Both stores run at once.';
+  'Events expire after half of the run, so the data grows until then.';
 
 export const options = {
   minutes: integer('duration; a shorter run also compacts and expires events sooner', FULL_MINUTES),
@@ -33,16 +34,24 @@ export const options = {
 export async function run(settings, results) {
   const runJob = await prepareHost(settings, results, ['openssl']);
   /** @param {'distrokv' | 'etcd'} server */
-  const measure = async (server) => [server, ...(await Array.fromAsync(runJob(JOB, `soak-${server}`, { command: settings[server] })))];
-  const round = Object.fromEntries(await Promise.all(settings.servers.map(measure)));
-  results.add('soak', round);
-  if (soakVerdicts(round).some(([, holds]) => !holds)) process.exitCode = MISSED_TARGET;
+  const measure = async (server) => {
+    for await (const figures of runJob(JOB, `soak-${server}`, { command: settings[server] })) results.add(server, figures);
+  };
+  await Promise.all(settings.servers.map(measure));
+  if (verdictsOf(roundsByRow(results.rows)).some(([, holds]) => !holds)) process.exitCode = MISSED_TARGET;
 }
 
-/** @typedef {{ soak: Record<string, SoakFigures>[] }} Rows */
+/** @typedef {Record<string, SoakFigures[]>} Rows Each server has a row with one round. */
+
+/** Puts the servers side by side, as the rounds of the other benchmarks do. @param {Rows} rows */
+export const pairedSoak = (rows) => [Object.fromEntries(Object.entries(rows).map(([server, [figures]]) => [server, figures]))];
+
+/** A run without etcd compares the API server's errors with those that etcd's saved run has logged. @param {Rows} rows */
+const verdictsOf = (rows) => soakVerdicts({ etcd: readResults('control-plane-soak').etcd?.rounds[0], ...pairedSoak(rows)[0] });
 
 /** @param {Rows} rows */
-export function summarize({ soak }) {
+export function summarize(rows) {
+  const soak = pairedSoak(rows);
   const sides = serversOf(soak).map((server) => soak[0][server]);
   /** @type {[string, number][]} */
   const quarters = ['First', 'Second', 'Third', 'Fourth'].map((label, i) => [label, i]);
@@ -70,8 +79,7 @@ export function summarize({ soak }) {
 
 /** Adds what only the developer who runs the benchmark needs. @param {Rows} rows */
 export function format(rows) {
-  const [round] = rows.soak;
-  const verdicts = soakVerdicts(round).map(([claim, holds]) => `- ${holds ? 'Holds' : 'MISSED'}: ${claim}.`);
-  const cpu = `The host used ${formatNumber(Object.values(round)[0].cpuPercent)}% of its CPU time.`;
+  const verdicts = verdictsOf(rows).map(([claim, holds]) => `- ${holds ? 'Holds' : 'MISSED'}: ${claim}.`);
+  const cpu = `The host used ${formatNumber(Object.values(rows)[0][0].cpuPercent)}% of its CPU time.`;
   return joinParagraphs([summarize(rows), cpu, verdicts.join('\n')]);
 }

@@ -2,6 +2,7 @@
 import { boldHighest, boldLowest, mediansOf, totalsOf } from '../../lib/comparison.mjs';
 import { formatNumber, formatTable } from '../../lib/report.mjs';
 import { readResults, roundsByRow } from '../../lib/results.mjs';
+import { pairedSoak } from '../control-plane-soak.mjs';
 import { pairedIncident } from '../control-plane/figures.mjs';
 import { formatPercentiles } from '../fleet/percentiles.mjs';
 import { hasBothServers } from '../fleet/phases.mjs';
@@ -27,7 +28,7 @@ const ROWS = [
   ['control-plane', 'cut-leader', 'starting 200 pods while the leader is cut off for a minute (s)', lowestMedian('readySeconds')],
   ['control-plane', 'healthy', 'starting one pod when all is well (ms)', lowestMedian('podMs')],
   ['control-plane', 'upgrade', 'starting one pod during a rolling upgrade (ms)', lowestMedian('podMs')],
-  ['control-plane-soak', 'soak', 'peak anonymous memory of all members (MiB)', peakMemoryCells],
+  ['control-plane-soak', 'distrokv', 'peak anonymous memory of all members (MiB)', peakMemoryCells],
   ['large-fleet', 'capacity', 'requests per second in a burst', (rounds) => boldHighest(mediansOf(rounds, 'perSecond'))],
   ['large-fleet', 'compact', 'p99 latency during history compaction (ms)', p99Cells],
   ['restart', 'kill-all', 'recovery after all members crash (s)', (rounds) => boldLowest(meansOf(rounds, 'readySeconds'))],
@@ -37,7 +38,7 @@ const ROWS = [
 export function headline() {
   const rows = ROWS.flatMap(([benchmark, name, label, cellsOf]) => {
     const saved = readResults(benchmark);
-    const rounds = benchmark === 'control-plane' ? pairedIncident(roundsByRow(saved), 'all', name) : saved[name]?.rounds;
+    const rounds = roundsOf(benchmark, roundsByRow(saved), name);
     if (rounds === undefined || !hasBothServers(rounds)) return [];
     const [load, section] = LOADS[benchmark];
     const { run } = saved[name] ?? Object.values(saved)[0];
@@ -46,6 +47,12 @@ export function headline() {
   if (rows.length === 0) return [];
   const lines = rows.map(({ cells }) => cells);
   return [summarizeRuns(rows.map(({ run }) => run)), formatTable(['Load and measurement', 'DistroKV', 'etcd'], lines)];
+}
+
+/** @type {(benchmark: string, rows: Record<string, any[]>, name: string) => Rounds | undefined} */
+function roundsOf(benchmark, rows, name) {
+  if (benchmark === 'control-plane') return pairedIncident(rows, 'all', name);
+  return benchmark === 'control-plane-soak' ? pairedSoak(rows) : rows[name];
 }
 
 /** `control-plane-soak` has one round, and saves every sample of memory. @param {Rounds} rounds */
