@@ -14,9 +14,9 @@ Examples:
   distrokv restore s3://bucket/folder --before-key-change app/config --data-dir /var/lib/distrokv-new
   distrokv restore /backups --follow --data-dir /var/lib/distrokv-standby
 
-To restore a multi-member cluster, run the restore on one machine only, with that member's --name and
---initial-advertise-peer-urls and the full --initial-cluster. Then start the other members on empty data directories
-with --initial-cluster-state existing.
+To restore a multi-member cluster, run the same restore on each machine, with that member's --name and
+--initial-advertise-peer-urls and the full --initial-cluster. Or run it on one machine only, and then start the other
+members on empty data directories with --initial-cluster-state existing.
 `;
 
 const backupExamples = `

@@ -133,7 +133,7 @@ export function reportRestored(host: Host, { target: { member }, restored, isJso
     ...losses,
     others.length === 0
       ? 'start this member with the same --name and --data-dir; it forms a single-member cluster'
-      : `start this member with the same --name and --data-dir; then start ${others.join(' and ')} on empty data directories with --initial-cluster-state existing`,
+      : `start this member with the same --name and --data-dir; then start ${others.join(' and ')} on empty data directories with --initial-cluster-state existing, unless you restore the same state there too`,
   ];
   host.stdout.write(`${lines.join('\n')}\n`);
 }
