@@ -116,6 +116,22 @@ for (const kind of ['distrokv', 'etcd'] as const)
       await Promise.all(numbers(5).map((value) => queueOf(user).send(value, { group })));
       assert.deepEqual(await drain(user), numbers(5));
     });
+
+    await t.test('a role that may not read the lane of groups still lists the other jobs', async () => {
+      await using auth = createAuthClient({ endpoints: server.endpoints, requestTimeoutMs: 60_000, username: 'root', password: 'secret' });
+      await auth.addUser('viewer', 'secret');
+      await auth.addRole('viewer');
+      await auth.grantRole('viewer', 'viewer');
+      await auth.grant('viewer', 'read', 'jobs/', { rangeEnd: 'jobs/todo/g' });
+      await auth.grant('viewer', 'read', 'jobs/todo/p', { rangeEnd: 'jobs0' });
+      await using app = await connect(server.endpoints, { ...PATIENT, user: 'app', password: 'secret' });
+      await queueOf(app).send('plain');
+      await queueOf(app).send('urgent', { priority: 1 });
+      await using viewer = await connect(server.endpoints, { ...PATIENT, user: 'viewer', password: 'secret' });
+      const listed: (string | undefined)[] = [];
+      for await (const { value } of queueOf(viewer).list('waiting')) listed.push(value);
+      assert.deepEqual(listed, ['urgent', 'plain']);
+    });
   });
 
 test('an unfinished group continues in order after a restore, and after an export and import', { timeout }, async (t) => {
