@@ -18,10 +18,15 @@ export function checkRestoredIdentity(store: Store, log: RaftLog, config: Server
   const { name, dataDirectory, initialCluster, initialAdvertisePeerUrls } = config;
   const urls = initialAdvertisePeerUrls.map(({ text }) => text);
   const listed = initialCluster.flatMap((each) => each.peerUrls.map(({ text }) => `${each.name}=${text}`)).join();
+  // A manifest of kubeadm can list only its own member. Restoring with that list would split the cluster.
+  const clusterFlag =
+    initialCluster.length < members.length
+      ? `and an --initial-cluster that lists all ${members.length} members`
+      : `--initial-cluster ${listed}`;
   const mismatchError = (reason: string): ServerError =>
     new ServerError(
       'invalid-config',
-      `${dataDirectory} was restored ${reason}; nothing was changed: move it aside and restore again with --name ${name} --initial-advertise-peer-urls ${urls.join()} --initial-cluster ${listed}`,
+      `${dataDirectory} was restored ${reason}; nothing was changed: move it aside and restore again with --name ${name} --initial-advertise-peer-urls ${urls.join()} ${clusterFlag}`,
     );
   if (initialCluster.length > members.length)
     throw mismatchError(

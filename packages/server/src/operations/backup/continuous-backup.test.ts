@@ -217,6 +217,10 @@ test('a restored data directory rejects flags that describe a different cluster 
     t.waitFor(t.members.start('b', 'http://b:2380', THREE_MEMBERS)),
     /restored as the member at http:\/\/a:2380, but is being started as the member at http:\/\/b:2380/,
   );
+  await assert.rejects(
+    t.waitFor(t.members.start('b', 'http://b:2380', 'b=http://b:2380')),
+    /an --initial-cluster that lists all 3 members$/,
+  );
 });
 
 test('a standby follows the backup, resumes after a crash, skips a gap, and starts with the original revisions', async () => {
