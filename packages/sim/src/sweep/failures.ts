@@ -63,7 +63,7 @@ export const TOPICS: Readonly<Record<TopicName, Topic>> = {
   throttled: { title: 'The user is over its rate of requests or of writes', errors: ['overloaded', ...OUTAGE] },
   quota: { title: 'A prefix is at its quota, or the user at its limit of leases or watches', errors: ['quota-exceeded'] },
   full: { title: 'The store is full', errors: ['no-space'] },
-  fenced: { title: 'A migration has fenced the cluster', errors: ['corrupt'] },
+  fenced: { title: 'A migration has blocked writes to etcd', errors: ['corrupt'] },
   size: { title: 'A request is too large', errors: ['request-size'], isFinal: true },
   denied: { title: 'The user has lost its permission', errors: ['permission-denied'], isFinal: true },
   restored: { title: 'The cluster is restored from a backup', errors: ['unknown-outcome', 'compacted', 'lost'], isFinal: true },
