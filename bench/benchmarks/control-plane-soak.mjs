@@ -19,7 +19,7 @@ It needs root, micromamba, Go and OpenSSL. The exit code is ${MISSED_TARGET} unl
 export const conditions = ({ nodes, pods, churn, minutes }) =>
   `Three members with mutual TLS store a real control plane of ${nodes} simulated nodes for ${minutes} minutes, without incidents. ` +
   `Every minute, a Deployment is scaled to ${pods} pods and back, and ${churn} single pods are created and deleted per second. ` +
-  'Events expire after half of the run, so the data grows until then.';
+  `Kubernetes keeps each Event object for ${Math.min(minutes, FULL_MINUTES) / 2} minutes, so the data grows for that long.`;
 
 export const options = {
   minutes: integer('duration; a shorter run also compacts and expires events sooner', FULL_MINUTES),

@@ -31,8 +31,8 @@ The exit code is ${MISSED_TARGET} if a burst fails on DistroKV but not on etcd, 
 ${ALLOWED_RATIO} times as long as on the faster of the other servers.`;
 
 export const conditions = ({ members }) =>
-  `A well-behaved client sends a short burst of each method, without retries, to a new ${members === 1 ? 'member' : `cluster of ${members}`}. ` +
-  'It does so anonymously, as root and as a tenant, and a row shows whichever of those three is worst for DistroKV.';
+  `A client sends short bursts of ordinary requests, without retries, to a ${members === 1 ? 'member' : `cluster of ${members}`} that has just ` +
+  'started. Each burst is sent three times: without authentication, as root and as a tenant. A row shows the case in which DistroKV did worst.';
 
 export const options = {
   only: list(

@@ -29,8 +29,9 @@ The exit code is ${MISSED_TARGET} unless the quiet tenant has no failure, the p9
 ${MAX_P99_MS} ms, and every member stays within its memory limit.`;
 
 export const conditions = ({ tenantFlags }) =>
-  'Three members run with authentication and the audit log. A quiet tenant calls all of them at a fixed rate, while one careless ' +
-  `tenant at a time, with ${tenantFlags.length === 0 ? 'the default' : 'changed'} limits, sends the leader as much as it can.`;
+  'Three members run with authentication and the audit log. A quiet tenant sends requests to all of them at a fixed rate. Meanwhile, a ' +
+  `careless tenant with ${tenantFlags.length === 0 ? 'the default' : 'changed'} limits sends the leader as many requests as it can. ` +
+  'Several kinds of careless tenant are measured, one at a time.';
 
 export const options = {
   only: list('careless tenants', Object.keys(kinds)),

@@ -127,11 +127,11 @@ describe('on Linux with Node 24', { skip: !isSupported && 'the server benchmarks
     assert.ok(page.includes(JSON.stringify({ callers: [{ figure: 0.33333 }], pipelined: [{ figure: 0.33333 }, { figure: 0.66667 }] })));
     assert.match(
       page,
-      /For `callers`: It measures callers and pipelined\. The figures are from one round of `npm run bench -- migration --rounds 1`, at commit \w{8} on /,
+      /It measures callers and pipelined\. The figures for `callers` are from one round of `npm run bench -- migration --rounds 1`, at commit \w{8} on /,
     );
     assert.match(
       page,
-      /For `pipelined`: It measures pipelined\. The figures are medians of 2 rounds of `[^`]* --only pipelined`, at commit \w{8} with uncommitted changes /,
+      /It measures pipelined\. The figures for `pipelined` are medians of 2 rounds of `[^`]* --only pipelined`, at commit \w{8} with uncommitted changes /,
     );
   });
 

@@ -5,12 +5,13 @@ const NOTABLE_STOLEN_SHARE = 0.02;
 
 const LINE_LENGTH = 120;
 
-/** Returns a paragraph for each run that the rows come from. It names the rows unless they all come from one. */
+/** Returns a paragraph for each set of conditions. It names the rows of each run, unless they all come from one. */
 export function describeRuns(rows, benchmark) {
-  const groups = Map.groupBy(Object.keys(rows), (name) => describe(rows[name], benchmark));
+  const runs = Map.groupBy(Object.keys(rows), (name) => sourceOf(rows[name], benchmark));
   const namesOf = (names) => (names.length > Object.keys(rows).length / 2 ? 'most rows' : names.map((name) => `\`${name}\``).join(', '));
-  const prefixOf = (names) => (groups.size === 1 ? '' : `For ${namesOf(names)}: `);
-  return [...groups].map(([text, names]) => wrap(prefixOf(names) + text)).join('\n\n');
+  const sentenceOf = ([source, names]) => `The figures ${runs.size === 1 ? '' : `for ${namesOf(names)} `}are ${source}.`;
+  const groups = Map.groupBy(runs, ([, [name]]) => conditionsOf(rows[name], benchmark));
+  return [...groups].map(([conditions, each]) => wrap([conditions, ...each.map(sentenceOf)].join(' '))).join('\n\n');
 }
 
 /** Returns the caption of a table whose rows link to the details. */
@@ -26,12 +27,15 @@ export function summarizeRuns(runs) {
 const listOf = (texts) => new Intl.ListFormat('en-GB').format(new Set(texts));
 
 /** The conditions follow from the options of the saved command, so they stay true for a run that changes the defaults. */
-function describe({ run: { command, commit, isDirty, date }, rounds }, { options, conditions, averages = 'medians' }) {
+function conditionsOf({ run: { command } }, { options, conditions }) {
   const words = command.match(/'[^']*'|\S+/g).map((word) => word.replace(/^'(.*)'$/, '$1'));
-  const settings = parseOptions(options, words.slice(words.indexOf('--') + 2));
+  return conditions(parseOptions(options, words.slice(words.indexOf('--') + 2)));
+}
+
+function sourceOf({ run: { command, commit, isDirty, date }, rounds }, { averages = 'medians' }) {
   const source = rounds.length === 1 ? 'from one round' : `${averages} of ${rounds.length} rounds`;
   const state = `${commit}${isDirty ? ' with uncommitted changes' : ''}`;
-  return `${conditions(settings)} The figures are ${source} of \`${publicCommand(command)}\`, at commit ${state} on ${date.slice(0, 10)}.`;
+  return `${source} of \`${publicCommand(command)}\`, at commit ${state} on ${date.slice(0, 10)}`;
 }
 
 /** Where the logs went does not affect a result. Any other path gets the manual's placeholder. */
