@@ -32,7 +32,7 @@ ${ALLOWED_RATIO} times as long as on the faster of the other servers.`;
 
 export const conditions = ({ members }) =>
   `A client sends short bursts of ordinary requests, without retries, to a ${members === 1 ? 'member' : `cluster of ${members}`} that has just ` +
-  'started. Each burst is sent three times: without authentication, as root and as a tenant. A row shows the case in which DistroKV did worst.';
+  'started. Each burst is sent three times: without authentication, as root and as a tenant. A row shows the worst of these three for DistroKV.';
 
 export const options = {
   only: list(
@@ -183,6 +183,6 @@ export function summarize(rows) {
   const lines = bursts.slice(0, 2).map(({ label, worst }) => [label, boldLowest(worst)]);
   return [
     `In ${bursts.length} kinds of burst, ${failures || 'no'} calls failed on DistroKV. These were furthest behind etcd:`,
-    formatMeasurements('Duration of the burst (ms)', ['DistroKV', 'etcd'], lines),
+    formatMeasurements('Burst', ['DistroKV: duration (ms)', 'etcd: duration (ms)'], lines),
   ].join('\n\n');
 }

@@ -26,8 +26,8 @@ database, which the kernel can reclaim. Resident memory includes them.`;
 /** @param {{ minutes: number, rate: number, pods: number }} settings */
 export const conditions = ({ minutes, rate, pods }) =>
   `Three members with mutual TLS hold ${formatNumber(pods)} pods of 10 KiB, and take ${rate} requests per second of the generated ` +
-  `Kubernetes load. The history is compacted every third minute. Both stores run at once for ${minutes} minutes, of which the ` +
-  'second half counts.';
+  `Kubernetes load. The history is compacted every third minute. Both stores run at once for ${minutes} minutes, and only the ` +
+  'second half is measured.';
 
 export const options = {
   minutes: integer('duration', 12),

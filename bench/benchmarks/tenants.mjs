@@ -194,10 +194,10 @@ export function summarize(rows) {
     .map((round) => [round.label, worstOperation(round), round.alone.p99[worstOperation(round)], worstMs(round)]);
   const missing = (requirement) => rounds.filter((round) => missesOf(round).includes(requirement)).length || 'none';
   return [
-    `Of the ${rounds.length} tenants measured, ${missing('failures')} made the quiet one's calls fail, and ${missing('memory')} took a member over its memory limit.\n` +
+    `Of the ${rounds.length} kinds of careless tenant, ${missing('failures')} made the quiet one's calls fail, and ${missing('memory')} took a member over its memory limit.\n` +
       'These slowed the quiet one down most:',
     formatTable(
-      ['The careless tenant', "The quiet one's slowest call", 'Its p99 alone (ms)', 'Its p99 beside the careless one (ms)'],
+      ['The careless tenant', "The quiet one's slowest call", "That call's p99 without the careless tenant (ms)", 'With it (ms)'],
       lines,
     ),
   ].join('\n\n');
