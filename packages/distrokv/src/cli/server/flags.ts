@@ -267,7 +267,7 @@ const rows: Readonly<Record<ServerFlagName, Row>> = {
   'stop-wait': duration(
     'cluster',
     '60s',
-    'with --members-file, the longest time to delay a shutdown while the quorum needs this member; if set, also when all members stop',
+    'with --members-file, the longest time to delay a shutdown while the quorum needs this member; if you set it, a member also waits when all members stop together',
   ),
   'force-new-cluster': boolean(
     'cluster',
@@ -443,7 +443,11 @@ const rows: Readonly<Record<ServerFlagName, Row>> = {
     'false',
     'do not start using newer file and log formats after an upgrade, so that a rollback stays possible; set it on every member',
   ),
-  'steer-clients': boolean('cluster', 'true', 'send clients to other members while this one is unfit or starting'),
+  'steer-clients': boolean(
+    'cluster',
+    'true',
+    'send clients to other members while this one is starting, or is too slow or cut off to serve them',
+  ),
   'leader-priority': integer('cluster', 'N', '1', 'the healthy voter with the highest priority leads; 0 to 100', { min: 0, max: 100 }),
   'lease-reads': boolean(
     'timing',
@@ -555,7 +559,7 @@ const rows: Readonly<Record<ServerFlagName, Row>> = {
     'config file',
     'FILE',
     '',
-    'path to a YAML config file with flag names as keys; if set, other flags and environment variables are ignored',
+    'path to a YAML config file with flag names as keys; if set, other flags and environment variables are ignored, except --backup-key-file',
   ),
 };
 
