@@ -41,7 +41,7 @@ const cutsOff = (phase) => phase.startsWith('cut-');
 
 export const conditions = ({ pods, rate }) =>
   `Three warmed-up members with mutual TLS hold ${formatNumber(pods)} pods of 10 KiB. After a burst at full speed, ${rate} requests ` +
-  'arrive per second. Medians and p99s are latencies of requests, and CPU time covers all members.';
+  'arrive per second. The first table shows the latency of the requests. The CPU time in the second table is that of all members together.';
 
 export const options = {
   only: list(
