@@ -5,8 +5,9 @@ import { utf8 } from '@distrokv/base';
 import { Memtables } from './memtable-list.ts';
 import { PendingEntry } from './pending-entry.ts';
 
-const LIMIT_BYTES = 1 << 20;
-const VALUE = new Uint8Array(1000);
+/** The size of a memtable under a low memory limit. */
+const LIMIT_BYTES = 16 << 20;
+const VALUE = new Uint8Array(10_000);
 
 /** Fills `share` of the active memtable and flushes it. Returns the buffer that it used. */
 function fillAndFlush(memtables: Memtables, share: number): ArrayBufferLike {
@@ -24,11 +25,11 @@ test('under a trickle of writes, an idle engine alternates between two buffers',
   const buffers = new Set<ArrayBufferLike>();
   for (let flush = 0; flush < 10; flush++) {
     memtables.releaseIdleMemory();
-    buffers.add(fillAndFlush(memtables, 0.15));
+    buffers.add(fillAndFlush(memtables, 0.3));
     assert.ok(memtables.activeBytes < 0.01 * LIMIT_BYTES, 'a lightly used buffer is no reason to flush again');
   }
   assert.equal(buffers.size, 2);
-  assert.equal(Math.round((10 * memtables.residentBytes) / LIMIT_BYTES), 3);
+  assert.equal(Math.round((10 * memtables.residentBytes) / LIMIT_BYTES), 6);
 });
 
 test('an idle engine gives up the buffers that a burst has filled, even if their last memtable was small', () => {

@@ -34,10 +34,11 @@ interface Spare {
 }
 
 /**
- * Buffers that were never filled beyond this share are lightly used, and even an idle engine keeps a set of them. Under a
- * trickle of writes it flushes early and often, and the buffers that it discarded would pile up as garbage.
+ * Buffers that were never filled beyond this size are lightly used, and even an idle engine keeps a set of them. Under a
+ * trickle of writes it flushes early and often, and the buffers that it discarded would pile up as garbage. Those
+ * flushes begin at the same size whatever the memtable's limit is, so this size does not depend on the limit either.
  */
-const LIGHT_SHARE = 0.25;
+const LIGHT_BYTES = 8 << 20;
 /** A negligible amount by which recycled buffers may exceed their size limit. */
 const SLACK_BYTES = 64 << 10;
 
@@ -146,7 +147,7 @@ export class Memtables {
 
   /** The size of the active memtable, or the resident memory of its buffers if an idle engine would not keep them. */
   get activeBytes(): number {
-    return Math.max(this.active.byteLength, this.#isLight(this.#inheritedBytes) ? 0 : this.#inheritedBytes);
+    return Math.max(this.active.byteLength, this.#inheritedBytes <= LIGHT_BYTES ? 0 : this.#inheritedBytes);
   }
 
   /** The resident memory of all buffers that are in use by memtables, or kept for reuse. */
@@ -155,10 +156,6 @@ export class Memtables {
     for (const { memtable } of this.frozen) sum += memtable.byteLength;
     for (const { usedBytes } of this.#spares) sum += usedBytes;
     return sum;
-  }
-
-  #isLight(usedBytes: number): boolean {
-    return usedBytes <= LIGHT_SHARE * this.#memtableBytes;
   }
 
   #newMemtable(): Memtable {
@@ -173,7 +170,7 @@ export class Memtables {
 
   #recycle(memory: MemtableMemory, usedBytes: number): void {
     if (memory.arena.byteLength < this.#memtableBytes) return;
-    if (this.#isIdle && (this.#spares.length > 0 || !this.#isLight(usedBytes))) return;
+    if (this.#isIdle && (this.#spares.length > 0 || usedBytes > LIGHT_BYTES)) return;
     // Do not keep buffers that grew much too large, or more of them than can be in use at once.
     const isInBounds = memory.arena.byteLength + memory.nodes.byteLength <= 2 * this.#memtableBytes + SLACK_BYTES;
     if (isInBounds && this.#spares.length + this.#lent + this.frozen.length < MAX_FROZEN) this.#spares.push({ memory, usedBytes });
