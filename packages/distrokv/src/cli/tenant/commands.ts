@@ -17,7 +17,7 @@ const DEFAULTS = {
 
 const addHelp = `
 Creates a user and a role of that name, gives them the prefix, and sets a quota and limits. Running it again completes
-what is missing, and changes only what its flags name. Every limit but --rate can be "unlimited".
+what is missing, and changes only what its flags name. Every limit but --rate and --burst can be "unlimited".
 
 Examples:
   distrokv tenant add shop

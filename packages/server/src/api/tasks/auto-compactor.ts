@@ -6,7 +6,7 @@
 // The `low-space` mode keeps all history until the store is nearly out of space, and then discards the oldest. Any
 // member proposes, because the one with the smallest volume is the first to reject writes. LSM compaction frees the
 // space only gradually, so a step that seems to have freed nothing is no reason for another one. The next step waits
-// until the store has grown. A tenant runs out of its share of the space (`replica/history-shares.ts`) long before the
+// until the store has grown. A tenant runs out of its share of the space (`admission/history-shares.ts`) long before the
 // store is full, so that also causes a compaction. Neither ever discards history within the retention period.
 import type { Timer } from '@distrokv/env';
 import { ApiError } from '@distrokv/mvcc';
