@@ -17,16 +17,11 @@ export function checkRestoredIdentity(store: Store, log: RaftLog, config: Server
   const { members } = store;
   const { name, dataDirectory, initialCluster, initialAdvertisePeerUrls } = config;
   const urls = initialAdvertisePeerUrls.map(({ text }) => text);
-  const listed = initialCluster.flatMap((each) => each.peerUrls.map(({ text }) => `${each.name}=${text}`)).join();
-  // A manifest of kubeadm can list only its own member. Restoring with that list would split the cluster.
-  const clusterFlag =
-    initialCluster.length < members.length
-      ? `and an --initial-cluster that lists all ${members.length} members`
-      : `--initial-cluster ${listed}`;
+  // The advice does not repeat --initial-cluster. kubeadm's manifests list different members on each node.
   const mismatchError = (reason: string): ServerError =>
     new ServerError(
       'invalid-config',
-      `${dataDirectory} was restored ${reason}; nothing was changed: move it aside and restore again with --name ${name} --initial-advertise-peer-urls ${urls.join()} ${clusterFlag}`,
+      `${dataDirectory} was restored ${reason}; nothing was changed: move it aside and restore again with --name ${name} --initial-advertise-peer-urls ${urls.join()} and an --initial-cluster that lists all members; every member must be restored with that same list`,
     );
   if (initialCluster.length > members.length)
     throw mismatchError(

@@ -219,7 +219,7 @@ test('a restored data directory rejects flags that describe a different cluster 
   );
   await assert.rejects(
     t.waitFor(t.members.start('b', 'http://b:2380', 'b=http://b:2380')),
-    /an --initial-cluster that lists all 3 members$/,
+    /and an --initial-cluster that lists all members;/,
   );
 });
 
