@@ -42,18 +42,18 @@ test('a server starts in a directory that holds the files that its settings name
 
 test('a server does not start empty beside the backups of the store that its directory has lost', async () => {
   const lost = join(directory, 'lost');
-  mkdirSync(join(lost, 'backups', 'timeline'), { recursive: true });
+  mkdirSync(join(lost, 'audit', 'backups', 'timeline'), { recursive: true });
   const urls = {
     'listen-client-urls': 'http://127.0.0.1:0',
     'advertise-client-urls': 'http://127.0.0.1:1',
     'listen-peer-urls': 'http://127.0.0.1:0',
   };
-  const settings = { 'data-dir': lost, 'backup-to': join(lost, 'backups'), ...urls };
+  const settings = { 'data-dir': lost, 'audit-log-dir': join(lost, 'audit'), 'backup-to': join(lost, 'audit', 'backups'), ...urls };
   const flags = Object.entries(settings).map(([flag, value]) => ({ flag, value, source: `--${flag}` }));
   const running = runServer(new FakeHost(), { positionals: [], flags, supervised: false }, async (options) => {
     const server = await startServer(options);
     await server.stop({ graceMs: 0 });
     return server;
   });
-  await assert.rejects(running, /is not empty .*it contains backups/);
+  await assert.rejects(running, /is not empty .*it contains audit/);
 });
