@@ -5,7 +5,7 @@ import { integer } from '../lib/options.mjs';
 import { MISSED_TARGET, formatNumber } from '../lib/report.mjs';
 import { readResults, roundsByRow } from '../lib/results.mjs';
 import { loadOptions, prepareHost } from './control-plane/host.mjs';
-import { FULL_MINUTES, quarterPeaks, soakVerdicts } from './control-plane/soak-verdicts.mjs';
+import { FULL_MINUTES, pairedSoak, quarterPeaks, soakVerdicts } from './control-plane/soak-verdicts.mjs';
 
 /** @import { SoakFigures } from './control-plane/soak-verdicts.mjs' */
 
@@ -42,9 +42,6 @@ export async function run(settings, results) {
 }
 
 /** @typedef {Record<string, SoakFigures[]>} Rows Each server has a row with one round. */
-
-/** Puts the servers side by side, as the rounds of the other benchmarks do. @param {Rows} rows */
-export const pairedSoak = (rows) => [Object.fromEntries(Object.entries(rows).map(([server, [figures]]) => [server, figures]))];
 
 /** A run without etcd compares the API server's errors with those that etcd's saved run has logged. @param {Rows} rows */
 const verdictsOf = (rows) => soakVerdicts({ etcd: readResults('control-plane-soak').etcd?.rounds[0], ...pairedSoak(rows)[0] });

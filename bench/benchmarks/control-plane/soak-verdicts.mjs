@@ -38,6 +38,9 @@ export function storageErrors(log) {
  *   failedChecks: number, relists: number, restarts: number, notReady: number, failedCalls: number, cpuPercent: number }} SoakFigures
  */
 
+/** Puts the servers side by side, as the rounds of the other benchmarks do. @param {Record<string, SoakFigures[]>} rows */
+export const pairedSoak = (rows) => [Object.fromEntries(Object.entries(rows).map(([server, [figures]]) => [server, figures]))];
+
 /**
  * @param {{ distrokv?: SoakFigures, etcd?: SoakFigures }} round
  * @returns {[claim: string, holds: boolean][]}

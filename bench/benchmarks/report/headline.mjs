@@ -2,8 +2,8 @@
 import { boldHighest, boldLowest, mediansOf, totalsOf } from '../../lib/comparison.mjs';
 import { formatNumber, formatTable } from '../../lib/report.mjs';
 import { readResults, roundsByRow } from '../../lib/results.mjs';
-import { pairedSoak } from '../control-plane-soak.mjs';
 import { pairedIncident } from '../control-plane/figures.mjs';
+import { pairedSoak } from '../control-plane/soak-verdicts.mjs';
 import { formatPercentiles } from '../fleet/percentiles.mjs';
 import { hasBothServers } from '../fleet/phases.mjs';
 import { meansOf } from '../restart.mjs';
