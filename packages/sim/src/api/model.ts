@@ -102,15 +102,6 @@ export class ApiModel {
     return onlyReads(this.#resolve(call.request)) ? this.apply(call) : undefined;
   }
 
-  /** Evaluates a read as it was when the store was at `revision`, which must not be compacted. Otherwise like `peek`. */
-  peekAt(revision: number, call: Call & { kind: 'range' | 'txn' }): Reply | undefined {
-    const current = this.#revision;
-    this.#revision = revision;
-    const reply = call.kind === 'txn' ? this.peek(call) : this.apply(call);
-    this.#revision = current;
-    return reply;
-  }
-
   /** Expires a lease and deletes its keys in one revision. A lease without keys creates no revision. */
   expire(lease: bigint): void {
     this.#next = new Map(this.#state);

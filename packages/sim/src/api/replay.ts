@@ -64,6 +64,12 @@ export class Replay {
   #authRevision = 1;
   /** Members with an active NOSPACE alarm. */
   readonly #noSpaceMembers = new Set<bigint>();
+  readonly #afterExpiry: (replay: Replay, position: number) => void;
+
+  /** `afterExpiry` sees the model after each lease that expires, which can be in the middle of a step. */
+  constructor(afterExpiry: (replay: Replay, position: number) => void) {
+    this.#afterExpiry = afterExpiry;
+  }
 
   /** The position at which each live lease was last granted or renewed. */
   get renewals(): ReadonlyMap<bigint, { readonly renewedAt: number }> {
@@ -145,6 +151,7 @@ export class Replay {
     this.ends.push({ lease, ttl: this.model.ttlOf(lease) ?? 0, renewedAt, endedAt: position });
     this.#leases.delete(lease);
     this.model.expire(lease);
+    this.#afterExpiry(this, position);
   }
 }
 

@@ -40,7 +40,7 @@ class Fixture {
 
   check(): number {
     const checker = new ApiOrderChecker(this.history.calls.map(fromApiHistory));
-    const replay = new Replay();
+    const replay = new Replay(checker.checkExpiry.bind(checker));
     checker.checkStep(replay, undefined);
     for (const command of this.committed) checker.checkStep(replay, replay.step(command));
     return checker.finish(replay);
@@ -69,23 +69,28 @@ describe('API order checker', () => {
     assert.equal(fixture.check(), 9);
   });
 
-  test('checks a transaction that reads between two leases that expire in one command', () => {
-    const read: Call = { kind: 'txn', request: pb.TxnRequest.create({ success: [{ request: { case: 'requestRange', value: all } }] }) };
-    const check = (expiredFirst: bigint): number => {
-      const fixture = new Fixture();
-      for (const id of [1n, 2n]) {
-        fixture.invoke({ kind: 'lease-grant', request: { id, ttl: 2 } });
-        fixture.invoke({ kind: 'put', request: pb.PutRequest.create({ key: bytesOf(`k${id}`), lease: id }) });
-      }
-      for (const fromMs of [0, 1000, 2000])
-        fixture.committed.push({ command: { kind: 'tick', fromMs, toMs: fromMs + 1000 }, seenOrder: Infinity, seenMs: 0 });
-      fixture.model.expire(expiredFirst);
-      fixture.invoke(read, 'answered', false);
-      return fixture.check();
-    };
-    assert.equal(check(1n), 5);
-    assert.throws(() => check(2n), /matches no position/);
-  });
+  const readsBetweenExpiries: Call[] = [
+    { kind: 'txn', request: pb.TxnRequest.create({ success: [{ request: { case: 'requestRange', value: all } }] }) },
+    { kind: 'lease-time-to-live', request: { id: 2n, keys: true } },
+    { kind: 'lease-leases' },
+  ];
+  for (const read of readsBetweenExpiries)
+    test(`checks a ${read.kind} between two leases that expire in one command`, () => {
+      const check = (expiredFirst: bigint): number => {
+        const fixture = new Fixture();
+        for (const id of [1n, 2n]) {
+          fixture.invoke({ kind: 'lease-grant', request: { id, ttl: 2 } });
+          fixture.invoke({ kind: 'put', request: pb.PutRequest.create({ key: bytesOf(`k${id}`), lease: id }) });
+        }
+        for (const fromMs of [0, 1000, 2000])
+          fixture.committed.push({ command: { kind: 'tick', fromMs, toMs: fromMs + 1000 }, seenOrder: Infinity, seenMs: 0 });
+        fixture.model.expire(expiredFirst);
+        fixture.invoke(read, 'answered', false);
+        return fixture.check();
+      };
+      assert.equal(check(1n), 5);
+      assert.throws(() => check(2n), /matches no position/);
+    });
 
   test('accepts a transaction that bypassed the log, although an equal one was committed later', () => {
     const compare = pb.Compare.create({

@@ -11,6 +11,7 @@ import type { etcdserverpb as pb } from '@distrokv/proto';
 import { isIssuedByService } from '../api/lock-election-calls.ts';
 import { type Call, type Reply, describeCall, describeReply, isWrite, canonicalJson } from '../api/calls.ts';
 import { NO_SPACE, OLD_AUTH_REVISION, type Replay, type ReplayStep } from '../api/replay.ts';
+import type { ApiModel } from '../api/model.ts';
 import { validateCall } from '../api/model-validation.ts';
 import { Violation } from '../violation.ts';
 import type { ApiOperation } from './api-operation.ts';
@@ -59,8 +60,6 @@ export class ApiOrderChecker {
     if (step?.call && step.reply) this.#matchWrite(step, step.call, step.reply);
     const position = replay.revisions.length - 1;
     const isNew = position === 0 || replay.revisions[position] !== replay.revisions[position - 1];
-    for (let at = (replay.revisions[position - 1] ?? Infinity) + 1; at < replay.model.revision && step?.call === undefined; at++)
-      this.#checkReadsWithinStep(replay, at, position);
     for (const read of this.#reads.get(replay.model.revision) ?? []) {
       if (this.#written.has(read)) continue;
       const ranges = this.#positions.get(read);
@@ -71,21 +70,15 @@ export class ApiOrderChecker {
         if (last?.to === position - 1) ranges?.splice(-1, 1, { ...last, to: position });
         continue;
       }
-      const expected = read.call.kind === 'txn' && isWrite(read.call) ? replay.model.peek(read.call) : replay.model.apply(read.call);
-      // The history does not say whether the caller was a tenant at that moment.
-      const isTenantsView = read.call.kind === 'lease-leases' && read.matches(replay.model.apply(read.call, 'a tenant without leases'));
-      if (isTenantsView || (expected && read.matches(expected))) append(this.#positions, read, { from: position, to: position });
+      if (matchesModel(read, replay.model)) append(this.#positions, read, { from: position, to: position });
       else if (isNew && !isWrite(read.call) && !readsUnversioned(read.call)) this.#reportMismatch(read, replay.model.apply(read.call));
     }
   }
 
-  /** One command can expire several leases, each in a revision of its own, and keys may be read between two of them. */
-  #checkReadsWithinStep({ model }: Replay, revision: number, position: number): void {
-    for (const read of this.#reads.get(revision) ?? []) {
-      if (read.call.kind !== 'range' && read.call.kind !== 'txn') continue;
-      const reply = model.peekAt(revision, read.call);
-      if (reply?.kind === 'response' && read.matches(reply)) append(this.#positions, read, { from: position, to: position });
-    }
+  /** Must be called after each lease that expires. One command can expire several, and a read may come between two of them. */
+  checkExpiry({ model }: Replay, position: number): void {
+    for (const read of this.#reads.get(model.revision) ?? [])
+      if (!this.#written.has(read) && matchesModel(read, model)) append(this.#positions, read, { from: position, to: position });
   }
 
   /** Runs the remaining checks after the whole log has been replayed. Returns the number of calls checked. */
@@ -200,6 +193,14 @@ export class ApiOrderChecker {
       }
     }
   }
+}
+
+/** Returns whether the model, in its current state, would give the reply that a read has received. */
+function matchesModel(read: ApiOperation, model: ApiModel): boolean {
+  const expected = read.call.kind === 'txn' && isWrite(read.call) ? model.peek(read.call) : model.apply(read.call);
+  // The history does not say whether the caller was a tenant at that moment.
+  const isTenantsView = read.call.kind === 'lease-leases' && read.matches(model.apply(read.call, 'a tenant without leases'));
+  return isTenantsView || (expected !== undefined && read.matches(expected));
 }
 
 function append<K, V>(lists: Map<K, V[]>, key: K, value: V): void {

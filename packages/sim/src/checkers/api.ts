@@ -45,7 +45,7 @@ export function checkApi(observations: ApiObservations): Evidence {
     throw new Error(`only ${committed.last} of ${store.appliedIndex} committed log entries were observed`);
   const operations = [...history.operations.map(fromHistory), ...api.calls.map(fromApiHistory)];
   const order = new ApiOrderChecker(operations);
-  const replay = new Replay();
+  const replay = new Replay(order.checkExpiry.bind(order));
   const renewals: { readonly lease: bigint; readonly ttl: number; readonly position: number; readonly seenMs: number }[] = [];
   const compactions = new Set<number>();
   order.checkStep(replay, undefined);
