@@ -16,7 +16,8 @@ export function describeRuns(rows, benchmark) {
 
 /** Returns the caption of a table whose rows link to the details. */
 export function summarizeRuns(runs) {
-  const versions = listOf(runs.map((run) => run.versions.etcd));
+  // A run that has measured only DistroKV again names no version of etcd.
+  const versions = listOf(runs.flatMap((run) => run.versions.etcd ?? []));
   const commits = listOf(runs.map((run) => run.commit));
   return wrap(
     `Three members of DistroKV (measured on ${commits}) are compared with three of etcd ${versions}. ` +
