@@ -109,12 +109,13 @@ for (const isWatching of [false, true])
     await queue.pause();
     if (isWatching) work();
     await advance(1000);
-    const key = (hours: number, id: string): string =>
-      `q/todo/g/${String(Math.floor(now()) + hours * 3_600_000).padStart(15, '0')}/00000000/a/${id}`;
+    const sentMs = Math.floor(now());
+    const key = (hours: number, id: string): string => `q/todo/g/${String(sentMs + hours * 3_600_000).padStart(15, '0')}/00000000/a/${id}`;
     await admin.put(key(2, 'z'), '0');
     const puts = ['3', '1', '2'].map((n) => pb.PutRequest.create({ key: utf8(key(-1, `id${n}`)), value: utf8(n) }));
     await admin.txn({ success: puts.map((value) => ({ request: { case: 'requestPut', value } })) });
     await admin.put(key(-5, 'a'), '4');
+    await advance(1);
     // A value that is edited by hand keeps its place.
     await admin.put(key(-1, 'id2'), '2');
     if (!isWatching) work();
