@@ -1,6 +1,6 @@
 // The first start of a member that has only one volume.
 import assert from 'node:assert/strict';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { test } from 'node:test';
 import { startServer } from '@distrokv/server';
@@ -40,20 +40,23 @@ test('a server starts in a directory that holds the files that its settings name
   assert.match(readFileSync(at('db.log'), 'utf8'), /ready to serve/);
 });
 
-test('a server does not start empty beside the backups of the store that its directory has lost', async () => {
-  const lost = join(directory, 'lost');
-  mkdirSync(join(lost, 'audit', 'backups', 'timeline'), { recursive: true });
-  const urls = {
-    'listen-client-urls': 'http://127.0.0.1:0',
-    'advertise-client-urls': 'http://127.0.0.1:1',
-    'listen-peer-urls': 'http://127.0.0.1:0',
-  };
-  const settings = { 'data-dir': lost, 'audit-log-dir': join(lost, 'audit'), 'backup-to': join(lost, 'audit', 'backups'), ...urls };
-  const flags = Object.entries(settings).map(([flag, value]) => ({ flag, value, source: `--${flag}` }));
-  const running = runServer(new FakeHost(), { positionals: [], flags, supervised: false }, async (options) => {
-    const server = await startServer(options);
-    await server.stop({ graceMs: 0 });
-    return server;
+for (const spelling of ['directly', 'through a link'])
+  test(`a server does not start empty beside the backups of a lost store, which its settings name ${spelling}`, async () => {
+    const lost = join(directory, `lost ${spelling}`);
+    mkdirSync(join(lost, 'audit', 'backups', 'timeline'), { recursive: true });
+    symlinkSync(join(lost, 'audit'), `${lost}.link`);
+    const backups = join(spelling === 'directly' ? join(lost, 'audit') : `${lost}.link`, 'backups');
+    const urls = {
+      'listen-client-urls': 'http://127.0.0.1:0',
+      'advertise-client-urls': 'http://127.0.0.1:1',
+      'listen-peer-urls': 'http://127.0.0.1:0',
+    };
+    const settings = { 'data-dir': lost, 'audit-log-dir': join(lost, 'audit'), 'backup-to': backups, ...urls };
+    const flags = Object.entries(settings).map(([flag, value]) => ({ flag, value, source: `--${flag}` }));
+    const running = runServer(new FakeHost(), { positionals: [], flags, supervised: false }, async (options) => {
+      const server = await startServer(options);
+      await server.stop({ graceMs: 0 });
+      return server;
+    });
+    await assert.rejects(running, /is not empty .*it contains audit/);
   });
-  await assert.rejects(running, /is not empty .*it contains audit/);
-});
