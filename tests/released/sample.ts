@@ -8,6 +8,9 @@ import { type Store, indexed, json, text } from 'distrokv';
 
 const FAR = new Date('2100-01-01T00:00:00Z');
 const RECORDS = 200;
+/** The name of the group needs escaping in a key, and the order of the IDs is not the order of the jobs. */
+const GROUP = 'customers/100%';
+const EVENTS = ['opened', 'paid', 'closed'];
 const large = (word: string): string => `${word} `.repeat(20_000);
 
 const usersOf = (kv: Store) =>
@@ -30,12 +33,16 @@ export async function writeContents(kv: Store): Promise<void> {
   const mail = kv.queue('app/mail', text);
   for (const id of ['first', 'second']) await mail.send(id, { id });
   await mail.send('delayed', { id: 'delayed', delay: FAR });
+
+  const events = kv.queue('app/events', text);
+  for (const id of EVENTS) await events.send(id, { id, group: GROUP });
 }
 
 export async function checkContents(kv: Store): Promise<void> {
   await checkValues(kv);
   await checkIndex(kv);
   await checkQueue(kv);
+  await checkGroup(kv);
 }
 
 async function checkValues(kv: Store): Promise<void> {
@@ -69,4 +76,19 @@ async function checkQueue(kv: Store): Promise<void> {
   );
   await worker.ended;
   assert.deepEqual(runs, ['first', 'second']);
+}
+
+async function checkGroup(kv: Store): Promise<void> {
+  const events = kv.queue('app/events', text);
+  assert.equal((await events.get('paid'))?.group, GROUP);
+  const runs: string[] = [];
+  const stop = new AbortController();
+  const worker = events.work(
+    async (job) => {
+      if (runs.push(job) === EVENTS.length) stop.abort();
+    },
+    { concurrency: EVENTS.length, signal: stop.signal },
+  );
+  await worker.ended;
+  assert.deepEqual(runs, EVENTS);
 }
