@@ -26,12 +26,12 @@ test('all files agree on the version', () => {
 
 test('a new version replaces every mention of the current one', () => {
   const changed = withVersion(repository, '9.8.7-rc.1');
-  // The tag of the image for kubeadm has 10 in front of the version.
-  const mention = new RegExp(`\\b(10)?${version.replaceAll('.', '\\.')}\\b`);
+  // The tag of the image for kubeadm has 10 in front of the version. KWOK has versions of its own, which may equal ours.
+  const mention = new RegExp(`(?<!KWOK )\\b(10)?${version.replaceAll('.', '\\.')}\\b`);
   const remaining = output(repository, 'git', 'grep', '-lwF', '-e', version, '-e', `10${version}`)
     .trim()
     .split('\n')
-    .filter((file) => !HISTORY.test(file) && mention.test(changed.get(file) ?? version));
+    .filter((file) => !HISTORY.test(file) && mention.test(changed.get(file) ?? fs.readFileSync(path.join(repository, file), 'utf8')));
   assert.deepEqual(remaining, []);
   const lock = changed.get('package-lock.json') ?? '';
   assert.doesNotMatch(lock, new RegExp(`"@distrokv/[^"]+": "${version}"`));
