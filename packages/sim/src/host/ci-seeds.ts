@@ -28,6 +28,7 @@ export const CI_PLANS: readonly CiPlan[] = [
   plan(148, []),
   plan(14, ['auto-membership', 'held-level']),
   plan(14, ['auth', 'audit', 'tenants']),
+  plan(7, ['auth', 'tenants']),
   // Each of these has found a bug. In the first, a member is removed during the liveness phase.
   plan(346, []),
   ...[7, 12, 90, 109, 160, 168, 225, 770_979_695, 770_979_745].map((seed) => plan(seed)),

@@ -468,7 +468,7 @@ export const mutations: readonly Mutation[] = [
     find: 'this.watches < max',
     replace: 'this.watches <= max',
     features: ['auth', 'tenants'],
-    ciSeed: 14,
+    ciSeed: 7,
   },
   {
     name: 'features: a request takes no token from its rate limit',
