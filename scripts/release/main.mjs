@@ -8,9 +8,13 @@ import { mustRun, writeArtifacts } from './artifacts.mjs';
 import { record } from './record.mjs';
 import { setVersion, versionOf, withVersion } from './version.mjs';
 
-/** Drops a suffix such as `-rc.1`. */
+/** Drops a suffix such as `-rc.1`. @param {string} version */
 const numberOf = (version) => version.split('-')[0];
 
+/**
+ * @param {{ root: string, node: string }} context
+ * @param {string[]} args
+ */
 export async function release({ root, node }, args) {
   if (args.join(' ') === '--record') return record({ root, node });
   const [version, ...others] = args.filter((arg) => arg !== '--skip-soak');
@@ -31,7 +35,7 @@ export async function release({ root, node }, args) {
 
   const changed = setVersion(root, version);
   log(changed.length === 0 ? `the version is ${version} already` : `set the version to ${version} in ${changed.length} files`);
-  await build(root);
+  await build(root, 'everything');
   log('building the package and the chart');
   for (const name of await writeArtifacts(root, `${root}/release/${version}`)) process.stdout.write(`release/${version}/${name}\n`);
 }
