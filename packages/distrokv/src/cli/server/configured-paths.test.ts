@@ -40,9 +40,14 @@ test('a server starts in a directory that holds the files that its settings name
   assert.match(readFileSync(at('db.log'), 'utf8'), /ready to serve/);
 });
 
-for (const spelling of ['directly', 'through a link'])
+for (const spelling of ['directly', 'through a link', 'through two links'])
   test(`a server does not start empty beside the backups of a lost store, which its settings name ${spelling}`, async () => {
     const lost = join(directory, `lost ${spelling}`);
+    mkdirSync(join(lost, 'audit'), { recursive: true });
+    if (spelling === 'through two links') {
+      mkdirSync(`${lost}.backups`);
+      symlinkSync(`${lost}.backups`, join(lost, 'audit', 'backups'));
+    }
     mkdirSync(join(lost, 'audit', 'backups', 'timeline'), { recursive: true });
     symlinkSync(join(lost, 'audit'), `${lost}.link`);
     const backups = join(spelling === 'directly' ? join(lost, 'audit') : `${lost}.link`, 'backups');
