@@ -87,6 +87,7 @@ export class LivenessPhase {
     );
     const slowestRate = Math.min(...this.#options.plan.machines.map(({ clockRate }) => clockRate));
     await world.until(ELECTION_DEADLINE_MS / slowestRate, () => this.#hasLeader(), 'the healed majority did not elect a leader');
+    this.#settleAddresses();
     await world.until(JOIN_DEADLINE_MS, () => this.#members.length > 0 && this.#members.every(isUp), 'a new member did not join');
     await this.#options.onRecovered();
     await world.until(CATCH_UP_DEADLINE_MS, () => this.#isCaughtUp(), 'a healed member did not catch up');
@@ -118,6 +119,19 @@ export class LivenessPhase {
     for (const machine of this.#core) {
       if (machine.isStopping) machine.crash('killed');
       machine.start();
+    }
+  }
+
+  /**
+   * A member with a corrupt log asks to replace the member that has its advertised address. If it was moved, and the
+   * outcome of `member update` was unknown, an operator must first give it the address that the cluster has for it.
+   */
+  #settleAddresses(): void {
+    const addresses = this.#options.world.leader?.process?.running?.member.raft.configuration.addresses;
+    const listed = [...(addresses?.values() ?? [])].flat();
+    for (const machine of this.#core) {
+      const url = machine.peerUrls.find((each) => listed.includes(each));
+      if (machine.disk.isCorrupt && machine.peerUrls.length > 1 && url !== undefined) machine.peerUrls = [url];
     }
   }
 
