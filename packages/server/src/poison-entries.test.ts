@@ -47,6 +47,8 @@ const services: readonly Service[] = [
 const READS = /\/(Range|Get|\w+Get|\w+List|LeaseTimeToLive|Expiries|ListQuotas|HashKV|Leader|MoveLeader|Downgrade)$/;
 /** These wait while another lease holds the name. */
 const WAITS = /\/(Lock|Campaign)$/;
+/** Each operation of such a request can return a large value, and the simulated link carries only about 3 MB a second. */
+const MANY_OPERATIONS = /(success|failure) = [1-9]\d+ values$/;
 
 /**
  * Methods that create run first and methods that remove run last, so that extreme names and IDs exist when other
@@ -99,7 +101,8 @@ class Client {
 
   /** Sends a request that may be rejected, but must get a response in time and must not stop a member. */
   async send(label: string, member: string, method: Unary, request: unknown): Promise<void> {
-    const options = { timeoutMs: WAITS.test(method.path) ? 500 : 5000, metadata: this.token === undefined ? {} : { token: this.token } };
+    const timeoutMs = WAITS.test(method.path) ? 500 : MANY_OPERATIONS.test(label) ? 55_000 : 5000;
+    const options = { timeoutMs, metadata: this.token === undefined ? {} : { token: this.token } };
     try {
       await this.#cluster.waitFor(this.#cluster.channel(member).unary(method, request, options));
     } catch (error) {
