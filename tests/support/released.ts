@@ -7,7 +7,17 @@ import { cacheKey, copyFromCache, createOnce } from './cache.ts';
 import { repository } from './cluster.ts';
 
 /** The released commits, oldest first. */
-export const releases = ['cbb3d05', '53872517', 'ac9578ca', 'd720c1df', 'f964c899', '949cfac7', '7d983a64', '04bb424d'] as const;
+export const releases = [
+  'cbb3d05',
+  '53872517',
+  'ac9578ca',
+  'd720c1df',
+  'f964c899',
+  '949cfac7',
+  '7d983a64',
+  '04bb424d',
+  '6d7d4e75',
+] as const;
 export type Release = (typeof releases)[number];
 
 /** Returns the path of a release's `distrokv` script, or a skip reason if the commit is unavailable. */

@@ -15,6 +15,7 @@ export const RELEASES = {
   '0.4.0': '949cfac7',
   '0.5.0': '7d983a64',
   '0.6.0': '04bb424d',
+  '0.7.0': '6d7d4e75',
 } as const;
 export const skip: string | false = Object.values(RELEASES).map(missingReason).find(Boolean) ?? false;
 
