@@ -5,6 +5,7 @@ import fs from 'node:fs';
 import { createClient } from '@distrokv/client';
 import { Distrokv, READY, TestCluster, freePorts, temporaryDirectory } from '../cluster.ts';
 import { RealEtcd } from '../etcd.ts';
+import { waitUntil } from '../wait.ts';
 import { SERVER, argumentsOf } from './commands.ts';
 
 /** A smaller store writes its etcd snapshot without a thread. */
@@ -33,6 +34,7 @@ async function buildFiles(files: string): Promise<void> {
     await putValue(values.ENDPOINT);
     const save = start('snapshot save @/snapshot.db --endpoints ENDPOINT');
     assert.equal((await save.exited).code, 0, save.output);
+    await waitUntil('the backup has the value', async () => (await start('backup get @/backup key').exited).code === 0);
   } finally {
     await server.kill('SIGTERM');
   }
