@@ -14,8 +14,12 @@ export function compiledPath(source) {
   return source.replace(/^(packages\/[^/]+|labs)\/src\/|^(tests)\//, '$1$2/dist/').replace(/\.ts$/, '.js');
 }
 
-/** Whether `name` is part of the test's source path or compiled path, or is the module that the test covers. */
+/** These tests cover `kv` on a real store, which `kv` may not import, so they live in the package that opens one. */
+const TYPED_API_TESTS = 'packages/distrokv/src/typed-api/';
+
+/** Whether `name` is part of the test's source path or compiled path, or is the module or package that the test covers. */
 export function matches(source, name) {
   const part = name.replaceAll('\\', '/').replace(/^\.\//, '');
-  return [source, source.replace(/\.test\.ts$/, '.ts'), compiledPath(source)].some((path) => path.includes(part));
+  const paths = [source, source.replace(/\.test\.ts$/, '.ts'), compiledPath(source), source.replace(TYPED_API_TESTS, 'packages/kv/')];
+  return paths.some((path) => path.includes(part));
 }

@@ -62,6 +62,13 @@ const { planBatches, withBatches } = (await load('test-batches.mjs')) as {
   ) => Promise<Outcome & { times: { file: string }[] }>;
 };
 
+test('the name of the package kv also selects the tests of the typed API on a real store', () => {
+  const { files } = parseArguments(repository, ['packages/kv/']);
+  assert.ok(files.includes('packages/kv/src/failures.test.ts'));
+  assert.ok(files.includes('packages/distrokv/src/typed-api/queue.test.ts'));
+  assert.ok(!files.includes('packages/distrokv/src/open.test.ts'));
+});
+
 test('files with a budget get their own process, and the longest starts first', () => {
   const [a, b, c, d] = everyFile.filter((file) => file.startsWith('packages/raft/')) as [string, string, string, string];
   const budgets = new Map([

@@ -1,5 +1,5 @@
 // Tests groups of jobs against real servers: DistroKV and etcd with low limits, a user who has only the queue's prefix, a restore, a
-// migration, an export, and the library of release 0.6.0. packages/distrokv/src/queue-groups.test.ts tests each rule.
+// migration, an export, and the library of release 0.6.0. packages/distrokv/src/typed-api/queue-groups.test.ts tests each rule.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';

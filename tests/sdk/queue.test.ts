@@ -1,5 +1,5 @@
 // Tests queues against real servers and processes: DistroKV and etcd with low limits, a job that kills its worker, and
-// a queue that is shared with the library of release 53872517. packages/distrokv/src/queue.test.ts tests each feature.
+// a queue that is shared with the library of release 53872517. packages/distrokv/src/typed-api/queue.test.ts tests each feature.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,5 +1,5 @@
 // The request pattern of the key monitor. Its effect on locks, slots and jobs is tested in
-// distrokv/src/coordination.test.ts.
+// distrokv/src/typed-api/coordination.test.ts.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { fromUtf8 } from '@distrokv/base';

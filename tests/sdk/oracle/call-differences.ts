@@ -34,7 +34,7 @@ export const LATER_CALLS: Readonly<Partial<Record<Version, readonly string[]>>> 
   '0.6.0': GROUPS,
 };
 
-const MIGRATIONS = 'packages/distrokv/src/index-migration.test.ts';
+const MIGRATIONS = 'packages/distrokv/src/typed-api/index-migration.test.ts';
 
 export const CALL_DIFFERENCES: readonly CallDifference[] = [
   {
@@ -54,7 +54,7 @@ export const CALL_DIFFERENCES: readonly CallDifference[] = [
     times: 12,
     excuse: {
       corrects: 'Concurrent transactions passed the bound, because they did not take turns.',
-      file: 'packages/distrokv/src/codecs.test.ts',
+      file: 'packages/distrokv/src/typed-api/codecs.test.ts',
       test: 'concurrent increments stop at either bound of a schema',
     },
   },
@@ -71,7 +71,7 @@ export const CALL_DIFFERENCES: readonly CallDifference[] = [
     plus: { 'round trips': 1 },
     excuse: {
       corrects: 'etcd reordered the writes to one key that were pipelined. Each now waits for its predecessor.',
-      file: 'packages/distrokv/src/order.test.ts',
+      file: 'packages/distrokv/src/typed-api/order.test.ts',
       test: 'on etcd, which may reorder concurrent requests, a write waits for the response to its predecessor',
     },
   },

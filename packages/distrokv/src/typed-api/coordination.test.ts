@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { deferred } from '@distrokv/base';
 import { type Client, ClientError } from '@distrokv/client';
 import { type Claim, type KvError, type Store, text } from '@distrokv/kv';
-import { type Fixture, setUp, track } from './test-support/store-fixture.ts';
+import { type Fixture, setUp, track } from '../test-support/store-fixture.ts';
 
 const thirdParty = {
   'keys are deleted': async (admin: Client, prefix: string): Promise<void> => void (await admin.delete(prefix, { prefix: true })),

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { fromUtf8, seededRandom } from '@distrokv/base';
 import { IndexError, KvError, type Space, bytes, indexed, json, text, tuple } from '@distrokv/kv';
-import { CLEAN, INDEXES, type User, ids, setUpUsers, user } from './test-support/indexed-users.ts';
-import { setUp } from './test-support/store-fixture.ts';
-import { memoryStore } from './testing/memory-store.ts';
+import { CLEAN, INDEXES, type User, ids, setUpUsers, user } from '../test-support/indexed-users.ts';
+import { setUp } from '../test-support/store-fixture.ts';
+import { memoryStore } from '../testing/memory-store.ts';
 
 const DUPLICATE = { name: 'IndexError', code: 'conflict', kind: 'duplicate', index: 'email', maybeApplied: false };
 

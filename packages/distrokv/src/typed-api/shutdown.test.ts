@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { deferred } from '@distrokv/base';
 import { type Claim, text } from '@distrokv/kv';
-import { setUp, track } from './test-support/store-fixture.ts';
+import { setUp, track } from '../test-support/store-fixture.ts';
 
 const never = (): Promise<never> => new Promise(() => undefined);
 

@@ -7,8 +7,8 @@ import { runInNewContext } from 'node:vm';
 import { type Deferred, deferred } from '@distrokv/base';
 import { type IndexDefinition, type MigrateProgress, type Space, indexed, json } from '@distrokv/kv';
 import { quotapb } from '@distrokv/proto';
-import { CLEAN, INDEXES, type User, ids, setUpUsers, user } from './test-support/indexed-users.ts';
-import { setUp, track } from './test-support/store-fixture.ts';
+import { CLEAN, INDEXES, type User, ids, setUpUsers, user } from '../test-support/indexed-users.ts';
+import { setUp, track } from '../test-support/store-fixture.ts';
 
 const RANKED = { ...INDEXES, rank: { key: ({ rank }: User): number => rank, unique: true } };
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { bytes, json, text, tuple } from '@distrokv/kv';
-import { setUp } from './test-support/store-fixture.ts';
+import { setUp } from '../test-support/store-fixture.ts';
 
 test('a prefix selects text and byte keys, also together with other bounds', async (t) => {
   const { kv } = await setUp(t);

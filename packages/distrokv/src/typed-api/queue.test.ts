@@ -6,8 +6,8 @@ import { deferred, fromUtf8, utf8 } from '@distrokv/base';
 import { ClientError } from '@distrokv/client';
 import { GrpcError } from '@distrokv/grpc';
 import { type Job, type JobState, PermanentError, PostponeError, type Queue, json, text } from '@distrokv/kv';
-import { type Fixture, setUp, track } from './test-support/store-fixture.ts';
-import { slowTest } from './test-support/tier.ts';
+import { type Fixture, setUp, track } from '../test-support/store-fixture.ts';
+import { slowTest } from '../test-support/tier.ts';
 
 interface QueueFixture extends Fixture {
   readonly queue: Queue<string>;

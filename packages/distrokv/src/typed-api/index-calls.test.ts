@@ -4,9 +4,9 @@ import { test } from 'node:test';
 import { seededRandom } from '@distrokv/base';
 import { type IndexedTransaction, type KvError, indexed, json } from '@distrokv/kv';
 import { z } from 'zod';
-import { CLEAN, INDEXES, type User, ids, setUpUsers, user } from './test-support/indexed-users.ts';
-import { setUp, track } from './test-support/store-fixture.ts';
-import { memoryStore } from './testing/memory-store.ts';
+import { CLEAN, INDEXES, type User, ids, setUpUsers, user } from '../test-support/indexed-users.ts';
+import { setUp, track } from '../test-support/store-fixture.ts';
+import { memoryStore } from '../testing/memory-store.ts';
 
 type Tx = IndexedTransaction<User, string, typeof INDEXES>;
 

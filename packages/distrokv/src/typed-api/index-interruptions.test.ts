@@ -6,8 +6,8 @@ import { fromUtf8 } from '@distrokv/base';
 import { type Client, ClientError, createClient } from '@distrokv/client';
 import { type IndexDefinition, IndexError, type IndexedOptions, type IndexedSpace, indexed, json, storeOn } from '@distrokv/kv';
 import { OwnChannel } from '@distrokv/server';
-import { CLEAN, type User, user } from './test-support/indexed-users.ts';
-import { clientEnv, createTestEnvironment, startMember } from './testing/memory-member.ts';
+import { CLEAN, type User, user } from '../test-support/indexed-users.ts';
+import { clientEnv, createTestEnvironment, startMember } from '../testing/memory-member.ts';
 
 type Indexes = Readonly<Record<string, IndexDefinition<User>>>;
 type Release = IndexedOptions<User, Indexes>;

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { seededRandom } from '@distrokv/base';
 import { CursorError, type PagedListing, json, text } from '@distrokv/kv';
-import { setUp } from './test-support/store-fixture.ts';
+import { setUp } from '../test-support/store-fixture.ts';
 
 const NAMES = ['a', 'b', 'b/?', 'c', 'd', 'é'];
 

@@ -8,10 +8,10 @@ import { type Pair, type Store, type TtlClock, storeOn } from '@distrokv/kv';
 import { type Method, browse, etcdserverpb as pb, keyspb, kvservice, v3electionpb } from '@distrokv/proto';
 import { OwnChannel, type OwnServer } from '@distrokv/server';
 import { Cluster } from '@distrokv/sim/cluster';
-import { createInProcessClient } from './embedded/in-process-client.ts';
-import { memberConfig } from './embedded/member-config.ts';
-import type { ClusterOptions } from './embedded/options.ts';
-import { slowTest } from './test-support/tier.ts';
+import { createInProcessClient } from '../embedded/in-process-client.ts';
+import { memberConfig } from '../embedded/member-config.ts';
+import type { ClusterOptions } from '../embedded/options.ts';
+import { slowTest } from '../test-support/tier.ts';
 
 const DAY_MS = 86_400_000;
 const SIZES = { memtableBytes: 1 << 20, segmentBytes: 1 << 20 };

@@ -6,7 +6,7 @@ import { deferred, fromUtf8, utf8 } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/client';
 import { GrpcError } from '@distrokv/grpc';
 import { PermanentError, PostponeError, type Queue, type SendOptions, text } from '@distrokv/kv';
-import { type Fixture, type Interceptor, setUp } from './test-support/store-fixture.ts';
+import { type Fixture, type Interceptor, setUp } from '../test-support/store-fixture.ts';
 
 interface GroupFixture extends Fixture {
   readonly queue: Queue<string>;

@@ -4,8 +4,8 @@ import { test } from 'node:test';
 import { deferred } from '@distrokv/base';
 import { GrpcError } from '@distrokv/grpc';
 import { PermanentError, type SendOptions, text } from '@distrokv/kv';
-import { setUp } from './test-support/store-fixture.ts';
-import { slowTest } from './test-support/tier.ts';
+import { setUp } from '../test-support/store-fixture.ts';
+import { slowTest } from '../test-support/tier.ts';
 
 const FOLLOW_UP = { id: 'page', onDuplicate: 'replace', followUp: true } as const;
 

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { GrpcError } from '@distrokv/grpc';
 import { type Queue, type WorkOptions, json } from '@distrokv/kv';
-import { setUp } from './test-support/store-fixture.ts';
-import { isSampled } from './test-support/tier.ts';
+import { setUp } from '../test-support/store-fixture.ts';
+import { isSampled } from '../test-support/tier.ts';
 
 const range = (from: number, to: number): number[] => Array.from({ length: to - from }, (_, i) => from + i);
 const sendAll = (queue: Queue<number>, count: number): Promise<string[]> => Promise.all(range(0, count).map((i) => queue.send(i)));

@@ -7,9 +7,9 @@ import { promisify } from 'node:util';
 import type { etcdserverpb as pb } from '@distrokv/client';
 import { type RateLimit, sessionStore } from '@distrokv/kv';
 import { OwnChannel } from '@distrokv/server';
-import { setUp } from './test-support/store-fixture.ts';
-import { memoryStore } from './testing/memory-store.ts';
-import { slowTest } from './test-support/tier.ts';
+import { setUp } from '../test-support/store-fixture.ts';
+import { memoryStore } from '../testing/memory-store.ts';
+import { slowTest } from '../test-support/tier.ts';
 
 test('the functions of concurrent updates and transactions run in the context of their callers', async (t) => {
   const { kv } = await setUp(t);

@@ -5,11 +5,11 @@ import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { utf8 } from '@distrokv/base';
 import { reservePort } from '@distrokv/env';
-import { memberConfig } from './embedded/member-config.ts';
-import { type KvError, connect, createAuthClient, open } from './index.ts';
-import { memoryCluster } from './testing/index.ts';
-import { startRealServer } from './test-support/real-server.ts';
-import { temporaryDirectory } from './test-support/temporary-directory.ts';
+import { memberConfig } from '../embedded/member-config.ts';
+import { type KvError, connect, createAuthClient, open } from '../index.ts';
+import { memoryCluster } from '../testing/index.ts';
+import { startRealServer } from '../test-support/real-server.ts';
+import { temporaryDirectory } from '../test-support/temporary-directory.ts';
 
 const directory = temporaryDirectory();
 const timeout = 60_000;

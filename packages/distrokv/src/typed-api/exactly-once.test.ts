@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { GrpcError } from '@distrokv/grpc';
 import { text } from '@distrokv/kv';
 import { keyspb } from '@distrokv/proto';
-import { type Interceptor, setUp } from './test-support/store-fixture.ts';
+import { type Interceptor, setUp } from '../test-support/store-fixture.ts';
 
 const WRITES = /\/(Put|DeleteRange|Txn|Write)$/;
 const reset = (): GrpcError => new GrpcError('unavailable', 'connection reset');

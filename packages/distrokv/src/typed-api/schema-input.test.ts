@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { KvError, SchemaError, indexed, json, text } from '@distrokv/kv';
 import { z } from 'zod';
-import { setUp } from './test-support/store-fixture.ts';
+import { setUp } from '../test-support/store-fixture.ts';
 
 const Task = z.object({ title: z.string(), status: z.enum(['open', 'done']).default('open') });
 

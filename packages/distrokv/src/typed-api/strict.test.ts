@@ -12,7 +12,7 @@ import { Decimal } from 'decimal.js';
 import fc from 'fast-check';
 import * as v from 'valibot';
 import { z } from 'zod';
-import { setUp } from './test-support/store-fixture.ts';
+import { setUp } from '../test-support/store-fixture.ts';
 
 const { cbor } = createRequire(import.meta.resolve('@distrokv/kv'))('./codecs/cbor.js') as {
   cbor: (schema?: StandardSchemaV1) => Codec<unknown>;

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Codec, type Store, indexed, json, sessionStore, text } from '@distrokv/kv';
 import { z } from 'zod';
-import { setUp } from './test-support/store-fixture.ts';
+import { setUp } from '../test-support/store-fixture.ts';
 
 const rejects = (async () => Promise.reject(new Error('the real cause'))) as () => never;
 const asyncEncoder: Codec<string> = { ...text, encode: rejects };

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { deferred } from '@distrokv/base';
-import { indexed, json, register, text } from './index.ts';
-import { memoryCluster, memoryStore } from './testing/index.ts';
+import { indexed, json, register, text } from '../index.ts';
+import { memoryCluster, memoryStore } from '../testing/index.ts';
 
 test('renewals do not change a registered key, whatever its TTL, and go on after its signal aborts', async () => {
   await using kv = await memoryStore();

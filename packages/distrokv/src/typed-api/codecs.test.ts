@@ -22,8 +22,8 @@ import {
 } from '@distrokv/kv';
 import fc from 'fast-check';
 import { z } from 'zod';
-import { setUp } from './test-support/store-fixture.ts';
-import { slowTest } from './test-support/tier.ts';
+import { setUp } from '../test-support/store-fixture.ts';
+import { slowTest } from '../test-support/tier.ts';
 
 // The workspace does not export it, because only the published package has an entry point for it.
 const { cbor } = createRequire(import.meta.resolve('@distrokv/kv'))('./codecs/cbor.js') as {

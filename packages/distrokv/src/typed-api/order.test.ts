@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { GrpcError } from '@distrokv/grpc';
 import { type KvError, PermanentError, bytes, connect, text } from '@distrokv/kv';
-import { startRealServer } from './test-support/real-server.ts';
-import { setUp } from './test-support/store-fixture.ts';
-import { slowTest } from './test-support/tier.ts';
+import { startRealServer } from '../test-support/real-server.ts';
+import { setUp } from '../test-support/store-fixture.ts';
+import { slowTest } from '../test-support/tier.ts';
 
 const throttled = (): GrpcError => new GrpcError('resource-exhausted', 'etcdserver: too many requests');
 
