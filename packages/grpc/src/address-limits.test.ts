@@ -7,7 +7,7 @@ import { createChannel, createServer } from './index.ts';
 import { addressOf } from './server/address-limits.ts';
 import { echoResponse, echoRequest, Echo } from './test-support/echo-service.ts';
 import { frame, preface, requestTo } from './test-support/raw-frames.ts';
-import type { AddressLimits, Server } from './types.ts';
+import type { AddressLimits, Server } from './types/server.ts';
 
 const isSampled = process.env['DISTROKV_TEST_TIER'] === 'default';
 const fields = requestTo('/test.Echo/Collect');

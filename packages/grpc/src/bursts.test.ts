@@ -7,7 +7,7 @@ import { mvccpb } from '@distrokv/proto';
 import { createChannel, createServer } from './index.ts';
 import { frame, preface, requestTo } from './test-support/raw-frames.ts';
 import { Echo, echoResponse, echoRequest } from './test-support/echo-service.ts';
-import type { ServerOptions } from './types.ts';
+import type { ServerOptions } from './types/server.ts';
 
 /** Three times the size of a connection's token bucket. */
 const CALLS = 3000;

@@ -7,7 +7,7 @@ import { type TestContext, describe, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { errorName } from '@distrokv/http2';
 import { createChannel, GrpcError, type Channel } from './index.ts';
-import type { ChannelOptions } from './types.ts';
+import type { ChannelOptions } from './types/channel.ts';
 import { createPair } from './test-support/pair.ts';
 import { frame, literals } from './test-support/raw-frames.ts';
 import { echoResponse, echoRequest, Echo } from './test-support/echo-service.ts';

@@ -19,13 +19,17 @@
 // sides enforce it.
 //
 // Start reading at server/server.ts and client/channel.ts.
-export type * from './types.ts';
+export type * from './types/channel.ts';
+export type * from './types/handler.ts';
+export type * from './types/server.ts';
+export type { MessageMemory } from './wire/buffer-pool.ts';
+export type { Metadata, MetadataInit } from './wire/metadata.ts';
 export { type ConnectionFailure, GrpcError, StatusCode, type StatusName } from './status.ts';
 export { Encoded, EncodedMessage } from './encoded.ts';
 export { type ChunkWriter, ChunkedResponse } from './server/chunked-response.ts';
 export { createChannel } from './client/channel.ts';
 export type { CallSequence } from './client/unary-call.ts';
-export type { ClientCounts, MessageObserver, MethodCounts, ObservedCall, ServerCounts } from './server/counts.ts';
+export type { ClientCounts, EndedCall, MessageObserver, MethodCounts, ObservedCall, ServerCounts } from './server/counts.ts';
 export { createServer } from './server/server.ts';
 export { addReflection } from './server/reflection.ts';
 export { SharedCopies } from './fan-out/shared-copies.ts';

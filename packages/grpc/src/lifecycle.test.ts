@@ -6,7 +6,7 @@ import { createServer as createTcpServer, type AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { type Env, MemoryNetwork, SimulatedTime, createMemoryEnv } from '@distrokv/env';
 import { createChannel, createServer, GrpcError } from './index.ts';
-import type { UnaryHandler } from './types.ts';
+import type { UnaryHandler } from './types/handler.ts';
 import { mvccpb, type etcdserverpb as pb } from '@distrokv/proto';
 import { toArray, createPair, createLatch } from './test-support/pair.ts';
 import { echoResponse, echoRequest, Echo } from './test-support/echo-service.ts';

@@ -1,13 +1,6 @@
 // The entry point `distrokv/server`: `startServer`, its configuration and its errors.
-export {
-  checkConfig,
-  checkFirstStart,
-  parseEndpointUrl,
-  parseEndpointUrls,
-  parseInitialCluster,
-  serverDefaults,
-  signMethods,
-} from './common/config.ts';
+export { checkConfig, checkFirstStart } from './common/config-checks.ts';
+export { parseEndpointUrl, parseEndpointUrls, parseInitialCluster, serverDefaults, signMethods } from './common/config.ts';
 export type {
   AuditLogConfig,
   AutoCompaction,

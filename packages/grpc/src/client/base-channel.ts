@@ -2,7 +2,7 @@
 // channel can cancel them.
 import type { Method } from '@distrokv/proto';
 import { GrpcError } from '../status.ts';
-import type { CallOptions, Channel, ClientStream } from '../types.ts';
+import type { CallOptions, Channel, ClientStream } from '../types/channel.ts';
 import type { BufferPool } from '../wire/buffer-pool.ts';
 import type { Deadlines } from '../wire/deadlines.ts';
 import type { Call, CallOwner } from './call.ts';

@@ -4,7 +4,7 @@ import { NO_DNS_ANSWER } from '@distrokv/env';
 import { type HeaderList, ErrorCode, type Stream, type StreamReset, errorName } from '@distrokv/http2';
 import type { Method } from '@distrokv/proto';
 import { type ConnectionFailure, GrpcError, type StatusName } from '../status.ts';
-import type { CallOptions } from '../types.ts';
+import type { CallOptions } from '../types/channel.ts';
 import type { BufferPool } from '../wire/buffer-pool.ts';
 import { type Compression, compressionOf } from '../wire/compression.ts';
 import type { Deadlines, Expirable } from '../wire/deadlines.ts';

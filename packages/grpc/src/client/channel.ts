@@ -17,7 +17,7 @@ import { type Env, NO_DNS_ANSWER, type Socket, type Timer, createNodeEnv, socket
 import type { ConnectionOptions } from '@distrokv/http2';
 import type { Waiter } from '../outbox.ts';
 import { GrpcError } from '../status.ts';
-import type { Channel, ChannelOptions } from '../types.ts';
+import type { Channel, ChannelOptions } from '../types/channel.ts';
 import { BufferPool } from '../wire/buffer-pool.ts';
 import { Deadlines } from '../wire/deadlines.ts';
 import type { TransportHost } from '../wire/transport.ts';

@@ -3,7 +3,7 @@ import type { Method } from '@distrokv/proto';
 import { Inbox } from '../inbox.ts';
 import { Outbox } from '../outbox.ts';
 import { GrpcError } from '../status.ts';
-import type { CallOptions, ClientStream } from '../types.ts';
+import type { CallOptions, ClientStream } from '../types/channel.ts';
 import { MessageBuffer, decodeResponse, frame } from '../wire/framing.ts';
 import { Call, type CallOwner, type StreamOpener } from './call.ts';
 

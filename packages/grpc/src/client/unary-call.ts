@@ -1,7 +1,7 @@
 // The client side of a unary call. It keeps the encoded request, so that it can be retried transparently.
 import type { Method } from '@distrokv/proto';
 import { GrpcError } from '../status.ts';
-import type { CallOptions } from '../types.ts';
+import type { CallOptions } from '../types/channel.ts';
 import { MessageBuffer, PREFIX_BYTES, decodeResponse, frame, isOneMessage } from '../wire/framing.ts';
 import { Call, type CallOwner, type StreamOpener } from './call.ts';
 

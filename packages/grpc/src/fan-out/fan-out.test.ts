@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Random, seededRandom, utf8 } from '@distrokv/base';
-import type { MessageMemory } from '../types.ts';
+import type { MessageMemory } from '../wire/buffer-pool.ts';
 import { etcdserverpb as pb, mvccpb } from '@distrokv/proto';
 import { SharedCopies } from './shared-copies.ts';
 import { FanOut } from './fan-out.ts';

@@ -14,7 +14,7 @@
 // Messages are emitted in the order in which they were added, and the last of them only on `flush`. FanOut applies no
 // backpressure itself: its user must stop adding when the stream is full.
 import { Encoded } from '../encoded.ts';
-import type { MessageMemory } from '../types.ts';
+import type { MessageMemory } from '../wire/buffer-pool.ts';
 import { PREFIX_BYTES, frame, writePrefix } from '../wire/framing.ts';
 import { type MessageTemplate, type SharedCopies, copyLength, idLength } from './shared-copies.ts';
 

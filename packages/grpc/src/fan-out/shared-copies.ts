@@ -6,7 +6,7 @@
 // buffer while it is still in the CPU cache.
 import { assert, varintLength, writeVarint } from '@distrokv/base';
 import type { FieldName, GeneratedType } from '@distrokv/proto';
-import type { MessageMemory } from '../types.ts';
+import type { MessageMemory } from '../wire/buffer-pool.ts';
 import { PREFIX_BYTES, writePrefix } from '../wire/framing.ts';
 
 /** The smallest allocation that `MessageMemory` serves. */

@@ -9,8 +9,7 @@
 // connect.
 import type { Socket, SocketEvents, Timer, Timers } from '@distrokv/env';
 import type { SharedAbuseLimiter } from '@distrokv/http2';
-import type { AddressLimits } from '../types.ts';
-import type { ReadThrottle } from '../types.ts';
+import type { AddressLimits, ReadThrottle } from '../types/server.ts';
 
 const defaults: Required<AddressLimits> = {
   nuisanceBurst: 10_000,

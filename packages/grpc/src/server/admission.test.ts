@@ -7,7 +7,7 @@ import { mvccpb } from '@distrokv/proto';
 import { GrpcError } from '../status.ts';
 import { Echo, echoRequest, echoResponse } from '../test-support/echo-service.ts';
 import { createPair } from '../test-support/pair.ts';
-import type { ServerCall } from '../types.ts';
+import type { ServerCall } from '../types/handler.ts';
 
 const KEY = new Uint8Array(1 << 20).fill(7);
 const LARGE = { ...echoRequest(0), key: KEY };

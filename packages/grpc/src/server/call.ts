@@ -5,11 +5,12 @@ import { ErrorCode, type HeaderBlock, type HeaderList, type Stream } from '@dist
 import type { MessageType } from '@distrokv/proto';
 import { Encoded } from '../encoded.ts';
 import { GrpcError, StatusCode } from '../status.ts';
-import type { ArrivingBudget, CallConnection, LocalCaller, Metadata, MetadataInit, ServerCall } from '../types.ts';
+import type { CallConnection, ServerCall } from '../types/handler.ts';
+import type { ArrivingBudget, LocalCaller } from '../types/server.ts';
 import type { BufferPool } from '../wire/buffer-pool.ts';
 import type { Deadlines, Expirable } from '../wire/deadlines.ts';
 import { frame } from '../wire/framing.ts';
-import { metadataHeaders } from '../wire/metadata.ts';
+import { type Metadata, type MetadataInit, metadataHeaders } from '../wire/metadata.ts';
 import { errorTrailers, okTrailers } from '../wire/trailers.ts';
 import type { PartialRequestBudget } from './partial-request-budget.ts';
 import type { MethodCounts } from './counts.ts';

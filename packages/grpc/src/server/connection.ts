@@ -15,7 +15,8 @@ import {
   startsLikeHttp2,
 } from '@distrokv/http2';
 import { GrpcError } from '../status.ts';
-import type { ArrivingBudget, CallConnection, ConnectionHold, ConnectionOwner, ServerCall, ServerOptions } from '../types.ts';
+import type { CallConnection, ConnectionOwner, ServerCall } from '../types/handler.ts';
+import type { ArrivingBudget, ConnectionHold, ServerOptions } from '../types/server.ts';
 import type { BufferPool } from '../wire/buffer-pool.ts';
 import type { Deadlines } from '../wire/deadlines.ts';
 import type { SharedFrames } from '../wire/shared-frames.ts';

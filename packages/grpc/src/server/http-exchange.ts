@@ -3,7 +3,7 @@
 import { concatBytes } from '@distrokv/base';
 import { ErrorCode, type HeaderList, type Stream } from '@distrokv/http2';
 import { Outbox } from '../outbox.ts';
-import type { HttpExchange } from '../types.ts';
+import type { HttpExchange } from '../types/server.ts';
 import { CANCELLED } from './call.ts';
 
 export class Http2Exchange implements HttpExchange {

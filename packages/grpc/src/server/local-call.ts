@@ -3,7 +3,7 @@
 // callbacks. For an in-process `Channel`, see local/.
 import type { HeaderBlock, HeaderList, Stream } from '@distrokv/http2';
 import { GrpcError } from '../status.ts';
-import type { LocalCall, LocalCaller } from '../types.ts';
+import type { LocalCall, LocalCaller } from '../types/server.ts';
 import { MessageBuffer, PREFIX_BYTES, isOneMessage } from '../wire/framing.ts';
 import { ReceivedMetadata } from '../wire/metadata.ts';
 import { parseTimeout } from '../wire/timeout.ts';

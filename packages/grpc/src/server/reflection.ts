@@ -2,7 +2,7 @@
 import { unreachable } from '@distrokv/base';
 import { type FileDescriptor, fileDescriptors, reflection as pb } from '@distrokv/proto';
 import { StatusCode } from '../status.ts';
-import type { Server } from '../types.ts';
+import type { Server } from '../types/server.ts';
 
 type MessageResponse = NonNullable<pb.ServerReflectionResponse['messageResponse']>;
 

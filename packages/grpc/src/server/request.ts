@@ -1,9 +1,8 @@
 // Parses and validates the request headers of a call. Calls with the same header list share the result.
 import { HeaderBlock, type HeaderList } from '@distrokv/http2';
 import { GrpcError } from '../status.ts';
-import type { Metadata } from '../types.ts';
 import { ACCEPT_ENCODING, type Compression, compressionOf } from '../wire/compression.ts';
-import { ReceivedMetadata } from '../wire/metadata.ts';
+import { type Metadata, ReceivedMetadata } from '../wire/metadata.ts';
 import { parseTimeout } from '../wire/timeout.ts';
 import type { ClientCounts } from './counts.ts';
 import type { Route, Router } from './router.ts';

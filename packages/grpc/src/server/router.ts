@@ -2,7 +2,7 @@
 import type { Method, Service } from '@distrokv/proto';
 import { GrpcError } from '../status.ts';
 import { type MethodCounts, ServerCounts } from './counts.ts';
-import type { BidiStreamHandler, ClientStreamHandler, RequestReader, ServerStreamHandler, UnaryHandler } from '../types.ts';
+import type { BidiStreamHandler, ClientStreamHandler, RequestReader, ServerStreamHandler, UnaryHandler } from '../types/handler.ts';
 
 export type AnyMethod = Method<unknown, unknown>;
 

@@ -21,10 +21,10 @@ import type { Service } from '@distrokv/proto';
 import { LocalChannel } from '../local/channel.ts';
 import { LocalConnection } from '../local/connection.ts';
 import { GrpcError, type StatusName } from '../status.ts';
+import type { Channel } from '../types/channel.ts';
+import type { Handlers, ServerCall } from '../types/handler.ts';
 import type {
   ArrivingBudget,
-  Channel,
-  Handlers,
   ListenAddress,
   Listening,
   ListenTls,
@@ -32,10 +32,9 @@ import type {
   LocalCaller,
   LocalServer,
   Server,
-  ServerCall,
   ServerOptions,
   ConnectionHold,
-} from '../types.ts';
+} from '../types/server.ts';
 import { BufferPool } from '../wire/buffer-pool.ts';
 import { SharedFrames } from '../wire/shared-frames.ts';
 import { Deadlines } from '../wire/deadlines.ts';

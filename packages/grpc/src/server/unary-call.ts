@@ -3,7 +3,7 @@
 import { assert } from '@distrokv/base';
 import type { Stream } from '@distrokv/http2';
 import { GrpcError } from '../status.ts';
-import type { ArrivingBudget } from '../types.ts';
+import type { ArrivingBudget } from '../types/server.ts';
 import { MessageBuffer, PREFIX_BYTES, decodeRequest, isOneMessage, tooLarge } from '../wire/framing.ts';
 import { Call, type CallHost } from './call.ts';
 import { ChunkedResponse, StreamChunkWriter } from './chunked-response.ts';

@@ -5,7 +5,7 @@ import { MemoryNetwork, SimulatedTime, createMemoryEnv } from '@distrokv/env';
 import { createChannel, createServer } from '../index.ts';
 import { Echo, echoRequest, echoResponse } from '../test-support/echo-service.ts';
 import { frame, preface, requestTo } from '../test-support/raw-frames.ts';
-import type { CallOptions } from '../types.ts';
+import type { CallOptions } from '../types/channel.ts';
 
 const MIB = 1 << 20;
 const { unary } = Echo.methods;

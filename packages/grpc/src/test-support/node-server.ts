@@ -3,7 +3,7 @@ import type { Http2Server, ServerHttp2Session } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import type { TestContext } from 'node:test';
 import { createChannel } from '../index.ts';
-import type { Channel } from '../types.ts';
+import type { Channel } from '../types/channel.ts';
 
 /** Starts `server` on a free loopback port and returns a channel to it. Both are closed when the test ends. */
 export async function channelToServer(t: TestContext, server: Http2Server): Promise<Channel> {

@@ -2,7 +2,9 @@
 // when the test ends.
 import type { TestContext } from 'node:test';
 import { createChannel, createServer } from '../index.ts';
-import type { Channel, ChannelOptions, Handlers, LocalServer, Server, ServerOptions } from '../types.ts';
+import type { Channel, ChannelOptions } from '../types/channel.ts';
+import type { Handlers } from '../types/handler.ts';
+import type { LocalServer, Server, ServerOptions } from '../types/server.ts';
 import { Echo } from './echo-service.ts';
 
 /** Generous, because connecting can be slow on a heavily loaded machine. */

@@ -6,7 +6,7 @@
 import { type Env, type Socket, type SocketEvents, beforeNextEvent } from '@distrokv/env';
 import { concatBytes } from '@distrokv/base';
 import { ErrorCode, type Connection } from '@distrokv/http2';
-import type { ReadThrottle } from '../types.ts';
+import type { ReadThrottle } from '../types/server.ts';
 import type { BufferPool } from './buffer-pool.ts';
 
 /** The resources that the transports of one server or channel share. */

@@ -2,7 +2,8 @@
 import { type Command, Option } from 'commander';
 import type { Host } from '../host.ts';
 import { ignoredFlags, refusedFlags } from './etcd-flags.ts';
-import { type FlagGroup, findServerFlag, serverFlagNames, serverFlags } from './flags.ts';
+import type { FlagGroup } from './flag-row.ts';
+import { findServerFlag, serverFlagNames, serverFlags } from './flags.ts';
 import type { RawSetting } from './settings.ts';
 
 const groupHeadings: Readonly<Record<FlagGroup, string>> = {
