@@ -13,17 +13,25 @@ import { findBreakingChanges } from './signatures.ts';
 
 /** Returns the entry points that `release` had, as files of the built checkout `root`. */
 function entryPointsOf(release: Release, root: string): EntryPoints {
+  // Up to 0.7.0, the server published the index of its workspace.
+  const published = `${root}/packages/server/dist/published.d.ts`;
+  const server = fs.existsSync(published) ? published : `${root}/packages/server/dist/index.d.ts`;
   if (release === 'cbb3d05') {
     // This release published each workspace separately. These became entry points; tests/released/uses.ts has the others.
-    const names = ['distrokv', 'abstract-level', 'client', 'lsm', 'server'];
-    return Object.fromEntries(
-      names.map((name) => [name === 'distrokv' ? name : `@distrokv/${name}`, `${root}/packages/${name}/dist/index.d.ts`]),
+    const names = ['distrokv', 'abstract-level', 'client', 'lsm'];
+    const others = names.map(
+      (name) => [name === 'distrokv' ? name : `@distrokv/${name}`, `${root}/packages/${name}/dist/index.d.ts`] as const,
     );
+    return { ...Object.fromEntries(others), '@distrokv/server': server };
   }
   const inRelease = entryPointsIn(buildRelease(release));
   const entryPoints = Object.entries(entryPointsIn(root)).filter(([specifier]) => fs.existsSync(inRelease[specifier] ?? ''));
   const testing = release === '53872517' && root !== repository ? 'for-tests' : 'testing';
-  return { ...Object.fromEntries(entryPoints), 'distrokv/testing': `${root}/packages/distrokv/dist/${testing}/index.d.ts` };
+  return {
+    ...Object.fromEntries(entryPoints),
+    'distrokv/server': server,
+    'distrokv/testing': `${root}/packages/distrokv/dist/${testing}/index.d.ts`,
+  };
 }
 
 const isSoak = process.env['DISTROKV_TEST_TIER'] === 'soak';

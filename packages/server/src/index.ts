@@ -1,4 +1,4 @@
-// The entry point `distrokv/server`: `startServer`, its configuration and its errors.
+// What the other workspaces may import. Applications get only the names that published.ts lists.
 export { checkConfig, checkFirstStart } from './common/config-checks.ts';
 export { parseEndpointUrl, parseEndpointUrls, parseInitialCluster, serverDefaults, signMethods } from './common/config.ts';
 export type {
@@ -25,7 +25,7 @@ export { parseBackupKeys } from './operations/backup/encryption-keys.ts';
 export { keyIdOf } from './operations/backup/key-id.ts';
 export type { BackupPlace, BackupSettings, ScanOptions, StoredObject } from './common/backup-target.ts';
 
-// Internal: the components of a member, for the simulator, the embedded store and the command line.
+// The components of a member, for the simulator, the embedded store and the command line.
 export type { Harness } from './harness.ts';
 export { Member, type MemberOptions } from './member.ts';
 export { type ClientService, clientServices } from './api/pipeline/methods.ts';
@@ -59,7 +59,7 @@ export { bootstrapOf } from './data-dir/identity.ts';
 export { OwnChannel } from './in-process-channel.ts';
 export { OWN_LEVEL } from '@distrokv/mvcc';
 
-// Internal: the offline operations behind the command line's repair, backup and snapshot commands.
+// The offline operations behind the command line's repair, backup and snapshot commands.
 export { verifyRaftLog } from './data-dir/verify-log.ts';
 export { type Loss, describeLoss } from './data-dir/losses.ts';
 export type { RepairPosition } from './data-dir/rebuild.ts';
