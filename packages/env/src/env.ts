@@ -41,6 +41,8 @@ export interface Env {
    * 0.1.0.
    */
   readonly warn?: (message: string) => void;
+  /** If present, a store passes its warnings to this function instead of `warn`. It never throws. */
+  onWarning?(warning: { readonly code: string; readonly message: string }): void;
   /**
    * Present only if timers and connections do not keep the process alive, as with `createNodeEnv({ isQuiet: true })`.
    */

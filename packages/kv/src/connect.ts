@@ -9,12 +9,13 @@ import type { Call } from './call.ts';
 import type { Store } from './store.ts';
 import type { TtlClock } from './ttl.ts';
 import { storeOn } from './store-on.ts';
+import { type KvWarning, withOnWarning } from './warnings.ts';
 
 export type { ConnectTls };
 
 /**
  * Options for {@link connect}. `signal` cancels only the connection attempt. For an existing client, only it,
- * `connectTimeout` and `ttlClock` apply.
+ * `connectTimeout`, `ttlClock` and `onWarning` apply.
  */
 export interface ConnectOptions extends Call {
   /** TLS settings for `https` endpoints. Setting this also enables TLS for endpoints without a scheme. */
@@ -42,6 +43,12 @@ export interface ConnectOptions extends Call {
   readonly user?: string | undefined;
   /** The password of `user`. */
   readonly password?: string | undefined;
+  /**
+   * Receives each warning, such as that of a failed job. If it throws, that warning becomes a process warning.
+   *
+   * @defaultValue a process warning
+   */
+  readonly onWarning?: ((warning: KvWarning) => unknown) | undefined;
 }
 
 const CONNECT_OPTIONS: OptionNames<ConnectOptions> = {
@@ -51,6 +58,7 @@ const CONNECT_OPTIONS: OptionNames<ConnectOptions> = {
   ttlClock: true,
   user: true,
   password: true,
+  onWarning: true,
   signal: true,
 };
 const ATTEMPT_TIMEOUT_MS = 5000;
@@ -79,7 +87,7 @@ export async function connect(to: string | readonly string[] | Client, options: 
   const { ttlClock } = options;
   if (![undefined, 'running', 'wall'].includes(ttlClock)) throw new TypeError(`ttlClock: expected 'running' or 'wall', got ${ttlClock}`);
   const timeoutMs = options.connectTimeout === undefined ? undefined : toPositiveMs(options.connectTimeout, 'connectTimeout');
-  const env = createNodeEnv({ isQuiet: true });
+  const env = withOnWarning(createNodeEnv({ isQuiet: true }), options.onWarning);
   const isBorrowed = typeof to === 'object' && 'txn' in to;
   const client = isBorrowed ? to : await clientTo(typeof to === 'string' ? [to] : to, env, options);
   const close = async (): Promise<void> => (isBorrowed ? undefined : client.close());

@@ -1,7 +1,7 @@
 // Handles the promises that an application's functions return where the store cannot await them. Node ends the process
 // if such a promise rejects without a handler.
 import { messageOf } from '@distrokv/base';
-import type { Env } from '@distrokv/env';
+import { type WarningSink, warn } from './warnings.ts';
 
 /** Recognizes the promises of any realm, but no other thenable, because calling `then` on a lazy query would run it. */
 export function isPromise(value: unknown): value is Promise<unknown> {
@@ -24,6 +24,9 @@ export function synchronous<T>(result: T | Promise<unknown>, message = 'the func
 }
 
 /** Takes the result of a callback that nothing waits for. */
-export function warnIfRejected({ warn }: Pick<Env, 'warn'>, callback: string, result: unknown): void {
-  if (isPromise(result)) result.catch((error: unknown) => warn?.(`${callback} failed: ${messageOf(error)}`));
+export function warnIfRejected(sink: WarningSink, callback: string, result: unknown): void {
+  if (isPromise(result))
+    result.catch((error: unknown) =>
+      warn(sink, { code: 'callback-failed', message: `${callback} failed: ${messageOf(error)}`, fields: { callback }, error }),
+    );
 }

@@ -11,6 +11,7 @@ import { type Deferred, deferred } from '@distrokv/base';
 import { type Env, type Timer, allowManyListeners } from '@distrokv/env';
 import { CancelScope } from './cancel-scope.ts';
 import { KvError } from './errors.ts';
+import { warn } from './warnings.ts';
 
 /** Without a timeout, the deadline is this long after the last worker has stopped. */
 const DEFAULT_TIMEOUT_MS = 30_000;
@@ -125,7 +126,12 @@ export class Shutdown {
     this.#closed.abort(reason);
     if (hasDrained)
       for (const { release } of this.claims) release().catch(() => undefined); // If this fails, the lease expires.
-    else this.#env.warn?.('close reached its deadline while calls or work were still running; any locks stay held until their TTLs end');
+    else
+      warn(this.#env, {
+        code: 'close-timed-out',
+        message: 'close reached its deadline while calls or work were still running; any locks stay held until their TTLs end',
+        fields: {},
+      });
     await this.#endsInTime(this.cleanups.whenIdle());
     this.#probeTimer?.cancel();
   }

@@ -1,12 +1,14 @@
 // Creates the handle that the application gets for a lock, a leadership or a semaphore slot. A lock or a slot that cannot be
 // used or released any more is released with a warning. That is when the handle and its functions have been garbage collected,
 // and the application has never taken its signal: listeners and derived signals can depend on that without referring to it.
+import { fromUtf8 } from '@distrokv/base';
 import type { Held } from '@distrokv/client';
 import { allowManyListeners } from '@distrokv/env';
 import { registerClaim } from '../claims.ts';
 import { asKvError } from '../errors.ts';
 import type { Lock } from '../store.ts';
 import type { Session } from '../session.ts';
+import { type WarningSink, warn } from '../warnings.ts';
 
 /** The key that proves ownership, with its create revision. */
 export type Ownership = Pick<Held, 'key' | 'release' | 'revision' | 'signal'>;
@@ -14,15 +16,16 @@ export type Ownership = Pick<Held, 'key' | 'release' | 'revision' | 'signal'>;
 interface LeakRecord {
   readonly label: string;
   readonly ownership: Ownership;
-  readonly warn: Session['env']['warn'];
+  readonly sink: WarningSink;
 }
 
 /** Keeps a handle alive for as long as one of its functions is. */
 const handles = new WeakMap<object, Lock>();
 
-function releaseLeaked({ label, ownership, warn }: LeakRecord): void {
+function releaseLeaked({ label, ownership, sink }: LeakRecord): void {
   if (ownership.signal.aborted) return;
-  warn?.(`${label} was never released and has been garbage collected; releasing it now. Keep a reference to it and call release()`);
+  const message = `${label} was never released and has been garbage collected; releasing it now. Keep a reference to it and call release()`;
+  warn(sink, { code: 'lock-leaked', message, fields: { key: fromUtf8(ownership.key) } });
   ownership.release().catch(() => undefined); // If this fails, the lease expires.
 }
 
@@ -69,7 +72,7 @@ export function createLockHandle<Extra extends object>(
     ...extra,
   };
   handles.set(releaseByHolder, handle);
-  if (!isHeldForLife) leakDetector.register(handle, { label, ownership, warn: session.env.warn }, stop);
+  if (!isHeldForLife) leakDetector.register(handle, { label, ownership, sink: session.env }, stop);
   // Closing the store releases the lock, so that waiters need not wait for the lease to expire.
   const { claims, criticalSections } = session.shutdown;
   const hold = async (): Promise<void> => {

@@ -7,7 +7,7 @@
 //    so two processes never fight over it.
 // 2. The key is deleted only by the end of those leases, which cannot affect a successor's value.
 // 3. All steps run in the key's line (`KeyOrder`), so none overlaps another.
-import { equalBytes, messageOf, quote } from '@distrokv/base';
+import { equalBytes, fromUtf8, messageOf, quote } from '@distrokv/base';
 import type { Lease } from '@distrokv/client';
 import type { Call } from '../call.ts';
 import { CancelScope } from '../cancel-scope.ts';
@@ -16,6 +16,7 @@ import type { WriteCall } from '../order/pipeline.ts';
 import type { Session } from '../session.ts';
 import { unchanged } from '../spaces/commit.ts';
 import { put } from './txn-builders.ts';
+import { warn } from '../warnings.ts';
 
 const RETRY_MS = 1000;
 /** A write starts over if its lease ends or the key changes under it. */
@@ -113,7 +114,12 @@ export class RegisteredKey {
         if (isOver()) return;
         // An outage must not hide a refusal that follows it.
         if (failure === undefined || (isPassing(failure) && !isPassing(error)))
-          session.env.warn?.(`cannot keep ${quote(this.#key)} registered, and will keep trying: ${messageOf(error)}`);
+          warn(session.env, {
+            code: 'registration-failed',
+            message: `cannot keep ${quote(this.#key)} registered, and will keep trying: ${messageOf(error)}`,
+            fields: { key: fromUtf8(this.#key) },
+            error,
+          });
         failure = error;
       }
     }

@@ -3,6 +3,7 @@ import { messageOf } from '@distrokv/base';
 import { classifyFailure, isTemporaryFailure, retry } from '@distrokv/client';
 import { asKvError } from '../errors.ts';
 import type { Session } from '../session.ts';
+import { warn } from '../warnings.ts';
 
 /**
  * Retries `attempt` through outages and rate limits and, with a warning, while a limit is reached or the store is
@@ -55,7 +56,6 @@ function warnOfNoRoom(session: Session, error: unknown): void {
   const nowMs = session.env.clock.monotonicMs();
   if (nowMs - (lastWarningMs.get(session) ?? -Infinity) < WARNING_INTERVAL_MS) return;
   lastWarningMs.set(session, nowMs);
-  session.env.warn?.(
-    `a queue worker, a wait for a job or once keeps retrying until there is room, the limit is raised or the alarm is cleared: ${messageOf(error)}`,
-  );
+  const message = `a queue worker, a wait for a job or once keeps retrying until there is room, the limit is raised or the alarm is cleared: ${messageOf(error)}`;
+  warn(session.env, { code: 'waiting-for-space', message, fields: {}, error });
 }

@@ -2,29 +2,36 @@
 //
 // A stale entry forbids that, because it may belong to another key function, with which the running release still reads and writes.
 // The search for one reads the whole space, so its result is stored, and later starts look there first.
-import { quote } from '@distrokv/base';
+import { fromUtf8, quote } from '@distrokv/base';
 import type { Call } from '../call.ts';
 import { KvError } from '../errors.ts';
 import { commit } from '../spaces/commit.ts';
 import { readLatest } from '../spaces/reads.ts';
+import type { IndexError } from './index-error.ts';
 import { Mismatches } from './mismatches.ts';
 import type { Table, View } from './table.ts';
 import { findStale, verify } from './verify.ts';
+import { type KvWarningCode, warn } from '../warnings.ts';
 
 export async function checkAtStart<V, K>(table: Table<V, K>, view: View<V>, call: Call): Promise<void> {
   const { env } = table.session;
   const { missing: found, surplus } = await new Mismatches(table, view, call).sample();
   if (found?.isChanged === true) throw found.error;
-  if (found === undefined || surplus !== undefined) return surplus && env.warn?.(surplus.error.message);
+  const report = (code: KvWarningCode, error: IndexError, message = error.message, cause: unknown = error): void =>
+    warn(env, { code, message, fields: { space: fromUtf8(table.prefix), index: error.index ?? '' }, error: cause });
+  if (found === undefined || surplus !== undefined) return surplus && report('index-stale', surplus.error);
   const lacked = `the index ${found.error.index} of ${quote(table.prefix)} lacked entries, as after an import`;
   try {
-    if (await hasStale(table, view, call)) return env.warn?.(found.error.message);
+    if (await hasStale(table, view, call)) return report('index-incomplete', found.error);
     const { missing, errors } = await verify(table, { repair: true, ...call });
-    env.warn?.(`${lacked}; migrate has found ${missing} and ${errors[0] ? `could not add all: ${errors[0].message}` : 'added them'}`);
+    const [failure] = errors;
+    if (failure === undefined) report('index-repaired', found.error, `${lacked}; migrate has found ${missing} and added them`);
+    else
+      report('index-incomplete', found.error, `${lacked}; migrate has found ${missing} and could not add all: ${failure.message}`, failure);
   } catch (error) {
     // A process that may only read, or whose store is full, can still start.
     if (!(error instanceof KvError && error.code === 'refused')) throw error;
-    env.warn?.(`${lacked}; call verify({ repair: true }), which has failed here: ${error.message}`);
+    report('index-incomplete', found.error, `${lacked}; call verify({ repair: true }), which has failed here: ${error.message}`, error);
   }
 }
 

@@ -1,5 +1,5 @@
 // The namespace of an indexed space. It adds this process's definition, and the stored one as it was last seen.
-import { concatBytes, quote, utf8 } from '@distrokv/base';
+import { concatBytes, fromUtf8, quote, utf8 } from '@distrokv/base';
 import type { Call } from '../call.ts';
 import { singleKeyRange } from '../key-range.ts';
 import { checkOptions } from '../options.ts';
@@ -12,6 +12,7 @@ import { IndexError } from './index-error.ts';
 import { Migrators } from './migrators.ts';
 import { type State, canWrite, declares, decodeState, undone, withoutRetiring } from './state.ts';
 import type { IndexDefinition, IndexedOptions } from './types.ts';
+import { warn } from '../warnings.ts';
 
 const SLASH = 0x2f;
 /** How long an older process waits for a migration to fail. It is more than it takes to notice a crash. */
@@ -139,7 +140,11 @@ export class Table<V, K> extends Namespace<V, K> {
       else if (!canWrite(this, undone(state))) return this.checkWritable(view);
       else if (await this.migrators.isAnyAlive(call)) await this.#pause(view, pollMs, call);
       else if (await this.store(view, undone(state), call, [this.migrators.noneAlive]))
-        this.session.env.warn?.(`the migration of ${quote(this.prefix)} to version ${state.version} was abandoned, and has been undone`);
+        warn(this.session.env, {
+          code: 'migration-undone',
+          message: `the migration of ${quote(this.prefix)} to version ${state.version} was abandoned, and has been undone`,
+          fields: { space: fromUtf8(this.prefix), version: state.version },
+        });
     }
   }
 

@@ -12,6 +12,7 @@ import { type StoredSchedule, decodeSchedule, encodeSchedule, nextTimeMs } from 
 import { checkPriority, enqueueUnlessDuplicate } from './send.ts';
 import { TxnBatcher } from './txn-batcher.ts';
 import { Wakeup } from './wakeup.ts';
+import { warn } from '../warnings.ts';
 
 /** This many schedules share a request. It fits the default request limit even if all have the largest value. */
 const FIRE_BATCH = 10;
@@ -84,7 +85,8 @@ export class Scheduler {
     } catch (error) {
       // A schedule that this process cannot evaluate, for example for lack of its time zone, must not end the worker.
       if (txn !== undefined && !isTooLargeError(error)) throw error;
-      session.env.warn?.(`queue ${this.#keys.name}: this worker ignores the schedule ${name}: ${messageOf(error)}`);
+      const message = `queue ${this.#keys.name}: this worker ignores the schedule ${name}: ${messageOf(error)}`;
+      warn(session.env, { code: 'schedule-ignored', message, fields: { queue: this.#keys.name, schedule: name }, error });
     }
   }
 

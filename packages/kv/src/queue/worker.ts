@@ -249,7 +249,8 @@ export class QueueWorker<T, R> implements Worker {
       this.#release(job.todo, await acknowledge());
     } catch (error) {
       // The server's limit was lowered after the job was sent. The worker keeps the claim, or the job would run in a loop.
-      if (isTooLargeError(error)) this.#runner.warn(job, `cannot be moved, and stays claimed until this worker stops: ${messageOf(error)}`);
+      if (isTooLargeError(error))
+        this.#runner.warn(job, 'job-stuck', `cannot be moved, and stays claimed until this worker stops: ${messageOf(error)}`, error);
       else if (job.lease.signal.aborted) this.#release(job.todo, false);
       else this.#stop(error);
     }

@@ -1,7 +1,7 @@
 // Warns once for each schema whose codec has stored something surprising. A codec has no `env`, so its store does the warning.
-import { quote } from '@distrokv/base';
-import type { Env } from '@distrokv/env';
+import { fromUtf8, quote } from '@distrokv/base';
 import { type Codec, encodeWith } from '../codec.ts';
+import { type WarningSink, warn } from '../../warnings.ts';
 
 /** A program may create a schema for each request, and a space for each customer. */
 const MAX_WARNINGS_PER_STORE = 100;
@@ -26,12 +26,7 @@ export function markReporting<T>(schema: object, encode: Reporting<T>['encode'])
 }
 
 /** Encodes a value for `place`, which is the prefix of a space or the name of a queue. */
-export function encodeAndWarn<T>(
-  store: { readonly env: Pick<Env, 'warn'> },
-  place: Uint8Array | string,
-  codec: Codec<T>,
-  value: T,
-): Uint8Array {
+export function encodeAndWarn<T>(store: { readonly env: WarningSink }, place: Uint8Array | string, codec: Codec<T>, value: T): Uint8Array {
   const reporting = (codec as { readonly encode: { readonly [REPORTING]?: Reporting<T> } }).encode[REPORTING];
   if (reporting === undefined || warnedSchemas.has(reporting.schema)) return encodeWith(codec, value);
   return reporting.encode(value, (surprises) => {
@@ -43,6 +38,7 @@ export function encodeAndWarn<T>(
     const warnings = warningsByStore.get(store) ?? new Set<string>();
     if (warnings.has(message) || warnings.size >= MAX_WARNINGS_PER_STORE) return;
     warningsByStore.set(store, warnings.add(message));
-    store.env.warn?.(message);
+    const fields = typeof place === 'string' ? { queue: place } : { space: fromUtf8(place) };
+    warn(store.env, { code: 'schema-surprise', message, fields });
   });
 }

@@ -25,6 +25,7 @@ export const PARTS_OF_ENV: Readonly<Record<keyof Env, 'swept' | 'cannot fail or 
   timers: 'cannot fail or wait',
   random: 'cannot fail or wait',
   warn: 'cannot fail or wait',
+  onWarning: 'cannot fail or wait',
   stay: 'cannot fail or wait',
   bindContext: 'cannot fail or wait',
   usage: 'serves only metrics and profiles',
