@@ -106,3 +106,35 @@ test("the dashboard shows a dead job's group, and retries it at the end of that 
   await events.wait(last);
   assert.deepEqual(ran, ['second', 'third', 'dies', 'last']);
 });
+
+test('"Retry all" keeps the order of each group, whatever the IDs of its jobs are', { timeout: HANG_MS }, async (t) => {
+  await using browser = Browser.start();
+  if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');
+  await using cluster = await TestCluster.start(1);
+  await using kv = await connect(cluster.endpoints);
+  const events = kv.queue('queues/events', text);
+  const groups = ['descending IDs', 'generated IDs'];
+  const values = Array.from({ length: 25 }, (_, i) => `${i}`);
+  for (const value of ['a', 'b']) await events.send(value);
+  const sendAll = (group: string): Promise<string>[] =>
+    values.map((value, i) => events.send(`${group}:${value}`, { group, id: group === groups[0] ? `${99 - i}` : undefined }));
+  const ids = await Promise.all(groups.flatMap(sendAll));
+  {
+    await using _failing = events.work(() => Promise.reject(new PermanentError('down')), { concurrency: 4 });
+    for (const id of ids) await events.wait(id);
+  }
+
+  const page = await browser.open(`http://${cluster.endpoint(0)}/#queues/queues/events`);
+  await clickButton(page, 'Retry all');
+  await clickButton(page, 'Retry them');
+  await page.waitForText(/52\s+Waiting[^]*No dead jobs/);
+
+  const ran: string[] = [];
+  await using _worker = events.work((value) => void ran.push(value), { concurrency: 4 });
+  for (const id of ids) await events.wait(id);
+  for (const group of groups)
+    assert.deepEqual(
+      ran.filter((value) => value.startsWith(group)),
+      values.map((value) => `${group}:${value}`),
+    );
+});

@@ -10,6 +10,7 @@ import {
   readFailure,
   readJobCounts,
   requeueDeadJob,
+  requeueDeadJobs,
 } from '@distrokv/proto';
 import type { Connection } from '../connection.ts';
 import { decodeUtf8, toBytes } from '../keys/bytes.ts';
@@ -18,7 +19,6 @@ import { errorMessage } from '../text.ts';
 
 /** Sorting by age makes the server scan all dead jobs, so more than this many are listed by ID instead. */
 export const MAX_SORTED_DEAD_JOBS = 10_000;
-const RETRY_PAGE_JOBS = 20;
 
 export interface DeadJob {
   readonly id: string;
@@ -73,16 +73,8 @@ export class QueueClient {
     return dead !== undefined && requeueDeadJob(this.#keys, this.#writer, { id, dead, reason: await this.get('reason', id) }, Date.now());
   }
 
-  /** Retries each dead job once, even if it dies again meanwhile. Stops early if `onProgress` returns false. */
-  async retryAll(onProgress: (retried: number) => boolean): Promise<void> {
-    let retried = 0;
-    for (let range = this.#keys.range('dead'); onProgress(retried);) {
-      const { kvs } = await this.#read(range, { keysOnly: true, limit: RETRY_PAGE_JOBS });
-      const last = kvs.at(-1);
-      if (last === undefined) return;
-      retried += (await Promise.all(kvs.map(({ key }) => this.retry(this.#keys.idIn('dead', key) ?? '')))).filter(Boolean).length;
-      range = { ...range, key: Uint8Array.of(...last.key, 0) };
-    }
+  retryAll(onProgress: (retried: number) => boolean): Promise<void> {
+    return requeueDeadJobs(this.#keys, (range, options) => this.#read(range, options), this.#writer, Date.now, onProgress);
   }
 
   async setPaused(isPaused: boolean): Promise<void> {
@@ -90,9 +82,14 @@ export class QueueClient {
   }
 
   async #read(range: Partial<KeyRange>, options?: object): ReturnType<QueueReader> {
-    type Response = { header: { revision: string }; kvs?: KeyValue[]; count?: string };
+    type Response = { header: { revision: string }; kvs?: (KeyValue & { create_revision: string })[]; count?: string };
     const { header, kvs = [], count = 0 } = await this.#connection.call<Response>('kv/range', { ...range, ...options });
-    const pairs = kvs.map((kv) => ({ key: toBytes(kv.key), value: toBytes(kv.value), modRevision: Number(kv.mod_revision) }));
+    const pairs = kvs.map((kv) => ({
+      key: toBytes(kv.key),
+      value: toBytes(kv.value),
+      createRevision: Number(kv.create_revision),
+      modRevision: Number(kv.mod_revision),
+    }));
     return { header: { revision: Number(header.revision) }, kvs: pairs, count: Number(count) };
   }
 }
