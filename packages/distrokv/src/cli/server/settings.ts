@@ -95,7 +95,12 @@ function classify(effective: readonly RawSetting[]): { values: Map<ServerFlagNam
 }
 
 /** Environment variables that belong to the client commands or to wrapper scripts, and so cause no warning. */
-const foreignVariables = new Set([...globalVariables.map((name) => `DISTROKV_${name}`), 'ETCD_VERSION', 'ETCD_UNSUPPORTED_ARCH']);
+const foreignVariables = new Set([
+  ...globalVariables.map((name) => `DISTROKV_${name}`),
+  'DISTROKV_LOCK_SOCKET',
+  'ETCD_VERSION',
+  'ETCD_UNSUPPORTED_ARCH',
+]);
 
 /**
  * Matches the variables that Kubernetes injects into every container for a Service named "distrokv" or "etcd-…", and

@@ -4,6 +4,7 @@
 //   1234.88121.0f3c….4026531836.5d2e9a0b    claim: pid, process start time, boot ID, pid namespace, token
 //   5d2e9a0b.17                             heartbeat: token, counter
 //   evicted                                 the claim of a holder that timed out, until its files have been fenced
+//   .gitignore                              hides the files from development servers (git-ignore.ts)
 //
 // The claim file contains the host name and the time of the claim.
 //

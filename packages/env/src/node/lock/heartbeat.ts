@@ -7,26 +7,26 @@
 // refusal alone does not prove that the holder is dead (contenders.ts).
 //
 // On Windows, the heartbeat is a regular file that the holder keeps open. Other processes cannot open it exclusively
-// until the holder has exited.
+// until the holder has exited. Under kubeadm, it is a regular file that stands for a socket elsewhere
+// (abstract-socket.ts).
 //
 // Other machines cannot reach the socket, so the file name includes a counter: each renewal renames TOKEN.1 to TOKEN.2,
 // and so on. The rename also settles the race when another machine presumes the holder dead. That machine unlinks the
 // name it last saw, the holder renames the same name, and the file system lets only one of them succeed.
 import { constants } from 'node:fs';
-import { type FileHandle, lstat, open, readFile, rename, unlink } from 'node:fs/promises';
+import { type FileHandle, lstat, open, readFile, rename, unlink, writeFile } from 'node:fs/promises';
 import { type Server, connect, createServer } from 'node:net';
 import { basename, dirname } from 'node:path';
 import { isErrno, isMissing } from '../errors.ts';
 import { MAX_SOCKET_PATH_BYTES } from '../unix-socket.ts';
+import { abstractNameOf, scopeOf, wantsAbstractSocket } from './abstract-socket.ts';
 
 /**
  * libuv's UV_FS_O_EXLOCK, which Node passes on but does not export. It fails with EBUSY while the file is open
  * elsewhere.
  */
 const WINDOWS_EXCLUSIVE = 0x1000_0000;
-/**
- * The contents of a heartbeat file that its holder keeps open. All other heartbeats that are regular files are empty.
- */
+/** The contents of a heartbeat file that its holder keeps open. */
 const KEPT_OPEN = 'open\n';
 
 export class Heartbeat {
@@ -37,10 +37,11 @@ export class Heartbeat {
 
   /** Creates a heartbeat. `stem` is its path without the counter. Throws errors from node:fs. */
   static async start(stem: string): Promise<Heartbeat> {
-    const handle = (await listen(`${stem}.0`)) ?? (await createFile(`${stem}.0`));
+    const first = `${stem}.0`;
+    const handle = wantsAbstractSocket() ? await listenAbstractly(first) : ((await listen(first)) ?? (await createFile(first)));
     // When a thread ends, Node unlinks its sockets by their original names. Renaming keeps the file in place, so that
     // contenders find a socket without a listener.
-    await rename(`${stem}.0`, `${stem}.1`);
+    await rename(first, `${stem}.1`);
     return new Heartbeat(stem, handle);
   }
 
@@ -75,7 +76,7 @@ export class Heartbeat {
  * - `dead`: no process has the file open.
  * - `refused`: no process on this kernel is listening, or the listener's backlog is full.
  * - `moved`: the file was just renamed or removed.
- * - `unknown`: the file is not a socket, or this process cannot connect to it.
+ * - `unknown`: the heartbeat has no socket, or this process cannot connect to it.
  */
 export type ProbeResult = 'alive' | 'dead' | 'refused' | 'moved' | 'unknown';
 
@@ -83,10 +84,16 @@ export async function probe(heartbeat: string): Promise<ProbeResult> {
   try {
     const stats = await lstat(heartbeat);
     if (stats.isSocket()) return await withSocketPath(heartbeat, tryConnect);
+    if (process.platform === 'linux' && stats.isFile() && stats.size > 0) return await probeAbstractly(heartbeat);
     return process.platform === 'win32' && stats.size === KEPT_OPEN.length ? await openExclusively(heartbeat) : 'unknown';
   } catch (thrown) {
     return isMissing(thrown) ? 'moved' : 'unknown';
   }
+}
+
+async function probeAbstractly(heartbeat: string): Promise<ProbeResult> {
+  const isInScope = (await readFile(heartbeat, 'utf8')) === (await scopeOf(heartbeat));
+  return isInScope ? await tryConnect(`\0${abstractNameOf(heartbeat)}`) : 'unknown';
 }
 
 async function openExclusively(heartbeat: string): Promise<ProbeResult> {
@@ -107,7 +114,8 @@ export async function isBound(heartbeat: string): Promise<boolean | undefined> {
   if (process.platform !== 'linux') return undefined;
   const table = await readFile('/proc/net/unix', 'utf8').catch(() => undefined);
   // The table has the name that the socket was created with.
-  return table?.includes(` ${heartbeat.replace(/\d+$/, '0')}\n`);
+  const names = [heartbeat.replace(/\d+$/, '0'), `@${abstractNameOf(heartbeat)}`];
+  return table === undefined ? undefined : names.some((name) => table.includes(` ${name}\n`));
 }
 
 function tryConnect(path: string): Promise<ProbeResult> {
@@ -138,8 +146,21 @@ async function createFile(heartbeat: string): Promise<FileHandle | undefined> {
   return file;
 }
 
-/** Listens on a Unix socket at the heartbeat's path. Returns undefined if the socket cannot be created. */
-async function listen(heartbeat: string): Promise<Server | undefined> {
+/**
+ * Creates a heartbeat that is a regular file, and returns its abstract socket. If a later step fails, as on a full disk,
+ * the file has no scope, and contenders treat it as on a file system without sockets.
+ */
+async function listenAbstractly(heartbeat: string): Promise<Server | undefined> {
+  await createFile(heartbeat);
+  const scope = await scopeOf(heartbeat);
+  if (scope === undefined) return undefined;
+  const server = await listen(`\0${abstractNameOf(heartbeat)}`);
+  if (server !== undefined) await writeFile(heartbeat, scope).catch(() => {});
+  return server;
+}
+
+/** Listens on a Unix socket. Returns undefined if the socket cannot be created. */
+async function listen(address: string): Promise<Server | undefined> {
   if (process.platform === 'win32') return undefined;
   // The listener must not keep the process alive.
   const server = createServer({ pauseOnConnect: true }, (socket) => socket.destroy()).unref();
@@ -150,7 +171,7 @@ async function listen(heartbeat: string): Promise<Server | undefined> {
       server.listen({ path, exclusive: true }, resolve);
     });
   try {
-    await withSocketPath(heartbeat, start);
+    await (address.startsWith('\0') ? start(address) : withSocketPath(address, start));
   } catch {
     return undefined;
   }

@@ -7,6 +7,7 @@ import { FsError, fsError } from '../../errors.ts';
 import { isMissing } from '../errors.ts';
 import { clearInterval, setInterval, wallMs } from '../host-time.ts';
 import type { OwnClaim } from './claim.ts';
+import { addGitIgnore, removeGitIgnore } from './git-ignore.ts';
 import { Stopwatch } from './stopwatch.ts';
 
 const RENEW_MS = 2_000;
@@ -29,8 +30,14 @@ export class HeldLock implements FileLock {
   #loss: FsError | undefined;
   #isReleased = false;
 
-  /** `path` must be absolute. */
-  constructor(path: string, claim: OwnClaim, evicted: ReadonlySet<string>, onLost: ((error: FsError) => void) | undefined) {
+  /** Starts to renew `claim`, which is in the directory `path`. That path must be absolute. */
+  static async start(path: string, claim: OwnClaim, evicted: ReadonlySet<string>, onLost?: (error: FsError) => void): Promise<HeldLock> {
+    const lock = new HeldLock(path, claim, evicted, onLost);
+    await addGitIgnore(path);
+    return lock;
+  }
+
+  private constructor(path: string, claim: OwnClaim, evicted: ReadonlySet<string>, onLost: ((error: FsError) => void) | undefined) {
     this.evicted = evicted;
     this.#path = path;
     this.#claim = claim;
@@ -75,6 +82,7 @@ export class HeldLock implements FileLock {
     this.#isReleased = true;
     clearInterval(this.#timer);
     await this.#claim.withdraw();
+    await removeGitIgnore(this.#path);
   }
 
   /** Joins the renewal in flight, if there is one. */

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import fsPromises, { mkdir, mkdtemp, readdir, rename, rm, utimes, writeFile } from 'node:fs/promises';
+import fsPromises, { cp, mkdir, mkdtemp, readFile, readdir, rename, rm, utimes, writeFile } from 'node:fs/promises';
 import net from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,6 +18,7 @@ import { createNodeEnv } from '../env.ts';
 import { isMissing } from '../errors.ts';
 import { Heartbeat, probe } from './heartbeat.ts';
 import { Contenders } from './contenders.ts';
+import { announcePresence } from './presence.ts';
 import { ownIdentity } from './process-identity.ts';
 
 const holderProgram = fileURLToPath(new URL('../../test-support/lock-holder.js', import.meta.url));
@@ -67,6 +68,10 @@ async function kill(holder: ChildProcess): Promise<void> {
   await exited;
 }
 
+async function heartbeatIn(path: string): Promise<string | undefined> {
+  return (await readdir(path)).find((name) => /^\w+\.\d+$/.test(name));
+}
+
 /**
  * Writes another process's claim and returns its path. The claim has a regular file as its heartbeat if one is named,
  * and otherwise the format of the first release.
@@ -90,7 +95,7 @@ test('the error names a live holder, and the lock of a killed holder is taken ov
   });
   await kill(holder);
   const lock = await fs.lock(path, { onTakeover: () => assert.fail('a dead holder needs no fence') });
-  assert.equal((await readdir(path)).length, 2, 'the claim of the dead holder is removed');
+  assert.equal((await readdir(path)).filter((name) => name !== '.gitignore').length, 2, 'the claim of the dead holder is removed');
   await lock.release();
   assert.deepEqual(await readdir(path), []);
 });
@@ -146,8 +151,8 @@ test('a paused holder keeps its lock when a full backlog refuses connections, as
     if (error.code === 'EAGAIN') error.code = 'ECONNREFUSED';
   };
   replaceBuiltin(t, net, 'connect', ((options: net.NetConnectOpts) => connect(options).on('error', refuseWhenFull)) as typeof connect);
-  const heartbeat = async (): Promise<string> => `${path}/${(await readdir(path)).find((name) => name.split('.').length === 2)}`;
-  for (let probes = 0; (await probe(await heartbeat())) !== 'refused'; probes++) assert.ok(probes < 100_000, 'the backlog never fills');
+  for (let probes = 0; (await probe(`${path}/${await heartbeatIn(path)}`)) !== 'refused'; probes++)
+    assert.ok(probes < 100_000, 'the backlog never fills');
   assert.equal((await new Contenders(path, ownIdentity(), true).find())?.liveness, 'alive', 'according to the socket table');
 
   await stripIdentity(path);
@@ -328,10 +333,67 @@ test('a renewal waits for the thread pool only once', async (t) => {
   await lock.release();
 });
 
-test('unrelated files in the lock directory are left alone', async (t) => {
+test('what desktops, editors and cloud drives leave in a lock directory is neither read nor deleted', async (t) => {
   const path = await lockPath(t);
-  await mkdir(path);
-  await writeFile(`${path}/README`, 'hello');
-  await (await fs.lock(path)).release();
-  assert.deepEqual(await readdir(path), ['README']);
+  await kill(await startHolder(t, path));
+  const strays = ['README', '.DS_Store', 'Thumbs.db', 'desktop.ini'];
+  for (const name of [...(await readdir(path)), 'evicted']) {
+    strays.push(`._${name}`, `${name}~`, `.${name}.swp`);
+    for (const mark of [' 2', ' (conflicted copy)']) strays.push(name + mark, name.replace(/(\.\w+)?$/, `${mark}$1`));
+  }
+  // These would pass for the files of a live holder.
+  const live = `${process.ppid}....00ff`;
+  strays.push(`._${live}`, `${live} 2`, `${live}~`, `.${live}.swp`, `${live} (conflicted copy)`);
+  for (const name of strays) await writeFile(`${path}/${name}`, '');
+  await (await fs.lock(path, { onWait: assert.fail, onTakeover: () => assert.fail('nobody was evicted') })).release();
+  const presence = await announcePresence(path);
+  await presence.sweep(() => assert.fail('nobody has died'));
+  await presence.withdraw();
+  assert.deepEqual(new Set(await readdir(path)), new Set(strays));
+});
+
+test('a lock directory has a .gitignore until its last claim is withdrawn', async (t) => {
+  const path = await lockPath(t);
+  const lock = await fs.lock(path);
+  assert.equal(await readFile(`${path}/.gitignore`, 'utf8'), '*\n');
+  await lock.release();
+  assert.deepEqual(await readdir(path), []);
+  const [first, second] = [await announcePresence(path), await announcePresence(path)];
+  await first.withdraw();
+  assert.equal(await readFile(`${path}/.gitignore`, 'utf8'), '*\n');
+  await second.withdraw();
+  assert.deepEqual(await readdir(path), []);
+});
+
+const ABSTRACT = ['env', 'DISTROKV_LOCK_SOCKET=abstract'];
+
+test('a lock with an abstract socket can be copied, and the copy says nothing about its holder', onLinux, async (t) => {
+  const path = await lockPath(t);
+  signal(await startHolder(t, path, ...ABSTRACT), 'SIGSTOP');
+  const heartbeat = await heartbeatIn(path);
+  await cp(path, `${path}.copy`, { recursive: true });
+  assert.equal(await probe(`${path}/${heartbeat}`), 'alive');
+  assert.equal(await probe(`${path}.copy/${heartbeat}`), 'unknown');
+});
+
+test(
+  'with an abstract socket, a holder in another container keeps its lock while paused, until it is killed',
+  withContainers,
+  async (t) => {
+    const path = await lockPath(t);
+    const holder = await startHolder(t, path, ...ABSTRACT, 'unshare', '--pid', '--fork', '--mount-proc');
+    signal(holder, 'SIGSTOP');
+    let nowMs = 0;
+    const contenders = new Contenders(path, ownIdentity(), true, new Set(), () => (nowMs += 60_000));
+    for (let scans = 0; scans < 3; scans++) assert.equal((await contenders.find())?.liveness, 'alive');
+    await kill(holder);
+    await (await fs.lock(path, { graceMs: 60_000, onTakeover: () => assert.fail('a dead holder needs no fence') })).release();
+  },
+);
+
+test('a holder whose abstract socket is in another network namespace is not taken for dead', withContainers, async (t) => {
+  const path = await lockPath(t);
+  signal(await startHolder(t, path, ...ABSTRACT, 'unshare', '--net', '--pid', '--fork', '--mount-proc'), 'SIGSTOP');
+  assert.equal(await probe(`${path}/${await heartbeatIn(path)}`), 'unknown');
+  assert.notEqual(await new Contenders(path, ownIdentity(), false).find(), undefined);
 });

@@ -49,7 +49,7 @@ export async function acquireLock(
   for (;;) {
     const hasWaited = monotonicMs() - startMs >= graceMs;
     const found = await withFsError(tryClaim(lock, self, contenders), 'lock', path);
-    if (found instanceof OwnClaim) return new HeldLock(lock, found, contenders.evicted, onLost);
+    if (found instanceof OwnClaim) return await HeldLock.start(lock, found, contenders.evicted, onLost);
     if (hasWaited && found.liveness === 'alive')
       throw new FsError(
         'locked',

@@ -26,7 +26,7 @@ export async function announcePresence(directory: string): Promise<Presence> {
   const self = ownIdentity();
   await withFsError(mkdir(directory, { mode: 0o700, recursive: true }), 'create directory', directory);
   const claim = await withFsError(OwnClaim.create(directory, self), 'register in', directory);
-  const renewal = new HeldLock(directory, claim, new Set(), undefined);
+  const renewal = await HeldLock.start(directory, claim, new Set());
   const others = new Contenders(directory, self, await isLocal(directory));
   return {
     id: idOf(claim.token),
