@@ -238,4 +238,12 @@ export class Session {
     scope.abortAfter(ms);
     await scope.whenAborted;
   }
+
+  /** Like `sleep`, between the rounds of a background check. Its periodic timer lets a test's clock skip idle time. */
+  async idle(ms: number, signal: AbortSignal): Promise<void> {
+    using scope = new CancelScope(this.env.timers, this.closed, signal);
+    const timer = this.env.timers.every(ms, () => scope.abortAfter(0));
+    await scope.whenAborted;
+    timer.cancel();
+  }
 }

@@ -2,7 +2,7 @@
 // timers.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { json, text } from '@distrokv/kv';
+import { json, register, text } from '@distrokv/kv';
 import { memoryCluster, memoryStore } from './index.ts';
 
 test('the clock advances on demand even under fake timers, and a transaction runs twice', async (t) => {
@@ -20,6 +20,14 @@ test('the clock advances on demand even under fake timers, and a transaction run
   });
   assert.deepEqual([runs, written, await kv.get('run')], [2, 2, '2']);
   await kv.close();
+});
+
+test('the clock skips idle time while a key is registered', async () => {
+  await using kv = await memoryStore();
+  await register(kv.space('services/', text), 'api-1', 'up');
+  // Stopping for each check of the registration, this would take hours.
+  await kv.clock.advance('3650d');
+  assert.equal(await kv.get('services/api-1'), 'up');
 });
 
 test('a single worker runs jobs in the order in which they were sent', async () => {

@@ -105,7 +105,7 @@ export class RegisteredKey {
     const isOver = (): boolean => signal.aborted || session.closed.aborted;
     let failure: unknown;
     for (;;) {
-      await session.sleep(isPassing(failure) ? Math.min(RETRY_MS, intervalMs) : intervalMs, signal);
+      await session.idle(isPassing(failure) ? Math.min(RETRY_MS, intervalMs) : intervalMs, signal);
       if (isOver()) return;
       try {
         await session.order.write(this.#key, { signal }, (call) => this.#attempt(() => this.#reconcile(BACKGROUND, call)));
