@@ -4,8 +4,8 @@ import { getEventListeners } from 'node:events';
 import { test } from 'node:test';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { type Deferred, deferred } from '@distrokv/base';
-import { type IndexDefinition, type MigrateProgress, type Space, indexed, json } from '@distrokv/kv';
+import { type Deferred, deferred, utf8 } from '@distrokv/base';
+import { type IndexDefinition, type MigrateProgress, type Space, bytes, indexed, json } from '@distrokv/kv';
 import { quotapb } from '@distrokv/proto';
 import { CLEAN, INDEXES, type User, ids, setUpUsers, user } from '../test-support/indexed-users.ts';
 import { setUp, track } from '../test-support/store-fixture.ts';
@@ -326,6 +326,16 @@ test('a start that cannot repair the indexes reads the whole space once, and lat
   await plain.set('3', user('imported'));
   await users.migrate();
   assert.equal((await users.by.email.find('imported'))?.[0], '3');
+});
+
+test('a record that was edited past its index does not stop the start on a copy of the store', async (t) => {
+  const [source, copy] = [await setUpUsers(t), await setUpUsers(t)];
+  await fill(source.users, 4);
+  await source.plain.set('1002', user('edited'));
+  await copy.kv.clear({ prefix: 'users' });
+  await copy.kv.space(utf8('users'), bytes, bytes).setMany(await source.kv.space(utf8('users'), bytes, bytes).list().toArray());
+  await copy.users.migrate();
+  assert.match(copy.warnings.join(), /has a key that its function does not give "users\/1002"/);
 });
 
 test('a repair deletes the hint that names a stale entry', async (t) => {

@@ -85,9 +85,14 @@ export class Mismatches<V, K> {
     const named = new Map(entries.flat().map(({ value }) => [mapKeyOf(table.keyOf(value)), table.keyOf(value)]));
     const unread = [...named].flatMap(([name, key]) => (records.has(name) ? [] : [key]));
     for (const record of await readLatest(table.session, unread, this.#call)) if (record) records.set(mapKeyOf(record.key), record);
-    const surpluses = complete.flatMap((index, i) =>
-      (entries[i] ?? []).flatMap((entry) => this.#surplusOf(index, entry, records.get(mapKeyOf(table.keyOf(entry.value)))) ?? []),
-    );
+    const surplusesAfter = (revision: number): Surplus<V>[] =>
+      complete.flatMap((index, i) =>
+        (entries[i] ?? []).flatMap(
+          (entry) => this.#surplusOf(index, entry, records.get(mapKeyOf(table.keyOf(entry.value))), revision) ?? [],
+        ),
+      );
+    let surpluses = surplusesAfter(0);
+    if (surpluses.some(({ isChanged }) => isChanged)) surpluses = surplusesAfter(await this.#definedAt());
     const wanted = [...records.values()].flatMap((record) => [...this.#entriesOf(record, complete).values()]);
     let missing: Mismatch | undefined;
     for await (const { entry, isTaken } of this.#lacking(wanted)) {
@@ -99,10 +104,11 @@ export class Mismatches<V, K> {
     return { missing, surplus: await this.#confirmed(surpluses.find(({ isChanged }) => isChanged) ?? surpluses[0]) };
   }
 
-  #surplusOf(index: DeclaredIndex<V>, entry: Stored, record: Stored | undefined): Surplus<V> | undefined {
+  #surplusOf(index: DeclaredIndex<V>, entry: Stored, record: Stored | undefined, definedAt: number): Surplus<V> | undefined {
     if (record === undefined) return undefined;
-    // An entry that is not older than its record was computed from the record's current value.
-    const isChanged = entry.modRevision >= record.modRevision;
+    // An entry that is not older than its record was computed from the record's current value, unless it was copied here. A
+    // copy in the order of the keys, such as an import, writes the entries no later than the definition.
+    const isChanged = entry.modRevision >= record.modRevision && entry.modRevision > definedAt;
     // Any other entry that expires may have outlived an earlier record under the same key.
     if (!isChanged && entry.lease !== 0n) return undefined;
     try {
@@ -110,6 +116,13 @@ export class Mismatches<V, K> {
     } catch {
       return undefined;
     }
+  }
+
+  /** The revision at which this store first had a definition of the indexes. */
+  async #definedAt(): Promise<number> {
+    const { session, stateKey } = this.#table;
+    const { kvs } = await session.read(this.#call, (call) => session.client.get(stateKey, call));
+    return kvs[0]?.createRevision ?? 0;
   }
 
   /** The entry and the record were read at different revisions. */
