@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import { type Client, createClient, etcdserverpb as pb } from '@distrokv/client';
+import { MemoryFileSystem } from '@distrokv/env';
 import type { CallSequence, Channel } from '@distrokv/grpc';
 import { type KvError, type Store, storeOn } from '@distrokv/kv';
 import { NUMBER_PROBE, NumberedWrite } from '@distrokv/proto';
@@ -28,6 +29,8 @@ export interface Fixture {
   readonly setNospace: (isOn: boolean) => Promise<void>;
   readonly disconnect: () => void;
   readonly reconnect: () => void;
+  /** Restarts the member, with its data or on an empty disk. */
+  readonly restart: (disk: 'kept' | 'empty') => Promise<void>;
 }
 
 /**
@@ -49,7 +52,8 @@ function intercepted(channel: OwnChannel, intercept: Interceptor | undefined): O
 
 export async function setUp(t: TestContext, interceptor?: Interceptor): Promise<Fixture> {
   const testEnv = createTestEnvironment();
-  const server = await startMember(testEnv);
+  let fs = new MemoryFileSystem();
+  let server = await startMember(testEnv, { fs });
   await testEnv.time.until(server.ready);
   const env = clientEnv(testEnv);
   const warnings: string[] = [];
@@ -94,6 +98,12 @@ export async function setUp(t: TestContext, interceptor?: Interceptor): Promise<
     },
     disconnect: () => void (isConnected = false),
     reconnect: () => void (isConnected = true),
+    async restart(disk) {
+      await testEnv.time.until(server.stop({ graceMs: 0 }));
+      if (disk === 'empty') fs = new MemoryFileSystem();
+      server = await startMember(testEnv, { fs });
+      await testEnv.time.until(server.ready);
+    },
   };
 }
 

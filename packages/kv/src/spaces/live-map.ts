@@ -1,7 +1,7 @@
 // `Space.live`: an in-memory map that mirrors a key range.
 //
 // It uses the list-then-watch pattern: read the range at one revision, then apply the events after that revision. If
-// the watch cannot resume, because the history was compacted or the store was rolled back, the map lists the range
+// the watch cannot resume, because the history was compacted or the store was replaced, the map lists the range
 // again and reports the differences as changes.
 import { type Deferred, deferred } from '@distrokv/base';
 import { Backoff, interruptible } from '@distrokv/client';
@@ -12,6 +12,7 @@ import { type Range, mapKeyOf } from '../key-range.ts';
 import { checkOptions } from '../options.ts';
 import type { Call } from '../call.ts';
 import type { Bounds, Live } from '../space.ts';
+import { ViewWatch } from '../view-watch.ts';
 import { pages } from './listing.ts';
 import { BOUND_OPTIONS, type Namespace } from './namespace.ts';
 
@@ -51,6 +52,7 @@ class LiveMap<V, K> implements Live<K, V> {
   readonly #range: Range;
   readonly #bounds: Bounds<K>;
   readonly #lifetime: CancelScope;
+  readonly #source: ViewWatch;
   readonly #content = new Map<K, V>();
   /** Indexed by the encoded key (see `mapKeyOf`), so that tuple keys are found by value rather than by identity. */
   readonly #tracked = new Map<string, TrackedKey<K>>();
@@ -69,6 +71,7 @@ class LiveMap<V, K> implements Live<K, V> {
     this.#range = range;
     this.#bounds = bounds;
     this.#lifetime = this.#createScope(ns.session.closed);
+    this.#source = new ViewWatch(ns.session, range);
   }
 
   /** Reads the whole range and updates the map to match. */
@@ -80,15 +83,16 @@ class LiveMap<V, K> implements Live<K, V> {
       for (const pair of page.pairs) pairs.push(pair);
       revision = page.revision;
     }
-    // A lower revision means that the store was replaced, for example by a restore. Its revisions cannot be compared
-    // with the tracked ones.
-    const isRolledBack = revision < before;
-    if (isRolledBack) this.#revision = revision;
+    // The revisions of a store that was replaced, for example by a restore, cannot be compared with the tracked ones.
+    const isReplaced = revision < before || this.#source.isReplaced;
+    if (isReplaced) this.#revision = revision;
+    this.#source.reset(revision);
+    this.#source.sample(pairs, { hasValues: true });
     const deleted = new Set(this.#tracked.keys());
     for (const pair of pairs) {
       const id = mapKeyOf(pair.key);
       deleted.delete(id);
-      if (isRolledBack || this.#tracked.get(id)?.revision !== pair.modRevision) this.#put(id, pair);
+      if (isReplaced || this.#tracked.get(id)?.revision !== pair.modRevision) this.#put(id, pair);
     }
     for (const id of deleted) this.#delete(id);
     this.#advanceTo(revision);
@@ -111,14 +115,14 @@ class LiveMap<V, K> implements Live<K, V> {
       this.stale = true;
       await session.sleep(backoff.nextMs(), signal);
       if (signal.aborted) return;
+      await this.#source.check(signal);
       await this.reload({ signal }).catch(() => undefined); // If this fails, the loop retries.
     }
   }
 
   /** Watches the range from the map's revision on. */
   #watch(): AsyncGenerator<etcdserverpb.WatchResponse, void, undefined> {
-    const { key, rangeEnd } = this.#range;
-    const onCreated = (_: number, requestProgress: () => void): void => {
+    const onCreated = (requestProgress: () => void): void => {
       this.stale = false;
       this.#connections++;
       this.#requestProgress = requestProgress;
@@ -126,8 +130,7 @@ class LiveMap<V, K> implements Live<K, V> {
       requestProgress();
     };
     const onLost = (): void => void (this.stale = true);
-    const { signal } = this.#lifetime;
-    return this.#ns.session.client.watch(key, { rangeEnd, afterRevision: this.#revision, onCreated, onLost, signal });
+    return this.#source.follow({ onCreated, onLost, signal: this.#lifetime.signal });
   }
 
   #apply({ events, header }: etcdserverpb.WatchResponse): void {
@@ -185,7 +188,7 @@ class LiveMap<V, K> implements Live<K, V> {
         readAt = this.#connections;
         const { header } = await session.read({ signal }, (call) => session.client.get(this.#range.key, { countOnly: true, ...call }));
         target = Math.min(target, header?.revision ?? 0);
-        if ((header?.revision ?? 0) < before) await this.reload({ signal });
+        if ((header?.revision ?? 0) < before || (this.stale && (await this.#isReplaced(signal)))) await this.reload({ signal });
         continue;
       }
       session.checkGrace(startedMs);
@@ -195,6 +198,13 @@ class LiveMap<V, K> implements Live<K, V> {
       while (isBehind() && !interval.signal.aborted) await this.#waitForChange();
       throwIfStopped();
     }
+  }
+
+  async #isReplaced(signal: AbortSignal | undefined): Promise<boolean> {
+    const { session } = this.#ns;
+    using scope = this.#createScope(this.#lifetime.signal, session.closing, signal);
+    await session.keepProcessAlive(() => this.#source.check(scope.signal));
+    return this.#source.isReplaced;
   }
 
   changes(options: Call = {}): AsyncGenerator<K, void, undefined> {

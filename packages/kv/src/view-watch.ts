@@ -1,0 +1,186 @@
+// The watch of a view that mirrors a key range in memory, such as a live map or a worker's view of its queue.
+//
+// A watch resumes from a revision, and a revision means nothing in another store. If a server restarts empty and passes the
+// view's revision before the client has reconnected, the watch would continue and leave the view wrong. No response
+// identifies a store, because a cluster's ID derives from its configuration. So the watch remembers a few recent pairs as
+// landmarks, and after each reconnect asks in one request whether the store had them at the view's revision.
+import { retry } from '@distrokv/client';
+import { crc32 } from '@distrokv/env';
+import { mvccpb, etcdserverpb as pb } from '@distrokv/proto';
+import { CancelScope } from './cancel-scope.ts';
+import { isTransient } from './coordination/retry.ts';
+import { asKvError, orRolledBack } from './errors.ts';
+import { type Range, mapKeyOf } from './key-range.ts';
+import type { Session } from './session.ts';
+
+const MAX_LANDMARKS = 8;
+/** A larger value is not compared, which keeps the check small. */
+const MAX_COMPARED_BYTES = 1024;
+
+interface Landmark {
+  readonly key: Uint8Array;
+  readonly modRevision: number;
+  /** The lease and the checksum of the value, unless the value is large or was not read. */
+  readonly content: { readonly lease: bigint; readonly checksum: number } | undefined;
+  /** The last revision at which the pair existed, or Infinity if it still does. */
+  untilRevision: number;
+}
+
+export interface ViewWatchOptions {
+  /** Called each time that the watch is established on the store that the view reflects. */
+  readonly onCreated?: (requestProgress: () => void) => void;
+  readonly onLost?: () => void;
+  readonly signal: AbortSignal;
+}
+
+export class ViewWatch {
+  /** Whether a check since the last `reset` has found another store, whose revisions cannot be compared with the view's. */
+  isReplaced = false;
+  readonly #session: Session;
+  readonly #range: Range;
+  readonly #mirrored: Range;
+  readonly #landmarks = new Map<string, Landmark>();
+  #revision = 0;
+  /** Set from the loss of a connection until a check has passed. */
+  #isInDoubt = false;
+  #running: CancelScope | undefined;
+
+  /** `mirrored` is a part of `range` in which the view reads at least one key, if there is any. */
+  constructor(session: Session, range: Range, mirrored: Range = range) {
+    this.#session = session;
+    this.#range = range;
+    this.#mirrored = mirrored;
+  }
+
+  /** Starts over for a view that has been loaded at `revision`. It ends a running watch. */
+  reset(revision: number): void {
+    this.#running?.abortAfter(0);
+    this.#landmarks.clear();
+    this.#revision = revision;
+    this.isReplaced = this.#isInDoubt = false;
+  }
+
+  /** Takes the newest of the pairs that the view has read as landmarks. */
+  sample(pairs: readonly mvccpb.KeyValue[], { hasValues }: { readonly hasValues: boolean }): void {
+    let newest: mvccpb.KeyValue[] = [];
+    for (const pair of pairs) {
+      const isNewer = pair.modRevision > (newest.at(-MAX_LANDMARKS)?.modRevision ?? 0);
+      if (isNewer && pair.modRevision <= this.#revision)
+        newest = [...newest, pair].sort((a, b) => a.modRevision - b.modRevision).slice(-MAX_LANDMARKS);
+    }
+    for (const pair of newest) if (this.#landmarks.size < MAX_LANDMARKS) this.#remember(pair, hasValues);
+  }
+
+  /** Yields the responses after the view's revision. If it ends before `signal` aborts, the view must be loaded again. */
+  async *follow(options: ViewWatchOptions): AsyncGenerator<pb.WatchResponse, void, undefined> {
+    const { client, env } = this.#session;
+    using scope = (this.#running = new CancelScope(env.timers, options.signal));
+    let connection = 0;
+    let checking: Promise<void> | undefined;
+    const onLost = (): void => {
+      connection++;
+      this.#isInDoubt = true;
+      options.onLost?.();
+    };
+    const onCreated = (_: number, requestProgress: () => void): void => {
+      if (!this.#isInDoubt) return options.onCreated?.(requestProgress);
+      const checked = connection;
+      checking = this.check(scope.signal).then((isSame) => {
+        if (!isSame) return scope.abortAfter(0);
+        if (connection !== checked) return;
+        this.#isInDoubt = false;
+        options.onCreated?.(requestProgress);
+      });
+    };
+    const { key, rangeEnd } = this.#range;
+    try {
+      for await (const response of client.watch(key, {
+        rangeEnd,
+        afterRevision: this.#revision,
+        onCreated,
+        onLost,
+        signal: scope.signal,
+      })) {
+        if (checking !== undefined) await checking;
+        checking = undefined;
+        if (scope.signal.aborted) return;
+        this.#advance(response);
+        yield response;
+      }
+    } finally {
+      this.#isInDoubt = true;
+      scope.abortAfter(0);
+    }
+  }
+
+  /** Resolves to true if the store had the landmarks, and to false if it had not or cannot say. It waits out an outage. */
+  async check(signal: AbortSignal): Promise<boolean> {
+    if (this.isReplaced) return false;
+    const { client, env } = this.#session;
+    const landmarks = this.#chooseLandmarks();
+    const reads: Partial<pb.RangeRequest>[] = landmarks.map(({ key, content, untilRevision }) => ({
+      key,
+      keysOnly: content === undefined,
+      revision: Math.min(this.#revision, untilRevision),
+    }));
+    if (landmarks.length === 0) reads.push({ ...this.#mirrored, keysOnly: true, limit: 1, revision: this.#revision });
+    const success = reads.map((read): pb.RequestOp => ({ request: { case: 'requestRange', value: pb.RangeRequest.create(read) } }));
+    try {
+      const { responses } = await retry(env, () => client.txn({ success }, { isReadOnly: true, signal }), {
+        signal,
+        shouldRetry: isTransient,
+      });
+      const isSame = responses.every(
+        ({ response }, i) => response?.case === 'responseRange' && matches(landmarks[i], response.value.kvs[0]),
+      );
+      if (!isSame) this.isReplaced = true;
+      return isSame;
+    } catch (error) {
+      const failure = asKvError(error);
+      if (orRolledBack(failure) !== failure) this.isReplaced = true;
+      return false;
+    }
+  }
+
+  /** The revision of a deleted pair may have been compacted, so such a pair serves only if there is no other. */
+  #chooseLandmarks(): Landmark[] {
+    const all = [...this.#landmarks.values()];
+    const untilRevision = Math.max(...all.map((each) => each.untilRevision));
+    return all.filter((each) => each.untilRevision === untilRevision);
+  }
+
+  #advance({ events, header }: pb.WatchResponse): void {
+    for (const { type, kv } of events) {
+      if (kv === undefined) continue;
+      if (type === mvccpb.EventType.PUT) this.#remember(kv, true);
+      else {
+        const landmark = this.#landmarks.get(mapKeyOf(kv.key));
+        if (landmark !== undefined) landmark.untilRevision = kv.modRevision - 1;
+      }
+    }
+    this.#revision = Math.max(this.#revision, events.at(-1)?.kv?.modRevision ?? header?.revision ?? 0);
+  }
+
+  #remember({ key, modRevision, lease, value }: mvccpb.KeyValue, hasValue: boolean): void {
+    const id = mapKeyOf(key);
+    if (!this.#landmarks.delete(id) && this.#landmarks.size === MAX_LANDMARKS) this.#forgetOne();
+    const content = hasValue && value.length <= MAX_COMPARED_BYTES ? { lease, checksum: crc32(value) } : undefined;
+    // The copy lets go of the response.
+    this.#landmarks.set(id, { key: new Uint8Array(key), modRevision, content, untilRevision: Infinity });
+  }
+
+  /** Forgets a deleted pair, or else the oldest one. */
+  #forgetOne(): void {
+    let forgotten: string | undefined;
+    for (const [id, { untilRevision }] of this.#landmarks) if (forgotten === undefined || untilRevision < Infinity) forgotten = id;
+    if (forgotten !== undefined) this.#landmarks.delete(forgotten);
+  }
+}
+
+function matches(landmark: Landmark | undefined, pair: mvccpb.KeyValue | undefined): boolean {
+  if (landmark === undefined || pair === undefined) return landmark === pair;
+  const { modRevision, content } = landmark;
+  return (
+    pair.modRevision === modRevision && (content === undefined || (pair.lease === content.lease && crc32(pair.value) === content.checksum))
+  );
+}
