@@ -59,7 +59,10 @@ test('a worker runs the jobs that were sent to a new store before it reconnected
 
 test('after an ordinary restart, a live map and a worker each make one request, and load nothing', async (t) => {
   const paths: string[] = [];
-  const fixture = await setUp(t, (path, send) => (paths.push(path), send()));
+  const fixture = await setUp(t, (path, send) => {
+    paths.push(path);
+    return send();
+  });
   await write(fixture.kv, 's/a=1 s/b=1');
   const { header } = await fixture.admin.put('other', '1');
   await fixture.admin.compact(header?.revision ?? 0);
