@@ -55,6 +55,7 @@ export type {
 } from './consensus/peers/transport.ts';
 export { urlOf } from './consensus/peers/address.ts';
 export { hasStartedBefore } from './data-dir/data-directory.ts';
+export { isDataFile } from './common/data-files.ts';
 export { bootstrapOf } from './data-dir/identity.ts';
 export { OwnChannel } from './in-process-channel.ts';
 export { OWN_LEVEL } from '@distrokv/mvcc';

@@ -90,7 +90,10 @@ export function dataFilesWhere(matches: (row: Row) => boolean): DataFile[] {
   return (Object.keys(DATA_FILES) as DataFile[]).filter((name) => matches(DATA_FILES[name]));
 }
 
-/** Whether a member may write to this name. Some file systems ignore case. */
+/**
+ * Whether a member may write to this name. Some file systems ignore case.
+ * @internal
+ */
 export function isDataFile(name: string): boolean {
   const given = name.toLowerCase();
   const ownNames = Object.keys(DATA_FILES).map((own) => own.toLowerCase());

@@ -36,12 +36,45 @@ if (process.geteuid?.() === 0) {
   test('root keeps its earlier files, even renamed, and those that a link leads to', () => {
     const [path, secret] = [directoryOfUser('links'), join(directory, 'secret')];
     for (const file of [secret, join(path, 'earlier')]) fs.writeFileSync(file, '');
-    const handBack = prepareHandBack(path, assert.fail);
-    fs.renameSync(join(path, 'earlier'), join(path, 'renamed'));
-    fs.symlinkSync(secret, join(path, 'soft'));
-    fs.linkSync(secret, join(path, 'hard'));
-    fs.writeFileSync(join(path, 'new'), '');
-    handBack();
-    assert.deepEqual(filesOfRoot(path).sort(), ['hard', 'renamed', 'soft']);
+    const warnings: string[] = [];
+    const handBack = prepareHandBack(path, (warning) => warnings.push(warning));
+    fs.renameSync(join(path, 'earlier'), join(path, 'PEERS'));
+    fs.symlinkSync(secret, join(path, 'VERSION'));
+    fs.linkSync(secret, join(path, 'WITNESS'));
+    fs.writeFileSync(join(path, 'STARTS'), '');
+    handBack?.finish();
+    assert.deepEqual(filesOfRoot(path).sort(), ['PEERS', 'VERSION', 'WITNESS']);
+    assert.match(warnings.join(), /WITNESS has another name too/);
+  });
+
+  test("root keeps new files that are not the store's, and says so once", () => {
+    const path = directoryOfUser('others');
+    const warnings: string[] = [];
+    const handBack = prepareHandBack(path, (warning) => warnings.push(warning));
+    for (const name of ['db', 'keys', 'snapshot.out']) fs.mkdirSync(join(path, name));
+    for (const name of ['ca.key', 'db/ca.key', 'db/000001.sst', 'keys/manifest']) fs.writeFileSync(join(path, name), '');
+    fs.linkSync(join(path, 'db/000001.sst'), join(path, 'snapshot.out/000001.sst'));
+    handBack?.run();
+    handBack?.finish();
+    assert.deepEqual(filesOfRoot(path).sort(), ['ca.key', 'db/ca.key', 'keys', 'keys/manifest']);
+    assert.equal(warnings.length, 1);
+    assert.match(warnings.join(), /is not one of the store's files, and 2 more/);
+  });
+
+  test("a linked db is handed back if it is the user's directory, and reported otherwise", async () => {
+    const [path, volume] = [directoryOfUser('linked'), directoryOfUser('volume')];
+    const runImport = async (): Promise<string> => {
+      const host = new FakeHost({ stdin: ROW });
+      assert.equal(await runCommandLine(['import', '-', '--data-dir', path], host), 0, host.err);
+      return host.err;
+    };
+    await runImport();
+    fs.renameSync(join(path, 'db'), join(volume, 'db'));
+    fs.symlinkSync(join(volume, 'db'), join(path, 'db'));
+    assert.doesNotMatch(await runImport(), /Warning/);
+    assert.deepEqual(filesOfRoot(volume), []);
+    fs.chownSync(join(volume, 'db'), 0, 0);
+    assert.match(await runImport(), /Warning: .*db links to a directory of another user/);
+    assert.ok(filesOfRoot(volume).length > 1);
   });
 }
