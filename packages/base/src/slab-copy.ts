@@ -1,51 +1,55 @@
-// Copies values for callers. Allocating a typed array of more than 64 bytes takes V8 one to three microseconds, which
-// is more than the rest of a read. Small values are therefore carved from a shared slab, as Node does for small
-// Buffers. The drawback is also the same: a long-lived small value keeps its whole 8 KiB slab alive.
+// Cheap short byte arrays. Allocating a typed array of more than 64 bytes takes V8 one to three microseconds, which is
+// more than the rest of a read or of decoding a message. Short arrays are therefore carved from a shared slab, as Node
+// does for small Buffers. The drawback is also the same: a long-lived one keeps its whole 8 KiB slab alive.
+//
+// An application that transfers the buffer of a value empties every array of that slab. `markAsUntransferable` would
+// prevent that, but would make such a transfer throw on Node 24, Bun and Deno. So each use has a `Slab` of its own, and
+// arrays that only DistroKV holds stay apart from those that it hands out.
 import { copyRange } from './byte-ranges.ts';
 
 const SLAB_BYTES = 8 << 10;
-/** Larger values get their own allocation. */
+/** Larger arrays get their own allocation. */
 const LARGE_BYTES = SLAB_BYTES >>> 2;
+/** V8 allocates typed arrays up to this length on its own heap. */
+const ON_HEAP_BYTES = 64;
 
-let slab: Uint8Array = new Uint8Array(SLAB_BYTES);
-let buffer = slab.buffer;
-let used = 0;
+/** Allocates zeroed arrays, and never reuses their memory. */
+export class Slab {
+  #bytes = new Uint8Array(0);
+  #buffer = this.#bytes.buffer;
+  #used = 0;
+
+  /** Returns an array that shares the slab only if it is too long for V8's heap. */
+  allocate(length: number): Uint8Array {
+    return length <= ON_HEAP_BYTES ? new Uint8Array(length) : this.allocateOffHeap(length);
+  }
+
+  /**
+   * Returns an array that shares the slab even if it is tiny. An array on V8's heap would be moved off it as soon as a
+   * view of it is created, which costs a microsecond.
+   */
+  allocateOffHeap(length: number): Uint8Array {
+    if (length > LARGE_BYTES) return new Uint8Array(length);
+    // The length of the slab is 0 if its buffer has been transferred.
+    if (this.#used + length >= this.#bytes.length) {
+      this.#bytes = new Uint8Array(SLAB_BYTES);
+      this.#buffer = this.#bytes.buffer;
+      this.#used = 0;
+    }
+    const at = this.#used;
+    this.#used = at + length;
+    return new Uint8Array(this.#buffer, at, length);
+  }
+}
+
+const values = new Slab();
 
 /**
- * Returns a copy of `bytes[start, end)`. The slab path avoids `subarray`, which has to look up `Symbol.species`.
+ * Returns a copy of `bytes[start, end)` for a caller to keep. It avoids `subarray`, which has to look up `Symbol.species`.
  * @internal
  */
 export function copyOut(bytes: Uint8Array, start: number, end: number): Uint8Array {
-  const length = end - start;
-  if (length > LARGE_BYTES) {
-    const large = new Uint8Array(length);
-    copyRange(bytes, start, end, large, 0);
-    return large;
-  }
-  const at = allocateFromSlab(length);
-  copyRange(bytes, start, end, slab, at);
-  return new Uint8Array(buffer, at, length);
-}
-
-/**
- * Allocates a few dozen bytes from the slab. A small standalone array would be moved off the V8 heap as soon as a view
- * of it is created, which costs a microsecond.
- * @internal
- */
-export function allocateSmall(length: number): Uint8Array {
-  const at = allocateFromSlab(length);
-  return new Uint8Array(buffer, at, length);
-}
-
-/** Reserves `length` bytes of the slab and returns their offset. It may replace `slab` and `buffer`. */
-function allocateFromSlab(length: number): number {
-  // The length is 0 if a caller has transferred the buffer of a value.
-  if (used + length >= slab.length) {
-    slab = new Uint8Array(SLAB_BYTES);
-    buffer = slab.buffer;
-    used = 0;
-  }
-  const at = used;
-  used = at + length;
-  return at;
+  const copy = values.allocateOffHeap(end - start);
+  copyRange(bytes, start, end, copy, 0);
+  return copy;
 }

@@ -2,9 +2,12 @@
 //
 // The input is untrusted, so every length is validated before use. Any input produces either a value or a `ProtoError`,
 // in time and memory proportional to its size.
-import { EMPTY, fromUtf8Strict } from '@distrokv/base';
+import { EMPTY, Slab, fromUtf8Strict } from '@distrokv/base';
 import { copyOf } from './copy.ts';
 import { MAX_DEPTH, MAX_MESSAGE_BYTES, ProtoError } from './errors.ts';
+
+/** Applications receive these copies. */
+const slab = new Slab();
 
 const TWO_32 = 0x1_0000_0000;
 
@@ -105,7 +108,7 @@ export class Reader {
     if (length === 0) return EMPTY;
     this.at += length;
     if (length > this.#viewThreshold) return this.#bytes.subarray(this.at - length, this.at);
-    return copyOf(this.#bytes, this.at - length, this.at);
+    return copyOf(this.#bytes, this.at - length, this.at, slab);
   }
 
   string(): string {

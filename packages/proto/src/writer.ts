@@ -4,10 +4,13 @@
 // needed, so encoding takes one pass and no size cache. One buffer is reused for all messages, and the copy that
 // `finish` returns is normally the only allocation. If the caller accepts chunks, large byte fields are not copied at
 // all.
-import { assert, AssertionError, utf8 } from '@distrokv/base';
+import { Slab, assert, AssertionError, utf8 } from '@distrokv/base';
 import { copyInto, copyOf } from './copy.ts';
 import { MAX_MESSAGE_BYTES, ProtoError } from './errors.ts';
 import type { Allocate } from './message.ts';
+
+/** Apart from the reader's, so that transferring a decoded value cannot empty a message that waits to be sent or logged. */
+const slab = new Slab();
 
 const TWO_32 = 0x1_0000_0000;
 
@@ -49,7 +52,7 @@ export class Writer {
     this.#rest = undefined;
     this.#reserve(headroom);
     const target = allocate?.(headroom + length);
-    if (target === undefined) return copyOf(this.#bytes, this.#at - headroom, this.#bytes.length);
+    if (target === undefined) return copyOf(this.#bytes, this.#at - headroom, this.#bytes.length, slab);
     assert(target.length === headroom + length, 'the allocated buffer must have the requested length');
     copyInto(target, headroom, this.#bytes, this.#at, length);
     return target;
@@ -87,7 +90,7 @@ export class Writer {
   /** Moves the buffer's contents to the front of `rest`, then prepends `chunk`. */
   #prependChunk(rest: Uint8Array[], chunk: Uint8Array): void {
     const end = this.#bytes.length;
-    if (this.#at < end) rest.unshift(copyOf(this.#bytes, this.#at, end));
+    if (this.#at < end) rest.unshift(copyOf(this.#bytes, this.#at, end, slab));
     rest.unshift(chunk);
     this.#restBytes += end - this.#at + chunk.length;
     this.#at = end;

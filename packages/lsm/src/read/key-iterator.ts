@@ -4,7 +4,7 @@
 //
 // A `patient` iterator is non-blocking: when a block would need a disk read, the step is aborted and later resumes with
 // a seek (non-blocking-source.ts).
-import { EMPTY, allocateSmall, compareRanges, copyOut, copyRange, equalRanges, ensureCapacity, isYieldForced } from '@distrokv/base';
+import { EMPTY, Slab, compareRanges, copyOut, copyRange, equalRanges, ensureCapacity, isYieldForced } from '@distrokv/base';
 import type { Entry, KeyIterator } from '../engine.ts';
 import { type Cursor, type RefCounted, NEWEST } from '../keys/cursor.ts';
 import { LsmError } from '../errors.ts';
@@ -29,6 +29,7 @@ export interface IteratorSources {
 const MAX_SKIPS_PER_STEP = 512;
 /** The initial size of the key buffer, which grows as needed. */
 const INITIAL_KEY_BYTES = 64;
+const keySlab = new Slab();
 /**
  * This many versions of a key are stepped over before the iterator seeks past the others. A non-blocking iterator also
  * saves its position after this many versions newer than `at`, because each may be a large value that is read from disk.
@@ -67,7 +68,7 @@ export class RangeIterator implements KeyIterator {
   /** The number of keys that the limit still allows. */
   #remaining: number;
   /** The internal key of the last entry that was saved. */
-  #key: Uint8Array = allocateSmall(INITIAL_KEY_BYTES);
+  #key: Uint8Array = keySlab.allocateOffHeap(INITIAL_KEY_BYTES);
   #keyLength = 0;
   /** The view of `#key` that `key` returned last. It is reused for keys of the same length. */
   #keyView: Uint8Array = EMPTY;

@@ -1,6 +1,6 @@
 // A PutRequest that is a view of its wire bytes. Almost all commands are puts of a key and a value, with or without a
 // lease, and every member applies each of them. The parser only finds the offsets of the fields.
-import { copyRange } from '@distrokv/base';
+import { Slab, copyRange } from '@distrokv/base';
 import type { etcdserverpb as pb } from '@distrokv/proto';
 import { FieldReader, NONE } from './field-reader.ts';
 
@@ -9,9 +9,7 @@ const [KEY, VALUE, LEASE] = [10, 18, 24];
 /** Within these sizes a put is always valid, and the view does not keep a huge buffer alive. */
 export const MAX_REQUEST_BYTES: number = 1 << 21;
 const MAX_KEY_BYTES = 1 << 19;
-/** V8 allocates typed arrays up to this size on its heap. Longer ones are cheaper from a slab. */
-const MAX_ON_HEAP_BYTES = 64;
-const SLAB_BYTES = 8192;
+const keySlab = new Slab();
 const leaseBits = new DataView(new ArrayBuffer(8));
 
 /** An instance is reused, and is valid until the next `read`. The offsets refer to `wire.bytes`. */
@@ -62,7 +60,7 @@ export class BorrowedPut implements pb.PutRequest {
   /** A copy, which is made on first use and is safe to keep. */
   get key(): Uint8Array {
     if (this.#key !== undefined) return this.#key;
-    this.#key = allocate(this.keyEnd - this.keyStart);
+    this.#key = keySlab.allocate(this.keyEnd - this.keyStart);
     copyRange(this.wire.bytes, this.keyStart, this.keyEnd, this.#key, 0);
     return this.#key;
   }
@@ -71,16 +69,6 @@ export class BorrowedPut implements pb.PutRequest {
   get value(): Uint8Array {
     return this.wire.bytes.subarray(this.valueStart, this.valueEnd);
   }
-}
-
-let slab = new ArrayBuffer(0);
-let slabFreeBytes = 0;
-
-function allocate(length: number): Uint8Array {
-  if (length <= MAX_ON_HEAP_BYTES || length > SLAB_BYTES) return new Uint8Array(length);
-  if (length > slabFreeBytes) [slab, slabFreeBytes] = [new ArrayBuffer(SLAB_BYTES), SLAB_BYTES];
-  slabFreeBytes -= length;
-  return new Uint8Array(slab, slabFreeBytes, length);
 }
 
 /** Returns the combined length of the key and the value, without copying either. */
