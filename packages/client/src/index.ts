@@ -10,6 +10,7 @@ export { createKvServiceClient, type KvServiceClient } from './kvservice.ts';
 export type { Pipeline } from './hedged-call.ts';
 export type { KeyChanges } from './keys.ts';
 export type { Lease, LeaseOptions } from './lease.ts';
+export { LinkedSignal } from './linked-signal.ts';
 export type { LocalServer } from './local-server.ts';
 export type { Held, HoldOptions, Leadership } from './locks.ts';
 export { raiseAlarm, raiseRevision } from './migration.ts';

@@ -6,7 +6,7 @@
  */
 export class LinkedSignal implements Disposable {
   readonly signal: AbortSignal;
-  readonly #sources: readonly AbortSignal[];
+  readonly #sources: AbortSignal[] = [];
   readonly #controller = new AbortController();
   readonly #onAbort = (): void => {
     const source = this.#sources.find(({ aborted }) => aborted);
@@ -14,10 +14,20 @@ export class LinkedSignal implements Disposable {
   };
 
   constructor(...sources: readonly (AbortSignal | undefined)[]) {
-    this.#sources = sources.filter((source) => source !== undefined);
     this.signal = this.#controller.signal;
-    for (const source of this.#sources) subscribe(source, this.#onAbort);
-    if (this.#sources.some(({ aborted }) => aborted)) this.#onAbort();
+    for (const source of sources) if (source !== undefined) this.add(source);
+  }
+
+  /** Adds a source. Do not call it after disposing of the link. */
+  add(source: AbortSignal): void {
+    this.#sources.push(source);
+    subscribe(source, this.#onAbort);
+    if (source.aborted) this.#onAbort();
+  }
+
+  /** Aborts the signal, and leaves its sources alone. */
+  abort(reason?: unknown): void {
+    this.#controller.abort(reason);
   }
 
   [Symbol.dispose](): void {

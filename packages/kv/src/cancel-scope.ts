@@ -1,4 +1,5 @@
 // Cancellation by signal or timeout, similar to a Go context.
+import { LinkedSignal } from '@distrokv/client';
 import { type Timer, type Timers, allowManyListeners } from '@distrokv/env';
 
 /**
@@ -7,10 +8,8 @@ import { type Timer, type Timers, allowManyListeners } from '@distrokv/env';
  */
 export class CancelScope implements Disposable {
   readonly #timers: Timers;
-  readonly #controller = new AbortController();
-  readonly #parents: AbortSignal[] = [];
+  readonly #linked = new LinkedSignal();
   #timer: Timer | undefined;
-  readonly #onAbort = (): void => this.#controller.abort(this.#parents.find(({ aborted }) => aborted)?.reason);
 
   constructor(timers: Timers, ...parents: readonly (AbortSignal | undefined)[]) {
     this.#timers = timers;
@@ -20,13 +19,11 @@ export class CancelScope implements Disposable {
 
   /** Adds a signal that aborts this one. */
   addParent(parent: AbortSignal): void {
-    this.#parents.push(parent);
-    allowManyListeners(parent).addEventListener('abort', this.#onAbort);
-    if (parent.aborted) this.#onAbort();
+    this.#linked.add(allowManyListeners(parent));
   }
 
   get signal(): AbortSignal {
-    return this.#controller.signal;
+    return this.#linked.signal;
   }
 
   /** Resolves when the signal aborts. */
@@ -50,12 +47,12 @@ export class CancelScope implements Disposable {
   /** Aborts the signal after `ms`, or at once if `ms` is not positive. It replaces any earlier timeout. */
   abortAfter(ms: number, reason?: unknown): void {
     this.#timer?.cancel();
-    if (ms <= 0) this.#controller.abort(reason);
-    else this.#timer = this.#timers.after(ms, () => this.#controller.abort(reason));
+    if (ms <= 0) this.#linked.abort(reason);
+    else this.#timer = this.#timers.after(ms, () => this.#linked.abort(reason));
   }
 
   [Symbol.dispose](): void {
     this.#timer?.cancel();
-    for (const parent of this.#parents) parent.removeEventListener('abort', this.#onAbort);
+    this.#linked[Symbol.dispose]();
   }
 }
