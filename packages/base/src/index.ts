@@ -18,5 +18,6 @@ export * from './release.ts';
 export * from './sha1.ts';
 export * from './slab-copy.ts';
 export * from './text-file.ts';
+export * from './throttle.ts';
 export * from './varint.ts';
 export * from './yield-points.ts';

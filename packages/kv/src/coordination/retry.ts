@@ -1,5 +1,5 @@
 // Applies the client's retry policy to the idempotent requests of waits and background work, which have no deadline.
-import { messageOf } from '@distrokv/base';
+import { Throttle, messageOf } from '@distrokv/base';
 import { classifyFailure, isTemporaryFailure, retry } from '@distrokv/client';
 import { asKvError } from '../errors.ts';
 import type { Session } from '../session.ts';
@@ -50,12 +50,12 @@ export function isTransient(error: unknown): boolean {
 }
 
 const WARNING_INTERVAL_MS = 60_000;
-const lastWarningMs = new WeakMap<Session, number>();
+const warnings = new WeakMap<Session, Throttle>();
 
 function warnOfNoRoom(session: Session, error: unknown): void {
-  const nowMs = session.env.clock.monotonicMs();
-  if (nowMs - (lastWarningMs.get(session) ?? -Infinity) < WARNING_INTERVAL_MS) return;
-  lastWarningMs.set(session, nowMs);
+  const throttle = warnings.get(session) ?? new Throttle(WARNING_INTERVAL_MS);
+  warnings.set(session, throttle);
+  if (!throttle.admit(session.env.clock.monotonicMs())) return;
   const message = `a queue worker, a wait for a job or once keeps retrying until there is room, the limit is raised or the alarm is cleared: ${messageOf(error)}`;
   warn(session.env, { code: 'waiting-for-space', message, fields: {}, error });
 }

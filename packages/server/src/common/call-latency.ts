@@ -1,5 +1,5 @@
 // Measures the latency of unary calls: keeps a histogram for each request type, and logs slow requests.
-import { Histogram, exponentialBounds } from '@distrokv/base';
+import { Histogram, Throttle, exponentialBounds } from '@distrokv/base';
 import type { Env, Logger } from '@distrokv/env';
 import type { EndedCall } from '@distrokv/grpc';
 import { type Metric, type Sample, histogram } from './metrics-format.ts';
@@ -23,8 +23,7 @@ export class CallLatency {
   readonly #options: CallLatencyOptions;
   /** Keyed by method path. */
   readonly #histograms = new Map<string, MethodHistograms>();
-  /** For each method path, the time of the last warning and the number of warnings suppressed since. */
-  readonly #lastLogged = new Map<string, { readonly atMs: number; suppressed: number }>();
+  readonly #warnings = new Throttle(LOG_INTERVAL_MS);
 
   constructor(options: CallLatencyOptions) {
     this.#options = options;
@@ -62,14 +61,9 @@ export class CallLatency {
 
   #logSlowCall(path: string, peer: string, ms: number): void {
     const { env, logger } = this.#options;
-    const nowMs = env.clock.monotonicMs();
-    const previous = this.#lastLogged.get(path);
-    if (previous !== undefined && nowMs - previous.atMs < LOG_INTERVAL_MS) {
-      previous.suppressed++;
-      return;
-    }
-    this.#lastLogged.set(path, { atMs: nowMs, suppressed: 0 });
-    const extraFields = previous === undefined || previous.suppressed === 0 ? {} : { more_since: previous.suppressed };
+    const admitted = this.#warnings.admit(env.clock.monotonicMs(), path);
+    if (admitted === undefined) return;
+    const extraFields = admitted.suppressed > 0 ? { more_since: admitted.suppressed } : {};
     logger.warn('request took too long', { method: path, from: peer, tookMs: Math.round(ms), ...extraFields });
   }
 }

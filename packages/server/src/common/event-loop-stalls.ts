@@ -6,6 +6,7 @@
 //
 // It also estimates how starved the process is, for the judgment of the member's fitness. The time that the process
 // spends working does not count there, up to a limit: a member that is busy with its clients is not a faulty one.
+import { Throttle } from '@distrokv/base';
 import type { Env, Logger, Timer } from '@distrokv/env';
 
 /** The minimum interval between warnings, so that logging adds no load to an overloaded host. */
@@ -33,9 +34,7 @@ export class StallDetector {
   #samples = 0;
   #maxMs = 0;
   #count = 0;
-  #lastLoggedMs = -Infinity;
-  /** The number of stalls since the last warning. */
-  #unloggedStalls = 0;
+  readonly #warnings = new Throttle(LOG_INTERVAL_MS);
 
   constructor(options: StallDetectorOptions) {
     this.#options = options;
@@ -80,12 +79,10 @@ export class StallDetector {
     this.#maxMs = Math.max(this.#maxMs, stallMs);
     if (stallMs <= this.#options.heartbeatMs) return;
     this.#count++;
-    this.#unloggedStalls++;
-    if (nowMs - this.#lastLoggedMs < LOG_INTERVAL_MS) return;
-    const extraFields = this.#unloggedStalls > 1 ? { stalls: this.#unloggedStalls } : {};
+    const admitted = this.#warnings.admit(nowMs);
+    if (admitted === undefined) return;
+    const extraFields = admitted.suppressed > 0 ? { stalls: admitted.suppressed + 1 } : {};
     this.#options.logger.warn('event loop stalled', { ms: Math.round(stallMs), ...extraFields });
-    this.#lastLoggedMs = nowMs;
-    this.#unloggedStalls = 0;
   }
 
   #recordStarvation(stallMs: number): void {

@@ -2,6 +2,7 @@
 //
 // A client with the wrong certificate retries every second. Each reason is therefore logged at most once a minute per
 // address, together with the number of occurrences that were suppressed.
+import { Throttle } from '@distrokv/base';
 import type { Env, Logger } from '@distrokv/env';
 
 const LOG_INTERVAL_MS = 60_000;
@@ -11,16 +12,11 @@ const LOG_INTERVAL_MS = 60_000;
  */
 const MAX_LOGGED = 100;
 
-interface LoggedRejection {
-  readonly atMs: number;
-  suppressed: number;
-}
-
 export class RejectedConnectionLog {
   readonly #env: Env;
   readonly #logger: Logger;
   readonly #port: string;
-  readonly #logged = new Map<string, LoggedRejection>();
+  readonly #warnings = new Throttle(LOG_INTERVAL_MS, MAX_LOGGED);
 
   /** `port` labels the listener in the log, for example "clients". */
   constructor(env: Env, logger: Logger, port: string) {
@@ -34,26 +30,9 @@ export class RejectedConnectionLog {
     const address = remote.slice(0, remote.lastIndexOf(':'));
     // Mask numbers, which are usually all that differs between repetitions of one error.
     const key = `${address} ${reason.replaceAll(/\d+/g, '#')}`;
-    const nowMs = this.#env.clock.monotonicMs();
-    const previous = this.#logged.get(key);
-    if (previous !== undefined && nowMs - previous.atMs < LOG_INTERVAL_MS) {
-      previous.suppressed++;
-      return;
-    }
-    this.#logged.delete(key);
-    if (this.#logged.size >= MAX_LOGGED && !this.#evictOldest(nowMs)) return;
-    this.#logged.set(key, { atMs: nowMs, suppressed: 0 });
-    const extraFields = previous === undefined || previous.suppressed === 0 ? {} : { more_since: previous.suppressed };
+    const admitted = this.#warnings.admit(this.#env.clock.monotonicMs(), key);
+    if (admitted === undefined) return;
+    const extraFields = admitted.suppressed > 0 ? { more_since: admitted.suppressed } : {};
     this.#logger.warn('rejected connection', { port: this.#port, from: remote, reason, ...extraFields });
-  }
-
-  /** Returns false if even the oldest entry was logged less than a minute ago. */
-  #evictOldest(nowMs: number): boolean {
-    for (const [key, { atMs }] of this.#logged) {
-      if (nowMs - atMs < LOG_INTERVAL_MS) return false;
-      this.#logged.delete(key);
-      return true;
-    }
-    return true;
   }
 }

@@ -1,4 +1,5 @@
 // Implements `restore --follow`, which runs a warm standby and periodically reports its lag.
+import { Throttle } from '@distrokv/base';
 import { type StandbyStatus, followBackup } from '@distrokv/server';
 import { stopSignal } from '../client/stop-signal.ts';
 import { CommandError } from '../errors.ts';
@@ -24,14 +25,13 @@ export async function follow(
 ): ReturnType<typeof followBackup> {
   const { env, archive: place, timeline } = source;
   const bar = new ProgressBar(host);
-  let reportedMs = -Infinity;
+  const reports = new Throttle(REPORT_INTERVAL_MS);
   let latest: StandbyStatus | undefined;
   const signal = stopSignal(host);
   const closeMetrics = metricsUrls ? await serveStandbyMetrics(metricsUrls, env.clock, () => latest) : undefined;
   const onStatus = (status: StandbyStatus): void => {
     latest = status;
-    if (host.nowMs() - reportedMs < REPORT_INTERVAL_MS) return;
-    reportedMs = host.nowMs();
+    if (!reports.admit(host.nowMs())) return;
     bar.end();
     const { position, revision, timeMs, error } = status;
     const lagSeconds = timeMs === 0 ? null : Math.round(Math.max(0, env.clock.wallMs() - timeMs) / 100) / 10;

@@ -1,5 +1,5 @@
 // Implements `migrate`, which turns a running etcd into the data directory of a DistroKV member.
-import { hasUrlCredentials } from '@distrokv/base';
+import { Throttle, hasUrlCredentials } from '@distrokv/base';
 import { type MigrateOptions, type Migrated, MigrationError, type MigrationStatus, migrateFromEtcd } from '@distrokv/server';
 import { commandEnv } from '../command-env.ts';
 import { warningLogger } from '../backup/source.ts';
@@ -54,11 +54,11 @@ async function follow(
   print: Print,
 ): Promise<Migrated> {
   const env = commandEnv(host);
-  let last = { phase: '', isFailing: false, atMs: 0 };
+  const reports = new Throttle(REPORT_INTERVAL_MS);
   const report = (phase: string, fields: object, text: string, isFailing = false): void => {
-    if (phase === last.phase && isFailing === last.isFailing && host.nowMs() - last.atMs < REPORT_INTERVAL_MS) return;
-    last = { phase, isFailing, atMs: host.nowMs() };
-    print({ phase, ...fields }, `${phase}: ${text}`);
+    const state = `${phase} ${isFailing}`;
+    reports.keepOnly([state]);
+    if (reports.admit(host.nowMs(), state)) print({ phase, ...fields }, `${phase}: ${text}`);
   };
   const onStatus = ({ phase, revision, sourceRevision, timeMs, error }: MigrationStatus): void => {
     const lagRevisions = Math.max(0, sourceRevision - revision);

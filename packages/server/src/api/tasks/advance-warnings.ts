@@ -1,6 +1,6 @@
 // Warns of conditions that cause no failure yet: a certificate that is about to expire, and a peer whose clock is off.
 // They appear in the member's status, and in its log once a day.
-import { hexId } from '@distrokv/base';
+import { Throttle, hexId } from '@distrokv/base';
 import type { Timer } from '@distrokv/env';
 import { expiryWarning } from '../../common/certificate-expiry.ts';
 import type { ServiceContext } from '../handlers/context.ts';
@@ -30,14 +30,10 @@ export function advanceWarnings({ env, certificates, peers, store }: ServiceCont
 /** Logs each warning when it appears, and then daily. */
 export function logAdvanceWarnings(context: ServiceContext): Timer {
   const { env, logger } = context;
-  const loggedAtMs = new Map<string, number>();
+  const throttle = new Throttle(LOG_INTERVAL_MS);
   const check = (): void => {
     const nowMs = env.clock.monotonicMs();
-    for (const [subject, warning] of advanceWarnings(context)) {
-      if (nowMs - (loggedAtMs.get(subject) ?? -Infinity) < LOG_INTERVAL_MS) continue;
-      loggedAtMs.set(subject, nowMs);
-      logger.warn(warning, {});
-    }
+    for (const [subject, warning] of advanceWarnings(context)) if (throttle.admit(nowMs, subject)) logger.warn(warning, {});
   };
   check();
   return env.timers.every(CHECK_MS, check);

@@ -6,6 +6,7 @@
 //
 // An operator can disarm the alarm while the disk is still full, so that the other members accept writes again. This
 // member keeps rejecting them, and does not raise the alarm again until it has had free space in between.
+import { Throttle } from '@distrokv/base';
 import type { Timer } from '@distrokv/env';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { DataFile } from '../../common/data-files.ts';
@@ -39,7 +40,7 @@ export class NospaceAlarm {
   /** Until this is true, an alarm may have been proposed before the restart, so it does not count as manual. */
   #hasCaughtUp = false;
   #lastTransferMs = -Infinity;
-  #lastWarningMs = -Infinity;
+  readonly #warnings = new Throttle(WARNING_INTERVAL_MS);
   #timer: Timer | undefined;
   #catchUpTimer: Timer | undefined;
   #isStopped = false;
@@ -106,10 +107,8 @@ export class NospaceAlarm {
 
   #warn(): void {
     const { env, logger, store } = this.#context;
-    const nowMs = env.clock.monotonicMs();
-    const warning = nowMs - this.#lastWarningMs < WARNING_INTERVAL_MS ? undefined : capacityWarning(this.#context);
-    if (warning === undefined) return;
-    this.#lastWarningMs = nowMs;
+    const warning = capacityWarning(this.#context);
+    if (warning === undefined || !this.#warnings.admit(env.clock.monotonicMs())) return;
     logger.warn(warning, { sizeBytes: store.sizeBytes, quotaBytes: quotaOf(this.#context) });
   }
 

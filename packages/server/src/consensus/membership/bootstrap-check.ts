@@ -17,7 +17,7 @@
 //
 // This class also handles the results of the peer handshake (`consensus/peers/handshake.ts`), which detects a member that returns
 // with a stale data directory or with the data of another cluster.
-import { type ClusterId, type MemberId, hexId, messageOf } from '@distrokv/base';
+import { type ClusterId, type MemberId, Throttle, hexId, messageOf } from '@distrokv/base';
 import type { Env, Logger } from '@distrokv/env';
 import { GrpcError } from '@distrokv/grpc';
 import type { Store } from '@distrokv/mvcc';
@@ -63,7 +63,8 @@ export class BootstrapCheck {
   /** The last accepted greeting of each peer, which includes its cluster UUID. */
   readonly #handshakes = new Map<MemberId, Greeting>();
   #isParticipating = false;
-  #lastLogged = { waitingFor: '', atMs: 0 };
+  #awaitedPeers = '';
+  readonly #warnings = new Throttle(LOG_INTERVAL_MS);
   #stopped = false;
 
   constructor(options: BootstrapCheckOptions) {
@@ -202,7 +203,7 @@ export class BootstrapCheck {
    * A message that lists the peers that the bootstrap check is still waiting for, or undefined if it is not waiting.
    */
   get waitingFor(): string | undefined {
-    return !this.#isParticipating && this.#lastLogged.waitingFor !== '' ? `${WAITING_MESSAGE}: ${this.#lastLogged.waitingFor}` : undefined;
+    return !this.#isParticipating && this.#awaitedPeers !== '' ? `${WAITING_MESSAGE}: ${this.#awaitedPeers}` : undefined;
   }
 
   /**
@@ -266,10 +267,9 @@ export class BootstrapCheck {
     const waitingFor = results
       .flatMap(({ address, standing, reason }) => (standing === 'empty' ? [] : [`${address} (${reason})`]))
       .join(', ');
-    const nowMs = env.clock.monotonicMs();
-    if (waitingFor === this.#lastLogged.waitingFor && nowMs < this.#lastLogged.atMs + LOG_INTERVAL_MS) return;
-    this.#lastLogged = { waitingFor, atMs: nowMs };
-    logger.warn(WAITING_MESSAGE, { waiting_for: waitingFor });
+    this.#awaitedPeers = waitingFor;
+    this.#warnings.keepOnly([waitingFor]);
+    if (this.#warnings.admit(env.clock.monotonicMs(), waitingFor)) logger.warn(WAITING_MESSAGE, { waiting_for: waitingFor });
   }
 
   async #query(other: PeerAddress): Promise<QueryResult> {

@@ -5,7 +5,7 @@
 //
 // If the settings list all members at new addresses, the cluster has either moved or been copied. Its members cannot tell
 // which, so they stay away from the registered addresses, where the original may still be running.
-import { type MemberId, hexId } from '@distrokv/base';
+import { type MemberId, Throttle, hexId } from '@distrokv/base';
 import type { Env, Logger, Timer } from '@distrokv/env';
 import type { etcdserverpb as pb } from '@distrokv/proto';
 import type { Configuration } from '@distrokv/raft';
@@ -38,8 +38,7 @@ export interface MemberAddressesOptions {
 export class MemberAddresses implements PeerDirectory {
   readonly #options: MemberAddressesOptions;
   #timer: Timer | undefined;
-  /** The time at which each problem was last logged. */
-  readonly #lastLoggedMs = new Map<string, number>();
+  readonly #warnings = new Throttle(LOG_INTERVAL_MS);
   /** The last time that a peer was connected, or else the time that this member started. */
   #lastContactMs = 0;
   /** The registered URLs when this member started. A move replaces them one at a time. */
@@ -200,12 +199,8 @@ export class MemberAddresses implements PeerDirectory {
     const leader = this.#options.leader();
     const moved = this.#movedPeers.filter(({ id }) => leader === undefined || leader === selfId || leader === id);
     const problems = [...this.#localUrlProblems(), ...moved.map((peer) => this.#describe(peer)), ...this.#isolationProblems()];
-    for (const known of this.#lastLoggedMs.keys()) if (!problems.includes(known)) this.#lastLoggedMs.delete(known);
-    for (const problem of problems) {
-      if (nowMs - (this.#lastLoggedMs.get(problem) ?? -Infinity) < LOG_INTERVAL_MS) continue;
-      this.#lastLoggedMs.set(problem, nowMs);
-      logger.warn(problem);
-    }
+    this.#warnings.keepOnly(problems);
+    for (const problem of problems) if (this.#warnings.admit(nowMs, problem)) logger.warn(problem);
   }
 }
 

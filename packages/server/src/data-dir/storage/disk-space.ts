@@ -2,6 +2,7 @@
 // is also polled twice a second, because other processes can fill the disk too. While the disk is full, requests that
 // add data are rejected. The Raft log then continues in its preallocated reserve (`consensus/raft-log/preallocation.ts`), and the
 // engine in its own, so that deletes and compactions can still free space.
+import { Throttle } from '@distrokv/base';
 import type { Env, Logger, Timer } from '@distrokv/env';
 import type { Engine } from '@distrokv/lsm';
 import { PROBLEM_TABLE } from '@distrokv/pictures';
@@ -60,7 +61,7 @@ export class DiskSpace {
    * Whether the previous poll found too little space. It starts as true, so that the first poll needs no confirmation.
    */
   #wasLow = true;
-  #lastLoggedMs = -Infinity;
+  readonly #errors = new Throttle(LOG_INTERVAL_MS);
   /** The time since which space has been available again, while the status is still `full`. */
   #freeSinceMs: number | undefined;
   #lastFullMs = -Infinity;
@@ -202,10 +203,8 @@ export class DiskSpace {
   /** Logs an error once a minute while the disk is full. */
   #logIfFull(): void {
     const { env, logger } = this.#options;
-    const nowMs = env.clock.monotonicMs();
     const { problem } = this;
-    if (problem === undefined || nowMs - this.#lastLoggedMs < LOG_INTERVAL_MS) return;
-    this.#lastLoggedMs = nowMs;
+    if (problem === undefined || !this.#errors.admit(env.clock.monotonicMs())) return;
     logger.error(problem, { freeBytes: this.#freeBytes, reserveBytes: this.reserve.bytes });
   }
 }

@@ -14,7 +14,7 @@
 // This file schedules the work and reports its health. A slow or failing target never blocks the member. A new base
 // backup is due when the last one uses a different key, is older than `everyMs`, or is followed by more log than half
 // its own size, and when an object that the latest state depends on is lost.
-import { type LogIndex, hex, logIndex, messageOf } from '@distrokv/base';
+import { type LogIndex, Throttle, hex, logIndex, messageOf } from '@distrokv/base';
 import { type Env, type Logger, Pacer, type Timer, allowManyListeners } from '@distrokv/env';
 import { type Store } from '@distrokv/mvcc';
 import type { RaftLog } from '../../consensus/raft-log/raft-log.ts';
@@ -87,7 +87,7 @@ export class ContinuousBackup {
   #leaderState: { ticks: number; completeAtMs: number } | undefined;
   readonly #running = new Map<Task, Promise<void>>();
   readonly #failing = new Map<Task, { readonly reason: string; readonly atMs: number }>();
-  #loggedAtMs = -Infinity;
+  readonly #errors = new Throttle(LOG_INTERVAL_MS);
 
   constructor(options: ContinuousBackupOptions) {
     this.#options = options;
@@ -188,9 +188,7 @@ export class ContinuousBackup {
       const atMs = env.clock.monotonicMs();
       this.failures++;
       this.#failing.set(task, { reason: messageOf(error), atMs });
-      if (atMs - this.#loggedAtMs < LOG_INTERVAL_MS) return;
-      this.#loggedAtMs = atMs;
-      logger.error(FAILURE_MESSAGES[task], { to: settings.place.title, reason: messageOf(error) });
+      if (this.#errors.admit(atMs)) logger.error(FAILURE_MESSAGES[task], { to: settings.place.title, reason: messageOf(error) });
     };
     const done = work().then(() => void this.#failing.delete(task), onFailure);
     this.#running.set(

@@ -1,7 +1,7 @@
 // Distributed tracing (`--enable-distributed-tracing`). Exports a span to an OpenTelemetry collector for each unary RPC
 // that the client has marked as sampled, and for a random sample of those without a trace context. If the collector is
 // slow or unreachable, spans are dropped and RPCs are not delayed.
-import { messageOf } from '@distrokv/base';
+import { Throttle, messageOf } from '@distrokv/base';
 import type { Env, Logger, Timer } from '@distrokv/env';
 import { type Channel, type EndedCall, createChannel } from '@distrokv/grpc';
 import { type Span, exportMethod, exportRequest } from './otlp.ts';
@@ -22,7 +22,7 @@ export class Tracer {
   readonly #timer: Timer;
   #spans: Span[] = [];
   #dropped = 0;
-  #lastWarnedMs = -Infinity;
+  readonly #warnings = new Throttle(WARN_INTERVAL_MS);
 
   constructor(env: Env, logger: Logger, config: TracingConfig) {
     this.#env = env;
@@ -69,9 +69,7 @@ export class Tracer {
   }
 
   #warn(reason: string): void {
-    const nowMs = this.#env.clock.monotonicMs();
-    if (nowMs - this.#lastWarnedMs < WARN_INTERVAL_MS) return;
-    this.#lastWarnedMs = nowMs;
+    if (!this.#warnings.admit(this.#env.clock.monotonicMs())) return;
     this.#logger.warn('failed to export traces to the collector', { collector: this.#config.address, reason, lost: this.#dropped });
     this.#dropped = 0;
   }
