@@ -1,4 +1,4 @@
-// Checks the JSDoc types of the .mjs files in bench/ and scripts/, as a part of `npm run lint`.
+// Checks the JSDoc types of the .mjs files in bench/, scripts/ and packages/proto/generator/, for `npm run lint`.
 //
 // tsconfig.scripts.json includes every such file, so a new one is checked without being listed. It excludes by name those
 // that were written without types. The compiler still reports errors in an excluded file if a checked one imports it, so

@@ -31,24 +31,3 @@ export async function waitFor(what, condition, { timeoutMs = 600_000, intervalMs
   }
   throw new Error(`timed out after ${timeoutMs / 1000} s waiting for ${what}`);
 }
-
-/**
- * Samples `read` on a timer. `peak()` returns the highest value so far, and `takePeak()` also starts over. Dispose of
- * the result to stop sampling.
- */
-export function trackPeak(read, intervalMs) {
-  let highest = read();
-  const peak = () => (highest = Math.max(highest, read()));
-  const timer = setInterval(peak, intervalMs);
-  function takePeak() {
-    const result = peak();
-    highest = -Infinity;
-    return result;
-  }
-  return { peak, takePeak, [Symbol.dispose]: () => clearInterval(timer) };
-}
-
-/** Returns a rejection handler that ignores errors with the given code and rethrows all others. */
-export const ignoreCode = (code) => (error) => {
-  if (error.code !== code) throw error;
-};

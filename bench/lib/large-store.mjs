@@ -1,4 +1,4 @@
-// What the benchmarks of very large stores share: their options, a load with progress, and the restart times.
+// The parts of a benchmark of a very large store: its options, a load with progress, and the restart times.
 import fs from 'node:fs';
 import { join } from 'node:path';
 import { secondsSince } from './async.mjs';

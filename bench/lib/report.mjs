@@ -1,5 +1,4 @@
 // Output. Results go to stdout and progress to stderr, so that redirecting stdout captures only the results.
-import os from 'node:os';
 import { median } from './statistics.mjs';
 
 /** The exit code of a benchmark that has measured everything, but missed a target. */
@@ -53,16 +52,4 @@ export async function continueOnFailure(label, part) {
     process.exitCode = 1;
     logProgress(`${label} failed: ${error.stack}`);
   });
-}
-
-/**
- * Runs a scenario and prints the line that it returns, with the load average, which shows whether the machine was
- * busy. A failure is printed in place of the result and sets the exit code, so that later scenarios still run.
- */
-export async function reportScenario(label, scenario) {
-  const result = await scenario().catch((error) => {
-    process.exitCode = 1;
-    return `failed: ${error.message}`;
-  });
-  console.log(`${label}: ${result} (load average ${os.loadavg()[0].toFixed(1)})`);
 }

@@ -19,29 +19,10 @@ export const status = (channel) => channel.unary(pb.Maintenance.methods.status, 
 
 export const moveLeader = (channel, targetID) => channel.unary(pb.Maintenance.methods.moveLeader, { targetID });
 
-export const grantLease = (channel, fields) => channel.unary(pb.Lease.methods.leaseGrant, pb.LeaseGrantRequest.create(fields));
-
 /** Runs the operations in one unconditional transaction. */
 export const txn = (channel, operations) => channel.unary(pb.KV.methods.txn, pb.TxnRequest.create({ success: operations }));
 
 export const putOperation = (fields) => ({ request: { case: 'requestPut', value: pb.PutRequest.create(fields) } });
-
-/** Opens a keep-alive stream. `renew` sends one renewal and waits for its response. */
-export function openKeepAliveStream(channel) {
-  const stream = channel.stream(pb.Lease.methods.leaseKeepAlive);
-  const responses = stream.responses[Symbol.asyncIterator]();
-  return {
-    renew(id) {
-      stream.send({ id });
-      return responses.next();
-    },
-    finish: () => stream.finish(),
-  };
-}
-
-export function createWatch(stream, fields) {
-  stream.send({ requestUnion: { case: 'createRequest', value: pb.WatchCreateRequest.create(fields) } });
-}
 
 /** Returns the value of a metric without labels. Throws if the member does not export it. */
 export async function readMetric(endpoint, name) {

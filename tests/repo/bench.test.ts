@@ -81,7 +81,7 @@ export const format = (rows) => JSON.stringify(rows);
 
 /** Commits a copy of the benchmarks and their docs, without any results, to a new repository in `checkout`. */
 function copyBenchmarks(checkout: string): void {
-  for (const file of ['bench/main.mjs', 'bench/lib', 'bench/benchmarks', 'scripts/tracked-files.mjs', 'README.md', 'docs/performance.md'])
+  for (const file of ['bench/main.mjs', 'bench/lib', 'bench/benchmarks', 'README.md', 'docs/performance.md'])
     fs.cpSync(path.join(repository, file), path.join(checkout, file), { recursive: true });
   fs.writeFileSync(path.join(checkout, 'bench/benchmarks/migration.mjs'), INSTANT_BENCHMARK);
   for (const name of ['node_modules', 'bin']) fs.symlinkSync(path.join(repository, name), path.join(checkout, name));
@@ -212,11 +212,5 @@ describe('on Linux with Node 24', { skip: !isSupported && 'the server benchmarks
     const output = bench('throughput --servers distrokv --rounds 1 --op mixed --fill --keys 100 --in-flight 2 --warmup 0 --seconds 0.5');
     assert.match(output, /^\| throughput \(requests\/s\) +\| +[1-9][\d,.]* \|$/m);
     assert.match(output, /^\| failed requests +\| +0 \|$/m);
-  });
-
-  test('the latency benchmark measures puts and lease renewals', () => {
-    const output = bench('latency --servers distrokv --rounds 1 --seconds 0.2');
-    assert.match(output, /^\| put, round 1: p50 \(ms\) +\| +[\d,.]+ \|$/m);
-    assert.match(output, /^\| lease renewal, round 1: p99 \(ms\) +\| +[\d,.]+ \|$/m);
   });
 });

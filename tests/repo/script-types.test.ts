@@ -34,6 +34,7 @@ test('a new script fails with a missing or a wrong type, but not for importing a
     'scripts/typed.mjs': "import { old } from './old.mjs';\n/** @param {number} n */\nexport const typed = (n) => old(n);",
     'scripts/wrong.mjs': "import { typed } from './typed.mjs';\ntyped('one');",
     'bench/lib/untyped.mjs': 'export const untyped = (value) => value;',
+    'packages/proto/generator/untyped.mjs': 'export const untyped = (value) => value;',
   };
   for (const [file, text] of Object.entries(files)) {
     fs.mkdirSync(path.dirname(path.join(directory, file)), { recursive: true });
@@ -42,6 +43,6 @@ test('a new script fails with a missing or a wrong type, but not for importing a
   const errors = await typeErrors(repository, process.execPath, directory);
   assert.deepEqual(
     errors.map((error) => /^\S+\.mjs/.exec(error)?.[0]),
-    ['bench/lib/untyped.mjs', 'scripts/wrong.mjs', 'scripts/gone.mjs'],
+    ['bench/lib/untyped.mjs', 'packages/proto/generator/untyped.mjs', 'scripts/wrong.mjs', 'scripts/gone.mjs'],
   );
 });
