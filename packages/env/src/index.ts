@@ -35,6 +35,7 @@ export { httpsOptions } from './node/tls.ts';
 export { withBufferGc } from './node/buffer-gc.ts';
 export { beforeNextEvent } from './node/event-loop.ts';
 export { type Presence, announcePresence } from './node/lock/presence.ts';
+export { watchPresence } from './node/watch-presence.ts';
 export { type PrivateListener, connectPrivately, listenPrivately } from './node/lock/private-socket.ts';
 export { cgroupMemoryLimit } from './node/cgroup-memory.ts';
 export { reservePort, reservePorts } from './node/reserve-ports.ts';

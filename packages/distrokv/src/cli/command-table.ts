@@ -1,4 +1,5 @@
-// Lists every top-level command under its heading in `--help`, with the function that registers it.
+// Lists every top-level command under its heading in `--help`, with the function that registers it and with
+// what `--data-dir` means for it.
 import { assert } from '@distrokv/base';
 import type { Command } from 'commander';
 import { etcdApiVersion, version } from '../version.ts';
@@ -8,6 +9,7 @@ import * as client from './client/commands.ts';
 import { addToolCommands } from './client/tool-commands.ts';
 import { addClusterCommand } from './cluster/command.ts';
 import { addCompletionCommand } from './completion/command.ts';
+import { type DataDirRule, type StoreUse, addDataDirFlag } from './data-dir/flag.ts';
 import type { Host } from './host.ts';
 import { addLsmCommands } from './lsm/commands.ts';
 import { addMigrateCommand } from './migrate/command.ts';
@@ -25,90 +27,104 @@ interface Group {
   readonly heading: string;
   /** Whether the commands accept the flags that etcdctl has on every command. */
   readonly hasSharedFlags: boolean;
-  readonly commands: Readonly<Record<string, Add>>;
+  readonly commands: Readonly<Record<string, readonly [add: Add, dataDir: DataDirRule]>>;
 }
 
 export const OTHER_HEADING = 'Other commands:';
 
+const administers: DataDirRule = (command) => (['get', 'list', 'status'].includes(command.name()) ? 'keeps-level' : 'may-raise-level');
+
+function forSubcommand(name: string, use: StoreUse): DataDirRule {
+  return (command) => (command.name() === name ? use : 'none');
+}
+
 const groups: readonly Group[] = [
-  { heading: 'Servers:', hasSharedFlags: false, commands: { server: addServerCommand, cluster: addClusterCommand } },
+  { heading: 'Servers:', hasSharedFlags: false, commands: { server: [addServerCommand, 'none'], cluster: [addClusterCommand, 'none'] } },
   {
     heading: 'Keys:',
     hasSharedFlags: true,
     commands: {
-      put: client.addPut,
-      get: client.addGet,
-      del: client.addDelete,
-      increment: client.addIncrement,
-      txn: client.addTxn,
-      watch: client.addWatch,
-      export: addTransferCommands,
-      import: addTransferCommands,
+      put: [client.addPut, (put) => (put.getOptionValue('ttl') === undefined ? 'keeps-level' : 'may-raise-level')],
+      get: [client.addGet, 'keeps-level'],
+      del: [client.addDelete, 'keeps-level'],
+      increment: [client.addIncrement, 'may-raise-level'],
+      txn: [client.addTxn, 'keeps-level'],
+      watch: [client.addWatch, 'keeps-level'],
+      export: [addTransferCommands, 'keeps-level'],
+      import: [addTransferCommands, 'may-create'],
     },
   },
   {
     heading: 'Leases, locks and elections:',
     hasSharedFlags: true,
-    commands: { lease: client.addLeaseCommands, lock: client.addLockCommands, elect: client.addLockCommands },
+    commands: {
+      lease: [client.addLeaseCommands, 'keeps-level'],
+      lock: [client.addLockCommands, 'keeps-level'],
+      elect: [client.addLockCommands, 'keeps-level'],
+    },
   },
   {
     heading: 'Users and tenants:',
     hasSharedFlags: true,
     commands: {
-      tenant: addTenantCommands,
-      auth: addAuthCommands,
-      user: addAuthCommands,
-      role: addAuthCommands,
-      quota: addQuotaCommands,
-      'rate-limit': addQuotaCommands,
+      tenant: [addTenantCommands, administers],
+      auth: [addAuthCommands, administers],
+      user: [addAuthCommands, administers],
+      role: [addAuthCommands, administers],
+      quota: [addQuotaCommands, administers],
+      'rate-limit': [addQuotaCommands, administers],
     },
   },
   {
     heading: 'Monitoring:',
     hasSharedFlags: true,
     commands: {
-      status: client.addEndpointCommands,
-      endpoint: client.addEndpointCommands,
-      du: addToolCommands,
-      top: addToolCommands,
-      check: addToolCommands,
+      status: [client.addEndpointCommands, 'keeps-level'],
+      endpoint: [client.addEndpointCommands, 'keeps-level'],
+      du: [addToolCommands, 'keeps-level'],
+      top: [addToolCommands, 'none'],
+      check: [addToolCommands, 'none'],
     },
   },
   {
     heading: 'Cluster administration:',
     hasSharedFlags: true,
     commands: {
-      member: client.addEndpointCommands,
-      'move-leader': client.addEndpointCommands,
-      compaction: client.addMaintenanceCommands,
-      alarm: client.addMaintenanceCommands,
-      defrag: client.addMaintenanceCommands,
-      upgrade: addToolCommands,
-      downgrade: client.addEndpointCommands,
+      member: [client.addEndpointCommands, 'none'],
+      'move-leader': [client.addEndpointCommands, 'none'],
+      compaction: [client.addMaintenanceCommands, 'keeps-level'],
+      alarm: [client.addMaintenanceCommands, 'keeps-level'],
+      defrag: [client.addMaintenanceCommands, 'none'],
+      upgrade: [addToolCommands, 'none'],
+      downgrade: [client.addEndpointCommands, 'none'],
     },
   },
   {
     heading: 'Migration:',
     hasSharedFlags: true,
-    commands: { migrate: addMigrateCommand, mirror: addToolCommands, 'make-mirror': addToolCommands },
+    commands: { migrate: [addMigrateCommand, 'none'], mirror: [addToolCommands, 'none'], 'make-mirror': [addToolCommands, 'none'] },
   },
   {
     heading: 'Backup and repair:',
     hasSharedFlags: false,
     commands: {
-      snapshot: addSnapshotCommands,
-      hashkv: addSnapshotCommands,
-      backup: addBackupCommands,
-      copy: addBackupCommands,
-      restore: addBackupCommands,
-      repair: addRepairCommand,
-      lsm: addLsmCommands,
+      snapshot: [addSnapshotCommands, forSubcommand('save', 'keeps-level')],
+      hashkv: [addSnapshotCommands, 'none'],
+      backup: [addBackupCommands, forSubcommand('put', 'may-raise-level')],
+      copy: [addBackupCommands, 'none'],
+      restore: [addBackupCommands, 'none'],
+      repair: [addRepairCommand, 'none'],
+      lsm: [addLsmCommands, 'none'],
     },
   },
   {
     heading: OTHER_HEADING,
     hasSharedFlags: false,
-    commands: { client: client.addLegacyClientCommand, completion: addCompletionCommand, version: addVersionCommand },
+    commands: {
+      client: [client.addLegacyClientCommand, 'none'],
+      completion: [addCompletionCommand, 'none'],
+      version: [addVersionCommand, 'none'],
+    },
   },
 ];
 
@@ -120,11 +136,14 @@ const groupOf = (name: string): Group | undefined => groups.find(({ commands }) 
  */
 export function addCommands(program: Command, host: Host, only = ''): void {
   const wanted = only === 'completion' ? undefined : groupOf(only)?.commands[only];
-  for (const add of wanted ? [wanted] : new Set(groups.flatMap(({ commands }) => Object.values(commands)))) add(program, host);
+  const rows = wanted ? [wanted] : groups.flatMap(({ commands }) => Object.values(commands));
+  for (const add of new Set(rows.map(([each]) => each))) add(program, host);
   for (const command of program.commands) {
     const group = groupOf(command.name());
-    assert(group !== undefined, `the command ${command.name()} is missing from the command table`);
+    const [, dataDir] = group?.commands[command.name()] ?? [];
+    assert(group !== undefined && dataDir !== undefined, `the command ${command.name()} is missing from the command table`);
     command.helpGroup(group.heading);
+    addDataDirFlag(command, dataDir);
     if (group.hasSharedFlags) client.addSharedFlags(command);
   }
 }

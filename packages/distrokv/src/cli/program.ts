@@ -8,6 +8,8 @@ import { isWellFormed } from './byte-text.ts';
 import { addGlobalOptions } from './client/commands.ts';
 import { discoverEndpoints } from './client/discovery.ts';
 import { OTHER_HEADING, addCommands } from './command-table.ts';
+import { adviseForStore } from './data-dir/advice.ts';
+import { namedStore } from './data-dir/flag.ts';
 import { CommandError, exitCodes, usage } from './errors.ts';
 import type { Host } from './host.ts';
 import { messageLine } from './output/terminal.ts';
@@ -51,7 +53,7 @@ export function createProgram(host: Host, only?: string): Command {
     .addHelpText('after', closing)
     .hook('preAction', async (_, command) => {
       rejectNonUtf8(command);
-      await discoverEndpoints(host, program, command);
+      if (namedStore(command, host) === undefined) await discoverEndpoints(host, program, command);
     });
   addGlobalOptions(program);
   addCommands(program, host, only);
@@ -98,7 +100,11 @@ export async function runCommandLine(argv: readonly string[], host: Host): Promi
   program.hook('preAction', (_, command) => void (running = command));
   try {
     const words = argv.length === 0 ? ['--help'] : normalizeArguments(argv, program);
-    await program.parseAsync(words, { from: 'user' });
+    try {
+      await program.parseAsync(words, { from: 'user' });
+    } finally {
+      if (running !== undefined) await namedStore(running, host)?.close();
+    }
     return exitCodes.ok;
   } catch (error) {
     // Commander has already printed its own errors. It also throws after printing help or the version.
@@ -142,6 +148,7 @@ async function describeError(error: CodedError<string>, command: Command | undef
     error instanceof ClientError
       ? (await import('./client/error-advice.ts')).formatErrorWithRemedy(error, command?.name())
       : withDiskRemedy(error.message, error);
+  if (command !== undefined && namedStore(command, host) !== undefined) return messageLine(adviseForStore(message));
   if (command === undefined || !message.includes('permission denied')) return messageLine(message);
   const { explainDenial } = await import('./client/denial.ts');
   return messageLine(message + explainDenial(error, command, host));

@@ -10,7 +10,7 @@ export interface ClusterFlag {
 
 /** Returns the global flags. With `--cluster`, the endpoints are replaced by the client URLs of all members. */
 export async function withClusterEndpoints(host: Host, globals: Globals, { cluster = false }: ClusterFlag): Promise<Globals> {
-  if (!cluster) return globals;
+  if (!cluster || globals.openStore !== undefined) return globals;
   const { members } = await withClient(diagnostic(globals), 'simple', (client) => listMembers(host, client));
   const endpoints = members.flatMap(({ clientURLs }) => clientURLs);
   if (endpoints.length === 0) throw new CommandError('failed', 'no member advertises a client URL: list the endpoints with --endpoints');

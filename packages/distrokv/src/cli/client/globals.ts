@@ -5,6 +5,7 @@ import { hasUrlCredentials, messageOf, withoutFileMarks } from '@distrokv/base';
 import { type Client, type ClientOptions, createClient, type TlsOptions } from '@distrokv/client';
 import type { Command } from 'commander';
 import type { GivenPassword } from '../auth/password.ts';
+import { namedStore } from '../data-dir/flag.ts';
 import { usage } from '../errors.ts';
 import { tryParseDuration, parseDuration } from '../duration.ts';
 import type { Host } from '../host.ts';
@@ -14,6 +15,8 @@ import { type FormatName, loadFormat, parseFormatName } from '../output/format.t
 import type { Format } from '../output/formatter.ts';
 
 export interface Globals {
+  /** Set with `--data-dir`. It opens that store, and replaces all flags that concern the connection. */
+  readonly openStore?: (() => Promise<Connection>) | undefined;
   readonly endpoints: readonly string[];
   /** Undefined if no format was requested, so that each command can choose its default. */
   readonly format: FormatName | undefined;
@@ -103,12 +106,17 @@ export function readGlobals(command: Command, host: Host): Globals {
   const endpoints = flagOrEnv(flags.endpoints, '--endpoints', 'ENDPOINTS');
   if (endpoints && hasUrlCredentials(endpoints.text))
     throw usage(`${endpoints.source}: an endpoint must not contain a user name or password: pass them with --user`);
+  const requestTimeoutMs = requestTimeout ? parseDuration(requestTimeout.text, requestTimeout.source) : 5000;
+  const store = namedStore(command, host);
+  // As in an application, only the disk can be slow, so calls to a store have no timeout unless the flag asks for one.
+  const storeTimeoutMs = flags.commandTimeout === undefined ? Infinity : requestTimeoutMs;
   return {
-    endpoints: (endpoints?.text ?? '127.0.0.1:2379').split(',').filter((item) => item.trim() !== ''),
+    ...(store && { openStore: async () => (await store.visit()).open(host, storeTimeoutMs) }),
+    endpoints: store ? [store.path] : (endpoints?.text ?? '127.0.0.1:2379').split(',').filter((item) => item.trim() !== ''),
     format: format && parseFormatName(format.text, format.source),
     hex: flags.hex ?? booleanOf(fromEnv('HEX')) ?? false,
     columns: host.stdout.columns,
-    requestTimeoutMs: requestTimeout ? parseDuration(requestTimeout.text, requestTimeout.source) : 5000,
+    requestTimeoutMs,
     tls: isSecure || tls.ca !== undefined || tls.cert !== undefined || tls.insecureSkipVerify ? tls : undefined,
     login,
     ...(token !== undefined && { token }),
@@ -154,13 +162,17 @@ export async function withClient<T>(
   return await work(client, format);
 }
 
-export type Connection = Pick<ClientOptions, 'endpoints' | 'tls' | 'username' | 'password' | 'token' | 'isDiagnostic' | 'requestTimeoutMs'>;
+export type Connection = Pick<
+  ClientOptions,
+  'endpoints' | 'tls' | 'username' | 'password' | 'token' | 'isDiagnostic' | 'requestTimeoutMs' | 'env' | 'localServer'
+>;
 
 /**
- * Builds the client's connection options: reads the TLS files and prompts for a missing password. Throws CommandError
- * `usage`.
+ * Builds the client's connection options: reads the TLS files and prompts for a missing password, or opens the store
+ * of `--data-dir`. Throws CommandError.
  */
 export async function readConnection(globals: Globals): Promise<Connection> {
+  if (globals.openStore !== undefined) return globals.openStore();
   const { login, token, isDiagnostic, requestTimeoutMs } = globals;
   const connection = {
     ...(await readAddresses(globals)),

@@ -31,7 +31,7 @@ export function addSnapshotCommands(program: Command, host: Host): void {
   const snapshot = program.command('snapshot').description('save, inspect and restore snapshot files').addHelpText('after', examples);
   const save = snapshot
     .command('save')
-    .description('save a snapshot of a running member to a file')
+    .description('save a snapshot of a running member, or of an embedded store, to a file')
     .argument('<file>', 'path of the snapshot file to write');
   save.action(async (file: string) => {
     const [{ runSave }, { readGlobals }] = await Promise.all([import('./save.ts'), import('../client/globals.ts')]);

@@ -1,0 +1,32 @@
+// Decides, without changing anything, whether a command may open a directory as an embedded store.
+import { readFile, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { CommandError, usage } from '../errors.ts';
+import type { VisitOptions } from './store-visit.ts';
+
+/** Released scripts may use these to turn a stopped standby into a store. */
+const OPENS_STANDBY: ReadonlySet<string> = new Set(['distrokv export', 'distrokv import']);
+
+/** Throws CommandError. */
+export async function checkDirectory({ path, use, command }: VisitOptions): Promise<void> {
+  const errorOf = (name: string): Promise<string | undefined> =>
+    readFile(join(path, name)).then(
+      () => undefined,
+      (error: NodeJS.ErrnoException) => error.code,
+    );
+  const refuse = (reason: string): CommandError => new CommandError('failed', `--data-dir: ${path} ${reason}`);
+  const versionError = await errorOf('VERSION');
+  if (versionError === 'EACCES') {
+    const owner = await stat(join(path, 'VERSION')).catch(() => stat(path).catch(() => undefined));
+    const isOfOther = owner !== undefined && owner.uid !== process.geteuid?.();
+    throw refuse(
+      `cannot be read: ${isOfOther ? `run the command as its user, as with "sudo -u '#${owner.uid}'"` : 'check its permissions'}`,
+    );
+  }
+  if (!OPENS_STANDBY.has(command) && ((await errorOf('STANDBY')) === undefined || (await errorOf('STANDBY.json')) === undefined))
+    throw refuse('is a standby, which could not follow its backup once it had been opened: read the backup with "distrokv backup get"');
+  if (use !== 'may-create' && (versionError === 'ENOENT' || versionError === 'ENOTDIR'))
+    throw usage(`--data-dir: ${path} is not the directory of a store`);
+  if ((await readFile(join(path, 'PEERS'), 'utf8').catch(() => '')).trim() !== '')
+    throw refuse('belongs to a member of a cluster, which cannot work without the others: use --endpoints instead');
+}
