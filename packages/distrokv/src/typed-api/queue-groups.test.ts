@@ -161,6 +161,36 @@ test('a dead job lets its group continue, and a retry puts it last', async (t) =
   assert.deepEqual(await drain(), ['a', 'b', 'dies', 'c']);
 });
 
+/** Lets all jobs die. */
+async function killAll({ queue, until, count }: GroupFixture): Promise<void> {
+  await using _worker = queue.work(() => Promise.reject(new PermanentError('no')));
+  await until(async () => (await count('q/todo/')) === 0);
+}
+
+for (const listing of ['list', 'dead'] as const)
+  test(`dead jobs that are retried in the order of \`${listing}\` run in the order of their sends`, async (t) => {
+    const fixture = await setUpGroups(t);
+    const { kv, queue, advance, drain } = fixture;
+    await Promise.all(numbers(20).map((value) => queue.send(value, { group })));
+    await advance(5);
+    await kv.transaction(async (tx) => ['20', '21'].forEach((value) => tx.send(kv.queue('q', text), value, { group })));
+    await killAll(fixture);
+    const ids = listing === 'list' ? (await queue.list('dead').toArray()).map(({ id }) => id) : await queue.dead.keys().toArray();
+    for (const id of ids) assert.ok(/^[0-9a-f]{32}$/.test(id) && (await queue.retry(id)));
+    assert.deepEqual(await drain(), numbers(22));
+  });
+
+test('the revisions of dead jobs have the order of their group, whatever their IDs', async (t) => {
+  const fixture = await setUpGroups(t);
+  const { queue, drain } = fixture;
+  for (const [i, id] of ['z', undefined, 'f'.repeat(32), '10', '9'].entries()) await queue.send(String(i), { group, id });
+  await killAll(fixture);
+  const dead: { id: string; revision: number }[] = [];
+  for await (const id of queue.dead.keys()) dead.push({ id, revision: (await queue.dead.entry(id)).revision });
+  for (const { id } of dead.sort((a, b) => a.revision - b.revision)) await queue.retry(id);
+  assert.deepEqual(await drain(), numbers(5));
+});
+
 test('jobs can be cancelled anywhere in their group, and an ID that is sent again goes last', async (t) => {
   const { queue, advance, untilEmpty } = await setUpGroups(t);
   const ran: string[] = [];

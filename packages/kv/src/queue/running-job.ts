@@ -10,6 +10,8 @@ import type { Job } from './types.ts';
 
 /** Every worker of the queue receives each progress report through its watch. */
 const MAX_PROGRESS_BYTES = 4096;
+/** How long a group waits for a cancelled handler. The handler may never end, or may itself be waiting for the next job. */
+const STOP_GRACE_MS = 5000;
 const progressCodec = json();
 
 export class RunningJob implements Disposable {
@@ -20,6 +22,8 @@ export class RunningJob implements Disposable {
   #held: CancelScope | undefined;
   #monitoring: Disposable | undefined;
   #hasEnded = false;
+  /** Defined while the job's group waits for the handler to stop. */
+  #stopping: CancelScope | undefined;
   #timeoutError: KvError | undefined;
   /** The latest progress that has not been sent, and the loop that sends it. */
   #progress: Uint8Array | undefined;
@@ -58,8 +62,21 @@ export class RunningJob implements Disposable {
     return await Promise.race([work, timedOut]);
   }
 
+  /**
+   * Aborts the job's signal, and resolves when the handler has ended or has had its time to. It returns undefined if the
+   * handler has not used the signal, and so will not react.
+   */
+  stop(): Promise<void> | undefined {
+    if (this.#held === undefined || this.#hasEnded) return undefined;
+    this.#abortAsLost();
+    this.#stopping = new CancelScope(this.#session.env.timers);
+    this.#stopping.abortAfter(STOP_GRACE_MS);
+    return this.#stopping.whenAborted;
+  }
+
   [Symbol.dispose](): void {
     this.#hasEnded = true;
+    this.#stopping?.abortAfter(0);
     this.#monitoring?.[Symbol.dispose]();
     this.#held?.abortAfter(0, this.#timeoutError ?? new KvError('lost', 'the job has ended'));
     this.#held?.[Symbol.dispose]();
@@ -69,11 +86,15 @@ export class RunningJob implements Disposable {
     if (this.#held !== undefined) return this.#held.signal;
     const { todo, busy, fence, lease } = this.#claimed;
     const held = (this.#held = new CancelScope(this.#session.env.timers, lease.signal, this.#session.overdue));
-    const onDeleted = (): void =>
-      held.abortAfter(0, new KvError('lost', `job ${todo.id} was cancelled, or its claim was lost and another worker may run it`));
     if (this.#hasEnded) this[Symbol.dispose]();
-    else this.#monitoring = this.#session.client.monitorKey(busy, fence, onDeleted);
+    else if (todo.isGone) this.#abortAsLost();
+    else this.#monitoring = this.#session.client.monitorKey(busy, fence, () => this.#abortAsLost());
     return held.signal;
+  }
+
+  #abortAsLost(): void {
+    const { id } = this.#claimed.todo;
+    this.#held?.abortAfter(0, new KvError('lost', `job ${id} was cancelled, or its claim was lost and another worker may run it`));
   }
 
   #report(value: unknown): Promise<void> {

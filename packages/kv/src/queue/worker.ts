@@ -113,7 +113,8 @@ export class QueueWorker<T, R> implements Worker {
     const batcher = new TxnBatcher(session);
     this.#globalSlots = globalConcurrency === undefined ? undefined : new GlobalSlots(session, keys, batcher, signal, globalConcurrency);
     this.#limiter = rate && new StartLimiter(session, keys, batcher, signal, rate);
-    this.#view = new QueueView({ session, keys, scheduler, globalSlots: this.#globalSlots, signal, onChange: this.#wake });
+    const onGone = (job: QueuedJob): Promise<void> | undefined => this.#runner.stop(job);
+    this.#view = new QueueView({ session, keys, scheduler, globalSlots: this.#globalSlots, signal, onChange: this.#wake, onGone });
     this.#claims = new JobClaims(session, keys, batcher, signal);
     this.#runner = new JobRunner(queue, { handler, attempts, backoff, timeoutMs }, new JobOutcomes(session, keys, batcher, signal));
     this.#isolation = Isolation.of(session);

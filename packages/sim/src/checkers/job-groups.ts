@@ -5,6 +5,8 @@
 // - A dead job returns to the group that it was sent to.
 // - A write with `holding: job` takes effect only while that job is the oldest of its group.
 // - The acknowledged sends of one store to one group are committed in the order of their calls.
+// - The IDs that one store generates ascend, so that its dead jobs are listed in that order too.
+// - A worker tells a cancelled handler to stop, and gives it time to, before it starts another job of that group.
 //
 // The order of a group is that of the events, so it does not depend on the create revisions that workers use. The checker parses
 // the stored keys itself, and so also holds the queue to its documented format.
@@ -25,18 +27,28 @@ export interface GroupedSend {
   readonly mayBeDuplicate: boolean;
 }
 
+/** A handler that has used its signal, and has not ended. */
+export interface GroupedRun {
+  readonly value: string;
+  readonly signal: AbortSignal;
+  /** Whether it was cancelled so recently that its group must still wait for it. */
+  readonly isStopping: boolean;
+}
+
 export class GroupChecker {
   /** The values of the jobs whose handlers have returned. */
   readonly done: Set<string> = new Set();
   /** The IDs that somebody has tried to cancel. */
   readonly cancelled: Set<string> = new Set();
+  /** The group of each value, from before its send, because a worker may learn of a job before the checker does. */
+  readonly groupOfValue: Map<string, string> = new Map();
   /** The number of claims that had another job waiting behind them. */
   contestedClaims = 0;
   /** The IDs of each group's unfinished jobs, oldest first. */
   readonly #lines = new Map<string, string[]>();
   readonly #jobs = new Map<string, { readonly group: string; readonly value: string }>();
   /** By value, the job's group and its place among all sends. */
-  readonly #sent = new Map<string, { readonly group: string; readonly index: number }>();
+  readonly #sent = new Map<string, { readonly group: string; readonly index: number; readonly id: string }>();
   readonly #claimed = new Set<string>();
 
   /** Checks the changes of one revision. Call it in revision order. */
@@ -68,18 +80,32 @@ export class GroupChecker {
   /** `sends` are those of one store, in the order of its calls. */
   checkSends(sends: readonly GroupedSend[]): void {
     const latest = new Map<string, number>();
+    let latestId = '';
     for (const { value, group, mayBeDuplicate } of sends) {
       const stored = this.#sent.get(value);
       if (stored === undefined && mayBeDuplicate) continue;
       if (stored?.group !== group) fail(`job ${value} was acknowledged, but never appeared in group ${group}`);
       if (stored.index < (latest.get(group) ?? 0)) fail(`job ${value} has overtaken an earlier send of its store to group ${group}`);
       latest.set(group, stored.index);
+      if (mayBeDuplicate) continue;
+      if (stored.id <= latestId) fail(`job ${value} would be listed before an earlier send of its store, if both were dead`);
+      latestId = stored.id;
+    }
+  }
+
+  /** Call it when a worker starts a handler. `others` are those that it is running. */
+  checkStart(value: string, others: Iterable<GroupedRun>): void {
+    for (const other of others) {
+      const [group, otherGroup] = [value, other.value].map((each) => this.groupOfValue.get(each));
+      if (group === undefined || group !== otherGroup) continue;
+      if (!other.signal.aborted) fail(`job ${value} started before job ${other.value} of its group was told to stop`);
+      if (other.isStopping) fail(`job ${value} started while the cancelled job ${other.value} of its group was stopping`);
     }
   }
 
   #join(id: string, group: string, value: string): void {
     if (this.#jobs.has(id)) fail(`job ${id} was enqueued while a job with its ID existed`);
-    const sent = this.#sent.get(value) ?? { group, index: this.#sent.size };
+    const sent = this.#sent.get(value) ?? { group, index: this.#sent.size, id };
     if (sent.group !== group) fail(`job ${id} of group ${sent.group} returned to group ${group}`);
     this.#sent.set(value, sent);
     this.#jobs.set(id, { group, value });

@@ -275,6 +275,14 @@ export const mutations: readonly Mutation[] = [
     scenario: 'job-groups',
     ciSeed: 78,
   },
+  {
+    name: 'queue: a group does not wait for its cancelled handler',
+    file: 'kv/dist/queue/queue-view.js',
+    find: 'this.#heldGroups.add(name);',
+    replace: '',
+    scenario: 'job-groups',
+    ciSeed: 78,
+  },
   // --- Exactly once ---
   {
     name: 'write sessions: the outcome of a write is forgotten',

@@ -6,7 +6,7 @@
 import { fromUtf8 } from '@distrokv/base';
 import { type Client, mvccpb } from '@distrokv/client';
 import { type Job, PermanentError, PostponeError, type Queue, type WorkOptions, text } from '@distrokv/kv';
-import { GROUPED_QUEUE, GROUPED_WRITES, GroupChecker, type GroupedSend } from '../checkers/job-groups.ts';
+import { GROUPED_QUEUE, GROUPED_WRITES, GroupChecker, type GroupedRun, type GroupedSend } from '../checkers/job-groups.ts';
 import { pick, range } from '../random-choice.ts';
 import { Violation } from '../violation.ts';
 import { type ApplicationProcess, ignoreKvError, startProcess } from '../world/application-process.ts';
@@ -24,6 +24,7 @@ const STEPS = 8;
 const STEP_MS = 1200;
 const TTL_MS = 2000;
 const TIMEOUT_MS = 1000;
+const CLEANUP_MS = 300;
 const MAX_SKEW_MS = 5000;
 const DRAIN_MS = 300_000;
 
@@ -102,6 +103,7 @@ class Run {
     const next = (mayBeDuplicate: boolean): GroupedSend => ({ value: `v${this.#values++}`, group: pick(random, GROUPS), mayBeDuplicate });
     if (random.chance(0.25)) {
       const jobs = range(1 + random.below(5)).map(() => next(false));
+      for (const { value, group } of jobs) this.#checker.groupOfValue.set(value, group);
       await process.kv.transaction(async (tx) => jobs.forEach(({ value, group }) => tx.send(queue, value, { group })));
       return void sends.push(...jobs);
     }
@@ -110,6 +112,7 @@ class Run {
       const [job, index] = [next(id !== undefined), sends.push(undefined) - 1];
       if (random.chance(0.15))
         return void (await queue.send(job.value, { delay: `${random.below(500)}ms`, priority: random.below(3) - 1 }));
+      this.#checker.groupOfValue.set(job.value, job.group);
       this.#ids.push(await queue.send(job.value, { group: job.group, id }));
       sends[index] = job;
     };
@@ -154,7 +157,32 @@ class Run {
     const { random } = this.#world;
     const process = this.#start();
     process.clock.wallOffsetMs = MAX_SKEW_MS * random.float() * Number(random.chance(0.3));
+    const runs = new Set<GroupedRun>();
+    /** Has another process cancel the job, and then needs a while to clean up. */
+    const beCancelled = async (value: string, { id, signal }: Job): Promise<void> => {
+      const { clock, timers } = process;
+      const startedMs = clock.monotonicMs();
+      const run = {
+        value,
+        signal,
+        // After its timeout or the end of its lease, the worker waits for no handler.
+        get isStopping() {
+          return clock.monotonicMs() - startedMs < TIMEOUT_MS && String(signal.reason).includes('was cancelled');
+        },
+      };
+      runs.add(run);
+      this.#checker.cancelled.add(id);
+      this.#world.spawn(() =>
+        this.#queue(this.#processes[0] as ApplicationProcess)
+          .cancel(id)
+          .then(() => undefined, ignoreKvError),
+      );
+      await timers.sleep(CLEANUP_MS);
+      runs.delete(run);
+    };
     const handler = async (value: string, job: Job): Promise<string> => {
+      this.#checker.checkStart(value, runs);
+      if (random.chance(0.05)) await beCancelled(value, job);
       await process.timers.sleep(random.chance(0.02) ? 2 * TIMEOUT_MS : 100 * random.float());
       if (random.chance(0.5)) await process.kv.set(GROUPED_WRITES + value, job.id, { holding: job });
       if (random.chance(0.1)) throw new Error('as planned');
