@@ -2,7 +2,7 @@
 // the header, empty rows, or more columns.
 import { Readable, pipeline } from 'node:stream';
 import { CsvError, parse } from 'csv-parse';
-import { FIELDS, LineError, MAX_ROW_CHARACTERS, type RawRow } from './row.ts';
+import { FIELDS, LineError, MAX_ROW_CHARACTERS, type RawRow, rowTooLong } from './row.ts';
 
 const DELIMITERS = [',', ';', '\t', '|'];
 /** The dashboard puts an apostrophe before text that a spreadsheet would run as a formula. */
@@ -45,6 +45,7 @@ export async function* readCsv(start: string, rest: AsyncIterable<string>): Asyn
     yield* pipeline(Readable.from(body()), parser, () => {}) as AsyncIterable<RawRow>;
   } catch (error) {
     if (!(error instanceof CsvError)) throw error;
+    if (error.code === 'CSV_MAX_RECORD_SIZE') throw rowTooLong(line);
     throw new LineError(
       line,
       'a quote in this row is misplaced or not closed: enclose the cell in quotes, and double the quotes within it',

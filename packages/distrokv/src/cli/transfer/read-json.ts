@@ -1,6 +1,6 @@
 // Reads the objects of a JSON Lines file or of a JSON array, however they are indented, without holding the whole file.
 // The scanner only finds where each object ends. `JSON.parse` checks it.
-import { LineError, MAX_ROW_CHARACTERS, type RawRow } from './row.ts';
+import { LineError, MAX_ROW_CHARACTERS, type RawRow, rowTooLong } from './row.ts';
 
 /** Throws LineError. */
 export async function* readJson(chunks: AsyncIterable<string>): AsyncGenerator<RawRow> {
@@ -35,7 +35,7 @@ class ObjectScanner {
       this.#previous = character;
     }
     if (this.#depth > 0) this.#pending += chunk.slice(from);
-    if (this.#pending.length > MAX_ROW_CHARACTERS) this.end();
+    if (this.#pending.length > MAX_ROW_CHARACTERS) throw rowTooLong(this.#startLine);
   }
 
   end(): void {

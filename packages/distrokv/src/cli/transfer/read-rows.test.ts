@@ -6,6 +6,7 @@ import { test } from 'node:test';
 import { readRows } from './read-rows.ts';
 import { readText } from './read-text.ts';
 import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
+import { FIELDS, LineError, MAX_ROW_CHARACTERS } from './row.ts';
 
 const directory = temporaryDirectory();
 
@@ -59,6 +60,26 @@ test('import warns about a column that it ignores and a number that a spreadshee
   assert.match(warnings.join('\n'), /^2: ignoring the field "note"\n3: a spreadsheet may have rounded [^\n]*$/);
 });
 
+const nested = '['.repeat(100_000) + ']'.repeat(100_000);
+
+test('no field of any type causes an internal error', async () => {
+  for (const name of [...FIELDS, 'lease', 'base64', 'kvs', 'mod_revision', 'flags', 'note'])
+    for (const field of [nested, '{"toString":1,"valueOf":1}', 'null', 'true', '1e999'])
+      await read(`{"key":"YQ==","value":"YQ==","mod_revision":1,"flags":0,"${name}":${field}}`).catch((error: unknown) =>
+        assert.ok(error instanceof LineError, `${name}: ${String(error)}`),
+      );
+});
+
+test('a valid row that is too long is not called truncated', async () => {
+  async function* text(): AsyncGenerator<string> {
+    yield '\n{"key":"a","value":"';
+    const chunk = 'x'.repeat(1 << 20);
+    for (let length = 0; length <= MAX_ROW_CHARACTERS; length += chunk.length) yield chunk;
+    yield '"}';
+  }
+  await assert.rejects(readRows(text(), () => {}).next(), { line: 2, message: /longer than the limit of 128 MiB/ });
+});
+
 test('import reports a bad row with the number of its line', async () => {
   const good = '{"key":"a","value":"b"}\n';
   const cases: readonly (readonly [string | Uint8Array, number, RegExp])[] = [
@@ -71,6 +92,9 @@ test('import reports a bad row with the number of its line', async () => {
     [`${good}{"key":"a","value":"\\ud800"}`, 2, /lone surrogate/],
     [`${good}{"key":"a","value_base64":"a!"}`, 2, /not valid base64/],
     [`${good}{"key":"a","value":"","ttl":60}`, 2, /use ttl_ms/],
+    [`${good}{"key":"a","value":"","expires":${nested}}`, 2, /^expires is an array: expected a time/],
+    [`${good}{"key":"a","value":"","ttl_ms":{"a":${nested}}}`, 2, /^ttl_ms is an object: expected/],
+    [`${good}{"key":"a","value":"","expires":"${'9'.repeat(5000)}"}`, 2, /^expires is "9{100}…": expected/],
     ['key,value,ttl_ms\na,b,60.000', 2, /whole number/],
     ['key,value,expires\na,b,2030-02-30T00:00Z', 2, /time with a zone/],
     ['key,value,expires\na,b,2030-02-01 00:00', 2, /time with a zone/],

@@ -6,7 +6,11 @@ import { LineError, type Row } from './row.ts';
 
 /** etcd's default limit on the operations of a transaction. */
 const BATCH_ROWS = 128;
-/** Well below the default request limit of 1.5 MiB. A larger row is a batch of its own. */
+/** The default of `--max-request-bytes`, here and in etcd. */
+const DEFAULT_REQUEST_BYTES = 1536 << 10;
+/** More than a request adds to its row. */
+const REQUEST_OVERHEAD_BYTES = 256;
+/** Well below the default request limit. A larger row is a batch of its own. */
 const BATCH_BYTES = 512 << 10;
 /** No practical request limit is lower than this. */
 const ALWAYS_ACCEPTED_BYTES = 16 << 10;
@@ -15,6 +19,13 @@ const MAX_ATTEMPTS = 10;
 
 export function sizeOf({ key, value }: Row): number {
   return key.length + value.length;
+}
+
+/** Returns a warning for a row that a server with the default limit may reject. */
+export function sizeWarningOf(row: Row): string | undefined {
+  if (sizeOf(row) + REQUEST_OVERHEAD_BYTES <= DEFAULT_REQUEST_BYTES) return undefined;
+  const limit = `a request is limited to ${DEFAULT_REQUEST_BYTES} bytes (1.5 MiB) unless the server has a higher --max-request-bytes`;
+  return `this row has ${sizeOf(row)} bytes, so the import may fail: ${limit}`;
 }
 
 export function hasExpired({ ttl }: Row): boolean {

@@ -69,6 +69,9 @@ describe('export and import', () => {
       assert.match(err, /^Error: standard input, line 301: .*; nothing was written\n$/);
     }
     assert.match((await run(['import', '-', '--dry-run'], good)).out, /has 300 keys; nothing was written/);
+    const { code, err } = await run(['import', '-', '--dry-run'], good + oversized);
+    assert.equal(code, 0, 'the server may have a higher limit');
+    assert.match(err, /^Warning: standard input, line 301: this row has 1800013 bytes.*1\.5 MiB.*--max-request-bytes\n$/);
     assert.equal(await kv.count({ gte: 'partial/', lt: 'partial0' }), 0);
   });
 
