@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { parseConfig, readConfigFile } from './config-file.ts';
 import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
+import { unknownSetting } from './unknown-setting.ts';
 
 test('each value records its line number, and empty values are skipped', () => {
   assert.deepEqual(parseConfig("# a member\nname: 'n1'\n\nheartbeat-interval: 200\nwal-dir:\n", 'etcd.yml'), [
@@ -142,4 +143,28 @@ test('a missing, binary or oversized file, or a directory, is reported as unread
   await writeFile(huge, Buffer.alloc(1024 * 1024 + 1, '#'));
   for (const path of [join(directory, 'missing.yml'), directory, binary, huge])
     await assert.rejects(readConfigFile(path), (error: Error) => error.message.startsWith(`--config-file ${path}: cannot be read: `));
+});
+
+test('a refusal names an invisible character near a key, wherever the parser notices it', () => {
+  const files: readonly (readonly [text: string, line: number])[] = [
+    ['name:_a\n', 1],
+    ['name:_a\ndata-dir: d\n', 1],
+    ['# a_comment\ndata-dir: my_files\nname:_a\n', 3],
+    ['client-transport-security:\n  cert-file:_a\n', 2],
+    ['client-transport-security:\n  cert-file_: a\n', 2],
+    ['client-transport-security:\n  cert-file: a\n_ key-file: b\n  auto-tls: true\n', 3],
+  ];
+  for (const [character, name] of [
+    ['\u00A0', 'a no-break space (U+00A0)'],
+    ['\u2003', 'an invisible character (U+2003)'],
+  ] as const) {
+    for (const [text, line] of files)
+      assert.throws(
+        () => parseConfig(text.replaceAll('_', character), 'etcd.yml'),
+        (error: Error) => error.message.includes(`line ${line} contains ${name}`),
+        text,
+      );
+    assert.equal(unknownSetting('here', `name${character}`).message, `here: unknown setting, because its name contains ${name}`);
+    assert.equal(parseConfig(`name: a${character}b`, 'etcd.yml')[0]?.value, `a${character}b`);
+  }
 });

@@ -5,12 +5,13 @@ import { readFile, stat } from 'node:fs/promises';
 import { messageOf, textFileLines } from '@distrokv/base';
 import { type Document, isMap, isScalar, LineCounter, type Pair, parseAllDocuments, visit } from 'yaml';
 import { z } from 'zod';
-import { usage } from '../errors.ts';
+import { CommandError, usage } from '../errors.ts';
 import { parseGoInteger } from '../integer.ts';
 import { unsupportedFlags } from './etcd-flags.ts';
 import { findServerFlag, type ServerFlag } from './flags.ts';
 import { unknownSetting } from './unknown-setting.ts';
 import type { RawSetting } from './settings.ts';
+import { invisibleCharacterIn } from './invisible-character.ts';
 
 /**
  * No real config file is larger. The limit catches a wrong path, such as that of a data file, before the file is read.
@@ -62,6 +63,25 @@ async function readText(path: string): Promise<string> {
 export function parseConfig(contents: string, path: string): readonly RawSetting[] {
   // Classic Mac OS ends lines with a lone carriage return, which the YAML parser does not treat as a line break.
   const text = contents.replaceAll(/\r(?!\n)/g, '\n');
+  try {
+    return parseYaml(text, path);
+  } catch (error) {
+    throw error instanceof CommandError ? withInvisibleCause(error, text) : error;
+  }
+}
+
+/** YAML takes a no-break space for a letter, and then reports a consequence, often on another line. */
+function withInvisibleCause(error: CommandError, text: string): CommandError {
+  for (const [i, line] of text.split('\n').entries()) {
+    // The indentation, the key, and the character after its colon. The value may be a password.
+    const invisible = invisibleCharacterIn(/^[^#:'"]*(:.?)?/u.exec(line)?.[0] ?? '');
+    if (invisible !== undefined)
+      return usage(`${error.message}; line ${i + 1} contains ${invisible}: replace it with an ordinary space, or remove it`);
+  }
+  return error;
+}
+
+function parseYaml(text: string, path: string): readonly RawSetting[] {
   const lines = new LineCounter();
   const [document] = parseAllDocuments(text, { lineCounter: lines, prettyErrors: false, version: '1.1', uniqueKeys: false });
   const [syntaxError] = document?.errors ?? [];

@@ -4,13 +4,12 @@ import { redactUrl } from '@distrokv/base';
 import {
   type AutoCompaction,
   type BackupSettings,
-  checkConfig,
   type EndpointUrl,
+  type ServerConfig,
+  checkConfig,
   parseEndpointUrl,
   parseEndpointUrls,
-  parseInitialCluster,
   serverDefaults,
-  type ServerConfig,
 } from '@distrokv/server';
 import type { LogLevel } from '@distrokv/env';
 import { readBackupKeys } from '../backup/key-file.ts';
@@ -27,6 +26,7 @@ import { memoryLimitOf } from './memory-limit.ts';
 import { readerOf, type SettingsReader } from './settings-reader.ts';
 import type { Settings } from './settings.ts';
 import { tlsOf } from './tls.ts';
+import { initialClusterFor } from '../member-name.ts';
 
 export type LogFormat = 'json' | 'text';
 
@@ -88,9 +88,7 @@ export function buildServerSetup(settings: Settings, hostAddress: string, variab
     listenPeerUrls,
     initialAdvertisePeerUrls,
     ...connectionSettingsOf(read),
-    initialCluster: parseInitialCluster(
-      initialClusterOf(read, name) ?? initialAdvertisePeerUrls.map((url) => `${name}=${url.text}`).join(),
-    ),
+    initialCluster: initialClusterFor(name, initialAdvertisePeerUrls, initialClusterOf(read, name)),
     initialClusterState: read.choice('initial-cluster-state', ['new', 'existing']) ?? 'new',
     initialClusterToken: read.text('initial-cluster-token') ?? serverDefaults.initialClusterToken,
     rejoin: read.boolean('rejoin') ?? false,

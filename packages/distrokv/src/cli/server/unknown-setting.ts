@@ -2,11 +2,14 @@
 import { type CommandError, usage } from '../errors.ts';
 import { unsupportedFlags } from './etcd-flags.ts';
 import { serverFlagNames } from './flags.ts';
+import { invisibleCharacterIn } from './invisible-character.ts';
 
 const MAX_EDIT_DISTANCE = 2;
 
 /** `source` is where the setting was written. */
 export function unknownSetting(source: string, name: string): CommandError {
+  const invisible = invisibleCharacterIn(name);
+  if (invisible !== undefined) return usage(`${source}: unknown setting, because its name contains ${invisible}`);
   const nearest = nearestSetting(name);
   return usage(`${source}: unknown setting${nearest === undefined ? '' : ` (Did you mean ${nearest}?)`}`);
 }

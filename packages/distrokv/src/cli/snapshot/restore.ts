@@ -1,13 +1,14 @@
 // Implements `snapshot restore`: parses etcdutl's flags for the new member, restores the file, and prints the next
 // steps.
 import { resolve } from 'node:path';
-import { type RestoreOptions, parseEndpointUrls, parseInitialCluster, restoreEtcdSnapshot, serverDefaults } from '@distrokv/server';
+import { type RestoreOptions, parseEndpointUrls, restoreEtcdSnapshot, serverDefaults } from '@distrokv/server';
 import { commandEnv } from '../command-env.ts';
 import { integerFlag } from '../kv/kv.ts';
 import { usage } from '../errors.ts';
 import type { Host } from '../host.ts';
 import { warningLogger } from '../backup/source.ts';
 import { withProgress } from './progress.ts';
+import { initialClusterFor } from '../member-name.ts';
 
 export interface RestoreFlags {
   readonly dataDir?: string;
@@ -35,8 +36,7 @@ export function newMember(flags: RestoreFlags): NewMember {
   const bumpRevision = integerFlag(flags.bumpRevision ?? '0', '--bump-revision');
   if (bumpRevision > 0 !== (flags.markCompacted === true)) throw usage('--bump-revision and --mark-compacted must be used together');
   const initialAdvertisePeerUrls = parseEndpointUrls(flags.initialAdvertisePeerUrls ?? PEER_URL, 'initial-advertise-peer-urls');
-  const singleMember = initialAdvertisePeerUrls.map(({ text }) => `${name}=${text}`).join();
-  const initialCluster = parseInitialCluster(flags.initialCluster ?? singleMember);
+  const initialCluster = initialClusterFor(name, initialAdvertisePeerUrls, flags.initialCluster);
   const dataDirectory = resolve(flags.dataDir || `${name}.distrokv`);
   const walDirectory = flags.walDir ? resolve(flags.walDir) : undefined;
   return { member: { name, dataDirectory, walDirectory, initialCluster, initialClusterToken, initialAdvertisePeerUrls }, bumpRevision };
