@@ -17,6 +17,7 @@ export * from './redact.ts';
 export * from './release.ts';
 export * from './sha1.ts';
 export * from './slab-copy.ts';
+export * from './system-files.ts';
 export * from './text-file.ts';
 export * from './throttle.ts';
 export * from './varint.ts';

@@ -52,6 +52,14 @@ export function parseName(name: string): EngineFile | undefined {
   return { kind: match[2] === 'sst' ? 'table' : match[2] === 'val' ? 'values' : 'segment', number: Number(match[1]) };
 }
 
+/**
+ * Whether the engine writes a file of this name in a store's directory.
+ * @internal
+ */
+export function isStoreFile(name: string): boolean {
+  return name === RESERVE || parseName(name.replace(/\.tmp$/, '')) !== undefined;
+}
+
 /** Returns the numbers of the WAL segments in `names` that are at least `from`, in ascending order. */
 export function segmentNumbers(names: readonly string[], from: number): number[] {
   const numbers: number[] = [];

@@ -46,6 +46,7 @@ export { destroyStore } from './tools/destroy.ts';
 export type { LostKey } from './tools/lost-keys.ts';
 export type { LostRange } from './tools/lost-ranges.ts';
 export { type RepairOptions, type RepairReport, repairStore } from './tools/repair.ts';
+export { isStoreFile } from './file-names.ts';
 export { fenceStore } from './recovery.ts';
 export { type ManifestSummary, summarizeManifest, verifyFile } from './store-files.ts';
 export { verifyStore } from './tools/verify.ts';

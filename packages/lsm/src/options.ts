@@ -2,6 +2,7 @@
 import { silentLogger } from '@distrokv/env';
 import type { Codec, EngineOptions, ExternalLog, MemoryUse, ValueSeparation } from './engine.ts';
 import { LsmError } from './errors.ts';
+import { isStoreFile } from './file-names.ts';
 
 /** The validated options, with all defaults applied. See `EngineOptions` for their meaning. */
 export interface Settings extends Required<Omit<EngineOptions, 'directoryIsLocked'> & MemoryUse & ValueSeparation & ExternalLog> {
@@ -46,7 +47,7 @@ export async function diskBytesFor({ env: { fs }, directory, memtableBytes }: En
   if (memtableBytes !== undefined) return Infinity;
   let bytes = (await fs.freeBytes?.(directory)) ?? Infinity;
   if (bytes * MEMTABLE_DISK_FRACTION >= MAX_DEFAULT_MEMTABLE_BYTES) return Infinity;
-  for (const name of await fs.readDirectory(directory)) bytes += (await fs.sizeOf(`${directory}/${name}`)) ?? 0;
+  for (const name of (await fs.readDirectory(directory)).filter(isStoreFile)) bytes += (await fs.sizeOf(`${directory}/${name}`)) ?? 0;
   return bytes;
 }
 

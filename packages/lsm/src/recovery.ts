@@ -6,7 +6,7 @@
 //
 // Recovery has two phases. The first only reads and validates, and the second starts to modify the directory only if
 // the first succeeded. A corrupt store, or one in a newer format, is therefore left exactly as it was found.
-import { unreachable } from '@distrokv/base';
+import { placeholderOf, unreachable } from '@distrokv/base';
 import type { FileSystem } from '@distrokv/env';
 import { copyFile, syncDirectoryOrFail } from '@distrokv/log-file';
 import { SlicedApplier } from './write/sliced-apply.ts';
@@ -58,7 +58,7 @@ export async function recover({ settings, files, cache, owner, space }: Resource
   const { env, directory, logger } = settings;
   const names = await env.fs.readDirectory(directory);
   const stored = await readManifest(env, directory);
-  if (stored === undefined) checkEmpty(directory, names);
+  if (stored === undefined) checkEmpty(settings, names);
   const state = stored?.state ?? new ManifestState();
   // The number of an orphan is not used again, because a former owner may still rename or delete a file of that name.
   for (const name of names) if (/^\d{6,12}\.(sst|val)/.test(name)) state.nextNumber = Math.max(state.nextNumber, Number.parseInt(name) + 1);
@@ -127,8 +127,10 @@ export async function fenceStore(fs: FileSystem, directory: string): Promise<voi
  * Throws `corrupt` if a directory without a manifest holds SSTables, value files or WAL segments. The manifest is
  * always created before them.
  */
-function checkEmpty(directory: string, names: readonly string[]): void {
-  const other = names.find((name) => ['table', 'values', 'segment'].includes(parseName(name)?.kind ?? ''));
+function checkEmpty({ directory, wal }: Settings, names: readonly string[]): void {
+  // Without a WAL, the caller's own log shows whether the store was lost, and the caller may be replacing it.
+  const isEvicted = (name: string): boolean => wal !== 'none' && name === placeholderOf(MANIFEST);
+  const other = names.find((name) => ['table', 'values', 'segment'].includes(parseName(name)?.kind ?? '') || isEvicted(name));
   if (other !== undefined) throw corrupt(`${directory}/${MANIFEST}`, 0, `the manifest is missing, but ${other} exists`);
 }
 

@@ -1,7 +1,7 @@
 // Deletes a store's files, and leaves unrelated files in its directory alone.
 import type { Env } from '@distrokv/env';
 import { rejectForeignDirectory } from '../log/foreign-directory.ts';
-import { MANIFEST, RESERVE, parseName } from '../file-names.ts';
+import { MANIFEST, isStoreFile } from '../file-names.ts';
 
 /**
  * Deletes the files of the closed store in `directory`. The caller must hold the store's lock. The directory itself,
@@ -20,7 +20,7 @@ import { MANIFEST, RESERVE, parseName } from '../file-names.ts';
  */
 export async function destroyStore(env: Env, directory: string): Promise<void> {
   await rejectForeignDirectory(env.fs, directory);
-  const storeFiles = (await env.fs.readDirectory(directory)).filter((name) => parseName(name) !== undefined || name === RESERVE);
+  const storeFiles = (await env.fs.readDirectory(directory)).filter(isStoreFile);
   for (const name of [...storeFiles.filter((each) => each !== MANIFEST), ...storeFiles.filter((each) => each === MANIFEST)])
     await env.fs.removeFile(`${directory}/${name}`);
   await env.fs.syncDirectory(directory);

@@ -1,12 +1,13 @@
 // Writes a checkpoint: hard links to the current SSTables and value files in another directory, plus a manifest. The
 // files are immutable, so a link is as good as a copy and takes no space. The checkpoint is an independent store from
 // then on.
+import { isSystemFile } from '@distrokv/base';
 import { type Env, FsError } from '@distrokv/env';
 import { syncDirectoryOrFail } from '@distrokv/log-file';
 import { syncParents } from '../log/sync-parents.ts';
 import { LsmError } from '../errors.ts';
 import { type ManifestState, writeManifest } from '../log/manifest.ts';
-import { MANIFEST, tableName, temporaryName, valueFileName } from '../file-names.ts';
+import { MANIFEST, isStoreFile, tableName, temporaryName, valueFileName } from '../file-names.ts';
 
 /**
  * Turns `target`, which must be empty or absent, into a store with the contents of `state`. `state` must not change
@@ -25,7 +26,7 @@ export async function writeCheckpoint(
     if (error instanceof FsError && error.code === 'not-found') return undefined;
     throw error;
   });
-  if (existing !== undefined && existing.length > 0) throw notEmpty(target);
+  if (existing?.every(isSystemFile) === false) throw notEmpty(target);
   const created: string[] = [];
   try {
     if (existing === undefined) await fs.makeDirectory(target);
@@ -36,7 +37,7 @@ export async function writeCheckpoint(
     created.push(claim);
     await file.close();
     // Another checkpoint may have started and finished in the meantime.
-    if ((await fs.readDirectory(target)).length > 1) throw notEmpty(target);
+    if ((await fs.readDirectory(target)).some((name) => name !== claim && isStoreFile(name))) throw notEmpty(target);
     // If the caller created the directory, its entry may not be durable yet.
     await syncParents(fs, target);
     for (const name of [...Array.from(valueFiles, valueFileName), ...Array.from(state.tables.keys(), tableName)]) {

@@ -2,10 +2,9 @@
 //
 // Code names a file through `DataFile`, so a new one does not compile until it has a row here. The operations on the
 // whole directory, and the damage sweep, iterate over the table and therefore cannot forget it.
-import { fromUtf8 } from '@distrokv/base';
 import type { FileSystem } from '@distrokv/env';
 import { ServerError } from './errors.ts';
-import { readUnlessBadSector, removeIfExists, writeFileAtomically } from './files.ts';
+import { readUnlessBadSector, removeIfExists, textOf, writeFileAtomically } from './files.ts';
 
 /** What an installation replaces: only the store, also the member's ID, or also the history of the cluster. */
 export type Replacement = 'store' | 'member' | 'cluster';
@@ -112,7 +111,7 @@ export async function hasMarker(fs: FileSystem, directory: string, name: DataFil
 export async function readMarker(fs: FileSystem, directory: string, name: DataFile): Promise<string | undefined> {
   if (!(await hasMarker(fs, directory, name))) return undefined;
   const bytes = await readUnlessBadSector(fs, dataPath(directory, name), MAX_MARKER_BYTES);
-  return bytes === undefined ? UNREADABLE_TEXT : fromUtf8(bytes);
+  return bytes === undefined ? UNREADABLE_TEXT : textOf(bytes);
 }
 
 /** Returns the error for a marker whose `text` is not valid. A failed read says nothing about its contents. */

@@ -1,6 +1,6 @@
 // File helpers on top of `FileSystem`: atomic writes, recursive links and removals, and large I/O that does not delay
 // the syncs of the Raft log.
-import { messageOf, utf8 } from '@distrokv/base';
+import { fromUtf8, messageOf, utf8 } from '@distrokv/base';
 import { type File, type FileSystem, FsError, type Logger, type Timers, diskFailureOf } from '@distrokv/env';
 import { copyFile } from '@distrokv/log-file';
 
@@ -23,9 +23,14 @@ export async function listDirectory(fs: FileSystem, directory: string): Promise<
   }
 }
 
+/** Selects the entries of a directory, but not those of its subdirectories. */
+type NameFilter = (name: string) => boolean;
+
+const everyName: NameFilter = () => true;
+
 /** Recursively removes the contents of a directory, if it exists. */
-export async function emptyDirectory(fs: FileSystem, directory: string): Promise<void> {
-  for (const name of await listDirectory(fs, directory)) {
+export async function emptyDirectory(fs: FileSystem, directory: string, includes: NameFilter = everyName): Promise<void> {
+  for (const name of (await listDirectory(fs, directory)).filter(includes)) {
     const path = `${directory}/${name}`;
     try {
       await fs.removeFile(path);
@@ -36,16 +41,16 @@ export async function emptyDirectory(fs: FileSystem, directory: string): Promise
   }
 }
 
-/** Recursively removes a directory, if it exists. */
-export async function removeTree(fs: FileSystem, directory: string): Promise<void> {
-  await emptyDirectory(fs, directory);
+/** Recursively removes a directory, if it exists. It stays if it has entries that `includes` rejects. */
+export async function removeTree(fs: FileSystem, directory: string, includes: NameFilter = everyName): Promise<void> {
+  await emptyDirectory(fs, directory, includes);
   try {
     await fs.removeDirectory(directory);
   } catch (error) {
     if (!(error instanceof FsError)) throw error;
     // The path is a symbolic link to a directory, so remove the link.
     if (error.code === 'not-a-directory') await fs.removeFile(directory);
-    else if (error.code !== 'not-found') throw error;
+    else if (error.code !== 'not-found' && (error.code !== 'not-empty' || includes === everyName)) throw error;
   }
 }
 
@@ -76,14 +81,10 @@ export async function linkOrCopy(fs: FileSystem, existing: string, path: string)
   }
 }
 
-/**
- * Recursively hard-links (or copies) the contents of `from` into `to`, which is created. Skips the top-level names in
- * `except`.
- */
-export async function linkTree(fs: FileSystem, from: string, to: string, except: readonly string[] = []): Promise<void> {
+/** Recursively hard-links (or copies) the contents of `from` into `to`, which is created. */
+export async function linkTree(fs: FileSystem, from: string, to: string, includes: NameFilter = everyName): Promise<void> {
   await fs.makeDirectory(to);
-  for (const name of await listDirectory(fs, from)) {
-    if (except.includes(name)) continue;
+  for (const name of (await listDirectory(fs, from)).filter(includes)) {
     if (await isDirectory(fs, `${from}/${name}`)) await linkTree(fs, `${from}/${name}`, `${to}/${name}`);
     else await linkOrCopy(fs, `${from}/${name}`, `${to}/${name}`);
   }
@@ -111,6 +112,11 @@ export async function readUnlessBadSector(fs: FileSystem, path: string, maxBytes
     }
   await fs.sizeOf(path);
   return undefined;
+}
+
+/** Decodes a text file of a data directory. Git converts its line endings to CRLF if it checks it out on Windows. */
+export function textOf(bytes: Uint8Array): string {
+  return fromUtf8(bytes).replaceAll('\r\n', '\n');
 }
 
 export async function removeIfExists(fs: FileSystem, path: string): Promise<void> {

@@ -21,13 +21,14 @@ import { type Env, type FileSystem, silentLogger } from '@distrokv/env';
 import type { HardState } from '@distrokv/raft';
 import { type DataFile, type Replacement, dataFilesWhere, dataPath, hasMarker, removeMarkers, writeMarker } from '../common/data-files.ts';
 import { ServerError } from '../common/errors.ts';
-import { emptyDirectory, isDirectory, linkOrCopy, linkTree, listDirectory, removeTree } from '../common/files.ts';
+import { isDirectory, linkOrCopy, listDirectory, removeTree } from '../common/files.ts';
 import type { LogIdentity } from '../consensus/raft-log/codec.ts';
 import { RaftLog } from '../consensus/raft-log/raft-log.ts';
 import type { CheckedStore } from './check-store.ts';
 import { raiseVersion } from './data-directory.ts';
 import { keepForOperator, keepUntilServing } from './set-aside.ts';
 import { ID_FILE, MANIFEST, stagedStore, stagingDirectory } from './staging.ts';
+import { clearPart, linkPart } from './own-files.ts';
 
 const DIRECTORIES = ['db', 'raft'] as const;
 /** These describe the store, so they change at the same moment as it does. Other markers are removed beforehand. */
@@ -82,7 +83,7 @@ async function completeStaging({ env, dataDirectory, store, replaces, log, marke
   const staging = stagingDirectory(dataDirectory);
   const directory = dataPath(staging, 'raft');
   await removeTree(fs, directory);
-  if (log === 'keep') await linkTree(fs, dataPath(dataDirectory, 'raft'), directory);
+  if (log === 'keep') await linkPart(fs, dataDirectory, staging, 'raft');
   else {
     const { identity, hardState: old = { term: term(0), vote: undefined } } = log;
     const hardState = { ...(old.term < store.term ? { term: store.term, vote: undefined } : old), commit: store.index };
@@ -118,8 +119,8 @@ async function moveIntoPlace(fs: FileSystem, dataDirectory: string): Promise<voi
   const staging = stagingDirectory(dataDirectory);
   // The directories are emptied rather than removed, because `raft` may be a link to `--wal-dir`.
   for (const name of DIRECTORIES) {
-    await emptyDirectory(fs, dataPath(dataDirectory, name));
-    await linkTree(fs, dataPath(staging, name), dataPath(dataDirectory, name));
+    await clearPart(fs, dataDirectory, name);
+    await linkPart(fs, staging, dataDirectory, name);
   }
   const staged = await listDirectory(fs, staging);
   const markers = dataFilesWhere(({ kind }) => kind === 'marker').filter((name) => staged.includes(name));
@@ -139,5 +140,5 @@ async function moveIntoPlace(fs: FileSystem, dataDirectory: string): Promise<voi
 export async function clearForNewMember(fs: FileSystem, dataDirectory: string, successor: 'REBORN' | 'NEXT_ID'): Promise<void> {
   await removeMarkers(fs, dataDirectory, 'VERSION');
   await removeMarkers(fs, dataDirectory, 'INSTALL', ...markersEndedBy('member').filter((name) => name !== successor));
-  for (const name of DIRECTORIES) await emptyDirectory(fs, dataPath(dataDirectory, name));
+  for (const name of DIRECTORIES) await clearPart(fs, dataDirectory, name);
 }

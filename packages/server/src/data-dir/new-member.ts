@@ -137,7 +137,7 @@ async function cleanUp(fs: FileSystem, directory: string, existed: boolean): Pro
   // A restore writes nothing of the kind `other`, and an empty directory may hold some of it.
   for (const name of dataFilesWhere(({ kind }) => kind !== 'marker' && kind !== 'other')) await removeTree(fs, dataPath(directory, name));
   await fs.removeFile(dataPath(directory, 'RESTORING'));
-  if (!existed) await fs.removeDirectory(directory);
+  if (!existed) await removeTree(fs, directory, () => false);
 }
 
 /**

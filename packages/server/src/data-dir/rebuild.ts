@@ -7,6 +7,7 @@
 import { type LogIndex, type Revision, type Term, logIndex, term } from '@distrokv/base';
 import type { Env } from '@distrokv/env';
 import type { Engine, RepairReport } from '@distrokv/lsm';
+import { isStoreFile } from '@distrokv/lsm';
 import {
   ACCESS_PARTS,
   type PartName,
@@ -24,7 +25,7 @@ import type { Entry, HardState } from '@distrokv/raft';
 import { describeLogFault } from '../consensus/raft-log/salvage.ts';
 import { dataPath } from '../common/data-files.ts';
 import type { ServerError } from '../common/errors.ts';
-import { linkTree, listDirectory, removeTree } from '../common/files.ts';
+import { emptyDirectory, linkTree, removeTree } from '../common/files.ts';
 import {
   type Evidence,
   type KnownMember,
@@ -186,8 +187,8 @@ async function replayFromScratch(env: Env, to: string, evidence: Evidence, membe
     return true;
   });
   if (agrees) {
-    for (const name of await listDirectory(env.fs, to)) if (name !== WHOLE_LOG_STORE) await env.fs.removeFile(`${to}/${name}`);
-    await linkTree(env.fs, scratch, to);
+    await emptyDirectory(env.fs, to, isStoreFile);
+    await linkTree(env.fs, scratch, to, isStoreFile);
   }
   await removeTree(env.fs, scratch);
   return agrees;

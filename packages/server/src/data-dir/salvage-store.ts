@@ -1,6 +1,6 @@
 // The first half of a rebuild: finds out what is wrong with a clone of a member's store, and saves its intact records.
 import type { Env } from '@distrokv/env';
-import { type LostKey, type LostRange, type RepairReport, repairStore, summarizeManifest, verifyStore } from '@distrokv/lsm';
+import { type LostKey, type LostRange, type RepairReport, isStoreFile, repairStore, summarizeManifest, verifyStore } from '@distrokv/lsm';
 import {
   type PartName,
   ReplicatedState,
@@ -58,7 +58,7 @@ export async function salvageStore(options: SalvageOptions): Promise<SalvagedSto
     await cloneStore(env.fs, from, to);
     await removeIfExists(env.fs, `${to}/${MANIFEST}`);
   } else await cloneStore(env.fs, from, to);
-  const hasFiles = (await listDirectory(env.fs, to)).length > 0;
+  const hasFiles = (await listDirectory(env.fs, to)).some(isStoreFile);
   const original = (file: string): string => from + file.slice(to.length);
   const found = hasFiles ? (await verifyStore(env, to)).faults : [];
   const newer = found.find(({ kind }) => kind === 'newer-format');

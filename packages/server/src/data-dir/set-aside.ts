@@ -3,8 +3,9 @@
 import { type MemberId, hexId } from '@distrokv/base';
 import type { FileSystem } from '@distrokv/env';
 import { dataPath } from '../common/data-files.ts';
-import { isDirectory, linkOrCopy, linkTree, listDirectory, removeTree } from '../common/files.ts';
+import { isDirectory, linkOrCopy, listDirectory, removeTree } from '../common/files.ts';
 import { MANIFEST } from './staging.ts';
+import { linkPart } from './own-files.ts';
 
 /** These files hold no data, and the new files need the space of the reserve. */
 const NOT_KEPT: readonly string[] = ['LOCK', 'reserve'];
@@ -54,8 +55,8 @@ export async function discardReplacedData(fs: FileSystem, dataDirectory: string,
 /** The manifest comes last, and so shows that the rest is durable. */
 async function linkData(fs: FileSystem, dataDirectory: string, to: string, withLog: boolean): Promise<void> {
   const db = dataPath(dataDirectory, 'db');
-  if (withLog) await linkTree(fs, dataPath(dataDirectory, 'raft'), dataPath(to, 'raft'), NOT_KEPT);
-  await linkTree(fs, db, dataPath(to, 'db'), [...NOT_KEPT, MANIFEST]);
+  if (withLog) await linkPart(fs, dataDirectory, to, 'raft');
+  await linkPart(fs, dataDirectory, to, 'db', [...NOT_KEPT, MANIFEST]);
   if ((await fs.sizeOf(`${db}/${MANIFEST}`)) === undefined) return;
   await linkOrCopy(fs, `${db}/${MANIFEST}`, `${to}/db/${MANIFEST}`);
   await fs.syncDirectory(dataPath(to, 'db'));

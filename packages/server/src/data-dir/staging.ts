@@ -1,6 +1,7 @@
 // The staging directory, `snapshot.in`, in which every new store is built or received, and checked, before it is
 // installed. It is inside the data directory, so its files can be hard-linked to and from `db/`.
 import type { FileSystem } from '@distrokv/env';
+import { isStoreFile } from '@distrokv/lsm';
 import { dataPath } from '../common/data-files.ts';
 import { linkOrCopy, listDirectory, readUnlessBadSector, removeTree } from '../common/files.ts';
 
@@ -34,7 +35,7 @@ export function readManifestFile(fs: FileSystem, store: string): Promise<Uint8Ar
 export async function cloneStore(fs: FileSystem, from: string, to: string): Promise<void> {
   await removeTree(fs, to);
   await fs.makeDirectory(to);
-  for (const name of await listDirectory(fs, from)) {
+  for (const name of (await listDirectory(fs, from)).filter(isStoreFile)) {
     if (/\.(sst|val)$/.test(name)) await linkOrCopy(fs, `${from}/${name}`, `${to}/${name}`);
     if (name !== MANIFEST) continue;
     const bytes = await readManifestFile(fs, from);

@@ -21,9 +21,10 @@ async function directories(t: TestContext): Promise<{ data: string; wal: string 
 
 test('the log stays in the WAL directory of the first start, which no other member can use', async (t) => {
   const { data, wal } = await directories(t);
+  for (const stray of ['@eaDir', 'raft/@eaDir']) await mkdir(`${wal}/${stray}`, { recursive: true });
   const first = await openDataDirectory(fs, data, { walDirectory: wal });
-  await writeFileAtomically(fs, first.raft, 'segment', 'log');
-  assert.deepEqual(await readdir(`${wal}/raft`), ['segment']);
+  await writeFileAtomically(fs, first.raft, '0000000000000001.raftlog', 'log');
+  assert.deepEqual((await readdir(`${wal}/raft`)).sort(), ['0000000000000001.raftlog', '@eaDir']);
   await assert.rejects(openDataDirectory(fs, `${data}2`, { walDirectory: wal }), { code: 'data-locked' });
   await first.markLevel(1);
   await first.release();
@@ -63,14 +64,14 @@ test('the log is fenced only after a takeover of its own lock, and not by a copy
 test('installing a snapshot replaces the log in the WAL directory', async (t) => {
   const { data, wal } = await directories(t);
   const directory = await openDataDirectory(fs, data, { walDirectory: wal });
-  await writeFileAtomically(fs, directory.raft, 'old', 'log');
-  for (const part of ['db', 'raft']) {
+  await writeFileAtomically(fs, directory.raft, '0000000000000007.raftlog', 'log');
+  for (const [part, name] of Object.entries({ db: 'manifest', raft: '0000000000000001.raftlog' })) {
     await fs.makeDirectory(`${data}/snapshot.in/${part}`);
-    await writeFileAtomically(fs, `${data}/snapshot.in/${part}`, 'manifest', part);
+    await writeFileAtomically(fs, `${data}/snapshot.in/${part}`, name, part);
   }
   await writeFileAtomically(fs, data, 'INSTALL', 'clear');
   await finishInstall(fs, data);
-  assert.deepEqual(await readdir(`${wal}/raft`), ['manifest']);
+  assert.deepEqual(await readdir(`${wal}/raft`), ['0000000000000001.raftlog']);
   assert.deepEqual((await readdir(data)).sort(), ['LOCK', 'db', 'raft']);
   await directory.release();
   await removeTree(fs, directory.raft);

@@ -5,7 +5,7 @@ import type { FileLock, FileSystem, LockOptions } from '@distrokv/env';
 import { dataPath } from '../common/data-files.ts';
 import { ServerError } from '../common/errors.ts';
 import { isDirectory, listDirectory } from '../common/files.ts';
-import { fenceSegments } from '../consensus/raft-log/recovery.ts';
+import { fenceSegments, isLogFile } from '../consensus/raft-log/recovery.ts';
 import { listContents, withoutConfigured } from './foreign-files.ts';
 
 export interface WalDirectory {
@@ -49,7 +49,7 @@ async function linkLogDirectory(fs: FileSystem, path: string, raft: string, conf
   const others = (await withoutConfigured(fs, path, await listContents(fs, path), configuredPaths)).filter(
     (name) => !['LOCK', 'raft'].includes(name),
   );
-  if (others.length > 0 || (await listDirectory(fs, log)).length > 0)
+  if (others.length > 0 || (await listDirectory(fs, log)).some(isLogFile))
     throw new ServerError('foreign-data', `wal-dir: ${path} is not empty; nothing was changed: choose an empty directory`);
   await fs.makeDirectory(log);
   await fs.linkDirectory(log, raft);

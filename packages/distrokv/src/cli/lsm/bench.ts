@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
-import { seededRandom, utf8 } from '@distrokv/base';
+import { isSystemFile, seededRandom, utf8 } from '@distrokv/base';
 import { createNodeEnv } from '@distrokv/env';
 import { type Engine, openEngine } from '@distrokv/lsm';
 import { parseByteSize } from '../../byte-size.ts';
@@ -37,7 +37,7 @@ export async function runBench(host: Host, flags: { keys: string; valueBytes: st
   const valueBytes = parseByteSize(flags.valueBytes) ?? 0;
   if (valueBytes < 1 || valueBytes > 1 << 20)
     throw usage(`--value-bytes: invalid value ${JSON.stringify(flags.valueBytes)}: expected a size from 1 to 1MiB`);
-  if (flags.dir !== undefined && (await createNodeEnv().fs.readDirectory(flags.dir)).length > 0)
+  if (flags.dir !== undefined && !(await createNodeEnv().fs.readDirectory(flags.dir)).every(isSystemFile))
     throw new CommandError('failed', `--dir: ${flags.dir} is not empty`);
   const directory = flags.dir ?? (await mkdtemp(join(tmpdir(), 'distrokv-bench-')));
   const run = new BenchRun(host, 3 * keys + 3 * Math.min(keys, GETS));

@@ -2,7 +2,7 @@
 // the rest of its data directory, because a loss concerns its revisions, its users and its backup too.
 import { basename, dirname, resolve } from 'node:path';
 import { type Env, type FileLock } from '@distrokv/env';
-import { type KeyspaceOptions, type RepairReport, repairStore } from '@distrokv/lsm';
+import { type KeyspaceOptions, type RepairReport, isStoreFile, repairStore } from '@distrokv/lsm';
 import { prepareRepair } from '@distrokv/server';
 import { commandEnv, withActivityReports } from '../command-env.ts';
 import { usage } from '../errors.ts';
@@ -29,7 +29,7 @@ export async function runRepair(host: Host, directory: string, keyspaces: readon
   if (await isOfMember(env, resolve(directory))) return repairMember(host, env, directory, format);
   const names = await env.fs.readDirectory(directory);
   // Do not leave a lock file in a directory that has no store. `repairStore` reports that error.
-  const isStore = names.some((name) => name === 'manifest' || /\.(sst|val|wal)$/.test(name));
+  const isStore = names.filter(isStoreFile).some((name) => name === 'manifest' || /\.(sst|val|wal)$/.test(name));
   const locks: FileLock[] = [];
   try {
     for (const path of isStore ? await lockPaths(env.fs, directory) : []) locks.push(await env.fs.lock(path));
@@ -43,7 +43,7 @@ export async function runRepair(host: Host, directory: string, keyspaces: readon
 
 /** The store of a member or a standby has no WAL, because the Raft log serves as one. VERSION or the store may be what is lost. */
 async function isOfMember({ fs }: Env, store: string): Promise<boolean> {
-  if (basename(store) !== 'db' || (await namesIn(fs, store)).some((name) => name.endsWith('.wal'))) return false;
+  if (basename(store) !== 'db' || (await namesIn(fs, store)).filter(isStoreFile).some((name) => name.endsWith('.wal'))) return false;
   const siblings = await namesIn(fs, dirname(store));
   return ['VERSION', 'raft', 'STANDBY'].some((name) => siblings.includes(name));
 }

@@ -1,6 +1,6 @@
 // The `lsm verify` command, which finds corruption in a store.
 import { dirname, join } from 'node:path';
-import { type Fault, type VerifyProgress, type VerifyReport, verifyStore } from '@distrokv/lsm';
+import { type Fault, type VerifyProgress, type VerifyReport, isStoreFile, verifyStore } from '@distrokv/lsm';
 import { verifyRaftLog } from '@distrokv/server';
 import { commandEnv, processWatch } from '../command-env.ts';
 import { stopSignal } from '../client/stop-signal.ts';
@@ -67,7 +67,7 @@ export async function runVerify(host: Host, directory: string, format: LsmFormat
 async function directoryFingerprint(directory: string): Promise<string> {
   const { fs } = processWatch().env;
   const names = await fs.readDirectory(directory);
-  return [...names.sort(), await fs.sizeOf(join(directory, 'manifest'))].join();
+  return [...names.filter(isStoreFile).sort(), await fs.sizeOf(join(directory, 'manifest'))].join();
 }
 
 /** Returns the later report, with only those faults that the earlier report also has. */

@@ -27,7 +27,7 @@ test('a server starts in a directory that holds the files that its settings name
     'root-password-file': at('password'),
     'auth-token': `jwt,sign-method=HS256,priv-key=${at('jwt')}`,
   };
-  for (const name of ['logs', 'wal', 'audit', 'backups']) mkdirSync(at(name));
+  for (const name of ['logs', 'wal', 'audit', 'backups', 'backups/lost+found', 'backups/@eaDir']) mkdirSync(at(name));
   for (const name of ['backup-key', 'password', 'jwt']) writeFileSync(at(name), '0123456789abcdef'.repeat(4));
   writeFileSync(at('member.yml'), JSON.stringify(settings));
   const flags = [{ flag: 'config-file', value: at('member.yml'), source: '--config-file' }];

@@ -55,3 +55,16 @@ test('rotated files are compressed and pruned by count and age, and unrelated fi
   assert.deepEqual(await rotateOn(9, { maxAgeMs: 5 * 24 * 3_600_000 }), ['09.log']);
   assert.equal(await readFile(join(directory, 'n1-notes.log'), 'utf8'), 'mine');
 });
+
+test('the copies that other programs make of a rotated file are not pruned', async (t) => {
+  const directory = temporaryDirectory(t);
+  const [path, stem] = [join(directory, 'n1.log'), 'n1-2020-01-01T00-00-00.000'];
+  const strays = [
+    `._${stem}.log`,
+    `.${stem}.log.icloud`,
+    ...[' 2.log', ' (1).log', '.log 2.gz', '.log~', '.log.bak'].map((end) => stem + end),
+  ];
+  for (const name of ['n1.log', `${stem}.log`, ...strays]) await writeFile(join(directory, name), '');
+  await rotate(path, { ...rotation, maxFiles: 1 }, new Date(Date.UTC(2026, 0, 1)));
+  assert.deepEqual((await readdir(directory)).sort(), [...strays, 'n1-2026-01-01T00-00-00.000.log'].sort());
+});

@@ -1,12 +1,13 @@
 // Tests of the audit log's writer on slow, full, failing and crashing disks, in simulated time.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { deferred, seededRandom } from '@distrokv/base';
+import { deferred, fromUtf8, seededRandom } from '@distrokv/base';
 import { type MemoryFileSystem, SimulatedTime, createMemoryEnv, silentLogger } from '@distrokv/env';
 import type { AuditLogConfig } from '../../common/config.ts';
 import { auditLines } from '../../test-support/audit-lines.ts';
 import { AuditLog } from './log.ts';
 import { slowTest } from '../../test-support/tier.ts';
+import { writeFileAtomically } from '../../common/files.ts';
 
 const PATH = '/audit/audit-n1.jsonl';
 /** With this, about 900 lines fill a batch. The buffer has two batches. */
@@ -88,6 +89,15 @@ test('a clean stop loses nothing and reports nothing', async () => {
   await fixture.open();
   assert.deepEqual(fixture.summary, ['start', 1, 'stop', 'start']);
   assert.deepEqual([fixture.log.problems, fixture.messages], [[], []]);
+});
+
+test('a clean stop is recognized after Git has converted the line endings', async () => {
+  const fixture = await new Fixture().open();
+  await fixture.close();
+  const text = fromUtf8(await fixture.fs.readFile(PATH, Infinity));
+  await writeFileAtomically(fixture.fs, '/audit', 'audit-n1.jsonl', text.replaceAll('\n', '\r\n'));
+  await fixture.open();
+  assert.deepEqual(fixture.messages, []);
 });
 
 test('a hung disk is reported before lines are lost, the buffer is bounded, and the loss is counted in place', async () => {

@@ -123,7 +123,7 @@ export class AuditLog {
     this.#writingSinceMs = this.#env.clock.monotonicMs();
     try {
       const last = await this.#files.lastLine();
-      if (last !== undefined && !last.endsWith(`${STOP}}`)) {
+      if (last !== undefined && !last.trimEnd().endsWith(`${STOP}}`)) {
         this.#add(',"kind":"lost","count":null', 0);
         this.#beginGap();
         this.#logger.warn('the audit log was not closed cleanly, and may lack the last lines of the previous run', {

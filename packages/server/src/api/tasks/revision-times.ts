@@ -5,10 +5,9 @@
 // A sample states that a revision already existed at some time. A missing sample, or one from a lagging member, can
 // therefore only delay a compaction. Ages are measured with the monotonic clock. The wall clock measures only the time
 // between two runs, so setting it while the member runs has no effect.
-import { fromUtf8 } from '@distrokv/base';
 import { FsError } from '@distrokv/env';
 import type { DataFile } from '../../common/data-files.ts';
-import { writeFileAtomically } from '../../common/files.ts';
+import { textOf, writeFileAtomically } from '../../common/files.ts';
 import type { ServiceContext } from '../handlers/context.ts';
 
 const FILE: DataFile = 'REVISION_TIMES';
@@ -37,7 +36,7 @@ export class RevisionTimes {
     const { env, config, logger } = this.#context;
     const path = `${config.dataDirectory}/${FILE}`;
     try {
-      const text = fromUtf8(await env.fs.readFile(path, MAX_FILE_BYTES));
+      const text = textOf(await env.fs.readFile(path, MAX_FILE_BYTES));
       if (!FILE_FORMAT.test(text)) throw new Error('the file is malformed');
       const [savedAt, ...lines] = text.trimEnd().split('\n');
       const savedAtMs = env.clock.monotonicMs() - Math.max(0, env.clock.wallMs() - Number(savedAt));

@@ -1,18 +1,18 @@
 // The PEERS file in the data directory, which records the last known URLs of the other members. It lets a member with a
 // corrupt store or log find its peers even if the addresses in its `--initial-cluster` are long out of date.
-import { type MemberId, fromUtf8, messageOf } from '@distrokv/base';
+import { type MemberId, messageOf } from '@distrokv/base';
 import { type Env, type FileSystem, FsError, type Logger } from '@distrokv/env';
 import type { Configuration } from '@distrokv/raft';
 import type { ServerConfig } from '../../common/config.ts';
 import type { DataFile } from '../../common/data-files.ts';
-import { writeFileAtomically } from '../../common/files.ts';
+import { textOf, writeFileAtomically } from '../../common/files.ts';
 
 const FILE: DataFile = 'PEERS';
 const MAX_BYTES = 1 << 20;
 
 async function readPeersFile(fs: FileSystem, dataDirectory: string): Promise<string[]> {
   try {
-    const text = fromUtf8(await fs.readFile(`${dataDirectory}/${FILE}`, MAX_BYTES));
+    const text = textOf(await fs.readFile(`${dataDirectory}/${FILE}`, MAX_BYTES));
     return text.split('\n').filter((url) => url !== '');
   } catch (error) {
     if (!(error instanceof FsError)) throw error;

@@ -24,6 +24,7 @@ import { Segment } from './segment.ts';
 
 export const RAFT_LOG: LogKind = { magic: 'DKVRAFTL', format: 2 };
 const SUFFIX = '.raftlog';
+const FILE_NAME = /^\d{16}\.raftlog(\.tmp)?$/;
 export const TEMPORARY_SUFFIX = '.tmp';
 /**
  * The eight user-defined bytes of the file header. They are unused, because the header record holds the segment's
@@ -250,16 +251,21 @@ function checkContinuity(state: LogState, record: LogRecord): string | undefined
   return fits ? undefined : `a batch that starts at entry ${first} cannot follow entry ${state.lastIndex}`;
 }
 
+/** Whether this is the name of a segment, or of an unfinished or spare one. Other programs' files may end the same way. */
+export function isLogFile(name: string): boolean {
+  return FILE_NAME.test(name);
+}
+
 /** Returns the sequence numbers of the segment files among `names`, in ascending order. */
 export function sequencesIn(names: readonly string[]): number[] {
-  const segments = names.filter((name) => name.endsWith(SUFFIX));
+  const segments = names.filter((name) => isLogFile(name) && name.endsWith(SUFFIX));
   return segments.map((name) => Number(name.slice(0, -SUFFIX.length))).sort((a, b) => a - b);
 }
 
 /** Deletes the unfinished and spare segments, and returns the sequence numbers of the others. */
 async function removeTemporaries(fs: FileSystem, directory: string): Promise<number[]> {
   const names = await listDirectory(fs, directory);
-  for (const name of names) if (name.endsWith(TEMPORARY_SUFFIX)) await fs.removeFile(`${directory}/${name}`);
+  for (const name of names) if (isLogFile(name) && name.endsWith(TEMPORARY_SUFFIX)) await fs.removeFile(`${directory}/${name}`);
   return sequencesIn(names);
 }
 

@@ -19,7 +19,7 @@
 import { type LogIndex, type MemberId, defined, hexId, messageOf } from '@distrokv/base';
 import { type Env, type File, type Logger, Pacer, type Timer } from '@distrokv/env';
 import { GrpcError } from '@distrokv/grpc';
-import type { Engine } from '@distrokv/lsm';
+import { type Engine, isStoreFile } from '@distrokv/lsm';
 import type { Store } from '@distrokv/mvcc';
 import { isUnreadableTable } from '../../common/corruption.ts';
 import type { LentSnapshot, SnapshotFile, SnapshotSource } from '../peers/transport.ts';
@@ -200,7 +200,8 @@ export class SnapshotSender {
     const directory = `${this.#options.directory}/${++this.#count}`;
     await store.checkpoint(directory);
     const files: SnapshotFile[] = [];
-    for (const name of await fs.readDirectory(directory)) files.push({ name, bytes: (await fs.sizeOf(`${directory}/${name}`)) ?? 0 });
+    for (const name of (await fs.readDirectory(directory)).filter(isStoreFile))
+      files.push({ name, bytes: (await fs.sizeOf(`${directory}/${name}`)) ?? 0 });
     const id = (BigInt(random.uint32()) << 32n) | BigInt(random.uint32());
     return { id, directory, files, index, refCount: 0 };
   }

@@ -5,10 +5,10 @@
 import { type LogIndex, type Term, fromUtf8, hexId } from '@distrokv/base';
 import type { Env, File, Logger } from '@distrokv/env';
 import { GrpcError } from '@distrokv/grpc';
-import { verifyFile } from '@distrokv/lsm';
+import { isStoreFile, verifyFile } from '@distrokv/lsm';
 import type { SnapshotFile, SnapshotSource } from '../../consensus/peers/transport.ts';
 import { logProgress } from '../../common/file-reports.ts';
-import { listDirectory, removeTree, writeFileAtomically } from '../../common/files.ts';
+import { emptyDirectory, removeTree, writeFileAtomically } from '../../common/files.ts';
 import { type CheckedStore, RejectedStoreError, checkStore } from '../check-store.ts';
 import { ID_FILE, stagedStore, stagingDirectory } from '../staging.ts';
 import { ReadAhead } from './read-ahead.ts';
@@ -104,7 +104,7 @@ export class SnapshotReceiver {
     if (!isSame) await removeTree(fs, directory);
     await fs.makeDirectory(this.#db);
     if (!isSame) await writeFileAtomically(fs, directory, ID_FILE, hexId(id));
-    for (const name of await listDirectory(fs, this.#db)) if (!names.has(name)) await fs.removeFile(`${this.#db}/${name}`);
+    await emptyDirectory(fs, this.#db, (name) => isStoreFile(name) && !names.has(name));
   }
 
   /** Each file is written from front to back, so its size is the offset at which an interrupted transfer resumes. */

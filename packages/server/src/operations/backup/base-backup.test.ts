@@ -16,7 +16,7 @@ test('a base backup respects its rate limit, reads back exactly, and fails on a 
   const random = seededRandom(2);
   const contents = new Map<string, Buffer>();
   await env.fs.makeDirectory('/store');
-  for (const [name, length] of [['000001.sst', 5 * PART_BYTES + 7] as const, ['empty', 0] as const, ['manifest', 100] as const]) {
+  for (const [name, length] of [['000001.sst', 5 * PART_BYTES + 7] as const, ['000002.val', 0] as const, ['manifest', 100] as const]) {
     const bytes = Buffer.alloc(
       length,
       Uint8Array.from({ length: 1009 }, () => random.below(256)),

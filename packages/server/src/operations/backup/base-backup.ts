@@ -3,6 +3,7 @@
 // backup as complete.
 import { fromUtf8, utf8 } from '@distrokv/base';
 import { type Env, type Pacer, sha256 } from '@distrokv/env';
+import { isStoreFile } from '@distrokv/lsm';
 import { ServerError } from '../../common/errors.ts';
 import { Archive } from './archive.ts';
 import { readKeyId } from './envelope.ts';
@@ -61,7 +62,7 @@ export async function writeBaseBackup(
   const buffer = Buffer.allocUnsafe(PART_BYTES);
   /** The rate limiter's delay for a part runs concurrently with the work on that part. */
   let paced = Promise.resolve();
-  for (const name of await env.fs.readDirectory(directory)) {
+  for (const name of (await env.fs.readDirectory(directory)).filter(isStoreFile)) {
     const file = await env.fs.open(`${directory}/${name}`, 'read');
     try {
       for (let offset = 0; offset < file.size(); offset += PART_BYTES) {

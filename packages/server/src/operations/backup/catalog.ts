@@ -12,6 +12,7 @@
 //
 // Numbers are padded to 16 digits, so names sort by log position. Segments may overlap, because two leaders can ship
 // the same committed entries.
+import { isStoreFile } from '@distrokv/lsm';
 import { httpDate } from '../../common/dates.ts';
 import type { Archive } from './archive.ts';
 import { NO_KEY } from './encryption-keys.ts';
@@ -61,6 +62,13 @@ const LEGACY_SEGMENT_NAME = /\/log\/(\d{16})-(\d{16})-(\d{16})-(\d{16})$/;
 
 const padded = (...numbers: readonly number[]): string => numbers.map((each) => String(each).padStart(16, '0')).join('-');
 
+/** Whether a backup writes an object of this name. Other programs may leave files in a backup's directories. */
+export function isBackupObject(name: string): boolean {
+  const file = BASE_BACKUP_NAME.exec(name)?.[5];
+  if (file !== undefined) return file === 'files' || isStoreFile(/^(.+)\.\d{6}$/.exec(file)?.[1] ?? '');
+  return /^[^/]+\/head$/.test(name) || SEGMENT_NAME.test(name) || LEGACY_SEGMENT_NAME.test(name);
+}
+
 export function baseBackupName(timeline: string, { index, revision, timeMs }: Mark): string {
   return `${timeline}/copy/${padded(index, revision, timeMs)}`;
 }
@@ -92,7 +100,7 @@ export async function listAllBaseBackups(archive: Archive, timeline: string): Pr
   for await (const page of archive.scan(`${timeline}/copy/`))
     for (const object of page) {
       const [, name, index, revision, timeMs, file] = BASE_BACKUP_NAME.exec(object.name) ?? [];
-      if (name === undefined) continue;
+      if (name === undefined || !isBackupObject(object.name)) continue;
       const { isComplete = false, objects = 0, bytes = 0 } = bases.get(name) ?? {};
       const mark = { index: Number(index), revision: Number(revision), timeMs: Number(timeMs) };
       bases.set(name, { name, ...mark, isComplete: isComplete || file === 'files', objects: objects + 1, bytes: bytes + object.bytes });

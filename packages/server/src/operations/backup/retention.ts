@@ -4,7 +4,7 @@
 import { ServerError } from '../../common/errors.ts';
 import { Archive } from './archive.ts';
 import { readManifest } from './base-backup.ts';
-import { type ListedBaseBackup, listAllBaseBackups, scanLegacySegments, scanSegments } from './catalog.ts';
+import { type ListedBaseBackup, isBackupObject, listAllBaseBackups, scanLegacySegments, scanSegments } from './catalog.ts';
 import { readHead } from './timeline-head.ts';
 import type { BackupPlace, StoredObject } from '../../common/backup-target.ts';
 import { forEachConcurrently } from './prefetch.ts';
@@ -96,7 +96,7 @@ class Remover {
   }
 
   async add(object: StoredObject): Promise<void> {
-    if (this.#batch.push(object) >= 1000) await this.finish();
+    if (isBackupObject(object.name) && this.#batch.push(object) >= 1000) await this.finish();
   }
 
   async finish(): Promise<Pruned> {

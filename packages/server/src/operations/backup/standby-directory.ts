@@ -11,6 +11,7 @@
 import { createHash } from 'node:crypto';
 import { messageOf } from '@distrokv/base';
 import { type Env, type FileSystem, FsError, type Logger } from '@distrokv/env';
+import { isStoreFile } from '@distrokv/lsm';
 import { type StoreState, readState } from '@distrokv/mvcc';
 import { damagedPart } from '../../common/corruption.ts';
 import { dataPath, invalidMarker, readMarker, removeMarkers, writeMarker } from '../../common/data-files.ts';
@@ -27,6 +28,8 @@ import { type HighestRevision, warnOfRevision } from '../../data-dir/revision-wa
 import { keepForOperator } from '../../data-dir/set-aside.ts';
 import { cloneStore, discardStaging, stagedStore } from '../../data-dir/staging.ts';
 import { type NewClusterOptions, type RestoredBackup, afterLosses, initializeCluster } from './point-in-time-restore.ts';
+import { removePart } from '../../data-dir/own-files.ts';
+import { isLogFile } from '../../consensus/raft-log/recovery.ts';
 
 /** A new Raft log is much shorter than this, so the first record that a server appends lies within it. */
 const HASHED_LOG_BYTES = 64 << 10;
@@ -118,7 +121,7 @@ function parseRecord(text: string): StandbyRecord | undefined {
 async function hashLog(fs: FileSystem, path: string): Promise<string> {
   const [hash, buffer] = [createHash('sha256'), new Uint8Array(HASHED_LOG_BYTES)];
   for (const name of await listDirectory(fs, `${path}/raft`)) {
-    if (!name.endsWith('.raftlog')) continue;
+    if (!isLogFile(name) || !name.endsWith('.raftlog')) continue;
     const file = await fs.open(`${path}/raft/${name}`, 'read');
     try {
       hash.update(name).update(buffer.subarray(0, await file.read(buffer, 0)));
@@ -208,9 +211,9 @@ export class StandbyDirectory {
   async installStaged(): Promise<void> {
     const { fs } = this.#env;
     await this.#enter('staged');
-    await removeTree(fs, dataPath(this.#path, 'raft'));
-    await removeTree(fs, this.db);
-    await linkTree(fs, this.staged, this.db);
+    await removePart(fs, this.#path, 'raft');
+    await removePart(fs, this.#path, 'db');
+    await linkTree(fs, this.staged, this.db, isStoreFile);
     await this.#enter('loaded');
     await removeTree(fs, this.staged);
   }
@@ -234,7 +237,9 @@ export class StandbyDirectory {
       await fs.syncDirectory(this.staged);
     }
     await this.#enter('staged');
-    await removeTree(fs, dataPath(this.#path, 'raft'));
+    await removePart(fs, this.#path, 'raft');
+    // A link to the WAL directory takes the place of this one, even if other programs have left files in it.
+    if (options.member.walDirectory !== undefined) await removeTree(fs, dataPath(this.#path, 'raft'));
     await installNewMember(options, identity, store, async () => {
       await this.update({ logHash: await hashLog(fs, this.#path) });
       await removeMarkers(fs, this.#path, 'STANDBY');

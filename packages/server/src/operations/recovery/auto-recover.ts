@@ -21,7 +21,6 @@ import type { ServerConfig } from '../../common/config.ts';
 import { damagedPart, isUnreadableTable } from '../../common/corruption.ts';
 import { REPAIRED_PREFIX, dataPath, hasMarker, readMarker, removeMarkers, writeMarker } from '../../common/data-files.ts';
 import { DamageError, ServerError } from '../../common/errors.ts';
-import { emptyDirectory } from '../../common/files.ts';
 import type { CheckedStore } from '../../data-dir/check-store.ts';
 import { openDataDirectory } from '../../data-dir/data-directory.ts';
 import { clearForNewMember, finishInstall } from '../../data-dir/install.ts';
@@ -33,6 +32,7 @@ import { RaftLog } from '../../consensus/raft-log/raft-log.ts';
 import { checkLogEnd, missingLog } from '../../data-dir/storage/missing-data.ts';
 import { type Storage, type StorageOptions, openStorage } from '../../data-dir/storage/storage.ts';
 import { type ReplaceOptions, replaceStoreFromPeer } from './replace-store.ts';
+import { clearPart } from '../../data-dir/own-files.ts';
 
 /** The prefix of the marker's text if an SSTable read failed with an I/O error, which may be transient. */
 const READ_ERROR_PREFIX = 'unread: ';
@@ -152,7 +152,7 @@ function replaceStore(options: RecoveryOptions, cause: DamageError): Promise<voi
       replaceStoreFromPeer({ ...options, cause, identity, minIndex: logIndex(log.firstIndex() - 1), installationOf, hasOwnData });
     if ((await fetch(true)) === 'no-room') {
       await writeMarker(env.fs, path, 'DAMAGED', 'it was deleted to make room for a snapshot');
-      await emptyDirectory(env.fs, dataPath(path, 'db'));
+      await clearPart(env.fs, path, 'db');
       await fetch(false);
     }
     logger.warn('replaced the corrupt store with a snapshot from a peer');

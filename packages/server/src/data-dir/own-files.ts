@@ -1,0 +1,30 @@
+// Removes and links the files of a store or a Raft log, and leaves whatever other programs have put beside them.
+import type { FileSystem } from '@distrokv/env';
+import { isStoreFile } from '@distrokv/lsm';
+import { dataPath } from '../common/data-files.ts';
+import { emptyDirectory, linkTree, removeTree } from '../common/files.ts';
+import { isLogFile } from '../consensus/raft-log/recovery.ts';
+
+type Part = 'db' | 'raft';
+
+/** The tools of the storage engine may have left their lock, and the originals of a repair. */
+const TOOL_DIRECTORIES: readonly string[] = ['LOCK', 'lost'];
+
+export const IS_OWN_FILE: Readonly<Record<Part, (name: string) => boolean>> = {
+  db: (name) => isStoreFile(name) || TOOL_DIRECTORIES.includes(name),
+  raft: isLogFile,
+};
+
+export function clearPart(fs: FileSystem, dataDirectory: string, part: Part): Promise<void> {
+  return emptyDirectory(fs, dataPath(dataDirectory, part), IS_OWN_FILE[part]);
+}
+
+/** Also removes the directory, unless other files remain in it. */
+export function removePart(fs: FileSystem, dataDirectory: string, part: Part): Promise<void> {
+  return removeTree(fs, dataPath(dataDirectory, part), IS_OWN_FILE[part]);
+}
+
+/** `from` and `to` both have the layout of a data directory. */
+export function linkPart(fs: FileSystem, from: string, to: string, part: Part, except: readonly string[] = []): Promise<void> {
+  return linkTree(fs, dataPath(from, part), dataPath(to, part), (name) => IS_OWN_FILE[part](name) && !except.includes(name));
+}
