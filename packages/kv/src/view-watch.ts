@@ -4,8 +4,8 @@
 // view's revision before the client has reconnected, the watch would continue and leave the view wrong. No response
 // identifies a store, because a cluster's ID derives from its configuration. So the watch remembers a few recent pairs as
 // landmarks, and after each reconnect asks in one request whether the store had them at the view's revision.
+import { equalBytes } from '@distrokv/base';
 import { retry } from '@distrokv/client';
-import { crc32 } from '@distrokv/env';
 import { mvccpb, etcdserverpb as pb } from '@distrokv/proto';
 import { CancelScope } from './cancel-scope.ts';
 import { isTransient } from './coordination/retry.ts';
@@ -20,8 +20,8 @@ const MAX_COMPARED_BYTES = 1024;
 interface Landmark {
   readonly key: Uint8Array;
   readonly modRevision: number;
-  /** The lease and the checksum of the value, unless the value is large or was not read. */
-  readonly content: { readonly lease: bigint; readonly checksum: number } | undefined;
+  /** The lease and the value, unless the value is large or was not read. */
+  readonly content: { readonly lease: bigint; readonly value: Uint8Array } | undefined;
   /** The last revision at which the pair existed, or Infinity if it still does. */
   untilRevision: number;
 }
@@ -164,8 +164,8 @@ export class ViewWatch {
   #remember({ key, modRevision, lease, value }: mvccpb.KeyValue, hasValue: boolean): void {
     const id = mapKeyOf(key);
     if (!this.#landmarks.delete(id) && this.#landmarks.size === MAX_LANDMARKS) this.#forgetOne();
-    const content = hasValue && value.length <= MAX_COMPARED_BYTES ? { lease, checksum: crc32(value) } : undefined;
-    // The copy lets go of the response.
+    const content = hasValue && value.length <= MAX_COMPARED_BYTES ? { lease, value: new Uint8Array(value) } : undefined;
+    // The copies let go of the response.
     this.#landmarks.set(id, { key: new Uint8Array(key), modRevision, content, untilRevision: Infinity });
   }
 
@@ -181,6 +181,6 @@ function matches(landmark: Landmark | undefined, pair: mvccpb.KeyValue | undefin
   if (landmark === undefined || pair === undefined) return landmark === pair;
   const { modRevision, content } = landmark;
   return (
-    pair.modRevision === modRevision && (content === undefined || (pair.lease === content.lease && crc32(pair.value) === content.checksum))
+    pair.modRevision === modRevision && (content === undefined || (pair.lease === content.lease && equalBytes(pair.value, content.value)))
   );
 }
