@@ -1,12 +1,13 @@
 // Tests the dashboard's Queues page in Chromium against the real queue library, and the Keys and Live pages on the
 // same store. Set DISTROKV_PICTURES=DIR to save screenshots in DIR.
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { test } from 'node:test';
 import { PermanentError, connect, text } from '@distrokv/kv';
 import { Browser } from '../support/browser.ts';
 import { TestCluster } from '../support/cluster.ts';
 import { clickButton, saveScreenshot } from '../support/dashboard.ts';
-import { HANG_MS } from '../support/wait.ts';
+import { HANG_MS, waitUntil } from '../support/wait.ts';
 
 const MARKUP = '<img src onerror=alert(1)>';
 const MAX_REQUEST_BYTES = 8192;
@@ -33,9 +34,9 @@ test('the dashboard shows queues and retries dead jobs, opens folder chains, and
   await saveScreenshot(page, 'queues');
   await page.evaluate(`document.querySelector('tbody a').click()`);
   await page.waitForText(
-    /no mailbox c[^]*no mailbox b[^]*no mailbox <img src onerror=alert\(1\)>\\u\{202e\}\s+é\/<img.*\s+.*after attempt 1/,
+    /no mailbox c[^]*no mailbox b[^]*é\/<img.*\s+Priority 2\s+1 attempt\s+Died at .*\s+no mailbox <img src onerror=alert\(1\)>\\u\{202e\}/,
   );
-  await page.evaluate(`document.querySelector('.dead-jobs li:last-child summary').click()`);
+  await page.evaluate(`document.querySelector('[aria-label="Dead jobs"] li:last-child summary').click()`);
   await page.waitForText(/\n<img src onerror=alert\(1\)>\s+PermanentError: no mailbox[^]*dashboard-queues\.test/);
   assert.equal(await page.evaluate('document.querySelectorAll("main b, main img").length'), 0);
   await saveScreenshot(page, 'queue');
@@ -93,7 +94,7 @@ test("the dashboard shows a dead job's group, and retries it at the end of that 
   const page = await browser.open(`http://${cluster.endpoint(0)}/#queues`);
   await page.waitForText(/queues\/events\s+2\s+0\s+0\s+1/);
   await page.evaluate(`document.querySelector('tbody a').click()`);
-  await page.waitForText(/no account[^]*after attempt 1, in group é\/%2F<img src onerror=alert\(1\)>/);
+  await page.waitForText(/Dead jobs[^]*Group é\/%2F<img src onerror=alert\(1\)>\s+1 attempt[^]*no account/);
   assert.equal(await page.evaluate('document.querySelectorAll("main img").length'), 0);
   await saveScreenshot(page, 'queue-group');
   await clickButton(page, 'Retry');
@@ -125,6 +126,8 @@ test('"Retry all" keeps the order of each group, whatever the IDs of its jobs ar
   }
 
   const page = await browser.open(`http://${cluster.endpoint(0)}/#queues/queues/events`);
+  await clickButton(page, 'Show more');
+  await page.waitForText(/The 50 most recent/);
   await clickButton(page, 'Retry all');
   await clickButton(page, 'Retry them');
   await page.waitForText(/52\s+Waiting[^]*No dead jobs/);
@@ -137,4 +140,51 @@ test('"Retry all" keeps the order of each group, whatever the IDs of its jobs ar
       ran.filter((value) => value.startsWith(group)),
       values.map((value) => `${group}:${value}`),
     );
+});
+
+test('the dashboard lists every state in pages, names the job that blocks a group, and cancels jobs', { timeout: HANG_MS }, async (t) => {
+  await using browser = Browser.start();
+  if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');
+  await using cluster = await TestCluster.start(1);
+  await using kv = await connect(cluster.endpoints);
+  const hooks = kv.queue('hooks', text);
+  const group = `acme${MARKUP}`;
+  await hooks.send('fails', { group, id: 'blocker' });
+  for (let i = 10; i < 22; i++) await hooks.send('follows', { group, id: `follower-${i}` });
+  const ran: string[] = [];
+  await using _worker = hooks.work(
+    async (value, job) => {
+      if (value === 'fails') throw new Error('503 from acme');
+      if (value === 'hangs' && !job.signal.aborted) await once(job.signal, 'abort');
+      ran.push(job.id);
+    },
+    { concurrency: 2, backoff: () => '1h' },
+  );
+
+  const page = await browser.open(`http://${cluster.endpoint(0)}/#queues/hooks`);
+  const click = async (section: string, label: string): Promise<void> => {
+    const button = `[...document.querySelectorAll('[aria-label="${section}"] button')].find((each) => each.textContent === '${label}')`;
+    await page.waitFor(`${button} !== undefined`);
+    await page.evaluate(`${button}.click()`);
+  };
+  await page.waitForText(/No job is running\. Group acme<img src onerror=alert\(1\)> waits for the retry of job blocker\./);
+  await page.waitForText(/Delayed jobs[^]*blocker\s+Group acme<img.*\s+1 attempt\s+Next attempt at .*\s+503 from acme/);
+  await page.waitForText(/follower-10\s+Group acme.*\s+No attempts\s+Due since[^]*follower-19[^]*Page 1, of 12 jobs/);
+  assert.equal(await page.evaluate('document.querySelectorAll("main img").length'), 0);
+  await saveScreenshot(page, 'queue-blocked');
+  await click('Waiting jobs', 'Next');
+  await page.waitForText(/oldest first\.\s+follower-20[^]*follower-21[^]*Page 2/);
+  for (const label of ['Cancel job', 'Keep it', 'Previous']) await click('Waiting jobs', label);
+  await page.waitForText(/oldest first\.\s+follower-10/);
+  for (const label of ['Cancel job', 'Delete the job']) await click('Waiting jobs', label);
+  await page.waitForText(/oldest first\.\s+follower-11/);
+
+  const running = await hooks.send('hangs');
+  await page.waitForText(new RegExp(`Running jobs\\s+By ID\\.\\s+${running}\\s+Attempt 1`));
+  for (const label of ['Cancel job', 'Delete the job']) await click('Running jobs', label);
+  await waitUntil('the handler has been aborted', async () => ran.includes(running));
+  for (const label of ['Cancel job', 'Delete the job']) await click('Blocked groups', label);
+  await page.waitForText(/The queue has no unfinished jobs/);
+  assert.deepEqual(ran, [running, ...Array.from({ length: 11 }, (_, i) => `follower-${11 + i}`)]);
+  assert.equal(await kv.count({ prefix: 'hooks/' }), 0);
 });

@@ -3,6 +3,7 @@
 import type { Call, Guard } from './call.ts';
 import type { Codec } from './codecs/codec.ts';
 import type { KvError } from './errors.ts';
+import type { JobListOptions } from './queue/inspect-types.ts';
 import type { JobState, JobStatus, QueueMethods, SendOptions } from './queue/types.ts';
 import type { Ttl } from './ttl.ts';
 
@@ -527,7 +528,8 @@ export interface Live<K, V> extends ReadonlyMap<K, V>, AsyncDisposable {
 export interface Queue<T, R = unknown> extends QueueMethods<T, R> {
   /**
    * Lists the jobs in a state. Waiting and delayed jobs are ordered by priority and then by due time, and the others by
-   * ID. The listing is not a snapshot: a job whose state changes meanwhile may be missing or appear twice.
+   * ID. Each `page` is read at one revision. A loop is not a snapshot: a job whose state changes meanwhile may be missing or
+   * appear twice.
    *
    * @example
    * ```ts
@@ -535,9 +537,12 @@ export interface Queue<T, R = unknown> extends QueueMethods<T, R> {
    *
    * const emails = kv.queue('queues/emails', text);
    * for await (const job of emails.list('dead', { limit: 10 })) console.log(job.id, job.error?.message);
+   * const { items, cursor } = await emails.list('waiting', { group: 'ada', limit: 20 }).page();
    * ```
    */
-  list(state: JobState, options?: { readonly limit?: number | undefined } & Call): Listing<JobStatus<T>>;
+  list<Stub = false>(state: JobState, options?: JobListOptions): ListingOf<JobStatus<T>, Stub>;
+  /** Lets a stub of this method leave out `page`, as for {@link Space.list}. */
+  list<Stub = false>(state: JobState, options?: JobListOptions): ListingOf<JobStatus<T>, Stub>;
   /** The dead-letter space: the values of the dead jobs, by job ID. Use it to watch for them or to delete them all. */
   readonly dead: Space<T>;
 }

@@ -44,11 +44,15 @@ const STATES = {
     await queueOf(other).send('value', { id: ID, group: GROUP });
     await killJob(other);
   },
+  async grouped(scene) {
+    await STATES.deadInGroup(scene);
+    for (const group of [GROUP, 'other', GROUP, undefined]) await queueOf(scene.other).send('value', { group });
+  },
   paused: ({ other }) => queueOf(other).pause(),
   scheduled: ({ other }) => queueOf(other).schedule(ID, 'value', CRON),
 } satisfies Record<string, (scene: Scene) => Promise<unknown>> as Record<State, (scene: Scene) => Promise<unknown>>;
 
-type State = 'absent' | 'waiting' | 'running' | 'dead' | 'deadInGroup' | 'paused' | 'scheduled';
+type State = 'absent' | 'waiting' | 'running' | 'dead' | 'deadInGroup' | 'grouped' | 'paused' | 'scheduled';
 
 function on(
   state: State,
@@ -188,8 +192,30 @@ export const QUEUE_ROWS: RowsOf<Jobs> = {
     },
   ],
   get: [on('waiting', 'read', async (queue, call) => expect((await queue.get(ID, call))?.value, 'value'))],
-  counts: [on('running', 'read', async (queue, call) => expect((await queue.counts(call)).dead, 0), { isBulk: true })],
-  list: [on('waiting', 'read', async (queue, call) => expect((await queue.list('waiting', call).toArray()).length, 1), { isBulk: true })],
+  counts: [
+    on('running', 'read', async (queue, call) => expect((await queue.counts(call)).dead, 0), { isBulk: true }),
+    on('grouped', 'read', async (queue, call) => expect((await queue.counts({ group: GROUP, ...call })).dead, 1), {
+      variant: 'of a group',
+      isBulk: true,
+    }),
+  ],
+  oldestWaitingMs: [on('dead', 'read', async (queue, call) => expect(await queue.oldestWaitingMs(call), 0), { isBulk: true })],
+  list: [
+    on('waiting', 'read', async (queue, call) => expect((await queue.list('waiting', call).toArray()).length, 1), { isBulk: true }),
+    on('grouped', 'read', async (queue, call) => expect((await queue.list('waiting', { group: GROUP, ...call }).toArray()).length, 2), {
+      variant: 'of a group',
+      isBulk: true,
+    }),
+    on(
+      'grouped',
+      'read',
+      async (queue, call) => {
+        const listing = queue.list('waiting', { limit: 3, ...call });
+        expect((await listing.page((await listing.page()).cursor)).items.length, 1);
+      },
+      { variant: 'in pages', isBulk: true },
+    ),
+  ],
   cancel: [on('waiting', 'write', (queue, call) => queue.cancel(ID, call))],
   retry: [
     on('dead', 'write', (queue, call) => queue.retry(ID, call)),

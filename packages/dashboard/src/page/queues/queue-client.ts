@@ -1,14 +1,23 @@
-// Runs the SDK's queue protocol (`proto/src/recipes/queue-control.ts`) over the JSON gateway.
+// Runs the SDK's queue protocol (`proto/src/recipes/queue-*.ts`) over the JSON gateway.
 import {
-  type Failure,
+  GROUP_LANE,
   type JobCounts,
+  type JobPairs,
+  type JobReport,
   type KeyRange,
+  type ListedJob,
   QueueKeys,
   type QueuePair,
   type QueueReader,
+  type QueueSource,
+  type QueueState,
   type QueueWriter,
-  readFailure,
+  REQUEUED_TURN,
+  readJob,
   readJobCounts,
+  readJobPage,
+  removeJob,
+  reportOf,
   requeueDeadJob,
   requeueDeadJobs,
 } from '@distrokv/proto';
@@ -19,15 +28,22 @@ import { errorMessage } from '../text.ts';
 
 /** Sorting by age makes the server scan all dead jobs, so more than this many are listed by ID instead. */
 export const MAX_SORTED_DEAD_JOBS = 10_000;
+const BLOCKED_GROUPS = { counted: 200, shown: 5 } as const;
 
-export interface DeadJob {
-  readonly id: string;
-  readonly revision: number;
+/** The groups whose first job is waiting out a backoff or a postponement. */
+export interface BlockedGroups {
+  readonly count: number;
+  /** Whether there may be more than `count`. */
+  readonly isPartial: boolean;
+  /** The first jobs of those that continue soonest. */
+  readonly jobs: readonly JobReport[];
 }
 
-/** `name` is a binary string, with one character per byte. */
-export function queueKeys(name: string): QueueKeys {
-  return new QueueKeys(decodeUtf8(toBytes(btoa(name))) ?? name);
+interface RangeResponse {
+  readonly header: { readonly revision: string };
+  readonly kvs?: readonly (KeyValue & { readonly create_revision: string })[];
+  readonly more?: boolean;
+  readonly count?: string;
 }
 
 export class QueueClient {
@@ -43,53 +59,108 @@ export class QueueClient {
     isTooLarge: (error) => /too large|larger than/.test(errorMessage(error)),
   };
 
+  /** It leaves out the values of jobs and their results, which can be large. */
+  readonly #source: QueueSource<QueuePair> = {
+    read: (range, { sort, ...options } = {}) => this.#read(range, { ...options, ...(sort && { sortOrder: 'DESCEND' }) }),
+    get: async (key, revision) => (await this.#read({ key }, { revision, keysOnly: true })).kvs[0],
+    getAll: async (keys, revision) => {
+      const hasValue = (key: Uint8Array): boolean => (this.#keys.idIn('dead', key) ?? this.#keys.idIn('result', key)) !== undefined;
+      const success = keys.map((key) => ({ requestRange: { key, revision, keysOnly: hasValue(key) } }));
+      type Response = Pick<RangeResponse, 'header'> & { readonly responses: readonly { readonly response_range: RangeResponse }[] };
+      const { header, responses } = await this.#connection.call<Response>('kv/txn', { success });
+      return { revision: Number(header.revision), pairs: responses.map((response) => pairsOf(response.response_range)[0]) };
+    },
+  };
+  /** The dead jobs of the last listing, by ID and revision, which need not be read again. */
+  #knownDead = new Map<string, JobReport | undefined>();
+
+  /** `name` is a binary string, with one character per byte. */
   constructor(connection: Connection, name: string) {
-    this.#keys = queueKeys(name);
+    this.#keys = new QueueKeys(decodeUtf8(toBytes(btoa(name))) ?? name);
     this.#connection = connection;
   }
 
   counts(): Promise<JobCounts> {
-    return readJobCounts(this.#keys, (range, options) => this.#read(range, options), Date.now);
+    return readJobCounts(this.#keys, this.#source.read, Date.now);
   }
 
-  async deadJobs(limit: number, isNewestFirst: boolean): Promise<DeadJob[]> {
+  /** `from` is the place of the first job. */
+  async jobs(state: QueueState, limit: number, from: Uint8Array | undefined): Promise<ListedJob[]> {
+    return (await readJobPage(this.#keys, this.#source, { state, limit, from }, Date.now)).jobs;
+  }
+
+  async deadJobs(limit: number, isNewestFirst: boolean): Promise<JobReport[]> {
     const order = isNewestFirst && { sortTarget: 'MOD', sortOrder: 'DESCEND' };
     const { kvs } = await this.#read(this.#keys.range('dead'), { keysOnly: true, limit, ...order });
-    return kvs.map(({ key, modRevision }) => ({ id: this.#keys.idIn('dead', key) ?? '', revision: modRevision }));
+    const reports = kvs.map(async ({ key, modRevision }) => {
+      const id = this.#keys.idIn('dead', key) ?? '';
+      const name = `${id} ${modRevision}`;
+      return [name, this.#knownDead.get(name) ?? (await this.#report(id, 'dead'))] as const;
+    });
+    this.#knownDead = new Map(await Promise.all(reports));
+    return [...this.#knownDead.values()].filter((job) => job !== undefined);
   }
 
-  /** Why a job died. Release 0.1.0 does not record that. */
-  async reason(id: string): Promise<Failure | undefined> {
-    return readFailure(await this.get('reason', id));
+  /** Returns undefined if no group is blocked. */
+  async blockedGroups(): Promise<BlockedGroups | undefined> {
+    const { kvs, more } = await this.#read(this.#keys.laneRange(GROUP_LANE, Date.now() + 1), {
+      keysOnly: true,
+      limit: BLOCKED_GROUPS.counted,
+    });
+    // Any other job in this range only has the time of a sender whose clock is ahead.
+    const firsts = kvs.flatMap(({ key }) => this.#keys.readTodo(key) ?? []).filter(({ group }) => group?.turn === REQUEUED_TURN);
+    const reports = await Promise.all(firsts.slice(0, BLOCKED_GROUPS.shown).map(({ id }) => this.#report(id, 'delayed')));
+    const jobs = reports.filter((job) => job !== undefined);
+    return jobs.length === 0 ? undefined : { count: firsts.length, isPartial: more, jobs };
   }
 
-  async get(folder: 'dead' | 'reason', id: string): Promise<QueuePair | undefined> {
-    return (await this.#read({ key: this.#keys.of(folder, id) })).kvs[0];
+  async get(key: Uint8Array): Promise<QueuePair | undefined> {
+    return (await this.#read({ key })).kvs[0];
   }
 
   /** Returns false if the job is no longer dead. */
   async retry(id: string): Promise<boolean> {
-    const dead = await this.get('dead', id);
-    return dead !== undefined && requeueDeadJob(this.#keys, this.#writer, { id, dead, reason: await this.get('reason', id) }, Date.now());
+    const dead = await this.get(this.#keys.of('dead', id));
+    const reason = await this.get(this.#keys.of('reason', id));
+    return dead !== undefined && requeueDeadJob(this.#keys, this.#writer, { id, dead, reason }, Date.now());
   }
 
   retryAll(onProgress: (retried: number) => boolean): Promise<void> {
-    return requeueDeadJobs(this.#keys, (range, options) => this.#read(range, options), this.#writer, Date.now, onProgress);
+    return requeueDeadJobs(this.#keys, this.#source.read, this.#writer, Date.now, onProgress);
+  }
+
+  /** Returns false if the job has ended meanwhile. */
+  cancel(id: string): Promise<boolean> {
+    return removeJob(this.#keys, this.#writer, () => this.#find(id));
   }
 
   async setPaused(isPaused: boolean): Promise<void> {
     await this.#connection.call(isPaused ? 'kv/put' : 'kv/deleterange', { key: this.#keys.paused });
   }
 
-  async #read(range: Partial<KeyRange>, options?: object): ReturnType<QueueReader> {
-    type Response = { header: { revision: string }; kvs?: (KeyValue & { create_revision: string })[]; count?: string };
-    const { header, kvs = [], count = 0 } = await this.#connection.call<Response>('kv/range', { ...range, ...options });
-    const pairs = kvs.map((kv) => ({
-      key: toBytes(kv.key),
-      value: toBytes(kv.value),
-      createRevision: Number(kv.create_revision),
-      modRevision: Number(kv.mod_revision),
-    }));
-    return { header: { revision: Number(header.revision) }, kvs: pairs, count: Number(count) };
+  #find(id: string): Promise<JobPairs<QueuePair>> {
+    return readJob(this.#keys, this.#source, id);
   }
+
+  /** Returns undefined if the job has left `state`. */
+  async #report(id: string, state: QueueState): Promise<JobReport | undefined> {
+    const job = reportOf(await this.#find(id), Date.now());
+    return job?.state === state ? job : undefined;
+  }
+
+  async #read(range: Partial<KeyRange>, options?: object): ReturnType<QueueReader> {
+    const response = await this.#connection.call<RangeResponse>('kv/range', { ...range, ...options });
+    const { header, more = false, count = 0 } = response;
+    return { header: { revision: Number(header.revision) }, kvs: pairsOf(response), more, count: Number(count) };
+  }
+}
+
+function pairsOf({ kvs = [] }: RangeResponse): QueuePair[] {
+  return kvs.map((kv) => ({
+    key: toBytes(kv.key),
+    value: toBytes(kv.value),
+    createRevision: Number(kv.create_revision),
+    modRevision: Number(kv.mod_revision),
+    version: Number(kv.version),
+  }));
 }

@@ -1,6 +1,6 @@
-// One queue on the Queues page: its depth, its throughput, and its dead jobs.
+// One queue on the Queues page: its depth, its throughput, and its jobs in each state.
 import { type HealthSummary, formatNumber } from '@distrokv/pictures';
-import type { JobCounts } from '@distrokv/proto';
+import type { JobCounts, JobReport } from '@distrokv/proto';
 import { h, type JSX } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import type { Connection } from '../connection.ts';
@@ -10,8 +10,9 @@ import { watchPrefix } from '../live/watch-prefix.ts';
 import { Summary, plainSummary } from '../summary.ts';
 import { Figure, errorMessage } from '../text.ts';
 import { DeadJobs, MAX_LISTED_JOBS } from './dead-jobs.ts';
-import { type DeadJob, MAX_SORTED_DEAD_JOBS, QueueClient } from './queue-client.ts';
+import { type BlockedGroups, MAX_SORTED_DEAD_JOBS, QueueClient } from './queue-client.ts';
 import { QueueRates, type Rates } from './queue-rates.ts';
+import { BlockedGroupList, UnfinishedJobs, blockedText } from './unfinished-jobs.ts';
 
 export const COUNT_LABELS = { waiting: 'Waiting', running: 'Running', delayed: 'Delayed', dead: 'Dead' } as const;
 const RATE_LABELS = { sent: 'Sent', done: 'Done', failed: 'Failed attempts' } as const;
@@ -25,7 +26,9 @@ interface QueueDetailsProps {
 
 interface Loaded {
   readonly counts?: JobCounts;
-  readonly dead?: readonly DeadJob[];
+  readonly dead?: readonly JobReport[];
+  /** Undefined if no group is blocked. */
+  readonly blocked?: BlockedGroups | undefined;
   readonly errorText?: string;
 }
 
@@ -34,7 +37,8 @@ export function QueueDetails({ name, connection, canWrite }: QueueDetailsProps):
   /** Incremented after this page changes the queue, to reload at once. */
   const [reloadCount, setReloadCount] = useState(0);
   const [actionError, setActionError] = useState('');
-  const { counts, dead = [], errorText } = usePolling(() => load(queue), [queue, reloadCount]) ?? {};
+  const loaded = usePolling(() => load(queue), [queue, reloadCount]) ?? {};
+  const { counts, dead = [], blocked } = loaded;
   const rates = useRates(connection, name);
   const perform = (action: Promise<unknown>): void => {
     setActionError('');
@@ -42,13 +46,14 @@ export function QueueDetails({ name, connection, canWrite }: QueueDetailsProps):
   };
   const figure = (label: string, value: number | undefined, unit: string): JSX.Element =>
     h('div', {}, h(Figure, { measure: value === undefined ? ['–', ''] : [formatNumber(value), unit] }), h('small', {}, label));
+  const lists = { queue, perform: canWrite ? perform : undefined };
   const togglePause = (): void => perform(queue.setPaused(counts?.paused !== true));
   return h(
     'div',
     { class: 'queues' },
     h(
       Summary,
-      { summary: summarize(name, counts, errorText) },
+      { summary: summarize(name, loaded) },
       h(
         'p',
         { class: 'links' },
@@ -63,14 +68,20 @@ export function QueueDetails({ name, connection, canWrite }: QueueDetailsProps):
       Object.entries(COUNT_LABELS).map(([state, label]) => figure(label, counts?.[state as keyof typeof COUNT_LABELS], '')),
       Object.entries(RATE_LABELS).map(([rate, label]) => figure(label, rates?.[rate as keyof Rates], '/s')),
     ),
-    counts && h(DeadJobs, { queue, jobs: dead, total: counts.dead, perform: canWrite ? perform : undefined }),
+    blocked && h(BlockedGroupList, { ...lists, blocked }),
+    counts && h(DeadJobs, { ...lists, jobs: dead, total: counts.dead }),
+    counts &&
+      (['waiting', 'running', 'delayed'] as const).map((state) =>
+        h(UnfinishedJobs, { ...lists, state, total: counts[state], reloadCount }),
+      ),
   );
 }
 
 async function load(queue: QueueClient): Promise<Loaded> {
   try {
     const counts = await queue.counts();
-    return { counts, dead: counts.dead === 0 ? [] : await queue.deadJobs(MAX_LISTED_JOBS, counts.dead <= MAX_SORTED_DEAD_JOBS) };
+    const dead = counts.dead === 0 ? [] : await queue.deadJobs(MAX_LISTED_JOBS, counts.dead <= MAX_SORTED_DEAD_JOBS);
+    return { counts, dead, blocked: counts.delayed === 0 ? undefined : await queue.blockedGroups() };
   } catch (error) {
     return { errorText: errorMessage(error) };
   }
@@ -92,11 +103,13 @@ function useRates(connection: Connection, name: string): Rates | undefined {
   return rates;
 }
 
-function summarize(name: string, counts: JobCounts | undefined, errorText: string | undefined): HealthSummary {
+function summarize(name: string, { counts, blocked, errorText }: Loaded): HealthSummary {
   const headline = displayText(btoa(name));
   if (counts === undefined) return plainSummary(headline, errorText ?? 'Loading…');
   const { waiting, delayed, running, paused } = counts;
   if (paused) return plainSummary(headline, 'The queue is paused. It accepts jobs, and workers do not start them.');
   if (waiting + delayed + running === 0) return plainSummary(headline, 'The queue has no unfinished jobs.');
+  if (blocked !== undefined)
+    return plainSummary(headline, `${running === 0 ? 'No job is running.' : 'The queue is active.'} ${blockedText(blocked)}`);
   return plainSummary(headline, waiting > 0 && running === 0 ? 'Jobs are waiting, and no worker is running one.' : 'The queue is active.');
 }

@@ -1,5 +1,6 @@
 // The Queues page: a table of the store's job queues, and the details of the one that the URL names.
 import { type HealthSummary, formatNumber } from '@distrokv/pictures';
+import { findQueues } from '@distrokv/proto';
 import { h, type JSX } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { canWriteAll } from '../access.ts';
@@ -11,7 +12,7 @@ import { usePolling, whileVisible } from '../live/visibility.ts';
 import type { PageProps } from '../page-props.ts';
 import { Summary, plainSummary } from '../summary.ts';
 import { errorMessage } from '../text.ts';
-import { findQueues } from './find-queues.ts';
+import { folderSource } from './folder-source.ts';
 import { QueueClient } from './queue-client.ts';
 import { COUNT_LABELS, QueueDetails } from './queue-details.ts';
 
@@ -36,7 +37,7 @@ function QueueTable({ connection }: { readonly connection: Connection }): JSX.El
     const onFound = (name: string): void => setNames([...knownNames.add(name)].sort());
     return whileVisible(async (signal) => {
       while (!signal.aborted) {
-        await findQueues(new StoreClient(connection), onFound, signal).then(
+        await findQueues(folderSource(new StoreClient(connection)), '', onFound, signal).then(
           (isComplete) => setSearch({ isComplete }),
           (error: unknown) => setSearch({ errorText: errorMessage(error) }),
         );

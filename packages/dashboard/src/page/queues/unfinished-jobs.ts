@@ -1,0 +1,90 @@
+// Lists the waiting, running or delayed jobs of a queue in pages, and the groups that wait for a retry.
+import { formatNumber } from '@distrokv/pictures';
+import type { ListedJob, QueueState } from '@distrokv/proto';
+import { h, type JSX } from 'preact';
+import { useMemo, useState } from 'preact/hooks';
+import { usePolling } from '../live/visibility.ts';
+import { errorMessage } from '../text.ts';
+import { JobRows, PAGE_JOBS, type Perform, button, visible } from './job-row.ts';
+import type { BlockedGroups, QueueClient } from './queue-client.ts';
+
+/** A listing steps over the jobs that have finished since the last compaction, so after a slow one the page rests in proportion. */
+const REST = { factor: 20, mostMs: 30_000 } as const;
+const TEXTS = {
+  waiting: { heading: 'Waiting jobs', order: 'By priority, then oldest first.' },
+  running: { heading: 'Running jobs', order: 'By ID.' },
+  delayed: { heading: 'Delayed jobs', order: 'By priority, then soonest first.' },
+} as const;
+
+interface UnfinishedJobsProps {
+  readonly queue: QueueClient;
+  readonly state: Exclude<QueueState, 'dead'>;
+  readonly total: number;
+  /** The list is read again at once when this changes. */
+  readonly reloadCount: number;
+  readonly perform: Perform;
+}
+
+export function UnfinishedJobs({ queue, state, total, reloadCount, perform }: UnfinishedJobsProps): JSX.Element {
+  /** Where each page after the first begins, up to the current one. */
+  const [starts, setStarts] = useState<readonly Uint8Array[]>([]);
+  const [from, isEmpty] = [starts.at(-1), total === 0];
+  const load = useMemo(
+    () =>
+      paced(async (): Promise<readonly ListedJob[] | string> =>
+        isEmpty ? [] : queue.jobs(state, PAGE_JOBS + 1, from).catch(errorMessage),
+      ),
+    [queue, state, from, isEmpty, reloadCount],
+  );
+  const loaded = usePolling(load, [load]) ?? [];
+  const jobs = typeof loaded === 'string' || isEmpty ? [] : loaded;
+  const next = jobs[PAGE_JOBS]?.place;
+  const { heading, order } = TEXTS[state];
+  return h(
+    'section',
+    { 'aria-label': heading, class: 'dead-jobs' },
+    h('div', { class: 'row top' }, h('h2', {}, heading), h('p', {}, isEmpty ? `No ${state} jobs.` : order), h('span', {})),
+    typeof loaded === 'string' && h('p', { role: 'alert', class: 'danger' }, loaded),
+    h(JobRows, { queue, jobs: jobs.slice(0, PAGE_JOBS), perform }),
+    (next !== undefined || from !== undefined) &&
+      h(
+        'div',
+        { class: 'facts' },
+        from && button('Previous', () => setStarts(starts.slice(0, -1))),
+        next && next !== from && button('Next', () => setStarts([...starts, next])),
+        h('small', {}, `Page ${starts.length + 1}, of ${formatNumber(total)} jobs`),
+      ),
+  );
+}
+
+function paced<T>(load: () => Promise<T>): () => Promise<T> {
+  let notBeforeMs = 0;
+  return async () => {
+    await new Promise((resolve) => setTimeout(resolve, notBeforeMs - performance.now()));
+    const startMs = performance.now();
+    const result = await load();
+    notBeforeMs = performance.now() + Math.min(REST.mostMs, REST.factor * (performance.now() - startMs));
+    return result;
+  };
+}
+
+export function blockedText({ count, isPartial, jobs: [first] }: BlockedGroups): string {
+  if (count === 1 && first !== undefined) return `Group ${visible(first.group ?? '')} waits for the retry of job ${visible(first.id)}.`;
+  return `${isPartial ? 'At least ' : ''}${formatNumber(count)} groups wait for the retry of a job.`;
+}
+
+export function BlockedGroupList({
+  queue,
+  blocked,
+  perform,
+}: Pick<UnfinishedJobsProps, 'queue' | 'perform'> & { readonly blocked: BlockedGroups }): JSX.Element {
+  const { count, jobs } = blocked;
+  const heading = 'Blocked groups';
+  const description = `Each of these jobs holds up its group until it is done, dead or cancelled.${count > jobs.length ? ` These ${jobs.length} run again first.` : ''}`;
+  return h(
+    'section',
+    { 'aria-label': heading, class: 'dead-jobs' },
+    h('div', { class: 'row top' }, h('h2', {}, heading), h('p', {}, description), h('span', {})),
+    h(JobRows, { queue, jobs, perform }),
+  );
+}
