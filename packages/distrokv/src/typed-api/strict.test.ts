@@ -118,7 +118,6 @@ test('strict rejects an output that would not read back equal', () => {
     [z.unknown(), Uint8Array.of(1), /"a.0" would read back changed/],
     [z.unknown(), 1n, /the BigInt in "a.0"; pass format: cbor/],
     [z.unknown(), new Set([SECRET]), /the Set in "a.0"/],
-    [z.unknown(), Number.NaN, /the Number in "a.0"/],
     [z.unknown(), { toJSON: () => SECRET }, /"a.0.toJSON" is not plain data/],
     [z.unknown(), new (class extends Map {})(), /"a.0" is not plain data/],
     [z.unknown(), Object.assign(new Date(0), { zone: 'UTC' }), /"a.0" is not plain data/],
@@ -126,6 +125,7 @@ test('strict rejects an output that would not read back equal', () => {
   ];
   for (const [field, value, message] of rows)
     assertRejects(() => strict(z.object({ a: z.array(field) })).encode({ a: [value] }), TypeError, message);
+  assertRejects(() => strict(z.unknown()).encode({ a: [Number.NaN] }), SchemaError, /the Number in "a.0"/);
 });
 
 test('strict with cbor keeps any plain data, and with json rejects what it cannot keep', () => {
@@ -194,6 +194,23 @@ test('a subclass of Date switches no schema off', () => {
   }
 });
 
+test('no codec silently loses the zone that a subclass of Date hides in a property', () => {
+  for (const property of [Symbol('zone'), 'zone']) {
+    class ZonedDate extends Date {
+      constructor(text: string) {
+        const [time = '', zone = 'UTC'] = text.split(' ');
+        super(time);
+        Object.defineProperty(this, property, { value: zone, enumerable: property !== 'zone' });
+      }
+    }
+    const schema: StandardSchemaV1 = z.object({ start: z.string().transform((start) => new ZonedDate(start)) });
+    const meeting = { start: '2030-03-01T09:00:00.000Z Europe/Berlin' };
+    for (const codec of [json(schema), cbor(schema)])
+      assert.equal(Reflect.get((codec.decode(codec.encode(meeting)) as { start: Date }).start, property), 'Europe/Berlin');
+    assertRejects(() => strict(schema).encode(meeting), TypeError, /"start" would read back changed/);
+  }
+});
+
 class Vault {
   readonly #token: unknown;
   constructor(token: unknown) {
@@ -231,10 +248,19 @@ test('cbor(schema) warns of a generated default that it loses, but not of a cons
   assert.match(warnings.join(), /^the space "a\/" does not store the generated default of "id"; use strict/);
 });
 
-test('json(schema) warns of a default time that it loses, even while the clock is stopped', async (t) => {
-  const { kv, warnings } = await setUp(t);
-  await kv.space('a/', json(z.object({ created: z.date().default(() => new Date(5)) }))).set('a', {});
-  assert.match(warnings.join(), /generated default of "created"/);
+test('json(schema) warns of a default time that it loses, even while the clock is stopped, but not of a constant one', async (t) => {
+  const { kv, warnings, now } = await setUp(t);
+  const write = (name: string, timeMs: () => number): Promise<unknown> =>
+    kv.space('a/', json(z.object({ [name]: z.date().default(() => new Date(timeMs())) }))).set('a', {});
+  let runs = 0;
+  const stoppedMs = now();
+  await write('constant', () => Date.UTC(9999, 0));
+  await write('created', () => stoppedMs);
+  await write('changing', () => ++runs);
+  assert.deepEqual(
+    warnings.map((warning) => /generated default of "(\w+)"/.exec(warning)?.[1]),
+    ['created', 'changing'],
+  );
 });
 
 test('the jobs, schedules and results of a queue warn too', async (t) => {

@@ -18,6 +18,12 @@ export function isRecord(value: unknown): value is Readonly<Record<string, unkno
   return prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 
+/** Returns an own property, or undefined if `whole` is no object. */
+export const fieldOf = (whole: unknown, name: string | number): unknown =>
+  typeof whole === 'object' && whole !== null && Object.hasOwn(whole, name) ? Reflect.get(whole, name) : undefined;
+
+export const fieldAt = (whole: unknown, path: Path): unknown => path.reduce(fieldOf, whole);
+
 export interface WatchedFields {
   /** A copy of the data, to be passed to the schema. */
   readonly watched: unknown;

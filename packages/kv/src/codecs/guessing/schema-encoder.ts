@@ -38,7 +38,7 @@ export function schemaEncoder<T>(
     checked(parse(input));
     return input;
   };
-  const normalizing = (value: T, report?: Report): Uint8Array => {
+  const normalizing = (value: T, report?: Report, nowMs?: () => number): Uint8Array => {
     const input = write(value);
     const output = checked(parse(input));
     const hasOnlyData = unlessThrown(() => isData(output)) === true;
@@ -62,7 +62,7 @@ export function schemaEncoder<T>(
     };
     // Only a form other than the output itself can have a stripped field, or lack a default.
     const reported = (stored: Uint8Array): Uint8Array => {
-      report?.(unlessThrown(() => surprisesIn(parse(stored), output, checked)) ?? []);
+      report?.(unlessThrown(() => surprisesIn(parse(stored), output, checked, nowMs?.())) ?? []);
       return stored;
     };
     for (const how of [undefined, ...RESHAPINGS]) {

@@ -11,8 +11,11 @@ interface Mismatch {
   readonly isStored: boolean;
 }
 
+/** A default date that lies this close to the store's time is taken for a reading of the clock. */
+const NOW_WITHIN_MS = 60_000;
+
 /** Describes each stored field that the schema ignores, and each missing one that it fills in with a new value at each read. */
-export function surprisesIn(stored: unknown, output: unknown, checked: (value: unknown) => unknown): string[] {
+export function surprisesIn(stored: unknown, output: unknown, checked: (value: unknown) => unknown, nowMs: number = Number.NaN): string[] {
   const mismatches = mismatchesOf(stored, output, []);
   if (mismatches.length === 0) return [];
   const { watched, wasAsked } = watchFields(stored);
@@ -22,7 +25,8 @@ export function surprisesIn(stored: unknown, output: unknown, checked: (value: u
     if (isStored) return wasAsked(record, name) ? [] : `stores ${nameOf(path)}, which its schema does not declare`;
     const [first, second] = [output, read].map((whole) => path.reduce(partAt, whole));
     // Two readings of the clock are often equal, and under fake timers always.
-    const isGenerated = wasAsked(record, name) && (isDate(first) ? first !== second : !isAlike(first, second));
+    const isNow = isDate(first) && first !== second && Math.abs(first.getTime() - nowMs) < NOW_WITHIN_MS;
+    const isGenerated = wasAsked(record, name) && (isNow || !isAlike(first, second));
     return isGenerated ? `does not store the generated default of ${nameOf(path)}` : [];
   });
 }

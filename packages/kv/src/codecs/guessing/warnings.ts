@@ -1,5 +1,6 @@
 // Warns once for each schema whose codec has stored something surprising. A codec has no `env`, so its store does the warning.
 import { fromUtf8, quote } from '@distrokv/base';
+import type { Env } from '@distrokv/env';
 import { type Codec, encodeWith } from '../codec.ts';
 import { type WarningSink, warn } from '../../warnings.ts';
 
@@ -11,7 +12,7 @@ export type Report = (surprises: readonly string[]) => void;
 
 interface Reporting<T> {
   readonly schema: object;
-  readonly encode: (value: T, report?: Report) => Uint8Array;
+  readonly encode: (value: T, report?: Report, nowMs?: () => number) => Uint8Array;
 }
 
 /** A registered symbol, so that a store also recognizes the codec of another copy of the package. */
@@ -26,10 +27,15 @@ export function markReporting<T>(schema: object, encode: Reporting<T>['encode'])
 }
 
 /** Encodes a value for `place`, which is the prefix of a space or the name of a queue. */
-export function encodeAndWarn<T>(store: { readonly env: WarningSink }, place: Uint8Array | string, codec: Codec<T>, value: T): Uint8Array {
+export function encodeAndWarn<T>(
+  store: { readonly env: WarningSink & Pick<Env, 'clock'> },
+  place: Uint8Array | string,
+  codec: Codec<T>,
+  value: T,
+): Uint8Array {
   const reporting = (codec as { readonly encode: { readonly [REPORTING]?: Reporting<T> } }).encode[REPORTING];
   if (reporting === undefined || warnedSchemas.has(reporting.schema)) return encodeWith(codec, value);
-  return reporting.encode(value, (surprises) => {
+  const report: Report = (surprises) => {
     if (surprises.length === 0) return;
     warnedSchemas.add(reporting.schema);
     const subject = typeof place === 'string' ? `the queue ${place}` : `the space ${quote(place)}`;
@@ -40,5 +46,6 @@ export function encodeAndWarn<T>(store: { readonly env: WarningSink }, place: Ui
     warningsByStore.set(store, warnings.add(message));
     const fields = typeof place === 'string' ? { queue: place } : { space: fromUtf8(place) };
     warn(store.env, { code: 'schema-surprise', message, fields });
-  });
+  };
+  return reporting.encode(value, report, () => store.env.clock.wallMs());
 }

@@ -57,9 +57,59 @@ export function findDifference(written: unknown, read: unknown): Path | undefine
 }
 
 function isSameAtom(a: unknown, b: unknown): boolean {
-  if (isDate(a) && isDate(b)) return a.getTime() === b.getTime();
+  if (isDate(a) && isDate(b)) return a.getTime() === b.getTime() && Reflect.ownKeys(a).every((name) => isSameState(a, b, name));
   const bytesOf = (view: ArrayBufferView): Uint8Array => new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
   return ArrayBuffer.isView(a) && ArrayBuffer.isView(b) && equalBytes(bytesOf(a), bytesOf(b));
+}
+
+/** A subclass of `Date` may hide its zone in a property. One that both dates have must agree, unless it is an object, such as a cache. */
+function isSameState(a: Date, b: Date, name: string | symbol): boolean {
+  const [x, y] = [a, b].map((date) => Object.getOwnPropertyDescriptor(date, name)?.value as unknown);
+  return x === undefined || y === undefined || Object(x) === x || Object.is(x, y);
+}
+
+/** Returns whether plain data, or any part of it, passes a test. */
+export function somePart(value: unknown, test: (part: unknown) => boolean): boolean {
+  return test(value) || Object.values(partsOf(value) ?? {}).some((part) => somePart(part, test));
+}
+
+/**
+ * Returns a copy in which each string and each name of a field is changed. It shares instances, and omits what closes a cycle.
+ * A map gets the order of an object, which has its integer keys first and sorted.
+ */
+export function mapStrings(
+  value: unknown,
+  change: (text: string, isName: boolean) => string,
+  ancestors: Set<unknown> = new Set(),
+): unknown {
+  if (typeof value === 'string') return change(value, false);
+  const parts = Array.isArray(value) ? value : partsOf(value);
+  if (parts === undefined) return value;
+  if (ancestors.has(value) || ancestors.size > MAX_DEPTH) return undefined;
+  ancestors.add(value);
+  const copy = (part: unknown): unknown => mapStrings(part, change, ancestors);
+  const items = Array.isArray(parts)
+    ? Array.from(parts, copy)
+    : Object.entries(parts).map(([name, item]) => [change(name, true), copy(item)]);
+  ancestors.delete(value);
+  if (Array.isArray(value)) return items;
+  const entries = items as [unknown, unknown][];
+  if (isRecord(value)) return Object.fromEntries(entries);
+  return tagOf(value) === 'Set' ? new Set(items) : new Map(entries.sort(([a], [b]) => rankOf(a) - rankOf(b)));
+}
+
+const NO_INDEX = 2 ** 32;
+const rankOf = (key: unknown): number =>
+  (typeof key === 'string' || typeof key === 'number') && /^(0|[1-9]\d*)$/.test(String(key)) ? Math.min(Number(key), NO_INDEX) : NO_INDEX;
+
+/** Returns the strings in a value, and the names of its fields. */
+export function stringsOf(value: unknown): string[] {
+  const found: string[] = [];
+  mapStrings(value, (text) => {
+    found.push(text);
+    return text;
+  });
+  return found;
 }
 
 /** Follows the first part of plain data that is at fault, as deep as there is one. */

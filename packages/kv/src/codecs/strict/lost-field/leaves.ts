@@ -1,0 +1,64 @@
+// Plain data that is compared as a whole: a primitive, a date, a map, a set, or a list that has changed its length.
+//
+// If a leaf reads back changed, either the schema or `encode` has changed it. The encoding does not always tell which, because
+// `z.encode` trims and lowers on the schema's behalf. Such a leaf is a doubt. It is put back into the encoding as it was given,
+// and the change is the schema's own if the schema then reads the same.
+import { type Path, fieldAt, nameOf } from '../../fields.ts';
+import { findDifference, findNotPlain, mapStrings, stringsOf } from '../plain-data.ts';
+import type { Place, TrySchema } from './place.ts';
+
+const changed = (path: Path): string => `${nameOf(path)} would read back changed`;
+const withoutSpelling = (text: string): string => text.normalize('NFKC').replace(/\s+/g, '').toLowerCase().toUpperCase();
+const isEqualWith = (change: (text: string) => string, { given, read }: Place): boolean =>
+  findDifference(mapStrings(read, change), mapStrings(given, change)) === undefined;
+
+export class Leaves {
+  readonly #encoded: unknown;
+  readonly #trySchema: TrySchema;
+  /** The doubts that the encoding holds in the same place, and as they are read. */
+  readonly #inPlace: Place[] = [];
+  /** The doubts that `encode` has renamed or converted. They can be traced only by their text, so only its spelling may differ. */
+  readonly #moved: Place[] = [];
+
+  constructor(encoded: unknown, trySchema: TrySchema) {
+    this.#encoded = encoded;
+    this.#trySchema = trySchema;
+  }
+
+  /** Describes a leaf that is certainly lost, and keeps a doubtful one for `resolveDoubts`. */
+  check(leaf: Place): string | undefined {
+    const { given, encoded, read, path } = leaf;
+    if (findDifference(read, given) === undefined) return undefined;
+    if (findDifference(encoded, given) === undefined && leaf.isAsked()) return undefined;
+    if (findNotPlain(given) !== undefined) return changed(path);
+    // The copies are equal if only the integer keys of a map have moved.
+    if (isEqualWith(String, leaf)) return undefined;
+    if (findDifference(read, encoded) === undefined && leaf.isAsked()) this.#inPlace.push(leaf);
+    else if (isEqualWith(withoutSpelling, leaf)) this.#moved.push(leaf);
+    else return changed(path);
+    return undefined;
+  }
+
+  /** Describes the first doubtful leaf that `encode` has changed. */
+  resolveDoubts(): string | undefined {
+    if (this.#inPlace.length === 0 && this.#moved.length === 0) return undefined;
+    const output = this.#trySchema(this.#withGivenLeaves());
+    const differs = ({ read, path }: Place): boolean => output === undefined || findDifference(read, fieldAt(output, path)) !== undefined;
+    // A leaf may be part of a longer string, as in a list with commas. If it is there as it was given, `encode` has not changed it.
+    const allText = stringsOf(this.#encoded).join('\0');
+    const isPassedOn = ({ given }: Place): boolean => stringsOf(given).every((text) => allText.includes(text));
+    const lost = this.#inPlace.find(differs) ?? this.#moved.find((leaf) => differs(leaf) && !isPassedOn(leaf));
+    return lost && changed(lost.path);
+  }
+
+  #withGivenLeaves(): unknown {
+    const spellings = new Map(this.#moved.flatMap(({ given }) => stringsOf(given)).map((text) => [withoutSpelling(text), text]));
+    const copy = mapStrings(this.#encoded, (text, isName) => (isName ? text : (spellings.get(withoutSpelling(text)) ?? text)));
+    for (const { given, path } of this.#inPlace) {
+      const name = path.at(-1);
+      if (name === undefined) return given;
+      Object.defineProperty(Object(fieldAt(copy, path.slice(0, -1))), name, { value: given });
+    }
+    return copy;
+  }
+}

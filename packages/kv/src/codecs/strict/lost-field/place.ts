@@ -1,0 +1,52 @@
+// One place in the three versions of a value, and the questions that records, instances and leaves all ask about it.
+import { isDate } from '../../../date.ts';
+import { type Path, type WatchedFields, fieldOf, isRecord, nameOf, watchFields } from '../../fields.ts';
+import { findDifference, findNotPlain, somePart } from '../plain-data.ts';
+
+/** A value, its encoding, and the schema's output for that. */
+export interface Versions {
+  readonly given: unknown;
+  readonly encoded: unknown;
+  readonly read: unknown;
+}
+
+export interface Place extends Versions {
+  readonly path: Path;
+  /** Whether the schema looks for this place in the encoding. If it does not, it has renamed or derived the field. */
+  readonly isAsked: () => boolean;
+}
+
+/** Returns the schema's output, or undefined if it rejects the data. */
+export type TrySchema = (data: unknown) => unknown;
+/** Returns whether the schema looks for a field in a record of the encoding. */
+export type AsksFor = (record: unknown, name: string) => boolean;
+
+export function placeIn({ given, encoded, read, path }: Place, name: string, isAsked: () => boolean): Place {
+  return { given: fieldOf(given, name), encoded: fieldOf(encoded, name), read: fieldOf(read, name), path: [...path, name], isAsked };
+}
+
+/** The first question runs the schema. */
+export function askedFields(encoded: unknown, trySchema: TrySchema): AsksFor {
+  let fields: WatchedFields | undefined;
+  return (record, name) => {
+    if (fields === undefined) trySchema((fields = watchFields(encoded)).watched);
+    return isRecord(record) && fields.wasAsked(record, name);
+  };
+}
+
+/**
+ * Returns whether the schema fills in a field that the encoding lacks with the value that was given. A time does not count,
+ * because a default that reads the clock is equal only for the moment.
+ */
+export function isRestored(given: unknown, read: unknown): boolean {
+  if (typeof given === 'object' && given === read) return true;
+  return findNotPlain(read) === undefined && findDifference(read, given) === undefined && !somePart(read, mayBeTime);
+}
+
+/** Recognizes a date, a Unix time, and either of them or a time of day as text. */
+const mayBeTime = (part: unknown): boolean =>
+  isDate(part) ||
+  ((typeof part === 'string' || typeof part === 'number' || typeof part === 'bigint') &&
+    /\d{10}|\d[-/]\d+[-/]\d|\d\.\d+\.\d{4}|\d:\d\d/.test(String(part)));
+
+export const leftOut = (path: Path): string => `encode leaves out ${nameOf(path)}, which the schema asks for`;
