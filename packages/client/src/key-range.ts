@@ -1,6 +1,6 @@
 // Translates a key selection (one key, a range, a prefix, or everything from a key on) into etcd's `key` and
 // `range_end`.
-import { EMPTY, prefixEnd, utf8 } from '@distrokv/base';
+import { EMPTY, holdsBytes, prefixEnd, typeNameOf, utf8 } from '@distrokv/base';
 
 /** A key or a value. Strings are encoded as UTF-8. */
 export type BytesLike = string | Uint8Array;
@@ -23,8 +23,11 @@ export interface KeySelection {
   readonly fromKey?: boolean;
 }
 
+/** Throws a TypeError for what would be sent as other bytes than the caller meant. A missing argument is left to the request's default. */
 export function toBytes(from: BytesLike): Uint8Array {
-  return typeof from === 'string' ? utf8(from) : from;
+  if (typeof from === 'string') return utf8(from);
+  if (holdsBytes(from ?? EMPTY)) return from;
+  throw new TypeError(`a key or a value must be a string or a Uint8Array, got ${typeNameOf(from)}; convert it, as JSON.stringify does`);
 }
 
 /** In the etcd API, a single zero byte means "no upper bound" as a range end, and is the smallest possible key. */

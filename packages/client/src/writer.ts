@@ -20,6 +20,7 @@ import {
 import { ClientError } from './errors.ts';
 import { afterBarring, afterEffect } from './outcome.ts';
 import type { CallOptions, Pool } from './pool.ts';
+import { findWrongBytes } from './request-bytes.ts';
 import { type Ticket, WriteSlots, notAppliedInTime } from './write-slots.ts';
 
 export interface WriteKind<Q, A> {
@@ -61,6 +62,8 @@ export class Writer {
 
   write<Q, A>(kind: WriteKind<Q, A>, request: Q, options: CallOptions): Promise<A> {
     const pool = this.#pool;
+    const mistake = findWrongBytes(request);
+    if (mistake !== undefined) return Promise.reject(mistake);
     if (options.isExactlyOnce !== true || !pool.canLoseResponses) return pool.call(kind.method, request, 'write', options);
     const deadlineMs = pool.clock.monotonicMs() + (options.timeoutMs ?? pool.requestTimeoutMs);
     return this.#submit({ kind, request, options, deadlineMs, losses: 0 }, options);

@@ -13,6 +13,7 @@ export type KvWarningCode =
   | 'job-failed'
   | 'job-stuck'
   | 'lock-leaked'
+  | 'lossy-key'
   | 'migration-undone'
   | 'registration-failed'
   | 'schedule-ignored'

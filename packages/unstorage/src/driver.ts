@@ -94,7 +94,7 @@ export function distroDriver({ store, prefix = 'unstorage/' }: DistroDriverOptio
       return value === undefined ? null : fromUtf8(value);
     },
     getItemRaw: async (key) => (await items.get(toStoreKey(key))) ?? null,
-    setItem: async (key, value, options) => set(key, utf8(value), options),
+    setItem: async (key, value, options) => set(key, bytesOf(value), options),
     setItemRaw: async (key, value, options) => set(key, bytesOf(value), options),
     removeItem: async (key) => void (await items.delete(toStoreKey(key))),
     getMeta: async (key) => {
@@ -140,5 +140,5 @@ function bytesOf(value: unknown): Uint8Array {
   if (typeof value === 'string') return utf8(value);
   if (value instanceof ArrayBuffer) return new Uint8Array(value);
   if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
-  throw new TypeError('a raw item must be a string, an ArrayBuffer or an ArrayBuffer view');
+  throw new TypeError('an item must be a string, an ArrayBuffer or an ArrayBuffer view');
 }

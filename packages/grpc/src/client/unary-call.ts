@@ -35,8 +35,10 @@ export class UnaryCall extends Call {
     options: CallOptions & { readonly sequence?: CallSequence | undefined },
     settle: { readonly resolve: (response: unknown) => void; readonly reject: (error: GrpcError) => void },
   ) {
+    // A request that cannot be encoded must throw before the call has a deadline, which would later end a half-built call.
+    const framed = frame(method.request, request);
     super(owner, method, options);
-    this.#request = frame(method.request, request);
+    this.#request = framed;
     this.#splitsBurst = options.splitsBurst === true;
     this.#sequence = options.sequence;
     this.#resolve = settle.resolve;

@@ -7,7 +7,7 @@ import { text } from '../codecs/text.ts';
 import { dateAt, unixMsOf } from '../date.ts';
 import type { Duration } from '../duration.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
-import { warnIfRejected } from '../promises.ts';
+import { synchronous, warnIfRejected } from '../promises.ts';
 import type { Prefix, Space } from '../space.ts';
 import { SKIPPED, decodeOrSkip, pages } from '../spaces/listing.ts';
 import { type Namespace, namespaceOf } from '../spaces/namespace.ts';
@@ -43,7 +43,7 @@ const SESSION_STORE_OPTIONS: OptionNames<SessionStoreOptions> = { prefix: true, 
 
 /** Unlike `json`, this calls `toJSON`, as express-session expects of a store. */
 const sessionCodec: Codec<SessionData> = {
-  encode: (data) => text.encode(JSON.stringify(data)),
+  encode: (data) => text.encode(JSON.stringify(synchronous(data, 'a session must be an object, but is a promise'))),
   decode: (bytes) => json().decode(bytes) as SessionData,
 };
 

@@ -1,6 +1,6 @@
 // Assembles a `Space` from the operations in this directory.
 import { concatBytes, utf8 } from '@distrokv/base';
-import type { Codec } from '../codecs/codec.ts';
+import { type Codec, USE_STRICT, isSchema } from '../codecs/codec.ts';
 import { text } from '../codecs/text.ts';
 import type { Session } from '../session.ts';
 import type { Prefix, Space } from '../space.ts';
@@ -53,7 +53,7 @@ function childNamespace<W, L>({ session, prefix }: Parent, subPrefix: Prefix, va
   ] as const)
     // prettier-ignore
     if (typeof (codec as Codec<unknown> | undefined)?.encode !== 'function')
-      throw new TypeError(`space: ${JSON.stringify(subPrefix)} needs a codec for its ${role}, such as ${example} or text`);
+      throw new TypeError(`space: ${JSON.stringify(subPrefix)} needs a codec for its ${role}, ${isSchema(codec) ? `but ${USE_STRICT}` : `such as ${example} or text`}`);
   const added = typeof subPrefix === 'string' ? utf8(subPrefix) : Uint8Array.from(subPrefix);
   // Without a key codec, L is string.
   return new Namespace(session, concatBytes([prefix, added]), values, keys ?? (text as unknown as Codec<L>));

@@ -44,8 +44,8 @@ export function keyRange(id: number, at: number, options: RangeOptions): KeyRang
  * same length.
  */
 export function checkBytes(bytes: Uint8Array): void {
-  // The two lengths are equal for byte arrays, but not for strings or wider typed arrays.
-  if (bytes.length === bytes.byteLength) return;
+  // The two lengths are equal for byte arrays, but not for strings or wider typed arrays. A number or an object has neither.
+  if (typeof bytes?.length === 'number' && bytes.length === bytes.byteLength) return;
   throw new LsmError(
     'invalid',
     `keys and values must be Uint8Arrays, got ${typeof bytes}; use new TextEncoder().encode() to convert a string`,

@@ -2,7 +2,7 @@
 // was not flushed. The engine only has to guarantee that each *unit*, the writes between two commits, becomes durable
 // entirely or not at all. It does so by freezing memtables between units. A unit that spills across memtables is kept
 // atomic by tree/staged-changes.ts.
-import { deferred } from '@distrokv/base';
+import { deferred, holdsBytes } from '@distrokv/base';
 import type { FreezeRequest } from './write-group.ts';
 import type { Keyspace, PutParts, UnloggedWriter } from '../engine.ts';
 import { LsmError } from '../errors.ts';
@@ -10,6 +10,7 @@ import type { Health } from '../fail-stop.ts';
 import type { Flusher } from '../compaction/flusher.ts';
 import type { Memtables } from '../memtable/memtable-list.ts';
 import { PendingEntry } from '../memtable/pending-entry.ts';
+import { checkBytes } from '../keys/key-range.ts';
 import { type KeyspaceState, checkKey, checkValue, checkVersion, rangeOf, stateOf } from '../keys/keyspace-state.ts';
 import { MAX_RANGE_TOMBSTONES } from '../keys/range-tombstones.ts';
 import type { WriteController } from '../compaction/write-stall.ts';
@@ -56,6 +57,8 @@ export class EngineUnloggedWriter implements UnloggedWriter {
   }
 
   put(keyspace: Keyspace, key: Uint8Array, value: Uint8Array, version?: number): void {
+    if (!holdsBytes(key)) checkBytes(key);
+    if (!holdsBytes(value)) checkBytes(value);
     this.#entry.set(key, value);
     this.#write(keyspace, version);
   }
@@ -71,6 +74,7 @@ export class EngineUnloggedWriter implements UnloggedWriter {
   }
 
   delete(keyspace: Keyspace, key: Uint8Array, version?: number, isLate = false): void {
+    if (!holdsBytes(key)) checkBytes(key);
     this.#entry.set(key, undefined);
     this.#write(keyspace, version, !isLate);
   }
