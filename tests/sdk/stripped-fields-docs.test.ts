@@ -1,10 +1,12 @@
-// Runs the scripts with which the page on upgrades finds and removes the fields that a schema strips.
+// Runs the scripts with which the manual finds and removes the fields that a schema strips.
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import fs from 'node:fs';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
-import { json, open } from 'distrokv';
+import { json, open, strict } from 'distrokv';
+import { memoryStore } from 'distrokv/testing';
+import { z } from 'zod';
 import { freePorts, repository, temporaryDirectory } from '../support/cluster.ts';
 import { blocksOf } from '../support/manual.ts';
 
@@ -28,4 +30,27 @@ test('the scripts find a stored password, and remove it without changing the res
   assert.equal(await run('Find the fields'), '.email 2\n.balance 2\n');
   assert.deepEqual(await stored.get('ada'), ada);
   assert.deepEqual((await stored.entry('ada')).expires, expires);
+});
+
+test('both loops go on if the schema returns undefined for a field, and stop if a record would change', async () => {
+  const note = z
+    .string()
+    .nullish()
+    .transform((text) => text ?? undefined);
+  const pages = [
+    blocksOf('guides/schemas', 'Remove the fields that should not have been stored', 'js'),
+    blocksOf('operations/upgrades', 'Remove the fields', 'js'),
+  ];
+  for (const [script = ''] of pages) {
+    await using kv = await memoryStore();
+    const loop = script.slice(script.indexOf('// A field')).replace('await kv.close();', '').replaceAll('users', 'accounts');
+    const source = `import { isDeepStrictEqual } from 'node:util'; export default async (accounts) => { ${loop} }`;
+    const { default: rewrite } = (await import(`data:text/javascript,${encodeURIComponent(source)}`)) as {
+      default: (space: unknown) => Promise<void>;
+    };
+    await kv.set('a/1', '{"note":null,"posts":[{"note":null}],"password":"secret"}');
+    await rewrite(kv.space('a/', strict(z.object({ note, posts: z.array(z.object({ note })) }))));
+    assert.equal(await kv.get('a/1'), '{"posts":[{}]}');
+    await assert.rejects(rewrite(kv.space('a/', { ...json(), encode: () => json().encode({}) })), /would change/);
+  }
 });
