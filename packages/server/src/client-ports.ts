@@ -14,6 +14,7 @@ import { ETCD_API_VERSION } from './api/handlers/maintenance.ts';
 import { TlsFiles } from './common/tls-files.ts';
 import { Tracer } from './http/observability/tracing/tracer.ts';
 import type { ClientTransport } from './consensus/peers/transport.ts';
+import { TrustedHttp } from './trusted-http.ts';
 
 export function clientPorts({ config, env, logger, http2 }: ListenerOptions): ClientTransport {
   const { listenClientUrls, listenClientHttpUrls = [], listenMetricsUrls = [] } = config;
@@ -23,6 +24,7 @@ export function clientPorts({ config, env, logger, http2 }: ListenerOptions): Cl
   const timeCalls = config.metrics === 'extensive';
   const tracer = config.tracing && new Tracer(env, logger, config.tracing);
   const callLatency = new CallLatency({ env, logger, slowMs: slowRequestMs });
+  const trustedHttp = new TrustedHttp(env, logger);
   const server = createGrpcServer({ env, logger }, 'clients', {
     maxReceiveBytes: config.maxRequestBytes + OVERHEAD_BYTES,
     maxArrivingBytes: budgetOf(config.memoryLimitBytes).partialRequestBytes,
@@ -35,7 +37,7 @@ export function clientPorts({ config, env, logger, http2 }: ListenerOptions): Cl
             callLatency.note(call);
             tracer.record(call);
           },
-    ...(!hasHttpPorts && forwardHttpTo(http)),
+    ...(!hasHttpPorts && forwardHttpTo(http, trustedHttp)),
     http2: { ...connectionOptionsOf(config), connectionQueueBytes: budgetOf(config.memoryLimitBytes).responseQueueBytes, ...http2 },
   });
   addReflection(server);
@@ -58,6 +60,7 @@ export function clientPorts({ config, env, logger, http2 }: ListenerOptions): Cl
     addService: (service, handlers) => server.addService(service, handlers),
     connectLocally: (target) => server.connectLocally(target),
     accept: (socket) => server.accept(socket),
+    serveTrustedHttp: (createHandler) => trustedHttp.serve(server, createHandler),
     holdConnections: (hold) => server.holdConnections(hold),
     budgetArrivingRequests: (budgetFor) => server.budgetArrivingRequests(budgetFor),
     addHttp(handler, { forMonitors } = { forMonitors: false }) {
@@ -73,7 +76,7 @@ export function clientPorts({ config, env, logger, http2 }: ListenerOptions): Cl
     },
     async close(closing) {
       tls?.close();
-      const httpClosed = [http.close(closing.graceMs), monitoring.close(closing.graceMs)];
+      const httpClosed = [http, monitoring, trustedHttp].map((each) => each.close(closing.graceMs));
       await Promise.all([...httpClosed, server.close(closing), ...httpPorts.map((ports) => ports.server.close({ graceMs: 0 }))]);
       await tracer?.close();
     },
@@ -96,10 +99,10 @@ function createAccessControl(config: ServerConfig, logger: Logger): AccessContro
   return new AccessControl({ cors, hosts: hostWhitelist, memberUrls: own, logger });
 }
 
-/** Returns the options that make a gRPC server pass all other traffic to `http`. */
-function forwardHttpTo(http: HttpServer): ServerOptions {
+/** Returns the options that make a gRPC server pass all other traffic to `http`, or to `trusted` if its socket is. */
+function forwardHttpTo(http: HttpServer, trusted?: TrustedHttp): ServerOptions {
   return {
-    onHttp1: (socket, received) => http.accept(socket, received),
+    onHttp1: (socket, received) => ((socket.isTrusted === true ? trusted : undefined) ?? http).accept(socket, received),
     onHttp2: (exchange) => void http.exchange(exchange),
   };
 }

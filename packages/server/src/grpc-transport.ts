@@ -4,6 +4,7 @@ import { GrpcError } from '@distrokv/grpc';
 import { type ServerConfig, serverDefaults } from './common/config.ts';
 import { OVERHEAD_BYTES, type ListenerOptions, createGrpcServer } from './common/listeners.ts';
 import type { ClientTransport, PeerOptions, PeerTransport, Transport } from './consensus/peers/transport.ts';
+import { TrustedHttp } from './trusted-http.ts';
 
 export async function grpcTransport(options: ListenerOptions): Promise<Transport> {
   const { config } = options;
@@ -31,7 +32,9 @@ function needsClientPorts({
 }
 
 function inProcessTransport({ config, ...host }: ListenerOptions): ClientTransport {
+  const trustedHttp = new TrustedHttp(host.env, host.logger);
   const server = createGrpcServer(host, 'clients', {
+    onHttp1: (socket, received) => trustedHttp.accept(socket, received),
     maxReceiveBytes: config.maxRequestBytes + OVERHEAD_BYTES,
     http2: { maxConcurrentStreams: serverDefaults.maxConcurrentStreams },
   });
@@ -39,8 +42,9 @@ function inProcessTransport({ config, ...host }: ListenerOptions): ClientTranspo
     addService: (service, handlers) => server.addService(service, handlers),
     connectLocally: (target) => server.connectLocally(target),
     accept: (socket) => server.accept(socket),
+    serveTrustedHttp: (createHandler) => trustedHttp.serve(server, createHandler),
     listen: () => Promise.resolve([]),
-    close: (closing) => server.close(closing),
+    close: async (closing) => void (await Promise.all([server.close(closing), trustedHttp.close(closing.graceMs)])),
   };
 }
 

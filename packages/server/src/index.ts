@@ -57,6 +57,7 @@ export { urlOf } from './consensus/peers/address.ts';
 export { hasStartedBefore } from './data-dir/data-directory.ts';
 export { isDataFile } from './common/data-files.ts';
 export { bootstrapOf } from './data-dir/identity.ts';
+export { SocketStream } from './http/socket-stream.ts';
 export { OwnChannel } from './in-process-channel.ts';
 export { OWN_LEVEL } from '@distrokv/mvcc';
 

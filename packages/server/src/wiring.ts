@@ -61,6 +61,7 @@ export class Services {
   readonly forwarding: LeaseForwarding;
   readonly #traffic: TrafficService;
   #dashboard: Dashboard | undefined;
+  #trustedDashboard: Dashboard | undefined;
   #warningTimer: Timer | undefined;
   readonly #stopping = new AbortController();
 
@@ -117,6 +118,15 @@ export class Services {
     clients.budgetArrivingRequests?.((call) => context.admission.arrivingBudgetOf(call));
     if (audit !== undefined) clients.observeHttp?.((request, response) => audit.onHttpResponse(request, response));
     if (clients.counts !== undefined) this.#traffic.observe(clients.counts);
+    clients.serveTrustedHttp?.(async (parts) => {
+      const { Dashboard } = await import('./http/dashboard/dashboard.ts');
+      stopping.throwIfAborted();
+      if (clients.counts === undefined && parts.counts !== undefined) this.#traffic.observe(parts.counts);
+      // Whoever can use a trusted socket can also change the files.
+      this.#trustedDashboard = new Dashboard({ context, access: 'write', statusReporter: this.#statusReporter, clients: parts });
+      this.#trustedDashboard.start();
+      return this.#trustedDashboard.handler;
+    });
   }
 
   /** Responds to a peer that asks for this member's status or traffic. */
@@ -177,6 +187,7 @@ export class Services {
     this.#context.admission.queues.stopPausing();
     this.#warningTimer?.cancel();
     this.#dashboard?.stop();
+    this.#trustedDashboard?.stop();
     this.keyExpiry.stop();
     this.#nospace.stop();
     this.#compactor.stop();

@@ -12,6 +12,9 @@ import { FullQuotas } from './usage/quotas.ts';
 
 export function ClusterPage({ state, connection }: PageProps): JSX.Element {
   const { history, status, unreachableMs } = state;
+  // An embedded store without ports cannot have peers.
+  const hasPorts = status.members.some(({ clientUrls }) => clientUrls.length > 0);
+  const canManage = hasPorts && history.readOnly === undefined && !isTenant(history);
   return h(
     'div',
     {},
@@ -19,7 +22,7 @@ export function ClusterPage({ state, connection }: PageProps): JSX.Element {
       Summary,
       { summary: summarizeCluster(conditionOf(history.from, status, unreachableMs)) },
       unreachableMs !== undefined && h(OtherMemberLinks, { state }),
-      unreachableMs === undefined && history.readOnly === undefined && !isTenant(history) && h(Members, { state, connection }),
+      unreachableMs === undefined && canManage && h(Members, { state, connection }),
     ),
     h(FullQuotas, { connection }),
     h(LogSection, { state }),

@@ -12,6 +12,7 @@ import {
   type StatusEvent,
   type WriteResponse,
 } from '@distrokv/pictures';
+import { entryHeaders } from './entry-key.ts';
 import { fromBytes } from './keys/bytes.ts';
 
 /** The longest period that the charts show. */
@@ -129,7 +130,7 @@ export class Connection {
   }
 
   get #headers(): Record<string, string> {
-    return { 'content-type': 'application/json', ...(this.#token !== undefined && { authorization: this.#token }) };
+    return { 'content-type': 'application/json', ...entryHeaders(), ...(this.#token !== undefined && { authorization: this.#token }) };
   }
 
   #restartStream(): void {

@@ -2,5 +2,7 @@
 import { h, render } from 'preact';
 import { App } from './app.ts';
 import { Connection } from './connection.ts';
+import { redeemTicket } from './entry-key.ts';
 
-render(h(App, { connection: new Connection() }), document.body);
+const start = (): void => render(h(App, { connection: new Connection() }), document.body);
+redeemTicket().then(start, start);

@@ -9,6 +9,7 @@ import * as client from './client/commands.ts';
 import { addToolCommands } from './client/tool-commands.ts';
 import { addClusterCommand } from './cluster/command.ts';
 import { addCompletionCommand } from './completion/command.ts';
+import { addDashboardCommand } from './dashboard/command.ts';
 import { type DataDirRule, type StoreUse, addDataDirFlag } from './data-dir/flag.ts';
 import type { Host } from './host.ts';
 import { addLsmCommands } from './lsm/commands.ts';
@@ -82,6 +83,7 @@ const groups: readonly Group[] = [
       status: [client.addEndpointCommands, 'keeps-level'],
       endpoint: [client.addEndpointCommands, 'keeps-level'],
       du: [addToolCommands, 'keeps-level'],
+      dashboard: [addDashboardCommand, 'keeps-level'],
       top: [addToolCommands, 'none'],
       check: [addToolCommands, 'none'],
     },

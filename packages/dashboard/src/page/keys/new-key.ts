@@ -5,6 +5,7 @@ import { takeFocus } from '../focus.ts';
 import { errorMessage } from '../text.ts';
 import type { StoreClient } from './store-client.ts';
 import { decodeUtf8, toBase64, toBytes } from './bytes.ts';
+import { IndexWarning } from './index-warning.ts';
 
 export interface NewKeyProps {
   readonly store: StoreClient;
@@ -15,6 +16,7 @@ export interface NewKeyProps {
 export function NewKey({ store, folder, onSaved }: NewKeyProps): JSX.Element {
   const [isOpen, setOpen] = useState(false);
   const [message, setMessage] = useState('');
+  const [typedKey, setTypedKey] = useState(folder);
   const save = async (event: SubmitEvent): Promise<void> => {
     event.preventDefault();
     const form = new FormData(event.target as HTMLFormElement);
@@ -26,7 +28,11 @@ export function NewKey({ store, folder, onSaved }: NewKeyProps): JSX.Element {
       setMessage(errorMessage(error));
     }
   };
-  if (!isOpen) return h('button', { type: 'button', onClick: () => setOpen(true) }, 'New key');
+  const open = (): void => {
+    setTypedKey(folder);
+    setOpen(true);
+  };
+  if (!isOpen) return h('button', { type: 'button', onClick: open }, 'New key');
   return h(
     'form',
     { class: 'editor new-key', onSubmit: (event: SubmitEvent) => void save(event) },
@@ -37,8 +43,10 @@ export function NewKey({ store, folder, onSaved }: NewKeyProps): JSX.Element {
       autocomplete: 'off',
       defaultValue: decodeUtf8(toBytes(folder)) ?? '',
       ref: takeFocus,
+      onInput: (event: InputEvent) => setTypedKey(toBase64((event.target as HTMLInputElement).value)),
     }),
     h('textarea', { name: 'value', 'aria-label': 'Value', placeholder: 'Value', rows: 4 }),
+    h(IndexWarning, { store, id: typedKey }),
     h('button', { type: 'submit' }, 'Save'),
     h('button', { type: 'button', onClick: () => setOpen(false) }, 'Cancel'),
     h('p', { role: 'alert', class: 'warning' }, message),

@@ -307,6 +307,11 @@ export interface ClientTransport extends Pick<Server, 'addService'> {
    * widely accessible, so such a handler must not expose or modify data. Absent from transports without ports.
    */
   addHttp?(handler: HttpHandler, options?: { readonly forMonitors: boolean }): void;
+  /**
+   * Serves HTTP on the trusted sockets that are passed to `accept`. `createHandler` is called for the first request. Absent from
+   * transports that do not support embedding.
+   */
+  serveTrustedHttp?(createHandler: (parts: Pick<ClientTransport, 'counts' | 'gateway'>) => Promise<HttpHandler>): void;
   /** Sets the observer of HTTP responses on the client ports. Absent from transports without ports. */
   observeHttp?(observer: HttpObserver): void;
   /** Counters of the calls from clients. */

@@ -129,15 +129,17 @@ export class ClusterPoller {
     const log = response === undefined ? follower && positionFromMatch(follower, leaderResponse) : positionOf(response);
     const alarms = activeAlarms(this.#context).filter(({ memberID }) => memberID === id);
     const { host, address } = parsePeerUrl(peerURLs[0]);
+    // A standalone embedded member without a port never publishes its name.
+    const name = member.name || (this.#context.store.members.length === 1 ? this.#context.config.name : '');
     return {
       id: hexId(memberId(id)),
-      name: member.name || address,
+      name: name || address,
       host,
       peerAddress: address,
       clientUrls: clientURLs,
       // A newly added member does not vote until it has caught up with the log.
       isVoter: this.#context.replica.status.configuration.voters.includes(memberId(id)),
-      isNew: member.name === '',
+      isNew: name === '',
       role: this.#roleOf(member, response),
       ...(result !== undefined && { heardMsAgo: Math.round(nowMs - result.atMs) }),
       ...(log !== undefined && { log }),

@@ -1,0 +1,20 @@
+// The key that `distrokv dashboard` demands with every request for data. The page gets it for the ticket in the address that the
+// command has printed (packages/distrokv/src/cli/dashboard/gate.ts). A server's dashboard needs none.
+
+const HEADER = 'x-distrokv-key';
+/** Local storage is shared with the user's other tabs, and unlike a cookie not with other ports. */
+const STORAGE_KEY = 'distrokv-entry-key';
+
+/** Exchanges the ticket in the page's address, if any. If that fails, the first request for data shows the reason. */
+export async function redeemTicket(): Promise<void> {
+  const ticket = new URLSearchParams(location.search).get('ticket');
+  if (ticket === null) return;
+  history.replaceState(null, '', location.pathname + location.hash);
+  const response = await fetch('/dashboard/ticket', { method: 'POST', headers: { [HEADER]: ticket } });
+  if (response.ok) localStorage.setItem(STORAGE_KEY, ((await response.json()) as { key: string }).key);
+}
+
+export function entryHeaders(): Record<string, string> {
+  const key = localStorage.getItem(STORAGE_KEY);
+  return key === null ? {} : { [HEADER]: key };
+}

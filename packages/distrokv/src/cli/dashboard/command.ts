@@ -1,0 +1,19 @@
+// Defines the `dashboard` command. Its handler is imported on demand.
+import type { Command } from 'commander';
+import { namedStore } from '../data-dir/flag.ts';
+import { usage } from '../errors.ts';
+import type { Host } from '../host.ts';
+
+export function addDashboardCommand(program: Command, host: Host): void {
+  const command = program
+    .command('dashboard')
+    .description('serve the dashboard of an embedded store on 127.0.0.1 until interrupted')
+    .configureHelp({ showGlobalOptions: false })
+    .addHelpText('after', '\nExample:\n  distrokv dashboard --data-dir ./data\n');
+  command.action(async () => {
+    const store = namedStore(command, host);
+    if (store === undefined)
+      throw usage('dashboard requires --data-dir; a server serves its own on its client port, such as http://127.0.0.1:2379/');
+    await (await import('./run.ts')).runDashboard(host, store);
+  });
+}

@@ -1,0 +1,84 @@
+// Implements `dashboard`. The member that runs the store serves the dashboard on its private socket, whether it is in the
+// application or in this process. This command puts a loopback port in front of that socket, and guards it (gate.ts).
+import { once } from 'node:events';
+import { type IncomingMessage, type ServerResponse, createServer, request as createRequest } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { text } from 'node:stream/consumers';
+import { pipeline } from 'node:stream/promises';
+import { EMPTY, messageOf } from '@distrokv/base';
+import { createNodeEnv } from '@distrokv/env';
+import { SocketStream } from '@distrokv/server';
+import { aborted, stopSignal } from '../client/stop-signal.ts';
+import { adviseForStore } from '../data-dir/advice.ts';
+import type { NamedStore } from '../data-dir/flag.ts';
+import type { StoreVisit } from '../data-dir/store-visit.ts';
+import { CommandError } from '../errors.ts';
+import type { Host } from '../host.ts';
+import { Gate, KEY_HEADER, refusal } from './gate.ts';
+
+const FORWARDED_HEADERS = ['authorization', 'content-type', 'content-length'] as const;
+const { timers } = createNodeEnv();
+
+export async function runDashboard(host: Host, store: NamedStore): Promise<void> {
+  const visit = await store.visit();
+  await visit.open(host);
+  await checkOwner(visit, store.path);
+  const signal = stopSignal(host);
+  const address = (): string => `http://127.0.0.1:${(server.address() as AddressInfo).port}/?ticket=${gate.ticket}#keys`;
+  const gate: Gate = new Gate(() => host.stdout.write(`A browser has opened that address. For another browser, use ${address()}\n`));
+  const server = createServer((request, response) => {
+    const verdict = gate.check(request);
+    if ('status' in verdict) return respond(response, verdict);
+    forward(visit, verdict.path, request, response).catch((error: unknown) => {
+      if (response.headersSent) response.destroy();
+      else respond(response, refusal(503, `The store is unavailable: ${messageOf(error)}`));
+    });
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening').catch((cause: unknown) => {
+    throw new CommandError('failed', `cannot listen on 127.0.0.1: ${messageOf(cause)}`, { cause });
+  });
+  host.stdout.write(`The dashboard of ${store.path} is at ${address()}\nPress Ctrl-C to stop it.\n`);
+  await aborted(signal);
+  server.close();
+  server.closeAllConnections();
+}
+
+/** Earlier releases close a connection that is not gRPC, or serve a dashboard that does not send the key. */
+async function checkOwner(visit: StoreVisit, path: string): Promise<void> {
+  const isServed = (): Promise<boolean> =>
+    ask(visit, '/dashboard/page.js')
+      .then(text)
+      .then((script) => script.includes(KEY_HEADER))
+      .catch(() => false);
+  // The first attempt may have met a change of the owner.
+  if ((await isServed()) || (await isServed())) return;
+  const advice = 'if it uses an earlier release of distrokv, upgrade it, or stop it while you look';
+  throw new CommandError('failed', `the application that has ${path} open does not serve the dashboard: ${advice}`);
+}
+
+async function forward(visit: StoreVisit, path: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
+  const left = new AbortController();
+  response.on('close', () => left.abort());
+  const answer = await ask(visit, path, request, left.signal);
+  const { statusCode: status = 502 } = answer;
+  const { connection: _, 'transfer-encoding': __, 'content-length': ___, ...headers } = answer.headers;
+  response.writeHead(status, headers);
+  if (status >= 400) return void response.end(adviseForStore(await text(answer)));
+  await pipeline(answer, response);
+}
+
+/** Sends a request on a new connection, so that it reaches the current owner. Without `original`, it is a plain GET. */
+async function ask(visit: StoreVisit, path: string, original?: IncomingMessage, signal?: AbortSignal): Promise<IncomingMessage> {
+  const stream = new SocketStream(await visit.connect(), EMPTY, timers);
+  const request = createRequest({ method: original?.method, path, createConnection: () => stream, ...(signal && { signal }) });
+  request.setHeader('host', 'localhost');
+  for (const name of FORWARDED_HEADERS) if (original?.headers[name] !== undefined) request.setHeader(name, original.headers[name]);
+  if (original === undefined) request.end();
+  else original.pipe(request);
+  return new Promise((resolve, reject) => request.on('response', resolve).on('error', reject));
+}
+
+function respond(response: ServerResponse, { status, body }: { readonly status: number; readonly body: object }): void {
+  response.writeHead(status, { 'content-type': 'application/json', 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' });
+  response.end(JSON.stringify(body));
+}
