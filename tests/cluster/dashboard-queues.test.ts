@@ -169,15 +169,15 @@ test('the dashboard lists every state in pages, names the job that blocks a grou
   };
   await page.waitForText(/No job is running\. Group acme<img src onerror=alert\(1\)> waits for the retry of job blocker\./);
   await page.waitForText(/Delayed jobs[^]*blocker\s+Group acme<img.*\s+1 attempt\s+Next attempt at .*\s+503 from acme/);
-  await page.waitForText(/follower-10\s+Group acme.*\s+No attempts\s+Due since[^]*follower-19[^]*Page 1, of 12 jobs/);
+  await page.waitForText(/follower-10\s+Group acme.*\s+No attempts\s+Due since[^]*follower-19[^]*Page 1/);
   assert.equal(await page.evaluate('document.querySelectorAll("main img").length'), 0);
   await saveScreenshot(page, 'queue-blocked');
   await click('Waiting jobs', 'Next');
-  await page.waitForText(/oldest first\.\s+follower-20[^]*follower-21[^]*Page 2/);
+  await page.waitForText(/Waiting jobs\s+Highest priority first\.\s+follower-20[^]*follower-21[^]*Page 2/);
   for (const label of ['Cancel job', 'Keep it', 'Previous']) await click('Waiting jobs', label);
-  await page.waitForText(/oldest first\.\s+follower-10/);
+  await page.waitForText(/Waiting jobs\s+Highest priority first\.\s+follower-10/);
   for (const label of ['Cancel job', 'Delete the job']) await click('Waiting jobs', label);
-  await page.waitForText(/oldest first\.\s+follower-11/);
+  await page.waitForText(/Waiting jobs\s+Highest priority first\.\s+follower-11/);
 
   const running = await hooks.send('hangs');
   await page.waitForText(new RegExp(`Running jobs\\s+By ID\\.\\s+${running}\\s+Attempt 1`));

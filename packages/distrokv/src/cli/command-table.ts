@@ -14,6 +14,7 @@ import { type DataDirRule, type StoreUse, addDataDirFlag } from './data-dir/flag
 import type { Host } from './host.ts';
 import { addLsmCommands } from './lsm/commands.ts';
 import { addMigrateCommand } from './migrate/command.ts';
+import { addQueueCommands } from './queue/commands.ts';
 import { addQuotaCommands } from './quota/commands.ts';
 import { addRepairCommand } from './repair/command.ts';
 import { addServerCommand } from './server/command.ts';
@@ -64,6 +65,7 @@ const groups: readonly Group[] = [
       elect: [client.addLockCommands, 'keeps-level'],
     },
   },
+  { heading: 'Job queues:', hasSharedFlags: true, commands: { queue: [addQueueCommands, 'keeps-level'] } },
   {
     heading: 'Users and tenants:',
     hasSharedFlags: true,

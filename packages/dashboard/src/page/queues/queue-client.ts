@@ -125,8 +125,8 @@ export class QueueClient {
     return dead !== undefined && requeueDeadJob(this.#keys, this.#writer, { id, dead, reason }, Date.now());
   }
 
-  retryAll(onProgress: (retried: number) => boolean): Promise<void> {
-    return requeueDeadJobs(this.#keys, this.#source.read, this.#writer, Date.now, onProgress);
+  retryAll(onProgress: (retried: number) => boolean): Promise<number> {
+    return requeueDeadJobs(this.#keys, this.#source.read, (job) => requeueDeadJob(this.#keys, this.#writer, job, Date.now()), onProgress);
   }
 
   /** Returns false if the job has ended meanwhile. */

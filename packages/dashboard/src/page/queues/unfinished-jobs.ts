@@ -11,9 +11,9 @@ import type { BlockedGroups, QueueClient } from './queue-client.ts';
 /** A listing steps over the jobs that have finished since the last compaction, so after a slow one the page rests in proportion. */
 const REST = { factor: 20, mostMs: 30_000 } as const;
 const TEXTS = {
-  waiting: { heading: 'Waiting jobs', order: 'By priority, then oldest first.' },
+  waiting: { heading: 'Waiting jobs', order: 'Highest priority first.' },
   running: { heading: 'Running jobs', order: 'By ID.' },
-  delayed: { heading: 'Delayed jobs', order: 'By priority, then soonest first.' },
+  delayed: { heading: 'Delayed jobs', order: 'Highest priority first.' },
 } as const;
 
 interface UnfinishedJobsProps {
@@ -52,7 +52,7 @@ export function UnfinishedJobs({ queue, state, total, reloadCount, perform }: Un
         { class: 'facts' },
         from && button('Previous', () => setStarts(starts.slice(0, -1))),
         next && next !== from && button('Next', () => setStarts([...starts, next])),
-        h('small', {}, `Page ${starts.length + 1}, of ${formatNumber(total)} jobs`),
+        h('small', {}, `Page ${starts.length + 1}`),
       ),
   );
 }

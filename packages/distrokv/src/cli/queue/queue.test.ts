@@ -1,0 +1,123 @@
+// Tests the `queue` commands against a real member. tests/sdk/queue-reading.test.ts runs them on etcd and on a directory.
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { PermanentError, type Store, bytes, connect, text } from '@distrokv/kv';
+import { FakeHost } from '../../test-support/fake-host.ts';
+import { startRealServer } from '../../test-support/real-server.ts';
+import { waitUntil } from '../../test-support/wait-until.ts';
+import { runCommandLine } from '../program.ts';
+
+/** It would clear the screen, reverse the text, and forge a row and a column. */
+const HOSTILE = '\u001B[2J\u202e\n\t';
+const ESCAPED = String.raw`\x1b[2J\u202e\n\t`;
+
+/** Resolves to the standard output, the standard error, and a line with the exit code unless that is 0. */
+type Run = (words: string, terminal?: boolean) => Promise<string>;
+
+async function setUp(t: TestContext): Promise<{ readonly kv: Store; readonly run: Run }> {
+  const server = await startRealServer();
+  const kv = await connect(server.endpoint, { onWarning: () => undefined });
+  t.after(async () => {
+    await kv.close();
+    await server.close();
+  });
+  const run: Run = async (words, terminal = false) => {
+    const host = new FakeHost({ env: { ETCDCTL_ENDPOINTS: server.endpoint }, terminal });
+    const code = await runCommandLine(['queue', ...words.split(' ')], host);
+    return `${host.out}${host.err}${code === 0 ? '' : `= ${code}`}`;
+  };
+  return { kv, run };
+}
+
+test('queues are found and counted, and jobs are listed, shown, cancelled and retried in the order of their group', async (t) => {
+  const { kv, run } = await setUp(t);
+  const mails = kv.queue('queues/maïls', text, { results: text });
+  for (const id of ['c', 'b', 'a', 'done']) await mails.send(id, { id, group: 'ada' });
+  {
+    await using _worker = mails.work((value) => (value === 'done' ? 'sent' : Promise.reject(new PermanentError('no mailbox'))));
+    await mails.wait('done');
+  }
+  for (const id of ['w1', 'w2']) await mails.send('waits', { id, group: 'bob' });
+  await mails.send('later', { id: 'later', delay: new Date('2100-01-01') });
+  // The search must get past a folder that fills a page.
+  for (const folder of ['a/1/', 'a/2/', 'a/3/']) await kv.setMany(Array.from({ length: 80 }, (_, i) => [`${folder}${i}`, ''] as const));
+
+  assert.match(await run('pause other'), /^Queue "other" paused\n"other" has no keys/);
+  assert.match(await run('list'), /^other\t0\t0\t0\t0\t0\ttrue\nqueues\/maïls\t2\t1\t0\t3\t\d+\tfalse\n$/);
+  assert.match(
+    await run('list queues', true),
+    /^\+-.*\n\| QUEUE +\| WAITING .* OLDEST .*\n.*\n\| queues\/maïls \| +2 \|.* m?s +\| false +\|\n\+-.*\n$/,
+  );
+  assert.equal(await run('resume other'), 'Queue "other" resumed\n');
+  assert.match(
+    await run('list -w json'),
+    /^{"queues":\[{"name":"queues\/maïls","waiting":2,.*"oldest_waiting_ms":\d+}\],"complete":true}\n$/,
+  );
+  assert.equal(await run('show queues/maïls --group ada'), 'queues/maïls\t0\t0\t0\t3\t\tfalse\n');
+
+  assert.match(
+    await run('jobs queues/maïls'),
+    /^w1\twaiting\tbob\t0\t.*\nw2.*\nlater\tdelayed\t\t0\t2100-01-01T00:00:00Z\t\na\tdead\tada\t1\t\tno mailbox\n/,
+  );
+  const [, cursor] =
+    /^a\t.*\nb\t.*\nMore jobs are dead.*--cursor (\S+)"/.exec(await run('jobs queues/maïls dead --group ada --limit 2')) ?? [];
+  assert.equal(await run(`jobs queues/maïls dead --group ada --cursor ${cursor}`), 'c\tdead\tada\t1\t\tno mailbox\n');
+  assert.deepEqual(JSON.parse(await run('jobs queues/maïls delayed -w json')), {
+    jobs: [{ id: 'later', state: 'delayed', priority: 0, attempts: 0, due: '2100-01-01T00:00:00.000Z', value: 'later' }],
+    cursors: {},
+  });
+  assert.match(
+    await run('job queues/maïls a'),
+    /^ID: +a\nState: +dead\nGroup: +ada\n[^]*Value: +a\n.*\nLast error: no mailbox\n {2}PermanentError/,
+  );
+  assert.equal(await run('job queues/maïls done -w json'), '{"id":"done","state":"done","result":"sent"}\n');
+
+  assert.match(
+    await run('cancel queues/maïls w1 typo w2 later'),
+    /^3 jobs cancelled\nError: queue "queues\/maïls" has no job "typo".*\n= 1$/,
+  );
+  assert.equal(await run('retry queues/maïls b -w json'), '{"retried":1}\n');
+  assert.equal(await run('retry queues/maïls --all'), '2 jobs retried\n');
+  const ran: string[] = [];
+  await using _worker = mails.work((value) => `${ran.push(value)}`, { concurrency: 3 });
+  await waitUntil(() => ran.length === 3);
+  assert.deepEqual(ran, ['b', 'c', 'a']);
+});
+
+test("a job's text cannot control a terminal or forge a row, and JSON has its exact value", async (t) => {
+  const { kv, run } = await setUp(t);
+  const queue = kv.queue(`q${HOSTILE}`, bytes);
+  await queue.send(Uint8Array.of(0xff, 0x1b), { id: HOSTILE, group: HOSTILE });
+  {
+    await using _worker = queue.work(() => Promise.reject(new PermanentError(HOSTILE)));
+    await queue.wait(HOSTILE);
+  }
+  assert.equal(await run(`jobs q${HOSTILE}`), `${ESCAPED}\tdead\t${ESCAPED}\t1\t\t${ESCAPED}\n`);
+  for (const words of ['list', `show q${HOSTILE}`, `jobs q${HOSTILE}`, `job q${HOSTILE} ${HOSTILE}`, `job q${HOSTILE} x${HOSTILE}`]) {
+    const output = await run(`${words} -w table`);
+    assert.ok(output.includes(ESCAPED), output);
+    assert.doesNotMatch(output.replaceAll('\n', ''), /[\p{Cc}\p{Bidi_Control}]/u);
+  }
+  const job = JSON.parse(await run(`job q${HOSTILE} ${HOSTILE} -w json`, true)) as Record<string, unknown>;
+  assert.deepEqual([job['id'], job['value_base64']], [HOSTILE, '/xs=']);
+});
+
+test('a wrong command line is a usage error, and a missing job or queue is named', async (t) => {
+  const { run } = await setUp(t);
+  const cases: Readonly<Record<string, RegExp>> = {
+    'jobs q done': /waiting, delayed, running, dead.*\n= 2$/,
+    'jobs q --limit 0': /--limit must be at least 1\n= 2$/,
+    'jobs q --cursor AQ': /--cursor needs the state.*\n= 2$/,
+    'jobs q dead --cursor wrong': /--cursor: this is not the cursor.*\n= 2$/,
+    'show q --group ': /--group: .* 1 to 256 bytes\n= 2$/,
+    'show q -w protobuf': /no protobuf format.*\n= 2$/,
+    'retry q': /either the IDs of dead jobs or --all\n= 2$/,
+    'retry q a --all': /either the IDs of dead jobs or --all\n= 2$/,
+    'retry q a': /has no dead job "a".*\n= 1$/,
+    'job q a': /has no job "a".*\n= 1$/,
+    'show q': /"q" has no keys.*\n$/,
+    'show ': /"" has no keys.*\n$/,
+    list: /^No queues were found/,
+  };
+  for (const [words, expected] of Object.entries(cases)) assert.match(await run(words), expected, words);
+});
