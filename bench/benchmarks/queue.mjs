@@ -9,6 +9,7 @@ import { redisOption, startRedis } from '../lib/redis.mjs';
 import { formatNumber, formatTable, logProgress } from '../lib/report.mjs';
 import { versionOf } from '../lib/results.mjs';
 import { meanRatio } from '../lib/statistics.mjs';
+import { measureReading } from './queue/reading.mjs';
 import { measureKills, measureMemory, measureWorkers } from './queue/workers.mjs';
 
 const APPLICATION = new URL('queue/application.mjs', import.meta.url);
@@ -19,6 +20,7 @@ const COMPARISONS = {
   aged: { sides: ['aged', 'new'], titles: ['Aged queue', 'New queue'] },
   groups: { sides: ['grouped', 'plain'], titles: ['With groups', 'Without groups'] },
   release: { sides: ['current', 'baseline'], titles: ['This library', 'The baseline'] },
+  dashboard: { sides: ['watched', 'plain'], titles: ['With the dashboard', 'Without it'] },
 };
 const SCENARIOS = {
   backlog: 'A backlog on a new server',
@@ -26,7 +28,8 @@ const SCENARIOS = {
   stream: 'Jobs that arrive meanwhile',
   single: 'One job at a time',
 };
-/** The comparisons "groups" and "release" have only this scenario. */
+/** These comparisons have only `WORKERS_SCENARIO`. */
+const WORKERS_COMPARISONS = ['groups', 'release', 'dashboard'];
 const WORKERS_SCENARIO = 'A backlog on three workers';
 /** The parts that compare nothing, with the headings of their figures. */
 const MEASUREMENTS = {
@@ -43,6 +46,16 @@ const MEASUREMENTS = {
     bytesPerJob: 'Bytes per job',
     startMs: "A worker's start (ms)",
     startCpuMs: 'Its CPU time (ms)',
+  },
+  reading: {
+    jobs: 'Waiting jobs',
+    pageMs: 'First page (ms)',
+    ageMs: 'Age of the oldest (ms)',
+    countsMs: 'Counts (ms)',
+    groupCountsMs: 'Counts of a group (ms)',
+    groupPageMs: 'Page of a group (ms)',
+    clientMiB: "The client's live memory (MiB)",
+    serverMiB: "The member's peak RSS (MiB)",
   },
 };
 /** The aged queue is filled and drained in waves of this many jobs. */
@@ -63,7 +76,8 @@ The other parts ignore --scenarios, and run only if --only names them. "groups" 
 one without groups, on three workers. "release" compares the library with that of the built checkout --baseline, without
 groups, on three workers and the same server. "kills" counts the grouped jobs that three workers lose or start out of order
 on three members, while workers and leaders are killed. "memory" measures the heap and the start of a worker beside one
-group of --waiting jobs, and of a tenth of that.`;
+group of --waiting jobs, and of a tenth of that. "dashboard" compares three workers while Chromium shows their queue with
+three workers alone. "reading" times the calls that list and count jobs, with --backlog waiting jobs and with a tenth of that.`;
 
 export const conditions = ({ jobs, concurrency }) =>
   `One worker runs ${formatNumber(jobs)} empty jobs, ${concurrency} at a time, on one member or through BullMQ on Redis with ` +
@@ -77,6 +91,7 @@ export const options = {
   history: integer('jobs that the aged queue runs first', 1_000_000),
   groups: integer('groups', 200),
   waiting: integer('jobs of the group in "memory"', 2_000_000, { min: 100 }),
+  backlog: integer('waiting jobs in "reading"', 1_000_000, { min: 1000 }),
   baseline: string('DIRECTORY', 'a built checkout of another release'),
   rounds: integer('rounds', 3),
   distrokv: distrokvOption(),
@@ -97,8 +112,14 @@ export async function run(settings, results) {
     for await (const round of compareWithBullmq(settings)) addRound('bullmq', round);
   }
   if (settings.only.includes('aged')) for await (const round of compareWithAged(settings)) addRound('aged', round);
-  const sides = { grouped: { groups: settings.groups }, plain: {}, current: {}, baseline: { checkout: settings.baseline } };
-  for (const comparison of ['groups', 'release'].filter((name) => settings.only.includes(name))) {
+  const sides = {
+    grouped: { groups: settings.groups },
+    plain: {},
+    watched: { hasDashboard: true },
+    current: {},
+    baseline: { checkout: settings.baseline },
+  };
+  for (const comparison of WORKERS_COMPARISONS.filter((name) => settings.only.includes(name))) {
     const rounds = pairedRounds({ ...settings, servers: COMPARISONS[comparison].sides }, (side) => measureWorkers(settings, sides[side]));
     for await (const round of rounds) {
       logProgress(`${comparison}: ${mediansOf([round], 'perSecond', COMPARISONS[comparison].sides).map(formatNumber).join(' / ')} jobs/s`);
@@ -109,6 +130,9 @@ export async function run(settings, results) {
   if (settings.only.includes('memory'))
     for await (const figures of measureMemory(settings, [Math.ceil(settings.waiting / 10), settings.waiting]))
       results.add(`memory ${figures.jobs}`, figures);
+  if (settings.only.includes('reading'))
+    for await (const figures of measureReading(settings, [Math.ceil(settings.backlog / 10), settings.backlog]))
+      results.add(`reading ${figures.jobs}`, figures);
 }
 
 function compareWithBullmq(settings) {
@@ -170,7 +194,7 @@ export function format(rows) {
     });
     return formatMeasurements(SCENARIOS[scenario] ?? WORKERS_SCENARIO, titles, lines);
   });
-  for (const comparison of ['groups', 'release']) {
+  for (const comparison of WORKERS_COMPARISONS) {
     const rounds = rows[`${comparison} workers`] ?? [];
     const { sides, titles } = COMPARISONS[comparison];
     const ratio = (metric) => {

@@ -10,6 +10,7 @@ import { startDialog } from '../../lib/processes.mjs';
 import { serverTotals } from '../../lib/procfs.mjs';
 import { logProgress } from '../../lib/report.mjs';
 import { sum } from '../../lib/statistics.mjs';
+import { openDashboard } from './reading.mjs';
 
 /** @typedef {{ library: string, endpoints: string[], concurrency: number, ttl?: string, startLog?: string, isBlocked?: boolean }} WorkerSettings */
 /** @typedef {{ started: number, firstStartMs: number, cpuUs: number, heapBytes: number }} WorkerFigures */
@@ -62,14 +63,15 @@ async function openQueue(endpoints) {
  * Times a backlog on a new member. The workers use the library of `checkout`, and have started before the queue is resumed.
  *
  * @param {Settings} settings
- * @param {{ groups?: number | undefined, checkout?: string | undefined }} side
+ * @param {{ groups?: number | undefined, checkout?: string | undefined, hasDashboard?: boolean }} side
  */
-export async function measureWorkers({ distrokv, jobs, concurrency }, { groups, checkout = THIS_CHECKOUT }) {
+export async function measureWorkers({ distrokv, jobs, concurrency }, { groups, checkout = THIS_CHECKOUT, hasDashboard = false }) {
   await using server = await startCluster(distrokv);
   await using client = await openQueue(server.endpoints);
   await client.queue.pause();
   await client.fill(jobs, groups);
   await using cleanup = new AsyncDisposableStack();
+  if (hasDashboard) cleanup.use(await openDashboard(server.endpoints[0]));
   const start = async () => cleanup.use(await startWorker({ library: libraryOf(checkout), endpoints: server.endpoints, concurrency }));
   const beforeUs = serverTotals(server).cpuUs;
   const workers = await Promise.all(Array.from({ length: WORKERS }, start));
