@@ -143,7 +143,7 @@ test('no write accepts a key that would overwrite others, and the keys of releas
   for (const [name, write] of SPACE_WRITES) {
     for (const key of [undefined, null, ...NOT_BYTES] as never[])
       await assert.rejects(write(kv.space('s/', json()), key, 1), TypeError, name);
-    for (const codec of [z.string() as never, ...[TEXT, ...NOT_BYTES].map(returning)])
+    for (const codec of NOT_BYTES.map(returning))
       await assert.rejects(write(kv.space('s/', json(), codec as Codec<string>), 'ada', 1), TypeError, name);
   }
   assert.equal(await count('s/'), 0);
@@ -154,8 +154,16 @@ test('no write accepts a key that would overwrite others, and the keys of releas
   for (const encoded of LIKE_BYTES) assert.equal(await kv.space('s/', text, returning(encoded)).get('a'), 'bytes');
   assert.equal(await kv.space('s/', text, returning('107')).get('a'), 'digits');
   assert.equal(warnings.length, 0);
-  for (const key of ['1a7', '1-7']) assert.equal(await kv.space('s/', text, returning(key)).get('a'), 'digits');
+  assert.equal(await kv.space('s/', text, returning('1a7')).get('a'), 'digits');
   assert.match(warnings.join('\n'), /^the key codec of the space "s\/" returns a string.*$/);
+});
+
+test('keys that are encoded as strings work until two of them collide', async (t) => {
+  const { kv } = await setUp(t);
+  const space = kv.space('s/', json(), z.string() as never as Codec<string>);
+  await space.setMany([['ada', 1], ['config', 2]]); // prettier-ignore
+  for (const [name, write] of SPACE_WRITES) await assert.rejects(write(space, 'bob', 3), /"bob" would be the same key as "ada"/, name);
+  assert.deepEqual([await space.get('ada'), await space.get('config')], [1, 2]);
 });
 
 const putOf = (fields: object): pb.RequestOp => ({
