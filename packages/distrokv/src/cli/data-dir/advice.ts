@@ -6,6 +6,8 @@ const whileShared = (option: string): string =>
 const replacements: readonly (readonly [RegExp, string])[] = [
   [/raise --max-request-bytes on the servers to allow larger requests/, `write less at once, or ${whileShared('maxRequestBytes')}`],
   [/raise the server's --max-request-bytes/, whileShared('maxRequestBytes')],
+  [/unless the server has a higher --max-request-bytes/, `unless you ${whileShared('maxRequestBytes')}`],
+  [/, which must listen for peer connections/, ': start the cluster, and use --endpoints instead of --data-dir'],
   [/too many operations in txn request(?![:\w])/, `$&: split it, or ${whileShared('maxTxnOps')}`],
   [
     /this member must remain able to run an older version: restart it without --hold-feature-level first/,

@@ -134,6 +134,7 @@ test('errors about limits advise no flag of a server', async () => {
     ['put a', large, /maxRequestBytes/],
     ['put a', large.slice(0, 1_600_000), /maxRequestBytes/],
     ['import -', `{"key":"a","value":"${large}"}\n`, /maxRequestBytes/],
+    ['import - --dry-run', `{"key":"a","value":"${large}"}\n`, /maxRequestBytes/],
     ['txn', `\n${Array.from({ length: 200 }, (_, i) => `put k${i} v\n`).join('')}\n\n`, /maxTxnOps/],
   ] as const) {
     const { err } = await run(path, line, { stdin });

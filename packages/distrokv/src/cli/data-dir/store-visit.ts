@@ -6,7 +6,7 @@
 //    therefore never served under the command's options, which lack its limits, its port and its backup.
 // 2. Its member does no housekeeping that depends on the application's options, and frees nothing that dead processes held.
 import { type LocalServer, createClient } from '@distrokv/client';
-import { type Env, FsError, type Socket, type Timer, createNodeEnv, watchPresence } from '@distrokv/env';
+import { type Env, FsError, type Socket, type Timer, createNodeEnv, nameLockHolder, watchPresence } from '@distrokv/env';
 import { KvError } from '@distrokv/kv';
 import { type ServerConfig, hasStartedBefore } from '@distrokv/server';
 import { memberConfig } from '../../embedded/member-config.ts';
@@ -22,6 +22,8 @@ import { type RootGuard, guardRootFiles } from './root-guard.ts';
 /** How often a command that runs the member looks for an application. Another user's cannot connect to announce itself. */
 const POLL_MS = 200;
 const WAITING_NOTICE_MS = 10_000;
+/** The application's continuous backup resumes from the log. This is enough for the clock's ticks of many hours. */
+const KEPT_LOG_ENTRIES = 100_000;
 
 export interface VisitOptions {
   readonly path: string;
@@ -55,9 +57,10 @@ export class StoreVisit implements LocalServer {
     }
   }
 
-  private constructor(host: Host, env: Env, config: ServerConfig, { path }: VisitOptions) {
+  private constructor(host: Host, env: Env, config: ServerConfig, { path, command }: VisitOptions) {
     const directory = `${config.dataDirectory}/.shared`;
     this.#path = path;
+    nameLockHolder(command);
     this.#root = guardRootFiles(host, env, config.dataDirectory);
     this.#env = this.#root?.env ?? env;
     const givesWay = watchPresence(`${directory}/processes`);
@@ -112,6 +115,7 @@ export class StoreVisit implements LocalServer {
     try {
       await this.#election.close();
     } finally {
+      nameLockHolder(undefined);
       this.#root?.finish();
       this.#env.stay?.end();
     }
@@ -121,8 +125,8 @@ export class StoreVisit implements LocalServer {
 async function configOf({ path, use }: VisitOptions): Promise<ServerConfig> {
   const { autoCompaction: _, ...config } = await memberConfig(path, {});
   if (use === 'may-create') return config;
-  // A continuous backup resumes from the log, and a server's alarm is about a quota that this member does not know.
-  return { ...config, holdsFeatureLevel: use === 'keeps-level', snapshotCatchUpEntries: Number.MAX_SAFE_INTEGER, autoDisarm: false };
+  // A server's alarm may be about a quota that this member does not know.
+  return { ...config, holdsFeatureLevel: use === 'keeps-level', snapshotCatchUpEntries: KEPT_LOG_ENTRIES, autoDisarm: false };
 }
 
 function inCommandTerms(error: unknown): unknown {

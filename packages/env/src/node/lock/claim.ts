@@ -6,7 +6,7 @@
 //   evicted                                 the claim of a holder that timed out, until its files have been fenced
 //   .gitignore                              hides the files from development servers (git-ignore.ts)
 //
-// The claim file contains the host name and the time of the claim.
+// The claim file contains the host name, the time of the claim, and the name that the process has given itself, if any.
 //
 // The first release writes only empty claim files, without heartbeats. It considers a holder in another container alive
 // if the claim file was touched in the last 20 s.
@@ -37,6 +37,18 @@ export interface ClaimInfo {
   readonly host: string;
   /** When the claim was created, in ISO 8601 format. */
   readonly since: string;
+  /** See `nameLockHolder`. */
+  readonly name?: string | undefined;
+}
+
+let ownName: string | undefined;
+
+/**
+ * Sets what another process's error calls this one if it holds a lock. Without a name, the error quotes the command line, which
+ * it can read only on Linux, and only within one container.
+ */
+export function nameLockHolder(name: string | undefined): void {
+  ownName = name;
 }
 
 const random = createNodeRandom();
@@ -68,7 +80,7 @@ export class OwnClaim {
     const claim = new OwnClaim(token, `${lock}/${self.pid}.${self.start}.${self.boot}.${self.namespace}.${token}`, heartbeat);
     try {
       const file = await open(claim.file, 'wx', 0o600);
-      const info: ClaimInfo = { host: hostname(), since: new Date().toISOString() };
+      const info: ClaimInfo = { host: hostname(), since: new Date().toISOString(), name: ownName };
       // On a full disk the file stays empty.
       await file.write(`${JSON.stringify(info)}\n`).catch(() => {});
       await file.close().catch(() => {});
@@ -116,8 +128,9 @@ export async function readClaims(
 /** Returns undefined if the claim file is empty, unreadable or malformed. */
 export async function readClaimInfo({ file }: Claim): Promise<ClaimInfo | undefined> {
   try {
-    const { host, since } = JSON.parse(await readFile(file, 'utf8')) as Partial<Record<keyof ClaimInfo, unknown>>;
-    return typeof host === 'string' && typeof since === 'string' ? { host, since } : undefined;
+    const { host, since, name } = JSON.parse(await readFile(file, 'utf8')) as Partial<Record<keyof ClaimInfo, unknown>>;
+    if (typeof host !== 'string' || typeof since !== 'string') return undefined;
+    return { host, since, ...(typeof name === 'string' && /^[\w -]{1,100}$/.test(name) && { name }) };
   } catch {
     return undefined;
   }

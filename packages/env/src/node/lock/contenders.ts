@@ -92,10 +92,10 @@ export class Contenders {
   }
 
   /** Returns the claims of dead processes without removing them. Throws errors from node:fs. */
-  async dead(mine: OwnClaim): Promise<Claim[]> {
+  async dead(mine?: OwnClaim): Promise<Claim[]> {
     const dead: Claim[] = [];
     for (const claim of (await readClaims(this.#lock)).claims)
-      if (claim.token !== mine.token && (await this.#livenessOf(claim)) === 'dead') dead.push(claim);
+      if (claim.token !== mine?.token && (await this.#livenessOf(claim)) === 'dead') dead.push(claim);
     return dead;
   }
 

@@ -112,7 +112,7 @@ async function describeHolder(path: string, contender: Contender, self: ProcessI
   const info = await readClaimInfo(claim);
   const since = info === undefined ? '' : ` since ${info.since.slice(0, 19).replace('T', ' ')} UTC`;
   const host = info === undefined ? '' : `, host ${info.host}`;
-  const command = isVisible ? await commandOf(claim.pid) : '';
-  const description = isVisible ? command : `in another container or on another machine${host}`;
+  const command = info?.name ?? (isVisible ? await commandOf(claim.pid) : '');
+  const description = isVisible ? command : `${command} in another container or on another machine${host}`.trimStart();
   return `${path} is locked by process ${claim.pid}${isThisProcess(contender, self) ? ' (this one)' : description === '' ? '' : ` (${description})`}${since}`;
 }

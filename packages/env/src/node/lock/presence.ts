@@ -4,7 +4,7 @@
 import { mkdir } from 'node:fs/promises';
 import { withFsError } from '../errors.ts';
 import { isLocal } from '../local-file-system.ts';
-import { OwnClaim, removeClaim } from './claim.ts';
+import { OwnClaim, readClaims, removeClaim } from './claim.ts';
 import { Contenders } from './contenders.ts';
 import { HeldLock } from './held-lock.ts';
 import { ownIdentity } from './process-identity.ts';
@@ -38,6 +38,22 @@ export async function announcePresence(directory: string): Promise<Presence> {
     },
     withdraw: () => renewal.release(),
   };
+}
+
+/**
+ * Returns a function that tells whether the registry `directory` has a user that is not known to be dead. It does not join the
+ * registry, leaves the claims of the dead to a `sweep`, and takes an unreadable registry for an empty one.
+ */
+export function watchPresence(directory: string): () => Promise<boolean> {
+  let users: Contenders | undefined;
+  const hasUsers = async (): Promise<boolean> => {
+    const { claims } = await readClaims(directory);
+    if (claims.length === 0) return false;
+    users ??= new Contenders(directory, ownIdentity(), await isLocal(directory));
+    const dead = await users.dead();
+    return claims.some(({ token }) => !dead.some((claim) => claim.token === token));
+  };
+  return () => hasUsers().catch(() => false);
 }
 
 /** The last eight digits of a token are its random part. */
