@@ -16,6 +16,7 @@ import { BlockedGroupList, UnfinishedJobs, blockedText } from './unfinished-jobs
 
 export const COUNT_LABELS = { waiting: 'Waiting', running: 'Running', delayed: 'Delayed', dead: 'Dead' } as const;
 const RATE_LABELS = { sent: 'Sent', done: 'Done', failed: 'Failed attempts' } as const;
+const RATES_INTERVAL_MS = 500;
 
 interface QueueDetailsProps {
   /** A binary string. */
@@ -87,14 +88,32 @@ async function load(queue: QueueClient): Promise<Loaded> {
   }
 }
 
+/** The rates of a busy queue are samples, and stay the same between them. */
 function useRates(connection: Connection, name: string): Rates | undefined {
   const [rates, setRates] = useState<Rates>();
   useEffect(() => {
-    const meter = new QueueRates(name, Date.now());
-    let isWatching = false;
-    const onError = (errorText: string): void => void (isWatching = errorText === '');
-    const stop = watchPrefix(connection, btoa(`${name}/`), (events) => meter.add(events, Date.now()), onError);
-    const timer = setInterval(() => setRates(isWatching ? meter.rates(Date.now()) : undefined), 1000);
+    let meter: QueueRates | undefined;
+    let isResting = false;
+    const onError = (errorText: string): void => {
+      // A watch that was stopped may still deliver what it has buffered.
+      if (isResting) return;
+      meter = errorText === '' ? (meter ?? new QueueRates(name, Date.now())) : undefined;
+      if (meter === undefined) setRates(undefined);
+    };
+    const watch = (): (() => void) => {
+      isResting = false;
+      return watchPrefix(connection, btoa(`${name}/`), (events) => meter?.add(events, Date.now()), onError);
+    };
+    let stop = watch();
+    const timer = setInterval(() => {
+      const [latest, restMs = 0] = [meter?.rates(Date.now()), meter?.restMs(Date.now())];
+      if (latest !== undefined) setRates(latest);
+      if (restMs === 0) return;
+      stop();
+      [meter, isResting] = [undefined, true];
+      const rest = setTimeout(() => (stop = watch()), restMs);
+      stop = () => clearTimeout(rest);
+    }, RATES_INTERVAL_MS);
     return () => {
       clearInterval(timer);
       stop();

@@ -2,6 +2,9 @@
 import type { WatchEvent } from '../live/change-feed.ts';
 
 const WINDOW_SECONDS = 5;
+/** Sending each change to a browser slows down a busy queue, so the page watches about this many per second on average. */
+const EVENTS_PER_SECOND = 1000;
+const MAX_REST_SECONDS = 20;
 
 /** Jobs per second. */
 export interface Rates {
@@ -16,7 +19,7 @@ export class QueueRates {
   readonly #prefixLength: number;
   readonly #firstSecond: number;
   /** The totals of each recent second. */
-  readonly #seconds = new Map<number, { sent: number; done: number; failed: number }>();
+  readonly #seconds = new Map<number, { sent: number; done: number; failed: number; events: number }>();
 
   /** `name` is a binary string. */
   constructor(name: string, nowMs: number) {
@@ -27,7 +30,8 @@ export class QueueRates {
   /** Adds events of keys under the queue's name. */
   add(events: readonly WatchEvent[], atMs: number): void {
     const second = Math.floor(atMs / 1000);
-    const totals = this.#seconds.get(second) ?? { sent: 0, done: 0, failed: 0 };
+    const totals = this.#seconds.get(second) ?? { sent: 0, done: 0, failed: 0, events: 0 };
+    totals.events += events.length;
     this.#seconds.set(second, totals);
     this.#seconds.delete(second - WINDOW_SECONDS - 1);
     for (const { type, kv } of events) {
@@ -39,6 +43,13 @@ export class QueueRates {
       totals.done--;
       if (folder === 'error') totals.sent--;
     }
+  }
+
+  /** Returns for how long to stop watching after the last complete second, which is 0 unless that was a busy one. */
+  restMs(nowMs: number): number {
+    const second = Math.floor(nowMs / 1000) - 1;
+    const events = second < this.#firstSecond ? 0 : (this.#seconds.get(second)?.events ?? 0);
+    return 1000 * Math.min(MAX_REST_SECONDS, Math.floor(events / EVENTS_PER_SECOND));
   }
 
   /** Returns the average over the last complete seconds, or undefined until one has passed. */

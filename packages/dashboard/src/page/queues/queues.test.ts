@@ -13,3 +13,23 @@ test('a failed attempt counts as neither sent nor done', () => {
   assert.deepEqual(meter.rates(3000), { sent: 1, done: 0.5, failed: 1 });
   assert.deepEqual(meter.rates(9000), { sent: 0, done: 0, failed: 0 });
 });
+
+test('the page stops watching a busy queue for a time in proportion to its changes, once it has seen a whole second', () => {
+  const restsAfter = (events: number, atMs: number): number[] => {
+    const meter = new QueueRates('q', 500);
+    meter.add(
+      Array.from({ length: events }, () => ({ kv: { key: btoa('q/busy/a') } })),
+      atMs,
+    );
+    return [meter.restMs(atMs), meter.restMs(atMs + 1000)];
+  };
+  assert.deepEqual(
+    [restsAfter(999, 1500), restsAfter(3000, 700), restsAfter(3000, 1500), restsAfter(50_000, 1500)],
+    [
+      [0, 0],
+      [0, 0],
+      [0, 3000],
+      [0, 20_000],
+    ],
+  );
+});
