@@ -30,7 +30,7 @@ export function IndexWarning({ store, id }: { readonly store: StoreClient; reado
 /** The space `NAME/` is indexed if `NAME.index/state` exists (packages/kv/FORMAT.md). A user who may not read that gets no warning. */
 async function indexedSpaceOf(store: StoreClient, folder: string): Promise<string | undefined> {
   const names = [...folder.matchAll(/\//g)].slice(0, MAX_DEPTH).map(({ index }) => folder.slice(0, index).replace(/\.index$/, ''));
-  const states = await Promise.all(names.map((name) => store.modRevision(btoa(`${name}.index/state`)).catch(() => undefined)));
-  const name = names.findLast((_, i) => states[i] !== undefined);
+  const states = await Promise.all(names.map((name) => store.isVisible(btoa(`${name}.index/state`)).catch(() => false)));
+  const name = names.findLast((_, i) => states[i]);
   return name === undefined ? undefined : `${name}/`;
 }
