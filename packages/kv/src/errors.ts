@@ -83,12 +83,12 @@ const TOO_LARGE = /too large|larger than max|too many operations/;
 const FUTURE_REVISION = /required revision is a future revision/;
 const COMPACTED = /revision has been compacted/;
 
-/** Converts a ClientError to a KvError with the same outcome, and returns any other error unchanged. */
-export function asKvError(error: unknown): unknown {
+/** Converts a ClientError to a KvError with the same outcome, and returns any other error unchanged. See `StoreParts.reword`. */
+export function asKvError(error: unknown, reword: (message: string) => string = String): unknown {
   if (!(error instanceof ClientError)) return error;
   const { code, maybeApplied, compactRevision: revision } = error;
   const reason = reasonOf(error);
-  const message = explain(error, reason);
+  const message = reword(explain(error, reason));
   const options = { cause: error, reason, maybeApplied };
   if (isTooLarge(error)) return new KvError('too-large', `the request exceeds the server's limit: ${message}`, options);
   if (code === 'refused' && reason === undefined && COMPACTED.test(message)) return new KvError('compacted', message, options);

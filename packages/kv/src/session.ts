@@ -52,6 +52,7 @@ interface SessionOptions {
   readonly probe?: (() => Promise<unknown>) | undefined;
   readonly rehearses?: boolean | undefined;
   readonly ttlClock?: TtlClock | undefined;
+  readonly reword?: ((message: string) => string) | undefined;
 }
 
 export class Session {
@@ -75,13 +76,19 @@ export class Session {
   readonly keyLocks: Map<string, { readonly tail: Promise<void>; readonly waiters: Set<() => void> }> = new Map();
   /** See `StoreParts.rehearses`. */
   readonly rehearses: boolean;
+  /** See `StoreParts.reword`. */
+  readonly reword: SessionOptions['reword'];
   readonly #peek: Peek;
   readonly #ttlClock: TtlClock;
   /** Undefined after `close`, so that work which it has abandoned cannot keep the process alive. */
   #stay: Env['stay'];
   #liveWork = 0;
 
-  constructor(client: Client, env: Env, { peek = () => undefined, probe, rehearses = false, ttlClock = 'running' }: SessionOptions = {}) {
+  constructor(
+    client: Client,
+    env: Env,
+    { peek = () => undefined, probe, rehearses = false, ttlClock = 'running', reword }: SessionOptions = {},
+  ) {
     this.client = client;
     this.env = env;
     this.#stay = env.stay;
@@ -91,6 +98,7 @@ export class Session {
     this.order = new KeyOrder(this);
     this.#peek = peek;
     this.rehearses = rehearses;
+    this.reword = reword;
     this.shutdown = new Shutdown(env, probe);
     this.workers = this.shutdown.workers;
     this.closing = this.shutdown.closing;
@@ -190,7 +198,7 @@ export class Session {
   };
 
   readonly #failCall = (error: unknown): never => {
-    throw asKvError(this.#endCall(error));
+    throw asKvError(this.#endCall(error), this.reword);
   };
 
   /** Returns the timeout of a further request of a call. It leaves a healthy cluster the time to respond. */

@@ -37,6 +37,8 @@ export interface StoreParts {
   readonly rehearses?: boolean;
   /** The default is `'running'`. */
   readonly ttlClock?: TtlClock | undefined;
+  /** Rewrites the message of a server's error, for a server whose settings have other names than its flags. */
+  readonly reword?: (message: string) => string;
 }
 
 /**
@@ -45,8 +47,8 @@ export interface StoreParts {
  *
  * @internal
  */
-export function storeOn(client: Client, { env, close, peek, probe, rehearses, ttlClock }: StoreParts): Store {
-  const session = new Session(client, env, { peek, probe, rehearses, ttlClock });
+export function storeOn(client: Client, { env, close, ...options }: StoreParts): Store {
+  const session = new Session(client, env, options);
   let closing: Promise<void> | undefined;
   // Test runners take a declared parameter for a `done` callback.
   const end = async (...[options]: readonly unknown[]): Promise<void> => {

@@ -12,15 +12,17 @@ const DEFAULT_HISTORY: Duration = '1h';
 const CONTAINER_SHARE = 0.5;
 /** The peer URL that a standalone member records. It is the default of `distrokv server`, and nothing listens on it. */
 const STANDALONE_PEER_URL = 'http://127.0.0.1:2380';
+/** The highest limits that `distrokv server` has, so that a server can take over any store. */
+const [MAX_TXN_OPS, MAX_REQUEST_BYTES] = [1_000_000, 2 ** 30];
 
 /** Throws a TypeError if the options are invalid. */
 export async function memberConfig(directory: string, options: OpenOptions): Promise<ServerConfig> {
-  const { listen, tls, cluster, shared = false, memoryLimit, ttlClock, history = DEFAULT_HISTORY, signal: _, ...unknownOptions } = options;
+  const { listen, tls, cluster, shared = false, memoryLimit, ttlClock, history = DEFAULT_HISTORY, ...others } = options;
+  const { maxTxnOps = serverDefaults.maxTxnOps, maxRequestBytes = serverDefaults.maxRequestBytes, signal: _, ...unknownOptions } = others;
   rejectUnknownOptions('open', unknownOptions);
   if (![undefined, 'running', 'wall'].includes(ttlClock)) throw new TypeError(`ttlClock: expected 'running' or 'wall', got ${ttlClock}`);
   if (typeof shared !== 'boolean') throw new TypeError(`shared: expected true or false, got ${JSON.stringify(shared)}`);
   if (shared && cluster !== undefined) throw new TypeError('shared: cannot be combined with cluster; let the other processes connect');
-  const { initialClusterToken, maxRequestBytes, maxTxnOps } = serverDefaults;
   const clients = listen === undefined ? [] : [urlOf(listen, 'listen')];
   return {
     dataDirectory: resolve(directory),
@@ -30,10 +32,18 @@ export async function memberConfig(directory: string, options: OpenOptions): Pro
     advertiseClientUrls: await Promise.all(clients.map(advertiseUrl)),
     clientTls: clientTls(clients, tls),
     ...(cluster === undefined ? standaloneMembership() : clusterMembership(cluster)),
-    ...{ initialClusterToken, maxRequestBytes, maxTxnOps, quotaBytes: Infinity },
+    initialClusterToken: serverDefaults.initialClusterToken,
+    maxTxnOps: limitOf(maxTxnOps, 'maxTxnOps', MAX_TXN_OPS),
+    maxRequestBytes: limitOf(maxRequestBytes, 'maxRequestBytes', MAX_REQUEST_BYTES),
+    quotaBytes: Infinity,
     memoryLimitBytes: memoryLimitOf(memoryLimit),
     autoCompaction: { mode: 'periodic', retentionMs: toMs(history, 'history') },
   };
+}
+
+function limitOf(value: number, label: string, max: number): number {
+  if (Number.isInteger(value) && value >= 1 && value <= max) return value;
+  throw new TypeError(`${label}: expected an integer from 1 to ${max}, got ${typeof value === 'string' ? JSON.stringify(value) : value}`);
 }
 
 function memoryLimitOf(option: OpenOptions['memoryLimit']): number {

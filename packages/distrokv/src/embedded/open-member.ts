@@ -4,6 +4,7 @@ import { type Store, storeOn } from '@distrokv/kv';
 import type { OpenOptions } from './options.ts';
 import { reportHangs } from './hung-files.ts';
 import { memberConfig } from './member-config.ts';
+import { inTermsOfOpen } from './option-names.ts';
 import { revokeOrphanedLeases, createInProcessClient } from './in-process-client.ts';
 import { GRACE_MS, startMember } from './start-member.ts';
 
@@ -13,13 +14,13 @@ export async function openMember(directory: string, options: OpenOptions): Promi
   const watch = FileWatch.of(createNodeEnv({ isQuiet: true }));
   const { env } = watch;
   const config = await memberConfig(directory, options);
-  const { ttlClock } = options;
+  const common = { env, ttlClock: options.ttlClock, reword: inTermsOfOpen };
   const hangs = reportHangs(watch);
   env.stay?.begin();
   try {
     if (options.shared === true) {
       const { client, ...parts } = await (await import('./shared/open-shared.ts')).joinShared(env, config, options.signal);
-      return storeOn(client, { env, ttlClock, ...parts, close: hangs.guard(parts.close) });
+      return storeOn(client, { ...common, ...parts, close: hangs.guard(parts.close) });
     }
     const server = await startMember({ env, config }, options.signal);
     const client = createInProcessClient(server, { name: directory, env, isClustered: options.cluster !== undefined });
@@ -31,7 +32,7 @@ export async function openMember(directory: string, options: OpenOptions): Promi
       await server.stop({ graceMs: options.cluster ? GRACE_MS : 0 });
       env.stay?.end();
     };
-    return storeOn(client, { env, close: hangs.guard(close), ttlClock, peek: (key, end) => server.peek(key, end) });
+    return storeOn(client, { ...common, close: hangs.guard(close), peek: (key, end) => server.peek(key, end) });
   } catch (error) {
     hangs.stop();
     throw error;

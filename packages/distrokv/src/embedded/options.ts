@@ -47,6 +47,20 @@ export interface OpenOptions extends Call {
    * @defaultValue `'608MiB'`, or half of the container's memory if that is less
    */
   readonly memoryLimit?: `${number}${'MiB' | 'GiB'}` | undefined;
+  /**
+   * How many keys one transaction or `setMany` may write, counting the entries of indexes, and how many it may read. It can
+   * be at most 1,000,000. It limits only new calls, so the store also opens with a lower limit later.
+   *
+   * @defaultValue `128`
+   */
+  readonly maxTxnOps?: number | undefined;
+  /**
+   * The largest size of one write or transaction, with its keys and values. It can be at most 1 GiB. It limits only new
+   * calls, so the store also opens with a lower limit later.
+   *
+   * @defaultValue `1572864` (1.5 MiB)
+   */
+  readonly maxRequestBytes?: number | undefined;
 }
 
 /** Paths of PEM files. The files are reloaded when they change. */

@@ -3,6 +3,7 @@ import { messageOf } from '@distrokv/base';
 import { FsError, NetError, silentLogger } from '@distrokv/env';
 import { KvError } from '@distrokv/kv';
 import { type OwnServer, ServerError, type StartOptions, startServer } from '@distrokv/server';
+import { inTermsOfOpen } from './option-names.ts';
 
 /** How long a member that has other clients or peers waits at shutdown for their calls and for a leadership transfer. */
 export const GRACE_MS = 2000;
@@ -36,22 +37,10 @@ export async function startMember(options: Omit<StartOptions, 'logger'>, signal?
   }
 }
 
-/** Server errors name command-line flags. This maps them to the corresponding options of `open`. */
-const optionByFlag: Readonly<Record<string, string>> = {
-  'data-dir: ': '',
-  'listen-client-urls': 'listen',
-  'listen-peer-urls': 'cluster.listen',
-  '--initial-cluster-state existing': "cluster.joins: 'new'",
-  '--initial-cluster-state existing --rejoin': "cluster.joins: 'again'",
-  '--rejoin': "cluster.joins: 'again'",
-};
-const flags = /^(data-dir: |listen-\w+-urls)|--initial-cluster-state existing( --rejoin)?|--rejoin/g;
-
 /** Converts an error of the server, the disk or the network to a KvError, and returns any other error unchanged. */
 export function toOpenError(error: unknown): unknown {
   if (!(error instanceof ServerError || error instanceof FsError || error instanceof NetError)) return error;
   if (error.code === 'data-locked')
     return new KvError('locked', `${messageOf(error.cause)}, or pass { shared: true } to every open of this directory`, { cause: error });
-  const message = error.message.replace(flags, (flag) => optionByFlag[flag] ?? flag);
-  return new KvError('refused', `cannot open the store: ${message}`, { cause: error });
+  return new KvError('refused', `cannot open the store: ${inTermsOfOpen(error.message)}`, { cause: error });
 }

@@ -64,7 +64,7 @@ export async function acquireWithTimeout<T extends Ownership, H>(
   } catch (error) {
     if (scope.signal.reason instanceof KvError) throw scope.signal.reason;
     session.throwIfCancelled(options.signal);
-    throw asKvError(error);
+    throw asKvError(error, session.reword);
   } finally {
     grace.cancel();
     handle = undefined; // The client's lease refers to this scope, which must not keep the handle from being collected.

@@ -1,0 +1,51 @@
+// Goes through every message in the source that names a flag, and checks that an application is never advised to pass one.
+import assert from 'node:assert/strict';
+import { readFileSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { open } from '../index.ts';
+import { temporaryDirectory } from '../test-support/temporary-directory.ts';
+import { inTermsOfOpen } from './option-names.ts';
+
+const PACKAGES = fileURLToPath(new URL('../../../', import.meta.url));
+const FLAG = /(?<=[ ('"`])--[a-z][a-z-]+\b(?![.#]| [<=]=)/;
+
+/** The messages that no error of an embedded store has, by the start of their file's path or by their text. */
+const OUT_OF_REACH = {
+  'needs a setting that `open` lacks':
+    /^server\/src\/(auto-membership|api\/audit)\/|--(root-password-file|members-file|hold-feature-level|quota-backend-bytes|dashboard=read)|members-file: /,
+  'is printed by a command':
+    /^server\/src\/(operations\/(backup|etcd-snapshot|migration)\/|operations\/recovery\/offline-repair|data-dir\/(new-member|losses|revision-warning))/,
+  'goes to the log or to a remote client': /^server\/src\/(http\/|api\/auth\/peer-port-warning|api\/tasks\/auto-compactor|consensus\/membership\/member-addresses)/,
+  'is prevented by the checks of `open`': /start it with --name=|add it, or set --name|requires a certificate: set --/,
+  'names the flags of a command that the user can run':
+    /distrokv (member|snapshot|restore|backup|server) [^"]*--|restore (again|every member) [^;]*--/,
+};
+
+function* messagesWithFlags(): Generator<{ readonly file: string; readonly line: string }> {
+  for (const name of ['log-file', 'lsm', 'raft', 'grpc', 'mvcc', 'server', 'client', 'kv'])
+    for (const path of readdirSync(join(PACKAGES, name, 'src'), { recursive: true, encoding: 'utf8' })) {
+      const file = `${name}/src/${path.replaceAll('\\', '/')}`;
+      if (!file.endsWith('.ts') || /\.test\.ts$|test-support/.test(file)) continue;
+      for (const line of readFileSync(join(PACKAGES, file), 'utf8').split('\n'))
+        if (FLAG.test(line) && /['"`]/.test(line) && !/^\s*(\/\/|\/?\*)/.test(line)) yield { file, line: line.trim() };
+    }
+}
+
+test('every message that names a flag is reworded, or cannot reach an application', () => {
+  const messages = [...messagesWithFlags()];
+  assert.ok(messages.length > 50);
+  const remaining = messages.map(({ file, line }) => `${file}: ${inTermsOfOpen(line)}`).filter((text) => FLAG.test(text));
+  assert.deepEqual(
+    remaining.filter((text) => !Object.values(OUT_OF_REACH).some((pattern) => pattern.test(text))),
+    [],
+  );
+});
+
+test('the settings of a cluster are rejected under the names of their options', async (t) => {
+  const [url, directory] = ['http://127.0.0.1:1', temporaryDirectory(t)];
+  const cluster = { name: 'a', members: { a: url } };
+  await assert.rejects(open(directory, { cluster: { ...cluster, election: '1ms' } }), { message: /: cluster\.election: 1 ms is too/ });
+  await assert.rejects(open(directory, { cluster: { ...cluster, members: { a: url, b: url } } }), { message: /: cluster\.members: dupl/ });
+});

@@ -1,0 +1,34 @@
+// The server's messages name its command-line flags, which an application cannot pass. This file puts them in the terms of `open`.
+
+/** A phrase must come before the shorter ones that it starts with. option-names.test.ts finds the messages that lack a row. */
+const TERMS_OF_OPEN: Readonly<Record<string, string>> = {
+  "the server's --max-txn-ops": 'the option maxTxnOps of open',
+  "the server's --max-request-bytes": 'the option maxRequestBytes of open',
+  '--memory-limit': 'memoryLimit',
+  '--listen-client-urls': 'listen',
+  '--listen-peer-urls': 'cluster.listen',
+  '--initial-cluster-state existing --rejoin': "cluster.joins: 'again'",
+  '--initial-cluster-state existing': "cluster.joins: 'new'",
+  '--rejoin': "cluster.joins: 'again'",
+  '--initial-cluster and --initial-cluster-token': 'cluster.members',
+  '--initial-cluster lists': 'cluster.members lists',
+  'as NAME=http://HOST:PORT': 'with its peer URL',
+  'with --force-new-cluster': 'with "distrokv server --force-new-cluster"',
+  'choose another --data-dir': 'choose another directory',
+};
+/** The name of a setting, which starts a message. */
+const LABELS: Readonly<Record<string, string>> = {
+  'data-dir: ': '',
+  'listen-client-urls: ': 'listen: ',
+  'listen-peer-urls: ': 'cluster.listen: ',
+  'initial-cluster: ': 'cluster.members: ',
+  'heartbeat-interval: ': 'cluster.heartbeat: ',
+  'election-timeout: ': 'cluster.election: ',
+};
+
+export function inTermsOfOpen(message: string): string {
+  let text = message;
+  for (const [label, option] of Object.entries(LABELS)) if (message.startsWith(label)) text = option + message.slice(label.length);
+  for (const [flag, option] of Object.entries(TERMS_OF_OPEN)) text = text.replaceAll(flag, option);
+  return text;
+}
