@@ -10,6 +10,7 @@ export const libraryEntries = {
   keyv: 'packages/keyv/dist/index.js',
   level: 'packages/abstract-level/dist/index.js',
   lsm: 'packages/lsm/dist/index.js',
+  s3: 'packages/distrokv/dist/s3/index.js',
   server: 'packages/server/dist/published.js',
   testing: 'packages/distrokv/dist/testing/index.js',
   unstorage: 'packages/unstorage/dist/index.js',

@@ -22,6 +22,7 @@ const withWorkspaceImports = (code: string): string =>
   code
     .replace(/'distrokv\/(lsm|server)'/g, "'@distrokv/$1'")
     .replaceAll("'distrokv/cbor'", "'./node_modules/@distrokv/kv/dist/codecs/cbor.js'")
+    .replaceAll("'distrokv/s3'", "'./node_modules/distrokv/dist/s3/index.js'")
     .replaceAll("'distrokv/testing'", "'./node_modules/distrokv/dist/testing/index.js'");
 
 const guides = readdirSync(join(root, 'docs/guides')).map((name) => `docs/guides/${name}`);

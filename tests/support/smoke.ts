@@ -62,7 +62,7 @@ async function checkInMemory(): Promise<void> {
   await exercise(kv);
 }
 
-await Promise.all(['cbor', 'keyv', 'level', 'server', 'unstorage'].map(load));
+await Promise.all(['cbor', 'keyv', 'level', 's3', 'server', 'unstorage'].map(load));
 await checkEmbedded();
 await checkRemote();
 await checkEngine();

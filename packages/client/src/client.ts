@@ -13,6 +13,7 @@ import type { Send } from './hedged-call.ts';
 import { type CallOptions, Pool, type PoolOptions } from './pool.ts';
 import { type BytesLike, keyRange, type KeySelection, toBytes } from './key-range.ts';
 import { type QuotaCalls, createQuotaCalls } from './quotas.ts';
+import { linearizableSnapshot } from './snapshot.ts';
 import { type WatchOptions, watch } from './watch.ts';
 import { DELETE, PUT, TXN, Writer } from './writer.ts';
 
@@ -325,6 +326,12 @@ export interface Client extends Browsing, UsageReports, KeyChanges, QuotaCalls, 
   alarms(options?: CallOptions): Promise<etcdserverpb.AlarmResponse>;
   /** Clears an alarm that {@link Client.alarms} returned. */
   disarm(alarm: etcdserverpb.AlarmMember, options?: CallOptions): Promise<etcdserverpb.AlarmResponse>;
+  /**
+   * Streams an etcd snapshot that has all that the last linearizable read of this client has seen.
+   *
+   * @internal
+   */
+  snapshot(options?: { readonly signal?: AbortSignal }): AsyncGenerator<etcdserverpb.SnapshotResponse, void, undefined>;
   /** Defragments the storage of one member. The call does not fail over. */
   defragment(endpoint: string, options?: CallOptions): Promise<void>;
   /**
@@ -432,6 +439,7 @@ export function createClient(options: ClientOptions): Client {
     ...createQuotaCalls(pool),
     alarms: (call = {}) => pool.call(maintenance.alarm, pb.AlarmRequest.create(), 'read', call),
     disarm: (alarm, call = {}) => pool.call(maintenance.alarm, { ...alarm, action: pb.AlarmAction.DEACTIVATE }, 'write', call),
+    snapshot: ({ signal } = {}) => interruptible(pool, (ended) => linearizableSnapshot(pool, signal, ended)),
     async defragment(endpoint, call = {}) {
       await pool.callOne(endpoint, maintenance.defragment, {}, 'read', call);
     },

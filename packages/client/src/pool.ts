@@ -154,6 +154,7 @@ type Unary<Request, Response> = Method<Request, Response, 'unary'>;
 /** A stream, bound to the endpoint that it was opened on. */
 export interface RoutedStream<Request, Response> {
   readonly stream: ClientStream<Request, Response>;
+  readonly endpoint: string;
   /** Translates a GrpcError from the stream into a ClientError. Other errors pass through. */
   translateError(error: unknown): unknown;
   /** Marks the endpoint as failed, so that later calls prefer another. */
@@ -335,7 +336,7 @@ export class Pool implements Dispatcher, Disposable {
       route.streams.delete(stream);
       stream.cancel();
     };
-    return { stream, translateError, reportFailure: () => this.reportFailure(route), end };
+    return { stream, endpoint: route.endpoint, translateError, reportFailure: () => this.reportFailure(route), end };
   }
 
   async #firstReachable(signal: AbortSignal | undefined): Promise<Route> {

@@ -1,5 +1,6 @@
 // Streams an etcd snapshot (a member's entire state, in etcd's file format) from a server.
 import { etcdserverpb as pb } from '@distrokv/proto';
+import { LinkedSignal } from './linked-signal.ts';
 import { Pool, type PoolOptions } from './pool.ts';
 
 /** Options for {@link snapshot}. */
@@ -28,8 +29,27 @@ export interface SnapshotOptions extends PoolOptions {
  */
 export async function* snapshot({ signal, ...options }: SnapshotOptions): AsyncGenerator<pb.SnapshotResponse, void, undefined> {
   using pool = new Pool(options);
-  const routed = await pool.openStream(pb.Maintenance.methods.snapshot, signal ? { signal } : {});
+  yield* streamSnapshot(pool, signal ? { signal } : {}, false);
+}
+
+/** See `Client.snapshot`. Among several endpoints, the one that serves it may have to catch up first. */
+export async function* linearizableSnapshot(
+  pool: Pool,
+  signal: AbortSignal | undefined,
+  ended: AbortSignal,
+): AsyncGenerator<pb.SnapshotResponse, void, undefined> {
+  using stop = new LinkedSignal(signal, ended);
+  yield* streamSnapshot(pool, { signal: stop.signal }, pool.canFailOver);
+}
+
+async function* streamSnapshot(
+  pool: Pool,
+  call: { readonly signal?: AbortSignal },
+  catchesUp: boolean,
+): AsyncGenerator<pb.SnapshotResponse, void, undefined> {
+  const routed = await pool.openStream(pb.Maintenance.methods.snapshot, call);
   try {
+    if (catchesUp) await pool.callOne(routed.endpoint, pb.Cluster.methods.memberList, { linearizable: true }, 'read', call);
     routed.stream.send({});
     routed.stream.finish();
     yield* routed.stream.responses;

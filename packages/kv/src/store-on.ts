@@ -67,6 +67,8 @@ export function storeOn(client: Client, { env, close, ...options }: StoreParts):
     once: (name, job, options) => once(session, name, job, options),
     rateLimit: (name, options) => session.accept(() => rateLimit(root, name, options)),
     queue: (name, values, options = {}) => queue(session, store, name, values, options),
+    saveSnapshot: (path, options = {}) =>
+      session.accept(async () => (await import('./save-snapshot.ts')).saveSnapshot(session, path, options)),
     close: end,
     [Symbol.asyncDispose]: end,
   };

@@ -116,6 +116,20 @@ export interface Store extends Space<string>, AsyncDisposable {
    */
   queue<T, R = unknown>(name: string, values: Codec<T>, options?: QueueOptions<R>): Queue<T, R>;
   /**
+   * Saves a consistent snapshot of the whole store to a file on this machine, while other calls continue. It has every write
+   * that was acknowledged before the call. `distrokv snapshot restore` turns the file into a data directory.
+   *
+   * An existing file is replaced only by a complete snapshot. The call has no timeout. On a cluster with authentication,
+   * it needs the role `root`.
+   *
+   * @throws {@link KvError} `refused` if the file cannot be written (see `cause`).
+   * @example
+   * ```ts
+   * await kv.saveSnapshot('./snapshot.db');
+   * ```
+   */
+  saveSnapshot(path: string, options?: Call): Promise<void>;
+  /**
    * Lets `close` be passed as a callback, whose arguments it ignores. The compiler reads `Ignored` as `any` when it
    * assigns an overloaded function, and as `never` in a call.
    */

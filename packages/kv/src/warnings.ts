@@ -5,8 +5,11 @@ import type { Env } from '@distrokv/env';
 
 /** What a {@link KvWarning} is about. A code keeps its meaning, but a later version may add codes. */
 export type KvWarningCode =
+  | 'backup-failed'
+  | 'backup-incomplete'
   | 'callback-failed'
   | 'close-timed-out'
+  | 'disk-hung'
   | 'index-incomplete'
   | 'index-repaired'
   | 'index-stale'
@@ -18,6 +21,7 @@ export type KvWarningCode =
   | 'registration-failed'
   | 'schedule-ignored'
   | 'schema-surprise'
+  | 'still-locked'
   | 'waiting-for-space';
 
 /**

@@ -396,6 +396,11 @@ export class Member {
     return this.#options.storage.store.leases.all();
   }
 
+  /** See `OwnServer.completeBackup`. */
+  async completeBackup(withinMs: number): Promise<void> {
+    await this.#backups?.complete(withinMs);
+  }
+
   /** The current Raft status of this member. */
   get raft(): RaftStatus {
     return this.#replica.status;

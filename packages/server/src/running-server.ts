@@ -100,4 +100,10 @@ export interface OwnServer extends RunningServer {
    * after {@link RunningServer.ready} has resolved.
    */
   leases(): Iterable<Lease>;
+  /**
+   * Brings the continuous backup up to date now, if this member writes one, and waits up to `withinMs` for that. It never rejects.
+   *
+   * @internal
+   */
+  completeBackup(withinMs: number): Promise<void>;
 }

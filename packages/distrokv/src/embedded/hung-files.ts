@@ -1,5 +1,6 @@
 // Keeps a hung disk from blocking an application without a word, or its `close` forever.
-import { type FileWatch, HUNG_MS, describeHang } from '@distrokv/env';
+import { type FileWatch, HUNG_MS, type Hang, describeHang } from '@distrokv/env';
+import { type KvWarningCode, warn } from '@distrokv/kv';
 
 /** Without a timeout, `close` lets one file operation take this long. */
 const DEFAULT_HUNG_MS = 30_000;
@@ -8,18 +9,19 @@ const DEFAULT_HUNG_MS = 30_000;
 type Close = (remainingMs?: number) => Promise<void>;
 
 /**
- * Emits a process warning for each hang until the store is closed. Returns a function that makes a `close` give up on a
+ * Reports a warning for each hang until the store is closed. Returns a function that makes a `close` give up on a
  * hung call, though never on a disk that is only slow. The directory then stays locked until the call returns.
  */
-export function reportHangs(watch: FileWatch): { readonly guard: (close: () => Promise<void>) => Close; readonly stop: () => void } {
-  const { warn } = watch.env;
-  const stop = watch.onHang((hang) => warn?.(describeHang(hang)));
+export function reportHangs(watch: FileWatch): { readonly guard: (close: Close) => Close; readonly stop: () => void } {
+  const report = (code: KvWarningCode, hang: Hang, prefix = ''): void =>
+    warn(watch.env, { code, message: prefix + describeHang(hang), fields: { operation: hang.operation, path: hang.path } });
+  const stop = watch.onHang((hang) => report('disk-hung', hang));
   const guard =
-    (close: () => Promise<void>): Close =>
+    (close: Close): Close =>
     async (remainingMs) => {
       const patience = remainingMs === undefined ? { waitMs: 0, hungMs: DEFAULT_HUNG_MS } : { waitMs: remainingMs, hungMs: HUNG_MS };
-      const hang = await watch.waitUnlessHung(close().finally(stop), patience);
-      if (hang !== undefined) warn?.(`close returned while the data directory is still locked, because ${describeHang(hang)}`);
+      const hang = await watch.waitUnlessHung(close(remainingMs).finally(stop), patience);
+      if (hang !== undefined) report('still-locked', hang, 'close returned while the data directory is still locked, because ');
     };
   return { guard, stop };
 }

@@ -18,7 +18,8 @@ const [MAX_TXN_OPS, MAX_REQUEST_BYTES] = [1_000_000, 2 ** 30];
 /** Throws a TypeError if the options are invalid. */
 export async function memberConfig(directory: string, options: OpenOptions): Promise<ServerConfig> {
   const { listen, tls, cluster, shared = false, memoryLimit, ttlClock, history = DEFAULT_HISTORY, ...others } = options;
-  const { maxTxnOps = serverDefaults.maxTxnOps, maxRequestBytes = serverDefaults.maxRequestBytes, signal: _, ...unknownOptions } = others;
+  const { maxTxnOps = serverDefaults.maxTxnOps, maxRequestBytes = serverDefaults.maxRequestBytes, ...rest } = others;
+  const { backup: _backup, onWarning: _onWarning, signal: _signal, ...unknownOptions } = rest;
   rejectUnknownOptions('open', unknownOptions);
   if (![undefined, 'running', 'wall'].includes(ttlClock)) throw new TypeError(`ttlClock: expected 'running' or 'wall', got ${ttlClock}`);
   if (typeof shared !== 'boolean') throw new TypeError(`shared: expected true or false, got ${JSON.stringify(shared)}`);

@@ -1,7 +1,8 @@
 // Starts an embedded member on a data directory and connects a store to it in-process, without a socket.
 import { FileWatch, createNodeEnv } from '@distrokv/env';
-import { type Store, storeOn } from '@distrokv/kv';
+import { type Store, storeOn, withOnWarning } from '@distrokv/kv';
 import type { OpenOptions } from './options.ts';
+import { backupFinisher } from './finish-backup.ts';
 import { reportHangs } from './hung-files.ts';
 import { memberConfig } from './member-config.ts';
 import { inTermsOfOpen } from './option-names.ts';
@@ -11,9 +12,14 @@ import { GRACE_MS, startMember } from './start-member.ts';
 /** Rejects with a KvError, or with a TypeError if the options are invalid. */
 export async function openMember(directory: string, options: OpenOptions): Promise<Store> {
   // An idle store does not keep the process alive. Exiting is safe, because acknowledged writes are on disk.
-  const watch = FileWatch.of(createNodeEnv({ isQuiet: true }));
+  const watch = FileWatch.of(withOnWarning(createNodeEnv({ isQuiet: true }), options.onWarning));
   const { env } = watch;
-  const config = await memberConfig(directory, options);
+  const plain = await memberConfig(directory, options);
+  const backup =
+    options.backup === undefined
+      ? undefined
+      : await (await import('./backup-settings.ts')).backupSettings(env, plain.dataDirectory, options.backup);
+  const config = { ...plain, backup };
   const common = { env, ttlClock: options.ttlClock, reword: inTermsOfOpen };
   const hangs = reportHangs(watch);
   env.stay?.begin();
@@ -26,10 +32,12 @@ export async function openMember(directory: string, options: OpenOptions): Promi
     const client = createInProcessClient(server, { name: directory, env, isClustered: options.cluster !== undefined });
     // If this fails, the leases expire.
     if (options.cluster === undefined) await revokeOrphanedLeases(server, client).catch(() => undefined);
-    const close = async (): Promise<void> => {
+    const finishBackup = backup && backupFinisher(env, server);
+    const close = async (remainingMs?: number): Promise<void> => {
       env.stay?.begin();
       await client.close();
-      await server.stop({ graceMs: options.cluster ? GRACE_MS : 0 });
+      await finishBackup?.(remainingMs);
+      await server.stop({ graceMs: options.cluster || backup ? GRACE_MS : 0 });
       env.stay?.end();
     };
     return storeOn(client, { ...common, close: hangs.guard(close), peek: (key, end) => server.peek(key, end) });

@@ -1,5 +1,6 @@
 // The public options of `open`.
-import type { Call, Duration, TtlClock } from '@distrokv/kv';
+import type { Call, Duration, KvWarning, TtlClock } from '@distrokv/kv';
+import type { BackupPlace } from '@distrokv/server';
 
 /** Options for {@link open}. `signal` cancels only the opening. */
 export interface OpenOptions extends Call {
@@ -61,6 +62,52 @@ export interface OpenOptions extends Call {
    * @defaultValue `1572864` (1.5 MiB)
    */
   readonly maxRequestBytes?: number | undefined;
+  /**
+   * Keeps a continuous backup, from which `distrokv restore` rebuilds the store as it was at any recent moment. New writes
+   * are copied every 5 s, and `close` copies the rest. A backup that fails causes a warning, and never blocks a write.
+   *
+   * @defaultValue no backup
+   */
+  readonly backup?: BackupOptions | undefined;
+  /**
+   * Receives each warning, such as that of a failed job or backup. If it throws, that warning becomes a process warning.
+   *
+   * @defaultValue a process warning
+   */
+  readonly onWarning?: ((warning: KvWarning) => unknown) | undefined;
+}
+
+/**
+ * Configures the continuous backup of an embedded store. Both periods count only the time during which the store is open.
+ *
+ * @example
+ * ```ts
+ * import { open } from 'distrokv';
+ *
+ * const kv = await open('./data', { backup: { to: './backups', keep: '30d' } });
+ * ```
+ */
+export interface BackupOptions {
+  /** A directory outside the data directory, which is created if necessary, or the result of `s3Target` from `distrokv/s3`. */
+  readonly to: string | BackupPlace;
+  /**
+   * The longest interval between base backups, which are copies of the whole store.
+   *
+   * @defaultValue `'24h'`
+   */
+  readonly every?: Duration | undefined;
+  /**
+   * How far back a restore can go.
+   *
+   * @defaultValue `'7d'`
+   */
+  readonly keep?: Duration | undefined;
+  /**
+   * The path of a file with the key that encrypts the backup, as `openssl rand -hex 32` prints it.
+   *
+   * @defaultValue no encryption
+   */
+  readonly keyFile?: string | undefined;
 }
 
 /** Paths of PEM files. The files are reloaded when they change. */

@@ -140,6 +140,7 @@ class ManagedServer implements MembershipManager, RoleHost {
       accept: (socket) => (this.#server === undefined ? socket.destroy() : this.#server.accept(socket)),
       peek: (key, end) => current()?.peek(key, end),
       leases: () => current()?.leases() ?? [],
+      completeBackup: async (withinMs) => current()?.completeBackup(withinMs),
       ready: this.#ready.promise,
       stopped,
       stop: async (stopOptions) => {

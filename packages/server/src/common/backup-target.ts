@@ -1,5 +1,5 @@
 // The interface of a backup target: a store of named objects, each of which is written atomically. The server
-// implements it for a directory (`operations/backup/directory-target.ts`), and the command line adds S3.
+// implements it for a directory (`operations/backup/directory-target.ts`), and the `distrokv` package adds S3.
 
 /** An object in a backup target: its name and its size in bytes. */
 export interface StoredObject {
@@ -62,4 +62,10 @@ export interface BackupSettings {
    * @defaultValue No encryption.
    */
   readonly keys?: readonly Uint8Array[] | undefined;
+  /**
+   * Called whenever a failure is logged, which is at most once a minute, and if a stop leaves writes out of the backup.
+   *
+   * @internal
+   */
+  readonly onFailure?: (failure: { readonly message: string; readonly error: unknown; readonly isAtStop: boolean }) => void;
 }

@@ -10,7 +10,9 @@ type Call = (stage: Stage) => Promise<unknown>;
 /** Requires an entry for each method of the client, apart from those in `iterator-subjects.ts` and `endings.ts`. */
 type ClientCalls = {
   readonly [
-    K in Exclude<keyof Client, 'watch' | 'observe' | 'close' | symbol> as Client[K] extends (...args: never) => unknown ? K : never
+    K in Exclude<keyof Client, 'watch' | 'observe' | 'snapshot' | 'close' | symbol> as Client[K] extends (...args: never) => unknown
+      ? K
+      : never
   ]: Call | { readonly fails: Call };
 };
 

@@ -59,6 +59,7 @@ const LIVE: IteratorsOf<Live<string, string>> = {
 const CLIENT: IteratorsOf<Client> = {
   watch: stream(({ client, call }, startRevision) => client.watch(NAME, { prefix: true, startRevision, ...call })),
   observe: stream(({ client, call }) => client.observe(NAME, call)),
+  snapshot: stream(({ client, call }) => client.snapshot(call)),
 };
 
 const first = (iterator: AsyncIterator<unknown>, { sleep }: Stage): Promise<unknown> => Promise.race([iterator.next(), sleep(1000)]);

@@ -56,7 +56,7 @@ async function play(site: Site, cell: Cell): Promise<readonly string[]> {
   const { world, link } = site;
   const nowMs = (): number => world.time.monotonicMs();
   failure?.configure?.(site);
-  await site.start();
+  await site.start(row.needsRoot && 'root');
   link.isEtcd = site.bypass.isEtcd = cell.isEtcd;
   const scene = sceneOf(site, cell);
   if (!row.isCold) await site.kv.set('warm', '');

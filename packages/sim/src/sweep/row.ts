@@ -57,6 +57,8 @@ export interface Row {
   readonly isUnnumbered?: true;
   /** Whether a call that fails may have queued for a lock. That is no effect, because the key ends with its lease. */
   readonly takesLeases?: true;
+  /** Whether the store's user must be root. */
+  readonly needsRoot?: true;
   /** Whether the call takes no signal. */
   readonly isUncancellable?: true;
   /** Whether the store has not written yet, so that the opening of its session meets the failure too. */

@@ -37,12 +37,12 @@ export class Site {
     while (world.machines.length < members) world.addMachine(members, SIZES, {}, { isIdeal: true });
   }
 
-  async start(): Promise<void> {
+  async start(user: typeof USER | 'root' = USER): Promise<void> {
     for (const machine of this.world.machines) machine.start();
     await untilHealthy(this.world);
     await enableAuthentication(this.world);
     // This is what `connect` does.
-    const client = this.client(this.link, USER);
+    const client = this.client(this.link, user);
     await client.memberList({ serializable: true });
     this.#started = { kv: this.storeOn(client), root: this.client(this.bypass, 'root') };
   }

@@ -1,4 +1,4 @@
-// The rows for the calls that a store adds to a space: locks, elections, semaphores, `once`, rate limits and `close`.
+// The rows for the calls that a store adds to a space: locks, elections, semaphores, `once`, rate limits, snapshots and `close`.
 import { KvError, type Lead, type Lock, type LockOptions, type Space, type Store } from '@distrokv/kv';
 import { Violation } from '../violation.ts';
 import { APP, type Row, type RowsOf, type Scene, counterAt, expect, mark, marksUnder } from './row.ts';
@@ -99,6 +99,17 @@ export const STORE_ROWS: RowsOf<Store, keyof Space<string> | 'queue'> = {
     },
   ],
   rateLimit: [spend(1), { ...spend(2), variant: 'with a cost' }],
+  saveSnapshot: [
+    {
+      kind: 'wait',
+      needsRoot: true,
+      errors: ['no-answer', 'unreachable'],
+      prepare:
+        async ({ kv, call }) =>
+        () =>
+          kv.saveSnapshot('/snapshot.db', call),
+    },
+  ],
   close: [
     {
       kind: 'write',

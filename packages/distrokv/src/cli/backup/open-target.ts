@@ -6,27 +6,20 @@ import { fileURLToPath } from 'node:url';
 import { processWatch } from '../command-env.ts';
 import { usage } from '../errors.ts';
 import type { Host } from '../host.ts';
-import { openS3 } from './s3.ts';
+import { openS3 } from '../../s3/s3.ts';
 
 /**
  * Opens `url`, which is a directory or `s3://BUCKET/PREFIX`. Throws CommandError `usage`. The message starts with
  * `label` and omits the URL, which may contain a secret.
  */
 export function openTarget(url: string, variables: Host['env'], label = 'backup-to'): BackupPlace {
-  if (/^\w+:\/\/[^/]*@/.test(url))
-    throw usage(`${label}: the URL must not contain credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY instead`);
   const env = processWatch().env;
   // A scheme needs at least two characters: "s3:/BUCKET" is a mistyped URL rather than a directory, but "C:" is a
   // Windows drive.
   if (!/^\w{2,}:/.test(url)) return new DirectoryBackupTarget(env, resolve(url));
   if (url.startsWith('file:///')) return new DirectoryBackupTarget(env, fileURLToPath(url));
-  const [, bucket, prefix = ''] = /^s3:\/\/([a-z0-9][a-z0-9.-]{1,61}[a-z0-9])(?:\/([^?#]*))?$/.exec(url) ?? [];
-  if (bucket === undefined)
-    throw usage(`${label}: expected a directory or s3://BUCKET/PREFIX; for other S3-compatible stores, also set AWS_ENDPOINT_URL`);
-  // Proxies and some stores resolve such segments in the path of an object, but not in the prefix of a listing.
-  if (/(^|\/)\.\.?(\/|$)/.test(prefix)) throw usage(`${label}: the prefix of an s3:// URL must not have "." or ".." as a segment`);
   try {
-    return openS3({ env, bucket, prefix: prefix.replace(/^\/+|\/+$/g, ''), variables });
+    return openS3(url, { env, variables }, 'a directory or s3://BUCKET/PREFIX');
   } catch (error) {
     throw usage(`${label}: ${messageOf(error)}`);
   }

@@ -20,7 +20,7 @@ import type { Host } from '../host.ts';
 import { goQuote } from '../output/escape.ts';
 import { formatSize } from '../output/format.ts';
 import { withProgress } from '../snapshot/progress.ts';
-import { type NewMember, type RestoreFlags, newMember } from '../snapshot/restore.ts';
+import { type NewMember, type RestoreFlags, newMember, openAdvice } from '../snapshot/restore.ts';
 import { follow } from './follow.ts';
 import {
   type PointFlags,
@@ -135,7 +135,7 @@ export function reportRestored(host: Host, { target: { member }, restored, isJso
       ? 'start this member with the same --name and --data-dir; it forms a single-member cluster'
       : `start this member with the same --name and --data-dir; then start ${others.join(' and ')} on empty data directories with --initial-cluster-state existing, unless you restore the same state there too`,
   ];
-  host.stdout.write(`${lines.join('\n')}\n`);
+  host.stdout.write(`${lines.join('\n')}\n${openAdvice(member)}`);
 }
 
 async function describePlan(host: Host, source: Source, { cluster, copy, pieces, end, moment, shortfall }: RestorePlan): Promise<void> {

@@ -11,8 +11,8 @@ import { createSelfSignedCertificate } from '@distrokv/env';
 import { type BackupPlace, ServerError } from '@distrokv/server';
 import { type Handler, KEYS, type Mock, fail, listing, serve, serveProxy } from '../../test-support/mock-s3.ts';
 import { openBackup, openTarget } from './open-target.ts';
-import { resolveSettings } from './s3-settings.ts';
-import { bypassesProxy } from './s3-transport.ts';
+import { resolveSettings } from '../../s3/s3-settings.ts';
+import { bypassesProxy } from '../../s3/s3-transport.ts';
 import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
 
 const directory = temporaryDirectory();

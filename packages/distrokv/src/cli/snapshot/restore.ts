@@ -42,6 +42,11 @@ export function newMember(flags: RestoreFlags): NewMember {
   return { member: { name, dataDirectory, walDirectory, initialCluster, initialClusterToken, initialAdvertisePeerUrls }, bumpRevision };
 }
 
+/** Returns a line for the owner of an embedded store, who has no member to start. It is empty if `open` would not fit. */
+export function openAdvice({ name, initialCluster }: NewMember['member']): string {
+  return initialCluster.length === 1 && name === serverDefaults.name ? 'for an embedded store, pass the directory to open()\n' : '';
+}
+
 export async function runRestore(host: Host, path: string, flags: RestoreFlags): Promise<void> {
   const { member, bumpRevision } = newMember(flags);
   const { name, dataDirectory, initialCluster } = member;
@@ -59,5 +64,7 @@ export async function runRestore(host: Host, path: string, flags: RestoreFlags):
   );
   const others = initialCluster.filter((other) => other.name !== name).map((other) => other.name);
   const next = others.length === 0 ? '' : `restore the same file for ${others.join(' and ')} before starting them; `;
-  host.stdout.write(`restored revision ${revision} to ${dataDirectory}\n${next}start this member with the same --name and --data-dir\n`);
+  host.stdout.write(
+    `restored revision ${revision} to ${dataDirectory}\n${next}start this member with the same --name and --data-dir\n${openAdvice(member)}`,
+  );
 }

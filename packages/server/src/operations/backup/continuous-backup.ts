@@ -14,7 +14,7 @@
 // This file schedules the work and reports its health. A slow or failing target never blocks the member. A new base
 // backup is due when the last one uses a different key, is older than `everyMs`, or is followed by more log than half
 // its own size, and when an object that the latest state depends on is lost.
-import { type LogIndex, Throttle, hex, logIndex, messageOf } from '@distrokv/base';
+import { type LogIndex, Throttle, deferred, hex, logIndex, messageOf } from '@distrokv/base';
 import { type Env, type Logger, Pacer, type Timer, allowManyListeners } from '@distrokv/env';
 import { type Store } from '@distrokv/mvcc';
 import type { RaftLog } from '../../consensus/raft-log/raft-log.ts';
@@ -99,6 +99,35 @@ export class ContinuousBackup {
     this.#timer = this.#options.env.timers.every(TICK_MS, () => this.#tick());
   }
 
+  /**
+   * On the leader, brings the backup up to date now, and waits up to `withinMs` for that and for a base backup that is due.
+   * A member that runs only briefly would otherwise never complete one. Failures are reported like those of any round.
+   */
+  async complete(withinMs: number): Promise<void> {
+    const { env, replica } = this.#options;
+    if (replica.leader !== replica.id || this.#isStopped) return;
+    this.#leaderState ??= { ticks: 0, completeAtMs: env.clock.monotonicMs() };
+    const deadline = deferred<void>();
+    const timer = withinMs === Infinity ? undefined : env.timers.after(withinMs, () => deadline.resolve());
+    await Promise.race([this.#runRoundsNow(), deadline.promise]);
+    timer?.cancel();
+  }
+
+  /** A round that finds the target emptied, or written by another cluster, leaves the base backup to a second one. */
+  async #runRoundsNow(): Promise<void> {
+    const { clock } = this.#options.env;
+    // A target that has let one call time out gets no further one.
+    const giveUpMs = clock.monotonicMs() + CALL_TIMEOUT_MS / 2;
+    await this.#running.get('ship');
+    this.#failing.delete('base');
+    for (let round = 0; round < 2 && !this.#isStopped && clock.monotonicMs() < giveUpMs; round++) {
+      this.#run('ship', () => this.#shipRound());
+      // The first base backup starts another round.
+      for (const task of ['ship', 'base', 'ship', 'merge'] as const) await this.#running.get(task);
+      if (this.#shipper?.base !== undefined) return;
+    }
+  }
+
   /** Stops scheduling work. A running base backup then survives the leadership transfer, so that `stop` can await it. */
   prepareStop(): void {
     this.#timer?.cancel();
@@ -109,15 +138,17 @@ export class ContinuousBackup {
    * acknowledging writes.
    */
   async stop(withinMs = 0): Promise<void> {
-    const { env, logger, store } = this.#options;
+    const { env, logger, settings, store } = this.#options;
     this.prepareStop();
     if (withinMs > 0 && store.state.appliedIndex > 0) {
       const deadline = new Promise<never>((_, reject) => {
         this.#timer = env.timers.after(withinMs, () => reject(new Error(`timed out after ${withinMs / 1000} s`)));
       });
-      await Promise.race([this.#shipTail(), deadline]).catch((error: unknown) =>
-        logger.warn('the last entries of the log are not in the backup; the next leader will ship them', { reason: messageOf(error) }),
-      );
+      await Promise.race([this.#shipTail(), deadline]).catch((error: unknown) => {
+        const reason = messageOf(error);
+        logger.warn('the last entries of the log are not in the backup; the next leader will ship them', { reason });
+        settings.onFailure?.({ message: reason, error, isAtStop: true });
+      });
       this.#timer?.cancel();
     }
     this.#leaderState = undefined;
@@ -188,7 +219,9 @@ export class ContinuousBackup {
       const atMs = env.clock.monotonicMs();
       this.failures++;
       this.#failing.set(task, { reason: messageOf(error), atMs });
-      if (this.#errors.admit(atMs)) logger.error(FAILURE_MESSAGES[task], { to: settings.place.title, reason: messageOf(error) });
+      if (!this.#errors.admit(atMs)) return;
+      logger.error(FAILURE_MESSAGES[task], { to: settings.place.title, reason: messageOf(error) });
+      settings.onFailure?.({ message: `${FAILURE_MESSAGES[task]}: ${messageOf(error)}`, error, isAtStop: false });
     };
     const done = work().then(() => void this.#failing.delete(task), onFailure);
     this.#running.set(

@@ -9,8 +9,8 @@ import http from 'node:http';
 import https from 'node:https';
 import { BlockList, type Socket, isIP } from 'node:net';
 import { type PeerCertificate, type SecureContext, checkServerIdentity, createSecureContext } from 'node:tls';
-import type { Host } from '../host.ts';
 import { S3Error } from './s3-errors.ts';
+import type { Variables } from './s3-target.ts';
 
 /** Idle connections are closed before a NAT gateway or load balancer silently drops them. */
 const POOL = { keepAlive: true, timeout: 15_000, ...lookupOption() } as const;
@@ -23,7 +23,7 @@ interface Trust {
 }
 
 /** Throws S3Error if the CA bundle or the proxy's URL is unusable. */
-export async function createTransport(variables: Host['env'], caBundle: string | undefined): Promise<Transport> {
+export async function createTransport(variables: Variables, caBundle: string | undefined): Promise<Transport> {
   const trust = caBundle === undefined ? {} : { secureContext: await loadCaBundle(caBundle) };
   const direct = new NodeHttpHandler({ httpAgent: new http.Agent(POOL), httpsAgent: new https.Agent({ ...POOL, ...trust }) });
   const proxy = variables['HTTPS_PROXY'] || variables['https_proxy'];

@@ -2,8 +2,7 @@
 // profile.
 import { loadSharedConfigFiles } from '@smithy/core/config';
 import { devNull } from 'node:os';
-import type { Host } from '../host.ts';
-import { checkedEndpoint, endpointVariable } from './s3-target.ts';
+import { type Variables, checkedEndpoint, endpointVariable } from './s3-target.ts';
 
 /** Any region will do for the first request, because S3 responds with the bucket's region. */
 const DEFAULT_REGION = 'us-east-1';
@@ -32,7 +31,7 @@ export interface S3Settings {
  * must not use the process's home directory or cloud role. This keeps a test with a fake Host from reaching a metadata
  * service.
  */
-export function isProcessEnvironment(variables: Host['env']): boolean {
+export function isProcessEnvironment(variables: Variables): boolean {
   return variables === process.env;
 }
 
@@ -40,7 +39,7 @@ export function isProcessEnvironment(variables: Host['env']): boolean {
  * Reads the selected AWS profile, rereading the files on every call. An unreadable file counts as empty, as it does for
  * the SDK.
  */
-export async function readProfile(variables: Host['env']): Promise<Profile> {
+export async function readProfile(variables: Variables): Promise<Profile> {
   const fileOf = (variable: string, name: string): string =>
     variables[variable] || (isProcessEnvironment(variables) ? `~/.aws/${name}` : devNull);
   const { configFile, credentialsFile } = await loadSharedConfigFiles({
@@ -53,7 +52,7 @@ export async function readProfile(variables: Host['env']): Promise<Profile> {
   return { name, values, services: configFile[`services.${values?.['services']}`] };
 }
 
-export async function resolveSettings(bucket: string, variables: Host['env']): Promise<S3Settings> {
+export async function resolveSettings(bucket: string, variables: Variables): Promise<S3Settings> {
   const { name, values = {}, services } = await readProfile(variables);
   const endpoint =
     endpointVariable(variables) ??

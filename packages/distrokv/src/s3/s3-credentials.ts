@@ -4,9 +4,9 @@
 import { defaultProvider } from '@aws-sdk/credential-provider-node';
 import { messageOf } from '@distrokv/base';
 import { access, constants } from 'node:fs/promises';
-import type { Host } from '../host.ts';
 import { S3Error } from './s3-errors.ts';
 import { isProcessEnvironment, readProfile } from './s3-settings.ts';
+import type { Variables } from './s3-target.ts';
 
 type Chain = ReturnType<typeof defaultProvider>;
 type Identity = Awaited<ReturnType<Chain>>;
@@ -16,11 +16,11 @@ const NONE_FOUND =
   'set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, name a profile with AWS_PROFILE and AWS_SHARED_CREDENTIALS_FILE, or give the pod, task or instance an IAM role';
 
 export class S3Credentials {
-  readonly #variables: Host['env'];
+  readonly #variables: Variables;
   #chain: Chain | undefined;
   #latest: Identity | undefined;
 
-  constructor(variables: Host['env']) {
+  constructor(variables: Variables) {
     this.#variables = variables;
   }
 
@@ -85,7 +85,7 @@ function identityOf(accessKeyId?: string, secretAccessKey?: string, sessionToken
   return accessKeyId && secretAccessKey ? { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) } : undefined;
 }
 
-function explainChainFailure(message: string, variables: Host['env']): string {
+function explainChainFailure(message: string, variables: Variables): string {
   if (!message.startsWith('Could not load credentials from any providers'))
     return `${message.split('\n', 1)[0]}; check the role or profile that the AWS_* environment variables select`;
   // The chain discards the error of each source that it skips, so infer the cause from the environment.

@@ -1,0 +1,55 @@
+// Translates the option `backup` of `open` into the settings of the server's continuous backup. It is loaded on demand.
+import { isAbsolute, relative, resolve, sep } from 'node:path';
+import { messageOf } from '@distrokv/base';
+import type { Env } from '@distrokv/env';
+import { KvError, checkOptions, toPositiveMs, warn } from '@distrokv/kv';
+import { type BackupPlace, type BackupSettings, DirectoryBackupTarget, parseBackupKeys, serverDefaults } from '@distrokv/server';
+import type { BackupOptions } from './options.ts';
+
+const MAX_KEY_FILE_BYTES = 1 << 20;
+
+/** Throws a TypeError if the options are invalid, or a KvError if the key file is. */
+export async function backupSettings(env: Env, dataDirectory: string, options: BackupOptions): Promise<BackupSettings> {
+  const { to, every, keep, keyFile } = checkOptions('backup', options, { to: true, every: true, keep: true, keyFile: true });
+  const place = typeof to === 'string' && to !== '' ? directoryTarget(env, to, dataDirectory) : checkTarget(to);
+  return {
+    place,
+    everyMs: every === undefined ? serverDefaults.backupEveryMs : toPositiveMs(every, 'backup.every'),
+    keepMs: keep === undefined ? serverDefaults.backupKeepMs : toPositiveMs(keep, 'backup.keep'),
+    keys: keyFile === undefined ? undefined : await readKeys(env, keyFile),
+    onFailure: ({ message, error, isAtStop }) =>
+      warn(env, {
+        code: isAtStop ? 'backup-incomplete' : 'backup-failed',
+        message: isAtStop
+          ? `the backup to ${place.title} lacks the last writes, which are copied when the store runs again: ${message}`
+          : `the backup to ${place.title} is failing, and will be retried: ${message}`,
+        fields: { to: place.title },
+        error,
+      }),
+  };
+}
+
+function directoryTarget(env: Env, to: string, dataDirectory: string): BackupPlace {
+  // "C:" is a Windows drive. The message omits the URL, which may contain a secret.
+  if (/^\w{2,}:/.test(to)) throw new TypeError("backup.to: expected a directory, not a URL; for S3, pass s3Target(url) from 'distrokv/s3'");
+  const fromData = relative(dataDirectory, to);
+  if (fromData.split(sep)[0] !== '..' && !isAbsolute(fromData))
+    throw new TypeError(`backup.to: ${to} would be lost with the data directory; choose a directory outside ${dataDirectory}`);
+  return new DirectoryBackupTarget(env, resolve(to));
+}
+
+function checkTarget(to: unknown): BackupPlace {
+  if (typeof (to as Partial<BackupPlace> | undefined)?.put === 'function') return to as BackupPlace;
+  throw new TypeError("backup.to: expected a directory path such as './backups', or the result of s3Target");
+}
+
+async function readKeys({ fs }: Env, path: string): Promise<Uint8Array[]> {
+  // An error about a missing file would print the key.
+  if (typeof path !== 'string' || /^([0-9a-f]{64}|[\w+/-]{43}=)$/i.test(path.trim()))
+    throw new TypeError('backup.keyFile: expected the path of a file, not its contents');
+  try {
+    return parseBackupKeys(await fs.readFile(path, MAX_KEY_FILE_BYTES), path);
+  } catch (cause) {
+    throw new KvError('refused', `cannot open the store: backup.keyFile: ${messageOf(cause)}`, { cause });
+  }
+}

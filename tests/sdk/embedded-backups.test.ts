@@ -1,0 +1,219 @@
+// Snapshots and continuous backups of embedded stores, restored with the commands of their guide.
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import fs from 'node:fs';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { promisify } from 'node:util';
+import { type KvWarning, type Store, connect, open } from 'distrokv';
+import { s3Target } from 'distrokv/s3';
+import { memoryStore } from 'distrokv/testing';
+import { Distrokv, freePorts, outputOf, repository, temporaryDirectory } from '../support/cluster.ts';
+import { blocksOf, commandsOf } from '../support/manual.ts';
+import { startMinio } from '../support/minio.ts';
+import { unless } from '../support/programs.ts';
+import { checkShop, fillShop } from '../support/shop.ts';
+import { HANG_MS, waitUntil } from '../support/wait.ts';
+
+const [FROM_SNAPSHOT = '', FROM_BACKUP = ''] = blocksOf('guides/backups', 'Restore a store').flatMap(commandsOf);
+
+/** A directory with the names that the guide uses. */
+class Project {
+  readonly path = temporaryDirectory();
+  readonly data = join(this.path, 'data');
+  readonly snapshot = join(this.path, 'snapshot.db');
+  readonly backup = { to: join(this.path, 'backups') };
+  readonly warnings: KvWarning[] = [];
+  readonly onWarning = (warning: KvWarning): unknown => this.warnings.push(warning);
+
+  constructor(t: TestContext) {
+    t.after(() => fs.rmSync(this.path, { recursive: true }));
+  }
+
+  /** Runs a command of the guide, and returns the directory that it has created. */
+  async restore(command: string, ...flags: string[]): Promise<string> {
+    const args = command.split(' ').slice(2);
+    const restored = join(this.path, args.at(-1) ?? '');
+    fs.rmSync(restored, { recursive: true, force: true });
+    assert.match(await outputOf(new Distrokv([...args, ...flags], { cwd: this.path })), /pass the directory to open\(\)/);
+    return restored;
+  }
+}
+
+/** Keeps two keys equal, until it is stopped. */
+function keepWriting(kv: Store): { readonly acknowledged: () => number; readonly stop: () => Promise<void> } {
+  let [count, isStopped] = [0, false];
+  const writing = (async () => {
+    for (; !isStopped; count++) await kv.setMany(['a', 'z'].map((key) => [key, String(count + 1)]));
+  })();
+  const stop = (): Promise<void> => {
+    isStopped = true;
+    return writing;
+  };
+  return { acknowledged: () => count, stop };
+}
+
+for (const kind of ['embedded', 'shared', 'connected', 'memory'] as const)
+  test(`a snapshot of a busy ${kind} store is consistent, and keeps TTLs, indexes, jobs and groups`, async (t) => {
+    const project = new Project(t);
+    const [port] = await freePorts(1);
+    const options = { shared: kind === 'shared', listen: kind === 'connected' ? `http://127.0.0.1:${port}` : undefined };
+    await using first = await (kind === 'memory' ? memoryStore() : open(project.data, options));
+    await using kv = await (options.listen ? connect(options.listen) : options.shared ? open(project.data, options) : first);
+    await fillShop(kv);
+    await kv.set('ballast', 'x'.repeat(1 << 20));
+    const writer = keepWriting(kv);
+    await waitUntil('a write is acknowledged', () => writer.acknowledged() > 0);
+    const before = writer.acknowledged();
+    await Promise.all([kv.saveSnapshot(project.snapshot), kv.saveSnapshot(project.snapshot)]);
+    await writer.stop();
+
+    await using restored = await open(await project.restore(FROM_SNAPSHOT));
+    assert.equal(await restored.get('a'), await restored.get('z'));
+    assert.ok(Number(await restored.get('a')) >= before);
+    await checkShop(restored);
+  });
+
+test('a snapshot starts over if the owner of a shared store is killed', async (t) => {
+  const project = new Project(t);
+  const program = `import { open } from 'distrokv'; await open(process.argv[1], { shared: true }); console.log('owner'); process.stdin.resume();`;
+  const owner = execFile(process.execPath, ['--input-type=module', '-e', program, project.data], { cwd: repository });
+  t.after(() => owner.kill('SIGKILL'));
+  await new Promise((resolve) => owner.stdout?.once('data', resolve));
+  await using kv = await open(project.data, { shared: true });
+  await kv.set('ballast', 'x'.repeat(1 << 20));
+  const watcher = fs.watch(project.path, (_, name) => name?.endsWith('.part') && owner.kill('SIGKILL'));
+  await kv.saveSnapshot(project.snapshot).finally(() => watcher.close());
+  assert.deepEqual(fs.readdirSync(project.path).sort(), ['data', 'snapshot.db']);
+  await using restored = await open(await project.restore(FROM_SNAPSHOT));
+  assert.equal((await restored.get('ballast'))?.length, 1 << 20);
+});
+
+test('a snapshot that fails leaves the earlier file, and no other', async (t) => {
+  const project = new Project(t);
+  await using kv = await open(project.data);
+  await kv.set('ballast', 'x'.repeat(1 << 20));
+  fs.writeFileSync(project.snapshot, 'earlier');
+  const cancel = new AbortController();
+  const watcher = fs.watch(project.path, () => cancel.abort());
+  const cancelled = kv.saveSnapshot(project.snapshot, { signal: cancel.signal }).finally(() => watcher.close());
+  await assert.rejects(cancelled, { code: 'cancelled' });
+  for (const path of [project.data, join(project.path, 'missing/snapshot.db')])
+    await assert.rejects(kv.saveSnapshot(path), { code: 'refused', message: /^cannot save the snapshot to / });
+  for (const path of [undefined, '', new URL('file:///snapshot.db')]) await assert.rejects(kv.saveSnapshot(path as string), TypeError);
+  assert.deepEqual(fs.readdirSync(project.path).sort(), ['data', 'snapshot.db']);
+  assert.equal(fs.readFileSync(project.snapshot, 'utf8'), 'earlier');
+  // `close` waits for the call.
+  await Promise.all([kv.saveSnapshot(project.snapshot), kv.close()]);
+  await assert.rejects(kv.saveSnapshot(project.snapshot), { code: 'closed' });
+});
+
+test('after a clean close, a restore has every acknowledged write, however briefly the store was open', async (t) => {
+  const project = new Project(t);
+  const { backup, onWarning } = project;
+  const session = async (directory: string, name: string, isBackedUp = true): Promise<void> => {
+    const kv = await open(directory, { onWarning, backup: isBackedUp ? backup : undefined });
+    if (name === 'first') await fillShop(kv);
+    await Promise.all([kv.set(`sessions/${name}`, ''), kv.close()]);
+  };
+  await session(project.data, 'first');
+  await session(project.data, 'second');
+  await session(project.data, 'third, without the option', false);
+  await session(project.data, 'fourth');
+  fs.rmSync(project.data, { recursive: true });
+  fs.renameSync(await project.restore(FROM_BACKUP), project.data);
+  await session(project.data, 'fifth, after a restore');
+
+  await using restored = await open(await project.restore(FROM_BACKUP));
+  assert.equal(await restored.count({ prefix: 'sessions/' }), 5);
+  await checkShop(restored);
+  assert.deepEqual(project.warnings, []);
+});
+
+test('an encrypted backup of a shared store goes on under each owner', async (t) => {
+  const project = new Project(t);
+  const keyFile = join(project.path, 'backup.key');
+  fs.writeFileSync(keyFile, 'ab'.repeat(32));
+  const options = { shared: true, backup: { ...project.backup, keyFile }, onWarning: project.onWarning };
+  const [first, second, last] = [await open(project.data, options), await open(project.data, options), await open(project.data, options)];
+  const writer = keepWriting(last);
+  for (const kv of [first, second]) {
+    await kv.close();
+    const before = writer.acknowledged();
+    await waitUntil('the writes go on', () => writer.acknowledged() > before);
+  }
+  await writer.stop();
+  await last.close();
+
+  await assert.rejects(project.restore(FROM_BACKUP), /is encrypted/);
+  await using restored = await open(await project.restore(FROM_BACKUP, '--backup-key-file', keyFile), { shared: true });
+  assert.equal(Number(await restored.get('a')), writer.acknowledged());
+  assert.deepEqual(project.warnings, []);
+});
+
+for (const shared of [false, true])
+  test(`an idle process completes its backup and exits without close, with shared: ${shared}`, async (t) => {
+    const project = new Project(t);
+    const options = JSON.stringify({ shared, backup: project.backup });
+    const program = `import { open } from 'distrokv'; await (await open(process.argv[1], ${options})).set('key', 'value');`;
+    await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program, project.data], {
+      cwd: repository,
+      timeout: HANG_MS,
+    });
+    await using restored = await open(await project.restore(FROM_BACKUP));
+    assert.equal(await restored.get('key'), 'value');
+  });
+
+test('a failing backup is reported while the store runs and when it closes, and catches up later', async (t) => {
+  const project = new Project(t);
+  const { backup, onWarning, warnings } = project;
+  fs.writeFileSync(backup.to, 'a file is in the way');
+  const kv = await open(project.data, { backup, onWarning });
+  await kv.set('key', 'value');
+  await waitUntil('the failure is reported', () => warnings.length > 0);
+  await kv.close();
+  assert.deepEqual(
+    warnings.map(({ code, fields, error }) => [code, fields, error instanceof Error]),
+    ['backup-failed', 'backup-incomplete'].map((code) => [code, backup, true]),
+  );
+  fs.rmSync(backup.to);
+  await (await open(project.data, { backup, onWarning })).close();
+  await using restored = await open(await project.restore(FROM_BACKUP));
+  assert.equal(await restored.get('key'), 'value');
+});
+
+test('close keeps its timeout if the target never responds', async (t) => {
+  const { data, onWarning, warnings } = new Project(t);
+  const never = (): Promise<never> => new Promise(() => {});
+  const kv = await open(data, { onWarning, backup: { to: { title: 'silent', put: never, get: never, list: never, remove: never } } });
+  await kv.close({ timeout: '100ms' });
+  // Without the timeout, a call to the target would fail first.
+  assert.deepEqual(
+    warnings.map(({ code }) => code),
+    ['backup-incomplete'],
+  );
+});
+
+test('a wrong option of the backup is rejected by its name, before the store is created', async (t) => {
+  const { data, backup } = new Project(t);
+  const wrong = ['./backups', null, {}, { to: '' }, { to: 's3://bucket' }, { to: data }, { to: join(data, 'backups') }];
+  const details = [{ evry: '1h' }, { every: 5 }, { keep: '0s' }, { keyFile: 'ab'.repeat(32) }].map((more) => ({ ...backup, ...more }));
+  for (const option of [...wrong, ...details])
+    await assert.rejects(open(data, { backup: option as never }), { name: 'TypeError', message: /^backup[.:](?!.*abab)/ });
+  await assert.rejects(open(data, { backup: { ...backup, keyFile: data } }), { code: 'refused', message: /backup\.keyFile/ });
+  for (const url of ['bucket', 's3://key:secret@bucket'])
+    assert.throws(() => s3Target(url), { name: 'TypeError', message: /^(?!.*secret)/ });
+  assert.equal(fs.existsSync(data), false);
+});
+
+test('a backup in S3 is restored', { skip: unless('minio') }, async (t) => {
+  const project = new Project(t);
+  await using minio = await startMinio();
+  Object.assign(process.env, minio.variables);
+  const kv = await open(project.data, { backup: { to: s3Target('s3://backups/shop') }, onWarning: project.onWarning });
+  await fillShop(kv);
+  await kv.close();
+  await using restored = await open(await project.restore(FROM_BACKUP.replace('./backups', 's3://backups/shop')));
+  await checkShop(restored);
+  assert.deepEqual(project.warnings, []);
+});
