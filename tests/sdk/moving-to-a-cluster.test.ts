@@ -59,8 +59,9 @@ test('the move keeps revisions, history, TTLs, indexes and waiting jobs', { skip
   const [save = '', member = ''] = stepsIn('sh');
   assert.deepEqual(await shell(save), [0, null], output);
   const exits = [1, 2, 3].map((i) => shell(member.replace('NAME=n1 IP=10.0.0.1', `NAME=n${i} IP=10.0.0.${i}`)));
-  await Promise.race([waitUntil('all members serve', () => output.split(READY).length > 3), ...exits]);
-  assert.equal(output.split(READY).length, 4, output);
+  const areReady = (): boolean => [1, 2, 3].every((i) => new RegExp(`"n${i}".*${READY}`).test(output));
+  await Promise.race([waitUntil('all members serve', areReady), ...exits]);
+  assert.ok(areReady(), output);
   await using kv = await connect(relocate(stepsIn('ts').join()).match(/[\d.]+:\d+/g) ?? [], { requestTimeout: '60s' });
 
   assert.equal((await kv.entry('events/2')).revision, last);
