@@ -11,6 +11,9 @@ import { Shutdown } from './shutdown.ts';
 import type { Call } from './call.ts';
 import { type Expiry, type Ttl, type TtlClock, toExpiry } from './ttl.ts';
 
+/** The longest period of a timer. A check that comes early does no harm. */
+const MAX_IDLE_MS = 2 ** 31 - 1;
+
 /** The part of a caller's options that is passed to the client. */
 interface SignalOption {
   readonly signal?: AbortSignal;
@@ -250,7 +253,7 @@ export class Session {
   /** Like `sleep`, between the rounds of a background check. Its periodic timer lets a test's clock skip idle time. */
   async idle(ms: number, signal: AbortSignal): Promise<void> {
     using scope = new CancelScope(this.env.timers, this.closed, signal);
-    const timer = this.env.timers.every(ms, () => scope.abortAfter(0));
+    const timer = this.env.timers.every(Math.min(ms, MAX_IDLE_MS), () => scope.abortAfter(0));
     await scope.whenAborted;
     timer.cancel();
   }

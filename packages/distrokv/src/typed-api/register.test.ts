@@ -1,8 +1,9 @@
-// `register` in simulated time. tests/sdk/register.test.ts has real servers and processes.
+// `register`, mostly in simulated time. tests/sdk/register.test.ts has real servers and processes.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { deferred } from '@distrokv/base';
-import { indexed, json, register, text } from '../index.ts';
+import { connect, indexed, json, register, text } from '../index.ts';
+import { startRealServer } from '../test-support/real-server.ts';
 import { memoryCluster, memoryStore } from '../testing/index.ts';
 
 test('renewals do not change a registered key, whatever its TTL, and go on after its signal aborts', async () => {
@@ -55,4 +56,12 @@ test('register rejects what it cannot do, and writes nothing', async () => {
   await kv.clock.advance('1m');
   assert.equal(await kv.count(), 0);
   await assert.rejects(kv.set('b', '', { holding: (await register(kv, 'a', 'up')) as never }), TypeError);
+});
+
+test('a registration may have a TTL of a year, which is longer than a timer of Node.js can be', async (t) => {
+  const server = await startRealServer();
+  t.after(() => server.close());
+  await using kv = await connect(server.endpoint);
+  await using _registration = await register(kv.space('services/', text), 'api-1', 'up', { ttl: '365d' });
+  assert.equal(await kv.get('services/api-1'), 'up');
 });
