@@ -34,8 +34,6 @@ export interface ViewWatchOptions {
 }
 
 export class ViewWatch {
-  /** Whether a check since the last `reset` has found another store, whose revisions cannot be compared with the view's. */
-  isReplaced = false;
   readonly #session: Session;
   readonly #range: Range;
   readonly #mirrored: Range;
@@ -43,6 +41,8 @@ export class ViewWatch {
   #revision = 0;
   /** Set from the loss of a connection until a check has passed. */
   #isInDoubt = false;
+  /** Whether a check since the last `reset` has found another store. */
+  #isReplaced = false;
   #running: CancelScope | undefined;
 
   /** `mirrored` is a part of `range` in which the view reads at least one key, if there is any. */
@@ -57,7 +57,7 @@ export class ViewWatch {
     this.#running?.abortAfter(0);
     this.#landmarks.clear();
     this.#revision = revision;
-    this.isReplaced = this.#isInDoubt = false;
+    this.#isReplaced = this.#isInDoubt = false;
   }
 
   /** Takes the newest of the pairs that the view has read as landmarks. */
@@ -115,7 +115,7 @@ export class ViewWatch {
 
   /** Resolves to true if the store had the landmarks, and to false if it had not or cannot say. It waits out an outage. */
   async check(signal: AbortSignal): Promise<boolean> {
-    if (this.isReplaced) return false;
+    if (this.#isReplaced) return false;
     const { client, env } = this.#session;
     const landmarks = this.#chooseLandmarks();
     const reads: Partial<pb.RangeRequest>[] = landmarks.map(({ key, content, untilRevision }) => ({
@@ -133,13 +133,22 @@ export class ViewWatch {
       const isSame = responses.every(
         ({ response }, i) => response?.case === 'responseRange' && matches(landmarks[i], response.value.kvs[0]),
       );
-      if (!isSame) this.isReplaced = true;
+      if (!isSame) this.#isReplaced = true;
       return isSame;
     } catch (error) {
       const failure = asKvError(error);
-      if (orRolledBack(failure) !== failure) this.isReplaced = true;
+      if (orRolledBack(failure) !== failure) this.#isReplaced = true;
       return false;
     }
+  }
+
+  /** Whether a check, or one of the pairs that were loaded again, shows a store whose revisions cannot be compared with the view's. */
+  isOtherStore(pairs: readonly mvccpb.KeyValue[]): boolean {
+    const contradicts = (pair: mvccpb.KeyValue): boolean => {
+      const landmark = pair.modRevision <= this.#revision ? this.#landmarks.get(mapKeyOf(pair.key)) : undefined;
+      return landmark !== undefined && !matches(landmark, pair);
+    };
+    return this.#isReplaced || pairs.some(contradicts);
   }
 
   /** The revision of a deleted pair may have been compacted, so such a pair serves only if there is no other. */

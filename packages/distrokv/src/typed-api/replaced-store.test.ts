@@ -40,6 +40,18 @@ for (const [name, [before, after]] of Object.entries(HISTORIES))
         assert.deepEqual(new Map(live), new Map(await space.list().toArray()));
       });
 
+test('a live map notices other values at the same revisions, even if the new store has been compacted', async (t) => {
+  const fixture = await setUp(t);
+  await write(fixture.kv, 's/a=1 s/b=1');
+  await using live = await fixture.kv.space('s/', text).live();
+  await restart(fixture, 'empty', async (kv) => {
+    await write(kv, 's/a=2 s/b=2 other=1 other=2');
+    await fixture.admin.compact((await kv.entry('other')).revision);
+  });
+  await live.sync();
+  assert.deepEqual([...live.values()], ['2', '2']);
+});
+
 test('a worker runs the jobs that were sent to a new store before it reconnected', async (t) => {
   for (const hasRunJobs of [false, true]) {
     const fixture = await setUp(t);

@@ -84,7 +84,7 @@ class LiveMap<V, K> implements Live<K, V> {
       revision = page.revision;
     }
     // The revisions of a store that was replaced, for example by a restore, cannot be compared with the tracked ones.
-    const isReplaced = revision < before || this.#source.isReplaced;
+    const isReplaced = revision < before || this.#source.isOtherStore(pairs);
     if (isReplaced) this.#revision = revision;
     this.#source.reset(revision);
     this.#source.sample(pairs, { hasValues: true });
@@ -115,7 +115,6 @@ class LiveMap<V, K> implements Live<K, V> {
       this.stale = true;
       await session.sleep(backoff.nextMs(), signal);
       if (signal.aborted) return;
-      await this.#source.check(signal);
       await this.reload({ signal }).catch(() => undefined); // If this fails, the loop retries.
     }
   }
@@ -188,7 +187,7 @@ class LiveMap<V, K> implements Live<K, V> {
         readAt = this.#connections;
         const { header } = await session.read({ signal }, (call) => session.client.get(this.#range.key, { countOnly: true, ...call }));
         target = Math.min(target, header?.revision ?? 0);
-        if ((header?.revision ?? 0) < before || (this.stale && (await this.#isReplaced(signal)))) await this.reload({ signal });
+        if ((header?.revision ?? 0) < before || (this.stale && !(await this.#isSameStore(signal)))) await this.reload({ signal });
         continue;
       }
       session.checkGrace(startedMs);
@@ -200,11 +199,10 @@ class LiveMap<V, K> implements Live<K, V> {
     }
   }
 
-  async #isReplaced(signal: AbortSignal | undefined): Promise<boolean> {
+  async #isSameStore(signal: AbortSignal | undefined): Promise<boolean> {
     const { session } = this.#ns;
     using scope = this.#createScope(this.#lifetime.signal, session.closing, signal);
-    await session.keepProcessAlive(() => this.#source.check(scope.signal));
-    return this.#source.isReplaced;
+    return await session.keepProcessAlive(() => this.#source.check(scope.signal));
   }
 
   changes(options: Call = {}): AsyncGenerator<K, void, undefined> {
