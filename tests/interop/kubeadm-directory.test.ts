@@ -56,6 +56,20 @@ test('etcd refuses the directory of a member that the image has started', { skip
     });
 });
 
+test('with a config file, which may name another directory, kubeadm cannot copy the directory', { skip }, async (t) => {
+  const { data, flags, whileServing, hasSocket } = await createNode(t);
+  fs.writeFileSync(`${data}.yaml`, flags.map((flag) => flag.slice(2).replace('=', ': ')).join('\n'));
+  flags.splice(0, Infinity, `--data-dir=${data}.unused`, `--config-file=${data}.yaml`);
+  await whileServing(() => assert.deepEqual([hasSocket(), fs.existsSync(`${data}.unused`)], [true, false]));
+});
+
+test('a start that fails leaves `proxy` beside a name by which release 0.7.0 knows the directory', { skip }, async (t) => {
+  const { data, flags, whileServing } = await createNode(t);
+  flags.push('--no-such-flag');
+  await assert.rejects(whileServing(() => {}));
+  assert.deepEqual(fs.readdirSync(data).sort(), ['LOCK', 'proxy']);
+});
+
 test('kubeadm can copy the directory only if it would refuse to put the copy back', { skip }, async (t) => {
   const { data, whileServing, hasSocket } = await createNode(t);
   const member = `${data}/member`;

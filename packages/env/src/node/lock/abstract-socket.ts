@@ -34,3 +34,14 @@ export async function scopeOf(heartbeat: string): Promise<string | undefined> {
     return undefined;
   }
 }
+
+/**
+ * Returns whether a probe from this process says anything about a holder with that scope. After a reboot, a refusal means
+ * what it means for a socket file, and the disk may have another device number.
+ */
+export async function canProbe(heartbeat: string, scope: string): Promise<boolean> {
+  const own = await scopeOf(heartbeat);
+  if (own === undefined) return false;
+  const [[boot, network], [ownBoot, ownNetwork]] = [scope.split(' '), own.split(' ')];
+  return scope === own || (boot !== ownBoot && network === ownNetwork);
+}

@@ -19,7 +19,7 @@ import { type Server, connect, createServer } from 'node:net';
 import { basename, dirname } from 'node:path';
 import { isErrno, isMissing } from '../errors.ts';
 import { MAX_SOCKET_PATH_BYTES } from '../unix-socket.ts';
-import { abstractNameOf, scopeOf, wantsAbstractSocket } from './abstract-socket.ts';
+import { abstractNameOf, canProbe, scopeOf, wantsAbstractSocket } from './abstract-socket.ts';
 
 /**
  * libuv's UV_FS_O_EXLOCK, which Node passes on but does not export. It fails with EBUSY while the file is open
@@ -92,8 +92,7 @@ export async function probe(heartbeat: string): Promise<ProbeResult> {
 }
 
 async function probeAbstractly(heartbeat: string): Promise<ProbeResult> {
-  const isInScope = (await readFile(heartbeat, 'utf8')) === (await scopeOf(heartbeat));
-  return isInScope ? await tryConnect(`\0${abstractNameOf(heartbeat)}`) : 'unknown';
+  return (await canProbe(heartbeat, await readFile(heartbeat, 'utf8'))) ? await tryConnect(`\0${abstractNameOf(heartbeat)}`) : 'unknown';
 }
 
 async function openExclusively(heartbeat: string): Promise<ProbeResult> {

@@ -391,6 +391,16 @@ test(
   },
 );
 
+test('a holder with an abstract socket and another boot ID is dead at once, as after a power failure', withContainers, async (t) => {
+  const path = await lockPath(t);
+  const bootId = `${path}.boot`;
+  await writeFile(bootId, 'a-boot-id-of-its-own\n');
+  const holder = await startHolder(t, path, ...ABSTRACT, 'unshare', ...CONTAINER, bootId);
+  await assert.rejects(fs.lock(path), { code: 'locked' });
+  await kill(holder);
+  await (await fs.lock(path, { onWait: assert.fail, onTakeover: () => assert.fail('a dead holder needs no fence') })).release();
+});
+
 test('a holder whose abstract socket is in another network namespace is not taken for dead', withContainers, async (t) => {
   const path = await lockPath(t);
   signal(await startHolder(t, path, ...ABSTRACT, 'unshare', '--net', '--pid', '--fork', '--mount-proc'), 'SIGSTOP');
