@@ -15,6 +15,7 @@ export type KvWarningCode =
   | 'index-stale'
   | 'job-failed'
   | 'job-stuck'
+  | 'job-unreported'
   | 'lock-leaked'
   | 'lossy-key'
   | 'migration-undone'

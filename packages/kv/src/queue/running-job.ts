@@ -29,7 +29,7 @@ export class RunningJob implements Disposable {
   #progress: Uint8Array | undefined;
   #reporting: Promise<void> | undefined;
 
-  constructor(session: Session, claimed: ClaimedJob) {
+  constructor(session: Session, claimed: ClaimedJob, isLastAttempt: boolean) {
     const { todo, attempt, fence, busy } = claimed;
     const signal = (): AbortSignal => this.#signal();
     this.#session = session;
@@ -37,6 +37,7 @@ export class RunningJob implements Disposable {
     const job: Job = {
       id: todo.id,
       attempt,
+      isLastAttempt,
       fence,
       get signal() {
         return signal();

@@ -19,11 +19,13 @@ import { KvError } from '../errors.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
 import type { Session } from '../session.ts';
 import { leaseSeconds } from '../ttl.ts';
+import { FailureReports } from './failure-reports.ts';
 import { GlobalSlots, MAX_GLOBAL_CONCURRENCY } from './global-slots.ts';
 import { Isolation } from './isolation.ts';
 import { type ClaimedJob, FIRST_TRY, JobClaims } from './job-claims.ts';
 import { JobOutcomes } from './job-outcomes.ts';
 import { type Acknowledge, JobRunner, type QueueConfig, type RunPolicy } from './job-runner.ts';
+import { warnOfJob } from './job-warnings.ts';
 import type { QueuedJob } from './lane.ts';
 import { QueueView } from './queue-view.ts';
 import { isTooLargeError } from './requests.ts';
@@ -40,6 +42,7 @@ const WORK_OPTIONS: OptionNames<WorkOptions> = {
   attempts: true,
   backoff: true,
   timeout: true,
+  onFailure: true,
   ttl: true,
   signal: true,
 };
@@ -54,6 +57,7 @@ const MIN_CLAIM_BATCH = 16;
 
 export class QueueWorker<T, R> implements Worker {
   readonly ended: Promise<void>;
+  readonly #queue: QueueConfig<T, R>;
   readonly #session: Session;
   readonly #concurrency: number;
   readonly #attempts: number;
@@ -61,6 +65,7 @@ export class QueueWorker<T, R> implements Worker {
   readonly #view: QueueView;
   readonly #claims: JobClaims;
   readonly #runner: JobRunner<T, R>;
+  readonly #reports: FailureReports<T, R> | undefined;
   readonly #globalSlots: GlobalSlots | undefined;
   readonly #limiter: StartLimiter | undefined;
   readonly #isolation: Isolation;
@@ -77,7 +82,7 @@ export class QueueWorker<T, R> implements Worker {
   /** The first failure that retrying cannot fix, such as a denied permission. */
   #fatal: { readonly error: unknown } | undefined;
 
-  constructor(queue: QueueConfig<T, R>, handler: RunPolicy<T, R>['handler'], options: WorkOptions) {
+  constructor(queue: QueueConfig<T, R>, handler: RunPolicy<T, R>['handler'], options: WorkOptions<T>) {
     const {
       attempts = DEFAULT_ATTEMPTS,
       concurrency = 1,
@@ -86,10 +91,12 @@ export class QueueWorker<T, R> implements Worker {
       rateLimit,
       backoff,
       timeout,
+      onFailure,
     } = checkOptions('work', options, WORK_OPTIONS);
     if (typeof handler !== 'function') throw new TypeError('work: the handler must be a function');
     if (backoff !== undefined && typeof backoff !== 'function')
       throw new TypeError("work: backoff must be a function that returns a duration, such as () => '10s'");
+    if (onFailure !== undefined && typeof onFailure !== 'function') throw new TypeError('work: onFailure must be a function');
     for (const [name, number] of Object.entries({
       attempts,
       concurrency,
@@ -102,6 +109,7 @@ export class QueueWorker<T, R> implements Worker {
     if (timeoutMs === 0) throw new TypeError('work: timeout must be greater than zero');
     const rate = rateLimit === undefined ? undefined : toRate(rateLimit);
     const { session, keys } = queue;
+    this.#queue = queue;
     this.#session = session;
     this.#concurrency = concurrency;
     this.#attempts = attempts;
@@ -116,7 +124,9 @@ export class QueueWorker<T, R> implements Worker {
     const onGone = (job: QueuedJob): Promise<void> | undefined => this.#runner.stop(job);
     this.#view = new QueueView({ session, keys, scheduler, globalSlots: this.#globalSlots, signal, onChange: this.#wake, onGone });
     this.#claims = new JobClaims(session, keys, batcher, signal);
-    this.#runner = new JobRunner(queue, { handler, attempts, backoff, timeoutMs }, new JobOutcomes(session, keys, batcher, signal));
+    this.#reports = onFailure && new FailureReports(queue, onFailure, signal, this.#wake);
+    const policy = { handler, attempts, backoff, timeoutMs, reports: this.#reports };
+    this.#runner = new JobRunner(queue, policy, new JobOutcomes(session, keys, batcher, signal));
     this.#isolation = Isolation.of(session);
     const end = (): Promise<void> => this[Symbol.asyncDispose]();
     session.workers.add(end);
@@ -139,7 +149,7 @@ export class QueueWorker<T, R> implements Worker {
     void abandoned.whenAborted.then(this.#wake);
     const loops = [this.#view.follow(), scheduler.run(), this.#dispatch()];
     await Promise.all(loops.map((loop) => loop.catch((error: unknown) => this.#stop(error))));
-    while (this.#unfinished > 0 && !closed.aborted) await this.#wakeup.wait();
+    while ((this.#unfinished > 0 || this.#reports?.isBusy === true) && !closed.aborted) await this.#wakeup.wait();
     this.#isolation.listeners.delete(this.#wake);
     this.#accepting[Symbol.dispose]();
     await this.#lease?.revoke().catch(() => undefined);
@@ -251,7 +261,7 @@ export class QueueWorker<T, R> implements Worker {
     } catch (error) {
       // The server's limit was lowered after the job was sent. The worker keeps the claim, or the job would run in a loop.
       if (isTooLargeError(error))
-        this.#runner.warn(job, 'job-stuck', `cannot be moved, and stays claimed until this worker stops: ${messageOf(error)}`, error);
+        warnOfJob(this.#queue, job, 'job-stuck', `cannot be moved, and stays claimed until this worker stops: ${messageOf(error)}`, error);
       else if (job.lease.signal.aborted) this.#release(job.todo, false);
       else this.#stop(error);
     }

@@ -44,6 +44,7 @@ export const CI_SCENARIOS: Readonly<Record<ScenarioName, readonly [number, ...nu
   copies: [64],
   registrations: [58],
   'job-groups': [78],
+  'job-failures': [88],
   repair: [3],
   'exactly-once': [36],
   records: [1],

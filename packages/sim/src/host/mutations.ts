@@ -283,6 +283,14 @@ export const mutations: readonly Mutation[] = [
     scenario: 'job-groups',
     ciSeed: 78,
   },
+  {
+    name: 'queue: a failure whose response is lost is not reported',
+    file: 'kv/dist/queue/job-outcomes.js',
+    find: 'this.#unanswered.has(job)',
+    replace: 'false',
+    scenario: 'job-failures',
+    ciSeed: 88,
+  },
   // --- Exactly once ---
   {
     name: 'write sessions: the outcome of a write is forgotten',

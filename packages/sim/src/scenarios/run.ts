@@ -9,6 +9,7 @@
 // - exactly-once.ts: no write of the typed API fails or is applied twice while members fail.
 // - records.ts: an index agrees with its records through writes, expiry, migrations and crashes.
 // - job-groups.ts: the jobs of a group run one at a time and in order, together with the queue's other features.
+// - job-failures.ts: a worker that lives reports each failure that it has stored, once.
 // - registrations.ts: a registered key exists exactly while its process runs, and never replaces a successor's.
 // - stress.ts: the cluster stays available through silent connections, slow disks, stalls and large requests.
 // - backup.ts: a restore reproduces a state that the cluster really had, or is rejected.
@@ -44,6 +45,7 @@ import { standbyScenario } from './standby.ts';
 import { autoRecoveryScenario, membershipScenario } from './membership.ts';
 import { bookingsScenario } from './bookings.ts';
 import { recordsScenario } from './records.ts';
+import { jobFailuresScenario } from './job-failures.ts';
 import { jobGroupsScenario } from './job-groups.ts';
 import { registrationsScenario } from './registrations.ts';
 import { repairScenario } from './repair.ts';
@@ -61,6 +63,7 @@ export type ScenarioName =
   | 'copies'
   | 'registrations'
   | 'job-groups'
+  | 'job-failures'
   | 'repair'
   | 'exactly-once'
   | 'records'
@@ -95,6 +98,7 @@ const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   copies: copiesScenario,
   registrations: registrationsScenario,
   'job-groups': jobGroupsScenario,
+  'job-failures': jobFailuresScenario,
   repair: repairScenario,
   'exactly-once': exactlyOnceScenario,
   records: recordsScenario,
@@ -168,6 +172,7 @@ export function scenarioOf(seed: number): ScenarioName | undefined {
   if (seed % 200 === 64) return 'copies';
   if (seed % 100 === 58) return 'registrations';
   if (seed % 100 === 78) return 'job-groups';
+  if (seed % 100 === 88) return 'job-failures';
   if (seed % 200 === 38) return 'repair';
   if (seed % 100 === 36) return 'exactly-once';
   if (seed % 100 === 42) return 'records';

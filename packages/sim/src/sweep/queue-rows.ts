@@ -80,9 +80,9 @@ function send(variant: string, state: State, options: QueueSendOptions, more: Pa
 function work(
   variant: string,
   handler: (job: Job, runs: number, replace: () => Promise<unknown>) => unknown,
-  options: WorkOptions & { readonly hasResults?: true; readonly hasGroups?: true } = {},
+  options: WorkOptions & { readonly hasResults?: true; readonly hasGroups?: true; readonly hasReports?: true } = {},
 ): Row {
-  const { hasResults, hasGroups, ...workOptions } = options;
+  const { hasResults, hasGroups, hasReports, ...workOptions } = options;
   return {
     variant,
     kind: 'background',
@@ -99,15 +99,19 @@ function work(
         await handler(job, runs.set(value, (runs.get(value) ?? 0) + 1).get(value) as number, replace);
         return value;
       };
+      /** The IDs of the jobs that were reported as dead. */
+      const deaths: string[] = [];
+      const onFailure: WorkOptions['onFailure'] = hasReports && (({ job, isDead }) => isDead && deaths.push(job.id));
       const drain = async (): Promise<void> => {
         const queue = hasResults ? kv.queue(`${APP}queue`, text, { results: text }) : queueOf(kv);
-        const worker = own(queue.work(run, { concurrency: count, ttl: '30s', ...workOptions, ...call }));
+        const worker = own(queue.work(run, { concurrency: count, ttl: '30s', onFailure, ...workOptions, ...call }));
         let hasEnded = false;
         const ended = worker.ended.finally(() => (hasEnded = true));
         ended.catch(() => undefined);
         while (!hasEnded && (await persist(sleep, () => other.count({ prefix: `${APP}queue/todo/` }))) > 0) await sleep(POLL_MS);
+        if (hasReports) while (!hasEnded && new Set(deaths).size < count) await sleep(POLL_MS);
         // A restore brings back jobs that were done.
-        if (!mayRollBack) expect(startsOutOfTurn(starts), []);
+        if (!mayRollBack) expect([startsOutOfTurn(starts), deaths.length], [[], new Set(deaths).size]);
         if (!hasEnded) return expect(runs.size, count);
         await ended;
         throw new KvError(call.signal?.aborted ? 'cancelled' : 'closed', 'the worker has stopped', { maybeApplied: true });
@@ -156,6 +160,7 @@ export const QUEUE_ROWS: RowsOf<Jobs> = {
       failOnce(() => new Error('failed')),
     ),
     work('on jobs that die', () => Promise.reject(new PermanentError('failed'))),
+    work('with a report of each failure', () => Promise.reject(new Error('failed')), { hasReports: true, attempts: 2 }),
     work(
       'on jobs that are postponed',
       failOnce(() => new PostponeError('100ms')),
