@@ -182,7 +182,7 @@ class Run {
     };
     const handler = async (value: string, job: Job): Promise<string> => {
       this.#checker.checkStart(value, runs);
-      if (random.chance(0.05)) await beCancelled(value, job);
+      if (random.chance(0.15)) await beCancelled(value, job);
       await process.timers.sleep(random.chance(0.02) ? 2 * TIMEOUT_MS : 100 * random.float());
       if (random.chance(0.5)) await process.kv.set(GROUPED_WRITES + value, job.id, { holding: job });
       if (random.chance(0.1)) throw new Error('as planned');
