@@ -181,7 +181,8 @@ class Run {
       runs.delete(run);
     };
     const handler = async (value: string, job: Job): Promise<string> => {
-      this.#checker.checkStart(value, runs);
+      // A violation that the handler threw would only fail its job.
+      this.#world.spawn(async () => this.#checker.checkStart(value, runs));
       if (random.chance(0.15)) await beCancelled(value, job);
       await process.timers.sleep(random.chance(0.02) ? 2 * TIMEOUT_MS : 100 * random.float());
       if (random.chance(0.5)) await process.kv.set(GROUPED_WRITES + value, job.id, { holding: job });
