@@ -36,7 +36,7 @@ test('each kind of failure is reported once it is stored, and no other end of a 
       reports.push([summarize(failure), value?.[0], cause, (await queue.get(job.id))?.state]);
     },
   });
-  await until(async () => (await count('q/todo/')) === 0);
+  await until(async () => (await count('q/todo/')) === 0 && reports.length >= 9);
   await advance(1000);
   assert.deepEqual(
     reports.sort((a, b) => String(a[0]).localeCompare(String(b[0]))),
@@ -65,7 +65,7 @@ test('the last attempt of a job that a follow-up has replaced is not reported as
   };
   await queue.send('old', { id: 'job' });
   queue.work(handler, { attempts: 1, onFailure: (failure) => reports.push(summarize(failure)) });
-  await until(async () => (await count('q/')) === 0);
+  await until(async () => (await count('q/')) === 0 && reports.length > 0);
   assert.deepEqual(reports, ['job 1 retried']);
 });
 
@@ -148,8 +148,10 @@ for (const [isStored, meanwhile, expected] of [
         await advance(4000);
         reconnect();
       }
+      const countWarnings = (): number => warnings.filter((warning) => warning.includes('onFailure')).length;
       loss.resolve();
+      await until(() => expected === 'ignored' || reports.length + countWarnings() > 0);
       await advance(5000);
       assert.deepEqual(reports, expected === 'reported' ? [`job 1 ${attempts === 1 ? 'dead' : 'retried'}`] : []);
-      assert.equal(warnings.filter((warning) => warning.includes('onFailure')).length, Number(expected === 'warned'));
+      assert.equal(countWarnings(), Number(expected === 'warned'));
     });

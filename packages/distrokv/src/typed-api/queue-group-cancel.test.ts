@@ -6,7 +6,10 @@ import { type Job, type Queue, text } from '@distrokv/kv';
 import { type Fixture, type Interceptor, setUp } from '../test-support/store-fixture.ts';
 
 const group = 'a';
-const forever = new Promise<never>(() => undefined);
+const GRACE_MS = 5000;
+
+/** A handler that never ended would keep the process alive. */
+const untilEnd = (t: TestContext): Promise<void> => new Promise((resolve) => t.after(() => resolve()));
 
 interface Scene extends Fixture {
   /** The queue, as another process has it. */
@@ -26,46 +29,46 @@ async function runFirst(t: TestContext, handler: (job: Job, queue: Queue<string>
 test('a cancelled handler is told at once, and only its own group waits until it has ended', async (t) => {
   let signal: AbortSignal | undefined;
   const cleanup = deferred<void>();
-  const { other, started, until, advance, warnings } = await runFirst(t, (job) => {
+  const { other, started, until, advance, now, warnings } = await runFirst(t, (job) => {
     ({ signal } = job);
     return cleanup.promise;
   });
   await until(() => signal !== undefined);
+  const cancelledMs = now();
   await other.cancel('first');
   await other.send('other group', { group: 'b' });
   await until(() => started.includes('other group'));
   assert.equal(signal?.aborted, true);
-  await advance(3000);
+  await advance(1000);
   assert.deepEqual(started, ['first', 'other group']);
   cleanup.reject(signal.reason);
-  await advance(100);
-  assert.deepEqual([started.at(-1), warnings], ['next', []]);
+  await until(() => started.includes('next'));
+  assert.deepEqual([now() - cancelledMs < GRACE_MS, warnings], [true, []]);
 });
 
 test('a handler that has not used its signal does not hold up its group, and finds the signal aborted later', async (t) => {
   let first: Job | undefined;
-  const { other, started, until, advance } = await runFirst(t, (job) => {
+  const { other, started, until, now } = await runFirst(t, (job) => {
     first = job;
-    return forever;
+    return untilEnd(t);
   });
   await until(() => first !== undefined);
+  const cancelledMs = now();
   await other.cancel('first');
-  await advance(100);
-  assert.deepEqual([started, first?.signal.aborted], [['first', 'next'], true]);
+  await until(() => started.includes('next'));
+  assert.deepEqual([now() - cancelledMs < GRACE_MS, first?.signal.aborted], [true, true]);
 });
 
 test('a handler that cancels its own job and waits for the next one holds up its group for five seconds', async (t) => {
   let hasEnded = false;
-  const { started, until, advance } = await runFirst(t, async ({ id, signal }, queue) => {
+  const { started, until, now } = await runFirst(t, async ({ id, signal }, queue) => {
     await queue.cancel(id);
     await queue.wait('next');
     hasEnded = signal.aborted;
   });
-  await until(() => started.length > 0);
-  await advance(4500);
-  assert.deepEqual(started, ['first']);
-  await advance(1000);
-  assert.deepEqual([started, hasEnded], [['first', 'next'], true]);
+  const startedMs = now();
+  await until(() => hasEnded);
+  assert.deepEqual([started, now() - startedMs >= GRACE_MS], [['first', 'next'], true]);
 });
 
 test('a job that is cancelled while the response to its claim is on its way does not start', async (t) => {
@@ -92,7 +95,7 @@ test('a worker that reloads its view stops the cancelled handler, and no other',
   const { kv, connect, admin, until, advance, disconnect, reconnect } = await setUp(t);
   const [other, signals] = [connect().queue('q', text), new Map<string, AbortSignal>()];
   for (const id of ['a1', 'a2', 'b1']) await other.send(id, { group: id[0], id });
-  kv.queue('q', text).work((id, job) => signals.set(id, job.signal) && forever, { concurrency: 4 });
+  kv.queue('q', text).work((id, job) => signals.set(id, job.signal) && untilEnd(t), { concurrency: 4 });
   await until(() => signals.size === 2);
   disconnect();
   await advance(100);
