@@ -87,23 +87,23 @@ async function killRepeatedly(bundle, shared, kills, { seconds }) {
     await victim[Symbol.asyncDispose]();
     const killMs = Date.now();
     // A successor continues the backup, so only a store without one shows what is lost.
-    const { writtenMs } = await restore(['restore', to]);
+    const { writtenMs } = await restore(bundle, ['restore', to]);
     if (!shared) lostMs = Math.max(lostMs, killMs - Math.max(startMs, writtenMs));
-    await restore(['snapshot', 'restore', snapshot]);
+    await restore(bundle, ['snapshot', 'restore', snapshot]);
     restores += 2;
     logProgress(`kill ${kill} of ${kills}`);
   }
   await successor?.[Symbol.asyncDispose]();
   const { writes } = await checkedState(await open(data, openOptions));
-  const missing = writes - (await restore(['restore', to])).writes;
+  const missing = writes - (await restore(bundle, ['restore', to])).writes;
   assert.equal(missing, 0);
   return [shared ? 'The owner' : 'The only process', kills, restores, shared ? '' : formatNumber(lostMs / 1000), missing];
 }
 
-/** @param {string[]} command */
-async function restore(command) {
+/** @param {string} bundle @param {string[]} command */
+async function restore(bundle, command) {
   using directory = temporaryDirectory();
-  execFileSync(process.execPath, [join(ROOT, 'bin/distrokv.mjs'), ...command, '--data-dir', directory.path], { stdio: 'pipe' });
+  execFileSync(process.execPath, [join(bundle, 'bin/distrokv.mjs'), ...command, '--data-dir', directory.path], { stdio: 'pipe' });
   return await checkedState(await open(directory.path));
 }
 
