@@ -21,10 +21,15 @@ export async function writeSnapshotFile({ fs, random }: Env, path: string, chunk
   } catch (error) {
     await file.close().catch(() => {});
     await fs.removeFile(temporary).catch(() => {});
+    await syncParent(fs, path).catch(() => {});
     throw error;
   }
-  // Some file systems cannot sync a directory, and a directory may be writable without being readable.
-  await fs.syncDirectory(path.replace(/[^/\\]*$/, '') || '.').catch((error: unknown) => {
+  await syncParent(fs, path);
+}
+
+/** Some file systems cannot sync a directory, and a directory may be writable without being readable. */
+function syncParent(fs: Env['fs'], path: string): Promise<void> {
+  return fs.syncDirectory(path.replace(/[^/\\]*$/, '') || '.').catch((error: unknown) => {
     if (diskFailureOf(error) !== undefined) throw error;
   });
 }

@@ -17,6 +17,8 @@ export class Application {
   readonly signal: AbortSignal = new AbortController().signal;
   readonly kv: Store;
   readonly client: Client;
+  /** A store on `client`. */
+  readonly rootKv: Store;
   readonly channel: Channel;
   /** Called before each request. The request fails with the error that it returns. */
   onRequest: (() => GrpcError | undefined) | undefined;
@@ -32,6 +34,7 @@ export class Application {
     const own = createClient({ ...options, username: 'app', channelTo: (target) => this.#channelTo(target, isEtcd) });
     this.kv = storeOn(own, { env, close: () => own.close() });
     this.client = createClient({ ...options, username: 'root', channelTo: (target) => this.#channelTo(target, false) });
+    this.rootKv = storeOn(this.client, { env, close: async () => {} });
     this.channel = this.#channelTo(endpoints[0], false);
   }
 

@@ -59,7 +59,7 @@ export async function runBatch(deployment: Deployment, batch: Batch): Promise<nu
 
 async function stageOf(
   deployment: Deployment,
-  { kv, client, channel, gate }: Application,
+  { kv, rootKv, client, channel, gate }: Application,
   count: number,
   signal: AbortSignal | undefined,
 ): Promise<{ stage: Stage; dispose: () => Promise<void> }> {
@@ -71,6 +71,7 @@ async function stageOf(
   const stage: Stage = {
     kv,
     client,
+    rootKv,
     channel,
     get other() {
       return (other ??= deployment.visitor()).kv;

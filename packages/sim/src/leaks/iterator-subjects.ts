@@ -59,7 +59,11 @@ const LIVE: IteratorsOf<Live<string, string>> = {
 const CLIENT: IteratorsOf<Client> = {
   watch: stream(({ client, call }, startRevision) => client.watch(NAME, { prefix: true, startRevision, ...call })),
   observe: stream(({ client, call }) => client.observe(NAME, call)),
-  snapshot: stream(({ client, call }) => client.snapshot(call)),
+  async snapshot({ client, call }) {
+    // The stream does not renew a login, so `saveSnapshot` makes such a call first too.
+    await client.memberList();
+    return () => client.snapshot(call);
+  },
 };
 
 const first = (iterator: AsyncIterator<unknown>, { sleep }: Stage): Promise<unknown> => Promise.race([iterator.next(), sleep(1000)]);

@@ -1,12 +1,15 @@
 // What the leak sweep repeats: one call of the typed API, of the etcd client, or of a method of the server.
 import type { Client } from '@distrokv/client';
 import type { Channel } from '@distrokv/grpc';
+import type { Store } from '@distrokv/kv';
 import type { Scene } from '../sweep/row.ts';
 
 /** What a subject works with. */
 export interface Stage extends Scene {
   /** A client with root's permissions, in the same process as `kv`. */
   readonly client: Client;
+  /** A store on that client. */
+  readonly rootKv: Store;
   /** A bare connection from that process. */
   readonly channel: Channel;
   /** A client with root's permissions in another process, whose calls always get through. */
