@@ -6,7 +6,7 @@ import type { Channel, GrpcError } from '@distrokv/grpc';
 import type { Store, storeOn, text } from '@distrokv/kv';
 import { type Method, etcdserverpb as pb } from '@distrokv/proto';
 import type { OwnServer, startServer } from '@distrokv/server';
-import type { Row } from '@distrokv/sim';
+import { type Row, preloadServer } from '@distrokv/sim';
 import { type Version, exportsOf, rowsOf } from './builds.ts';
 
 /** What this file needs of a build. It has been in every release since 0.4.0. */
@@ -31,6 +31,7 @@ export interface Player {
 export async function playerOf(version: Version | 'today'): Promise<Player> {
   const packages = ['env', 'grpc', 'client', 'server', 'kv'].map((name) => `${name}/dist/index.js`);
   const parts = await exportsOf(version, [...packages, 'kv/dist/spaces/namespace.js', 'distrokv/dist/embedded/member-config.js']);
+  await preloadServer();
   return { parts: parts as Parts, rows: await rowsOf(version) };
 }
 

@@ -1,12 +1,13 @@
-// The server imports some modules lazily. Loading them takes real time, during which simulated time would keep
-// advancing, so a run is deterministic only if they are all loaded beforehand.
+// The server and the typed API import some modules lazily. Loading them takes real time, during which simulated time would
+// keep advancing, so a run is deterministic only if they are all loaded beforehand.
 import { readFileSync, readdirSync } from 'node:fs';
 
 let loaded: Promise<unknown> | undefined;
 
-/** Loads every server module that is the target of a dynamic import. */
+/** Loads every module of theirs that is the target of a dynamic import. */
 export function preloadServer(): Promise<unknown> {
-  return (loaded ??= Promise.all(dynamicImports(new URL('.', import.meta.resolve('@distrokv/server'))).map(({ href }) => import(href))));
+  const directories = ['@distrokv/server', '@distrokv/kv'].map((name) => new URL('.', import.meta.resolve(name)));
+  return (loaded ??= Promise.all(directories.flatMap(dynamicImports).map(({ href }) => import(href))));
 }
 
 function dynamicImports(directory: URL): URL[] {
