@@ -1,7 +1,7 @@
 // The calls that change the state of jobs from outside their workers. `cancel` and `retry` read the job and then write by
 // compare-and-swap, again if a worker has moved the job in between.
 import { EMPTY } from '@distrokv/base';
-import { type QueueKeys, type QueueWriter, requeueDeadJob } from '@distrokv/proto';
+import { type QueueKeys, type QueueWriter, removeJob, requeueDeadJob } from '@distrokv/proto';
 import type { Call } from '../call.ts';
 import { put, remove } from '../coordination/txn-builders.ts';
 import { throwAfterEffect } from '../errors.ts';
@@ -17,22 +17,13 @@ export async function setPaused(session: Session, { paused }: QueueKeys, isPause
 }
 
 export function cancelJob(session: Session, keys: QueueKeys, id: string, options: Call): Promise<boolean> {
-  return session.order.write(keys.of('job', id), options, (call) => cancel(session, keys, id, call));
+  return session.order.write(keys.of('job', id), options, (call) =>
+    removeJob(keys, writerOf(session, call), () => findJob(session, keys, id, call)),
+  );
 }
 
 export function retryJob(session: Session, keys: QueueKeys, id: string, options: Call): Promise<boolean> {
   return session.order.write(keys.of('job', id), options, (call) => retry(session, keys, id, call));
-}
-
-async function cancel(session: Session, keys: QueueKeys, id: string, options: Call): Promise<boolean> {
-  for (;;) {
-    const { todo, dead, job } = await findJob(session, keys, id, options);
-    // If the job's key was deleted by hand, its index entry remains and would make every new job with this ID a duplicate.
-    const pair = todo ?? dead ?? job;
-    if (pair === undefined) return false;
-    const others = (['busy', 'tries', 'job', 'next', 'error', 'reason'] as const).map((folder) => ({ key: keys.of(folder, id) }));
-    if (await writerOf(session, options).swap(pair, [{ key: pair.key }, ...others])) return pair !== job;
-  }
 }
 
 async function retry(session: Session, keys: QueueKeys, id: string, options: Call): Promise<boolean> {

@@ -22,7 +22,7 @@ export function DeadJobs({ queue, jobs: all, total, perform }: DeadJobsProps): J
   const description = total === 0 ? 'No dead jobs.' : total > jobs.length ? `The ${jobs.length} ${order}.` : 'Most recent first.';
   return h(
     'section',
-    { 'aria-label': 'Dead jobs', class: 'dead-jobs' },
+    { 'aria-label': 'Dead jobs', class: 'jobs' },
     h('div', { class: 'row top' }, h('h2', {}, 'Dead jobs'), h('p', {}, description), h('span', {})),
     perform && total > 1 && h(RetryAll, { queue, total, perform }),
     h(JobRows, { queue, jobs, perform }),

@@ -42,7 +42,7 @@ export function UnfinishedJobs({ queue, state, total, reloadCount, perform }: Un
   const { heading, order } = TEXTS[state];
   return h(
     'section',
-    { 'aria-label': heading, class: 'dead-jobs' },
+    { 'aria-label': heading, class: 'jobs' },
     h('div', { class: 'row top' }, h('h2', {}, heading), h('p', {}, isEmpty ? `No ${state} jobs.` : order), h('span', {})),
     typeof loaded === 'string' && h('p', { role: 'alert', class: 'danger' }, loaded),
     h(JobRows, { queue, jobs: jobs.slice(0, PAGE_JOBS), perform }),
@@ -83,7 +83,7 @@ export function BlockedGroupList({
   const description = `Each of these jobs holds up its group until it is done, dead or cancelled.${count > jobs.length ? ` These ${jobs.length} run again first.` : ''}`;
   return h(
     'section',
-    { 'aria-label': heading, class: 'dead-jobs' },
+    { 'aria-label': heading, class: 'jobs' },
     h('div', { class: 'row top' }, h('h2', {}, heading), h('p', {}, description), h('span', {})),
     h(JobRows, { queue, jobs, perform }),
   );
