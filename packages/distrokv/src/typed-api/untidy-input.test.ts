@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { test } from 'node:test';
-import { inspect } from 'node:util';
+import { inspect, isDeepStrictEqual } from 'node:util';
 import { runInThisContext } from 'node:vm';
 import { type Codec, SchemaError, type StandardSchemaV1, json, strict } from '@distrokv/kv';
 import { type } from 'arktype';
@@ -19,6 +19,7 @@ type Encode = (value: never) => unknown;
 const words = fc.string({ unit: fc.constantFrom('a', 'B', ' ', ' ', '\t', 'ß', 'İ', 'e\u0301', '7'), maxLength: 4 });
 const lists = fc.array(words, { maxLength: 3 });
 const numbers = fc.oneof(fc.constantFrom(' 7', '07', '1e3', '', 'x', true, null, 0.2, 1.5), fc.integer({ min: -2, max: 2 }));
+const punctuated = fc.string({ unit: fc.constantFrom('a', '7', '-', '!', ' ', '/'), maxLength: 6 });
 const absent = fc.option(words, { nil: undefined });
 const dates = fc.constantFrom<unknown>('2030-03-01', '2030-03-01T10:00:00+01:00', 0, 'soon', new Date(5));
 
@@ -39,6 +40,30 @@ const ZOD_FIELDS: readonly (readonly [z.ZodType, fc.Arbitrary<unknown>])[] = [
     lists,
   ],
   [z.record(z.string().trim(), z.string().toLowerCase()), fc.dictionary(words, words, { maxKeys: 2, noNullPrototype: true })],
+  [z.record(z.string().min(1).trim(), z.string()), fc.dictionary(words, words, { maxKeys: 2, noNullPrototype: true })],
+  [z.string().min(1).slugify(), punctuated],
+  [
+    z
+      .string()
+      .min(3)
+      .overwrite((phone) => phone.replace(/\D/g, '')),
+    punctuated,
+  ],
+  [
+    z
+      .string()
+      .trim()
+      .overwrite((title) => title.slice(0, 3)),
+    punctuated,
+  ],
+  [z.string().overwrite((path) => path.replace(/\/$/, '')), punctuated],
+  [
+    z
+      .array(z.string())
+      .refine((tags) => new Set(tags).size === tags.length)
+      .overwrite((tags) => tags.map((tag) => tag.toLowerCase())),
+    fc.array(fc.constantFrom('A', 'a', 'b'), { maxLength: 3 }),
+  ],
   [z.coerce.number().min(0), numbers],
   [z.number().positive().overwrite(Math.round), numbers],
   [z.coerce.string(), numbers],
@@ -60,7 +85,7 @@ function outputOf(schema: StandardSchemaV1, input: unknown): unknown {
   return issues ? undefined : value;
 }
 
-/** The value is stored if the schema accepts it and its tidy form. Otherwise it is bad input. */
+/** The value is stored if the schema accepts it, and keeps its tidy form. Otherwise it is bad input. */
 function assertStoredOrBad(codec: Codec<unknown>, value: unknown, expected: unknown, label: string): void {
   const message = `${label}: ${inspect(value)}`;
   if (expected === undefined) return assert.throws(() => codec.encode(value), SchemaError, message);
@@ -74,7 +99,7 @@ test('untidy input is stored in its tidy form, or is a SchemaError, whichever wa
     for (const a of fc.sample(values, { seed: 124, numRuns: 60 })) {
       const value = a === undefined ? {} : { a };
       const output = outputOf(schema, value);
-      const expected = output && outputOf(schema, output);
+      const expected = output && isDeepStrictEqual(outputOf(schema, output), output) ? output : undefined;
       assertStoredOrBad(codecOf(schema), value, expected, `row ${i}`);
       assertStoredOrBad(codecOf(schema, undefined, cbor()), value, expected, `row ${i}, cbor`);
       assertStoredOrBad(
@@ -83,8 +108,9 @@ test('untidy input is stored in its tidy form, or is a SchemaError, whichever wa
         expected,
         `row ${i}, encode`,
       );
-      // `z.encode` fills in no default.
-      if (schema instanceof z.ZodType && a !== undefined)
+      // `z.encode` fills in no default. It also tidies once more, which settles a value that one pass leaves untidy.
+      const isUnsettled = output !== undefined && expected === undefined && outputOf(schema, output) !== undefined;
+      if (schema instanceof z.ZodType && a !== undefined && !isUnsettled)
         assertStoredOrBad(
           codecOf(schema, (each) => z.encode(schema, each)),
           value,
@@ -132,6 +158,17 @@ test('a mistake of the program is no SchemaError, however the input is spelled',
     [z.object({ a: name, at: z.date().default(() => new Date(0)) }), undefined, /"at" when it is read back.*z\.coerce\.date\(\)/],
     [z.object({ a: name.transform((each) => each.length) }), undefined, /"a" when it is read back/],
     [z.object({ a: z.string().regex(/A/).trim().toLowerCase() }), undefined, /"a" when it is read back/],
+    [
+      z.object({
+        a: z
+          .string()
+          .regex(/A/)
+          .transform(() => ''),
+      }),
+      undefined,
+      /"a" when it is read back/,
+    ],
+    [z.object({ a: z.string().transform((each) => each.replace('A', '&A')) }), undefined, /"a" would read back changed/],
     [z.object({ a: name }), async (each) => each, /encode returned a promise/],
     [z.object({ a: name }), (each: { b: Date }) => ({ a: each.b.toISOString() }), /encode throws a TypeError/],
     [oneWay, (each) => z.encode(oneWay, each), /encode has a mistake/],
@@ -160,6 +197,51 @@ test('a mistake of the program is no SchemaError, however the input is spelled',
         (error: Error) => error.constructor === TypeError && message.test(error.message),
         `${message}, ${inspect(word)}`,
       );
+});
+
+test('a schema that shortens every string is a mistake of the program', () => {
+  for (const schema of [
+    z
+      .string()
+      .length(8)
+      .transform((card) => card.slice(-4)),
+    z.string().transform((id) => id.slice(1)),
+  ])
+    assert.throws(
+      () => codecOf(schema).encode('41111234'),
+      (error: Error) => error.constructor === TypeError,
+    );
+});
+
+test('a misspelled method looks like a value of the wrong type, so it is a SchemaError that holds the cause', () => {
+  const misspelled = (each: unknown): string => (each as { toLowercase(): string }).toLowercase();
+  for (const [codec, value] of [
+    [codecOf(z.string().transform(misspelled)), 'a'],
+    [
+      codecOf(
+        z.url().transform((url) => new URL(url)),
+        misspelled,
+      ),
+      new URL('https://example.com'),
+    ],
+  ] as const)
+    assert.throws(
+      () => codec.encode(value),
+      (error) => error instanceof SchemaError && /toLowercase is not a function/.test(inspect(error.issues)),
+    );
+});
+
+test('encode may not lower a renamed field, whatever the other fields hold', () => {
+  for (const [stored, prefix] of [
+    [z.string(), ''],
+    [z.string().lowercase(), ''],
+    [z.string(), 'id:'],
+  ] as const) {
+    const schema = z.object({ b: stored, note: z.string() }).transform(({ b, note }) => ({ a: b.slice(prefix.length), note }));
+    const codec = codecOf(schema, ({ a, note }: { a: string; note: string }) => ({ b: prefix + a.toLowerCase(), note }));
+    for (const note of ['', 'AbC', 'AbC x', 'abc'])
+      assert.throws(() => codec.encode({ a: 'AbC', note }), /"a" would read back changed/, note);
+  }
 });
 
 test('what a request can hold and the format cannot is a SchemaError', () => {

@@ -17,24 +17,56 @@ const TIDYINGS: readonly ((text: string) => string)[] = [
   (text) => beyondAscii(text, (letters) => letters.toUpperCase()),
 ];
 
+/** What a write has passed to the schema, and what it would store. */
+interface Pass {
+  readonly input: unknown;
+  readonly data: unknown;
+}
+
+/** Returns what would be stored for another input, or else the schema's issues. */
+export type Trial = (input: unknown) => { readonly data?: unknown; readonly issues: readonly SchemaIssue[] };
+
 /**
  * Returns whether a schema rejects its own output only because it checks a field before it tidies it. `min(1).trim()` passes a
  * space, for example, although it would have rejected the same input in its tidy form.
  */
-export function isFaultOfInput(
-  issues: readonly SchemaIssue[],
-  { input, data }: { readonly input: unknown; readonly data: unknown },
-  issuesOf: (input: unknown) => readonly SchemaIssue[],
-): boolean {
+export function isFaultOfInput(issues: readonly SchemaIssue[], pass: Pass, trial: Trial): boolean {
+  const { input, data } = pass;
   const placeOf = (issue: SchemaIssue): string => JSON.stringify(pathOf(issue));
   const tidied = TIDYINGS.map((tidy) => mapStrings(input, (text, isName) => (isName ? text : tidy(text))));
-  const untidy = new Set(tidied.flatMap((each) => Array.from(issuesOf(each), placeOf)));
-  return issues.every((issue) => untidy.has(placeOf(issue)) || isReduced(fieldAt(input, pathOf(issue)), fieldAt(data, pathOf(issue))));
+  const withTidyNames = mapStrings(input, (text) => text.trim());
+  const untidy = new Set([...tidied, withTidyNames].flatMap((each) => Array.from(trial(each).issues, placeOf)));
+  const other = issues.find(
+    (issue) => !untidy.has(placeOf(issue)) && !isReduced(fieldAt(input, pathOf(issue)), fieldAt(data, pathOf(issue))),
+  );
+  return other === undefined || isShortenedForItsText(pathOf(other), pass, trial);
 }
 
-/** Recognizes a number that was rounded, and a list that has lost items, such as its blank or repeated ones. */
+/**
+ * Returns whether the schema has shortened a string, but keeps a tidy one in its place. `slugify` empties `!!!` and keeps `aaa`,
+ * so the input is at fault. A schema that masks a card number shortens every input, so the program is.
+ */
+function isShortenedForItsText(path: Path, { input, data }: Pass, trial: Trial): boolean {
+  const [before, after] = [fieldAt(input, path), fieldAt(data, path)];
+  if (typeof before !== 'string' || typeof after !== 'string' || after.length >= before.length) return false;
+  const isKept = (tidy: string): boolean => {
+    const replaced = mapStrings(input, (text, isName) => (!isName && text === before ? tidy : text));
+    return tidy !== '' && fieldAt(trial(replaced).data, path) === tidy;
+  };
+  return [after, ...['a', 'A', '1'].map((character) => character.repeat(before.length))].some(isKept);
+}
+
+/** Returns the error for stored data, `pass.input`, that a read would change at `path`. */
+export function notStable(path: Path, pass: Pass, trial: Trial, advice: string): Error {
+  const message = `strict: ${nameOf(path)} would read back changed`;
+  return isShortenedForItsText(path, pass, trial)
+    ? badInput(`${message}, because the schema shortens it again; tidy it before the write`, path)
+    : new TypeError(`${message}; ${advice}`);
+}
+
+/** Recognizes a number that was rounded, and a list that has lost items, such as its blank ones, or whose items have become equal. */
 function isReduced(before: unknown, after: unknown): boolean {
-  if (Array.isArray(before)) return Array.isArray(after) && after.length < before.length;
+  if (Array.isArray(before)) return Array.isArray(after) && (after.length < before.length || new Set(after).size < new Set(before).size);
   return typeof before === 'number' && before !== after && (after === Math.floor(before) || after === Math.ceil(before));
 }
 

@@ -19,7 +19,7 @@ import { fieldsOf, itemsOf } from './records.ts';
 /** Returns a description of the first such field. The schema runs only in doubt, and at most twice. */
 export function describeLostField(whole: Versions, trySchema: TrySchema): string | undefined {
   const asksFor = askedFields(whole.encoded, trySchema);
-  const leaves = new Leaves(whole.encoded, trySchema);
+  const leaves = new Leaves(whole, trySchema);
 
   const check = (place: Place): string | undefined => {
     const { given, encoded, read, path } = place;

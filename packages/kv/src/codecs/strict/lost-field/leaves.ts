@@ -5,7 +5,7 @@
 // and the change is the schema's own if the schema then reads the same.
 import { type Path, fieldAt, nameOf } from '../../fields.ts';
 import { findDifference, findNotPlain, mapStrings, stringsOf } from '../plain-data.ts';
-import type { Place, TrySchema } from './place.ts';
+import type { Place, TrySchema, Versions } from './place.ts';
 
 const changed = (path: Path): string => `${nameOf(path)} would read back changed`;
 const withoutSpelling = (text: string): string => text.normalize('NFKC').replace(/\s+/g, '').toLowerCase().toUpperCase();
@@ -13,6 +13,7 @@ const isEqualWith = (change: (text: string) => string, { given, read }: Place): 
   findDifference(mapStrings(read, change), mapStrings(given, change)) === undefined;
 
 export class Leaves {
+  readonly #given: unknown;
   readonly #encoded: unknown;
   readonly #trySchema: TrySchema;
   /** The doubts that the encoding holds in the same place, and as they are read. */
@@ -20,7 +21,8 @@ export class Leaves {
   /** The doubts that `encode` has renamed or converted. They can be traced only by their text, so only its spelling may differ. */
   readonly #moved: Place[] = [];
 
-  constructor(encoded: unknown, trySchema: TrySchema) {
+  constructor({ given, encoded }: Versions, trySchema: TrySchema) {
+    this.#given = given;
     this.#encoded = encoded;
     this.#trySchema = trySchema;
   }
@@ -44,11 +46,26 @@ export class Leaves {
     if (this.#inPlace.length === 0 && this.#moved.length === 0) return undefined;
     const output = this.#trySchema(this.#withGivenLeaves());
     const differs = ({ read, path }: Place): boolean => output === undefined || findDifference(read, fieldAt(output, path)) !== undefined;
-    // A leaf may be part of a longer string, as in a list with commas. If it is there as it was given, `encode` has not changed it.
-    const allText = stringsOf(this.#encoded).join('\0');
-    const isPassedOn = ({ given }: Place): boolean => stringsOf(given).every((text) => allText.includes(text));
-    const lost = this.#inPlace.find(differs) ?? this.#moved.find((leaf) => differs(leaf) && !isPassedOn(leaf));
+    const surplus = this.#surplusOfEncoding();
+    const gained = [...surplus].flatMap(([text, count]) => (count > 0 ? text : []));
+    const [gainedText, gainedSpellings] = [gained.join('\0'), new Set(gained.map(withoutSpelling))];
+    // A string that is missing from the encoding was either respelled, or has become part of a longer one, as in a list with commas.
+    // If it is there as it was given, `encode` has not changed it. Otherwise it cannot be put back, so nothing clears it.
+    const isLost = (leaf: Place): boolean => {
+      const missing = stringsOf(leaf.given).filter((text) => (surplus.get(text) ?? 0) < 0);
+      const joined = missing.filter((text) => !gainedSpellings.has(withoutSpelling(text)));
+      return joined.some((text) => !gainedText.includes(text)) || (joined.length < missing.length && differs(leaf));
+    };
+    const lost = this.#inPlace.find(differs) ?? this.#moved.find(isLost);
     return lost && changed(lost.path);
+  }
+
+  /** Counts how much more often each string occurs in the encoding than in the given value. The other fields cancel out. */
+  #surplusOfEncoding(): Map<string, number> {
+    const surplus = new Map<string, number>();
+    for (const text of stringsOf(this.#encoded)) surplus.set(text, (surplus.get(text) ?? 0) + 1);
+    for (const text of stringsOf(this.#given)) surplus.set(text, (surplus.get(text) ?? 0) - 1);
+    return surplus;
   }
 
   #withGivenLeaves(): unknown {
