@@ -1,13 +1,19 @@
 // Recognizes what a JavaScript caller may pass for bytes. Copying anything else into a byte array silently yields zeros, or nothing.
 
-/** Returns whether a value is an array or a typed array, of any realm, whose items are all bytes, signed or not. */
+/**
+ * Returns whether a value is empty, or a list whose items a byte array converts as numbers. Programs rely on that conversion,
+ * as in `[n >> 8, n]`, `[isAdmin, isActive]` or `ip.split('.')`. A word or a record in the list would be lost.
+ */
 export function holdsBytes(value: unknown): value is ArrayLike<number> {
-  if (value instanceof Uint8Array) return true;
-  if (!Array.isArray(value) && !(ArrayBuffer.isView(value) && 'length' in value)) return false;
-  const items = value as ArrayLike<number> & { readonly BYTES_PER_ELEMENT?: number };
-  if (items.BYTES_PER_ELEMENT === 1) return true;
-  return Array.from(items).every((item) => Number.isInteger(item) && item >= -128 && item <= 255);
+  if (value instanceof Uint8Array || value === '') return true;
+  if (typeof value !== 'object' || value === null) return false;
+  const items = value as ArrayLike<unknown> & { readonly byteLength?: number };
+  // A record may have a field `length` too.
+  const isList = Array.isArray(value) || items.length - 1 in items;
+  return isList ? Array.from(items).every(isNumeric) : items.byteLength === 0;
 }
+
+const isNumeric = (item: unknown): boolean => (typeof item === 'string' ? !Number.isNaN(Number(item)) : Object(item) !== item);
 
 /** Names the type of a value for an error message, such as `number`, `null` or `Promise`. It never shows the value. */
 export function typeNameOf(value: unknown): string {

@@ -35,6 +35,6 @@ function findIn<T>(parts: readonly T[] | undefined, find: (part: T) => TypeError
 }
 
 function wrongBytes(name: string, field: unknown): TypeError | undefined {
-  if (field === undefined || field === '' || holdsBytes(field)) return undefined;
+  if (field === undefined || holdsBytes(field)) return undefined;
   return new TypeError(`the ${name} in a request must be a Uint8Array, got ${typeNameOf(field)}; encode a string with text.encode`);
 }

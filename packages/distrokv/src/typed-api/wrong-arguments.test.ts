@@ -17,17 +17,20 @@ const NOT_BYTES = [
   42,
   true,
   {},
+  { length: 2, width: 3 },
   [TEXT],
-  [300],
+  [new Date(5)],
   new Date(0),
   Promise.resolve(BYTES),
   new ArrayBuffer(2),
-  Uint16Array.of(300),
   json,
 ] as never[];
 /** Release 0.7.0 stored each of these as `BYTES`. */
 const LIKE_BYTES = [
   [...BYTES],
+  Array.from(BYTES, (byte) => byte + 256.5),
+  Array.from(BYTES, String),
+  Object.assign({ length: BYTES.length }, BYTES),
   Int8Array.from(BYTES),
   Uint16Array.from(BYTES),
   runInNewContext(`Uint8Array.of(${BYTES.join()})`),
@@ -129,9 +132,9 @@ test('every write stores the string or the bytes that a codec returns', async (t
 
 test('a result that a schema encodes fails its job, and one that is encoded as a string is kept', async (t) => {
   const { kv, until } = await setUp(t);
-  const [bare, kept] = [z.object({}) as never, returning(TEXT)].map((results, i) => kv.queue(`q${i}`, text, { results }));
+  const [bare, kept] = [z.object({ id: z.int() }) as never, returning(TEXT)].map((results, i) => kv.queue(`q${i}`, text, { results }));
   assert.ok(bare && kept);
-  await using _bare = bare.work(() => ({}));
+  await using _bare = bare.work(() => ({ id: 1 }));
   await using _kept = kept.work(() => ({}));
   await bare.send('a');
   assert.deepEqual((await kept.wait(await kept.send('a')))?.result, BYTES);
@@ -143,7 +146,7 @@ test('no write accepts a key that would overwrite others, and the keys of releas
   for (const [name, write] of SPACE_WRITES) {
     for (const key of [undefined, null, ...NOT_BYTES] as never[])
       await assert.rejects(write(kv.space('s/', json()), key, 1), TypeError, name);
-    for (const codec of NOT_BYTES.map(returning))
+    for (const codec of NOT_BYTES.filter((each) => !Array.isArray(each)).map(returning))
       await assert.rejects(write(kv.space('s/', json(), codec as Codec<string>), 'ada', 1), TypeError, name);
   }
   assert.equal(await count('s/'), 0);
@@ -158,12 +161,49 @@ test('no write accepts a key that would overwrite others, and the keys of releas
   assert.match(warnings.join('\n'), /^the key codec of the space "s\/" returns a string.*$/);
 });
 
-test('keys that are encoded as strings work until two of them collide', async (t) => {
+test('a codec that returns no Uint8Array works if it reads its values back', async (t) => {
+  const { kv, client } = await setUp(t);
+  const short = { encode: (n: number) => [n >> 8, n], decode: (stored: Uint8Array) => Buffer.from(stored).readUInt16BE() };
+  const rows: readonly (readonly [unknown, unknown])[] = [
+    [short, 300],
+    [z.codec(z.any(), z.number(), short), 300],
+    [{ encode: (flags: unknown[]) => flags, decode: ([a, b]: Uint8Array) => [a === 1, b === 1] }, [true, false]],
+    [{ encode: (ip: string) => ip.split('.'), decode: (stored: Uint8Array) => stored.join('.') }, '10.0.200.1'],
+    [{ encode: (n: number) => ['v', n], decode: (stored: Uint8Array) => stored[1] }, 7],
+    [{ encode: () => new ArrayBuffer(0), decode: () => true }, true],
+    [{ encode: () => ({}), decode: () => true }, true],
+  ];
+  for (const [i, [codec, value]] of rows.entries()) {
+    const space = kv.space(`${i}/`, codec as Codec<unknown>, codec as Codec<unknown>);
+    await space.set(value, value);
+    assert.deepEqual([await space.get(value), await space.keys().toArray()], [value, [value]], `row ${i}`);
+  }
+  await client.put('flags', [true, false, undefined, null] as never);
+  assert.deepEqual([...((await client.get('flags')).kvs[0]?.value ?? [])], [1, 0, 0, 0]);
+});
+
+test('keys that are encoded as strings or lists work until a write would overwrite another', async (t) => {
   const { kv } = await setUp(t);
-  const space = kv.space('s/', json(), z.string() as never as Codec<string>);
-  await space.setMany([['ada', 1], ['config', 2]]); // prettier-ignore
-  for (const [name, write] of SPACE_WRITES) await assert.rejects(write(space, 'bob', 3), /"bob" would be the same key as "ada"/, name);
-  assert.deepEqual([await space.get('ada'), await space.get('config')], [1, 2]);
+  const rows = [
+    [z.string(), 'ada', 'config', 'bob'],
+    [z.string(), '105', '42', '1.5'],
+    [z.tuple([z.number(), z.number()]), [1, 44], [44, 1], [1, 300]],
+    [z.tuple([z.string(), z.number()]), ['a', 1], ['a', 2], ['b', 1]],
+  ] as [unknown, string, string, string][];
+  for (const [i, [codec, first, other, colliding]] of rows.entries()) {
+    const space = kv.space(`${i}/`, json(), codec as Codec<string>);
+    assert.deepEqual([await space.get(colliding), await space.get(first), await space.delete(colliding)], [undefined, undefined, false]);
+    await space.setMany([[first, 1], [other, 2]]); // prettier-ignore
+    for (const [name, write] of SPACE_WRITES)
+      if (name !== 'register') await assert.rejects(write(space, colliding, 3), /would be the same key as/, name);
+    assert.deepEqual(await space.getMany([first, other, colliding]), [1, 2, 1]);
+    for (const remove of [() => space.delete(first), () => space.clear({}), () => space.transaction(async (tx) => tx.delete(first))]) {
+      await remove();
+      await space.set(colliding, 3);
+      await space.delete(colliding);
+      await space.set(first, 1);
+    }
+  }
 });
 
 const putOf = (fields: object): pb.RequestOp => ({
