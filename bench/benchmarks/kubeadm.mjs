@@ -1,7 +1,9 @@
 // Follows the manual's procedures on a control plane that kubeadm has configured. See control-plane/README.md.
+import { execFileSync } from 'node:child_process';
 import { KUBERNETES, previousRelease } from '../../scripts/guest/downloads.mjs';
+import { root } from '../../scripts/guest/host.mjs';
 import { packedPackage } from '../../tests/dist/support/package.js';
-import { releasedProgram, releases } from '../../tests/dist/support/released.js';
+import { releasedProgram } from '../../tests/dist/support/released.js';
 import { comparisonOptions } from '../lib/cluster.mjs';
 import { UsageError, choice, list } from '../lib/options.mjs';
 import { continueOnFailure, logProgress, printComparison, printTable } from '../lib/report.mjs';
@@ -58,7 +60,7 @@ export async function run(settings, results) {
       if (name === 'hung-disk') return await measureHungDisk(runJob, settings.servers, kubeadm);
       const hasThreeNodes = name === 'life' || name === 'switch';
       const packages = { latest: packedPackage(), previous: name === 'external' && `${await previousRelease()}/distrokv.tgz` };
-      const fields = { packages, ...(hasThreeNodes && kubeadm), ...(name === 'life' && { previousProgram: previousProgram() }) };
+      const fields = { packages, ...(hasThreeNodes && kubeadm), ...(name === 'life' && { previous: previousImage() }) };
       const columns = { title: 'Procedure', seconds: 'Duration (s)', objects: 'Equal objects', restarts: 'Restarts' };
       await runProcedures(runJob, name, fields, { ...columns, ...(hasThreeNodes ? STACKED_COLUMNS : SINGLE_COLUMNS) });
     });
@@ -67,10 +69,13 @@ export async function run(settings, results) {
 /** @type {Record<string, string[]>} */
 const NEEDS = { life: ['openssl'], switch: ['etcd', 'etcdutl'], 'hung-disk': ['etcd', 'strace'], external: [], stacked: ['etcd'] };
 
-function previousProgram() {
-  const release = releasedProgram(releases[releases.length - 1]);
+/** 0.7.0 is the last release whose image has a socket in its data directory, and whose manual creates `member`. */
+function previousImage() {
+  const commit = /** @type {import('../../tests/dist/support/released.js').Release} */ ('90cceab9');
+  const release = releasedProgram(commit);
   if ('missing' in release) throw new UsageError(release.missing);
-  return release.program;
+  const command = execFileSync('git', ['show', `${commit}:deploy/container/kubeadm/etcd`], { cwd: root, encoding: 'utf8' });
+  return { program: release.program, command };
 }
 
 /** @type {(runJob: RunJob, name: string, fields: object, columns: Record<string, string>) => Promise<void>} */

@@ -15,15 +15,15 @@ import { GATEWAY, bootMachines, createNetwork } from './machines.mjs';
 
 /** @import { Machine } from '../control-plane/machine.mjs' */
 /** @typedef {import('./kubelet.mjs').Kubelet & { api: Api }} Node */
-/** @typedef {import('./machines.mjs').Job & { kubeadm?: string, previousProgram?: string, steps: string[] }} Job */
+/** @typedef {import('./machines.mjs').Job & { kubeadm?: string, previous?: { program: string, command: string }, steps: string[] }} Job */
 
 /** Returns the commands for root under a heading of a page in docs/operations/. @type {(heading: string, page?: string) => string[]} */
 export const manual = (heading, page = 'control-plane') => blocksOf(`operations/${page}`, heading, 'sh root');
 
 const [CONFIGURATION] = blocksOf('operations/control-plane', 'Start a cluster', 'yaml');
 const [, REPOSITORY, MANUAL_TAG] = mustMatch(/imageRepository: (\S+).*\n *imageTag: (\S+)/, CONFIGURATION);
-/** In ascending order. The previous release and the current build may have the same version. */
-export const TAGS = { previous: `${MANUAL_TAG}-0`, latest: MANUAL_TAG, broken: '999.0.0' };
+/** In ascending order. `previous` is 0.7.0, and the others are the current build, which may have the same version. */
+export const TAGS = { previous: `${MANUAL_TAG}-0`, latest: MANUAL_TAG, next: '998.0.0', broken: '999.0.0' };
 /** These checks need a container runtime. */
 const WITHOUT_PREFLIGHT = '--skip-phases=preflight';
 
@@ -131,15 +131,17 @@ function writeConfiguration(machines, job, tag) {
  *
  * @type {(machine: Machine, job: Job) => Promise<void>}
  */
-async function buildImages(machine, { previousProgram }) {
+async function buildImages(machine, { previous }) {
   const latest = `'${root}bin/distrokv.mjs' "$@"`;
   const commands = {
-    ...(previousProgram !== undefined && { [TAGS.previous]: `'${previousProgram}' "$@"` }),
+    ...(previous !== undefined && { [TAGS.previous]: `'${previous.program}' "$@"` }),
     [TAGS.latest]: latest,
+    [TAGS.next]: latest,
     [TAGS.broken]: `${latest} --listen-client-urls=https://127.0.0.1:2379`,
   };
   for (const [tag, command] of Object.entries(commands)) {
     await machine.write(`/mnt/images/${tag}/distrokv`, `#!/bin/sh\nexec node ${command}\n`, '755');
     await machine.sh(`cp '${root}'deploy/container/kubeadm/* /mnt/images/${tag}`);
   }
+  if (previous !== undefined) await machine.write(`/mnt/images/${TAGS.previous}/etcd`, previous.command, '755');
 }

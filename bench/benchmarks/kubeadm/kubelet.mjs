@@ -18,6 +18,9 @@ const PODS = `${NAMESPACE}/pods`;
 const RUNNING = '/run/pods';
 const HEALTH_SERVER = `require('node:http').createServer((_, response) => response.end('ok')).listen(10248, '127.0.0.1')`;
 
+/** @param {string} manifest */
+const imageIn = (manifest) => /image: (.*)/.exec(manifest)?.[1] ?? '';
+
 class StaticPod {
   /** How often the process has ended although its manifest stayed the same. */
   exits = 0;
@@ -26,6 +29,8 @@ class StaticPod {
   /** @type {ReturnType<Machine['start']> | undefined} */
   process;
   #machine;
+  /** While this is true, no process starts, as during a kubelet's back-off. */
+  #isHeld = false;
 
   /**
    * @param {Machine} machine
@@ -37,7 +42,22 @@ class StaticPod {
   }
 
   get image() {
-    return /image: (.*)/.exec(this.manifest)?.[1] ?? '';
+    return imageIn(this.manifest);
+  }
+
+  /** Ends the process, and starts none until `resume`. The mirror pod stays as it is. */
+  async hold(signal = 'SIGTERM') {
+    this.#isHeld = true;
+    await this.process?.stop(signal);
+  }
+
+  resume() {
+    this.#isHeld = false;
+  }
+
+  /** The image that the kubelet would start now. */
+  get wantedImage() {
+    return imageIn(this.#read());
   }
 
   /** Returns '' if there is no manifest. */
@@ -54,6 +74,7 @@ class StaticPod {
   async supervise() {
     const marker = this.#machine.pathOf(`${RUNNING}/${this.name}`);
     for (; ; await sleep(TICK_MS)) {
+      if (this.#isHeld) continue;
       this.manifest = this.#read();
       if (this.manifest === '') continue;
       fs.writeFileSync(marker, '');

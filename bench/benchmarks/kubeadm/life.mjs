@@ -5,19 +5,19 @@ import { mustMatch } from '../../lib/match.mjs';
 import { PKI } from '../control-plane/kubeadm.mjs';
 import { PATIENCE } from '../control-plane/machine.mjs';
 import { KUBE_PROXY } from '../control-plane/workload.mjs';
-import { Cluster, TAGS, imageOf, manual, withVariables } from './cluster.mjs';
+import { Cluster, TAGS, manual, withVariables } from './cluster.mjs';
 import { install } from './machines.mjs';
 import { JOIN, stepRunner } from './steps.mjs';
+import { failUpgrade, leavePrevious, upgrade } from './upgrades.mjs';
 
 /** @import { Job, Node } from './cluster.mjs' */
 
 const MANIFEST = '/etc/kubernetes/manifests/etcd.yaml';
-/** kubeadm checks a failed member ten times, and each check would otherwise take two minutes. */
-const SHORT_TIMEOUTS = 'apiVersion: kubeadm.k8s.io/v1beta4\nkind: UpgradeConfiguration\ntimeouts: { etcdAPICall: 3s }\n';
 
 /** @type {Record<string, import('./steps.mjs').Step>} */
 export const STEPS = {
-  upgrade: { title: 'Upgrade from the previous release', run: upgrade },
+  previous: { title: 'Upgrade from 0.7.0, and start its image again', run: leavePrevious },
+  upgrade: { title: 'Upgrade with kubeadm', run: upgrade },
   rollback: { title: 'Roll a failed upgrade back', run: failUpgrade },
   'stale-copy': { title: 'Put an older copy of the data back, reset and join', run: putCopyBack },
   certificates: { title: 'Renew the certificates', run: renewCertificates },
@@ -27,56 +27,10 @@ export const STEPS = {
 
 /** @param {Job} job */
 export async function* run(job) {
-  const cluster = await Cluster.init(job, job.steps.includes('upgrade') ? TAGS.previous : TAGS.latest);
+  const cluster = await Cluster.init(job, job.steps.includes('previous') ? TAGS.previous : TAGS.latest);
   const runStep = await stepRunner(cluster, job);
   yield await runStep(JOIN);
   for (const [name, step] of Object.entries(STEPS)) if (job.steps.includes(name)) yield await runStep(step);
-}
-
-/** @type {(cluster: Cluster, tag: string) => Promise<void>} */
-async function chooseImage(cluster, tag) {
-  await cluster.setImage(tag);
-  await cluster.machine.sh(manual('Upgrade the members')[0]);
-}
-
-/** @type {(cluster: Cluster, node: Node, tag: string) => Promise<void>} */
-async function waitForImage(cluster, node, tag) {
-  await waitFor(`${node.machine.name} to run ${tag}`, () => node.member.image === imageOf(tag), PATIENCE);
-  await cluster.ready([node]);
-}
-
-/** @type {(cluster: Cluster, job: Job) => Promise<void>} */
-async function upgrade(cluster, job) {
-  await chooseImage(cluster, TAGS.latest);
-  const [, usual] = manual('Upgrade the members');
-  if (job.kubeadm !== undefined) {
-    await assert.rejects(cluster.machine.sh(usual), /failed to back up etcd data.*LOCK.*no such device or address/);
-    assert.equal(cluster.nodes[0].member.image, imageOf(TAGS.previous));
-  }
-  for (const node of cluster.nodes) {
-    await node.machine.sh(job.kubeadm === undefined ? usual : manual('With a newer kubeadm').join(''));
-    await waitForImage(cluster, node, TAGS.latest);
-  }
-}
-
-/** @type {(cluster: Cluster, job: Job) => Promise<void>} */
-async function failUpgrade(cluster, job) {
-  const node = cluster.nodes[1];
-  const [, writeManifest] = manual('With a newer kubeadm');
-  await chooseImage(cluster, TAGS.broken);
-  if (job.kubeadm === undefined) {
-    await node.machine.write('/etc/timeouts.yaml', SHORT_TIMEOUTS);
-    const command = `${manual('Upgrade the members')[1].trim()} --config /etc/timeouts.yaml`;
-    await assert.rejects(node.machine.sh(command), /Etcd data rollback successful[^]*Etcd was rolled back and is now available/);
-    // The manual says where this kubeadm puts the copy.
-    await node.machine.sh('test -f /var/lib/etcd/kubeadm-backup-etcd-*/etcd/VERSION');
-  } else {
-    await node.machine.sh(writeManifest);
-    await waitForImage(cluster, node, TAGS.broken);
-  }
-  await chooseImage(cluster, TAGS.latest);
-  if (job.kubeadm !== undefined) await node.machine.sh(writeManifest);
-  await waitForImage(cluster, node, TAGS.latest);
 }
 
 /** Does by hand what a rollback means to do: copies the running member's data, restarts the member, and puts the copy in place. @param {Cluster} cluster */
