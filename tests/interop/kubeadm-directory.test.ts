@@ -63,11 +63,20 @@ test('with a config file, which may name another directory, kubeadm cannot copy 
   await whileServing(() => assert.deepEqual([hasSocket(), fs.existsSync(`${data}.unused`)], [true, false]));
 });
 
-test('a start that fails leaves `proxy` beside a name by which release 0.7.0 knows the directory', { skip }, async (t) => {
+test('a start that fails leaves `proxy` beside a name by which earlier releases know the directory', { skip }, async (t) => {
   const { data, flags, whileServing } = await createNode(t);
   flags.push('--no-such-flag');
   await assert.rejects(whileServing(() => {}));
   assert.deepEqual(fs.readdirSync(data).sort(), ['LOCK', 'proxy']);
+});
+
+test('a directory with other files is still refused', { skip }, async (t) => {
+  const { data, whileServing } = await createNode(t);
+  fs.mkdirSync(`${data}/etcd/member/wal`, { recursive: true });
+  await assert.rejects(
+    whileServing(() => {}),
+    /is not empty and is not a DistroKV data directory/,
+  );
 });
 
 test('kubeadm can copy the directory only if it would refuse to put the copy back', { skip }, async (t) => {
