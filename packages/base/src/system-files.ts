@@ -15,3 +15,29 @@ export function isSystemFile(name: string): boolean {
 export function placeholderOf(name: string): string {
   return `.${name}.icloud`;
 }
+
+/**
+ * Whether `name` is a placeholder or a copy of the file `original`, such as `NAME 2.EXT`, `NAME.EXT.bak` or `Copy of NAME.EXT`.
+ * Sidecars, such as `._NAME` and `NAME:Zone.Identifier`, and temporary files are neither.
+ */
+export function standsFor(name: string, original: string): boolean {
+  if (name === placeholderOf(original)) return true;
+  if (name === original || /^\.|:[a-z]|\.tmp\b/i.test(name)) return false;
+  const [, stem = '', extension = ''] = /^([^.]*)(.*)$/s.exec(original) ?? [];
+  const at = name.indexOf(stem);
+  const rest = name.slice(at + stem.length);
+  return (at === 0 || name[at - 1] === ' ') && !/^[\da-z]/i.test(rest) && rest.includes(extension);
+}
+
+/** If `original` is not among `names`, returns a name that stands for it. Another program may have renamed the file. */
+export function standInFor(names: readonly string[], original: string): string | undefined {
+  return names.includes(original) ? undefined : names.find((name) => standsFor(name, original));
+}
+
+/** Says what to do about the result of `standInFor`. The caller's message must name the missing file first. */
+export function describeStandIn(standIn: string): string {
+  const name = JSON.stringify(standIn);
+  return standIn.endsWith('.icloud')
+    ? `the file is only in iCloud: download the whole directory, or remove ${name} if iCloud no longer has the file`
+    : `the file is missing, but ${name} exists: rename it back if it is that file, or else move it out of the directory`;
+}

@@ -6,9 +6,9 @@
 //
 // Recovery has two phases. The first only reads and validates, and the second starts to modify the directory only if
 // the first succeeded. A corrupt store, or one in a newer format, is therefore left exactly as it was found.
-import { placeholderOf, unreachable } from '@distrokv/base';
+import { placeholderOf, standsFor, unreachable } from '@distrokv/base';
 import type { FileSystem } from '@distrokv/env';
-import { copyFile, syncDirectoryOrFail } from '@distrokv/log-file';
+import { CorruptError, copyFile, syncDirectoryOrFail } from '@distrokv/log-file';
 import { SlicedApplier } from './write/sliced-apply.ts';
 import { beginApply } from './write/batch.ts';
 import type { BlockCache } from './table/block-cache.ts';
@@ -19,7 +19,8 @@ import type { FilePool } from './table/file-pool.ts';
 import { Memtables } from './memtable/memtable-list.ts';
 import { Keyspaces } from './read/keyspaces.ts';
 import { Manifest, ManifestState, readManifest } from './log/manifest.ts';
-import { MANIFEST, parseName, segmentNumbers, valueFileName } from './file-names.ts';
+import { MANIFEST, parseName, segmentName, segmentNumbers, valueFileName } from './file-names.ts';
+import { checkNotRenamed } from './renamed-files.ts';
 import type { Settings } from './options.ts';
 import type { VersionEdit } from './log/version-edit.ts';
 import { type Run, areDisjoint, makeRun } from './tree/sorted-run.ts';
@@ -107,6 +108,7 @@ export async function recover({ settings, files, cache, owner, space }: Resource
     for (const table of tables) await table.close().catch(() => {});
     await wal?.drop().catch(() => {});
     await manifest?.drop().catch(() => {});
+    if (error instanceof CorruptError) checkNotRenamed(names, error.path);
     throw error;
   }
 }
@@ -129,9 +131,12 @@ export async function fenceStore(fs: FileSystem, directory: string): Promise<voi
  */
 function checkEmpty({ directory, wal }: Settings, names: readonly string[]): void {
   // Without a WAL, the caller's own log shows whether the store was lost, and the caller may be replacing it.
-  const isEvicted = (name: string): boolean => wal !== 'none' && name === placeholderOf(MANIFEST);
-  const other = names.find((name) => ['table', 'values', 'segment'].includes(parseName(name)?.kind ?? '') || isEvicted(name));
-  if (other !== undefined) throw corrupt(`${directory}/${MANIFEST}`, 0, `the manifest is missing, but ${other} exists`);
+  const isRenamed = (name: string): boolean =>
+    wal !== 'none' && (name === placeholderOf(MANIFEST) || standsFor(name, segmentName(Number(/\d{6,15}/.exec(name)?.[0] ?? 0))));
+  const other = names.find((name) => ['table', 'values', 'segment'].includes(parseName(name)?.kind ?? '') || isRenamed(name));
+  if (other === undefined) return;
+  checkNotRenamed(names, `${directory}/${MANIFEST}`);
+  throw corrupt(`${directory}/${MANIFEST}`, 0, `the manifest is missing, but ${other} exists`);
 }
 
 async function openRuns(

@@ -110,6 +110,7 @@ test('the storage engine and its tools leave stray files alone', async (t) => {
   assert.equal((await inspectStore(env, '/db')).tables.length, 1);
   await env.fs.removeFile('/db/manifest');
   await assert.rejects(openEngine(options), { code: 'corrupt' });
+  await (await env.fs.open('/db/manifest', 'create')).close();
   await repairStore(env, '/db', { keyspaces: options.keyspaces });
   const repaired = await openEngine(options);
   assert.deepEqual(fromUtf8(defined(await repaired.keyspace('a').get(utf8('key')), 'the value')), 'value');
@@ -117,14 +118,14 @@ test('the storage engine and its tools leave stray files alone', async (t) => {
   await destroyStore(env, '/db');
   check(/^\/checkpoint$/);
   // This is also what iCloud leaves of a store when it frees space.
-  await assert.rejects(openEngine(options), /the manifest is missing, but \.manifest\.icloud exists/);
+  await assert.rejects(openEngine(options), /manifest.*rename it back|only in iCloud/);
 });
 
 test('a data directory whose files are only in iCloud does not start empty', async () => {
   const fs = new MemoryFileSystem();
   await fs.makeDirectory('/d/LOCK');
   await writeFileAtomically(fs, '/d', '.VERSION.icloud', '');
-  await assert.rejects(openDataDirectory(fs, '/d'), /VERSION is only in iCloud/);
+  await assert.rejects(openDataDirectory(fs, '/d'), /VERSION: the file is only in iCloud/);
 });
 
 test('the rotation of the audit log leaves stray files alone', async (t) => {

@@ -1,5 +1,5 @@
 // Creates, validates, recycles and deletes WAL segment files. wal.ts explains why the log is split into segments.
-import { EMPTY, readUint32, writeUint32 } from '@distrokv/base';
+import { EMPTY, describeStandIn, placeholderOf, readUint32, standsFor, writeUint32 } from '@distrokv/base';
 import type { Env } from '@distrokv/env';
 import {
   type LogContents,
@@ -81,7 +81,25 @@ export async function readSegments(
   }
   const read = contiguousSegments(directory, from, found);
   if (logEnd !== undefined) checkEnd(directory, read.segments, logEnd);
+  const last = read.segments.at(-1);
+  if (last !== undefined && !numbers.includes(last.number + 1)) await checkNextNotRenamed(env, directory, last);
   return read;
+}
+
+/**
+ * Nothing refers to the newest segment after a crash, so the log would look complete without it. A copy's name proves nothing,
+ * because the engine itself deletes an unused next segment, and those after a torn tail. Its start record tells them apart.
+ */
+async function checkNextNotRenamed({ fs }: Env, directory: string, last: ReadSegment): Promise<void> {
+  const next = segmentName(last.number + 1);
+  for (const name of (await fs.readDirectory(directory)).filter((each) => standsFor(each, next))) {
+    if (name !== placeholderOf(next)) {
+      const path = `${directory}/${name}`;
+      const contents = readLog(await fs.readFile(path, MAX_LOG_BYTES), WAL_KIND, path);
+      if (contents === undefined || previousSegmentBytes(contents) !== last.end) continue;
+    }
+    throw corrupt(`${directory}/${next}`, 0, describeStandIn(name));
+  }
 }
 
 /** Returns the segments that make up the log, up to the first torn one. */

@@ -19,6 +19,7 @@ import { ManifestState, replaceManifest } from '../log/manifest.ts';
 import { MemtableCursor } from '../memtable/memtable-cursor.ts';
 import { MergingCursor } from '../keys/merging-cursor.ts';
 import { MANIFEST, parseName } from '../file-names.ts';
+import { checkNotRenamed } from '../renamed-files.ts';
 import { isApplicable } from '../tree/range-tombstone-gc.ts';
 import { Retention, watermarksOf } from '../keys/retention.ts';
 import { removeTables, writeRun } from '../table/run-writer.ts';
@@ -89,7 +90,8 @@ const BLOCK_BYTES = 4096;
  * @throws {@link LsmError} `newer-format` if this release cannot read a file's format. Nothing is modified.
  * @throws {@link LsmError} `invalid` if there is no store, or if its keyspaces are unknown or contradict
  * `options.keyspaces`.
- * @throws {@link LsmError} `corrupt` if the new files do not read back intact. Nothing is modified.
+ * @throws {@link LsmError} `corrupt` if the new files do not read back intact, or if another program seems to have
+ * renamed a missing file. Nothing is modified.
  * @throws {@link FsError} if the file system fails.
  * @example
  * ```ts
@@ -107,6 +109,8 @@ export async function repairStore(env: Env, directory: string, { keyspaces = [] 
     return { faults, lostDirectory: undefined, tables: 0, entries: 0, lostTables: 0, lostBlocks: 0, lostLogBytes: 0 };
   const newer = faults.find(({ kind }) => kind === 'newer-format');
   if (newer !== undefined) throw new LsmError('newer-format', newer.what);
+  const listed = await env.fs.readDirectory(directory);
+  for (const { file } of faults) checkNotRenamed(listed, file);
   const { state, tables: records, isComplete } = await salvageManifest(env, directory, keyspaces);
   const tables = new SalvagedTables(env);
   try {
@@ -117,7 +121,7 @@ export async function repairStore(env: Env, directory: string, { keyspaces = [] 
       await tables.open(directory, number, byteLength);
     const log = await salvageSegments(env, directory, state, isComplete);
     const lostDirectory = `${directory}/${LOST_DIRECTORY}/${(await lastRepairNumber(env, directory)) + 1}`;
-    const found = (await env.fs.readDirectory(directory)).filter((name) => parseName(name) !== undefined);
+    const found = listed.filter((name) => parseName(name) !== undefined);
     await tables.addValueFiles(directory, found);
     const rebuilt = rebuildManifestState(state, tables, log, found);
     const watermarks = watermarksOf(keyspacesForRetention(rebuilt), rebuilt.retentions);

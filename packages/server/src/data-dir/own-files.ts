@@ -7,11 +7,11 @@ import { isLogFile } from '../consensus/raft-log/recovery.ts';
 
 type Part = 'db' | 'raft';
 
-/** The tools of the storage engine may have left their lock, and the originals of a repair. */
-const TOOL_DIRECTORIES: readonly string[] = ['LOCK', 'lost'];
+/** A repair by the storage engine leaves the originals here. Its directory LOCK is no part of the store, and stays. */
+const LOST_DIRECTORY = 'lost';
 
 export const IS_OWN_FILE: Readonly<Record<Part, (name: string) => boolean>> = {
-  db: (name) => isStoreFile(name) || TOOL_DIRECTORIES.includes(name),
+  db: (name) => isStoreFile(name) || name === LOST_DIRECTORY,
   raft: isLogFile,
 };
 

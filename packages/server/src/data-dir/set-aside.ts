@@ -7,8 +7,8 @@ import { isDirectory, linkOrCopy, listDirectory, removeTree } from '../common/fi
 import { MANIFEST } from './staging.ts';
 import { linkPart } from './own-files.ts';
 
-/** These files hold no data, and the new files need the space of the reserve. */
-const NOT_KEPT: readonly string[] = ['LOCK', 'reserve'];
+/** The reserve holds no data, and the new files need its space. */
+const NOT_KEPT: readonly string[] = ['reserve'];
 
 /** Returns the directory that the next call of `keepForOperator` uses. */
 export async function nextKeptPath(fs: FileSystem, dataDirectory: string): Promise<string> {

@@ -10,10 +10,10 @@ const SYSTEM_FILES = ['.DS_Store', 'Thumbs.db', 'desktop.ini', 'Icon\r'];
 const SYSTEM_FOLDERS = ['@eaDir', '.AppleDouble', '$RECYCLE.BIN', 'System Volume Information', 'lost+found'];
 const CONTENTS = utf8('\0\x05\x16\x07\0\x02\0\0Mac OS X');
 /** The product removes these with everything in them. */
-const TEMPORARY: readonly string[] = [...dataFilesWhere(({ kind }) => kind === 'scratch'), 'db.next', 'LOCK'];
+const TEMPORARY: readonly string[] = [...dataFilesWhere(({ kind }) => kind === 'scratch'), 'db.next'];
 
 /** Returns the names that other programs derive from the name of a file. */
-function straysOf(name: string): string[] {
+export function straysOf(name: string): string[] {
   const [, stem, extension = ''] = /^(.+?)(\.[^.]+)?$/.exec(name) ?? [];
   const marks = [' 2', ' (1)', ' - Copy', ' (conflicted copy)', '-DESKTOP-4F2', '.sync-conflict-20270104-120000-ABCDEFG'];
   const whole = [`._${name}`, `.${name}.icloud`, `.${name}.swp`, `.syncthing.${name}.tmp`, `${name}~`, `${name}.bak`, `Copy of ${name}`];

@@ -164,6 +164,8 @@ test('a refusal names an invisible character near a key, wherever the parser not
         (error: Error) => error.message.includes(`line ${line} contains ${name}`),
         text,
       );
+    for (const key of ['max-txn-ops', 'grpc-keepalive-timeout', 'auto-tls'])
+      assert.equal(parseConfig(`${key}: 1${character}`, 'etcd.yml')[0]?.source, `etcd.yml:1: ${key}, whose value contains ${name}`);
     assert.equal(unknownSetting('here', `name${character}`).message, `here: unknown setting, because its name contains ${name}`);
     assert.equal(parseConfig(`name: a${character}b`, 'etcd.yml')[0]?.value, `a${character}b`);
   }

@@ -185,9 +185,12 @@ function flagOf(section: string, key: string): string {
   return key.startsWith(prefix) ? key : `${prefix}${key}`;
 }
 
-function valueOf(flag: string, value: unknown, source: string): RawSetting {
+function valueOf(flag: string, value: unknown, location: string): RawSetting {
   const text = textOf(value);
   const kind = kindOf(flag) ?? unsupportedFlags.get(flag)?.kind;
+  // An error about the value starts with its source, and quotes the value, in which this character looks like a space.
+  const invisible = kind === 'boolean' || kind === 'integer' || kind === 'duration' ? invisibleCharacterIn(text) : undefined;
+  const source = invisible === undefined ? location : `${location}, whose value contains ${invisible}`;
   if (kind === 'boolean') return { flag, value: yamlBooleans.get(text.toLowerCase()) ?? text, source };
   const number = kind === 'integer' || kind === 'duration' ? numberOf(text) : undefined;
   return { flag, value: Number.isInteger(number) ? BigInt(number as number).toString() : text, source };

@@ -1,7 +1,7 @@
 // Creates, deletes and recovers the segments of the Raft log. Recovery reads the segments in order, verifies every
 // batch, and truncates a torn write at the end. Of leading segments that the caller has no use for, it reads only the
 // headers.
-import { messageOf } from '@distrokv/base';
+import { messageOf, standsFor } from '@distrokv/base';
 import type { Env, File, FileSystem } from '@distrokv/env';
 import {
   type LogKind,
@@ -40,7 +40,11 @@ const CACHE_MARGIN = 1.25;
 export type UnneededUpTo = (identity: LogIdentity) => Promise<number | undefined>;
 
 export function segmentPath(directory: string, sequence: number): string {
-  return `${directory}/${sequence.toString().padStart(16, '0')}${SUFFIX}`;
+  return `${directory}/${segmentName(sequence)}`;
+}
+
+function segmentName(sequence: number): string {
+  return `${sequence.toString().padStart(16, '0')}${SUFFIX}`;
 }
 
 /** The file of a truncated segment. See `spare-segments.ts`. */
@@ -260,6 +264,36 @@ export function isLogFile(name: string): boolean {
 export function sequencesIn(names: readonly string[]): number[] {
   const segments = names.filter((name) => isLogFile(name) && name.endsWith(SUFFIX));
   return segments.map((name) => Number(name.slice(0, -SUFFIX.length))).sort((a, b) => a - b);
+}
+
+/** A copy or a placeholder that another program has made of a segment. */
+export interface SegmentCopy {
+  readonly sequence: number;
+  readonly name: string;
+}
+
+/** Returns the copies among `names` of segments that do not exist, in ascending order. */
+export function copiesOfMissingSegments(names: readonly string[]): SegmentCopy[] {
+  const present = new Set(sequencesIn(names));
+  return names
+    .map((name) => ({ name, sequence: Number(/0\d{15}/.exec(name)?.[0] ?? 0) }))
+    .filter(({ name, sequence }) => !present.has(sequence) && standsFor(name, segmentName(sequence)))
+    .sort((a, b) => a.sequence - b.sequence);
+}
+
+/**
+ * Returns a copy of a missing segment that is newer than the log's oldest. A log deletes only its oldest segments, and begins
+ * after any copies (`firstSequenceIn`), so that segment was renamed. Nothing else reveals this of the newest one.
+ */
+export function renamedSegmentIn(names: readonly string[]): SegmentCopy | undefined {
+  const [oldest = 0] = sequencesIn(names);
+  return copiesOfMissingSegments(names).find(({ sequence }) => sequence > oldest);
+}
+
+/** Returns the sequence number for a new log in `directory`, at which no copy from an earlier log passes for a part of it. */
+export async function firstSequenceIn(fs: FileSystem, directory: string): Promise<number> {
+  const others = (await listDirectory(fs, directory)).filter((name) => !isLogFile(name));
+  return (copiesOfMissingSegments(others).at(-1)?.sequence ?? 0) + 1;
 }
 
 /** Deletes the unfinished and spare segments, and returns the sequence numbers of the others. */

@@ -1,6 +1,6 @@
 // Salvages a corrupt Raft log for `data-dir/rebuild.ts`. Reads every intact record, including those after the corruption,
 // and modifies nothing.
-import { type LogIndex, logIndex, messageOf, term } from '@distrokv/base';
+import { type LogIndex, describeStandIn, logIndex, messageOf, term } from '@distrokv/base';
 import type { FileSystem } from '@distrokv/env';
 import { HEADER_BYTES, RECORD_HEADER_BYTES, LsmError, recordAt, salvageHeaderless, salvageLog, areZeros } from '@distrokv/log-file';
 import type { Entry, HardState } from '@distrokv/raft';
@@ -8,7 +8,7 @@ import { ServerError } from '../../common/errors.ts';
 import { listDirectory } from '../../common/files.ts';
 import { SECTOR_BYTES, readAroundBadSectors } from './bad-sectors.ts';
 import { type LogIdentity, type LogRecord, decodeRecord } from './codec.ts';
-import { RAFT_LOG, segmentPath, sequencesIn } from './recovery.ts';
+import { RAFT_LOG, renamedSegmentIn, segmentPath, sequencesIn } from './recovery.ts';
 
 export const UNREADABLE_SECTOR = 'unreadable sector';
 
@@ -47,7 +47,8 @@ export interface LogSalvage {
  */
 export async function salvageRaftLog(fs: FileSystem, directory: string, applied: LogIndex): Promise<LogSalvage> {
   const salvage = new Salvage(applied);
-  const sequences = sequencesIn(await listDirectory(fs, directory));
+  const names = await listDirectory(fs, directory);
+  const sequences = sequencesIn(names);
   for (const [i, sequence] of sequences.entries()) {
     const path = segmentPath(directory, sequence);
     if (i > 0 && sequence !== (sequences[i - 1] as number) + 1)
@@ -60,7 +61,9 @@ export async function salvageRaftLog(fs: FileSystem, directory: string, applied:
       await file.close();
     }
   }
-  if (sequences.length === 0) salvage.addFault({ file: directory, what: 'no segments found' });
+  const renamed = renamedSegmentIn(names);
+  if (renamed) salvage.addFault({ file: segmentPath(directory, renamed.sequence), what: describeStandIn(renamed.name) });
+  else if (sequences.length === 0) salvage.addFault({ file: directory, what: 'no segments found' });
   return salvage;
 }
 

@@ -12,6 +12,7 @@
 //
 // Numbers are padded to 16 digits, so names sort by log position. Segments may overlap, because two leaders can ship
 // the same committed entries.
+import { standsFor } from '@distrokv/base';
 import { isStoreFile } from '@distrokv/lsm';
 import { httpDate } from '../../common/dates.ts';
 import type { Archive } from './archive.ts';
@@ -122,6 +123,26 @@ export async function* scanSegments(archive: Archive, timeline: string, index: n
       const [to = 0, from = 0, revision = 0, firstMs = 0, timeMs = 0, plainBytes = 0] = numbers.split('-').map(Number);
       yield { name, bytes, from, index: to, revision, firstMs, timeMs, plainBytes, keyId, kind: kind === 'm' ? 'merged' : 'shipped' };
     }
+}
+
+/** Finds a copy or a placeholder that another program has made of a missing segment that ends after `afterIndex`. */
+export async function findRenamedSegment(
+  archive: Archive,
+  timeline: string,
+  afterIndex: number,
+): Promise<{ readonly name: string; readonly standIn: string } | undefined> {
+  const directory = `${timeline}/segments/`;
+  const [present, copies] = [new Set<string>(), new Map<string, string>()];
+  for await (const page of archive.scan(directory))
+    for (const { name } of page) {
+      const standIn = name.slice(directory.length);
+      const [original, to] = /(\d{16})-(?:\d{16}-){5}[0-9a-f]{8}-[sm][0-9a-f]{8}/.exec(standIn) ?? [];
+      if (original === undefined || Number(to) <= afterIndex) continue;
+      if (standsFor(standIn, original)) copies.set(original, standIn);
+      else present.add(standIn);
+    }
+  const found = [...copies].find(([original]) => !present.has(original));
+  return found && { name: directory + found[0], standIn: found[1] };
 }
 
 /** Yields the layout 1 segments that start at or after the entry `first`. There may be over a hundred thousand. */

@@ -1,6 +1,7 @@
 // Plans a point-in-time restore from object names: which base backup to start from, and which segments to replay. A
 // plan reaches the requested point exactly. If that is impossible, planning fails with an error that says what the
 // backup contains instead.
+import { describeStandIn } from '@distrokv/base';
 import { ServerError } from '../../common/errors.ts';
 import { Archive } from './archive.ts';
 import {
@@ -8,6 +9,7 @@ import {
   type Mark,
   type Segment,
   type BaseBackupRef,
+  findRenamedSegment,
   listBaseBackups,
   contiguousSegments,
   segmentsAfter,
@@ -92,6 +94,11 @@ export async function planRestore(target: BackupPlace, restorePoint: RestorePoin
     throw restoreError(archive, `begins at ${describeMark(all[0] as Mark)}: no earlier state is available${others}`);
   }
   const plan = await planFrom(contents, base, restorePoint);
+  // The head may be older than the newest segment, or be missing too, so it does not always reveal the loss of that segment.
+  if (!isBounded(restorePoint) && restorePoint.allowsIncomplete !== true) {
+    const renamed = await findRenamedSegment(archive, timeline, plan.end.index);
+    if (renamed) throw restoreError(archive, `needs ${renamed.name}: ${describeStandIn(renamed.standIn)}, or pass --allow-incomplete`);
+  }
   if (plan.shortfall === undefined) return plan;
   // A base backup that follows a gap may be at exactly the requested revision.
   const exact = contents.bases.find(({ index, revision }) => index > base.index && revision === restorePoint.revision);

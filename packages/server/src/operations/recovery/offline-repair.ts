@@ -21,8 +21,9 @@ import type { Loss } from '../../data-dir/losses.ts';
 import { beginNewHistory, leadOverClock } from '../../data-dir/new-history.ts';
 import { withEngine } from '../../data-dir/offline-engine.ts';
 import { type RebuiltMember, type RepairPosition, rebuild } from '../../data-dir/rebuild.ts';
+import { checkLogNotRenamed, checkNotRenamed } from '../../data-dir/renamed-files.ts';
 import { nextKeptPath } from '../../data-dir/set-aside.ts';
-import { cloneStore, discardStaging, stagedStore } from '../../data-dir/staging.ts';
+import { MANIFEST, cloneStore, discardStaging, stagedStore } from '../../data-dir/staging.ts';
 
 /** The losses that wrong indexes reveal. The others arise only if the log is applied. */
 const INDEX_LOSSES: readonly Loss['kind'][] = ['key', 'part'];
@@ -117,7 +118,9 @@ export async function prepareRepair(
   try {
     await finishInstall(fs, path);
     await discardStaging(fs, path);
+    await checkLogNotRenamed(fs, path);
     const rebuilt = await rebuild({ env, dataDirectory: path, to: stagedStore(path) });
+    await checkLossesAreReal(env, path, rebuilt);
     if (rebuilt.hasPeers && !allowsPeers)
       throw new ServerError(
         'corrupt',
@@ -146,6 +149,14 @@ export async function prepareRepair(
     await close().catch(() => {});
     throw asServerError(error, path);
   }
+}
+
+/** Throws if the repair would give up data that another program has only renamed. */
+async function checkLossesAreReal({ fs }: Env, path: string, { losses, report, flushed, reached }: RebuiltMember): Promise<void> {
+  if (losses.length === 0) return;
+  const db = dataPath(path, 'db');
+  await checkNotRenamed(fs, db, [MANIFEST, ...(report?.faults ?? []).map(({ file }) => file.slice(db.length + 1))]);
+  await checkLogNotRenamed(fs, path, reached.entry === flushed.entry && losses.some(({ kind }) => kind === 'log'));
 }
 
 /** The faults of a store whose files are intact. */
