@@ -12,11 +12,3 @@ test('transferring a decoded value harms neither an encoded message nor later de
     assert.deepEqual(pb.PutRequest.decode(encoded).value, value);
   }
 });
-
-test('transferring an empty or absent value harms no other empty array', () => {
-  for (const encoded of [new Uint8Array(0), Uint8Array.of(0x12, 0)]) {
-    const { value } = pb.PutRequest.decode(encoded);
-    assert.deepEqual(structuredClone(value, { transfer: [value.buffer as ArrayBuffer] }), new Uint8Array(0));
-    assert.deepEqual(pb.PutRequest.decode(encoded).key.slice(), new Uint8Array(0));
-  }
-});

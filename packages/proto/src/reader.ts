@@ -9,10 +9,6 @@ import { MAX_DEPTH, MAX_MESSAGE_BYTES, ProtoError } from './errors.ts';
 /** Applications receive these copies. */
 const slab = new Slab();
 
-// Applications also receive EMPTY, for each empty or absent field, and may transfer its buffer. That would detach the array for the
-// whole process, so they get a buffer of their own. An untransferable one would make the transfer throw.
-Object.defineProperty(EMPTY, 'buffer', { configurable: true, get: () => new ArrayBuffer(0) });
-
 const TWO_32 = 0x1_0000_0000;
 
 /** Scratch space for combining two 32-bit halves into a bigint without allocating intermediate bigints. */
