@@ -1,5 +1,5 @@
 // `Store.saveSnapshot`. It is loaded on demand, because it needs `node:crypto`, which slows an application's start.
-import { messageOf } from '@distrokv/base';
+import { hex, messageOf } from '@distrokv/base';
 import { FsError, withDiskRemedy } from '@distrokv/env';
 import type { Call } from './call.ts';
 import { CancelScope } from './cancel-scope.ts';
@@ -22,7 +22,9 @@ export async function saveSnapshot(session: Session, path: string, call: Call): 
     await session.read(call, (options) => client.memberList(options));
     try {
       const chunks = client.snapshot({ signal: scope.signal });
-      return await session.finishBeforeClose(session.read(call, () => writeSnapshotFile(env, path, chunks)));
+      // Calls with the same path may overlap.
+      const temporary = `${path}.${hex(env.random.bytes(4))}.part`;
+      return await session.finishBeforeClose(session.read(call, () => writeSnapshotFile(env.fs, path, temporary, chunks)));
     } catch (error) {
       session.throwIfStopped(call.signal);
       if (error instanceof FsError)

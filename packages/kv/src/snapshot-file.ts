@@ -1,19 +1,18 @@
 // Writes the stream of an etcd snapshot to a file, which gets its name only after its checksum has been verified.
 import { createHash } from 'node:crypto';
-import { hex } from '@distrokv/base';
 import type { etcdserverpb } from '@distrokv/client';
-import { type Env, type File, diskFailureOf } from '@distrokv/env';
+import { type File, type FileSystem, diskFailureOf } from '@distrokv/env';
 import { KvError } from './errors.ts';
 
 const HASH_BYTES = 32;
 
 type Chunks = AsyncIterable<etcdserverpb.SnapshotResponse>;
 
-/** Replaces the file at `path`, or leaves it as it was. Calls with the same path may overlap. */
-export async function writeSnapshotFile({ fs, random }: Env, path: string, chunks: Chunks): Promise<void> {
-  const temporary = `${path}.${hex(random.bytes(4))}.part`;
-  const file = await fs.open(temporary, 'create');
+/** Replaces the file at `path`, or leaves it as it was. It overwrites and removes `temporary`. */
+export async function writeSnapshotFile(fs: FileSystem, path: string, temporary: string, chunks: Chunks): Promise<void> {
+  const file = await fs.open(temporary, 'write');
   try {
+    await file.truncate(0);
     await receive(chunks, file);
     await file.sync();
     await file.close();
@@ -28,7 +27,7 @@ export async function writeSnapshotFile({ fs, random }: Env, path: string, chunk
 }
 
 /** Some file systems cannot sync a directory, and a directory may be writable without being readable. */
-function syncParent(fs: Env['fs'], path: string): Promise<void> {
+function syncParent(fs: FileSystem, path: string): Promise<void> {
   return fs.syncDirectory(path.replace(/[^/\\]*$/, '') || '.').catch((error: unknown) => {
     if (diskFailureOf(error) !== undefined) throw error;
   });
