@@ -71,7 +71,7 @@ const NEEDS = { life: ['openssl'], switch: ['etcd', 'etcdutl'], 'hung-disk': ['e
 
 /** 0.7.0 is the last release whose image has a socket in its data directory, and whose manual creates `member`. */
 function previousImage() {
-  const commit = /** @type {import('../../tests/dist/support/released.js').Release} */ ('90cceab9');
+  const commit = '6d7d4e75';
   const release = releasedProgram(commit);
   if ('missing' in release) throw new UsageError(release.missing);
   const command = execFileSync('git', ['show', `${commit}:deploy/container/kubeadm/etcd`], { cwd: root, encoding: 'utf8' });

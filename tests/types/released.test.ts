@@ -13,7 +13,7 @@ import { findBreakingChanges } from './signatures.ts';
 
 /** Returns the entry points that `release` had, as files of the built checkout `root`. */
 function entryPointsOf(release: Release, root: string): EntryPoints {
-  // Up to 0.7.0, the server published the index of its workspace.
+  // Up to 6d7d4e75, the server published the index of its workspace.
   const published = `${root}/packages/server/dist/published.d.ts`;
   const server = fs.existsSync(published) ? published : `${root}/packages/server/dist/index.d.ts`;
   if (release === 'cbb3d05') {

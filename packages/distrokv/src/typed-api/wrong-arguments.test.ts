@@ -25,7 +25,7 @@ const NOT_BYTES = [
   new ArrayBuffer(2),
   json,
 ] as never[];
-/** Release 0.7.0 stored each of these as `BYTES`. */
+/** Release 6d7d4e75 stored each of these as `BYTES`. */
 const LIKE_BYTES = [
   [...BYTES],
   Array.from(BYTES, (byte) => byte + 256.5),
@@ -141,7 +141,7 @@ test('a result that a schema encodes fails its job, and one that is encoded as a
   await until(async () => (await bare.counts()).dead === 1);
 });
 
-test('no write accepts a key that would overwrite others, and the keys of release 0.7.0 stay where they are', async (t) => {
+test('no write accepts a key that would overwrite others, and the keys of earlier releases stay where they are', async (t) => {
   const { kv, count, warnings } = await setUp(t);
   for (const [name, write] of SPACE_WRITES) {
     for (const key of [undefined, null, ...NOT_BYTES] as never[])
