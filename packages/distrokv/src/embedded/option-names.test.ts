@@ -17,7 +17,8 @@ const OUT_OF_REACH = {
     /^server\/src\/(auto-membership|api\/audit)\/|--(root-password-file|members-file|hold-feature-level|quota-backend-bytes|dashboard=read)|members-file: /,
   'is printed by a command':
     /^server\/src\/(operations\/(backup|etcd-snapshot|migration)\/|operations\/recovery\/offline-repair|data-dir\/(new-member|losses|revision-warning))/,
-  'goes to the log or to a remote client': /^server\/src\/(http\/|api\/auth\/peer-port-warning|api\/tasks\/auto-compactor|consensus\/membership\/member-addresses)/,
+  'goes to the log or to a remote client':
+    /^server\/src\/(http\/|api\/auth\/peer-port-warning|api\/tasks\/auto-compactor|consensus\/membership\/member-addresses)/,
   'is prevented by the checks of `open`': /start it with --name=|add it, or set --name|requires a certificate: set --/,
   'names the flags of a command that the user can run':
     /distrokv (member|snapshot|restore|backup|server) [^"]*--|restore (again|every member) [^;]*--/,
