@@ -16,7 +16,7 @@ const WRITER = `
   if (process.argv[2] === 'closed') await kv.close();
   else process.kill(process.pid, 'SIGKILL');`;
 
-for (const version of ['today', '6d7d4e75'] as const)
+for (const version of ['today', '0.7.0'] as const)
   for (const ending of ['closed', 'killed'])
     test(`${version} opens a store that was ${ending} after larger writes`, { skip: version !== 'today' && skip }, async (t) => {
       const directory = temporaryDirectory();
