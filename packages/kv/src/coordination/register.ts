@@ -61,7 +61,7 @@ export async function register<V, K, In = never>(
   const { ttl = '30s', signal } = checkOptions('register', options, REGISTER_OPTIONS);
   // The bytes are kept for long, so they must not be part of a codec's buffer.
   const encode = (next: V | In): Uint8Array => new Uint8Array(ns.encodeValue(next as V));
-  const registered = new RegisteredKey(ns.session, new Uint8Array(ns.encodeWrittenKey(key)), encode(value), leaseSeconds(ttl));
+  const registered = new RegisteredKey(ns.session, new Uint8Array(ns.encodeKey(key)), encode(value), leaseSeconds(ttl));
   await registered.start({ signal });
   const release = (): Promise<void> => registered.release();
   return { update: async (next) => registered.update(encode(next)), release, [Symbol.asyncDispose]: release };
