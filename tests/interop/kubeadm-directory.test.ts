@@ -65,9 +65,10 @@ test('with a config file, which may name another directory, kubeadm cannot copy 
 
 test('a start that fails leaves `proxy` beside a name by which earlier releases know the directory', { skip }, async (t) => {
   const { data, flags, whileServing } = await createNode(t);
+  fs.mkdirSync(`${data}/lost+found`);
   flags.push('--no-such-flag');
   await assert.rejects(whileServing(() => {}));
-  assert.deepEqual(fs.readdirSync(data).sort(), ['LOCK', 'proxy']);
+  assert.deepEqual(fs.readdirSync(data).sort(), ['LOCK', 'lost+found', 'proxy']);
 });
 
 test('a directory with other files is still refused', { skip }, async (t) => {

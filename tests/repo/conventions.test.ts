@@ -28,7 +28,7 @@ const allowedDependencies: Readonly<Record<string, readonly string[]>> = {
   kv: ['env', 'proto', 'client'],
   keyv: ['kv'],
   unstorage: ['kv'],
-  distrokv: ['pictures', 'env', 'lsm', 'server', 'client', 'kv', 'sim'],
+  distrokv: ['pictures', 'env', 'lsm', 'proto', 'server', 'client', 'kv', 'sim'],
 };
 const purePackages = ['base', 'pictures', 'dashboard', 'raft', 'proto', 'http2'];
 

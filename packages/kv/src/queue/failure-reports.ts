@@ -10,7 +10,7 @@ import { retryTransient } from '../coordination/retry.ts';
 import { KvError } from '../errors.ts';
 import type { ClaimedJob } from './job-claims.ts';
 import type { Reason, Recorded } from './job-outcomes.ts';
-import type { QueueConfig } from './job-runner.ts';
+import type { QueueConfig } from './queue-config.ts';
 import { warnOfJob } from './job-warnings.ts';
 import type { FailedAttempt } from './types.ts';
 

@@ -2,7 +2,7 @@
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CommandError, usage } from '../errors.ts';
-import type { VisitOptions } from './store-visit.ts';
+import type { VisitOptions } from './visit-options.ts';
 
 /** Released scripts may use these to turn a stopped standby into a store. */
 const OPENS_STANDBY: ReadonlySet<string> = new Set(['distrokv export', 'distrokv import']);

@@ -5,15 +5,7 @@
 import { type Command, Option } from 'commander';
 import type { Host } from '../host.ts';
 import type { StoreVisit } from './store-visit.ts';
-
-/**
- * What a command may do to a store that it opens itself.
- *
- * - `keeps-level`: nothing that would keep an older release from opening the store.
- * - `may-raise-level`: its writes may need a newer feature level.
- * - `may-create`: it also creates a store that does not exist.
- */
-export type StoreUse = 'keeps-level' | 'may-raise-level' | 'may-create';
+import type { StoreUse } from './visit-options.ts';
 
 /** `none` leaves a command without the flag, or with a flag of that name that it defines itself. */
 export type DataDirRule = StoreUse | 'none' | ((subcommand: Command) => StoreUse | 'none');

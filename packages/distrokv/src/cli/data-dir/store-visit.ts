@@ -5,32 +5,24 @@
 // 1. It runs the member only while no application is present, and gives way to one that appears. An application is
 //    therefore never served under the command's options, which lack its limits, its port and its backup.
 // 2. Its member does no housekeeping that depends on the application's options, and frees nothing that dead processes held.
-import { type LocalServer, createClient } from '@distrokv/client';
+import { type ClientOptions, type LocalServer, createClient } from '@distrokv/client';
 import { type Env, FsError, type Socket, type Timer, createNodeEnv, nameLockHolder, watchPresence } from '@distrokv/env';
 import { KvError } from '@distrokv/kv';
 import { type ServerConfig, hasStartedBefore } from '@distrokv/server';
 import { memberConfig } from '../../embedded/member-config.ts';
 import { Election } from '../../embedded/shared/election.ts';
 import { toOpenError } from '../../embedded/start-member.ts';
-import type { Connection } from '../client/globals.ts';
 import { CommandError } from '../errors.ts';
 import type { Host } from '../host.ts';
 import { checkDirectory } from './check-directory.ts';
-import type { StoreUse } from './flag.ts';
 import { type RootGuard, guardRootFiles } from './root-guard.ts';
+import type { VisitOptions } from './visit-options.ts';
 
 /** How often a command that runs the member looks for an application. Another user's cannot connect to announce itself. */
 const POLL_MS = 200;
 const WAITING_NOTICE_MS = 10_000;
 /** The application's continuous backup resumes from the log. This is enough for the clock's ticks of many hours. */
 const KEPT_LOG_ENTRIES = 100_000;
-
-export interface VisitOptions {
-  readonly path: string;
-  readonly use: StoreUse;
-  /** The command's name, such as "distrokv snapshot save". */
-  readonly command: string;
-}
 
 export class StoreVisit implements LocalServer {
   readonly #path: string;
@@ -75,7 +67,7 @@ export class StoreVisit implements LocalServer {
    * Returns a client's options once the store responds. Throws CommandError or KvError if it cannot be opened, and
    * ClientError after `requestTimeoutMs`.
    */
-  async open(host: Host, requestTimeoutMs: number = Infinity): Promise<Connection> {
+  async open(host: Host, requestTimeoutMs: number = Infinity): Promise<ClientOptions> {
     const connection = { endpoints: [this.#path], env: this.#env, localServer: this, requestTimeoutMs };
     const notice = this.#env.timers.after(WAITING_NOTICE_MS, () =>
       host.stderr.write(`still waiting for ${this.#path}: the store is recovering, or a process that has it open is paused or busy\n`),

@@ -2,8 +2,8 @@
 import { Argument, type Command } from 'commander';
 import type { Host } from '../host.ts';
 import type * as handlers from './handlers.ts';
+import { STATES } from './states.ts';
 
-export const STATES = ['waiting', 'delayed', 'running', 'dead'] as const;
 const NAME = ['<queue>', 'name of the queue, as the application passes it to kv.queue'] as const;
 const GROUP = ['--group <name>', 'only the jobs of this group; this reads the keys of all grouped and all dead jobs'] as const;
 

@@ -9,7 +9,7 @@ import { type Globals, readConnection } from '../client/globals.ts';
 import { CommandError, usage } from '../errors.ts';
 import type { Host } from '../host.ts';
 import { positive } from '../quota/limit-flags.ts';
-import { STATES } from './commands.ts';
+import { STATES } from './states.ts';
 import { folderSource } from './folder-source.ts';
 import { type Job, type QueueSummary, type Style, jobJson, jobText, jobsText, queueJson, queuesText, safe } from './print.ts';
 
