@@ -11,7 +11,8 @@ const replacements: readonly (readonly [RegExp, string])[] = [
   [/too many operations in txn request(?![:\w])/, `$&: split it, or ${whileShared('maxTxnOps')}`],
   [
     /this member must remain able to run an older version: restart it without --hold-feature-level first/,
-    'this would raise the feature level of the store: do it while the application has the store open with { shared: true }',
+    'this would raise the feature level of the store: stop any other command that has it open, such as dashboard or watch, ' +
+      'or do it while the application has the store open with { shared: true }',
   ],
   [/this member's --memory-limit/, 'the memoryLimit of the store'],
   [/then run "distrokv compact"/, '$& and "distrokv alarm disarm", each with --data-dir'],

@@ -27,6 +27,14 @@ export async function checkDirectory({ path, use, command }: VisitOptions): Prom
     throw refuse('is a standby, which could not follow its backup once it had been opened: read the backup with "distrokv backup get"');
   if (use !== 'may-create' && (versionError === 'ENOENT' || versionError === 'ENOTDIR'))
     throw usage(`--data-dir: ${path} is not the directory of a store`);
+  // Other programs have files of that name too. If the store's own is damaged, opening it says how to restore it.
+  const isForeign = versionError === undefined || versionError === 'EISDIR' ? await lacksStore(path) : false;
+  if (isForeign) throw usage(`--data-dir: ${path} is not the directory of a store`);
   if ((await readFile(join(path, 'PEERS'), 'utf8').catch(() => '')).trim() !== '')
     throw refuse('belongs to a member of a cluster, which cannot work without the others: use --endpoints instead');
+}
+
+async function lacksStore(path: string): Promise<boolean> {
+  const version = await readFile(join(path, 'VERSION'), 'utf8').catch(() => '');
+  return !version.startsWith('distrokv ') && (await stat(join(path, 'db/manifest')).catch(() => undefined)) === undefined;
 }

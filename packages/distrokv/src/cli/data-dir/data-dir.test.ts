@@ -98,6 +98,11 @@ test('a directory that is not a standalone store is refused, and stays as it was
     fs.readdirSync(directory).filter((name) => name.startsWith('mistyped')),
     [],
   );
+  const project = join(directory, 'project');
+  fs.mkdirSync(project);
+  fs.writeFileSync(join(project, 'VERSION'), '1.2.3\n');
+  assert.match((await run(project, 'get a')).err, /not the directory of/);
+  assert.deepEqual(fs.readdirSync(project), ['VERSION']);
   const path = await closedStore('refused');
   for (const [name, text, error] of [
     ['PEERS', 'http://127.0.0.1:1\n', /member of a cluster.*--endpoints/],
@@ -117,6 +122,10 @@ test('for a store that one process holds, the error says how to share it', async
   assert.equal(code, 1);
   assert.match(err, /is locked by process.*\{ shared: true \}/);
   assert.equal(await kv.get('a'), '1');
+});
+
+test('export ignores --command-timeout for a store, as it did in earlier releases', async () => {
+  assert.match(await output(await closedStore('patient'), 'export --command-timeout 1ms'), /"key":"a"/);
 });
 
 test("a server's variables neither select a store nor get in its way", async () => {
