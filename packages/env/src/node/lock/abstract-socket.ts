@@ -10,7 +10,8 @@ import { MAX_SOCKET_PATH_BYTES } from '../unix-socket.ts';
 import { ownIdentity } from './process-identity.ts';
 
 export function wantsAbstractSocket(): boolean {
-  return process.platform === 'linux' && process.env['DISTROKV_LOCK_SOCKET'] === 'abstract';
+  // Deno would ask for a permission to read the variable, and the image runs on Node.
+  return process.platform === 'linux' && !('Deno' in globalThis) && process.env['DISTROKV_LOCK_SOCKET'] === 'abstract';
 }
 
 /**
