@@ -36,10 +36,15 @@ const MAX_NESTED_ERRORS = 16;
 
 /**
  * Returns the message of any thrown value. An error that has none gets those of the errors inside it. Node throws such
- * an AggregateError when every address of a host refuses a connection.
+ * an AggregateError when every address of a host refuses a connection. It never throws, because its callers are handling an
+ * error already.
  */
 export function messageOf(thrown: unknown): string {
-  return ownMessageOf(thrown) || withNestedErrors(thrown).filter(hasText).map(ownMessageOf).filter(Boolean).join('; ');
+  try {
+    return ownMessageOf(thrown) || withNestedErrors(thrown).filter(hasText).map(ownMessageOf).filter(Boolean).join('; ');
+  } catch {
+    return 'a value that cannot be converted to a string';
+  }
 }
 
 /**
@@ -71,9 +76,13 @@ function ownMessageOf(thrown: unknown): string {
   return isObject(thrown) && 'message' in thrown ? String(thrown.message) : String(thrown);
 }
 
-/** Returns the `code` of any thrown value, or an empty string if it has none. */
+/** Returns the `code` of any thrown value, or an empty string if it has none that can be read. */
 export function codeOf(thrown: unknown): string {
-  return isObject(thrown) && 'code' in thrown ? String(thrown.code) : '';
+  try {
+    return isObject(thrown) && 'code' in thrown ? String(thrown.code) : '';
+  } catch {
+    return '';
+  }
 }
 
 function isObject(thrown: unknown): thrown is object {
