@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { deferred } from '@distrokv/base';
 import { GrpcError } from '@distrokv/grpc';
-import { type FailedAttempt, type Job, type KvError, PermanentError, PostponeError, json, text } from '@distrokv/kv';
+import { type FailedAttempt, type Job, type KvError, PermanentError, PostponeError, type WorkOptions, json, text } from '@distrokv/kv';
 import { setUp, track } from '../test-support/store-fixture.ts';
 
 const forever = new Promise<never>(() => undefined);
@@ -155,3 +155,17 @@ for (const [isStored, meanwhile, expected] of [
       assert.deepEqual(reports, expected === 'reported' ? [`job 1 ${attempts === 1 ? 'dead' : 'retried'}`] : []);
       assert.equal(countWarnings(), Number(expected === 'warned'));
     });
+
+test("a wrapper can keep any queue's options as plain WorkOptions, and onFailure can throw a value that has no text", async (t) => {
+  const { kv, until } = await setUp(t);
+  const queue = kv.queue('q', text);
+  const work: typeof queue.work = (handler, options) => {
+    const plain: WorkOptions = { onFailure: undefined, attempts: 1, ...options };
+    return queue.work(handler, plain);
+  };
+  let calls = 0;
+  const worker = work(() => Promise.reject(Object.create(null)), { onFailure: ({ error }) => ++calls && Promise.reject(error) });
+  await queue.send('v');
+  await until(async () => calls === 1);
+  await worker[Symbol.asyncDispose]();
+});
