@@ -9,6 +9,7 @@ import {
   type PageSizes,
   type QueuePair,
   type QueueReader,
+  REASON_PAGES,
   findLanes,
   rangePages,
   readerAtOneRevision,
@@ -21,8 +22,6 @@ import { readFailure } from './queue-records.ts';
 const LOOKUP_BATCH = 32;
 /** etcd counts the rest of the range for each page, so a search takes large ones. */
 const GROUP_PAGES = { mostKeys: 10_000 } as const;
-/** A reason includes a stack trace. */
-const REASON_PAGES = { mostKeys: 500, keysOnly: false } as const;
 
 export interface JobQuery {
   readonly state: QueueState;
