@@ -45,6 +45,11 @@ export interface JobReport {
   readonly failure: Failure | undefined;
 }
 
+/** Whether some release can have generated this ID for a job without a group. */
+export function isGeneratedId(id: string): boolean {
+  return GENERATED_ID.test(id) || RELEASED_ID.test(id);
+}
+
 /** Returns the key under which a job with a generated ID was sent, or undefined for any other ID. */
 export function firstKeyOf(keys: QueueKeys, id: string): JobKey | undefined {
   const [, due, priority] = GENERATED_ID.exec(id) ?? [];

@@ -1,7 +1,9 @@
 // Finds the queues in the store. A queue is not registered anywhere, so this looks for folders that have a queue's
 // subfolders. The search is bounded: it visits the likeliest folders first, and gives up after a fixed number.
-import { utf8 } from '@distrokv/base';
+import { fromUtf8, utf8 } from '@distrokv/base';
+import { isGeneratedId } from './queue-jobs.ts';
 import { QueueKeys } from './queue-keys.ts';
+import { readFailure } from './queue-records.ts';
 
 const MAX_VISITED_FOLDERS = 300;
 const CONCURRENCY = 3;
@@ -14,6 +16,7 @@ export interface FolderSource {
   /** Lists the first page of a folder. The names do not include the folder, and those of subfolders end with a slash. */
   list(folder: string): Promise<{ readonly names: readonly string[]; readonly isComplete: boolean }>;
   firstKey(prefix: string): Promise<string | undefined>;
+  value(key: string): Promise<Uint8Array | undefined>;
 }
 
 interface Candidate {
@@ -51,9 +54,23 @@ export async function findQueues(
 }
 
 async function looksLikeQueue(source: FolderSource, folder: string, entries: readonly string[]): Promise<boolean> {
+  const firstKeyIn = async (entry: string): Promise<string | undefined> =>
+    entries.includes(entry) ? source.firstKey(folder + entry) : undefined;
+  const firstValueIn = async (entry: string): Promise<Uint8Array | undefined> => {
+    const key = await firstKeyIn(entry);
+    return key === undefined ? undefined : source.value(key);
+  };
   if (entries.includes('todo/')) {
-    const first = await source.firstKey(`${folder}todo/`);
-    return first === undefined || new QueueKeys(folder.slice(0, -1)).readTodo(utf8(first)) !== undefined;
+    const first = await firstKeyIn('todo/');
+    if (first === undefined || new QueueKeys(folder.slice(0, -1)).readTodo(utf8(first)) !== undefined) return true;
   }
-  return entries.every((entry) => QUEUE_ENTRIES.has(entry)) && entries.some((entry) => /^(dead|schedule|result|paused)/.test(entry));
+  const reason = await firstValueIn('reason/');
+  if (reason !== undefined && readFailure({ value: reason }) !== undefined) return true;
+  const schedule = await firstValueIn('schedule/');
+  if (schedule !== undefined && fromUtf8(schedule).startsWith('{"cron":')) return true;
+  // The remaining keys have no form of their own, so they count only in a folder that has nothing else.
+  if (entries.includes('todo/') || !entries.every((entry) => QUEUE_ENTRIES.has(entry))) return false;
+  if (entries.includes('result/') || entries.includes('paused')) return true;
+  // Release 0.1.0 records no reason, and runs only jobs with generated IDs.
+  return isGeneratedId((await firstKeyIn('dead/'))?.slice(`${folder}dead/`.length) ?? '');
 }

@@ -1,5 +1,6 @@
 // Lets the search for queues read folders through the JSON gateway.
 import type { FolderSource } from '@distrokv/proto';
+import { toBytes } from '../keys/bytes.ts';
 import type { StoreClient } from '../keys/store-client.ts';
 
 export function folderSource(store: StoreClient): FolderSource {
@@ -12,6 +13,10 @@ export function folderSource(store: StoreClient): FolderSource {
     async firstKey(prefix) {
       const key = await store.firstKey(btoa(prefix));
       return key === undefined ? undefined : atob(key);
+    },
+    async value(key) {
+      const pair = await store.get(btoa(key));
+      return pair && toBytes(pair.value);
     },
   };
 }

@@ -31,5 +31,6 @@ export function folderSource(client: Client): FolderSource {
       return { names: [...names], isComplete: false };
     },
     firstKey: async (prefix) => (await readKeys(prefix, bytesOf(prefix), 1)).keys[0],
+    value: async (key) => (await client.get(bytesOf(key))).kvs[0]?.value,
   };
 }
