@@ -11,7 +11,7 @@ import type { Host } from '../host.ts';
 import { positive } from '../quota/limit-flags.ts';
 import { STATES } from './states.ts';
 import { folderSource } from './folder-source.ts';
-import { type Job, type QueueSummary, type Style, jobJson, jobText, jobsText, queueJson, queuesText, safe } from './print.ts';
+import { type Job, type QueueSummary, type Style, jobJson, jobText, jobsText, jsonText, queueJson, queuesText, safe } from './print.ts';
 
 const DEFAULT_LIMIT = 20;
 const MAX_GROUP_BYTES = 256;
@@ -45,7 +45,7 @@ export async function runHandler(handler: Handler, host: Host, globals: Globals,
   await using kv = await connect(client).catch(throwForCommand);
   const output = await run(kv, client).catch(throwForCommand);
   const style = { isTable: format === 'table', hex: globals.hex, columns: globals.columns };
-  host.stdout.write(format === 'json' ? `${JSON.stringify(output.json)}\n` : output.text(style));
+  host.stdout.write(format === 'json' ? `${jsonText(output.json)}\n` : output.text(style));
   for (const note of output.notes ?? []) host.stderr.write(`${note}\n`);
   if (output.failure !== undefined) throw new CommandError('failed', output.failure);
 }
@@ -157,7 +157,8 @@ async function changeEach(
 ): Promise<Output> {
   const [unique, missing] = [new Set(ids), [] as string[]];
   for (const id of unique) if (!(await change(id))) missing.push(id);
-  const failure = `queue "${safe(name)}" has no ${kind} ${missing.map((id) => `"${safe(id)}"`).join(', ')}; "distrokv queue jobs" lists its jobs`;
+  const hint = missing.some((id) => id.includes('\\')) ? ', and with "-w json" it gives their exact IDs' : '';
+  const failure = `queue "${safe(name)}" has no ${kind} ${missing.map((id) => `"${safe(id)}"`).join(', ')}; "distrokv queue jobs" lists its jobs${hint}`;
   return { ...changed(verb, unique.size - missing.length), failure: missing.length === 0 ? undefined : failure };
 }
 

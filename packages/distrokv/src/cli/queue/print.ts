@@ -27,7 +27,14 @@ export interface Style {
 
 type Row = (string | number)[];
 
-export const safe = (text: string): string => escapeBytes(utf8(text));
+/** It also escapes backslashes, so that different names never print alike. */
+export const safe = (text: string): string => escapeBytes(utf8(text.replaceAll('\\', '\\\\')));
+
+/** `JSON.stringify` escapes only the controls below U+0020, but a terminal acts on others too. */
+export function jsonText(value: unknown): string {
+  const escape = (unit: string): string => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  return JSON.stringify(value).replaceAll(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, (character) => character.split('').map(escape).join(''));
+}
 
 function rowsText(head: string[], rows: readonly Row[], { isTable }: Style): string {
   if (rows.length === 0) return '';
@@ -73,7 +80,7 @@ export function jobText(job: Job | JobResult<Uint8Array>, { hex }: Style): strin
     Priority: job.priority,
     Attempts: job.attempts,
     Due: job.due && timeText(job.due),
-    Progress: job.progress === undefined ? undefined : safe(JSON.stringify(job.progress)),
+    Progress: job.progress === undefined ? undefined : jsonText(job.progress),
     Value: bytesText(job.value),
     Result: bytesText(job.result),
     'Failed at': error && timeText(error.time),

@@ -8,8 +8,8 @@ import { waitUntil } from '../../test-support/wait-until.ts';
 import { runCommandLine } from '../program.ts';
 
 /** It would clear the screen, reverse the text, and forge a row and a column. */
-const HOSTILE = '\u001B[2J\u202e\n\t';
-const ESCAPED = String.raw`\x1b[2J\u202e\n\t`;
+const HOSTILE = '\u001B[2J\u202e\u009b\u007f\n\t\\t';
+const ESCAPED = String.raw`\x1b[2J\u202e\u009b\x7f\n\t\\t`;
 
 /** Resolves to the standard output, the standard error, and a line with the exit code unless that is 0. */
 type Run = (words: string, terminal?: boolean) => Promise<string>;
@@ -84,6 +84,31 @@ test('queues are found and counted, and jobs are listed, shown, cancelled and re
   assert.deepEqual(ran, ['b', 'c', 'a']);
 });
 
+test('retry --all restores the order of generated IDs after a job has died again, and does not sort other IDs', async (t) => {
+  const { kv, run } = await setUp(t);
+  const queue = kv.queue('q', text);
+  const ids: string[] = [];
+  for (const i of [0, 1, 2]) {
+    // Release 0.7.0 generates IDs like those of the group `random`.
+    const own = { generated: undefined, random: `${9 - i}`.repeat(32), mixed: i === 0 ? 'z' : undefined };
+    for (const [group, id] of Object.entries(own)) ids.push(await queue.send(group + i, { group, id }));
+  }
+  {
+    await using _failing = queue.work(() => Promise.reject(new PermanentError('down')));
+    for (const id of ids) await queue.wait(id);
+    const [probe = ''] = ids;
+    await queue.retry(probe);
+    await queue.wait(probe);
+  }
+  assert.match(await run('list'), /^q\t0\t0\t0\t9\t/);
+  assert.equal(await run('retry q --all'), '9 jobs retried\n');
+  const ran: string[] = [];
+  await using _worker = queue.work((value) => void ran.push(value));
+  await waitUntil(() => ran.length === ids.length);
+  for (const group of ['generated', 'random', 'mixed'])
+    assert.equal(ran.filter((value) => value.startsWith(group)).join(), `${group}0,${group}1,${group}2`);
+});
+
 test("a job's text cannot control a terminal or forge a row, and JSON has its exact value", async (t) => {
   const { kv, run } = await setUp(t);
   const queue = kv.queue(`q${HOSTILE}`, bytes);
@@ -98,7 +123,10 @@ test("a job's text cannot control a terminal or forge a row, and JSON has its ex
     assert.ok(output.includes(ESCAPED), output);
     assert.doesNotMatch(output.replaceAll('\n', ''), /[\p{Cc}\p{Bidi_Control}]/u);
   }
-  const job = JSON.parse(await run(`job q${HOSTILE} ${HOSTILE} -w json`, true)) as Record<string, unknown>;
+  assert.match(await run(`cancel q${HOSTILE} ${ESCAPED}`), /"-w json" it gives their exact IDs/);
+  const json = await run(`job q${HOSTILE} ${HOSTILE} -w json`, true);
+  assert.match(json, /^[ -~]*\n$/);
+  const job = JSON.parse(json) as Record<string, unknown>;
   assert.deepEqual([job['id'], job['value_base64']], [HOSTILE, '/xs=']);
 });
 
