@@ -26,8 +26,6 @@ import { decodeUtf8, toBytes } from '../keys/bytes.ts';
 import type { KeyValue } from '../keys/store-client.ts';
 import { errorMessage } from '../text.ts';
 
-/** Sorting by age makes the server scan all dead jobs, so more than this many are listed by ID instead. */
-export const MAX_SORTED_DEAD_JOBS = 10_000;
 const BLOCKED_GROUPS = { counted: 200, shown: 5 } as const;
 
 /** The groups whose first job is waiting out a backoff or a postponement. */
@@ -71,8 +69,6 @@ export class QueueClient {
       return { revision: Number(header.revision), pairs: responses.map((response) => pairsOf(response.response_range)[0]) };
     },
   };
-  /** The dead jobs of the last listing, by ID and revision, which need not be read again. */
-  #knownDead = new Map<string, JobReport | undefined>();
 
   /** `name` is a binary string, with one character per byte. */
   constructor(connection: Connection, name: string) {
@@ -87,18 +83,6 @@ export class QueueClient {
   /** `from` is the place of the first job. */
   async jobs(state: QueueState, limit: number, from: Uint8Array | undefined): Promise<ListedJob[]> {
     return (await readJobPage(this.#keys, this.#source, { state, limit, from }, Date.now)).jobs;
-  }
-
-  async deadJobs(limit: number, isNewestFirst: boolean): Promise<JobReport[]> {
-    const order = isNewestFirst && { sortTarget: 'MOD', sortOrder: 'DESCEND' };
-    const { kvs } = await this.#read(this.#keys.range('dead'), { keysOnly: true, limit, ...order });
-    const reports = kvs.map(async ({ key, modRevision }) => {
-      const id = this.#keys.idIn('dead', key) ?? '';
-      const name = `${id} ${modRevision}`;
-      return [name, this.#knownDead.get(name) ?? (await this.#report(id, 'dead'))] as const;
-    });
-    this.#knownDead = new Map(await Promise.all(reports));
-    return [...this.#knownDead.values()].filter((job) => job !== undefined);
   }
 
   /** Returns undefined if no group is blocked. */

@@ -1,6 +1,6 @@
 // One queue on the Queues page: its depth, its throughput, and its jobs in each state.
 import { type HealthSummary, formatNumber } from '@distrokv/pictures';
-import type { JobCounts, JobReport } from '@distrokv/proto';
+import type { JobCounts } from '@distrokv/proto';
 import { h, type JSX } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import type { Connection } from '../connection.ts';
@@ -9,10 +9,9 @@ import { usePolling } from '../live/visibility.ts';
 import { watchPrefix } from '../live/watch-prefix.ts';
 import { Summary, plainSummary } from '../summary.ts';
 import { Figure, errorMessage } from '../text.ts';
-import { DeadJobs, MAX_LISTED_JOBS } from './dead-jobs.ts';
-import { type BlockedGroups, MAX_SORTED_DEAD_JOBS, QueueClient } from './queue-client.ts';
+import { BlockedGroupList, JobList, blockedText } from './job-list.ts';
+import { type BlockedGroups, QueueClient } from './queue-client.ts';
 import { QueueRates, type Rates } from './queue-rates.ts';
-import { BlockedGroupList, UnfinishedJobs, blockedText } from './unfinished-jobs.ts';
 
 export const COUNT_LABELS = { waiting: 'Waiting', running: 'Running', delayed: 'Delayed', dead: 'Dead' } as const;
 const RATE_LABELS = { sent: 'Sent', done: 'Done', failed: 'Failed attempts' } as const;
@@ -27,7 +26,6 @@ interface QueueDetailsProps {
 
 interface Loaded {
   readonly counts?: JobCounts;
-  readonly dead?: readonly JobReport[];
   /** Undefined if no group is blocked. */
   readonly blocked?: BlockedGroups | undefined;
   readonly errorText?: string;
@@ -39,7 +37,7 @@ export function QueueDetails({ name, connection, canWrite }: QueueDetailsProps):
   const [reloadCount, setReloadCount] = useState(0);
   const [actionError, setActionError] = useState('');
   const loaded = usePolling(() => load(queue), [queue, reloadCount]) ?? {};
-  const { counts, dead = [], blocked } = loaded;
+  const { counts, blocked } = loaded;
   const rates = useRates(connection, name);
   const perform = (action: Promise<unknown>): void => {
     setActionError('');
@@ -70,10 +68,9 @@ export function QueueDetails({ name, connection, canWrite }: QueueDetailsProps):
       Object.entries(RATE_LABELS).map(([rate, label]) => figure(label, rates?.[rate as keyof Rates], '/s')),
     ),
     blocked && h(BlockedGroupList, { ...lists, blocked }),
-    counts && h(DeadJobs, { ...lists, jobs: dead, total: counts.dead }),
     counts &&
-      (['waiting', 'running', 'delayed'] as const).map((state) =>
-        h(UnfinishedJobs, { ...lists, state, total: counts[state], reloadCount }),
+      (['dead', 'waiting', 'running', 'delayed'] as const).map((state) =>
+        h(JobList, { ...lists, state, total: counts[state], reloadCount }),
       ),
   );
 }
@@ -81,8 +78,7 @@ export function QueueDetails({ name, connection, canWrite }: QueueDetailsProps):
 async function load(queue: QueueClient): Promise<Loaded> {
   try {
     const counts = await queue.counts();
-    const dead = counts.dead === 0 ? [] : await queue.deadJobs(MAX_LISTED_JOBS, counts.dead <= MAX_SORTED_DEAD_JOBS);
-    return { counts, dead, blocked: counts.delayed === 0 ? undefined : await queue.blockedGroups() };
+    return { counts, blocked: counts.delayed === 0 ? undefined : await queue.blockedGroups() };
   } catch (error) {
     return { errorText: errorMessage(error) };
   }

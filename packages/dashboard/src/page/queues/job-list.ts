@@ -1,4 +1,4 @@
-// Lists the waiting, running or delayed jobs of a queue in pages, and the groups that wait for a retry.
+// Lists the jobs of one state in pages, and the groups that wait for a retry.
 import { formatNumber } from '@distrokv/pictures';
 import type { ListedJob, QueueState } from '@distrokv/proto';
 import { h, type JSX } from 'preact';
@@ -7,25 +7,27 @@ import { usePolling } from '../live/visibility.ts';
 import { errorMessage } from '../text.ts';
 import { JobRows, PAGE_JOBS, type Perform, button, visible } from './job-row.ts';
 import type { BlockedGroups, QueueClient } from './queue-client.ts';
+import { RetryAll } from './retry-all.ts';
 
 /** A listing steps over the jobs that have finished since the last compaction, so after a slow one the page rests in proportion. */
 const REST = { factor: 20, mostMs: 30_000 } as const;
 const TEXTS = {
+  dead: { heading: 'Dead jobs', order: 'By ID.' },
   waiting: { heading: 'Waiting jobs', order: 'Highest priority first.' },
   running: { heading: 'Running jobs', order: 'By ID.' },
   delayed: { heading: 'Delayed jobs', order: 'Highest priority first.' },
 } as const;
 
-interface UnfinishedJobsProps {
+interface JobListProps {
   readonly queue: QueueClient;
-  readonly state: Exclude<QueueState, 'dead'>;
+  readonly state: QueueState;
   readonly total: number;
   /** The list is read again at once when this changes. */
   readonly reloadCount: number;
   readonly perform: Perform;
 }
 
-export function UnfinishedJobs({ queue, state, total, reloadCount, perform }: UnfinishedJobsProps): JSX.Element {
+export function JobList({ queue, state, total, reloadCount, perform }: JobListProps): JSX.Element {
   /** Where each page after the first begins, up to the current one. */
   const [starts, setStarts] = useState<readonly Uint8Array[]>([]);
   const [from, isEmpty] = [starts.at(-1), total === 0];
@@ -44,6 +46,7 @@ export function UnfinishedJobs({ queue, state, total, reloadCount, perform }: Un
     'section',
     { 'aria-label': heading, class: 'jobs' },
     h('div', { class: 'row top' }, h('h2', {}, heading), h('p', {}, isEmpty ? `No ${state} jobs.` : order), h('span', {})),
+    state === 'dead' && perform && total > 1 && h(RetryAll, { queue, total, perform }),
     typeof loaded === 'string' && h('p', { role: 'alert', class: 'danger' }, loaded),
     h(JobRows, { queue, jobs: jobs.slice(0, PAGE_JOBS), perform }),
     (next !== undefined || from !== undefined) &&
@@ -77,7 +80,7 @@ export function BlockedGroupList({
   queue,
   blocked,
   perform,
-}: Pick<UnfinishedJobsProps, 'queue' | 'perform'> & { readonly blocked: BlockedGroups }): JSX.Element {
+}: Pick<JobListProps, 'queue' | 'perform'> & { readonly blocked: BlockedGroups }): JSX.Element {
   const { count, jobs } = blocked;
   const heading = 'Blocked groups';
   const description = `Each of these jobs holds up its group until it is done, dead or cancelled.${count > jobs.length ? ` These ${jobs.length} run again first.` : ''}`;
