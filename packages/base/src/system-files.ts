@@ -17,16 +17,16 @@ export function placeholderOf(name: string): string {
 }
 
 /**
- * Whether `name` is a placeholder or a copy of the file `original`, such as `NAME 2.EXT`, `NAME.EXT.bak` or `Copy of NAME.EXT`.
- * Sidecars, such as `._NAME` and `NAME:Zone.Identifier`, and temporary files are neither.
+ * Whether `name` is what a cloud drive may have made of the file `original`: a placeholder, or another name with the same
+ * extension, such as `NAME 2.EXT`. Backups such as `NAME.EXT.bak`, sidecars such as `._NAME`, and temporary files are neither.
  */
 export function standsFor(name: string, original: string): boolean {
   if (name === placeholderOf(original)) return true;
   if (name === original || /^\.|:[a-z]|\.tmp\b/i.test(name)) return false;
-  const [, stem = '', extension = ''] = /^([^.]*)(.*)$/s.exec(original) ?? [];
+  const [, stem = '', extension] = /^([^.]*)(.*)$/s.exec(original) ?? [];
   const at = name.indexOf(stem);
   const rest = name.slice(at + stem.length);
-  return (at === 0 || name[at - 1] === ' ') && !/^[\da-z]/i.test(rest) && rest.includes(extension);
+  return (at === 0 || name[at - 1] === ' ') && !/^[\da-z]/i.test(rest) && (/\.\w+$|~$/.exec(rest)?.[0] ?? '') === extension;
 }
 
 /** If `original` is not among `names`, returns a name that stands for it. Another program may have renamed the file. */

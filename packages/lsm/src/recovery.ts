@@ -6,7 +6,7 @@
 //
 // Recovery has two phases. The first only reads and validates, and the second starts to modify the directory only if
 // the first succeeded. A corrupt store, or one in a newer format, is therefore left exactly as it was found.
-import { placeholderOf, standsFor, unreachable } from '@distrokv/base';
+import { placeholderOf, standInFor, standsFor, unreachable } from '@distrokv/base';
 import type { FileSystem } from '@distrokv/env';
 import { CorruptError, copyFile, syncDirectoryOrFail } from '@distrokv/log-file';
 import { SlicedApplier } from './write/sliced-apply.ts';
@@ -131,8 +131,10 @@ export async function fenceStore(fs: FileSystem, directory: string): Promise<voi
  */
 function checkEmpty({ directory, wal }: Settings, names: readonly string[]): void {
   // Without a WAL, the caller's own log shows whether the store was lost, and the caller may be replacing it.
+  // A copy of a segment alone proves nothing, because `destroyStore` leaves it behind.
+  const mayBeRenamed = wal !== 'none' && standInFor(names, MANIFEST) !== undefined;
   const isRenamed = (name: string): boolean =>
-    wal !== 'none' && (name === placeholderOf(MANIFEST) || standsFor(name, segmentName(Number(/\d{6,15}/.exec(name)?.[0] ?? 0))));
+    mayBeRenamed && (name === placeholderOf(MANIFEST) || standsFor(name, segmentName(Number(/\d{6,15}/.exec(name)?.[0] ?? 0))));
   const other = names.find((name) => ['table', 'values', 'segment'].includes(parseName(name)?.kind ?? '') || isRenamed(name));
   if (other === undefined) return;
   checkNotRenamed(names, `${directory}/${MANIFEST}`);

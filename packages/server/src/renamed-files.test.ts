@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { defined, messageOf, placeholderOf, seededRandom, standsFor, utf8 } from '@distrokv/base';
 import { type MemoryFileSystem, createMemoryEnv } from '@distrokv/env';
-import { openEngine, repairStore } from '@distrokv/lsm';
+import { destroyStore, openEngine, repairStore } from '@distrokv/lsm';
 import { writeMarker } from './common/data-files.ts';
 import { writeFileAtomically } from './common/files.ts';
 import { segmentPath } from './consensus/raft-log/recovery.ts';
@@ -15,9 +15,9 @@ import { straysOf } from './test-support/stray-files.ts';
 import { slowTest } from './test-support/tier.ts';
 
 const KILLED: Variant = { size: 1, truncatesLog: true, crashes: true, hasAuth: false, compacts: false, hasWitness: false };
-const SIDECAR = /^\._|\.swp$|\.tmp$/;
+const SIDECAR_OR_BACKUP = /^\._|(\.swp|\.tmp|\.bak|~)$/;
 
-const renamingsOf = (name: string): string[] => straysOf(name).filter((stray) => !SIDECAR.test(stray));
+const renamingsOf = (name: string): string[] => straysOf(name).filter((stray) => !SIDECAR_OR_BACKUP.test(stray));
 const nameOf = (path: string): string => path.slice(path.lastIndexOf('/') + 1);
 const pathsIn = (fs: MemoryFileSystem, pattern: RegExp): string[] =>
   fs
@@ -32,6 +32,13 @@ async function rename(fs: MemoryFileSystem, path: string, style: number): Promis
   const to = path.replace(/[^/]+$/, defined(names[style % names.length], 'a name'));
   await fs.rename(path, to);
   return to;
+}
+
+async function moveFolder(fs: MemoryFileSystem, from: string, to: string): Promise<void> {
+  await fs.makeDirectory(to);
+  for (const name of await fs.readDirectory(from))
+    await (name === 'LOCK' ? moveFolder(fs, `${from}/LOCK`, `${to}/LOCK`) : fs.rename(`${from}/${name}`, `${to}/${name}`));
+  await fs.removeDirectory(from);
 }
 
 const STYLES = [...renamingsOf('a.b').keys()];
@@ -49,9 +56,9 @@ async function start(scene: Scene): Promise<string | undefined> {
   return refusal;
 }
 
-test('copies and placeholders stand for a file, but sidecars and other files do not', () => {
+test('copies and placeholders stand for a file, but sidecars, backups and other files do not', () => {
   for (const name of ['VERSION', '000012.wal', '0000000000000002.raftlog'])
-    for (const stray of straysOf(name)) assert.equal(standsFor(stray, name), !SIDECAR.test(stray), stray);
+    for (const stray of straysOf(name)) assert.equal(standsFor(stray, name), !SIDECAR_OR_BACKUP.test(stray), stray);
   for (const other of ['000012.wal', '000012 2.sst', '0000123.wal', '1000012.wal', '000012.wal:Zone.Identifier', '000012.wal 2.tmp'])
     assert.equal(standsFor(other, '000012.wal'), false, other);
 });
@@ -105,7 +112,23 @@ test('copies of deleted segments do not stop a member, even after a repair has r
   await scene.site.finish(writeMarker(fs, DATA, 'DAMAGED', 'by a test'));
   await runRepair(scene, false);
   assert.notDeepEqual(pathsIn(fs, /^\/data\/damaged\//), []);
+  for (const suffix of ['.bak', '~', '.orig', '.gz', '.bak-2027'])
+    await scene.site.finish(writeFileAtomically(fs, `${DATA}/raft`, nameOf(segmentPath('', newest + 9)) + suffix, ''));
   assert.equal(await start(scene), undefined);
+});
+
+test('a start and a repair lose nothing to a renamed folder', async () => {
+  const fixture = await buildFixture(KILLED);
+  for (const folder of ['raft', 'db']) {
+    const scene = await sceneOf(fixture);
+    const { fs } = scene.machine.disk;
+    const path = `${DATA}/${folder}`;
+    await scene.site.finish(moveFolder(fs, path, `${path} 2`));
+    assert.match((await start(scene)) ?? '', / 2" exists: rename it back/);
+    await assert.rejects(runRepair(scene, false), / 2" exists: rename it back/);
+    await scene.site.finish(moveFolder(fs, `${path} 2`, path));
+    assert.equal(await start(scene), undefined);
+  }
 });
 
 slowTest('a member with peers recovers from them if its newest segment was renamed', async () => {
@@ -161,10 +184,37 @@ test('a copy of the unused next WAL segment does not stop a storage engine', asy
     await engine.write(batch);
   }
   const next = defined(pathsIn(env.fs, /\.wal$/).at(-1), 'the next segment');
-  await env.fs.link(next, `${next}.bak`);
+  await env.fs.link(next, next.replace('.wal', ' 2.wal'));
   await engine.close();
   assert.equal(await env.fs.sizeOf(next), undefined);
   await (await openEngine(options)).close();
+});
+
+test('a storage engine opens beside what is only named like a WAL segment, and after it was destroyed', async () => {
+  const env = createMemoryEnv({ seed: 1 });
+  const options = { env, directory: '/db', keyspaces: [{ name: 'a', versions: 'latest' }], wal: 'sync' } as const;
+  await (await openEngine(options)).close();
+  await env.fs.link('/db/000001.wal', '/db/000001 2.wal');
+  await writeFileAtomically(env.fs, '/db', '000002 2.wal', 'x'.repeat(5000));
+  await env.fs.makeDirectory('/db/000002 3.wal');
+  await (await openEngine(options)).close();
+  await destroyStore(env, '/db');
+  await (await openEngine(options)).close();
+});
+
+test('a restore does not pass over a renamed timeline, unless it names another', async () => {
+  const backup = new BackupFixture();
+  await backup.start();
+  await backup.put('a').then(() => backup.advance(2000));
+  await backup.stop();
+  const { fs } = backup.env;
+  const cluster = defined(/[\da-f]{32}/.exec(pathsIn(fs, /\/head$/).join())?.[0], 'the timeline');
+  await fs.makeDirectory(`/backup/${cluster} 2`);
+  const { keys } = await backup.rebuild();
+  await fs.makeDirectory(`/backup/${'f'.repeat(32)} 2`);
+  await writeFileAtomically(fs, `/backup/${'f'.repeat(32)} 2`, 'head', '');
+  await assert.rejects(backup.rebuild(), /f 2" exists: rename it back/);
+  assert.equal((await backup.rebuild({ cluster })).keys, keys);
 });
 
 test('a restore does not leave out a renamed segment of a backup, even without the head', async () => {

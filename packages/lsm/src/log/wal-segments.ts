@@ -10,6 +10,7 @@ import {
   isTransient,
   makeDurable,
   readLog,
+  salvageLog,
   syncDirectoryOrFail,
 } from '@distrokv/log-file';
 import type { DiskSpace } from './disk-space.ts';
@@ -95,7 +96,13 @@ async function checkNextNotRenamed({ fs }: Env, directory: string, last: ReadSeg
   for (const name of (await fs.readDirectory(directory)).filter((each) => standsFor(each, next))) {
     if (name !== placeholderOf(next)) {
       const path = `${directory}/${name}`;
-      const contents = readLog(await fs.readFile(path, MAX_LOG_BYTES), WAL_KIND, path);
+      const contents = await fs
+        .readFile(path, MAX_LOG_BYTES)
+        .then((bytes) => salvageLog(bytes, WAL_KIND, path))
+        .catch((error: unknown) => {
+          if (isTransient(error)) throw error;
+          return undefined; // It is a folder, or a file that is not a log.
+        });
       if (contents === undefined || previousSegmentBytes(contents) !== last.end) continue;
     }
     throw corrupt(`${directory}/${next}`, 0, describeStandIn(name));

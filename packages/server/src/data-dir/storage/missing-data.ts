@@ -34,6 +34,7 @@ export function checkLogEnd(log: RaftLog, index: number, path: string): void {
 /** Call it before the store is opened, which creates a missing one and deletes the SSTables that the manifest does not list. */
 export async function checkManifest(env: Env, path: string, { db }: DataDirectory, openingLog: Promise<RaftLog>): Promise<void> {
   if ((await env.fs.sizeOf(`${db}/${MANIFEST}`)) === undefined && (await openingLog).lastIndex() > 0) {
+    await checkNotRenamed(env.fs, path, ['db'], 'db');
     await checkNotRenamed(env.fs, db, [MANIFEST], 'db');
     throw damage('db', path, `${db}/${MANIFEST} is missing, but this member has run before`);
   }

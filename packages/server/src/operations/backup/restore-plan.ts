@@ -18,7 +18,7 @@ import {
 import { type Head, readHead } from './timeline-head.ts';
 import type { BackupPlace } from '../../common/backup-target.ts';
 import { type RestorePoint, describeMark, formatPosition, formatTime } from './restore-point.ts';
-import { chooseTimeline, noBackupError, timelineIds } from './timelines.ts';
+import { checkNoTimelineRenamed, chooseTimeline, noBackupError, timelineIds } from './timelines.ts';
 
 /**
  * The objects that a point-in-time restore has to read. Created by {@link planRestore}.
@@ -69,6 +69,8 @@ interface TimelineContents {
  */
 export async function planRestore(target: BackupPlace, restorePoint: RestorePoint, before?: BaseBackupRef): Promise<RestorePlan> {
   const archive = new Archive(target);
+  const needsLatest = !isBounded(restorePoint) && restorePoint.allowsIncomplete !== true;
+  if (needsLatest && restorePoint.cluster === undefined) await checkNoTimelineRenamed(archive);
   const timeline = restorePoint.cluster ?? (await chooseTimeline(archive, restorePoint.timeMs ?? Infinity));
   // Read the head first, so that the listings below include everything that it claims.
   const head = await readHead(archive, timeline).catch((error: unknown) => {
@@ -95,7 +97,7 @@ export async function planRestore(target: BackupPlace, restorePoint: RestorePoin
   }
   const plan = await planFrom(contents, base, restorePoint);
   // The head may be older than the newest segment, or be missing too, so it does not always reveal the loss of that segment.
-  if (!isBounded(restorePoint) && restorePoint.allowsIncomplete !== true) {
+  if (needsLatest) {
     const renamed = await findRenamedSegment(archive, timeline, plan.end.index);
     if (renamed) throw restoreError(archive, `needs ${renamed.name}: ${describeStandIn(renamed.standIn)}, or pass --allow-incomplete`);
   }

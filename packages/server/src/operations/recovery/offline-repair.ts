@@ -154,6 +154,7 @@ export async function prepareRepair(
 /** Throws if the repair would give up data that another program has only renamed. */
 async function checkLossesAreReal({ fs }: Env, path: string, { losses, report, flushed, reached }: RebuiltMember): Promise<void> {
   if (losses.length === 0) return;
+  await checkNotRenamed(fs, path, ['raft', 'db']);
   const db = dataPath(path, 'db');
   await checkNotRenamed(fs, db, [MANIFEST, ...(report?.faults ?? []).map(({ file }) => file.slice(db.length + 1))]);
   await checkLogNotRenamed(fs, path, reached.entry === flushed.entry && losses.some(({ kind }) => kind === 'log'));
