@@ -417,6 +417,7 @@ export class Member {
         await this.#publish();
         await this.#replica.linearize(true); // It waits for a leader, because a retry would come late.
         await this.#auth.rootPassword?.apply();
+        if (this.#backups && !this.#stopped) await this.#backups.onReady(this.#options.config.isEmbedded === true);
         return;
       } catch (error) {
         this.#options.logger.debug('member is not ready yet', { reason: messageOf(error) });

@@ -24,7 +24,13 @@ export class BackupFixture {
   readonly #running = new Map<string, { readonly server: RunningServer; readonly channel: Channel }>();
 
   /** Starts the member `name` as a cluster of its own, and waits for its first base backup. */
-  async start(backup: Partial<BackupSettings> = {}, name = 'n1', settings: Partial<ServerConfig> = {}): Promise<void> {
+  async start(...args: Parameters<BackupFixture['launch']>): Promise<void> {
+    await this.launch(...args);
+    await this.advance(2000);
+  }
+
+  /** Like `start`, but resolves as soon as the member is ready. */
+  async launch(backup: Partial<BackupSettings> = {}, name = 'n1', settings: Partial<ServerConfig> = {}): Promise<void> {
     const all = {
       backup: { place: this.target, everyMs: HOUR_MS, keepMs: HOUR_MS, ...backup },
       heartbeatMs: 1000,
@@ -36,7 +42,6 @@ export class BackupFixture {
     );
     await this.waitFor(server.ready);
     this.#running.set(name, { server, channel: this.members.channel(name) });
-    await this.advance(2000);
   }
 
   /** With `graceMs` 0, the tail of the log is not shipped. */

@@ -100,6 +100,16 @@ export class ContinuousBackup {
   }
 
   /**
+   * Called when a member is ready. A sole member takes a mark, without which a restore could not tell its first writes from
+   * writes of the time when it was down. An embedded one also starts a round, because its process may exit before the first tick.
+   */
+  async onReady(isEmbedded: boolean): Promise<void> {
+    if (!this.#options.replica.isCurrent) return;
+    await this.#marks.take();
+    if (isEmbedded && !this.#isStopped) this.#tick();
+  }
+
+  /**
    * On the leader, brings the backup up to date now, and waits up to `withinMs` for that and for a base backup that is due.
    * A member that runs only briefly would otherwise never complete one. Failures are reported like those of any round.
    */

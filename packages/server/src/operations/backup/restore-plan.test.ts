@@ -86,6 +86,27 @@ test('writes that were timestamped only after a restart make only the times in b
   assert.equal((await t.rebuild({ timeMs: t.env.clock.wallMs() - 6000 })).keys, 'a,unshipped');
 });
 
+test('a time between a graceful stop and the next start is restored, even if a write follows the start at once', async () => {
+  const t = new BackupFixture();
+  await t.start();
+  await t.put('a');
+  await t.stop();
+  await t.advance(600_000);
+  const downMs = t.env.clock.wallMs() - 300_000;
+  await t.launch();
+  await t.put('mistake');
+  await t.stop();
+  assert.equal((await t.rebuild({ timeMs: downMs })).keys, 'a');
+});
+
+test('an embedded member starts its backup when it is ready', async () => {
+  const t = new BackupFixture();
+  await t.launch({}, 'n1', { isEmbedded: true });
+  await t.advance(500);
+  assert.notDeepEqual(await t.names(/head/), []);
+  await t.stop();
+});
+
 test('a time that occurred twice is rejected, and ordering and retention ignore the wall clock', async (context) => {
   const t = new BackupFixture();
   const trueMs = t.members.time.wallMs.bind(t.members.time);
