@@ -49,8 +49,9 @@ export interface OpenOptions extends Call {
    */
   readonly memoryLimit?: `${number}${'MiB' | 'GiB'}` | undefined;
   /**
-   * How many keys one transaction or `setMany` may write, counting the entries of indexes, and how many it may read. It can
-   * be at most 1,000,000. It limits only new calls, so the store also opens with a lower limit later.
+   * How many keys one transaction may write, counting the entries of indexes, and how many it may read. It applies to
+   * `setMany` only in an indexed space. It can be at most 1,000,000. It limits only new calls, so the store also opens with a
+   * lower limit later.
    *
    * @defaultValue `128`
    */
