@@ -1,6 +1,6 @@
 // Snapshots and continuous backups of embedded stores, restored with the commands of their guide.
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
+import { type ChildProcess, execFile } from 'node:child_process';
 import fs from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -40,6 +40,15 @@ class Project {
   }
 }
 
+/** Opens a shared store in another process, which stays idle. */
+async function startOwner(t: TestContext, directory: string, options: object): Promise<ChildProcess> {
+  const program = `import { open } from 'distrokv'; await open(process.argv[1], ${JSON.stringify(options)}); console.log('owner'); process.stdin.resume();`;
+  const owner = execFile(process.execPath, ['--input-type=module', '-e', program, directory], { cwd: repository });
+  t.after(() => owner.kill('SIGKILL'));
+  await new Promise((resolve) => owner.stdout?.once('data', resolve));
+  return owner;
+}
+
 /** Keeps two keys equal, until it is stopped. */
 function keepWriting(kv: Store): { readonly acknowledged: () => number; readonly stop: () => Promise<void> } {
   let [count, isStopped] = [0, false];
@@ -76,10 +85,7 @@ for (const kind of ['embedded', 'shared', 'connected', 'memory'] as const)
 
 test('a snapshot starts over if the owner of a shared store is killed', async (t) => {
   const project = new Project(t);
-  const program = `import { open } from 'distrokv'; await open(process.argv[1], { shared: true }); console.log('owner'); process.stdin.resume();`;
-  const owner = execFile(process.execPath, ['--input-type=module', '-e', program, project.data], { cwd: repository });
-  t.after(() => owner.kill('SIGKILL'));
-  await new Promise((resolve) => owner.stdout?.once('data', resolve));
+  const owner = await startOwner(t, project.data, { shared: true });
   await using kv = await open(project.data, { shared: true });
   await kv.set('ballast', 'x'.repeat(1 << 20));
   const watcher = fs.watch(project.path, (_, name) => name?.endsWith('.part') && owner.kill('SIGKILL'));
@@ -149,6 +155,59 @@ test('an encrypted backup of a shared store goes on under each owner', async (t)
   await using restored = await open(await project.restore(FROM_BACKUP, '--backup-key-file', keyFile), { shared: true });
   assert.equal(Number(await restored.get('a')), writer.acknowledged());
   assert.deepEqual(project.warnings, []);
+});
+
+test('close finishes the backup of an owner that has just died', async (t) => {
+  const project = new Project(t);
+  const options = { shared: true, backup: project.backup };
+  const owner = await startOwner(t, project.data, options);
+  const kv = await open(project.data, { ...options, onWarning: project.onWarning });
+  await kv.set('key', 'value');
+  owner.kill('SIGKILL');
+  await kv.close();
+  await using restored = await open(await project.restore(FROM_BACKUP));
+  assert.equal(await restored.get('key'), 'value');
+  assert.deepEqual(project.warnings, []);
+});
+
+test('close warns about the backup only if the owner does not respond', { skip: process.platform === 'win32' }, async (t) => {
+  const { data, backup, onWarning, warnings } = new Project(t);
+  const owner = await startOwner(t, data, { shared: true, backup });
+  await (await open(data, { shared: true, backup, onWarning })).close();
+  assert.equal(warnings.length, 0);
+  const kv = await open(data, { shared: true, backup, onWarning });
+  owner.kill('SIGSTOP');
+  await kv.close({ timeout: '100ms' });
+  assert.deepEqual(
+    warnings.map(({ code }) => code),
+    ['backup-incomplete'],
+  );
+});
+
+test('after a snapshot is restored, the commands of the guide choose the new timeline and delete the old one', async (t) => {
+  const project = new Project(t);
+  const { data, snapshot, backup } = project;
+  // Only a timeline that has been idle for a minute can be deleted.
+  const program = `const { now } = Date;
+    Date.now = () => now() - 120_000;
+    const { open } = await import('distrokv');
+    const kv = await open(process.argv[1], ${JSON.stringify({ backup })});
+    await kv.saveSnapshot(process.argv[2]);
+    await kv.close();`;
+  await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program, data, snapshot], { cwd: repository });
+  const [oldId = ''] = fs.readdirSync(backup.to);
+  const successor = await open(await project.restore(FROM_SNAPSHOT), { backup });
+  await successor.set('key', 'value');
+  await successor.close();
+  const newId = fs.readdirSync(backup.to).find((id) => id !== oldId) ?? '';
+  await assert.rejects(project.restore(FROM_BACKUP), /several clusters/);
+
+  for (const command of blocksOf('guides/backups', 'Continue the backup after a restore').flatMap(commandsOf)) {
+    const args = command.replace('OLD_ID', oldId).replace('NEW_ID', newId).split(' ').slice(2);
+    await outputOf(new Distrokv(args, { cwd: project.path }));
+  }
+  await using restored = await open(await project.restore(FROM_BACKUP));
+  assert.equal(await restored.get('key'), 'value');
 });
 
 for (const shared of [false, true])

@@ -21,7 +21,7 @@ export async function backupSettings(env: Env, dataDirectory: string, options: B
       warn(env, {
         code: isAtStop ? 'backup-incomplete' : 'backup-failed',
         message: isAtStop
-          ? `the backup to ${place.title} lacks the last writes, which are copied when the store runs again: ${message}`
+          ? `the backup to ${place.title} may lack the last writes, which are copied when the store runs again: ${message}`
           : `the backup to ${place.title} is failing, and will be retried: ${message}`,
         fields: { to: place.title },
         error,
