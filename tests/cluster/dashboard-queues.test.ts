@@ -34,7 +34,7 @@ test('the dashboard shows queues and retries dead jobs, opens folder chains, and
   await saveScreenshot(page, 'queues');
   await page.evaluate(`document.querySelector('tbody a').click()`);
   await page.waitForText(
-    /no mailbox b[^]*no mailbox c[^]*é\/<img.*\s+Priority 2\s+1 attempt\s+Died at .*\s+no mailbox <img src onerror=alert\(1\)>\\u\{202e\}/,
+    /no mailbox c[^]*no mailbox b[^]*é\/<img.*\s+Priority 2\s+1 attempt\s+Died at .*\s+no mailbox <img src onerror=alert\(1\)>\\u\{202e\}/,
   );
   await page.evaluate(`document.querySelector('[aria-label="Dead jobs"] li:last-child summary').click()`);
   await page.waitForText(/\n<img src onerror=alert\(1\)>\s+PermanentError: no mailbox[^]*dashboard-queues\.test/);
@@ -126,6 +126,7 @@ test('"Retry all" keeps the order of each group, whatever the IDs of its jobs ar
   }
 
   const page = await browser.open(`http://${cluster.endpoint(0)}/#queues/queues/events`);
+  await clickButton(page, 'List all by ID');
   for (let number = 2; number <= 6; number++) {
     await clickButton(page, 'Next');
     await page.waitForText(new RegExp(`Page ${number}`));

@@ -1,6 +1,6 @@
 // Lists the jobs of one state in pages, and the groups that wait for a retry.
 import { formatNumber } from '@distrokv/pictures';
-import type { ListedJob, QueueState } from '@distrokv/proto';
+import type { JobReport, ListedJob, QueueState } from '@distrokv/proto';
 import { h, type JSX } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import { usePolling } from '../live/visibility.ts';
@@ -11,6 +11,8 @@ import { RetryAll } from './retry-all.ts';
 
 /** A listing steps over the jobs that have finished since the last compaction, so after a slow one the page rests in proportion. */
 const REST = { factor: 20, mostMs: 30_000 } as const;
+/** Sorting by age makes the server scan all dead jobs, so more than this many are only listed by ID. */
+const MAX_SORTED_DEAD_JOBS = 10_000;
 const TEXTS = {
   dead: { heading: 'Dead jobs', order: 'By ID.' },
   waiting: { heading: 'Waiting jobs', order: 'Highest priority first.' },
@@ -30,18 +32,21 @@ interface JobListProps {
 export function JobList({ queue, state, total, reloadCount, perform }: JobListProps): JSX.Element {
   /** Where each page after the first begins, up to the current one. */
   const [starts, setStarts] = useState<readonly Uint8Array[]>([]);
+  const [showsAll, setShowsAll] = useState(false);
   const [from, isEmpty] = [starts.at(-1), total === 0];
+  const showsLatest = state === 'dead' && !showsAll && from === undefined && total <= MAX_SORTED_DEAD_JOBS;
   const load = useMemo(
     () =>
-      paced(async (): Promise<readonly ListedJob[] | string> =>
-        isEmpty ? [] : queue.jobs(state, PAGE_JOBS + 1, from).catch(errorMessage),
+      paced(async (): Promise<readonly (JobReport & Partial<ListedJob>)[] | string> =>
+        isEmpty ? [] : (showsLatest ? queue.latestDeadJobs(PAGE_JOBS) : queue.jobs(state, PAGE_JOBS + 1, from)).catch(errorMessage),
       ),
-    [queue, state, from, isEmpty, reloadCount],
+    [queue, state, from, isEmpty, showsLatest, reloadCount],
   );
   const loaded = usePolling(load, [load]) ?? [];
   const jobs = typeof loaded === 'string' || isEmpty ? [] : loaded;
   const next = jobs[PAGE_JOBS]?.place;
-  const { heading, order } = TEXTS[state];
+  const { heading } = TEXTS[state];
+  const order = showsLatest ? 'Most recent first.' : TEXTS[state].order;
   return h(
     'section',
     { 'aria-label': heading, class: 'jobs' },
@@ -49,6 +54,13 @@ export function JobList({ queue, state, total, reloadCount, perform }: JobListPr
     state === 'dead' && perform && total > 1 && h(RetryAll, { queue, total, perform }),
     typeof loaded === 'string' && h('p', { role: 'alert', class: 'danger' }, loaded),
     h(JobRows, { queue, jobs: jobs.slice(0, PAGE_JOBS), perform }),
+    showsLatest &&
+      total > PAGE_JOBS &&
+      h(
+        'div',
+        { class: 'facts' },
+        button('List all by ID', () => setShowsAll(true)),
+      ),
     (next !== undefined || from !== undefined) &&
       h(
         'div',

@@ -85,6 +85,13 @@ export class QueueClient {
     return (await readJobPage(this.#keys, this.#source, { state, limit, from }, Date.now)).jobs;
   }
 
+  /** The server sorts all dead jobs for this. */
+  async latestDeadJobs(limit: number): Promise<JobReport[]> {
+    const { kvs } = await this.#read(this.#keys.range('dead'), { keysOnly: true, limit, sortTarget: 'MOD', sortOrder: 'DESCEND' });
+    const reports = await Promise.all(kvs.map(({ key }) => this.#report(this.#keys.idIn('dead', key) ?? '', 'dead')));
+    return reports.filter((job) => job !== undefined);
+  }
+
   /** Returns undefined if no group is blocked. */
   async blockedGroups(): Promise<BlockedGroups | undefined> {
     const { kvs, more } = await this.#read(this.#keys.laneRange(GROUP_LANE, Date.now() + 1), {
