@@ -23,17 +23,22 @@ const GROUPS = [
   'queue.retry in a group',
   'tx.send in a group',
 ];
-const JOB_LISTINGS = ['queue.counts of a group', 'queue.list of a group', 'queue.list in pages'];
+const JOB_MONITORING = [
+  'queue.counts of a group',
+  'queue.list of a group',
+  'queue.list in pages',
+  'queue.work with a report of each failure',
+];
 
 /**
  * The rows for which a release is no oracle, because they pass an option or read a property that it lacks. A row that calls a later
  * method need not be listed, because the comparison notices that the release lacks it.
  */
 export const LATER_CALLS: Readonly<Partial<Record<Version, readonly string[]>>> = {
-  '0.4.0': ['tx.index.find', 'tx.index.list', 'listing.page backward', ...GROUPS, ...JOB_LISTINGS],
-  '0.5.0': [...GROUPS, ...JOB_LISTINGS],
-  '0.6.0': [...GROUPS, ...JOB_LISTINGS],
-  '0.7.0': JOB_LISTINGS,
+  '0.4.0': ['tx.index.find', 'tx.index.list', 'listing.page backward', ...GROUPS, ...JOB_MONITORING],
+  '0.5.0': [...GROUPS, ...JOB_MONITORING],
+  '0.6.0': [...GROUPS, ...JOB_MONITORING],
+  '0.7.0': JOB_MONITORING,
 };
 
 const MIGRATIONS = 'packages/distrokv/src/typed-api/index-migration.test.ts';

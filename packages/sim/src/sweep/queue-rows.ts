@@ -101,10 +101,11 @@ function work(
       };
       /** The IDs of the jobs that were reported as dead. */
       const deaths: string[] = [];
-      const onFailure: WorkOptions['onFailure'] = hasReports && (({ job, isDead }) => isDead && deaths.push(job.id));
+      // The other rows also run on releases that reject this option.
+      const reporting: WorkOptions = hasReports ? { onFailure: ({ job, isDead }) => isDead && deaths.push(job.id) } : {};
       const drain = async (): Promise<void> => {
         const queue = hasResults ? kv.queue(`${APP}queue`, text, { results: text }) : queueOf(kv);
-        const worker = own(queue.work(run, { concurrency: count, ttl: '30s', onFailure, ...workOptions, ...call }));
+        const worker = own(queue.work(run, { concurrency: count, ttl: '30s', ...reporting, ...workOptions, ...call }));
         let hasEnded = false;
         const ended = worker.ended.finally(() => (hasEnded = true));
         ended.catch(() => undefined);
