@@ -22,7 +22,7 @@ export function placeholderOf(name: string): string {
  */
 export function standsFor(name: string, original: string): boolean {
   if (name === placeholderOf(original)) return true;
-  if (name === original || /^\.|:[a-z]|\.tmp\b/i.test(name)) return false;
+  if (name === original || /^\.|:[a-z]|\.(tmp|bak|old|orig)\b/i.test(name)) return false;
   const [, stem = '', extension] = /^([^.]*)(.*)$/s.exec(original) ?? [];
   const at = name.indexOf(stem);
   const rest = name.slice(at + stem.length);

@@ -59,7 +59,7 @@ export async function checkNoTimelineRenamed(archive: Archive): Promise<void> {
   const names = await archive.directories();
   for (const id of names.flatMap((name) => /[0-9a-f]{32}/.exec(name) ?? [])) {
     const standIn = standInFor(names, id);
-    if (standIn !== undefined)
+    if (standIn !== undefined && (await listAllBaseBackups(archive, standIn)).length > 0)
       throw new ServerError('invalid-config', `${archive.titleOf(id)}: ${describeStandIn(standIn)}, or pass --timeline to restore another`);
   }
 }
