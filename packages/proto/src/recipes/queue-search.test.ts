@@ -5,6 +5,8 @@ import { type FolderSource, findQueues } from './queue-search.ts';
 
 const REASON = encodeRecord({ message: '', stack: '', timeMs: 0, attempts: 1, lane: '' });
 
+const SCHEDULE = new TextEncoder().encode('{"cron":"@daily","timeZone":"UTC","priority":0,"nextMs":1}\nvalue');
+
 /** Only keys that end with `reason/x` or `schedule/x` have the values that a queue writes there. */
 function sourceOf(keys: readonly string[]): FolderSource {
   const under = (prefix: string): string[] => keys.filter((key) => key.startsWith(prefix));
@@ -12,7 +14,7 @@ function sourceOf(keys: readonly string[]): FolderSource {
   return {
     list: async (folder) => ({ names: [...new Set(under(folder).map((key) => nameIn(folder, key)))], isComplete: true }),
     firstKey: async (prefix) => under(prefix)[0],
-    value: async (key) => (key.endsWith('reason/x') ? REASON : encodeRecord(key.endsWith('schedule/x') ? { cron: '@daily' } : {})),
+    value: async (key) => (key.endsWith('reason/x') ? REASON : key.endsWith('schedule/x') ? SCHEDULE : encodeRecord({ cron: '@daily' })),
   };
 }
 
@@ -34,6 +36,6 @@ test('a queue with a rate limit is found when it has only dead jobs', async () =
 test('a reason or a schedule identifies a queue among other keys, and the name of a folder does not', async () => {
   const queues = ['mails/dead/x', 'mails/reason/x', 'mails/settings', 'app/schedule/dead/y', 'app/schedule/reason/x', 'cron/schedule/x'];
   const found: string[] = [];
-  await findQueues(sourceOf([...queues, 'game/dead/bob', 'game/reason/bob']), '', (name) => found.push(name));
+  await findQueues(sourceOf([...queues, 'game/dead/bob', 'game/reason/bob', 'shop/schedule/nightly']), '', (name) => found.push(name));
   assert.deepEqual(found.sort(), ['app/schedule', 'cron', 'mails']);
 });

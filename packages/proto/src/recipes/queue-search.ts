@@ -5,6 +5,7 @@ import { isGeneratedId } from './queue-jobs.ts';
 import { QueueKeys } from './queue-keys.ts';
 import { readFailure } from './queue-records.ts';
 
+const SCHEDULE_HEADER = /^\{"cron":.*,"nextMs":\d+\}\n/;
 const MAX_VISITED_FOLDERS = 300;
 const CONCURRENCY = 3;
 const QUEUE_FOLDERS = ['busy', 'dead', 'error', 'job', 'next', 'reason', 'result', 'schedule', 'slot', 'todo', 'tries'];
@@ -67,7 +68,7 @@ async function looksLikeQueue(source: FolderSource, folder: string, entries: rea
   const reason = await firstValueIn('reason/');
   if (reason !== undefined && readFailure({ value: reason }) !== undefined) return true;
   const schedule = await firstValueIn('schedule/');
-  if (schedule !== undefined && fromUtf8(schedule).startsWith('{"cron":')) return true;
+  if (schedule !== undefined && SCHEDULE_HEADER.test(fromUtf8(schedule))) return true;
   // The remaining keys have no form of their own, so they count only in a folder that has nothing else.
   if (entries.includes('todo/') || !entries.every((entry) => QUEUE_ENTRIES.has(entry))) return false;
   if (entries.includes('result/') || entries.includes('paused')) return true;

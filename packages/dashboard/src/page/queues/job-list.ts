@@ -34,7 +34,8 @@ export function JobList({ queue, state, total, reloadCount, perform }: JobListPr
   const [starts, setStarts] = useState<readonly Uint8Array[]>([]);
   const [showsAll, setShowsAll] = useState(false);
   const [from, isEmpty] = [starts.at(-1), total === 0];
-  const showsLatest = state === 'dead' && !showsAll && from === undefined && total <= MAX_SORTED_DEAD_JOBS;
+  const canSort = state === 'dead' && from === undefined && total <= MAX_SORTED_DEAD_JOBS;
+  const showsLatest = canSort && !showsAll;
   const load = useMemo(
     () =>
       paced(async (): Promise<readonly (JobReport & Partial<ListedJob>)[] | string> =>
@@ -54,12 +55,12 @@ export function JobList({ queue, state, total, reloadCount, perform }: JobListPr
     state === 'dead' && perform && total > 1 && h(RetryAll, { queue, total, perform }),
     typeof loaded === 'string' && h('p', { role: 'alert', class: 'danger' }, loaded),
     h(JobRows, { queue, jobs: jobs.slice(0, PAGE_JOBS), perform }),
-    showsLatest &&
-      total > PAGE_JOBS &&
+    canSort &&
+      (showsAll || total > PAGE_JOBS) &&
       h(
         'div',
         { class: 'facts' },
-        button('List all by ID', () => setShowsAll(true)),
+        button(showsAll ? 'Show the most recent' : 'List all by ID', () => setShowsAll(!showsAll)),
       ),
     (next !== undefined || from !== undefined) &&
       h(
