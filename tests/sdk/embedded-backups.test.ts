@@ -173,7 +173,8 @@ test('close finishes the backup of an owner that has just died', async (t) => {
 test('close warns about the backup only if the owner does not respond', { skip: process.platform === 'win32' }, async (t) => {
   const { data, backup, onWarning, warnings } = new Project(t);
   const owner = await startOwner(t, data, { shared: true, backup });
-  await (await open(data, { shared: true, backup, onWarning })).close();
+  for (const options of [undefined, { timeout: '0ms' } as const])
+    await (await open(data, { shared: true, backup, onWarning })).close(options);
   assert.equal(warnings.length, 0);
   const kv = await open(data, { shared: true, backup, onWarning });
   owner.kill('SIGSTOP');
