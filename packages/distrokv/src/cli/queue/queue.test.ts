@@ -89,7 +89,7 @@ test('retry --all restores the order of generated IDs after a job has died again
   const queue = kv.queue('q', text);
   const ids: string[] = [];
   for (const i of [0, 1, 2]) {
-    // Release 0.7.0 generates IDs like those of the group `random`.
+    // An earlier release generates IDs like those of the group `random`.
     const own = { generated: undefined, random: `${9 - i}`.repeat(32), mixed: i === 0 ? 'z' : undefined };
     for (const [group, id] of Object.entries(own)) ids.push(await queue.send(group + i, { group, id }));
   }
