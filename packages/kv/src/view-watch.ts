@@ -22,7 +22,7 @@ interface Landmark {
   readonly modRevision: number;
   /** The lease and the value, unless the value is large or was not read. */
   readonly content: { readonly lease: bigint; readonly value: Uint8Array } | undefined;
-  /** The last revision at which the pair existed, or Infinity if it still does. */
+  /** The last revision at which the pair is known to have existed, or Infinity if it still does. */
   untilRevision: number;
 }
 
@@ -159,12 +159,15 @@ export class ViewWatch {
   }
 
   #advance({ events, header }: pb.WatchResponse): void {
-    for (const { type, kv } of events) {
+    // A busy worker must not pay for each event. Those that are skipped may delete any landmark.
+    if (events.length > MAX_LANDMARKS)
+      for (const landmark of this.#landmarks.values()) landmark.untilRevision = Math.min(landmark.untilRevision, this.#revision);
+    for (const { type, kv } of events.slice(-MAX_LANDMARKS)) {
       if (kv === undefined) continue;
       if (type === mvccpb.EventType.PUT) this.#remember(kv, true);
       else {
         const landmark = this.#landmarks.get(mapKeyOf(kv.key));
-        if (landmark !== undefined) landmark.untilRevision = kv.modRevision - 1;
+        if (landmark?.untilRevision === Infinity) landmark.untilRevision = kv.modRevision - 1;
       }
     }
     this.#revision = Math.max(this.#revision, events.at(-1)?.kv?.modRevision ?? header?.revision ?? 0);

@@ -52,6 +52,26 @@ test('a live map notices other values at the same revisions, even if the new sto
   assert.deepEqual([...live.values()], ['2', '2']);
 });
 
+test('a live map that has had a large change notices a new store, and only that', async (t) => {
+  for (const disk of ['kept', 'empty'] as const) {
+    const paths: string[] = [];
+    const fixture = await setUp(t, (path, send) => {
+      paths.push(path);
+      return send();
+    });
+    const space = fixture.connect().space('s/', text);
+    await space.set('a', 'old');
+    await using live = await fixture.kv.space('s/', text).live();
+    await space.setMany(Array.from({ length: 20 }, (_, i) => [`b${i}`, 'old']));
+    await space.clear({ lt: 'b9' });
+    await live.sync();
+    await restart(fixture, disk, (kv) => write(kv, 's/c=new other=1 other=2'));
+    paths.length = 0;
+    await fixture.until(() => live.has('c'));
+    assert.deepEqual([live.has('b9'), paths.includes('/etcdserverpb.KV/Range')], [disk === 'kept', disk === 'empty']);
+  }
+});
+
 test('a worker runs the jobs that were sent to a new store before it reconnected', async (t) => {
   for (const hasRunJobs of [false, true]) {
     const fixture = await setUp(t);
