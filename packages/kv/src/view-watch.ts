@@ -62,6 +62,7 @@ export class ViewWatch {
 
   /** Takes the newest of the pairs that the view has read as landmarks. */
   sample(pairs: readonly mvccpb.KeyValue[], { hasValues }: { readonly hasValues: boolean }): void {
+    if (this.#landmarks.size === MAX_LANDMARKS) return;
     let newest: mvccpb.KeyValue[] = [];
     for (const pair of pairs) {
       const isNewer = pair.modRevision > (newest.at(-MAX_LANDMARKS)?.modRevision ?? 0);
