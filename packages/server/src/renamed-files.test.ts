@@ -215,11 +215,11 @@ test('a restore does not pass over a renamed timeline, unless it names another',
   await fs.makeDirectory(`/backup/${'f'.repeat(32)} 2`);
   assert.equal((await backup.rebuild()).keys, keys, 'a folder without a base backup is no timeline');
   for (const path of pathsIn(fs, new RegExp(cluster))) {
-    const copy = path.replace(cluster, `${'f'.repeat(32)} 2`);
+    const copy = path.replace(cluster, `${'f'.repeat(32)} 3`);
     await fs.makeDirectory(copy.replace(/\/[^/]+$/, ''));
     await fs.link(path, copy);
   }
-  await assert.rejects(backup.rebuild(), /f 2" exists: rename it back/);
+  await assert.rejects(backup.rebuild(), /f 3" exists: rename it back/);
   assert.equal((await backup.rebuild({ cluster })).keys, keys);
 });
 

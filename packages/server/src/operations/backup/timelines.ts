@@ -9,7 +9,7 @@
 // replaced by a restore is therefore superseded. A production cluster remains a candidate next to a clone from a
 // restore drill, and so does a lost cluster next to an unrelated, empty successor. If several candidates remain, the
 // operator must choose.
-import { describeStandIn, standInFor } from '@distrokv/base';
+import { describeStandIn, standsFor } from '@distrokv/base';
 import { ServerError } from '../../common/errors.ts';
 import { Archive, KeyMismatchError } from './archive.ts';
 import { type Mark, type ListedBaseBackup, listAllBaseBackups, scanLegacySegments, scanSegments } from './catalog.ts';
@@ -57,10 +57,11 @@ export async function timelineIds(archive: Archive): Promise<string[]> {
 /** Throws `invalid-config` if another program seems to have renamed the directory of a timeline, which may be the latest. */
 export async function checkNoTimelineRenamed(archive: Archive): Promise<void> {
   const names = await archive.directories();
-  for (const id of names.flatMap((name) => /[0-9a-f]{32}/.exec(name) ?? [])) {
-    const standIn = standInFor(names, id);
-    if (standIn !== undefined && (await listAllBaseBackups(archive, standIn)).length > 0)
-      throw new ServerError('invalid-config', `${archive.titleOf(id)}: ${describeStandIn(standIn)}, or pass --timeline to restore another`);
+  for (const name of names) {
+    const [id] = /[0-9a-f]{32}/.exec(name) ?? [];
+    if (id === undefined || names.includes(id) || !standsFor(name, id)) continue;
+    if ((await listAllBaseBackups(archive, name)).length > 0)
+      throw new ServerError('invalid-config', `${archive.titleOf(id)}: ${describeStandIn(name)}, or pass --timeline to restore another`);
   }
 }
 
