@@ -120,7 +120,7 @@ export async function prepareRepair(
     await discardStaging(fs, path);
     await checkLogNotRenamed(fs, path);
     const rebuilt = await rebuild({ env, dataDirectory: path, to: stagedStore(path) });
-    await checkLossesAreReal(env, path, rebuilt);
+    if (rebuilt.losses.length > 0) await checkLossesAreReal(env, path, rebuilt);
     if (rebuilt.hasPeers && !allowsPeers)
       throw new ServerError(
         'corrupt',
@@ -153,7 +153,6 @@ export async function prepareRepair(
 
 /** Throws if the repair would give up data that another program has only renamed. */
 async function checkLossesAreReal({ fs }: Env, path: string, { losses, report, flushed, reached }: RebuiltMember): Promise<void> {
-  if (losses.length === 0) return;
   await checkNotRenamed(fs, path, ['raft', 'db']);
   const db = dataPath(path, 'db');
   await checkNotRenamed(fs, db, [MANIFEST, ...(report?.faults ?? []).map(({ file }) => file.slice(db.length + 1))]);
