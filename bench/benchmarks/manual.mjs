@@ -1,4 +1,4 @@
-// Measures the tables of the README and of docs/performance.md again.
+// Measures the tables of the README, of docs/performance.md and of bench/results/README.md again.
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { UsageError, flag, list } from '../lib/options.mjs';

@@ -6,14 +6,15 @@ import { readResults, roundsByRow } from '../lib/results.mjs';
 import { renderReadyPods } from './control-plane/chart.mjs';
 import { renderChart } from './fleet/chart.mjs';
 import { PARTS } from './manual.mjs';
-import { headline } from './report/headline.mjs';
+import { applicationHeadline } from './report/application-headline.mjs';
+import { etcdHeadline } from './report/etcd-headline.mjs';
 import { describeMachines, describeRuns } from './report/runs.mjs';
 
-const PAGES = ['README.md', 'docs/performance.md'];
+const PAGES = ['README.md', 'docs/performance.md', 'bench/results/README.md'];
 const CHARTS = {
   fleet: {
     file: 'docs/pictures/fleet.svg',
-    image: '![The slowest request of DistroKV and of etcd over time, through each incident](pictures/fleet.svg)',
+    image: '![The slowest request of DistroKV and of etcd over time, through each incident](../../docs/pictures/fleet.svg)',
     render: renderChart,
   },
   'control-plane': {
@@ -22,10 +23,12 @@ const CHARTS = {
     render: renderReadyPods,
   },
 };
+/** The blocks that draw on several benchmarks. */
+const SUMMARIES = { 'application-headline': applicationHeadline, 'etcd-headline': etcdHeadline, machines };
 const BLOCK = /^<!-- begin: results of (\S+) -->\n[^]*?^<!-- end: results of \1 -->$/gm;
 
 export const description = `Measures nothing. It fills each block between "<!-- begin: results of NAME -->" and "<!-- end: results of NAME -->" in
-${PAGES.join(' and ')} with what "NAME --save" has recorded,
+${PAGES.join(', ')} with what "NAME --save" has recorded,
 and draws the charts. The block of a benchmark without results stays empty.`;
 
 export const options = {
@@ -50,7 +53,7 @@ export async function run({ check }) {
 
 async function fillBlocks(page, files) {
   const contents = {};
-  for (const [, name] of page.matchAll(BLOCK)) contents[name] = await ({ headline, machines }[name] ?? tablesOf)(name);
+  for (const [, name] of page.matchAll(BLOCK)) contents[name] = await (SUMMARIES[name] ?? tablesOf)(name);
   for (const [name, { file, image }] of Object.entries(CHARTS)) if (files[file] !== undefined) contents[name]?.splice(1, 0, image);
   return page.replace(BLOCK, (_, name) => {
     const paragraphs = contents[name].map((paragraph) => `\n${paragraph}\n`).join('');

@@ -10,6 +10,7 @@ import { basename, dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { UsageError, flag } from './options.mjs';
 import { machineTicks } from './procfs.mjs';
+import { recordedReleases } from './releases.mjs';
 
 /** The paths whose uncommitted changes can affect a measurement. */
 const SOURCES = ['packages', 'bin', 'scripts', 'examples', 'bench', 'package.json', ':!bench/results', ':!*.md'];
@@ -118,6 +119,8 @@ function describeRun(name, args) {
   const words = args.filter((word) => word !== '--save').map((word) => quote(withoutLocalPaths(word)));
   return {
     ...commitOf(CHECKOUT),
+    // Saved with the run, because a shallow clone cannot look it up in the history.
+    lastRelease: recordedReleases().at(-1)?.version,
     command: ['npm run bench --', name, ...words].join(' '),
     date: new Date().toISOString(),
     hardware: {

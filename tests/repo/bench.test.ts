@@ -14,6 +14,8 @@ const names = fs
   .filter((file) => file.endsWith('.mjs'))
   .map((file) => path.basename(file, '.mjs'));
 
+const PAGES = ['README.md', 'docs/performance.md', 'bench/results/README.md'];
+
 const load = <T>(file: string): Promise<T> => import(pathToFileURL(path.join(repository, 'bench', file)).href) as Promise<T>;
 
 /** Runs a benchmark, checks its exit code and that it leaves no temporary files, and returns its output. */
@@ -81,7 +83,7 @@ export const format = (rows) => JSON.stringify(rows);
 
 /** Commits a copy of the benchmarks and their docs, without any results, to a new repository in `checkout`. */
 function copyBenchmarks(checkout: string): void {
-  for (const file of ['bench/main.mjs', 'bench/lib', 'bench/benchmarks', 'README.md', 'docs/performance.md'])
+  for (const file of ['bench/main.mjs', 'bench/lib', 'bench/benchmarks', 'RELEASING.md', ...PAGES])
     fs.cpSync(path.join(repository, file), path.join(checkout, file), { recursive: true });
   fs.writeFileSync(path.join(checkout, 'bench/benchmarks/migration.mjs'), INSTANT_BENCHMARK);
   for (const name of ['node_modules', 'bin']) fs.symlinkSync(path.join(repository, name), path.join(checkout, name));
@@ -115,23 +117,23 @@ describe('on Linux with Node 24', { skip: !isSupported && 'the server benchmarks
     copyBenchmarks(checkout);
     const read = (file: string): string => fs.readFileSync(path.join(checkout, file), 'utf8');
     bench('report', 0, checkout);
-    assert.doesNotMatch(read('docs/performance.md') + read('README.md'), /at commit|fleet\.svg/);
+    assert.doesNotMatch(PAGES.map(read).join(), /The figures are medians|These figures are|fleet\.svg/);
 
     bench('migration --save --rounds 1', 0, checkout);
     fs.appendFileSync(path.join(checkout, 'bench/main.mjs'), '\n');
     bench('migration --save --rounds 2 --only pipelined', 0, checkout);
-    assert.match(bench('report --check', 1, checkout), /^docs\/performance\.md does not match/);
+    assert.match(bench('report --check', 1, checkout), /^bench\/results\/README\.md does not match/m);
     bench('report', 0, checkout);
     bench('report --check', 0, checkout);
-    const page = read('docs/performance.md').replace(/\s+/g, ' ');
+    const page = read('bench/results/README.md').replace(/\s+/g, ' ');
     assert.ok(page.includes(JSON.stringify({ callers: [{ figure: 0.33333 }], pipelined: [{ figure: 0.33333 }, { figure: 0.66667 }] })));
     assert.match(
       page,
-      /It measures callers and pipelined\. The figures for `callers` are from one round of `npm run bench -- migration --rounds 1`, at commit \w{8} on /,
+      /It measures callers and pipelined\. The figures for `callers` are from one round of `npm run bench -- migration --rounds 1`, with a development build after [\d.]+ \(/,
     );
     assert.match(
       page,
-      /It measures pipelined\. The figures for `pipelined` are medians of 2 rounds of `[^`]* --only pipelined`, at commit \w{8} with uncommitted changes /,
+      /It measures pipelined\. The figures for `pipelined` are medians of 2 rounds of `[^`]* --only pipelined`, with a development build after [\d.]+ with uncommitted changes /,
     );
   });
 
@@ -152,13 +154,24 @@ describe('on Linux with Node 24', { skip: !isSupported && 'the server benchmarks
     bench('report', 0, checkout);
     const read = (file: string): string => fs.readFileSync(path.join(checkout, file), 'utf8').replace(/\s+/g, ' ');
     assert.match(read('README.md'), /recovery after all members crash \(s\) \| 4 \| \*\*3\*\* \|/);
-    const page = read('docs/performance.md');
-    assert.match(page, /hold 500 pods [^|]* are means of 3 rounds of `npm run bench -- restart --pods 500`, at commit abcdef12 /);
+    const page = PAGES.map(read).join();
+    assert.match(page, /hold 500 pods [^|]* are means of 3 rounds of `npm run bench -- restart --pods 500`, with a development build /);
     assert.match(page, /'node DIRECTORY\/old\.mjs server'.*Anonymous memory of a member, peak \(MiB\) \| \*\*50\*\* \| 60 \|/);
   });
 
+  test('a figure is attributed to a release only if it was measured on its commit, without changes', async () => {
+    const { describeBuilds } = await load<{ describeBuilds: (runs: object[]) => string }>('benchmarks/report/runs.mjs');
+    const release = { commit: '04bb424d', isDirty: false, lastRelease: '0.5.0' };
+    const later = { commit: 'abcdef12', isDirty: false, lastRelease: '0.6.0' };
+    const changed = { ...release, isDirty: true };
+    assert.equal(describeBuilds([release]), 'version 0.6.0');
+    assert.equal(describeBuilds([changed]), 'a development build after 0.5.0');
+    assert.equal(describeBuilds([later, release]), 'version 0.6.0 and a development build after 0.6.0');
+    assert.equal(describeBuilds([later, changed]), 'development builds after 0.5.0 and 0.6.0');
+  });
+
   test('the docs show no verdicts on targets, and no paths of the machine that measured', () => {
-    for (const file of ['README.md', 'docs/performance.md'])
+    for (const file of PAGES)
       assert.doesNotMatch(fs.readFileSync(path.join(repository, file), 'utf8'), /MISSED|Holds:|missed:|\/path\/to|--logs/, file);
   });
 
@@ -202,10 +215,11 @@ describe('on Linux with Node 24', { skip: !isSupported && 'the server benchmarks
   });
 
   test('one command measures every table of the manual', () => {
-    const page = fs.readFileSync(path.join(repository, 'docs/performance.md'), 'utf8');
-    const shown = [...page.matchAll(/^<!-- begin: results of (\S+)/gm)].map(([, name]) => name).filter((name) => name !== 'machines');
+    const text = PAGES.map((page) => fs.readFileSync(path.join(repository, page), 'utf8')).join('');
+    const shown = [...text.matchAll(/^<!-- begin: results of (\S+)/gm)].map(([, name = '']) => name).filter((name) => names.includes(name));
     const measured = [...bench('manual --list').matchAll(/npm run bench -- (\S+)/g)].map(([, name]) => name);
-    assert.deepEqual(measured, shown);
+    assert.deepEqual(new Set(measured), new Set(shown));
+    assert.equal(shown.length, measured.length, 'a table stands twice');
   });
 
   test('the throughput benchmark puts load on a member without errors', () => {

@@ -1,5 +1,6 @@
 // The captions, which say how the rows of a table were measured.
 import { parseOptions } from '../../lib/options.mjs';
+import { recordedReleases } from '../../lib/releases.mjs';
 
 const NOTABLE_STOLEN_SHARE = 0.02;
 
@@ -14,18 +15,24 @@ export function describeRuns(rows, benchmark) {
   return [...groups].map(([conditions, each]) => wrap([conditions, ...each.map(sentenceOf)].join(' '))).join('\n\n');
 }
 
-/** Returns the caption of a table whose rows link to the details. */
-export function summarizeRuns(runs) {
-  // A run that has measured only DistroKV again names no version of etcd.
-  const versions = listOf(runs.flatMap((run) => run.versions.etcd ?? []));
-  const commits = listOf(runs.map((run) => run.commit));
-  return wrap(
-    `Three members of DistroKV (measured on ${commits}) are compared with three of etcd ${versions}. ` +
-      'The better result is bold, and each link leads to the conditions and the command.',
-  );
+/**
+ * Names the builds that were measured. A run counts as one of a release only if it was on that release's commit, without
+ * changes. Any other run is placed after the last release that its checkout had recorded.
+ */
+export function describeBuilds(runs) {
+  const releases = recordedReleases();
+  const releaseOf = ({ commit, isDirty }) =>
+    isDirty ? undefined : releases.find(({ commits }) => commits.some((each) => commit.startsWith(each)))?.version;
+  const others = runs.filter((run) => releaseOf(run) === undefined);
+  const after = others.flatMap(({ lastRelease }) => lastRelease ?? []).sort(new Intl.Collator('en', { numeric: true }).compare);
+  const builds = new Set(others.map(({ commit }) => commit)).size === 1 ? 'a development build' : 'development builds';
+  return listOf([
+    ...runs.flatMap((run) => releaseOf(run) ?? []).map((version) => `version ${version}`),
+    ...(others.length === 0 ? [] : [after.length === others.length ? `${builds} after ${listOf(after)}` : builds]),
+  ]);
 }
 
-const listOf = (texts) => new Intl.ListFormat('en-GB').format(new Set(texts));
+export const listOf = (texts) => new Intl.ListFormat('en-GB').format(new Set(texts));
 
 /** The conditions follow from the options of the saved command, so they stay true for a run that changes the defaults. */
 function conditionsOf({ run: { command } }, { options, conditions }) {
@@ -33,10 +40,10 @@ function conditionsOf({ run: { command } }, { options, conditions }) {
   return conditions(parseOptions(options, words.slice(words.indexOf('--') + 2)));
 }
 
-function sourceOf({ run: { command, commit, isDirty, date }, rounds }, { averages = 'medians' }) {
+function sourceOf({ run, rounds }, { averages = 'medians' }) {
   const source = rounds.length === 1 ? 'from one round' : `${averages} of ${rounds.length} rounds`;
-  const state = `${commit}${isDirty ? ' with uncommitted changes' : ''}`;
-  return `${source} of \`${publicCommand(command)}\`, at commit ${state} on ${date.slice(0, 10)}`;
+  const build = `${describeBuilds([run])}${run.isDirty ? ' with uncommitted changes' : ''}`;
+  return `${source} of \`${publicCommand(run.command)}\`, with ${build} (${run.hardware.cpu})`;
 }
 
 /** Where the logs went does not affect a result. Any other path gets the manual's placeholder. */
@@ -46,7 +53,7 @@ const publicCommand = (command) => command.replace(/ --logs[ =]\S+/, '').replace
 export function describeMachines(runs) {
   const distinct = (texts) => [...new Set(texts)];
   const machines = distinct(
-    runs.map(({ hardware: { system, cores, cpu, memoryGiB } }) => `${system} with ${cores} cores (${cpu}) and ${memoryGiB} GiB of memory`),
+    runs.map(({ hardware: { system, cores, memoryGiB } }) => `${system} with ${cores} cores and ${memoryGiB} GiB of memory`),
   );
   const programs = listOf(runs.flatMap(({ versions }) => Object.entries(versions).map((entry) => entry.join(' '))));
   const stolenShare = Math.max(...runs.map((run) => run.stolenShare ?? 0));
@@ -57,7 +64,7 @@ export function describeMachines(runs) {
 }
 
 /** Breaks lines before a letter or a backtick, where no Markdown block can start, and never within code. */
-function wrap(text) {
+export function wrap(text) {
   const lines = [];
   for (const [word] of text.matchAll(/(?:`[^`]*`|[^ `]| (?![a-zA-Z`]))+/g)) {
     if (lines.length > 0 && lines.at(-1).length + word.trim().length < LINE_LENGTH) lines[lines.length - 1] += ` ${word}`;

@@ -1,4 +1,4 @@
-// The README's table: the largest wins and losses beside etcd. Each row names its load, and links to the table that it is from.
+// The README's table for operators: the largest wins and losses beside etcd. Each row names its load, and links to the table that it is from.
 import { boldHighest, boldLowest, mediansOf, totalsOf } from '../../lib/comparison.mjs';
 import { formatNumber, formatTable } from '../../lib/report.mjs';
 import { readResults, roundsByRow } from '../../lib/results.mjs';
@@ -7,7 +7,7 @@ import { pairedSoak } from '../control-plane/soak-verdicts.mjs';
 import { formatPercentiles } from '../fleet/percentiles.mjs';
 import { hasBothServers } from '../fleet/phases.mjs';
 import { meansOf } from '../restart.mjs';
-import { summarizeRuns } from './runs.mjs';
+import { describeBuilds, listOf, wrap } from './runs.mjs';
 
 /** @import { Rounds } from '../../lib/comparison.mjs' */
 
@@ -35,7 +35,7 @@ const ROWS = [
 ];
 
 /** Returns the paragraphs of the block, which has none if there is nothing to compare. */
-export function headline() {
+export function etcdHeadline() {
   const rows = ROWS.flatMap(([benchmark, name, label, cellsOf]) => {
     const saved = readResults(benchmark);
     const rounds = roundsOf(benchmark, roundsByRow(saved), name);
@@ -46,7 +46,11 @@ export function headline() {
   });
   if (rows.length === 0) return [];
   const lines = rows.map(({ cells }) => cells);
-  return [summarizeRuns(rows.map(({ run }) => run)), formatTable(['Load and measurement', 'DistroKV', 'etcd'], lines)];
+  const runs = rows.map(({ run }) => run);
+  // A run that has measured only DistroKV again names no version of etcd.
+  const versions = listOf(runs.flatMap((run) => run.versions.etcd ?? []));
+  const caption = `Three members of DistroKV are compared with three of etcd ${versions}. These figures are from ${describeBuilds(runs)}.`;
+  return [wrap(caption), formatTable(['Load and measurement', 'DistroKV', 'etcd'], lines)];
 }
 
 /** @type {(benchmark: string, rows: Record<string, any[]>, name: string) => Rounds | undefined} */
