@@ -6,7 +6,7 @@ import type { OpenOptions } from './embedded/options.ts';
  * Opens an embedded store in a data directory, which is created if it does not exist.
  *
  * The store runs in this process and opens no port unless `listen` or `cluster` is set. Acknowledged writes are
- * durable. An idle standalone store does not keep the process alive.
+ * durable, unless `sync` is `'periodic'`. An idle standalone store does not keep the process alive.
  *
  * @throws {@link KvError} `locked` if the directory is already open and not `shared`, `cancelled` if `signal`
  * aborts, or `refused` if the store cannot be opened for another reason (see `cause`).

@@ -53,6 +53,7 @@ export interface Peeked {
 interface SessionOptions {
   readonly peek?: Peek | undefined;
   readonly probe?: (() => Promise<unknown>) | undefined;
+  readonly sync?: (() => Promise<void>) | undefined;
   readonly rehearses?: boolean | undefined;
   readonly ttlClock?: TtlClock | undefined;
   readonly reword?: ((message: string) => string) | undefined;
@@ -77,6 +78,8 @@ export class Session {
   readonly closed: AbortSignal;
   /** For each contended key, in hex, the local queue of writers. See `ConflictRetries`. */
   readonly keyLocks: Map<string, { readonly tail: Promise<void>; readonly waiters: Set<() => void> }> = new Map();
+  /** See `StoreParts.sync`. A fence must wait for it, because a power failure could otherwise issue the same one again. */
+  readonly sync: SessionOptions['sync'];
   /** See `StoreParts.rehearses`. */
   readonly rehearses: boolean;
   /** See `StoreParts.reword`. */
@@ -90,7 +93,7 @@ export class Session {
   constructor(
     client: Client,
     env: Env,
-    { peek = () => undefined, probe, rehearses = false, ttlClock = 'running', reword }: SessionOptions = {},
+    { peek = () => undefined, probe, sync, rehearses = false, ttlClock = 'running', reword }: SessionOptions = {},
   ) {
     this.client = client;
     this.env = env;
@@ -100,6 +103,7 @@ export class Session {
     this.leases = new LeasePool(this);
     this.order = new KeyOrder(this);
     this.#peek = peek;
+    this.sync = sync;
     this.rehearses = rehearses;
     this.reword = reword;
     this.shutdown = new Shutdown(env, probe);

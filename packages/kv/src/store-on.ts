@@ -4,6 +4,7 @@ import type { Env } from '@distrokv/env';
 import { elect, lock, observe } from './coordination/lock.ts';
 import { once } from './coordination/once.ts';
 import { type Duration, isDuration, toMs } from './duration.ts';
+import { checkOptions } from './options.ts';
 import { rateLimit } from './parts/rate-limit.ts';
 import { queue } from './queue/queue.ts';
 import { semaphore } from './coordination/semaphore.ts';
@@ -33,6 +34,8 @@ export interface StoreParts {
    * calls it every second, and takes a failure for its deadline.
    */
   readonly probe?: () => Promise<unknown>;
+  /** For a server that acknowledges writes before they are durable: resolves once they are, or rejects with a KvError. */
+  readonly sync?: (() => Promise<void>) | undefined;
   /** Run each transaction function one extra time and discard its writes, as a conflict would. The default is false. */
   readonly rehearses?: boolean;
   /** The default is `'running'`. */
@@ -69,6 +72,12 @@ export function storeOn(client: Client, { env, close, ...options }: StoreParts):
     queue: (name, values, options = {}) => queue(session, store, name, values, options),
     saveSnapshot: (path, options = {}) =>
       session.accept(async () => (await import('./save-snapshot.ts')).saveSnapshot(session, path, options)),
+    sync: (options = {}) =>
+      session.accept(async () => {
+        checkOptions('sync', options, { signal: true });
+        session.throwIfStopped(options.signal);
+        if (session.sync !== undefined) await session.awaitShared(session.sync(), options);
+      }),
     close: end,
     [Symbol.asyncDispose]: end,
   };

@@ -130,6 +130,18 @@ export interface Store extends Space<string>, AsyncDisposable {
    */
   saveSnapshot(path: string, options?: Call): Promise<void>;
   /**
+   * Resolves once every write that resolved before the call would survive a power failure. Only a store that was opened with
+   * `sync: 'periodic'` has to wait for that. On any other store, this makes no request.
+   *
+   * @throws {@link KvError} `unreachable` with the reason `stopped` if the disk has failed, so that writes may be lost.
+   * @example
+   * ```ts
+   * await kv.set('orders/17', 'paid');
+   * await kv.sync();
+   * ```
+   */
+  sync(options?: Call): Promise<void>;
+  /**
    * Lets `close` be passed as a callback, whose arguments it ignores. The compiler reads `Ignored` as `any` when it
    * assigns an overloaded function, and as `never` in a call.
    */

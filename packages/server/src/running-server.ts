@@ -106,4 +106,17 @@ export interface OwnServer extends RunningServer {
    * @internal
    */
   completeBackup(withinMs: number): Promise<void>;
+  /**
+   * Resolves once every write that has been acknowledged is durable, and rejects with the disk's error otherwise. It also
+   * works after the server has stopped. Only `sync: 'periodic'` acknowledges a write earlier.
+   *
+   * @internal
+   */
+  sync(): Promise<void>;
+  /**
+   * Like `sync`, but it blocks, and ignores a failure.
+   *
+   * @internal
+   */
+  syncAtExit(): void;
 }

@@ -6,12 +6,13 @@ import { backupFinisher } from './finish-backup.ts';
 import { reportHangs } from './hung-files.ts';
 import { memberConfig } from './member-config.ts';
 import { inTermsOfOpen } from './option-names.ts';
+import { periodicSync } from './periodic-sync.ts';
 import { revokeOrphanedLeases, createInProcessClient } from './in-process-client.ts';
 import { GRACE_MS, startMember } from './start-member.ts';
 
 /** Rejects with a KvError, or with a TypeError if the options are invalid. */
 export async function openMember(directory: string, options: OpenOptions): Promise<Store> {
-  // An idle store does not keep the process alive. Exiting is safe, because acknowledged writes are on disk.
+  // An idle store does not keep the process alive. Exiting is safe, because acknowledged writes are in its files.
   const watch = FileWatch.of(withOnWarning(createNodeEnv({ isQuiet: true }), options.onWarning));
   const { env } = watch;
   const plain = await memberConfig(directory, options);
@@ -33,14 +34,16 @@ export async function openMember(directory: string, options: OpenOptions): Promi
     // If this fails, the leases expire.
     if (options.cluster === undefined) await revokeOrphanedLeases(server, client).catch(() => undefined);
     const finishBackup = backup && backupFinisher(env, server);
+    const periodic = config.sync === 'periodic' ? periodicSync(env, server) : undefined;
     const close = async (remainingMs?: number): Promise<void> => {
       env.stay?.begin();
       await client.close();
       await finishBackup?.(remainingMs);
       await server.stop({ graceMs: options.cluster || backup ? GRACE_MS : 0 });
       env.stay?.end();
+      await periodic?.end();
     };
-    return storeOn(client, { ...common, close: hangs.guard(close), peek: (key, end) => server.peek(key, end) });
+    return storeOn(client, { ...common, close: hangs.guard(close), sync: periodic?.sync, peek: (key, end) => server.peek(key, end) });
   } catch (error) {
     hangs.stop();
     throw error;

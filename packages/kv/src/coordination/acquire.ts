@@ -49,6 +49,8 @@ export async function acquireWithTimeout<T extends Ownership, H>(
   let hasGivenUp = false;
   const acquire = async (): Promise<H> => {
     const ownership = await attempt({ ...ttl, signal: scope.signal, onWait });
+    // The fence must be durable. A failed sync stops the store, which leaves nothing to release.
+    if (session.sync !== undefined) await session.sync();
     if (session.shutdown.isAccepting && !session.overdue.aborted && !hasGivenUp) return (handle = toHandle(ownership));
     await ownership.release().catch(() => undefined); // If this fails, the lease expires.
     throw hasGivenUp ? scope.signal.reason : session.closing.reason;

@@ -61,7 +61,10 @@ export class JobClaims {
 
   /** Retries through outages and while the store is full. */
   async claim(todo: QueuedJob, lease: Lease, next: NextTry, alone: boolean): Promise<ClaimResult> {
-    return (await retryOnLease(this.#session, lease, this.#stopping, () => this.#send(todo, lease, next, alone))) ?? UNAVAILABLE;
+    const result = (await retryOnLease(this.#session, lease, this.#stopping, () => this.#send(todo, lease, next, alone))) ?? UNAVAILABLE;
+    // The fence must be durable.
+    if (result.kind === 'claimed' && this.#session.sync !== undefined) await this.#session.sync();
+    return result;
   }
 
   async #send(todo: QueuedJob, lease: Lease, next: NextTry, alone: boolean): Promise<ClaimResult> {

@@ -141,6 +141,8 @@ class ManagedServer implements MembershipManager, RoleHost {
       peek: (key, end) => current()?.peek(key, end),
       leases: () => current()?.leases() ?? [],
       completeBackup: async (withinMs) => current()?.completeBackup(withinMs),
+      sync: async () => current()?.sync(),
+      syncAtExit: () => current()?.syncAtExit(),
       ready: this.#ready.promise,
       stopped,
       stop: async (stopOptions) => {

@@ -25,6 +25,10 @@ export function checkConfig(config: ServerConfig): void {
   const { maxDrift } = config.leaseReads ?? {};
   if (maxDrift !== undefined && !(maxDrift > 0 && maxDrift < 0.5))
     invalid(`max-clock-drift: ${maxDrift} is out of range: it must be greater than 0 and less than 0.5; 0.01 is usually enough`);
+  if ((config.sync ?? 'background') !== 'background' && config.listenPeerUrls.length > 0)
+    invalid(`sync: ${config.sync} is only for a member that does not listen for peers`);
+  if (config.sync === 'periodic' && config.listenClientUrls.length > 0)
+    invalid('sync: periodic is only for a member that does not listen for clients');
   if (config.rejoin === true && config.initialClusterState !== 'existing')
     invalid('rejoin: requires --initial-cluster-state existing, because the member rejoins a running cluster');
 }

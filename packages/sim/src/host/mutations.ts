@@ -68,8 +68,8 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'does not sync the Raft log',
     file: 'server/dist/consensus/raft-log/raft-log.js',
-    find: 'await this.#writer.sync();\n            const tookMs',
-    replace: 'const tookMs',
+    find: "await this.#writer.sync(this.#mode === 'blocking');",
+    replace: '',
     ciSeed: 15,
   },
   {

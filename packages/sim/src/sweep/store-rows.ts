@@ -56,7 +56,7 @@ function spend(cost: number): Row {
 const lock = (kv: Store, options: LockOptions): Promise<Lock> => kv.lock(NAME, options);
 const slot = (kv: Store, options: LockOptions): Promise<Lock> => kv.semaphore(NAME, 1, options);
 
-export const STORE_ROWS: RowsOf<Store, keyof Space<string> | 'queue'> = {
+export const STORE_ROWS: RowsOf<Store, keyof Space<string> | 'queue' | 'sync'> = {
   lock: [hold(lock, 1), tryFor(lock)],
   elect: [hold((kv, options) => kv.elect(NAME, 'value', options), 1)],
   semaphore: [hold((kv, options) => kv.semaphore(NAME, 3, options), 3), tryFor(slot)],
