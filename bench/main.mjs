@@ -21,7 +21,7 @@ const summaries = {
   'embedded-backup': "an embedded store's backups through kills, the cost of a snapshot, and a start without either",
   restart: 'the time until members serve again after a crash, compared with etcd on the same data',
   migration: 'the pause of writes while a running etcd is moved to three members',
-  'many-keys': 'loading, reading and restarting with 100 million small keys',
+  large: 'what grows with the data: 50 million small values, and 30 GB of large ones, beside a hundredth of each',
   throughput: 'requests per second under concurrent load, compared with etcd',
   kubernetes: 'pause of writes while a Helm release is resized, repaired, upgraded and restored',
   app: 'starts, listings and single calls of the TypeScript API, compared with SQLite and Redis',

@@ -1,5 +1,5 @@
 // Compares DistroKV and etcd under a Kubernetes control plane's load, through the incidents of an ordinary week.
-import { comparisonOptions, pairedRounds } from '../lib/cluster.mjs';
+import { comparisonOptions, footprint, pairedRounds } from '../lib/cluster.mjs';
 import {
   boldHighest,
   boldLowest,
@@ -11,7 +11,6 @@ import {
   titlesOf,
 } from '../lib/comparison.mjs';
 import { buildGoClient } from '../lib/go-client.mjs';
-import { footprint } from '../lib/large-store.mjs';
 import { UsageError, integer, list, number } from '../lib/options.mjs';
 import { startDialog, toFlags } from '../lib/processes.mjs';
 import { serverTotals } from '../lib/procfs.mjs';

@@ -64,16 +64,10 @@ func (d *dataset) randomValue(random *rand.Rand) string {
 	return d.text[random.IntN(len(d.text)-length):][:length]
 }
 
-// load writes every key once per version, in large transactions. It reports the number of puts once a second.
+// load writes every key once per version, in large transactions.
 func load(j *job) {
 	client := j.connect(0)
 	putsPerTxn := max(1, min(maxPutsPerTxn, meanBytesPerTxn/j.ValueBytes))
-	var puts atomic.Int64
-	go func() {
-		for range time.Tick(time.Second) {
-			emit(map[string]any{"puts": puts.Load()})
-		}
-	}()
 	for version := range j.Versions {
 		var claimed atomic.Int64
 		var writers sync.WaitGroup
@@ -94,7 +88,6 @@ func load(j *job) {
 						ops[i] = clientv3.OpPut(keyAt(index), j.randomValue(random))
 					}
 					commitWithRetries(client, ops)
-					puts.Add(int64(len(ops)))
 				}
 			})
 		}
@@ -102,7 +95,7 @@ func load(j *job) {
 	}
 }
 
-// commitWithRetries keeps one request that times out during a write stall from ending a load that takes an hour.
+// commitWithRetries keeps one request that times out during a write stall from ending a load.
 func commitWithRetries(client *clientv3.Client, ops []clientv3.Op) {
 	for attempt := 1; ; attempt++ {
 		ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)

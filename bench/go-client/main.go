@@ -1,4 +1,4 @@
-// The client of the `workloads`, `light` and `many-keys` benchmarks. It uses etcd's Go client.
+// The client of the `workloads` and `light` benchmarks. It uses etcd's Go client.
 //
 // The only argument is a job in JSON. Progress and results go to stdout as JSON lines, which lib/go-client.mjs reads.
 package main

@@ -163,6 +163,28 @@ export async function endpointsFrom(cluster, role) {
   return [...new Set([(await cluster.findMember(role)).endpoint, ...cluster.endpoints])];
 }
 
+/** Returns the highest disk use of a member, and the highest resident memory of a member since it started. */
+export function footprint({ directory, members }) {
+  return {
+    diskGB: Math.max(...members.map(({ name }) => allocatedBytes(join(directory, name)))) / 1e9,
+    peakMiB: Math.max(...members.map(({ pid }) => memoryMiB(pid).peak)),
+  };
+}
+
+/** Counts hard links once. Files may come and go meanwhile. */
+function allocatedBytes(path, seen = new Set()) {
+  try {
+    const stats = fs.statSync(path);
+    if (stats.isDirectory()) return fs.readdirSync(path).reduce((total, name) => total + allocatedBytes(join(path, name), seen), 0);
+    if (seen.has(stats.ino)) return 0;
+    seen.add(stats.ino);
+    return stats.blocks * 512;
+  } catch (error) {
+    if (error.code === 'ENOENT') return 0;
+    throw error;
+  }
+}
+
 async function findMember(members, role) {
   for (const member of members) {
     using channel = member.connect();

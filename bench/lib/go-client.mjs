@@ -30,14 +30,13 @@ async function* runClient({ endpoints }, job) {
 }
 
 /**
- * Writes each of `keys` keys `versions` times. `onProgress` receives the number of puts so far, once a second.
+ * Writes each of `keys` keys `versions` times.
  *
  * @param {{ endpoints: string[] }} cluster
  * @param {{ keys?: number, scattered?: boolean, valueBytes?: number, versions?: number }} dataset
- * @param {(puts: number) => void} [onProgress]
  */
-export async function loadDataset(cluster, { keys, valueBytes, versions, scattered }, onProgress) {
-  for await (const { puts } of runClient(cluster, { keys, valueBytes, versions, scattered })) onProgress?.(puts);
+export async function loadDataset(cluster, { keys, valueBytes, versions, scattered }) {
+  await Array.fromAsync(runClient(cluster, { keys, valueBytes, versions, scattered }));
 }
 
 /** Runs a workload on a loaded data set, and yields the results of each interval. Latencies are in milliseconds. */

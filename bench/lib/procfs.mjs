@@ -50,6 +50,14 @@ export function resetPeakMemory(pid) {
   fs.writeFileSync(`/proc/${pid}/clear_refs`, '5');
 }
 
+/** Returns the bytes that a process has read and written so far, whether or not they reached a disk. They include its sockets. */
+export function transferredBytes(pid) {
+  const { rchar, wchar } = readFields(`/proc/${pid}/io`);
+  return { read: rchar, written: wchar };
+}
+
+export const openFiles = (pid) => fs.readdirSync(`/proc/${pid}/fd`).length;
+
 /** Returns the user and system time that a process has used so far. */
 function cpuUsOf(pid) {
   const stat = fs.readFileSync(`/proc/${pid}/stat`, 'utf8');

@@ -222,6 +222,27 @@ describe('on Linux with Node 24', { skip: !isSupported && 'the server benchmarks
     assert.equal(shown.length, measured.length, 'a table stands twice');
   });
 
+  test('the keys of a large store are distinct and scattered, and a read of a wrong value is an error', async () => {
+    const { keyOf, recordsOf } = await load<{
+      keyOf: (index: number) => string;
+      recordsOf: (dataset: object) => { valueOf: (index: number) => Buffer; check: (index: number, value?: Buffer) => void };
+    }>('benchmarks/large/records.mjs');
+    // A product of floating-point numbers would lose its low bits at the far end.
+    const keys = Array.from({ length: 100_000 }, (_, i) => keyOf(i % 2 === 0 ? i : 2 ** 32 - i));
+    assert.equal(new Set(keys).size, keys.length);
+    assert.equal(new Set(Array.from({ length: 32 }, (_, i) => keyOf(i).slice(0, -7))).size, 16);
+    const { valueOf, check } = recordsOf({ keys: 2, valueBytes: 200 });
+    check(1, valueOf(1));
+    for (const value of [valueOf(0), undefined]) assert.throws(() => check(1, value), /lacks the value/);
+  });
+
+  test('the benchmark of large stores has a figure for every phase of both data sets', () => {
+    const output = bench('large --sizes full --scale 0.0001 --seconds 0.02 --warm');
+    assert.match(output, /^\| Measurement +\| 5,000 × 200 bytes \| 300 × 10,240 bytes \|$/m);
+    assert.match(output, /^\| With a limit of 128MiB: memory \(MiB\)( +\| +[1-9][\d.]*){2} \|$/m);
+    assert.doesNotMatch(output, /–/);
+  });
+
   test('the throughput benchmark puts load on a member without errors', () => {
     const output = bench('throughput --servers distrokv --rounds 1 --op mixed --fill --keys 100 --in-flight 2 --warmup 0 --seconds 0.5');
     assert.match(output, /^\| throughput \(requests\/s\) +\| +[1-9][\d,.]* \|$/m);

@@ -1,7 +1,7 @@
 // The job of `control-plane-soak`: keeps one control plane under load, and yields its figures at the end.
 import { usage } from '@distrokv/proto';
 import { sleep } from '../../lib/async.mjs';
-import { footprint } from '../../lib/large-store.mjs';
+import { footprint } from '../../lib/cluster.mjs';
 import { trackMachineCpu } from '../../lib/procfs.mjs';
 import { formatNumber, logProgress } from '../../lib/report.mjs';
 import { range } from '../../lib/rpc.mjs';
