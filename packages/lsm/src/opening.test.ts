@@ -1,4 +1,5 @@
-// Opening a store leaves the expensive work for later: growing the disk reserve, and resuming compaction.
+// Opening a store leaves the expensive work for later: growing the disk reserve, and resuming compaction. It checks
+// several files at a time.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { utf8 } from '@distrokv/base';
@@ -50,4 +51,65 @@ test('on a disk with little free space, the reserve is complete when the store h
   const engine = await open(env, 8);
   assert.ok((await reserveBytes(env)) > MIB);
   await engine.close();
+});
+
+const MANY_FILES = 64;
+
+/** Returns a closed store with `MANY_FILES` tables, each of which has one key and a value file. */
+async function storeOfManyFiles(): Promise<MemoryEnv> {
+  const env = createMemoryEnv({ seed: 1 });
+  const engine = await open(env, MANY_FILES);
+  for (let i = 0; i < MANY_FILES; i++) {
+    const batch = engine.batch();
+    batch.put(engine.keyspace('meta'), utf8(`key ${i}`), env.random.bytes(2000));
+    await engine.write(batch);
+    await engine.flush();
+  }
+  assert.deepEqual([engine.stats().tables, engine.stats().valueFiles], [MANY_FILES, MANY_FILES]);
+  await engine.close();
+  return env;
+}
+
+/** Counts the open descriptors of tables from now on, and refuses more than `limit`. */
+function countTableDescriptors(env: MemoryEnv, limit: number): () => number {
+  let count = 0;
+  env.fs.onOperation = ({ kind, path }) => {
+    if (!path.endsWith('.sst')) return undefined;
+    if (kind === 'open' && count === limit) return 'too-many-files';
+    if (kind === 'open') count++;
+    if (kind === 'close') count--;
+    return undefined;
+  };
+  return () => count;
+}
+
+for (const extension of ['.sst', '.val'])
+  test(`a start does not wait for the disk once for each ${extension} file`, async () => {
+    const env = await storeOfManyFiles();
+    env.fs.delayBy((_, path) => (path.endsWith(extension) ? new Promise((resolve) => env.timers.after(1, resolve)) : undefined));
+    const startMs = env.clock.monotonicMs();
+    const opening = open(env, MANY_FILES).then((engine) => ({ engine, waits: env.clock.monotonicMs() - startMs }));
+    await env.time.advance(START_DELAY_MS / 2);
+    const { engine, waits } = await opening;
+    assert.ok(waits > 0 && waits <= MANY_FILES / 4, `${waits} waits`);
+    env.fs.delayBy(undefined);
+    await engine.close();
+  });
+
+test('a store of many tables opens with one descriptor for all of them', async () => {
+  const env = await storeOfManyFiles();
+  countTableDescriptors(env, 1);
+  const engine = await open(env, MANY_FILES);
+  for (let i = 0; i < MANY_FILES; i++) assert.equal(engine.keyspace('meta').getSync(utf8(`key ${i}`))?.length, 2000);
+  await engine.close();
+});
+
+test('a start that finds a corrupt table names it, and closes the tables that it was opening beside it', async () => {
+  const env = await storeOfManyFiles();
+  const path = env.fs.files().filter((file) => file.path.endsWith('.sst'))[MANY_FILES / 2 + 1]?.path ?? assert.fail();
+  env.fs.damage(path, (contents) => contents.fill(0));
+  const descriptors = countTableDescriptors(env, Infinity);
+  await assert.rejects(open(env, MANY_FILES), { code: 'corrupt', path });
+  await env.time.advance(START_DELAY_MS);
+  assert.equal(descriptors(), 0);
 });

@@ -8,7 +8,7 @@
 // the first succeeded. A corrupt store, or one in a newer format, is therefore left exactly as it was found.
 import { placeholderOf, standInFor, standsFor, unreachable } from '@distrokv/base';
 import type { FileSystem } from '@distrokv/env';
-import { CorruptError, copyFile, syncDirectoryOrFail } from '@distrokv/log-file';
+import { CorruptError, copyFile, isTransient, syncDirectoryOrFail } from '@distrokv/log-file';
 import { SlicedApplier } from './write/sliced-apply.ts';
 import { beginApply } from './write/batch.ts';
 import type { BlockCache } from './table/block-cache.ts';
@@ -30,6 +30,9 @@ import { LAST_LEVEL } from './tree/version.ts';
 import { Wal } from './log/wal.ts';
 import { valueFilesOf } from './table/value-files.ts';
 import { checkValueFileSize } from './tools/verify-value-file.ts';
+
+/** Recovery checks this many files at a time. A large store has thousands, and each check waits for the disk. */
+const CONCURRENT_FILES = 16;
 
 /** The settings and shared resources that exist before the store is read. */
 export interface Resources {
@@ -72,7 +75,7 @@ export async function recover({ settings, files, cache, owner, space }: Resource
   try {
     const runs = await openRuns(settings, state, files, cache, tables);
     const valueFiles = valueFilesOf(tables);
-    for (const [number, byteLength] of valueFiles) await checkValueFileSize(env.fs, `${directory}/${valueFileName(number)}`, byteLength);
+    await checkFiles([...valueFiles], ([number, bytes]) => checkValueFileSize(env.fs, `${directory}/${valueFileName(number)}`, bytes));
     const numbers = segmentNumbers(names, state.walFrom);
     const log = await readSegments(env, directory, numbers, state);
     const tableBytes = [...tables.map(({ byteLength }) => byteLength), ...valueFiles.values()].reduce((sum, bytes) => sum + bytes, 0);
@@ -149,13 +152,13 @@ async function openRuns(
   opened: Table[],
 ): Promise<Run[]> {
   const runs = new Map<string, { readonly level: number; readonly number: number; readonly tables: Table[] }>();
-  for (const { number, level, run, byteLength } of state.tables.values()) {
+  await checkFiles([...state.tables.values()], async ({ number, level, run, byteLength }) => {
     const table = await Table.open(files, directory, number, byteLength, cache);
     opened.push(table);
     const known = runs.get(`${level}/${run}`);
     if (known === undefined) runs.set(`${level}/${run}`, { level, number: run, tables: [table] });
     else known.tables.push(table);
-  }
+  });
   return [...runs.values()].map(({ level, number, tables }) => {
     const run = makeRun(level, number, tables);
     if (level > LAST_LEVEL || (level > 0 && number !== 0) || !areDisjoint(run.tables))
@@ -166,6 +169,20 @@ async function openRuns(
       );
     return run;
   });
+}
+
+/** Throws the error of the first file in the list that fails its check. No check is in progress when it settles. */
+async function checkFiles<File>(files: readonly File[], check: (file: File) => Promise<void>): Promise<void> {
+  for (let start = 0; start < files.length; start += CONCURRENT_FILES) {
+    const group = files.slice(start, start + CONCURRENT_FILES);
+    const results = await Promise.allSettled(group.map(check));
+    for (const [i, result] of results.entries()) {
+      if (result.status === 'fulfilled') continue;
+      if (!isTransient(result.reason)) throw result.reason;
+      // The rest of the group may have held the last file descriptors, which the pool can now take back.
+      await check(group[i] as File);
+    }
+  }
 }
 
 /** Replays the WAL into memtables. Replaying writes that were already flushed is harmless. */
