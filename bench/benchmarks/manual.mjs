@@ -24,6 +24,7 @@ export const PARTS = {
   app: ['--only', 'open,connect,indexes'],
   queue: ['--only', 'bullmq', '--scenarios', 'backlog,backlog-warm'],
   migration: [],
+  large: [],
 };
 
 export const description = `Runs each benchmark that the manual shows with --save, and then "report". Commit the source first, and run nothing

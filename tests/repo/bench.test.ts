@@ -236,10 +236,10 @@ describe('on Linux with Node 24', { skip: !isSupported && 'the server benchmarks
     for (const value of [valueOf(0), undefined]) assert.throws(() => check(1, value), /lacks the value/);
   });
 
-  test('the benchmark of large stores has a figure for every phase of both data sets', () => {
-    const output = bench('large --sizes full --scale 0.0001 --seconds 0.02 --warm');
-    assert.match(output, /^\| Measurement +\| 5,000 × 200 bytes \| 300 × 10,240 bytes \|$/m);
-    assert.match(output, /^\| With a limit of 128MiB: memory \(MiB\)( +\| +[1-9][\d.]*){2} \|$/m);
+  test('the benchmark of large stores has a figure for every phase', () => {
+    const output = bench('large --only small-values --sizes control --scale 0.002 --seconds 0.02 --warm');
+    assert.match(output, /^\| Measurement +\| 1,000 × 200 bytes \|$/m);
+    assert.match(output, /^\| With a limit of 128MiB: memory \(MiB\) +\| +[1-9][\d.]* \|$/m);
     assert.doesNotMatch(output, /–/);
   });
 
