@@ -12,11 +12,17 @@ import { mustSucceed, run, log } from './processes.mjs';
 const NOTICE_DELAY_MS = 1_500;
 
 /**
- * A user is waiting for the product, so its build skips type checking. The compiler records that, and the next build of
- * everything checks the types.
+ * A user is waiting for the product or the labs, so their builds skip type checking. The compiler records that, and the
+ * next build of everything checks the types.
  */
 const builds = {
   product: { options: ['--noCheck', ...bundledWorkspaces], folders: ['packages'], lastOutput: 'packages/distrokv/dist', name: 'DistroKV' },
+  labs: {
+    options: ['--noCheck', ...bundledWorkspaces, 'labs'],
+    folders: ['packages', 'labs'],
+    lastOutput: 'labs/dist',
+    name: 'DistroKV and its labs',
+  },
   everything: { options: [], folders: ['packages', 'labs', 'tests'], lastOutput: 'tests/dist', name: 'DistroKV, its tests and its labs' },
 };
 
@@ -42,7 +48,7 @@ export async function compile(root, scope) {
   if (isFirstBuild) log(`compiling ${name} for the first time`);
   const stamp = `${root}/.cache/compiled-${scope}`;
   const timer = setTimeout(() => {
-    // A build of everything includes the product.
+    // A build of everything includes the other scopes.
     const builtAtMs = Math.max(modifiedAtMs(stamp), modifiedAtMs(`${root}/.cache/compiled-everything`));
     if (!isFirstBuild && folders.some((folder) => hasNewerSource(`${root}/${folder}`, builtAtMs))) log('compiling changed files');
   }, NOTICE_DELAY_MS);

@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { generateApiDocs } from './api-docs/main.mjs';
 import { build } from './build.mjs';
 import { dev } from './dev.mjs';
+import { firstLabList } from './first-lab-list.mjs';
 import { lint } from './lint.mjs';
 import { ensureInstalled } from './install.mjs';
 import { packageLibrary } from './package/command.mjs';
@@ -82,10 +83,12 @@ const commands = {
   },
   playground: {
     description: 'run a simulated cluster in the browser; `playground -- --out DIR` writes a static site',
+    scope: 'labs',
     action: (context, args) => runScript(context, 'scripts/playground/main.mjs', args),
   },
   lab: {
     description: 'list the labs of the course; `lab -- NAME` prepares one and checks your work',
+    scope: 'labs',
     action: (context, args) => runScript(context, 'labs/dist/runner/main.js', args, { stopsWithParent: true }),
   },
   package: {
@@ -114,6 +117,8 @@ export async function main([name, ...args]) {
     const lines = Object.entries(commands).map(([each, { description }]) => `  ${each.padEnd(15)}${description}`);
     throw new Failure(`${name === undefined ? 'missing command' : `unknown command "${name}"`}:\n${lines.join('\n')}`);
   }
+  const labs = name === 'lab' && args.length === 0 ? firstLabList(root) : undefined;
+  if (labs !== undefined) return void process.stdout.write(labs);
   const { scope = 'everything' } = command;
   await withSetupLock(root, async () => {
     restoreRepositoryFiles(root);

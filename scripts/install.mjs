@@ -6,10 +6,10 @@ import { mustSucceed, log } from './processes.mjs';
 import { isRuntimePackage, pinnedNode } from './runtime.mjs';
 
 /**
- * What a command needs. The `product` is the server, the CLI and the library. `everything` adds the tests, the labs and
- * the development dependencies.
+ * What a command needs. The `product` is the server, the CLI and the library. `labs` adds the labs, the simulator and
+ * the playground, which need no further packages. `everything` adds the tests and the development dependencies.
  *
- * @typedef {'product' | 'everything'} Scope
+ * @typedef {'product' | 'labs' | 'everything'} Scope
  */
 
 /**
@@ -40,7 +40,7 @@ export async function ensureInstalled(root, scope) {
  * @returns {{ notice: string, args: string[] } | undefined}
  */
 export function planInstall(root, scope) {
-  const clean = ['ci', scope === 'product' ? '--omit=dev' : '--include=dev'];
+  const clean = ['ci', scope === 'everything' ? '--include=dev' : '--omit=dev'];
   if (!existsSync(hiddenLockfile(root))) return { notice: 'installing dependencies: no complete installation was found', args: clean };
   const differences = differencesOf(root, lockedPackages(hiddenLockfile(root))).filter(({ isTool }) => scope === 'everything' || !isTool);
   if (differences.length === 0) return undefined;

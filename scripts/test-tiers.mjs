@@ -47,6 +47,7 @@ export const slowUnitTests = [
 /** `npm test` runs only these test files outside packages/. */
 export const defaultEndToEndTests = [
   'labs/src/labs/catalog.test.ts',
+  'labs/src/runner/list.test.ts',
   'labs/src/source/excerpts.test.ts',
   'tests/cluster/kill.test.ts',
   'tests/repo/conventions.test.ts',

@@ -33,6 +33,7 @@ test('the product is installed without the tools, which are added later without 
       fs.mkdirSync(path.join(root, name), { recursive: true });
       fs.writeFileSync(path.join(root, 'node_modules/.package-lock.json'), JSON.stringify({ packages }));
     }
+    assert.deepEqual(planInstall(root, 'labs'), planInstall(root, 'product'), 'the labs need no tools');
     return ['product', 'everything'].map((scope) => planInstall(root, scope)?.args.join(' '));
   };
   const clean = ['ci --omit=dev', 'ci --include=dev'];

@@ -7,6 +7,7 @@ import { mutantsOf } from '../mutants/mutants.ts';
 import { survivorsOf, survivorsPath } from '../mutants/survivors.ts';
 import { ROOT, readSource } from '../repository.ts';
 import { handoutOf, realSources } from '../runner/handout.ts';
+import { SourceFile } from '../source/declarations.ts';
 import { wrongAnswersOf } from '../test-support/wrong-answers.ts';
 import { CHAPTERS, LABS } from './catalog.ts';
 
@@ -14,6 +15,17 @@ test('every lab and every wrong answer can be derived from the source', () => {
   for (const lab of LABS) {
     assert.notDeepEqual(handoutOf(lab), realSources(lab), lab.name);
     for (const { mistake, sources } of wrongAnswersOf(lab)) assert.notDeepEqual(sources, realSources(lab), mistake);
+  }
+});
+
+test("a lab's file opens with the reader's function, unless that is a method", () => {
+  for (const lab of LABS) {
+    const name = lab.kind === 'write' ? lab.functions.find((each) => !each.includes('.')) : undefined;
+    if (name === undefined) continue;
+    for (const [path, text] of handoutOf(lab)) {
+      const file = new SourceFile(path, text);
+      assert.equal(file.program.body.find(({ type }) => type !== 'ImportDeclaration')?.end, file.get(name).end, lab.name);
+    }
   }
 });
 

@@ -19,8 +19,8 @@ number. It is the checksum of gzip and zlib, whose divisor is 0xedb88320. That o
 A checksum can be computed in pieces. seed is the checksum of all that came before these bytes, and
 the result covers both.
 
-The chapter explains the division. The tables in this file only make it faster, and you do not need
-them.`,
+The chapter explains the division. The tables further down in this file only make it faster, and you
+do not need them.`,
     hints: [
       'The register starts as ~seed, and the result is the inverted register. That is why a checksum can be\ncontinued. ~ and ^ return signed numbers, and x >>> 0 makes x unsigned.',
       'x >> 1 fills with the sign bit, and x >>> 1 fills with zero. You need the second.',
@@ -36,7 +36,8 @@ them.`,
     functions: ['replay'],
     task: `
 Recent writes live in the memtable, a sorted table in memory that a crash wipes out. They are also
-in the write-ahead log (WAL), which consists of files called segments. Put them back.
+in the write-ahead log (WAL), which consists of files called segments. Put them back. The tools at
+the end of this task are all that you need of the engine, so you can ignore the rest of the file.
 
 segments is ordered oldest first. Each has a number, a path, and records whose checksums have been
 verified. A record holds a group of writes. When replay returns, all of this must hold:

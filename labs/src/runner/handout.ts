@@ -16,7 +16,7 @@ export function realSources(lab: Lab): Sources {
 
 export function handoutOf(lab: Lab): Sources {
   const sources = lab.kind === 'bug' ? patched(realSources(lab), lab.bug) : realSources(lab);
-  return mapFiles(sources, (file) => {
+  const handout = mapFiles(sources, (file) => {
     const hidden = laterFunctions(lab, file.path).map((name) =>
       bodyEdit(file, name, ['// Hidden, because it is the subject of a later lab. The check runs the real code here.', HIDDEN]),
     );
@@ -33,6 +33,22 @@ export function handoutOf(lab: Lab): Sources {
     });
     return [...hidden, ...removed];
   });
+  return lab.kind === 'write' ? mapFiles(handout, (file) => movesToTop(file, lab.functions)) : handout;
+}
+
+/**
+ * Returns the edits that put the reader's functions right after the imports, so that the file opens with the task. JavaScript
+ * hoists a function declaration, so its place has no effect. A method stays in its class.
+ */
+function movesToTop(file: SourceFile, names: readonly string[]): Edit[] {
+  const { text, program } = file;
+  const spans = names.filter((name) => !name.includes('.')).map((name) => file.get(name));
+  const header = /^(?:\/\/.*\n)*/.exec(text)?.[0].trimEnd() ?? '';
+  const top = program.body.findLast(({ type }) => type === 'ImportDeclaration')?.end ?? header.length;
+  const moved = spans.map(({ start, end }) => `\n\n${text.slice(start, end)}`).join('');
+  const removals = spans.map(({ start, end }) => ({ start: text.slice(0, start).trimEnd().length, end, text: '' }));
+  // The edits are applied from the end, and in this order where they start at the same place.
+  return [...removals, { start: top, end: top, text: moved }];
 }
 
 /** Puts the hidden bodies back. Each takes as many lines as its placeholder, so the reader's line numbers stay valid. */

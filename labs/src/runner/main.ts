@@ -10,8 +10,9 @@ import type { TeacherCommand } from '../teacher/command.ts';
 import { type Verdict, checkLab, hasPassed } from './check.ts';
 import { UsageError } from './errors.ts';
 import { solutionOf } from './handout.ts';
+import { listing } from './list.ts';
 import { openRecording, recordingFileOf } from './recording.ts';
-import { commandFor, describeFailure, failuresOf, listOfLabs, nextStep, tableOf, taskOf, unwrittenFunction } from './report.ts';
+import { commandFor, describeFailure, failuresOf, nextStep, tableOf, taskOf, unwrittenFunction } from './report.ts';
 import type { StoreCommand } from './store-command.ts';
 import { INVITATION, type TrackCommand, runTrack } from './track-command.ts';
 import { Workspace } from './workspace.ts';
@@ -205,7 +206,7 @@ try {
   const command = parse();
   if (command === 'help') print(IS_HANDOUT ? `Usage:\n${TRACKS_HELP}` : HELP);
   else if (command === 'list' && IS_HANDOUT) print(INVITATION);
-  else if (command === 'list') print(process.stdout.isTTY ? `${listOfLabs(true)}\n${INVITATION}` : listOfLabs(false));
+  else if (command === 'list') print(listing(process.stdout.isTTY));
   // Loading gRPC would slow down every other command.
   else if ('cluster' in command) process.exitCode = await (await import('../cluster/command.ts')).runCluster(command.cluster);
   else if ('track' in command) process.exitCode = await runTrack(command);
