@@ -94,7 +94,7 @@ export async function withImages() {
 
 /** Builds the image for kubeadm with the manual's command, and gives it to the kubelet's container engine. */
 export async function withKubeadmImage() {
-  const [build] = manual('deploy', 'The image for kubeadm');
+  const [build] = manual('control-plane', 'Start a cluster')[0].split('\n');
   const inputs = packedPackage() + laterStages() + build + (await sh(`cat '${root}'/${KUBEADM_COMMANDS}/*`));
   return layer('kubeadm', await withBaseImage(), inputs, async (guest) => {
     await writeContext(guest, 'latest', packedPackage());

@@ -60,11 +60,11 @@ class SecuredCluster {
     return this.#machines.run(1, user, LONG_TIMEOUT + variables.join('') + script);
   }
 
-  /** Follows a section's steps on every machine, and checks the greeting and the bumped revision on every member. */
-  async restore(heading: string, greeting: string): Promise<void> {
+  /** Follows the procedure with one of its variants on every machine, and checks the greeting and the bumped revision on every member. */
+  async restore(heading: string, greeting: string, preparation = ''): Promise<void> {
     await Promise.all(this.#members.map((member) => member.kill()));
     await onEach(async (i) => {
-      await this.#machines.run(i, 'root', blocks(BACKUP, heading, 'sh root').join(''));
+      await this.#machines.run(i, 'root', blocks(BACKUP, 'Restore a cluster', 'sh root').join('') + preparation);
       await this.#machines.run(i, 'distrokv', forMachine(i, blocks(BACKUP, heading)[0]));
     });
     await this.start();
@@ -119,6 +119,6 @@ test('an operator installs, secures, backs up and restores a cluster as the manu
   await eventually(() => cluster.run(inBackup), /later/);
   assert.match(await cluster.run(blocks(BACKUP, 'Check a backup')[0]), /has the same hash/);
 
-  await cluster.restore('Restore a continuous backup', 'later');
-  await cluster.restore('Restore a snapshot', 'hello');
+  await cluster.restore('Restore from a continuous backup', 'later');
+  await cluster.restore('Restore from a snapshot', 'hello', blocks(BACKUP, 'Restore from a snapshot', 'sh root')[0]);
 });

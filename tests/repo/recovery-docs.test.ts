@@ -19,8 +19,13 @@ const [BACKUP, S3, RECOVERY, WARM_STANDBY] = ['backup-and-restore', 'backup-s3',
 const DETAILS = '../reference/backups';
 
 /** These restore the cluster with TLS, which deployment-docs.test.ts sets up and restores. */
-const runWithTls = ['Restore a snapshot', 'Restore a continuous backup']
-  .flatMap((heading) => ['sh', 'sh root'].flatMap((language) => blocksOf(`operations/${BACKUP}`, heading, language)))
+const runWithTls = [
+  ['Restore a cluster', 'sh root'],
+  ['Restore from a snapshot', 'sh root'],
+  ['Restore from a snapshot', 'sh'],
+  ['Restore from a continuous backup', 'sh'],
+]
+  .flatMap(([heading = '', language]) => blocksOf(`operations/${BACKUP}`, heading, language))
   .flatMap(commandsOf);
 
 const documented = ['upgrades', 'sizing', BACKUP, S3, RECOVERY, WARM_STANDBY, DETAILS]
@@ -127,7 +132,7 @@ async function waitForBackup(operator: Operator): Promise<string> {
 async function turnBackupsOn(operator: Operator): Promise<void> {
   await operator.run(`${block(BACKUP, 'Turn backups on', 0, 'sh root')}\ncp -p /etc/distrokv/backup.key .`, { user: 'root' });
   for (const machine of [2, 3, STANDBY]) await operator.run('cp -p backup.key /etc/distrokv/', { machine, user: 'root' });
-  for (const index of [0, 1]) await operator.run(block(BACKUP, 'Turn backups on', index));
+  for (const index of [0, 1]) await operator.run(block(DETAILS, 'Back up members that are started by hand', index));
   await waitForBackup(operator);
 }
 
@@ -158,9 +163,9 @@ async function restoreCluster(operator: Operator, goodTime: string): Promise<voi
   await operator.kill(...MEMBERS);
 
   const newDirectory = (machine = 1): Promise<string> =>
-    operator.run(`rm -rf ${NEW_DATA}\n${block(BACKUP, 'Restore a cluster', 0, 'sh root')}`, { machine, user: 'root' });
+    operator.run(`rm -rf ${NEW_DATA}\n${block(DETAILS, 'Restore on only one machine', 0, 'sh root')}`, { machine, user: 'root' });
 
-  const restore = block(BACKUP, 'Restore a cluster');
+  const restore = block(DETAILS, 'Restore on only one machine');
   const restoreWith = async (flags: string, revision: number): Promise<string> => {
     await newDirectory();
     assert.match(await operator.run(`${restore} ${flags} --dry-run`), /^would restore /m);
@@ -178,7 +183,7 @@ async function restoreCluster(operator: Operator, goodTime: string): Promise<voi
 
   for (const machine of MEMBERS) await newDirectory(machine);
   assert.match(await operator.run(restore), /start n2 and n3 on empty data directories with --initial-cluster-state existing/);
-  await operator.run(block(BACKUP, 'Restore a cluster', 1));
+  await operator.run(block(DETAILS, 'Restore on only one machine', 1));
   for (const machine of MEMBERS) {
     assert.deepEqual(await contentsOf(operator, machine), before);
     assert.equal(await operator.run(`distrokv --endpoints 10.0.0.${machine}:2379 user list`), 'hired\n');

@@ -32,25 +32,20 @@ test('the scripts find a stored password, and remove it without changing the res
   assert.deepEqual((await stored.entry('ada')).expires, expires);
 });
 
-test('both loops go on if the schema returns undefined for a field, and stop if a record would change', async () => {
+test('the loop goes on if the schema returns undefined for a field, and stops if a record would change', async () => {
   const note = z
     .string()
     .nullish()
     .transform((text) => text ?? undefined);
-  const pages = [
-    blocksOf('guides/schemas', 'Remove the fields that should not have been stored', 'js'),
-    blocksOf('operations/upgrades', 'Remove the fields', 'js'),
-  ];
-  for (const [script = ''] of pages) {
-    await using kv = await memoryStore();
-    const loop = script.slice(script.indexOf('// A field')).replace('await kv.close();', '').replaceAll('users', 'accounts');
-    const source = `import { isDeepStrictEqual } from 'node:util'; export default async (accounts) => { ${loop} }`;
-    const { default: rewrite } = (await import(`data:text/javascript,${encodeURIComponent(source)}`)) as {
-      default: (space: unknown) => Promise<void>;
-    };
-    await kv.set('a/1', '{"note":null,"posts":[{"note":null}],"password":"secret"}');
-    await rewrite(kv.space('a/', strict(z.object({ note, posts: z.array(z.object({ note })) }))));
-    assert.equal(await kv.get('a/1'), '{"posts":[{}]}');
-    await assert.rejects(rewrite(kv.space('a/', { ...json(), encode: () => json().encode({}) })), /would change/);
-  }
+  const [script = ''] = blocksOf('operations/upgrades', 'Remove the fields', 'js');
+  await using kv = await memoryStore();
+  const loop = script.slice(script.indexOf('// A field')).replace('await kv.close();', '');
+  const source = `import { isDeepStrictEqual } from 'node:util'; export default async (users) => { ${loop} }`;
+  const { default: rewrite } = (await import(`data:text/javascript,${encodeURIComponent(source)}`)) as {
+    default: (space: unknown) => Promise<void>;
+  };
+  await kv.set('a/1', '{"note":null,"posts":[{"note":null}],"password":"secret"}');
+  await rewrite(kv.space('a/', strict(z.object({ note, posts: z.array(z.object({ note })) }))));
+  assert.equal(await kv.get('a/1'), '{"posts":[{}]}');
+  await assert.rejects(rewrite(kv.space('a/', { ...json(), encode: () => json().encode({}) })), /would change/);
 });

@@ -7,7 +7,7 @@ import { configure, manualConfig, runPhases, startControlPlane } from '../contro
 import { PATIENCE } from '../control-plane/machine.mjs';
 import { KUBE_PROXY, Workload } from '../control-plane/workload.mjs';
 import { createMachines, createNetwork, install } from './machines.mjs';
-import { BACKUPS, Members } from './members.mjs';
+import { BACKUPS, BACKUP_DETAILS, Members } from './members.mjs';
 import { verifier } from './verify.mjs';
 
 /** @import { ControlPlane } from '../control-plane/kubeadm.mjs' */
@@ -95,8 +95,8 @@ async function restore(members, plane) {
   await plane.machine.sh('mv /etc/kubernetes/manifests{,.stopped}');
   for (const pod of plane.components.toReversed()) await pod.process.stop();
   await Promise.all(members.machines.map((_, i) => members.stop(i)));
-  for (const machine of members.machines) await machine.sh(blocksOf(BACKUPS, 'Restore a cluster', 'sh root')[0]);
-  const [restoreCommand, servers] = blocksOf(BACKUPS, 'Restore a cluster');
+  for (const machine of members.machines) await machine.sh(blocksOf(BACKUP_DETAILS, 'Restore on only one machine', 'sh root')[0]);
+  const [restoreCommand, servers] = blocksOf(BACKUP_DETAILS, 'Restore on only one machine');
   const [bump, revisions] = mustMatch(/--bump-revision (\d+) --mark-compacted/, sectionOf(BACKUPS, 'Revisions after a restore'));
   await members.sh(`${restoreCommand.trim()} --at ${time} ${bump}`);
   await members.startAll(servers);

@@ -6,6 +6,7 @@ import { PATIENCE } from '../control-plane/machine.mjs';
 /** @import { Machine } from '../control-plane/machine.mjs' */
 
 export const BACKUPS = 'operations/backup-and-restore';
+export const BACKUP_DETAILS = 'reference/backups';
 const AS_USER = ['setpriv', '--reuid=distrokv', '--regid=distrokv', '--clear-groups', 'bash', '-e'];
 const CLIENT_TLS = `--cacert ${PKI}/etcd/ca.crt --cert ${PKI}/apiserver-etcd-client.crt --key ${PKI}/apiserver-etcd-client.key`;
 /** @type {(prefix: string, name: string) => string} */
@@ -29,7 +30,7 @@ export class Members {
   /** Points a script at these machines' subnet, and at a backup target that they share. @param {string} script */
   #adapt(script) {
     const [{ name, address }] = this.machines;
-    return (blocksOf(BACKUPS, 'Turn backups on')[0] + script)
+    return (blocksOf(BACKUP_DETAILS, 'Back up members that are started by hand')[0] + script)
       .replaceAll('http://', 'https://')
       .replaceAll('10.0.0.', address.slice(0, -1))
       .replaceAll('/backups', `/mnt/backups-${name}`);
@@ -52,7 +53,7 @@ export class Members {
     await this.machines[0].sh(this.#adapt(`${blocksOf(BACKUPS, 'Turn backups on', 'sh root')[0]}cp -p ${key} /mnt`));
     for (const machine of this.machines)
       await machine.sh(`cp -p /mnt/backup.key ${key}; chown distrokv ${PKI}/{etcd/{server,peer},apiserver-etcd-client}.key`);
-    await this.startAll(blocksOf(BACKUPS, 'Turn backups on')[1]);
+    await this.startAll(blocksOf(BACKUP_DETAILS, 'Back up members that are started by hand')[1]);
   }
 
   /** @param {string} block Has the command of each member. */

@@ -23,6 +23,14 @@ const COMPARISONS = [
     ],
   },
   {
+    title: 'Embedded, beside SQLite',
+    section: 'the-typescript-api',
+    benchmark: 'app',
+    row: 'indexes',
+    sides: ['open', 'sqlite'],
+    measurements: [['backfillS', 'building two indexes (s)', boldLowest]],
+  },
+  {
     title: 'One server, beside Redis',
     section: 'the-typescript-api',
     benchmark: 'app',

@@ -11,7 +11,8 @@ import { KUBELET, apply, startContainerd, usePrograms } from '../kubernetes.mjs'
 /** The probes of the manifests and the deadlines inside the API server are too short for an emulator's real speed. */
 export const disk = async () => ({ ...(await withKubeadmImage()), hasVirtualClock: true });
 
-const [build, runbook] = manual('deploy', 'The image for kubeadm');
+const [build] = manual('control-plane', 'Start a cluster');
+const [runbook] = manual('control-plane', 'The image for kubeadm');
 const [, repository, tag] = / -t (\S+)\/etcd:(\S+)/.exec(build) ?? assert.fail('the manual names no image');
 const IMAGE = `${repository}/etcd:${tag}`;
 

@@ -384,7 +384,7 @@ export const alarmEdgeCases: readonly Case[] = [
   },
   {
     title: 'Alarm: NOSPACE rejects puts in either branch of a nested transaction',
-    etcdDiffers: 'etcd does not inspect nested transactions',
+    since: '3.7',
     run: (api, p) =>
       withAlarm(api, pb.AlarmType.NOSPACE, async () => {
         for (const ops of [[op.txn([], [op.put(p)])], [op.txn([], [], [op.txn([], [op.put(p)])])]])

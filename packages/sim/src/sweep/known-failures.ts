@@ -25,7 +25,7 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
     seed: 190_880_857,
   },
   {
-    // See "Timeouts" in docs/reference/known-issues.md.
+    // See "A write rejects with `unknown-outcome` in a healthy cluster" in docs/reference/known-issues.md.
     cells: 'kv.set with a TTL on etcd, 100 at once, no leader at request ',
     isExpected: (violation) => Number(/ended (\d+) ms after the failure/.exec(violation)?.[1]) <= TWO_TIMEOUTS_MS,
     reason: 'A queued write waits a second timeout for its lease. A shorter wait would reject writes that succeed in earlier releases.',
