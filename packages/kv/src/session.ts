@@ -8,6 +8,7 @@ import { LeasePool } from './lease-pool.ts';
 import { KeyOrder } from './order/key-order.ts';
 import type { WriteCall } from './order/pipeline.ts';
 import { Shutdown } from './shutdown.ts';
+import { type PeekRange, ShortRanges } from './spaces/short-ranges.ts';
 import type { Call } from './call.ts';
 import { type Expiry, type Ttl, type TtlClock, toExpiry } from './ttl.ts';
 
@@ -52,6 +53,7 @@ export interface Peeked {
 
 interface SessionOptions {
   readonly peek?: Peek | undefined;
+  readonly peekRange?: PeekRange | undefined;
   readonly probe?: (() => Promise<unknown>) | undefined;
   readonly sync?: (() => Promise<void>) | undefined;
   readonly rehearses?: boolean | undefined;
@@ -84,6 +86,8 @@ export class Session {
   readonly rehearses: boolean;
   /** See `StoreParts.reword`. */
   readonly reword: SessionOptions['reword'];
+  /** Undefined unless the store is embedded. */
+  readonly shortRanges: ShortRanges | undefined;
   readonly #peek: Peek;
   readonly #ttlClock: TtlClock;
   /** Undefined after `close`, so that work which it has abandoned cannot keep the process alive. */
@@ -93,7 +97,7 @@ export class Session {
   constructor(
     client: Client,
     env: Env,
-    { peek = () => undefined, probe, sync, rehearses = false, ttlClock = 'running', reword }: SessionOptions = {},
+    { peek = () => undefined, peekRange, probe, sync, rehearses = false, ttlClock = 'running', reword }: SessionOptions = {},
   ) {
     this.client = client;
     this.env = env;
@@ -103,6 +107,7 @@ export class Session {
     this.leases = new LeasePool(this);
     this.order = new KeyOrder(this);
     this.#peek = peek;
+    this.shortRanges = peekRange && new ShortRanges(peekRange, env.timers);
     this.sync = sync;
     this.rehearses = rehearses;
     this.reword = reword;

@@ -11,6 +11,7 @@ import { semaphore } from './coordination/semaphore.ts';
 import { type Peek, Session } from './session.ts';
 import { registerSpace } from './spaces/namespace.ts';
 import { createSpace, rootNamespace } from './spaces/create-space.ts';
+import type { PeekRange } from './spaces/short-ranges.ts';
 import type { Store } from './store.ts';
 import type { TtlClock } from './ttl.ts';
 
@@ -29,6 +30,12 @@ export interface StoreParts {
   readonly close: (remainingMs?: number) => Promise<void>;
   /** The in-memory fast path that single-key reads try first. */
   readonly peek?: Peek;
+  /**
+   * The same for the first request of a listing.
+   *
+   * @internal
+   */
+  readonly peekRange?: PeekRange | undefined;
   /**
    * For a client whose calls have no timeout: rejects if the server has stopped responding. A `close` without a timeout
    * calls it every second, and takes a failure for its deadline.

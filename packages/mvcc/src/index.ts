@@ -32,6 +32,7 @@ export { PREFETCHES_AT_ONCE, type Prefetch, allOf } from './storage/prefetch.ts'
 export * from './storage/state.ts';
 export { type FolderLevel, MAX_FOLDER_BYTES, folderLength } from './read/folders.ts';
 export type { UsageByFolder } from './read/prefix-usage.ts';
+export type { PeekedRange, ShortRange } from './read/peek-range.ts';
 export type { Peeked, Reads } from './read/reads.ts';
 export { type Command, type CommandResult, type CommandResults, type Unguarded, commands, definitionOf } from './commands/table.ts';
 export type { TickResult } from './commands/leases.ts';

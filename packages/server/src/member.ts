@@ -5,7 +5,7 @@
 // start.ts stops it and creates another. After a snapshot, that one takes over its clients (`kept-clients.ts`).
 import { type LogIndex, type MemberId, logIndex, messageOf } from '@distrokv/base';
 import type { Env, Logger } from '@distrokv/env';
-import type { Auth, Lease, Peeked } from '@distrokv/mvcc';
+import type { Auth, Lease, Peeked, PeekedRange, ShortRange } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { RaftStatus } from '@distrokv/raft';
 import type { Auditor, Identities } from './api/audit/auditor.ts';
@@ -387,8 +387,16 @@ export class Member {
 
   /** See `OwnServer.peek`. */
   peek(key: Uint8Array, end: number = key.length): Peeked | undefined {
-    const isServable = end > 0 && this.#replica.isCurrent && !this.#services.keyExpiry.isBehind();
-    return isServable ? this.#options.storage.store.reads.peek(key, end) : undefined;
+    return end > 0 && this.#canPeek ? this.#options.storage.store.reads.peek(key, end) : undefined;
+  }
+
+  /** See `OwnServer.peekRange`. */
+  peekRange(range: ShortRange): PeekedRange | undefined {
+    return this.#canPeek ? this.#options.storage.store.reads.peekRange(range) : undefined;
+  }
+
+  get #canPeek(): boolean {
+    return this.#replica.isCurrent && !this.#services.keyExpiry.isBehind();
   }
 
   /** See `OwnServer.leases`. */

@@ -2,7 +2,7 @@
 import type { ClusterId, MemberId } from '@distrokv/base';
 import type { Env, Logger, Socket } from '@distrokv/env';
 import type { Channel } from '@distrokv/grpc';
-import type { Lease, Peeked } from '@distrokv/mvcc';
+import type { Lease, Peeked, PeekedRange, ShortRange } from '@distrokv/mvcc';
 import type { ServerConfig } from './common/config.ts';
 import type { StorageSizes } from './data-dir/storage/storage.ts';
 
@@ -95,6 +95,12 @@ export interface OwnServer extends RunningServer {
    * must send a Range request.
    */
   peek(key: Uint8Array, end?: number): Peeked | undefined;
+  /**
+   * Like `peek`, for a short range. The caller owns the result.
+   *
+   * @internal
+   */
+  readonly peekRange?: (range: ShortRange) => PeekedRange | undefined;
   /**
    * Returns all leases in no particular order, without the sorting and encoding that an RPC would need. Call it only
    * after {@link RunningServer.ready} has resolved.

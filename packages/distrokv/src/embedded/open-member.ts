@@ -43,7 +43,13 @@ export async function openMember(directory: string, options: OpenOptions): Promi
       env.stay?.end();
       await periodic?.end();
     };
-    return storeOn(client, { ...common, close: hangs.guard(close), sync: periodic?.sync, peek: (key, end) => server.peek(key, end) });
+    return storeOn(client, {
+      ...common,
+      close: hangs.guard(close),
+      sync: periodic?.sync,
+      peek: (key, end) => server.peek(key, end),
+      peekRange: server.peekRange,
+    });
   } catch (error) {
     hangs.stop();
     throw error;

@@ -46,6 +46,12 @@ export async function memoryStore({ runsTwice = true }: MemoryStoreOptions = {})
     await testEnv.time.until(server.stop({ graceMs: 0 }));
     testEnv.time.close();
   };
-  const store = storeOn(client, { ...storeParts(testEnv), close, peek: (key, end) => server.peek(key, end), rehearses: runsTwice });
+  const store = storeOn(client, {
+    ...storeParts(testEnv),
+    close,
+    peek: (key, end) => server.peek(key, end),
+    peekRange: server.peekRange,
+    rehearses: runsTwice,
+  });
   return Object.assign(store, { clock: testEnv.time });
 }

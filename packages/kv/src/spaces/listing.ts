@@ -9,7 +9,9 @@ import { warnIfRejected } from '../promises.ts';
 import type { Bounds, ListOptions, Listing, Page, PagedListing, SkipUnreadable } from '../space.ts';
 import { type Position, borderPast, nextCursor, positionOf, previousCursor } from './cursor.ts';
 import { BOUND_OPTIONS, type Namespace, checkRevision } from './namespace.ts';
+import type { PackedRow } from './short-ranges.ts';
 
+type Row = mvccpb.KeyValue | PackedRow;
 type CountOptions<K> = Bounds<K> & { readonly at?: number | undefined } & Call;
 
 export const LIST_OPTIONS: OptionNames<ListOptions<unknown>> = {
@@ -41,18 +43,20 @@ async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
 }
 
 export function list<V, K>(ns: Namespace<V, K>, options: ListOptions<K>): PagedListing<[K, V]> {
-  return listRange(ns, 'list', options, (pair) => [ns.decodeKey(pair), ns.decodeValue(pair)]);
+  return listRange(ns, 'list', options, (row) =>
+    'bytes' in row ? [ns.decodePackedKey(row), ns.decodePackedValue(row)] : [ns.decodeKey(row), ns.decodeValue(row)],
+  );
 }
 
 export function keys<V, K>(ns: Namespace<V, K>, options: ListOptions<K>): PagedListing<K> {
-  return listRange(ns, 'keys', options, (pair) => ns.decodeKey(pair));
+  return listRange(ns, 'keys', options, (row) => ('bytes' in row ? ns.decodePackedKey(row) : ns.decodeKey(row)));
 }
 
 function listRange<V, K, T>(
   ns: Namespace<V, K>,
   method: 'list' | 'keys',
   options: ListOptions<K>,
-  decode: (pair: mvccpb.KeyValue) => T,
+  decode: (row: Row) => T,
 ): PagedListing<T> {
   return pagedListing(ns.session, options, {
     prefix: ns.prefix,
@@ -64,7 +68,7 @@ function listRange<V, K, T>(
     scan(range, reverse) {
       const { limit, at, signal, onUnreadable } = options;
       const scanned = { limit: onUnreadable === undefined ? limit : undefined, reverse, at, signal };
-      return scanRange(ns.session, range, scanned, { keysOnly: method === 'keys' });
+      return scanRows(ns.session, range, scanned, method === 'keys');
     },
     decode,
   });
@@ -199,6 +203,8 @@ interface ScanStyle {
   readonly mostKeys?: number;
   /** Reads each chunk at the current revision, so that a long scan survives history compaction. */
   readonly isLatest?: boolean;
+  /** The revision of the earlier chunks, if the scan continues one that had no `at`. */
+  readonly continuesAt?: number;
 }
 
 export async function* pages<V, K>(
@@ -209,14 +215,40 @@ export async function* pages<V, K>(
   yield* scanRange(ns.session, ns.range(options), options, { keysOnly });
 }
 
+/** Like `scanRange`, with the same chunks. An embedded store may read the first one without a request. */
+async function* scanRows(
+  session: Session,
+  range: Range,
+  options: ScanOptions,
+  keysOnly: boolean,
+): AsyncGenerator<Chunk<Row>, void, undefined> {
+  const { reverse = false, at } = options;
+  const limit = limitOf(options);
+  const short = { key: range.key, rangeEnd: range.rangeEnd, limit: Math.min(limit, FIRST_PAGE_KEYS), keysOnly, reverse };
+  const peeking = at === undefined ? session.shortRanges?.read(short) : undefined;
+  if (peeking === undefined) return yield* scanRange(session, range, options, { keysOnly });
+  // It rejects if the store is closed or the call is cancelled, and keeps the process alive while the read yields.
+  const first = await session.read(options, () => peeking);
+  yield first;
+  const { pairs, revision, more } = first;
+  const last = pairs.at(-1);
+  if (!more || last === undefined) return;
+  const style = { keysOnly, continuesAt: revision, firstKeys: Math.min(MAX_PAGE_KEYS, nextPageSize(pairs)) };
+  yield* scanRange(session, rangePast(range, last.key, reverse), { ...options, limit: limit - pairs.length }, style);
+}
+
+function rangePast({ key, rangeEnd }: Range, last: Uint8Array, reverse: boolean): Range {
+  return reverse ? { key, rangeEnd: last } : { key: successor(last), rangeEnd };
+}
+
 export async function* scanRange(
   session: Session,
   whole: Range | undefined,
   options: ScanOptions,
-  { keysOnly = false, firstKeys = FIRST_PAGE_KEYS, mostKeys = MAX_PAGE_KEYS, isLatest = false }: ScanStyle,
+  { keysOnly = false, firstKeys = FIRST_PAGE_KEYS, mostKeys = MAX_PAGE_KEYS, isLatest = false, continuesAt = 0 }: ScanStyle,
 ): AsyncGenerator<Chunk, void, undefined> {
   const { reverse = false, at } = options;
-  let revision = at === undefined ? 0 : checkRevision(at);
+  let revision = at === undefined ? continuesAt : checkRevision(at);
   let range = whole;
   let remaining = limitOf(options);
   let pageSize = firstKeys;
@@ -240,7 +272,7 @@ export async function* scanRange(
     remaining -= kvs.length;
     const last = kvs.at(-1);
     if (!more || last === undefined) return;
-    range = reverse ? { key, rangeEnd: last.key } : { key: successor(last.key), rangeEnd };
+    range = rangePast(range, last.key, reverse);
     pageSize = Math.min(mostKeys, nextPageSize(kvs));
   }
 }

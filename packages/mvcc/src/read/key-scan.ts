@@ -57,6 +57,11 @@ export class KeyScan {
     return valueBytesOf(this.#keys);
   }
 
+  /** The length of the current key's encoded record, which is known without parsing it. */
+  get recordBytes(): number {
+    return this.#keys.valueLength;
+  }
+
   /** Moves to the next key and returns whether there is one, or returns steps to run before the next call. */
   advance(): boolean | Steps<void> {
     const found = this.#keys.advance();

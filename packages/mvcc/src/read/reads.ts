@@ -9,6 +9,7 @@ import { type Keyspace, LsmError } from '@distrokv/lsm';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { ResponseSizeLimit } from '../response-size-limit.ts';
 import { ApiError } from '../api-errors.ts';
+import { StoreError } from '../errors.ts';
 import type { Deletions } from '../apply/deletions.ts';
 import type { Span } from '../auth/allowed-keys.ts';
 import { type CompareContext, scanCompares } from '../compare.ts';
@@ -33,6 +34,7 @@ import {
   rangeSteps,
   readRange,
 } from './range.ts';
+import { type PeekedRange, type ShortRange, peekRange } from './peek-range.ts';
 import { type UsageByFolder, type UsageQuery, usageSteps } from './prefix-usage.ts';
 import { RecordHead } from '../storage/record.ts';
 import type { Retention } from './retention.ts';
@@ -137,6 +139,20 @@ export class Reads {
     peeked.modRevision = found.version;
     peeked.revision = this.#state.revision;
     return peeked;
+  }
+
+  /** Reads a short range in one step. Returns undefined if that takes a regular read (peek-range.ts). */
+  peekRange(range: ShortRange): PeekedRange | undefined {
+    if (this.#deletions.pending.length > 0) return undefined;
+    try {
+      const peeked = peekRange(this.#kv, range, this.#state.revision);
+      if (peeked !== undefined) this.#options.counts.ranges++;
+      return peeked;
+    } catch (error) {
+      // A regular read meets the same fault, and its way through the server reports it.
+      if (error instanceof LsmError || error instanceof StoreError) return undefined;
+      throw error;
+    }
   }
 
   /** Returns the size of a key's latest record, or 0 if there is none or finding it would take a disk read. */

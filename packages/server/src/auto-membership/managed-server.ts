@@ -139,6 +139,7 @@ class ManagedServer implements MembershipManager, RoleHost {
       connect: (target) => new OwnChannel(target, current),
       accept: (socket) => (this.#server === undefined ? socket.destroy() : this.#server.accept(socket)),
       peek: (key, end) => current()?.peek(key, end),
+      peekRange: (range) => current()?.peekRange?.(range),
       leases: () => current()?.leases() ?? [],
       completeBackup: async (withinMs) => current()?.completeBackup(withinMs),
       sync: async () => current()?.sync(),
