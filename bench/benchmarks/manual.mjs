@@ -21,7 +21,7 @@ export const PARTS = {
   light: ['--only', 'steady,put-leader,put-follower,idle'],
   tenants: ['--nice', '19', '--seconds', '3', '--warmup', '8'],
   honest: [],
-  app: ['--only', 'open,connect,indexes'],
+  app: ['--only', 'open,blocking,periodic,connect,batching,indexes'],
   queue: ['--only', 'bullmq', '--scenarios', 'backlog,backlog-warm'],
   migration: [],
   large: [],

@@ -3,7 +3,7 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { pathToFileURL } from 'node:url';
-import { rate } from './rate.mjs';
+import { inOwnEvent, rate } from './rate.mjs';
 
 const BATCH = 1000;
 const PAGE = 100;
@@ -20,7 +20,7 @@ function moveOneUnit(write, [from, source], [to, target]) {
 
 async function distrokv(method) {
   const library = await import(pathToFileURL(join(job.packageDirectory, 'dist/index.js')).href);
-  const kv = await library[method](job.place);
+  const kv = await library[method](job.place, job.options);
   const users = kv.space('app/', library.json());
   return {
     get: (k) => users.get(k),
@@ -37,7 +37,8 @@ const stores = {
   connect: () => distrokv('connect'),
   sqlite() {
     const db = new (process.getBuiltinModule('node:sqlite').DatabaseSync)(join(job.place, 'db'));
-    db.exec('pragma journal_mode=wal; pragma synchronous=full; create table if not exists kv (k text primary key, v text) without rowid');
+    db.exec(`pragma journal_mode=wal; pragma synchronous=${job.options?.synchronous ?? 'full'}`);
+    db.exec('create table if not exists kv (k text primary key, v text) without rowid');
     const read = db.prepare('select v from kv where k = ?');
     const write = db.prepare('replace into kv values (?, ?)');
     const scan = db.prepare(`select k, v from kv where k >= ? order by k limit ${PAGE}`);
@@ -59,7 +60,7 @@ const stores = {
   },
   redis() {
     const Redis = createRequire(import.meta.url)('ioredis');
-    const redis = new Redis(`redis://${job.place}`);
+    const redis = new Redis(`redis://${job.place}`, job.options);
     return {
       get: async (k) => JSON.parse(await redis.get(k)),
       set: (k, value) => redis.set(k, JSON.stringify(value)),
@@ -89,13 +90,23 @@ const steps = {
     const list = async () => {
       if ((await store.list(anyKey())).length !== PAGE) throw new Error('a listing is too short');
     };
+    const get = () => store.get(anyKey());
+    const set = () => store.set(anyKey(), record(0));
+    const transfer = store.transfer && (() => store.transfer(anyKey(), anyKey()));
+    const loads = {
+      get1: [1, get],
+      get64: [64, get],
+      getEvents: [64, inOwnEvent(get)],
+      list: [1, store.list && list],
+      set1: [1, set],
+      set64: [64, set],
+      setEvents: [64, inOwnEvent(set)],
+      transfer1: [1, transfer],
+      transfer64: [64, transfer],
+    };
     const results = {};
-    for (const callers of [1, 64]) results[`get${callers}`] = await rate(job.seconds, callers, () => store.get(anyKey()));
-    if (store.list) results.list = await rate(job.seconds, 1, list);
-    for (const callers of [1, 64]) results[`set${callers}`] = await rate(job.seconds, callers, () => store.set(anyKey(), record(0)));
-    if (store.transfer)
-      for (const callers of [1, 64])
-        results[`transfer${callers}`] = await rate(job.seconds, callers, () => store.transfer(anyKey(), anyKey()));
+    for (const [name, [callers, call]] of Object.entries(loads))
+      if (call && (job.loads?.includes(name) ?? true)) results[name] = await rate(job.seconds, callers, call);
     return { ...results, endMiB: rssMiB() };
   },
 };

@@ -14,3 +14,9 @@ export async function rate(seconds, callers, call) {
   await pass();
   return pass();
 }
+
+/**
+ * Starts each call from an event of its own, as a web server does. Callers in a plain loop resume together, which lets a
+ * client send their calls as one.
+ */
+export const inOwnEvent = (call) => () => new Promise(setImmediate).then(call);
