@@ -11,6 +11,8 @@ export const slowUnitTests = [
   // These repeat other files with the file system rules of Windows.
   'packages/lsm/src/windows.test.ts',
   'packages/server/src/windows.test.ts',
+  // This repeats other files with the client of an embedded store.
+  'packages/distrokv/src/typed-api/direct-calls.test.ts',
   // These need large amounts of data to reach a limit or to measure a cost.
   'packages/lsm/src/compaction/idle-compaction.test.ts',
   'packages/lsm/src/low-memory.test.ts',

@@ -253,7 +253,24 @@ export class Pool implements Dispatcher, Disposable {
 
   /** Makes a unary call on the current endpoint, and fails over to the others as far as `kind` allows. */
   call<Q, A>(method: Unary<Q, A>, request: Q, kind: CallKind, options: CallOptions = {}): Promise<A> {
+    if (this.#needsNoSupervision(options)) return this.#callDirectly(method, request, kind, options);
     return this.send((channel, call) => channel.unary(method, request, call), kind, options, undefined, request);
+  }
+
+  /** Whether the call goes to a sole member in this process, and only that member or `close` can end it. */
+  #needsNoSupervision({ signal, pipeline, timeoutMs = this.requestTimeoutMs }: CallOptions): boolean {
+    if (this.canLoseResponses || !this.#hasReachedMember || this.isClosed || this.tokenSource !== undefined) return false;
+    return timeoutMs === Infinity && signal === undefined && pipeline === undefined;
+  }
+
+  /** A failure becomes the first attempt of an ordinary call, so that it is reported or retried like any other. */
+  #callDirectly<Q, A>(method: Unary<Q, A>, request: Q, kind: CallKind, options: CallOptions): Promise<A> {
+    const first = this.#current.channel.unary(method, request);
+    return first.catch(() => {
+      let attempts = 0;
+      const send: Send<A> = (channel, call) => (attempts++ === 0 ? first : channel.unary(method, request, call));
+      return this.#supervise(send, kind, options, undefined, request);
+    });
   }
 
   /** Makes a unary call on one endpoint, without failover. The endpoint need not be one of `endpoints`. */
@@ -275,10 +292,13 @@ export class Pool implements Dispatcher, Disposable {
   }
 
   #run<A>(send: Send<A>, kind: CallKind, options: CallOptions, pinnedRoute?: Route, request?: unknown): Promise<A> {
+    return this.isClosed ? Promise.reject(closedError()) : this.#supervise(send, kind, options, pinnedRoute, request);
+  }
+
+  #supervise<A>(send: Send<A>, kind: CallKind, options: CallOptions, pinnedRoute: Route | undefined, request: unknown): Promise<A> {
     const { timeoutMs = this.requestTimeoutMs, signal, pipeline, waitsOutOutages = this.#options.waitsOutOutages } = options;
     const call = { kind, timeoutMs, signal, pinnedRoute, pipeline, request, waitsOutOutages };
     return new Promise((resolve, reject) => {
-      this.#throwIfClosed();
       const onFailure = (error: unknown): void =>
         this.#shouldResend(error, call) ? resolve(this.#resend(error, send, call, first.deadlineMs)) : reject(error as Error);
       const first = new HedgedCall(this, send, call, { resolve, reject: onFailure });

@@ -14,11 +14,16 @@ interface InProcessClientOptions {
 /** The ID range for the keep-alive leases of a standalone member's own client. The upper four bytes spell "own_". */
 const [FIRST_LOCAL_LEASE_ID, LAST_LOCAL_LEASE_ID] = [0x6f77_6e5f_0000_0000n, 0x6f77_6e5f_ffff_ffffn];
 
+/** With these, a call that has no signal goes to the member directly, past the client's failover and timers. */
+export const SOLE_MEMBER_OPTIONS: { readonly requestTimeoutMs: number; readonly canLoseResponses: boolean } = {
+  requestTimeoutMs: Infinity,
+  canLoseResponses: false,
+};
+
 export function createInProcessClient(server: OwnServer, { name, env, isClustered = false }: InProcessClientOptions): Client {
   const channelTo: typeof server.connect = (target) => server.connect(target);
   const standaloneOptions = {
-    requestTimeoutMs: Infinity,
-    canLoseResponses: false,
+    ...SOLE_MEMBER_OPTIONS,
     leaseId: () => FIRST_LOCAL_LEASE_ID + BigInt(env.random.uint32()),
   };
   return createClient({ endpoints: [name], channelTo, env, ...(!isClustered && standaloneOptions) });

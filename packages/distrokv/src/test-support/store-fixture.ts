@@ -7,6 +7,7 @@ import type { CallSequence, Channel } from '@distrokv/grpc';
 import { type KvError, type Store, storeOn } from '@distrokv/kv';
 import { NUMBER_PROBE, NumberedWrite } from '@distrokv/proto';
 import { OwnChannel } from '@distrokv/server';
+import { SOLE_MEMBER_OPTIONS } from '../embedded/in-process-client.ts';
 import { clientEnv, createTestEnvironment, startMember } from '../testing/memory-member.ts';
 
 export interface Fixture {
@@ -50,6 +51,16 @@ function intercepted(channel: OwnChannel, intercept: Interceptor | undefined): O
   return Object.assign(channel, { unary });
 }
 
+let clientOptions: Partial<typeof SOLE_MEMBER_OPTIONS> = {};
+
+/**
+ * Gives the later fixtures of this process the client of an embedded store, whose calls take the direct way. One with an
+ * interceptor keeps the ordinary client, because it stands for a network.
+ */
+export function callDirectly(): void {
+  clientOptions = SOLE_MEMBER_OPTIONS;
+}
+
 export async function setUp(t: TestContext, interceptor?: Interceptor): Promise<Fixture> {
   const testEnv = createTestEnvironment();
   let fs = new MemoryFileSystem();
@@ -62,6 +73,7 @@ export async function setUp(t: TestContext, interceptor?: Interceptor): Promise<
     createClient({
       endpoints: ['memory'],
       env,
+      ...(intercept === undefined && clientOptions),
       channelTo: (name) => intercepted(new OwnChannel(name, () => (isUp() ? server : undefined)), intercept),
     });
   const [client, admin] = [connect(() => isConnected, interceptor), connect(() => true)];

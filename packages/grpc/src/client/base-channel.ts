@@ -5,7 +5,7 @@ import { GrpcError } from '../status.ts';
 import type { CallOptions, Channel, ClientStream } from '../types/channel.ts';
 import type { BufferPool } from '../wire/buffer-pool.ts';
 import type { Deadlines } from '../wire/deadlines.ts';
-import type { Call, CallOwner } from './call.ts';
+import type { Call, CallInFlight, CallOwner } from './call.ts';
 import { StreamCall } from './stream-call.ts';
 import { UnaryCall } from './unary-call.ts';
 
@@ -20,7 +20,7 @@ export abstract class BaseChannel implements Channel, CallOwner {
    * The calls in flight, each at its `index`. This is not a Set, because the hash tables that a Set has outgrown keep
    * their entries alive through many garbage collections.
    */
-  readonly #calls: Call[] = [];
+  readonly #calls: CallInFlight[] = [];
 
   abstract get isReady(): boolean;
   abstract ready(): Promise<void>;
@@ -49,12 +49,16 @@ export abstract class BaseChannel implements Channel, CallOwner {
   }
 
   #start(call: Call): void {
-    call.index = this.#calls.push(call) - 1;
+    this.track(call);
     this.dispatch(call);
   }
 
-  onCallEnded(call: Call): void {
-    const last = this.#calls.pop() as Call;
+  protected track(call: CallInFlight): void {
+    call.index = this.#calls.push(call) - 1;
+  }
+
+  onCallEnded(call: CallInFlight): void {
+    const last = this.#calls.pop() as CallInFlight;
     if (last === call) return;
     this.#calls[call.index] = last;
     last.index = call.index;

@@ -19,6 +19,13 @@ export interface StreamOpener {
   onRequestSent?(): void;
 }
 
+/** The part of a call that its channel depends on. */
+export interface CallInFlight {
+  /** The call's position in its channel's list of calls in flight. */
+  index: number;
+  abort(error: GrpcError): void;
+}
+
 /** The part of a channel that its calls depend on. */
 export interface CallOwner {
   readonly deadlines: Deadlines;
@@ -28,15 +35,14 @@ export interface CallOwner {
   /** Opens the call's stream now, or queues the call until a connection is available. */
   dispatch(call: Call): void;
   /** Called once when the call ends, whatever its status. */
-  onCallEnded(call: Call): void;
+  onCallEnded(call: CallInFlight): void;
 }
 
 /** Bounds the transparent retries of a call that the server did not process. The first attempt counts. */
 const MAX_ATTEMPTS = 4;
 
-export abstract class Call implements Expirable {
+export abstract class Call implements CallInFlight, Expirable {
   bucket: Set<Expirable> | undefined = undefined;
-  /** The call's position in its channel's list of calls in flight. */
   index = 0;
   readonly method: Method<unknown, unknown>;
   readonly timeoutMs: number;

@@ -1,6 +1,6 @@
 // The in-process counterpart of a connection. It routes a client call to its handler without encoding or parsing
 // request headers.
-import type { Stream } from '@distrokv/http2';
+import type { HeaderList, Stream } from '@distrokv/http2';
 import type { Call as ClientCall } from '../client/call.ts';
 import { UnaryCall as ClientUnaryCall } from '../client/unary-call.ts';
 import type { Call, CallHost } from '../server/call.ts';
@@ -25,7 +25,7 @@ export class LocalConnection {
   }
 
   openStream(clientCall: ClientCall): Stream<ClientCall> {
-    const request = this.#requestOf(clientCall);
+    const request = this.requestOf(clientCall.method.path, clientCall.metadataHeaders);
     const serverEnd = new ServerEnd(clientCall, this.host.memory);
     const clientEnd = new ClientEnd(serverEnd);
     const serverCall = this.#serve(request, serverEnd, clientCall);
@@ -46,7 +46,7 @@ export class LocalConnection {
   }
 
   /** The request has no timeout, because the client call enforces the deadline and cancels the server call. */
-  #requestOf({ method: { path }, metadataHeaders: extra }: ClientCall): CallRequest {
+  requestOf(path: string, extra?: HeaderList): CallRequest {
     const cached = extra === undefined ? this.#requests.get(path) : undefined;
     if (cached !== undefined) return cached;
     const metadata = new ReceivedMetadata(extra ?? []);

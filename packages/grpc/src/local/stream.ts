@@ -10,6 +10,11 @@ const HIGH_WATER_MARK_BYTES = 1 << 20;
 /** As on a real stream, sending a buffer larger than this releases it to the pool (see `MessageMemory`). */
 const FRAME_BYTES = 16 << 10;
 
+/** Call it once the client has copied whatever it keeps of `bytes`. */
+export function releaseSent(memory: BufferPool, bytes: Uint8Array): void {
+  if (bytes.length > FRAME_BYTES) memory.giveBack(bytes);
+}
+
 /** Tracks the unconsumed bytes in one direction, for backpressure. */
 class SendWindow {
   bytes = 0;
@@ -67,12 +72,11 @@ export class ServerEnd implements Stream {
     return true;
   }
 
-  /** The client call copies whatever it keeps, so the buffer can be released right away. */
   sendData(bytes: Uint8Array): boolean {
     if (this.closed) return false;
     const isWritable = this.responses.acquire(bytes.length);
     this.#caller.onData(bytes);
-    if (bytes.length > FRAME_BYTES) this.#memory.giveBack(bytes);
+    releaseSent(this.#memory, bytes);
     return isWritable;
   }
 

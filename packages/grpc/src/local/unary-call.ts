@@ -1,18 +1,20 @@
 // The server side of an in-process unary call, which passes a response without encoding it if the handler allows that
 // (`ServerCall.handOver`).
+import type { Stream } from '@distrokv/http2';
 import type { UnaryCall as ClientCall } from '../client/unary-call.ts';
 import type { CallHost } from '../server/call.ts';
 import type { CallRequest } from '../server/request.ts';
 import { UnaryCall, type UnaryRoute } from '../server/unary-call.ts';
-import type { ServerEnd } from './stream.ts';
+
+type Caller = Pick<ClientCall, 'onResponse'>;
 
 export class LocalUnaryCall extends UnaryCall {
-  readonly #caller: ClientCall;
+  readonly #caller: Caller;
   #handedOver: object | undefined;
   #byteLength = 0;
 
   /** `caller` must expect the route's type of response. */
-  constructor(host: CallHost, request: CallRequest, stream: ServerEnd, route: UnaryRoute, caller: ClientCall) {
+  constructor(host: CallHost, request: CallRequest, stream: Stream, route: UnaryRoute, caller: Caller) {
     super(host, request, stream, route);
     this.#caller = caller;
   }

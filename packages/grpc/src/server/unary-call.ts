@@ -39,13 +39,19 @@ export class UnaryCall extends Call {
     // Consume the data immediately. The message size limit bounds what is buffered.
     if (bytes.length > 0) this.stream.consume(bytes.length);
     if (this.done) return;
+    if (endStream && this.#buffer === undefined && isOneMessage(bytes)) return this.onMessage(bytes.subarray(PREFIX_BYTES));
     try {
-      if (endStream && this.#buffer === undefined && isOneMessage(bytes)) {
-        if (bytes.length - PREFIX_BYTES > this.host.maxReceiveBytes) throw tooLarge(bytes.length - PREFIX_BYTES, this.host.maxReceiveBytes);
-        this.#serve(bytes.subarray(PREFIX_BYTES), false);
-        return;
-      }
       this.#bufferRequest(bytes, endStream);
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
+  /** Receives the whole request, without its prefix. `message` is borrowed and valid only until this method returns. */
+  onMessage(message: Uint8Array): void {
+    try {
+      if (message.length > this.host.maxReceiveBytes) throw tooLarge(message.length, this.host.maxReceiveBytes);
+      this.#serve(message, false);
     } catch (error) {
       this.fail(error);
     }

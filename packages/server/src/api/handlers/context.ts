@@ -1,10 +1,10 @@
 // What all services share: the parts of the member, response headers, the caller, and the gRPC statuses of errors.
 import { type ClusterId, type MemberId, messageOf } from '@distrokv/base';
 import type { Env, Logger } from '@distrokv/env';
-import { GrpcError } from '@distrokv/grpc';
+import { GrpcError, type ServerCall } from '@distrokv/grpc';
 import { type Engine, LsmError } from '@distrokv/lsm';
 import { ApiError, type Store, StoreLimitError } from '@distrokv/mvcc';
-import { ProtoError, type etcdserverpb as pb } from '@distrokv/proto';
+import { type MessageType, ProtoError, type etcdserverpb as pb } from '@distrokv/proto';
 import type { Auditor } from '../audit/auditor.ts';
 import type { ContinuousBackup } from '../../operations/backup/continuous-backup.ts';
 import type { Authentication } from '../auth/authentication.ts';
@@ -75,6 +75,12 @@ export function isReplaced({ handover }: Pick<ServiceContext, 'handover'>): bool
 /** Completes the header of a response from the store, which sets only the revision. */
 export function withHeader<T extends { readonly header: pb.ResponseHeader | undefined }>(context: ServiceContext, response: T): T {
   return { ...response, header: header(context, response.header?.revision ?? 0) };
+}
+
+/** Lets a caller in this process have the response itself. It must hold no key or value, because those may be the store's. */
+export function handOver<T extends object>(call: ServerCall, type: MessageType<T>, response: T): T {
+  call.handOver?.(response, type.encode(response).length);
+  return response;
 }
 
 /**

@@ -1,7 +1,9 @@
 // distrokv.Keys: counters, keys with their own expiry, and write sessions. A write always goes through the Raft log.
+import type { ServerCall } from '@distrokv/grpc';
 import { type Steps, msUntil } from '@distrokv/mvcc';
-import type { keyspb } from '@distrokv/proto';
-import { type ServiceContext, header, withHeader } from './context.ts';
+import { keyspb } from '@distrokv/proto';
+import { type ServiceContext, handOver, header, withHeader } from './context.ts';
+import { txnEncodingCost } from './read/encode.ts';
 import type { ExpiryTask } from '../tasks/expiry.ts';
 import type { ServiceHandlers } from '../pipeline/chain.ts';
 
@@ -9,11 +11,15 @@ const KEYS_PER_STEP = 64;
 
 export function keysHandlers(context: ServiceContext, expiry: ExpiryTask): ServiceHandlers<typeof keyspb.Keys> {
   const { admission, env, replica, store } = context;
-  const writeReply = (applied: keyspb.WriteResponse): keyspb.WriteResponse => withHeader(context, applied);
+  const writeReply = (applied: keyspb.WriteResponse, call: ServerCall): keyspb.WriteResponse => {
+    const response = withHeader(context, applied);
+    return txnEncodingCost(response) === 0 ? handOver(call, keyspb.WriteResponse, response) : response;
+  };
   return {
     write(request, call, principal) {
       const { wallMs, runningMs, marginMs } = expiry.writeTimes;
-      return admission.propose({ kind: 'write', request: { request, wallMs, runningMs, marginMs } }, principal, call).then(writeReply);
+      const applying = admission.propose({ kind: 'write', request: { request, wallMs, runningMs, marginMs } }, principal, call);
+      return applying.then((applied) => writeReply(applied, call));
     },
     async raiseRevision(request, _call, principal) {
       return withHeader(context, await replica.propose({ kind: 'raise-revision', request }, principal));

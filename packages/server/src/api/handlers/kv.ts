@@ -1,10 +1,10 @@
 // etcdserverpb.KV. The chain (`pipeline/chain.ts`) has validated and authorized a request, and passed its barriers. A
 // handler either reads the local store or proposes a command, and then completes the response.
 import type { Encoded, ServerCall } from '@distrokv/grpc';
-import type { etcdserverpb as pb } from '@distrokv/proto';
+import { etcdserverpb as pb } from '@distrokv/proto';
 import { waitsOutOutage } from '../../common/clients.ts';
 import { encodedFrom } from '../audit/outcome.ts';
-import { type ServiceContext, header, withHeader } from './context.ts';
+import { type ServiceContext, handOver, header, withHeader } from './context.ts';
 import type { ServiceHandlers } from '../pipeline/chain.ts';
 import { encodeDeleteRange, encodeTxn, encodingCost, isLargeTxn, isSmall, txnEncodingCost } from './read/encode.ts';
 import type { RangePipeline } from './read/range-pipeline.ts';
@@ -45,18 +45,21 @@ export function kvHandlers(context: ServiceContext, ranges: RangePipeline, compa
 
   function putReply({ header: applied, prevKv }: pb.PutResponse, call: ServerCall): Reply<pb.PutResponse> {
     const response = { header: header(context, applied?.revision ?? 0), prevKv };
-    return prevKv === undefined ? response : admission.admitResponse(response, prevKv.value.length, call);
+    return prevKv === undefined ? handOver(call, pb.PutResponse, response) : admission.admitResponse(response, prevKv.value.length, call);
   }
 
   function deleteReply(response: pb.DeleteRangeResponse, call: ServerCall): Reply<pb.DeleteRangeResponse> {
     const { prevKvs } = response;
+    if (prevKvs.length === 0) handOver(call, pb.DeleteRangeResponse, response);
     if (prevKvs.length < 2 || isSmall(prevKvs)) return admission.admitResponse(response, encodingCost(prevKvs), call);
     return admission.runAsync(encodeDeleteRange(response), call).then((encoded) => encodedFrom(response, encoded));
   }
 
   function txnReply({ header: applied, succeeded, responses }: pb.TxnResponse, call: ServerCall): Reply<pb.TxnResponse> {
     const response = { header: header(context, applied?.revision ?? 0), succeeded, responses };
-    if (!isLargeTxn(response)) return admission.admitResponse(response, txnEncodingCost(response), call);
+    const cost = txnEncodingCost(response);
+    if (cost === 0) handOver(call, pb.TxnResponse, response);
+    if (!isLargeTxn(response)) return admission.admitResponse(response, cost, call);
     return admission.runAsync(encodeTxn(response), call).then((encoded) => encodedFrom(response, encoded));
   }
 }
