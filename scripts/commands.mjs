@@ -67,6 +67,10 @@ const commands = {
     description: 'retake the screenshots in Chromium; `-- dashboard` or `-- playground` takes only those',
     action: (context, args) => runScript(context, 'tests/dist/support/screenshots.js', args),
   },
+  site: {
+    description: 'build the manual, the API reference and the playground as a static site; `site -- --serve` also serves it',
+    action: (context, args) => runScript(context, 'scripts/site/main.mjs', args),
+  },
   build: { description: 'install dependencies and compile changed files', action: async () => {} },
   lint: { description: 'check formatting, lint rules, import rules and the types of scripts', action: lint },
   format: {

@@ -1,4 +1,4 @@
-# Attaches the files of a release to a draft on GitHub, which a maintainer then publishes. See RELEASING.md.
+# Publishes the package on npm, and then the files of the release on GitHub. See RELEASING.md.
 name: Release
 
 on:
@@ -8,12 +8,18 @@ on:
 permissions:
   contents: read
 
+env:
+  # A version with a hyphen, such as 1.0.0-rc.1, is a prerelease.
+  PRERELEASE: ${{ contains(github.ref_name, '-') }}
+
 jobs:
-  release:
+  # Only this job runs the repository's code and its dependencies, and it has no permission to publish.
+  build:
     runs-on: ubuntu-24.04
-    permissions:
-      contents: write
     timeout-minutes: 20
+    env:
+      # npm accepts provenance only if the manifest names the repository that built the package.
+      DISTROKV_REPOSITORY: ${{ github.server_url }}/${{ github.repository }}
     steps:
       - uses: actions/checkout@v4
         with:
@@ -28,9 +34,52 @@ jobs:
       - run: npm run release -- "${GITHUB_REF_NAME#v}" --skip-soak
       - name: Check that the tagged commit had this version
         run: git diff --exit-code
-      # A version with a hyphen, such as 1.0.0-rc.1, is a prerelease.
+      - run: npm test -- repo/publishing
+      - uses: actions/upload-artifact@v4
+        with:
+          name: release
+          path: release/
+          if-no-files-found: error
+
+  npm:
+    needs: build
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    permissions:
+      id-token: write
+    steps:
+      # Trusted publishing needs npm 11.5.1 or later, which comes with Node 24.
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24
+          check-latest: true
+          registry-url: https://registry.npmjs.org
+      - uses: actions/download-artifact@v4
+        with:
+          name: release
+          path: release
+      # npm tries trusted publishing first, and falls back to the token, which only the first release needs.
       - run: |
-          case "$GITHUB_REF_NAME" in *-*) prerelease=true ;; *) prerelease=false ;; esac
-          gh release create "$GITHUB_REF_NAME" --draft --prerelease="$prerelease" --verify-tag --title "DistroKV ${GITHUB_REF_NAME#v}" --notes 'See CHANGELOG.md.' "release/${GITHUB_REF_NAME#v}"/*
+          version="${GITHUB_REF_NAME#v}"
+          if [ "$PRERELEASE" = true ]; then tag=next; else tag=latest; fi
+          npm publish "./release/$version/distrokv-$version.tgz" --provenance --access public --tag "$tag"
+        env:
+          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
+
+  github:
+    needs: npm
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: release
+          path: release
+      - run: |
+          version="${GITHUB_REF_NAME#v}"
+          gh release create "$GITHUB_REF_NAME" --prerelease="$PRERELEASE" --verify-tag --title "DistroKV $version" --notes 'See CHANGELOG.md.' "release/$version"/*
         env:
           GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}

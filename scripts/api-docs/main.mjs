@@ -8,6 +8,12 @@ import { ensureInstalled } from '../install.mjs';
 import { libraryEntries } from '../package/entry-points.mjs';
 import { writeTypes } from '../package/declarations.mjs';
 import { Failure, log } from '../processes.mjs';
+import { findReferences, specifierOf } from './references.mjs';
+
+/**
+ * @typedef {{ name: string, owner: string | undefined, module: string, isCallable: boolean, summary: string, url: string }} ApiSymbol
+ * @typedef {{ symbols: ApiSymbol[], findReferences: (pages: string[][]) => import('./references.mjs').Reference[][][] }} Api
+ */
 
 /**
  * Resolves the remaining links against the exports of `distrokv`. TypeDoc looks up a link in the module that shows the
@@ -23,8 +29,21 @@ function linkToMainModule(project) {
 }
 
 export async function generateApiDocs({ root }) {
+  await writeApiDocs(root, `${root}/docs/api`, {});
+  log('wrote the API reference: open docs/api/index.html');
+}
+
+/**
+ * Writes the reference to `folder`, and returns what the site needs to link to it.
+ *
+ * @param {string} root
+ * @param {string} folder
+ * @param {Record<string, string>} navigationLinks The links in the header of every page, by their text.
+ * @returns {Promise<Api>}
+ */
+export async function writeApiDocs(root, folder, navigationLinks) {
   await ensureInstalled(fileURLToPath(new URL('.', import.meta.url)), 'everything');
-  const { Application } = await import('typedoc');
+  const { Application, KindRouter, ReflectionKind } = await import('typedoc');
   // The input is the declarations of the published package, with each entry point named as users import it.
   const types = `${root}/.cache/api-docs`;
   rmSync(types, { recursive: true, force: true });
@@ -32,7 +51,7 @@ export async function generateApiDocs({ root }) {
   writeTypes(root, types);
   const entryPoints = Object.keys(libraryEntries).map((name) => {
     const file = `${types}/${name}.entry.ts`;
-    writeFileSync(file, `/** @module ${name === 'index' ? 'distrokv' : `distrokv/${name}`} */\nexport * from './${name}.js';\n`);
+    writeFileSync(file, `/** @module ${specifierOf(name)} */\nexport * from './${name}.js';\n`);
     return file;
   });
   const compilerOptions = { target: 'esnext', module: 'nodenext', strict: true, skipLibCheck: true, types: ['node'] };
@@ -43,6 +62,7 @@ export async function generateApiDocs({ root }) {
     entryPoints,
     tsconfig: `${types}/tsconfig.json`,
     readme: `${root}/scripts/package/front-page.md`,
+    navigationLinks,
     excludeInternal: true,
     excludeExternals: true,
     disableSources: true,
@@ -52,6 +72,34 @@ export async function generateApiDocs({ root }) {
   if (project === undefined) throw new Failure('TypeDoc failed (see above)');
   linkToMainModule(project);
   typedoc.validate(project);
-  await typedoc.generateDocs(project, `${root}/docs/api`);
-  log('wrote the API reference: open docs/api/index.html');
+  await typedoc.generateDocs(project, folder);
+
+  // A new router assigns the same addresses as the one that wrote the pages.
+  const router = new KindRouter(typedoc);
+  router.buildPages(project);
+  const { Function, Class, Method, Interface, TypeAlias, Variable, Property, Accessor, Module } = ReflectionKind;
+  // The messages of etcd's protocol are in namespaces, and are left out.
+  const isExport = (reflection) => reflection.parent.kindOf(Module);
+  const reflections = project
+    .getReflectionsByKind(Function | Class | Method | Interface | TypeAlias | Variable | Property | Accessor)
+    .filter(
+      (each) => router.hasUrl(each) && (isExport(each) || (each.parent.kindOf(Class | Interface | TypeAlias) && isExport(each.parent))),
+    );
+  // A declaration appears in every type that inherits it. The type that declares it comes first.
+  const declarations = new Map();
+  for (const reflection of reflections.toSorted((a, b) => Number(a.inheritedFrom !== undefined) - Number(b.inheritedFrom !== undefined))) {
+    const { fileName, pos } = project.getSymbolIdFromReflection(reflection) ?? {};
+    if (fileName === undefined || declarations.has(`${fileName}:${pos}`)) continue;
+    const { name, parent, comment, signatures } = reflection;
+    declarations.set(`${fileName}:${pos}`, {
+      name,
+      owner: isExport(reflection) ? undefined : parent.name,
+      module: (isExport(reflection) ? parent : parent.parent).name,
+      isCallable: reflection.kindOf(Function | Class | Method),
+      summary: (comment ?? signatures?.[0]?.comment)?.summary.map(({ text }) => text).join('') ?? '',
+      url: router.getFullUrl(reflection),
+    });
+  }
+  const urls = new Map([...declarations].map(([position, { url }]) => [position, url]));
+  return { symbols: [...declarations.values()], findReferences: (pages) => findReferences(pages, types, urls) };
 }

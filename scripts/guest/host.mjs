@@ -58,7 +58,11 @@ export function start(name, [program, ...args]) {
   const child = spawn(program, args, { cwd: work, stdio: ['ignore', log, log] });
   fs.closeSync(log);
   const exited = new Promise((resolve) => child.on('exit', resolve));
-  return { exited, kill: () => Promise.all([child.kill('SIGKILL'), exited]) };
+  const kill = () => {
+    child.kill('SIGKILL');
+    return exited;
+  };
+  return { exited, kill };
 }
 
 /**

@@ -3,6 +3,7 @@ import { copyFileSync, cpSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { dirname, relative, resolve } from 'node:path';
 import { bundle } from './bundle.mjs';
 import { libraryEntries, cliEntries, workerEntries } from './entry-points.mjs';
+import { writeManual } from './manual.mjs';
 import { writeNotices } from './notices.mjs';
 import { writePublishedFiles } from './published-files.mjs';
 import { pageLibraries } from '../dashboard-page.mjs';
@@ -21,7 +22,7 @@ const sourcesInPackage = (root) => ({
   }),
 });
 
-/** Writes the bundle, its type declarations and the license notices to `dist` in `folder`. */
+/** Writes the bundle, its type declarations, the manual and the license notices to `dist` in `folder`. */
 export async function writePackage(root, folder = root) {
   const staging = `${folder}/dist.unfinished`;
   rmSync(staging, { recursive: true, force: true });
@@ -29,6 +30,7 @@ export async function writePackage(root, folder = root) {
   const files = await bundle(root, staging, { ...libraryEntries, ...cliEntries, ...workerEntries }, [sourcesInPackage(root)]);
   writeNotices([...files, ...pageLibraries.map((file) => `${root}/${file}`)], staging, manifest);
   writeTypes(root, staging);
+  writeManual(root, `${staging}/manual`, manifest.version);
   rmSync(`${folder}/dist`, { recursive: true, force: true });
   renameSync(staging, `${folder}/dist`);
 }

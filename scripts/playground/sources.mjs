@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { SourceFile, lineAt } from '../../labs/dist/source/declarations.js';
 import { stepSources } from '../../packages/playground/dist/tour/sources.js';
+import { sourcePage } from './source-page.mjs';
 
 /**
  * Writes `excerpts.json`, and a page for each linked file. Returns the links that lead nowhere. The page reports those,
@@ -16,7 +17,7 @@ export function writeSources(root, folder) {
   for (const file of files.values()) {
     const page = join(folder, pageOf(file.path));
     mkdirSync(dirname(page), { recursive: true });
-    writeFileSync(page, htmlOf(file));
+    writeFileSync(page, sourcePage(file.path, file.text));
   }
   const excerpts = [];
   const broken = [];
@@ -35,28 +36,3 @@ export function writeSources(root, folder) {
 }
 
 const pageOf = (path) => `source/${path}.html`;
-const escapeHtml = (text) => text.replaceAll('&', '&amp;').replaceAll('<', '&lt;');
-
-function htmlOf({ path, text }) {
-  const lines = text.trimEnd().split('\n');
-  return `<!doctype html>
-<html lang="en">
-<meta charset="utf-8">
-<meta name="viewport" content="width=device-width, initial-scale=1">
-<meta name="color-scheme" content="light dark">
-<title>${path}</title>
-<style>
-  body { font: 13px/19px ui-monospace, 'DejaVu Sans Mono', monospace; margin: 24px }
-  h1 { font-size: 16px }
-  ol { padding-left: 6ch }
-  li { white-space: pre; min-height: 19px; scroll-margin-top: 57px }
-  li::marker { color: gray }
-  :target { background: Mark; color: MarkText }
-</style>
-<h1>${path}</h1>
-<ol>
-${lines.map((line, i) => `<li id="L${i + 1}">${escapeHtml(line)}</li>`).join('\n')}
-</ol>
-</html>
-`;
-}

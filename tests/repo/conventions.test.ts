@@ -67,7 +67,7 @@ function readText(file: string): string {
 function filesIn(folder: string): string[] {
   return readdirSync(join(root, folder), { withFileTypes: true }).flatMap((entry) => {
     const path = `${folder}/${entry.name}`;
-    if (path === './docs/api' || path === './lab-work') return [];
+    if (path === './docs/api' || path === './site' || path === './lab-work') return [];
     if (entry.isDirectory())
       return /^(node_modules|dist|generated|\.git|\.cache|\.next|.*\.distrokv)$/.test(entry.name) ? [] : filesIn(path);
     return [path.replace(/^\.\//, '')];
@@ -77,6 +77,8 @@ function filesIn(folder: string): string[] {
 const allFiles = filesIn('.');
 const sourceFiles = allFiles.filter((file) => /\.(ts|mjs)$/.test(file));
 const packages = readdirSync(join(root, 'packages'));
+/** These directories have lockfiles of their own. */
+const installedOnDemand = ['scripts/api-docs', 'scripts/package-checks', 'scripts/site', 'tests/hosts/frameworks'];
 const workspaceNames = (dependencies: object = {}): string[] => Object.keys(dependencies).filter((name) => name.startsWith('@distrokv/'));
 
 test('every package is listed in the layering table', () => {
@@ -138,7 +140,7 @@ for (const name of packages) {
 }
 
 test('every dependency is pinned to an exact version', () => {
-  for (const folder of ['.', 'scripts', 'tests/hosts/frameworks', ...packages.map((name) => `packages/${name}`)]) {
+  for (const folder of ['.', 'scripts', ...installedOnDemand, ...packages.map((name) => `packages/${name}`)]) {
     const { dependencies, devDependencies, optionalDependencies } = readJson<Manifest>(folder, 'package.json');
     for (const [name, version] of Object.entries({ ...dependencies, ...devDependencies, ...optionalDependencies })) {
       assert.match(version, /^(\d+\.\d+\.\d+|file:scripts\/unused-dependency)$/, `${name} in ${folder}`);
@@ -180,7 +182,7 @@ test('the lockfile lists the optional dependencies of every platform, as `npm ci
 });
 
 test('the lockfiles contain no registry URLs', () => {
-  for (const folder of ['.', 'scripts/api-docs', 'tests/hosts/frameworks'])
+  for (const folder of ['.', ...installedOnDemand])
     assert.doesNotMatch(readText(`${folder}/package-lock.json`), /"resolved": "http/, folder);
 });
 

@@ -221,12 +221,11 @@ export const isTyped: 0 extends 1 & Client ? never : true = true;
   );
 });
 
-test('the example in the published README runs, and all its links are absolute', () => {
+test('the example in the published README runs', () => {
   const page = fs.readFileSync(path.join(installed, 'README.md'), 'utf8');
   const [, example = ''] = /^```ts\n([^`]*)^```/m.exec(page) ?? [];
   fs.writeFileSync(path.join(projectDirectory, 'example.js'), example);
   assert.equal(run('example.js'), 'hello\n');
-  assert.doesNotMatch(page, /\]\((?!https:)/);
 });
 
 test('with `--enable-source-maps`, a stack trace names the TypeScript file and line', () => {

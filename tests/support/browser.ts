@@ -50,10 +50,13 @@ export interface PageOptions {
 export class Page {
   readonly #tab: Tab;
   readonly #session: CDPSession;
+  /** The URL of every request that the tab has made. */
+  readonly requests: string[] = [];
 
   constructor(tab: Tab, session: CDPSession) {
     this.#tab = tab;
     this.#session = session;
+    tab.on('request', (request) => this.requests.push(request.url()));
   }
 
   /** Resizes the viewport. Puppeteer's own `setViewport` would reload the page when it turns into a phone's. */
@@ -89,6 +92,11 @@ export class Page {
     } catch (error) {
       throw new Error(`${String(error)}\n${await this.evaluate<string>('document.body?.innerText')}`, { cause: error });
     }
+  }
+
+  /** Types into the element that has the focus. */
+  type(text: string): Promise<void> {
+    return this.#tab.keyboard.type(text);
   }
 
   pressEnter(): Promise<void> {

@@ -17,9 +17,12 @@ export function packedPackage(): string {
   const filesIn = (folder: string): string[] => fs.readdirSync(path.join(repository, folder)).map((name) => `${folder}/${name}`);
   // The build rewrites dist/compiled whenever a workspace has been compiled.
   const inputs = ['dist/compiled', 'package.json', 'package-lock.json', 'LICENSE', ...filesIn('bin'), ...filesIn('scripts/package')];
+  const manual = fs
+    .readdirSync(path.join(repository, 'docs'), { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith('.md'));
   const key = cacheKey(
     'package',
-    inputs.map((file) => path.join(repository, file)),
+    [...inputs, ...manual.map((name) => `docs/${name}`)].map((file) => path.join(repository, file)),
   );
   const packages = path.join(repository, '.cache/packages');
   createOnce(path.join(packages, key), (directory) => {

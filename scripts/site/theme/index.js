@@ -1,0 +1,17 @@
+// VitePress's default theme, with the site's own search and styles.
+import { useData } from 'vitepress';
+import DefaultTheme from 'vitepress/theme';
+import { h, onMounted, watch } from 'vue';
+import SearchDialog from './search-dialog.vue';
+import './style.css';
+
+const Layout = {
+  setup() {
+    const { isDark } = useData();
+    // TypeDoc reads this key, so the API reference has the same appearance as the manual.
+    onMounted(() => watch(isDark, (dark) => localStorage.setItem('tsd-theme', dark ? 'dark' : 'light'), { immediate: true }));
+    return () => h(DefaultTheme.Layout, null, { 'nav-bar-content-before': () => h(SearchDialog) });
+  },
+};
+
+export default { extends: DefaultTheme, Layout };

@@ -1,0 +1,168 @@
+// Builds the site for a subpath, which fails on a broken link or anchor, and uses it in a real browser.
+import assert from 'node:assert/strict';
+import { execFileSync, spawnSync } from 'node:child_process';
+import fs from 'node:fs';
+import type { Server } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import path from 'node:path';
+import { after, before, test } from 'node:test';
+import { pathToFileURL } from 'node:url';
+import { Browser, type Page } from '../support/browser.ts';
+import { repository, temporaryDirectory } from '../support/cluster.ts';
+
+const BASE = '/some/path/';
+const main = path.join(repository, 'scripts/site/main.mjs');
+const load = <T>(name: string): Promise<T> => import(pathToFileURL(path.join(repository, 'scripts', name)).href) as Promise<T>;
+const folder = temporaryDirectory();
+const read = (file: string): string => fs.readFileSync(path.join(folder, file), 'utf8');
+let server: Server | undefined;
+let site: string;
+
+before(async () => {
+  execFileSync(process.execPath, [main, '--base', BASE, '--out', folder], { stdio: 'pipe' });
+  const { serveFolder } = await load<{ serveFolder: (folder: string, port: number, base: string) => Promise<Server> }>(
+    'playground/serve.mjs',
+  );
+  server = await serveFolder(folder, 0, BASE);
+  site = `http://127.0.0.1:${(server.address() as AddressInfo).port}${BASE}`;
+});
+
+after(() => {
+  server?.close();
+  fs.rmSync(folder, { recursive: true });
+});
+
+/** The button works only once Vue has taken over the page. */
+const isInteractive = `document.querySelector('#app')?.__vue_app__ !== undefined`;
+const click = (page: Page, selector: string) => page.evaluate(`document.querySelector(${JSON.stringify(selector)}).click()`);
+
+test('a reader searches, follows a result and a method, and runs the playground, without a request to another site', async (t) => {
+  await using browser = Browser.start();
+  if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');
+  const page = await browser.open(site);
+  await page.waitFor(isInteractive);
+  await click(page, '.search-button');
+  await page.type('job failed what now');
+  await page.waitFor(`document.querySelector('[role=option]')?.href.includes('/failed-jobs.html') === true`);
+  await page.pressEnter();
+  await page.waitFor(`document.querySelector('h1').innerText.includes('failed jobs') && !document.querySelector('dialog').open`);
+
+  await page.load(() => click(page, 'a.api-link[href$="#work"]'));
+  assert.match(await page.evaluate(`document.getElementById(location.hash.slice(1)).innerText`), /^work/);
+  await page.load(() => click(page, `#tsd-toolbar-links a[href="${BASE}docs/"]`));
+
+  await page.navigate(`${site}docs/course/04-election.html`);
+  await page.waitFor(`${isInteractive} && [...document.images].every((image) => image.naturalWidth > 0)`);
+  await page.load(() => click(page, '.vp-doc a[href$="playground/#election"]'));
+  await page.waitForText(/n3 is the leader\. The cluster is healthy\./);
+
+  assert.ok(page.requests.includes(`${site}search.json`));
+  assert.deepEqual(
+    page.requests.filter((url) => !url.startsWith(site) && !url.startsWith('data:') && !url.endsWith('/favicon.ico')),
+    [],
+  );
+});
+
+test('pages with wide tables, pictures and code fit a phone', async (t) => {
+  await using browser = Browser.start();
+  if (browser === undefined) return t.skip('install Chromium (Debian package chromium)');
+  const page = await browser.open(site, { width: 390 });
+  for (const address of ['', 'docs/reference/configuration.html', 'docs/course/04-election.html', 'examples/invoices.mjs.html']) {
+    await page.navigate(site + address);
+    assert.equal(await page.evaluate('document.documentElement.scrollWidth'), 390, address);
+  }
+});
+
+/** Questions in a user's words, with the pages that answer them. */
+const QUESTIONS: Readonly<Record<string, RegExp>> = {
+  'how do I back up my data': /guides\/backups/,
+  'see what is in my database while the app is running': /inspecting/,
+  'get alerted when the queue is piling up': /monitoring-jobs/,
+  'move my app to a cluster': /moving-to-a-cluster/,
+  'run something every night': /scheduled-jobs/,
+  'get notified when a value changes': /watches/,
+  'add a node to the cluster': /membership/,
+  'transacton conflict': /transactions/,
+  'how does Raft elect a leader': /04-election/,
+  setMany: /api\/.*#setmany/,
+};
+
+test('the search has the right page among its first three results', async () => {
+  const { createSearch } = await load<{ createSearch: (data: unknown) => (query: string) => { address: string }[] }>(
+    'site/search/search.mjs',
+  );
+  const search = createSearch(JSON.parse(read('search.json')));
+  for (const [question, page] of Object.entries(QUESTIONS)) {
+    const found = search(question).map(({ address }) => address);
+    assert.match(found.slice(0, 3).join(' '), page, question);
+  }
+  for (const query of ['', 'how do I', '(*[', 'qqqqzzzz']) assert.deepEqual(search(query), [], query);
+});
+
+test('llms.txt leads to the Markdown of every page of the manual and the course', () => {
+  const listed = [...read('llms.txt').matchAll(/^- \[.*?\]\((.*?)\)/gm)].map(([, file = '']) => file);
+  for (const file of listed) assert.ok(fs.existsSync(path.join(folder, file)), file);
+  const pages = fs.readdirSync(path.join(repository, 'docs'), { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.md'));
+  assert.deepEqual(
+    pages.filter((name) => !listed.includes(`docs/${name}`)),
+    [],
+  );
+});
+
+test('a name links to the method that it means on its page, and to none if it may mean two', async () => {
+  const targetsOf = (page: string, anchor: string) =>
+    new Set(read(`docs/guides/${page}.html`).match(new RegExp(`\\w+(?=\\.html#${anchor}")`, 'g')));
+  assert.deepEqual(targetsOf('listing', 'list'), new Set(['Space']));
+  assert.ok(targetsOf('monitoring-jobs', 'list').has('Queue'));
+
+  const { meaningOf } = await load<{ meaningOf: (code: string, used: object[], symbols: object[]) => string | undefined }>(
+    'site/api-links.mjs',
+  );
+  const method = (owner: string, name: string) => ({ owner, name, url: `${owner}#${name}`, module: 'distrokv', isCallable: true });
+  const symbols = [method('Space', 'list'), method('Space', 'set'), method('Queue', 'list')] as const;
+  const [spaceList, spaceSet, queueList] = symbols;
+  assert.equal(meaningOf('list()', [queueList], [...symbols]), queueList.url);
+  assert.equal(meaningOf('list', [queueList, spaceSet], [...symbols]), undefined);
+  assert.equal(meaningOf('list', [], [...symbols]), undefined);
+  assert.equal(meaningOf('other.list', [{ ...spaceList, receiver: 'users' }], [...symbols]), undefined);
+});
+
+test('Markdown that Vue would take for a template is shown as it is written', async () => {
+  const { createMarkdownRenderer } = await load<{
+    createMarkdownRenderer: (folder: string, options: unknown) => Promise<{ render: (text: string, env: object) => string }>;
+  }>('site/node_modules/vitepress/dist/node/index.js');
+  const { markdownOptions } = await load<{ markdownOptions: (plan: object, linked: Set<string>) => unknown }>('site/markdown.mjs');
+  const plan = { base: BASE, files: [], pages: { 'a.md': 'a.md' }, apiLinks: {} };
+  const renderer = await createMarkdownRenderer(folder, markdownOptions(plan, new Set()));
+  const text = '## 1. A `--flag`, or not?\n\nA Space<T> in {{ braces }} and `{{ code }}` {.too}\n\n<NAME>\n';
+  const html = renderer.render(text, { relativePath: 'a.md' });
+  assert.match(html, /id="1-a---flag-or-not"/);
+  assert.match(html, /Space&lt;T.*\{\.too\}[^]*&lt;NAME/);
+  assert.doesNotMatch(html, /\{\{/);
+});
+
+test('the check of links reports a missing file or anchor, a path outside the base, and a script of another site', async (t) => {
+  const { brokenLinks } = await load<{ brokenLinks: (folder: string, base: string) => string[] }>('site/check-links.mjs');
+  const directory = temporaryDirectory();
+  t.after(() => fs.rmSync(directory, { recursive: true }));
+  const links = ['#here', '/b/', 'https://example.com/', 'gone.html', './#gone', '/index.html'].map((href) => `<a href="${href}">link</a>`);
+  fs.writeFileSync(
+    path.join(directory, 'index.html'),
+    `<h1 id="here"></h1>${links.join('')}<script async src="//example.com/a.js"></script>`,
+  );
+  assert.deepEqual(brokenLinks(directory, '/b/'), [
+    'index.html: gone.html does not exist',
+    'index.html: ./#gone has no such anchor',
+    'index.html: /index.html is outside /b/',
+    'index.html: //example.com/a.js is loaded from another site',
+  ]);
+});
+
+test('the build refuses to replace a directory that has other files', (t) => {
+  const directory = temporaryDirectory();
+  t.after(() => fs.rmSync(directory, { recursive: true }));
+  fs.writeFileSync(path.join(directory, 'notes.txt'), '');
+  const { status, stderr } = spawnSync(process.execPath, [main, '--out', directory], { encoding: 'utf8' });
+  assert.deepEqual([status, fs.readdirSync(directory)], [1, ['notes.txt']]);
+  assert.match(stderr, /has other files than a site/);
+});
