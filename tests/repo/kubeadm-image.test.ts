@@ -9,7 +9,8 @@ import { LONG_TIMEOUTS, READY, distrokv, freePorts, repository, temporaryDirecto
 import { blocksOf } from '../support/manual.ts';
 import { HANG_MS, waitUntil } from '../support/wait.ts';
 
-const [build = '', runbook = ''] = blocksOf('operations/deploy', 'The image for kubeadm');
+const [build = ''] = blocksOf('operations/control-plane', 'Start a cluster');
+const [runbook = ''] = blocksOf('operations/control-plane', 'The image for kubeadm');
 const stages = fs.readFileSync(`${repository}/deploy/container/Containerfile`, 'utf8').split(/^(?=FROM )/m);
 const stageNamed = (name: string | undefined) => stages.find((each) => each.split('\n')[0]?.endsWith(` AS ${name}`));
 
