@@ -1,4 +1,5 @@
 // `connect`: creates a store on a remote cluster or on an existing client.
+import { typeNameOf } from '@distrokv/base';
 import { type Client, createClient, retry } from '@distrokv/client';
 import { type Env, createNodeEnv } from '@distrokv/env';
 import { type ConnectTls, loadTls } from './connect-tls.ts';
@@ -15,7 +16,7 @@ export type { ConnectTls };
 
 /**
  * Options for {@link connect}. `signal` cancels only the connection attempt. For an existing client, only it,
- * `connectTimeout`, `ttlClock` and `onWarning` apply.
+ * `connectTimeout`, `batchGets`, `ttlClock` and `onWarning` apply.
  */
 export interface ConnectOptions extends Call {
   /** TLS settings for `https` endpoints. Setting this also enables TLS for endpoints without a scheme. */
@@ -32,6 +33,13 @@ export interface ConnectOptions extends Call {
    * @defaultValue `'5s'`
    */
   readonly requestTimeout?: Duration | undefined;
+  /**
+   * Sends concurrent calls of `get` and `entry` together, in one request, which saves CPU time on both sides. Each call stays
+   * linearizable, and has its own result and signal. A small value then waits for the large values in its batch.
+   *
+   * @defaultValue `false`
+   */
+  readonly batchGets?: boolean | undefined;
   /**
    * The clock on which a TTL given as a duration runs. `'running'` pauses while the store is closed or has no leader, and
    * `'wall'` does not.
@@ -55,6 +63,7 @@ const CONNECT_OPTIONS: OptionNames<ConnectOptions> = {
   tls: true,
   connectTimeout: true,
   requestTimeout: true,
+  batchGets: true,
   ttlClock: true,
   user: true,
   password: true,
@@ -84,7 +93,8 @@ export async function connect(to: string | readonly string[] | Client, options: 
   if (!(typeof to === 'string' || (typeof to === 'object' && to !== null)))
     throw new TypeError(`connect: expected a server address such as '127.0.0.1:2379', got ${String(to)}`);
   checkOptions('connect', options, CONNECT_OPTIONS);
-  const { ttlClock } = options;
+  const { batchGets, ttlClock } = options;
+  if (![undefined, true, false].includes(batchGets)) throw new TypeError(`batchGets: expected true or false, got ${typeNameOf(batchGets)}`);
   if (![undefined, 'running', 'wall'].includes(ttlClock)) throw new TypeError(`ttlClock: expected 'running' or 'wall', got ${ttlClock}`);
   const timeoutMs = options.connectTimeout === undefined ? undefined : toPositiveMs(options.connectTimeout, 'connectTimeout');
   const env = withOnWarning(createNodeEnv({ isQuiet: true }), options.onWarning);
@@ -100,7 +110,7 @@ export async function connect(to: string | readonly string[] | Client, options: 
   } finally {
     env.stay?.end();
   }
-  return storeOn(client, { env, close, ttlClock });
+  return storeOn(client, { env, close, batchGets, ttlClock });
 }
 
 /** Without `timeoutMs`, it makes one attempt. */

@@ -3,6 +3,7 @@ import { type Client, type Pipeline, isThrottled, retry } from '@distrokv/client
 import { type Env, allowManyListeners } from '@distrokv/env';
 import { KvError, asKvError } from './errors.ts';
 import { CancelScope } from './cancel-scope.ts';
+import { GetBatcher } from './get-batcher.ts';
 import { KeysService } from './keys-service.ts';
 import { LeasePool } from './lease-pool.ts';
 import { KeyOrder } from './order/key-order.ts';
@@ -52,6 +53,7 @@ export interface Peeked {
 }
 
 interface SessionOptions {
+  readonly batchGets?: boolean | undefined;
   readonly peek?: Peek | undefined;
   readonly peekRange?: PeekRange | undefined;
   readonly probe?: (() => Promise<unknown>) | undefined;
@@ -88,6 +90,8 @@ export class Session {
   readonly reword: SessionOptions['reword'];
   /** Undefined unless the store is embedded. */
   readonly shortRanges: ShortRanges | undefined;
+  /** Undefined without the option `batchGets`. */
+  readonly gets: GetBatcher | undefined;
   readonly #peek: Peek;
   readonly #ttlClock: TtlClock;
   /** Undefined after `close`, so that work which it has abandoned cannot keep the process alive. */
@@ -97,7 +101,16 @@ export class Session {
   constructor(
     client: Client,
     env: Env,
-    { peek = () => undefined, peekRange, probe, sync, rehearses = false, ttlClock = 'running', reword }: SessionOptions = {},
+    {
+      batchGets = false,
+      peek = () => undefined,
+      peekRange,
+      probe,
+      sync,
+      rehearses = false,
+      ttlClock = 'running',
+      reword,
+    }: SessionOptions = {},
   ) {
     this.client = client;
     this.env = env;
@@ -106,6 +119,7 @@ export class Session {
     this.#ttlClock = ttlClock;
     this.leases = new LeasePool(this);
     this.order = new KeyOrder(this);
+    this.gets = batchGets ? new GetBatcher(this) : undefined;
     this.#peek = peek;
     this.shortRanges = peekRange && new ShortRanges(peekRange, env.timers);
     this.sync = sync;
@@ -185,6 +199,7 @@ export class Session {
 
   /** The write is applied exactly once if `request` passes its argument on. A branch that writes must not also read. */
   write<A>(options: WriteCall, request: (signal: SignalOption) => Promise<A>): Promise<A> {
+    this.gets?.flush();
     return this.#call(options, true, request);
   }
 

@@ -45,6 +45,8 @@ export interface StoreParts {
   readonly sync?: (() => Promise<void>) | undefined;
   /** Run each transaction function one extra time and discard its writes, as a conflict would. The default is false. */
   readonly rehearses?: boolean;
+  /** See `ConnectOptions.batchGets`. */
+  readonly batchGets?: boolean | undefined;
   /** The default is `'running'`. */
   readonly ttlClock?: TtlClock | undefined;
   /** Rewrites the message of a server's error, for a server whose settings have other names than its flags. */

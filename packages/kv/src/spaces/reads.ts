@@ -129,6 +129,8 @@ export async function readExpiry(
 }
 
 function read<V, K>({ session }: Namespace<V, K>, key: Uint8Array, options: ReadOptions): Promise<pb.RangeResponse> {
+  const { gets } = session;
+  if (gets !== undefined && options.at === undefined) return session.read(options, ({ signal }) => gets.get(key, signal));
   const revision = options.at === undefined ? undefined : checkRevision(options.at);
   return session.read(options, (call) => session.client.get(key, revision === undefined ? call : { revision, ...call }));
 }

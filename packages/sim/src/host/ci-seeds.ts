@@ -47,6 +47,7 @@ export const CI_SCENARIOS: Readonly<Record<ScenarioName, readonly [number, ...nu
   'job-failures': [88],
   repair: [3],
   'exactly-once': [36],
+  'batched-gets': [54],
   records: [1],
   bookings: [92],
   'silent-connections': [90],

@@ -308,6 +308,15 @@ export const mutations: readonly Mutation[] = [
     scenario: 'exactly-once',
     ciSeed: 36,
   },
+  // --- Batched gets ---
+  {
+    name: 'batched gets: a get takes the response to a request that has already left',
+    file: 'kv/dist/get-batcher.js',
+    find: 'return this.#join(key, signal);',
+    replace: 'return ((this.shared ??= {})[mapKeyOf(key)] ??= this.#join(key, signal).finally(() => delete this.shared[mapKeyOf(key)]));',
+    scenario: 'batched-gets',
+    ciSeed: 54,
+  },
   // --- Indexed records ---
   {
     name: 'indexes: a write does not compare the definition',

@@ -7,6 +7,7 @@
 // - audit.ts: the audit log has one true line for each acknowledged write, or reports the gap.
 // - repair.ts: a repaired store is consistent, and etcd's procedure for NOSPACE frees the space.
 // - exactly-once.ts: no write of the typed API fails or is applied twice while members fail.
+// - batched-gets.ts: gets that share requests stay linearizable while members fail.
 // - records.ts: an index agrees with its records through writes, expiry, migrations and crashes.
 // - job-groups.ts: the jobs of a group run one at a time and in order, together with the queue's other features.
 // - job-failures.ts: a worker that lives reports each failure that it has stored, once.
@@ -34,6 +35,7 @@ import { drawYields } from '../world/forced-yields.ts';
 import { accessScenario } from './access.ts';
 import { auditScenario } from './audit.ts';
 import { backupClonesScenario, backupFaultsScenario, backupWeeksScenario } from './backup.ts';
+import { batchedGetsScenario } from './batched-gets.ts';
 import { copiesScenario } from './copies.ts';
 import { World } from '../world/world.ts';
 import { crashedLeaderScenario, leaderPriorityScenario, slowDiskScenario } from './leadership.ts';
@@ -66,6 +68,7 @@ export type ScenarioName =
   | 'job-failures'
   | 'repair'
   | 'exactly-once'
+  | 'batched-gets'
   | 'records'
   | 'bookings'
   | 'silent-connections'
@@ -101,6 +104,7 @@ const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   'job-failures': jobFailuresScenario,
   repair: repairScenario,
   'exactly-once': exactlyOnceScenario,
+  'batched-gets': batchedGetsScenario,
   records: recordsScenario,
   bookings: bookingsScenario,
   'silent-connections': silentConnectionsScenario,
@@ -175,6 +179,7 @@ export function scenarioOf(seed: number): ScenarioName | undefined {
   if (seed % 100 === 88) return 'job-failures';
   if (seed % 200 === 38) return 'repair';
   if (seed % 100 === 36) return 'exactly-once';
+  if (seed % 100 === 54) return 'batched-gets';
   if (seed % 100 === 42) return 'records';
   if (seed % 100 === 92) return 'bookings';
   if (seed % 100 === 29) return 'audit';
