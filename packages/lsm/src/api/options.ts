@@ -168,7 +168,7 @@ export interface ValueSeparation {
 /** The options of {@link openEngine} for an application that keeps a log of its own, with `wal: 'none'`. */
 export interface ExternalLog {
   /**
-   * Awaited after a flush has written its SSTables, and before they become part of the store. An application that
+   * Awaited after a flush has written its SSTables, and before they or a new watermark become part of the store. An application that
    * writes to the engine ahead of its log waits for the log here, so that no crash leaves the store ahead of it. A
    * rejection fails the flush as the same error from the disk would.
    */

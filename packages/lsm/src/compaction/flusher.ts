@@ -222,11 +222,12 @@ export class Flusher {
    * the writes.
    */
   async persistRetentions(retentions: ReadonlyMap<number, number>): Promise<void> {
-    const { tree, compactor, health } = this.#options;
+    const { tree, compactor, health, settings } = this.#options;
     const raised = [...retentions].filter(([id, version]) => version > (tree.retentions.get(id) ?? 0));
     if (raised.length === 0) return;
     health.checkWritable();
     try {
+      await settings.beforeFlushCommit();
       await tree.change({ level: 0, added: [], removed: [], rangeTombstones: [], edit: { retentions: new Map(raised) } });
     } catch (error) {
       if (isTransient(error)) throw resourceError(error, 'the retention watermarks are not durable yet');

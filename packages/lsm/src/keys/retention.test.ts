@@ -203,3 +203,16 @@ test('setRetention rejects a latest keyspace and a negative version', async () =
   assert.throws(() => engine.keyspace('data').setRetention(-1), { code: 'invalid' });
   await engine.close();
 });
+
+test("a watermark that is raised without a write also waits for the application's log", async () => {
+  const env = createMemoryEnv({ seed: 1 });
+  let calls = 0;
+  const engine = await openEngine({ env, directory: '/db', keyspaces, wal: 'none', beforeFlushCommit: () => void calls++ });
+  await overwrite(engine, 1, 2);
+  await engine.flush();
+  calls = 0;
+  engine.keyspace('data').setRetention(2);
+  await engine.flush();
+  assert.equal(calls, 1);
+  await engine.close();
+});
