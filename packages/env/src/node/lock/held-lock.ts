@@ -57,7 +57,7 @@ export class HeldLock implements FileLock {
    * Returns a promise only if the lock is in doubt, because the process was paused or its disk has stalled.
    */
   confirm(verb: string, path: string): Promise<void> | undefined {
-    if (this.#isInDoubt) return this.#resolveDoubt().then(() => this.check(verb, path));
+    if (this.isInDoubt) return this.#resolveDoubt().then(() => this.check(verb, path));
     this.check(verb, path);
     return undefined;
   }
@@ -67,14 +67,15 @@ export class HeldLock implements FileLock {
     if (this.#loss !== undefined && !this.#isReleased) throw fsError('lock-lost', verb, path, undefined, this.#loss);
   }
 
-  get #isInDoubt(): boolean {
+  /** Whether the last renewal is too old to rely on. */
+  get isInDoubt(): boolean {
     return !this.#isReleased && this.#loss === undefined && this.#sinceRenewal.elapsedMs() > VALIDITY_MS;
   }
 
   /** One renewal that starts after the call is enough. Waiting for a quick one would never end behind a busy thread pool. */
   async #resolveDoubt(): Promise<void> {
     await this.#renewal;
-    if (this.#isInDoubt) await this.#renew();
+    if (this.isInDoubt) await this.#renew();
   }
 
   async release(): Promise<void> {
