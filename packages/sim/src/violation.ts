@@ -5,6 +5,7 @@ export type CheckerName =
   | 'audit'
   | 'backup'
   | 'derived-state'
+  | 'durability'
   | 'exactly-once'
   | 'fairness'
   | 'revocation'

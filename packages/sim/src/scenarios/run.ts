@@ -6,6 +6,7 @@
 // - access.ts: no unauthorized request succeeds while members restart, join or recover.
 // - audit.ts: the audit log has one true line for each acknowledged write, or reports the gap.
 // - repair.ts: a repaired store is consistent, and etcd's procedure for NOSPACE frees the space.
+// - periodic-sync.ts: an embedded store that syncs once a second keeps a prefix of its writes through power failures.
 // - exactly-once.ts: no write of the typed API fails or is applied twice while members fail.
 // - batched-gets.ts: gets that share requests stay linearizable while members fail.
 // - records.ts: an index agrees with its records through writes, expiry, migrations and crashes.
@@ -46,6 +47,7 @@ import { lowSpaceScenario } from './low-space.ts';
 import { standbyScenario } from './standby.ts';
 import { autoRecoveryScenario, membershipScenario } from './membership.ts';
 import { bookingsScenario } from './bookings.ts';
+import { periodicSyncScenario } from './periodic-sync.ts';
 import { recordsScenario } from './records.ts';
 import { jobFailuresScenario } from './job-failures.ts';
 import { jobGroupsScenario } from './job-groups.ts';
@@ -67,6 +69,7 @@ export type ScenarioName =
   | 'job-groups'
   | 'job-failures'
   | 'repair'
+  | 'periodic-sync'
   | 'exactly-once'
   | 'batched-gets'
   | 'records'
@@ -103,6 +106,7 @@ const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   'job-groups': jobGroupsScenario,
   'job-failures': jobFailuresScenario,
   repair: repairScenario,
+  'periodic-sync': periodicSyncScenario,
   'exactly-once': exactlyOnceScenario,
   'batched-gets': batchedGetsScenario,
   records: recordsScenario,
@@ -135,6 +139,7 @@ const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
  */
 const UNWITNESSED: readonly ScenarioName[] = [
   'auto-recovery',
+  'periodic-sync',
   'gray',
   'thresholds',
   'backup-faults',
@@ -178,6 +183,7 @@ export function scenarioOf(seed: number): ScenarioName | undefined {
   if (seed % 100 === 78) return 'job-groups';
   if (seed % 100 === 88) return 'job-failures';
   if (seed % 200 === 38) return 'repair';
+  if (seed % 100 === 54) return 'periodic-sync';
   if (seed % 100 === 36) return 'exactly-once';
   if (seed % 100 === 54) return 'batched-gets';
   if (seed % 100 === 42) return 'records';
