@@ -3,6 +3,7 @@ import { type Env, type MemoryFileSystem, createMemoryEnv, createNodeEnv, silent
 import type { StoreParts } from '@distrokv/kv';
 import { type OwnServer, type StorageSizes, startServer } from '@distrokv/server';
 import { memberConfig } from '../embedded/member-config.ts';
+import type { OpenOptions } from '../embedded/options.ts';
 import { VirtualClock } from './test-clock.ts';
 
 export const DATA_DIRECTORY = '/data';
@@ -31,13 +32,13 @@ export function storeParts({ time, host }: TestEnvironment): Pick<StoreParts, 'e
   return { env: { ...host, ...time.store }, ttlClock: 'wall' };
 }
 
-export interface MemberOptions {
+export interface MemberOptions extends Pick<OpenOptions, 'maxTxnOps' | 'maxRequestBytes'> {
   readonly fs?: MemoryFileSystem;
 }
 
 /** Starts a member without peers. Await `OwnServer.ready` before sending requests. */
-export async function startMember({ time, host }: TestEnvironment, { fs }: MemberOptions = {}): Promise<OwnServer> {
+export async function startMember({ time, host }: TestEnvironment, { fs, ...limits }: MemberOptions = {}): Promise<OwnServer> {
   const seed = host.random.uint32();
   const env = { ...createMemoryEnv({ seed, ...(fs && { fs }) }), clock: time, timers: time.timers };
-  return time.until(startServer({ env, config: await memberConfig(DATA_DIRECTORY, {}), logger: silentLogger, sizes: SMALL_SIZES }));
+  return time.until(startServer({ env, config: await memberConfig(DATA_DIRECTORY, limits), logger: silentLogger, sizes: SMALL_SIZES }));
 }

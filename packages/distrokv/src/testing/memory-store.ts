@@ -1,8 +1,11 @@
 // An in-memory store for applications' tests.
-import { type Store, storeOn } from '@distrokv/kv';
+import { type KvWarning, type Store, storeOn, withOnWarning } from '@distrokv/kv';
 import { createInProcessClient } from '../embedded/in-process-client.ts';
+import { inTermsOfOpen } from '../embedded/option-names.ts';
 import { clientEnv, createTestEnvironment, startMember, storeParts } from './memory-member.ts';
 import type { TestClock } from './test-clock.ts';
+
+const reword = (message: string): string => inTermsOfOpen(message).replace(/(the option \w+ of) open/, '$1 memoryStore');
 
 /** A {@link Store} that lives in memory and has a controllable clock. Create one with {@link memoryStore}. */
 export interface MemoryStore extends Store {
@@ -19,6 +22,24 @@ export interface MemoryStoreOptions {
    * @defaultValue `true`
    */
   readonly runsTwice?: boolean;
+  /**
+   * How many keys one transaction may write, and how many it may read. Pass what your application passes to `open`.
+   *
+   * @defaultValue `128`
+   */
+  readonly maxTxnOps?: number | undefined;
+  /**
+   * The largest size of one write or transaction. Pass what your application passes to `open`.
+   *
+   * @defaultValue `1572864` (1.5 MiB)
+   */
+  readonly maxRequestBytes?: number | undefined;
+  /**
+   * Receives each warning, such as that of a failed job.
+   *
+   * @defaultValue process warnings
+   */
+  readonly onWarning?: ((warning: KvWarning) => unknown) | undefined;
 }
 
 /**
@@ -35,9 +56,12 @@ export interface MemoryStoreOptions {
  * await kv.close();
  * ```
  */
-export async function memoryStore({ runsTwice = true }: MemoryStoreOptions = {}): Promise<MemoryStore> {
+export async function memoryStore(options: MemoryStoreOptions = {}): Promise<MemoryStore> {
+  const { runsTwice = true, maxTxnOps, maxRequestBytes, onWarning } = options;
   const testEnv = createTestEnvironment();
-  const server = await startMember(testEnv);
+  const parts = storeParts(testEnv);
+  const env = withOnWarning(parts.env, onWarning);
+  const server = await startMember(testEnv, { maxTxnOps, maxRequestBytes });
   await testEnv.time.until(server.ready);
   testEnv.time.leases = () => server.leases();
   const client = createInProcessClient(server, { name: 'memory', env: clientEnv(testEnv) });
@@ -47,11 +71,13 @@ export async function memoryStore({ runsTwice = true }: MemoryStoreOptions = {})
     testEnv.time.close();
   };
   const store = storeOn(client, {
-    ...storeParts(testEnv),
+    ...parts,
+    env,
     close,
     peek: (key, end) => server.peek(key, end),
     peekRange: server.peekRange,
     rehearses: runsTwice,
+    reword,
   });
   return Object.assign(store, { clock: testEnv.time });
 }

@@ -2,7 +2,7 @@
 // timers.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { json, register, text } from '@distrokv/kv';
+import { type Store, json, register, text } from '@distrokv/kv';
 import { memoryCluster, memoryStore } from './index.ts';
 
 test('the clock advances on demand even under fake timers, and a transaction runs twice', async (t) => {
@@ -20,6 +20,33 @@ test('the clock advances on demand even under fake timers, and a transaction run
   });
   assert.deepEqual([runs, written, await kv.get('run')], [2, 2, '2']);
   await kv.close();
+});
+
+test('a memory store takes the limits of `open`, and its errors name them', async () => {
+  const write = (kv: Store): Promise<void> =>
+    kv.transaction(async (tx) => {
+      for (let i = 0; i < 200; i++) tx.set(`key-${i}`, 'value');
+    });
+  const large = 'x'.repeat(2 ** 21);
+  await using usual = await memoryStore();
+  await assert.rejects(write(usual), { code: 'too-large', message: /raise the option maxTxnOps of memoryStore$/ });
+  await assert.rejects(usual.set('large', large), { code: 'too-large', message: /raise the option maxRequestBytes of memoryStore$/ });
+
+  await using raised = await memoryStore({ maxTxnOps: 200, maxRequestBytes: 2 ** 22 });
+  await write(raised);
+  await raised.set('large', large);
+  assert.equal(await raised.count(), 201);
+  await assert.rejects(memoryStore({ maxTxnOps: 0 }), { name: 'TypeError', message: /^maxTxnOps: expected an integer/ });
+});
+
+test('a memory store passes its warnings to onWarning', async () => {
+  const codes: string[] = [];
+  const kv = await memoryStore({ onWarning: ({ code }) => codes.push(code) });
+  const jobs = kv.queue('jobs', text);
+  jobs.work(() => Promise.reject(new Error('failed')), { attempts: 1 });
+  await jobs.wait(await jobs.send('job'));
+  await kv.close();
+  assert.deepEqual(codes, ['job-failed']);
 });
 
 test('the clock skips idle time while a key is registered', async () => {
