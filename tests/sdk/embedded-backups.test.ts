@@ -201,7 +201,7 @@ test('after a snapshot is restored, the commands of the guide choose the new tim
   await successor.set('key', 'value');
   await successor.close();
   const newId = fs.readdirSync(backup.to).find((id) => id !== oldId) ?? '';
-  await assert.rejects(project.restore(FROM_BACKUP), /several clusters/);
+  await assert.rejects(project.restore(FROM_BACKUP), /several clusters: choose one(?![^]*members ,)/);
 
   for (const command of blocksOf('guides/backups', 'Continue the backup after a restore').flatMap(commandsOf)) {
     const args = command.replace('OLD_ID', oldId).replace('NEW_ID', newId).split(' ').slice(2);

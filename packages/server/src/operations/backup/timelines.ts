@@ -195,7 +195,10 @@ export function continuationsOf(id: string, timelines: readonly Timeline[]): Tim
 }
 
 function describeTimeline({ head, end }: Timeline): string {
-  const origin = head && `${head.origin}${head.parent ? ` of ${head.parent.id}` : ''}, members ${head.members.join(', ')}, `;
+  // A member that has not published its name has none here, as in an embedded store.
+  const names = head?.members.filter((name) => name !== '') ?? [];
+  const members = names.length === 0 ? '' : `members ${names.join(', ')}, `;
+  const origin = head && `${head.origin}${head.parent ? ` of ${head.parent.id}` : ''}, ${members}`;
   return `${origin ?? ''}ends at ${describeMark(end)}`;
 }
 
