@@ -78,7 +78,13 @@ const allFiles = filesIn('.');
 const sourceFiles = allFiles.filter((file) => /\.(ts|mjs)$/.test(file));
 const packages = readdirSync(join(root, 'packages'));
 /** These directories have lockfiles of their own. */
-const installedOnDemand = ['scripts/api-docs', 'scripts/package-checks', 'scripts/site', 'tests/hosts/frameworks'];
+const installedOnDemand = [
+  'examples/webhook-relay',
+  'scripts/api-docs',
+  'scripts/package-checks',
+  'scripts/site',
+  'tests/hosts/frameworks',
+];
 const workspaceNames = (dependencies: object = {}): string[] => Object.keys(dependencies).filter((name) => name.startsWith('@distrokv/'));
 
 test('every package is listed in the layering table', () => {

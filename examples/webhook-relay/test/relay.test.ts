@@ -1,0 +1,158 @@
+// Tests the relay through its API. The store's clock skips the timeouts and the time for which events are kept.
+import assert from 'node:assert/strict';
+import { createHmac } from 'node:crypto';
+import type { ServerResponse } from 'node:http';
+import { test } from 'node:test';
+import { messagesOf, setUp, until } from './setup.ts';
+
+test('an event is delivered unchanged and signed, and a duplicate is not', async (t) => {
+  const relay = await setUp(t);
+  const { secret } = await relay.addCustomer('ada');
+  const body = '{ "cents": 12345678901234567890 }';
+  assert.deepEqual(
+    (await Promise.all([relay.send('ada', 'e1', body), relay.send('ada', 'e1', body)])).sort((a, b) => a - b),
+    [200, 202],
+  );
+  relay.work();
+  await relay.untilStatus('ada', 'e1', 'delivered');
+  assert.equal(await relay.send('ada', 'e1', body), 200);
+  assert.equal(await relay.send('ada', 'e1', { cents: 1 }), 409);
+  await relay.send('ada', 'e2');
+  await relay.untilStatus('ada', 'e2', 'delivered');
+
+  assert.deepEqual(
+    relay.received.map(({ body }) => body),
+    [body, '{}'],
+  );
+  const headers = relay.received[0]?.headers ?? {};
+  const signed = `e1.${String(headers['relay-timestamp'])}.${body}`;
+  assert.equal(headers['relay-signature'], createHmac('sha256', secret).update(signed).digest('hex'));
+});
+
+test('invalid requests store nothing', async (t) => {
+  const { app, call, send, addCustomer, data, url } = await setUp(t);
+  await addCustomer('ada');
+  const putBob = async (fields: object) => (await call('PUT', '/customers/bob', { email: 'bob@example.com', url, ...fields })).status;
+  assert.equal(await putBob({ email: 'bob at home' }), 400);
+  assert.equal(await putBob({ email: 'ADA@example.com' }), 409);
+  assert.equal(await putBob({ url: url.replace('http:', 'https:') }), 400);
+  assert.equal(await putBob({ url: url.replace('//', '//bob:password@') }), 400);
+  assert.equal(await send('bob', 'e1'), 404);
+  assert.equal(await send('ada', 'e.1'), 400);
+  assert.equal(await send('ada', 'e1', 'no JSON'), 400);
+  assert.equal(await send('ada', 'e1', { text: 'x'.repeat(65_536) }), 413);
+  assert.equal((await call('GET', '/customers/ada/events?cursor=nonsense')).status, 400);
+  assert.equal((await app.request('/feeds/nonsense')).status, 404);
+  for (const { method, path } of app.routes.filter(({ method, path }) => method !== 'ALL' && !path.startsWith('/feeds/')))
+    assert.equal((await app.request(path, { method })).status, 401, path);
+  assert.deepEqual([await data.customers.count(), await data.events.count(), (await data.deliveries.counts()).waiting], [1, 0, 0]);
+});
+
+test('a change of a customer keeps its tokens', async (t) => {
+  const { call, addCustomer, url } = await setUp(t);
+  const ada = await addCustomer('ada');
+  const response = await call('PUT', '/customers/ada', { email: 'new@example.com', url, secret: 'chosen' });
+  assert.deepEqual(await response.json(), { ...ada, email: 'new@example.com' });
+});
+
+test("a customer's events are listed in pages, with the newest first", async (t) => {
+  const { call, send, addCustomer } = await setUp(t);
+  await Promise.all([addCustomer('ada'), addCustomer('adam')]);
+  const ids = Array.from({ length: 25 }, (_, i) => `e${10 + i}`);
+  for (const id of ids) await Promise.all([send('ada', id), send('adam', id)]);
+  const read = async (query: string) =>
+    (await (await call('GET', `/customers/ada/events${query}`)).json()) as { events: { id: string }[]; cursor?: string };
+  const first = await read('');
+  const second = await read(`?cursor=${first.cursor}`);
+  assert.deepEqual(
+    [...first.events, ...second.events].map(({ id }) => id),
+    ids.toReversed(),
+  );
+  assert.deepEqual([first.events.length, second.cursor], [20, undefined]);
+});
+
+test("a retry holds up the customer's later events, and nobody else's", async (t) => {
+  let held: ServerResponse | undefined;
+  const relay = await setUp(t, (response, { id }) => (id === 'a1' && held === undefined ? (held = response) : response.end()));
+  await Promise.all([relay.addCustomer('ada'), relay.addCustomer('bob')]);
+  relay.work();
+  for (const id of ['a1', 'a2']) await relay.send('ada', id);
+  await until(() => held !== undefined);
+  await relay.send('bob', 'b1');
+  await relay.untilStatus('bob', 'b1', 'delivered');
+  held?.writeHead(503).end();
+  await relay.untilStatus('ada', 'a2', 'delivered');
+  assert.deepEqual(
+    relay.received.map(({ id }) => id),
+    ['a1', 'b1', 'a1', 'a2'],
+  );
+});
+
+test('an event whose attempts time out is marked as failed, and can be retried', async (t) => {
+  let isUp = false;
+  const relay = await setUp(t, (response) => isUp && response.end());
+  await relay.addCustomer('ada');
+  await relay.send('ada', 'e1');
+  relay.work();
+  for (const attempts of [1, 2]) {
+    await until(() => relay.received.length === attempts);
+    await relay.kv.clock.advance('600s');
+  }
+  await relay.untilStatus('ada', 'e1', 'failed');
+  assert.match(await (await relay.call('GET', '/metrics')).text(), /^relay_attempts_total{outcome="failed"} 1$/m);
+
+  isUp = true;
+  await relay.call('POST', '/customers/ada/events/e1/retry');
+  await relay.untilStatus('ada', 'e1', 'delivered');
+});
+
+test('the relay follows no redirect, and calls no origin that has left the list', async (t) => {
+  const relay = await setUp(t, (response) => response.writeHead(307, { location: '/elsewhere' }).end());
+  await relay.addCustomer('ada');
+  relay.work();
+  await relay.send('ada', 'e1');
+  await relay.untilStatus('ada', 'e1', 'failed');
+  assert.equal((await relay.data.events.get(['ada', 'e1']))?.error, 'the receiver responded with 307');
+
+  relay.config.ALLOWED_ORIGINS = [];
+  await relay.send('ada', 'e2');
+  await relay.untilStatus('ada', 'e2', 'failed');
+  assert.deepEqual(
+    relay.received.map(({ id }) => id),
+    ['e1', 'e1'],
+  );
+});
+
+test('a job that died without a call of onFailure marks its event at the next start', async (t) => {
+  const { data, addCustomer, send, work, untilStatus } = await setUp(t);
+  await addCustomer('ada');
+  await send('ada', 'e1');
+  const worker = data.deliveries.work(() => Promise.reject(new Error('lost in a crash')), { attempts: 1 });
+  await until(async () => (await data.deliveries.counts()).dead === 1);
+  await worker[Symbol.asyncDispose]();
+  work();
+  await untilStatus('ada', 'e1', 'failed');
+  await until(async () => (await data.deliveries.counts()).dead === 0);
+});
+
+test("a feed starts with a snapshot, resumes from Last-Event-ID, and shows only its customer's events", async (t) => {
+  const { app, kv, addCustomer, send, work } = await setUp(t);
+  const [{ feedToken }] = await Promise.all([addCustomer('ada'), addCustomer('adam')]);
+  const snapshot = await messagesOf(await app.request(`/feeds/${feedToken}`))();
+  assert.deepEqual([snapshot.event, snapshot.data], ['snapshot', []]);
+
+  await send('adam', 'other');
+  await send('ada', 'e1');
+  const next = messagesOf(await app.request(`/feeds/${feedToken}`, { headers: { 'last-event-id': snapshot.id } }));
+  work();
+  for (const status of ['pending', 'delivered'])
+    assert.partialDeepStrictEqual(await next(), { event: 'change', data: { id: 'e1', status } });
+  await kv.clock.advance('31d');
+  assert.partialDeepStrictEqual(await next(), { event: 'delete', data: { id: 'e1' } });
+
+  // The first ID is one that a browser has after the store was restored from a backup.
+  for (const id of ['999999999', 'nonsense']) {
+    const again = messagesOf(await app.request(`/feeds/${feedToken}`, { headers: { 'last-event-id': id } }));
+    assert.equal((await again()).event, 'snapshot', id);
+  }
+});
