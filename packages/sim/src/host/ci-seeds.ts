@@ -48,7 +48,7 @@ export const CI_SCENARIOS: Readonly<Record<ScenarioName, readonly [number, ...nu
   repair: [3],
   'periodic-sync': [1, 2, 5, 7],
   'exactly-once': [36],
-  'batched-gets': [54],
+  'batched-gets': [56],
   records: [1],
   bookings: [92],
   'silent-connections': [90],

@@ -315,7 +315,7 @@ export const mutations: readonly Mutation[] = [
     find: 'return this.#join(key, signal);',
     replace: 'return ((this.shared ??= {})[mapKeyOf(key)] ??= this.#join(key, signal).finally(() => delete this.shared[mapKeyOf(key)]));',
     scenario: 'batched-gets',
-    ciSeed: 54,
+    ciSeed: 56,
   },
   // --- Indexed records ---
   {

@@ -185,7 +185,7 @@ export function scenarioOf(seed: number): ScenarioName | undefined {
   if (seed % 200 === 38) return 'repair';
   if (seed % 100 === 54) return 'periodic-sync';
   if (seed % 100 === 36) return 'exactly-once';
-  if (seed % 100 === 54) return 'batched-gets';
+  if (seed % 100 === 56) return 'batched-gets';
   if (seed % 100 === 42) return 'records';
   if (seed % 100 === 92) return 'bookings';
   if (seed % 100 === 29) return 'audit';
