@@ -153,6 +153,8 @@ class Service {
 const changesIn = (messages: readonly string[]): (string | undefined)[] =>
   messages.map((message) => /^event: change\n.*"id":"(\w+)".*"status":"(\w+)"/.exec(message)?.slice(1).join(' '));
 
+const urlsOf = (cluster: TestCluster): string => cluster.endpoints.map((endpoint) => `http://${endpoint}`).join();
+
 async function stop(relay: Distrokv): Promise<void> {
   assert.deepEqual(await relay.kill('SIGTERM'), { code: 0, signal: null }, relay.output);
 }
@@ -226,8 +228,9 @@ test('embedded, it survives a crash and a stop, and its backup has every event',
 
 test('on a cluster, it survives the same, and the loss of a member', async (t) => {
   await using cluster = await TestCluster.start(3, STEADY_LEADER);
-  const STORE = cluster.endpoints.map((endpoint) => `http://${endpoint}`).join();
-  await stop(await survive(await Service.create(t), { STORE }, `--endpoints=${cluster.endpoint(1)}`, () => cluster.kill(0)));
+  await stop(
+    await survive(await Service.create(t), { STORE: urlsOf(cluster) }, `--endpoints=${cluster.endpoint(1)}`, () => cluster.kill(0)),
+  );
 });
 
 test(
@@ -250,3 +253,32 @@ test(
     await page.waitForText(/e1 delivered,e2 pending;e1 delivered,e2 delivered;/);
   },
 );
+
+test('after a move to a cluster, the waiting events are delivered and a feed resumes', async (t) => {
+  const service = await Service.create(t);
+  const embedded = await service.start({ STORE: './moved' });
+  await service.addCustomer();
+  const firstId = await service.currentId();
+  await service.send('held', 'e1');
+  await waitUntil('the first delivery has arrived', () => service.held.has('held'));
+  const stopped = stop(embedded);
+  await embedded.waitForOutput('Stopping');
+  service.held.get('held')?.end();
+  await stopped;
+  await distrokv('snapshot', 'save', './moved.db', '--data-dir', './moved');
+
+  await using cluster = await TestCluster.start(3, STEADY_LEADER);
+  const peers = cluster.members.map((i) => `n${i + 1}=${cluster.peerUrl(i)}`).join();
+  for (const i of cluster.members) {
+    await cluster.kill(i);
+    fs.rmSync(cluster.dataDirectory(i), { recursive: true });
+    const member = [`--name=n${i + 1}`, `--data-dir=${cluster.dataDirectory(i)}`, `--initial-advertise-peer-urls=${cluster.peerUrl(i)}`];
+    await distrokv('snapshot', 'restore', './moved.db', `--initial-cluster=${peers}`, ...member);
+  }
+  await cluster.startAll();
+  const relay = await service.start({ STORE: urlsOf(cluster) });
+  const changes = changesIn(await service.readFeed(firstId, /"e1".*"delivered"/));
+  assert.deepEqual(changes, ['held pending', 'e1 pending', 'held delivered', 'e1 delivered']);
+  assert.deepEqual(service.received, ['held', 'e1']);
+  await stop(relay);
+});
