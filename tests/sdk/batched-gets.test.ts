@@ -27,13 +27,21 @@ async function watched(t: TestContext, options: ClientOptions): Promise<Watched>
   const requests: (number | 'write')[] = [];
   const recording: Client = {
     ...client,
-    get: (...args) => (requests.push(1), client.get(...args)),
-    put: (...args) => (requests.push('write'), client.put(...args)),
-    txn(request, call) {
+    get(...args) {
+      requests.push(1);
+      return client.get(...args);
+    },
+    put(...args) {
+      requests.push('write');
+      return client.put(...args);
+    },
+    async txn(request, call) {
       requests.push(request.success?.length ?? 0);
       const response = client.txn(request, call);
       result.batches.push(response);
-      return response.finally(() => result.gate);
+      await Promise.allSettled([response]);
+      await result.gate;
+      return response;
     },
   };
   const result: Watched = { kv: await connect(recording, { batchGets: true }), requests: () => requests.splice(0), batches: [] };
@@ -204,7 +212,10 @@ for (const kind of ['distrokv', 'etcd'] as const) {
         requests();
         const killed = cluster.kill(member);
         assert.deepEqual(await getAll(kv, keys), keys);
-        assert.deepEqual(requests().toSorted(), [1, 32, 32]);
+        assert.deepEqual(
+          requests().toSorted((a, b) => Number(a) - Number(b)),
+          [1, 32, 32],
+        );
         await killed;
         await (cluster instanceof TestCluster ? cluster.startAll() : cluster.restart(member));
       }

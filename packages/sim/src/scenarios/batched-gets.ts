@@ -78,11 +78,13 @@ function connect({ machines, random, time, network }: World, first: number, onBa
   const env = { ...createMemoryEnv({ seed: random.uint32(), time }), net: network.sockets.at('client') };
   const endpoints = machines.map((_, i) => `${machines[(first + i) % machines.length]?.name}:2379`);
   const client = createClient({ endpoints, requestTimeoutMs: TIMEOUT_MS, waitsOutOutages: true, env });
-  const txn: typeof client.txn = (request, call) => {
+  const txn: typeof client.txn = async (request, call) => {
     if (call?.isReadOnly !== true) return client.txn(request, call);
     onBatch();
+    const response = await client.txn(request, call);
     // A slow response lets a whole write pass between the read and its result.
-    return client.txn(request, call).finally(() => time.timers.sleep(random.chance(0.3) ? 100 * random.float() : 0));
+    if (random.chance(0.3)) await time.timers.sleep(100 * random.float());
+    return response;
   };
   return storeOn({ ...client, txn }, { env, close: () => client.close(), batchGets: true });
 }
