@@ -53,6 +53,12 @@ export interface PeekedRange {
 
 const head = new RecordHead();
 
+/** The bytes are not zeroed, because only the rows are ever read. The result is no Buffer, whose `slice` would not copy. */
+function allocate(length: number): Uint8Array {
+  const { buffer, byteOffset } = Buffer.allocUnsafeSlow(length);
+  return new Uint8Array(buffer, byteOffset, length);
+}
+
 /** Returns undefined if the read would have to wait for the disk, pass many deleted keys, or copy a large row. */
 export function peekRange(kv: Keyspace, { key, rangeEnd, limit, keysOnly, reverse }: ShortRange, at: Revision): PeekedRange | undefined {
   const pairs: PackedRow[] = [];
@@ -71,7 +77,7 @@ export function peekRange(kv: Keyspace, { key, rangeEnd, limit, keysOnly, revers
       const valueStart = keysOnly ? 0 : head.read(record, 0, record.length);
       const rowBytes = rowKey.length + record.length - valueStart;
       if (used + rowBytes > bytes.length) {
-        bytes = new Uint8Array(Math.min(MAX_BUFFER_BYTES, 2 * rowBytes * (limit - pairs.length)));
+        bytes = allocate(Math.min(MAX_BUFFER_BYTES, 2 * rowBytes * (limit - pairs.length)));
         used = 0;
       }
       const start = copyRange(rowKey, 0, rowKey.length, bytes, used);
