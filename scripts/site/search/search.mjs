@@ -15,16 +15,35 @@ import { synonyms, termsOf } from './words.mjs';
  * @typedef {{ term: string, weight: number, prefix?: boolean, fuzzy?: number }} Alternative
  */
 
-const PAGE_FIELDS = { title: 3, headings: 1.2, opening: 1, text: 1.2 };
-const SECTION_FIELDS = { title: 1, heading: 2, labels: 1, text: 1.5, code: 0.4 };
-const SYNONYM_WEIGHT = 0.7;
+/** How many times a word counts in each field. */
+const PAGE_FIELDS = { title: 12, headings: 3, opening: 3, text: 1 };
+const SECTION_FIELDS = { title: 2, heading: 4, labels: 2, text: 1, code: 1 };
+const PAGE_BM25 = { k: 20, b: 0.5, d: 0 };
+const SECTION_BM25 = { k: 2, b: 0.7, d: 0 };
+const SYNONYM_WEIGHT = 0.9;
 const PHRASE_WEIGHT = 0.6;
+const COVERAGE = 0.3;
 const MAX_TERMS = 16;
 const MAX_PAGES = 10;
 const EXCERPT_WORDS = 28;
 
-/** @param {Record<string, number>} fields */
-const optionsFor = (fields) => ({ fields: Object.keys(fields), tokenize: termsOf, processTerm: (/** @type {string} */ term) => term });
+const OPTIONS = { fields: ['terms'], tokenize: (/** @type {string} */ terms) => terms.split(' ') };
+
+/**
+ * Indexes all fields of a document as one, as BM25F does. Scored separately, a common word would count as rare in titles.
+ *
+ * @template {string} Field
+ * @param {Record<Field, number>} fields
+ * @param {Record<NoInfer<Field>, string>[]} documents
+ */
+function indexOf(fields, documents) {
+  const index = new MiniSearch(OPTIONS);
+  const names = /** @type {Field[]} */ (Object.keys(fields));
+  index.addAll(
+    documents.map((document, id) => ({ id, terms: names.map((name) => `${termsOf(document[name]).join(' ')} `.repeat(fields[name])).join('') })),
+  );
+  return index.toJSON();
+}
 
 /**
  * @param {(Page & { description: string, sections: (Section & { labels: string, code: string })[] })[]} pages
@@ -32,25 +51,19 @@ const optionsFor = (fields) => ({ fields: Object.keys(fields), tokenize: termsOf
  * @returns {SearchData}
  */
 export function createIndex(pages, names) {
-  const pageIndex = new MiniSearch(optionsFor(PAGE_FIELDS));
-  pageIndex.addAll(
-    pages.map(({ title, description, sections }, id) => ({
-      id,
-      title: [...new Set(`${title} ${description}`.toLowerCase().split('. '))].join('. '),
-      headings: sections.map(({ heading }) => heading).join('. '),
-      opening: sections[0]?.text.slice(0, 400),
-      text: sections.map(({ text }) => text).join(' '),
-    })),
-  );
+  const wholePages = pages.map(({ title, description, sections }) => ({
+    title: [...new Set(`${title} ${description}`.toLowerCase().split(/\W+/))].join(' '),
+    headings: sections.map(({ heading }) => heading).join('. '),
+    opening: sections[0]?.text.slice(0, 400) ?? '',
+    text: sections.map(({ text }) => text).join(' '),
+  }));
   const sections = pages.flatMap(({ title, sections }, page) => sections.map((section) => ({ ...section, title, page })));
-  const sectionIndex = new MiniSearch(optionsFor(SECTION_FIELDS));
-  sectionIndex.addAll(sections.map((section, id) => ({ ...section, id })));
   return {
     pages: pages.map(({ part, weight, title, address }) => ({ part, weight, title, address })),
     sections: sections.map(({ anchor, heading, text, page }) => ({ anchor, heading, text, page })),
     names,
-    pageIndex: pageIndex.toJSON(),
-    sectionIndex: sectionIndex.toJSON(),
+    pageIndex: indexOf(PAGE_FIELDS, wholePages),
+    sectionIndex: indexOf(SECTION_FIELDS, sections),
   };
 }
 
@@ -59,8 +72,8 @@ export function createIndex(pages, names) {
  * @returns {(query: string) => Result[]}
  */
 export function createSearch({ pages, sections, names, ...data }) {
-  const pageIndex = MiniSearch.loadJS(data.pageIndex, optionsFor(PAGE_FIELDS));
-  const sectionIndex = MiniSearch.loadJS(data.sectionIndex, optionsFor(SECTION_FIELDS));
+  const pageIndex = MiniSearch.loadJS(data.pageIndex, OPTIONS);
+  const sectionIndex = MiniSearch.loadJS(data.sectionIndex, OPTIONS);
   /** @type {Phrases[]} */
   const phrases = [];
   return (query) => {
@@ -68,14 +81,14 @@ export function createSearch({ pages, sections, names, ...data }) {
     const concepts = terms.map((term) => {
       /** @type {Alternative[]} */
       const alternatives = [{ term, weight: 1 }, ...(synonyms.get(term) ?? []).map((each) => ({ term: each, weight: SYNONYM_WEIGHT }))];
-      const isKnown = alternatives.some((each) => lookUp(sectionIndex, SECTION_FIELDS, each).length > 0);
+      const isKnown = alternatives.some((each) => lookUp(sectionIndex, SECTION_BM25, each).length > 0);
       // A word that the site does not have may be unfinished or misspelled.
       return isKnown ? alternatives : [{ term, weight: 1, prefix: true, fuzzy: term.length > 4 ? 0.2 : 0 }];
     });
-    const pageScores = scores(pageIndex, PAGE_FIELDS, concepts);
+    const pageScores = scores(pageIndex, PAGE_BM25, concepts);
     /** @type {Map<number, { score: number, section: Section }>} */
     const best = new Map();
-    for (const [id, sectionScore] of scores(sectionIndex, SECTION_FIELDS, concepts)) {
+    for (const [id, sectionScore] of scores(sectionIndex, SECTION_BM25, concepts)) {
       const section = sections[id];
       // Reading a section takes time, so only one with a fair score is searched for the phrases of the query.
       const bonus = sectionScore < 0.3 ? 0 : phraseShare(terms, (phrases[id] ??= phrasesOf(pages[section.page].title, section)));
@@ -97,11 +110,11 @@ export function createSearch({ pages, sections, names, ...data }) {
 
 /**
  * @param {MiniSearch} index
- * @param {Record<string, number>} boost
+ * @param {object} bm25
  * @param {Alternative} alternative
  */
-function lookUp(index, boost, { term, prefix = false, fuzzy = 0 }) {
-  return index.search(term, { boost, prefix, fuzzy, tokenize: (/** @type {string} */ text) => [text] });
+function lookUp(index, bm25, { term, prefix = false, fuzzy = 0 }) {
+  return index.search(term, { bm25, prefix, fuzzy });
 }
 
 /**
@@ -109,21 +122,20 @@ function lookUp(index, boost, { term, prefix = false, fuzzy = 0 }) {
  * document gets the score 1, so that the scores of two indexes can be added.
  *
  * @param {MiniSearch} index
- * @param {Record<string, number>} boost
+ * @param {object} bm25
  * @param {Alternative[][]} concepts
  */
-function scores(index, boost, concepts) {
+function scores(index, bm25, concepts) {
   /** @type {Map<number, number[]>} */
   const byDocument = new Map();
   for (const [i, alternatives] of concepts.entries())
     for (const alternative of alternatives)
-      for (const { id, score } of lookUp(index, boost, alternative)) {
+      for (const { id, score } of lookUp(index, bm25, alternative)) {
         const row = byDocument.get(id) ?? concepts.map(() => 0);
         row[i] = Math.max(row[i], score * alternative.weight);
         byDocument.set(id, row);
       }
-  // The root keeps one rare word in a title from outweighing the rest of the question.
-  const totals = [...byDocument].map(([id, row]) => [id, row.reduce((sum, score) => sum + Math.sqrt(score), 0) ** 1.5]);
+  const totals = [...byDocument].map(([id, row]) => [id, row.reduce((sum, score) => sum + score, 0) * row.filter(Boolean).length ** COVERAGE]);
   const highest = Math.max(...totals.map(([, total]) => total));
   return new Map(totals.map(([id, total]) => [id, total / highest]));
 }

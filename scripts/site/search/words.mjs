@@ -21,6 +21,10 @@ const SPELLINGS = [
   [/\bget(?:ting)? started\b/g, 'quickstart start'],
   [/\btim(?:e|es|ed|ing)[ -]out\b/g, 'timeout'],
   [/\b(?:only|exactly|just) one (?=process|instance|server|machine|worker)/g, 'exclusive one '],
+  [/\bhigh(?:ly)?[ -]availab\w+/g, 'ha'],
+  [/\bhow many (?:servers|nodes|machines|members)\b/g, 'sizing member count'],
+  [/\b(?:times|calls|requests) (?:per|a) (?:second|minute|hour)\b/g, 'rate limit'],
+  [/\b(?:wo|does|do|ca)n['’]?t\b|\b(?:will|does) not\b|\bcannot\b/g, 'not'],
   [/\btime to live\b/g, 'ttl'],
   [/\breal[ -]time\b/g, 'realtime'],
   [/\bout of memory\b/g, 'oom memory'],
@@ -63,7 +67,7 @@ const SYNONYMS = `
   backlog pile piling lag behind depth growing stuck: backlog waiting
   alarm alert paged: alert monitor
   prometheus grafana observability: metrics monitor
-  notify notified subscribe subscription listen pubsub realtime push stream sse websocket: watch
+  notify notified live react subscribe subscription listen pubsub realtime push stream sse websocket: watch
   ttl expire temporary evict disappear vanish: expire ttl
   automatically auto: automatic
   mutex exclusive semaphore singleton simultaneously: lock
@@ -92,7 +96,7 @@ const SYNONYMS = `
   k8s: kubernetes
   docker container systemd production compose: deploy container
   tenant customer user account: tenant customer
-  version update newer: upgrade update
+  version newer: upgrade
   downgrade: rollback
   mock fake jest vitest unit: test
   install setup begin tutorial beginner: install quickstart
@@ -102,6 +106,16 @@ const SYNONYMS = `
   save put insert: write set
   fetch retrieve: read
   majority: quorum
+  ha redundancy redundant: cluster
+  datacenter region site dr: standby site
+  accidentally accident: mistake
+  binary blob buffer image: bytes
+  overwrite race clobber: conflict lost
+  hardware cpu: sizing
+  mature stable ready: status
+  unsupported supported missing: compatible differences
+  problem wrong diagnose: troubleshooting
+  hog hogging fair fairness starve noisy: limit share
   down offline unavailable unreachable: fail down unavailable
   consistent consistency safe stale: guarantee linearizable
   windows mac macos bun os arm: platform
