@@ -17,9 +17,6 @@ jobs:
   build:
     runs-on: ubuntu-24.04
     timeout-minutes: 20
-    env:
-      # npm accepts provenance only if the manifest names the repository that built the package.
-      DISTROKV_REPOSITORY: ${{ github.server_url }}/${{ github.repository }}
     steps:
       - uses: actions/checkout@v4
         with:
@@ -32,6 +29,9 @@ jobs:
           version: v4.2.0
       # The soak has run on the machine where the version was set.
       - run: npm run release -- "${GITHUB_REF_NAME#v}" --skip-soak
+        env:
+          # npm accepts provenance only if the manifest names the repository that built the package.
+          DISTROKV_REPOSITORY: ${{ github.server_url }}/${{ github.repository }}
       - name: Check that the tagged commit had this version
         run: git diff --exit-code
       - run: npm test -- repo/publishing

@@ -13,8 +13,8 @@ import { createIndex } from './search.mjs';
 const PARTS = [
   [/^docs\/(course\/)?README\.md$/, 'Contents', 0.45],
   [/^docs\/guides\//, 'Guide', 1],
-  [/^docs\/operations\//, 'Operations', 0.95],
-  [/^docs\/reference\/known-issues/, 'Reference', 0.7],
+  [/^docs\/operations\//, 'Operations', 0.92],
+  [/^docs\/reference\/(known-issues|cli|metrics)/, 'Reference', 0.74],
   [/^docs\/reference\//, 'Reference', 0.88],
   [/^docs\/course\//, 'Course', 0.68],
   [/^docs\//, 'Manual', 0.9],

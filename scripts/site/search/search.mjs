@@ -3,7 +3,7 @@
 // A page is scored twice with BM25: as a whole, which finds its subject, and by its best section, which finds a detail and
 // says where to link. A page appears once, so one long page cannot fill the list. The API reference is searched by name only.
 import MiniSearch from 'minisearch';
-import { synonyms, termsOf } from './words.mjs';
+import { synonyms, termsOf, termsOfQuery } from './words.mjs';
 
 /**
  * @typedef {{ anchor: string, heading: string, text: string }} Section
@@ -22,6 +22,7 @@ const PAGE_BM25 = { k: 20, b: 0.5, d: 0 };
 const SECTION_BM25 = { k: 2, b: 0.7, d: 0 };
 const SYNONYM_WEIGHT = 0.9;
 const PHRASE_WEIGHT = 0.6;
+/** The exponent with which the number of matched concepts raises a score. */
 const COVERAGE = 0.3;
 const MAX_TERMS = 16;
 const MAX_PAGES = 10;
@@ -40,7 +41,10 @@ function indexOf(fields, documents) {
   const index = new MiniSearch(OPTIONS);
   const names = /** @type {Field[]} */ (Object.keys(fields));
   index.addAll(
-    documents.map((document, id) => ({ id, terms: names.map((name) => `${termsOf(document[name]).join(' ')} `.repeat(fields[name])).join('') })),
+    documents.map((document, id) => ({
+      id,
+      terms: names.map((name) => `${termsOf(document[name]).join(' ')} `.repeat(fields[name])).join(''),
+    })),
   );
   return index.toJSON();
 }
@@ -77,7 +81,7 @@ export function createSearch({ pages, sections, names, ...data }) {
   /** @type {Phrases[]} */
   const phrases = [];
   return (query) => {
-    const terms = [...new Set(termsOf(query))].slice(0, MAX_TERMS);
+    const terms = termsOfQuery(query).slice(0, MAX_TERMS);
     const concepts = terms.map((term) => {
       /** @type {Alternative[]} */
       const alternatives = [{ term, weight: 1 }, ...(synonyms.get(term) ?? []).map((each) => ({ term: each, weight: SYNONYM_WEIGHT }))];
@@ -135,7 +139,10 @@ function scores(index, bm25, concepts) {
         row[i] = Math.max(row[i], score * alternative.weight);
         byDocument.set(id, row);
       }
-  const totals = [...byDocument].map(([id, row]) => [id, row.reduce((sum, score) => sum + score, 0) * row.filter(Boolean).length ** COVERAGE]);
+  const totals = [...byDocument].map(([id, row]) => [
+    id,
+    row.reduce((sum, score) => sum + score, 0) * row.filter(Boolean).length ** COVERAGE,
+  ]);
   const highest = Math.max(...totals.map(([, total]) => total));
   return new Map(totals.map(([id, total]) => [id, total / highest]));
 }

@@ -3,7 +3,7 @@ import { stemmer } from 'stemmer';
 
 /** The words of a question that say nothing about its subject. */
 const STOP_WORDS = new Set(
-  `a about actually after again all also am an and any anyone anything are as at be because been being best both but by can cannot could
+  `a about across actually after again all also am an and any anyone anything are as at avoid be because been being best both but by can cannot could
   d did didn do does doesn doing don else for from get gets getting go goes going got had happen happens has have having he help her here
   his how i if in into is isn it its just know let like ll m make many may me might mine much must my myself need needs no not now of off
   on or our out own please possible re really s say says shall she should so some someone something still such t than that the their
@@ -20,27 +20,23 @@ const SPELLINGS = [
   [/\blog(?:s|ged|ging)?[ -]in\b(?! (?:the|a)\b)/g, 'login'],
   [/\bget(?:ting)? started\b/g, 'quickstart start'],
   [/\btim(?:e|es|ed|ing)[ -]out\b/g, 'timeout'],
-  [/\b(?:only|exactly|just) one (?=process|instance|server|machine|worker)/g, 'exclusive one '],
   [/\bhigh(?:ly)?[ -]availab\w+/g, 'ha'],
-  [/\bhow many (?:servers|nodes|machines|members)\b/g, 'sizing member count'],
-  [/\b(?:times|calls|requests) (?:per|a) (?:second|minute|hour)\b/g, 'rate limit'],
-  [/\b(?:wo|does|do|ca)n['’]?t\b|\b(?:will|does) not\b|\bcannot\b/g, 'not'],
   [/\btime to live\b/g, 'ttl'],
   [/\breal[ -]time\b/g, 'realtime'],
   [/\bout of memory\b/g, 'oom memory'],
-  [/\b(?:failures?)\b/g, 'fail'],
+  [/\bfailures?\b/g, 'fail'],
   [/\b(?:expiry|expiration)\b/g, 'expire'],
-  [/\b(?:recovery)\b/g, 'recover'],
-  [/\b(?:deployments?)\b/g, 'deploy'],
+  [/\brecovery\b/g, 'recover'],
+  [/\bdeployments?\b/g, 'deploy'],
   [/\b(?:lost|loss|losses)\b/g, 'lose'],
-  [/\b(?:indices)\b/g, 'index'],
+  [/\bindices\b/g, 'index'],
   [/\b(?:written|wrote)\b/g, 'write'],
   [/\b(?:dies|died|dying)\b/g, 'die'],
   [/\b(?:slower|slowly|slowest)\b/g, 'slow'],
   [/\b(?:faster|fastest)\b/g, 'fast'],
   [/\b(?:larger|largest)\b/g, 'large'],
-  [/\b(?:apps?)\b/g, 'application'],
-  [/\b(?:compatible|compatibility)\b/g, 'compatible'],
+  [/\bapps?\b/g, 'application'],
+  [/\bcompatibility\b/g, 'compatible'],
   [/\b(next|node)\.?js\b/g, '$1js'],
 ];
 
@@ -54,6 +50,28 @@ export function termsOf(text) {
   for (const [pattern, word] of SPELLINGS) plain = plain.replace(pattern, word);
   return (plain.match(/[\p{L}\p{N}]+/gu) ?? []).filter((word) => !STOP_WORDS.has(word)).map((word) => stemmer(word));
 }
+
+/** Ways to ask, and the word of the manual that they stand for. @type {[RegExp, string][]} */
+const IDIOMS = [
+  [/^what(?: is|'s| are) (?:an? )?(?=\w+\W*$)/i, 'concepts '],
+  [/\b(?:(?:wo|does|is)n['’]?t|(?:will|does|is) not|fails? to) (?=start|boot|work|connect|respond|join)/gi, 'troubleshooting '],
+  [/\bhow many (?:servers|nodes|machines|members)\b/gi, 'sizing members'],
+  [/\b(?:times|calls|requests) (?:per|a) (?:second|minute|hour)\b/gi, 'rate limit'],
+  [/\b(?:only|exactly|just) one (?=process|instance|server|machine|worker)/gi, 'exclusive one '],
+  [/(?<=\b(?:jobs?|queues?) (?:is |are |gets? )?)back(?:s|ed|ing)? up\b/gi, 'backlog'],
+  [/\b(?:delete|remove)[ds]? (?:themselves|itself|automatically)\b|\bauto(?:matically)?[ -](?:delete|remove)\b/gi, 'expire'],
+  [/\b(?:gives?|gave|giving) up\b|\bout of (?:retries|attempts)\b/gi, 'fails dead'],
+  [/\b(?:choose|pick)\b(?=.*\bleader\b)/gi, 'elect'],
+];
+
+/**
+ * Returns the distinct terms of a question.
+ *
+ * @param {string} query
+ */
+export const termsOfQuery = (query) => [
+  ...new Set(termsOf(IDIOMS.reduce((text, [idiom, word]) => text.replace(idiom, word), query.trim()))),
+];
 
 /** Each line has words that users say, and after the colon those that the manual says for the same thing. */
 const SYNONYMS = `
@@ -80,7 +98,7 @@ const SYNONYMS = `
   fifo sequential sequence sequentially serially: order group
   throttle: rate limit
   parallel concurrently: concurrency parallel
-  fsync fdatasync durable durability flush synchronous persist persistent: sync durable
+  fsync fdatasync sync durable durability flush synchronous persist persistent: sync durable
   outage cut: power fail
   speed fast throughput benchmark latency quick: performance fast speed
   big huge size maximum max biggest: large limit size
@@ -89,7 +107,8 @@ const SYNONYMS = `
   snapshot dump: backup snapshot export
   migrate switch convert replace: migrate move replace
   move scale grow: move migrate
-  node machine server host replica instance: member machine
+  node machine server host replica: member machine
+  instance: process
   remove delete erase drop: delete remove
   ssl https encrypt encryption certificate cert mtls secure: tls security certificate
   login password permission rbac auth authentication authorization credentials: authentication user role security
@@ -106,7 +125,7 @@ const SYNONYMS = `
   save put insert: write set
   fetch retrieve: read
   majority: quorum
-  ha redundancy redundant: cluster
+  ha redundancy redundant outgrow outgrew: cluster
   datacenter region site dr: standby site
   accidentally accident: mistake
   binary blob buffer image: bytes
