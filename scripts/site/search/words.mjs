@@ -73,7 +73,10 @@ export const termsOfQuery = (query) => [
   ...new Set(termsOf(IDIOMS.reduce((text, [idiom, word]) => text.replace(idiom, word), query.trim()))),
 ];
 
-/** Each line has words that users say, and after the colon those that the manual says for the same thing. */
+/**
+ * Each line has words that users say, and after the colon those that the manual says for the same thing. All of
+ * them are stemmed, so "setting" would stand for "set" too.
+ */
 const SYNONYMS = `
   look see view browse peek explore examine debug gui ui viewer: inspect look browse dashboard
   task worker background: job queue
@@ -83,7 +86,7 @@ const SYNONYMS = `
   cron recurring periodic nightly daily hourly weekly night hour minute repeat tomorrow: schedule cron
   later postpone defer: delay later
   backlog pile piling lag behind depth growing stuck: backlog waiting
-  alarm alert paged: alert monitor
+  alarm alert: alert monitor
   prometheus grafana observability: metrics monitor
   notify notified live react subscribe subscription listen pubsub realtime push stream sse websocket: watch
   ttl expire temporary evict disappear vanish: expire ttl
@@ -114,12 +117,12 @@ const SYNONYMS = `
   login password permission rbac auth authentication authorization credentials: authentication user role security
   k8s: kubernetes
   docker container systemd production compose: deploy container
-  tenant customer user account: tenant customer
+  tenant customer: tenant customer
   version newer: upgrade
   downgrade: rollback
   mock fake jest vitest unit: test
   install setup begin tutorial beginner: install quickstart
-  config configure setting option flag env: configuration flag option
+  config configure option flag env: configuration flag option
   cli terminal shell: command terminal
   database db: store
   save put insert: write set

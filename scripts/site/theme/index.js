@@ -9,7 +9,11 @@ const Layout = {
   setup() {
     const { isDark } = useData();
     // TypeDoc reads this key, so the API reference has the same appearance as the manual.
-    onMounted(() => watch(isDark, (dark) => localStorage.setItem('tsd-theme', dark ? 'dark' : 'light'), { immediate: true }));
+    const share = (dark) => {
+      const isSystems = dark === matchMedia('(prefers-color-scheme: dark)').matches;
+      localStorage.setItem('tsd-theme', isSystems ? 'os' : dark ? 'dark' : 'light');
+    };
+    onMounted(() => watch(isDark, share, { immediate: true }));
     return () => h(DefaultTheme.Layout, null, { 'nav-bar-content-before': () => h(SearchDialog) });
   },
 };
