@@ -88,7 +88,10 @@ for (const sync of ['blocking', 'periodic'] as const)
   test(`with ${sync} syncs, the event loop turns between the writes of each caller`, { timeout }, async (t) => {
     await using kv = await open(temporaryDirectory(t), { sync });
     let turns = 0;
-    const count = (): void => void (immediate = setImmediate(() => (turns++, count())));
+    const count = (): void => {
+      turns++;
+      immediate = setImmediate(count);
+    };
     let immediate = setImmediate(count);
     t.after(() => clearImmediate(immediate));
     // Each first value makes the log grow its file on another thread, while the other callers arrive. From then on, their
@@ -111,9 +114,17 @@ const WAITING_CALLS: Readonly<Record<string, (kv: Store, directory: string, chec
   sync: (kv, _, check) => kv.sync().then(check),
   close: (kv, _, check) => kv.close().then(check),
   saveSnapshot: (kv, directory, check) => kv.saveSnapshot(join(directory, 'snapshot.db')).then(check),
-  lock: (kv, _, check) => kv.lock(MARK).then((held) => (check(), held.release())),
+  lock: (kv, _, check) =>
+    kv.lock(MARK).then(async (held) => {
+      await using _lock = held;
+      check();
+    }),
   elect: (kv, _, check) => kv.elect(MARK, '').then(check),
-  semaphore: (kv, _, check) => kv.semaphore(MARK, 1).then((held) => (check(), held.release())),
+  semaphore: (kv, _, check) =>
+    kv.semaphore(MARK, 1).then(async (held) => {
+      await using _slot = held;
+      check();
+    }),
   once: (kv, _, check) => kv.once(MARK, async () => check(), { keep: '1h' }),
   async work(kv, _, check) {
     const jobs = kv.queue(MARK, text);
@@ -146,7 +157,10 @@ test('a periodic write is synced without a call, and at once if the lock on the 
   let offsetMs = 0;
   t.mock.method(Date, 'now', () => now() + offsetMs);
   const write = fs.writeSync;
-  t.mock.method(fs, 'writeSync', (...args: Parameters<typeof write>) => ((offsetMs = 9000), write(...args)));
+  t.mock.method(fs, 'writeSync', (...args: Parameters<typeof write>) => {
+    offsetMs = 9000;
+    return write(...args);
+  });
   await kv.set(MARK, 'later');
   assert.equal(log.isSynced, true);
 });
