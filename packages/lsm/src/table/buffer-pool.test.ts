@@ -42,6 +42,21 @@ test('free buffers of a partly used slab are reused, and completely free slabs s
   assert.ok(memory.freeBytes <= 1.2 * MiB, `${memory.freeBytes}`);
 });
 
+test('releasing many buffers of partly used slabs takes linear time', () => {
+  const memory = new BufferPool(MiB / 4);
+  const released = Array.from({ length: 10_000 }, () => memory.take(4096)).filter((_, i) => i % 2 > 0);
+  let visits = 0;
+  for (const each of released) {
+    const { buffer } = each;
+    const get = (): ArrayBufferLike => {
+      visits++;
+      return buffer;
+    };
+    memory.release(Object.defineProperty(each, 'buffer', { get }));
+  }
+  assert.ok(visits > 0 && visits < 10 * released.length, `${visits} visits to ${released.length} buffers`);
+});
+
 test('a pooled Block object does not keep its buffer alive', () => {
   const memory = new BufferPool(10_000);
   const [one, other] = [memory.take(100), memory.take(100)].map((bytes) => Object.assign(new Block(), { bytes }));

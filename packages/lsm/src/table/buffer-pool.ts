@@ -34,7 +34,10 @@ const SLAB_DIVISOR = 4;
 /** The maximum number of pooled `Block` objects. */
 const MAX_BLOCKS = 1024;
 
-/** After a trim, at least `maxFreeBytes / TRIM_DIVISOR` more must become free before the next one. */
+/**
+ * After a trim, the free bytes must grow by `1 / TRIM_DIVISOR` of themselves, or of `maxFreeBytes` if that is more, before
+ * the next one. A trim visits every free buffer, so a fixed step would make emptying a large cache take quadratic time.
+ */
 const TRIM_DIVISOR = 8;
 
 /** The bytes before `end` have been handed out. */
@@ -123,7 +126,8 @@ export class BufferPool {
       this.#freeBytes -= (free.length - rest.length) * size;
       this.#free.set(size, rest);
     }
-    this.#trimThreshold = Math.max(this.#maxFreeBytes, this.#freeBytes + this.#maxFreeBytes / TRIM_DIVISOR);
+    const stepBytes = Math.max(this.#freeBytes, this.#maxFreeBytes) / TRIM_DIVISOR;
+    this.#trimThreshold = Math.max(this.#maxFreeBytes, this.#freeBytes + stepBytes);
   }
 
   /** Empties the pool, so that its free memory can be garbage collected. */
