@@ -12,8 +12,8 @@ import { MAX_KEYS, PAGE_KEYS } from './large/records.mjs';
 /** @typedef {import('./large/member.mjs').Store} Store */
 /**
  * @typedef {object} Settings
- * @property {(keyof SHAPES)[]} only
- * @property {(keyof SIZES)[]} sizes
+ * @property {(keyof typeof SHAPES)[]} only
+ * @property {(keyof typeof SIZES)[]} sizes
  * @property {number} scale
  * @property {number} seconds
  * @property {boolean} warm

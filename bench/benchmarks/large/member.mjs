@@ -44,7 +44,7 @@ async function start({ command, directory, address, dataset }) {
     records,
     startSeconds,
     peakMiB: memory.peakMiB,
-    async get(index = records.anyIndex()) {
+    get: async (index = records.anyIndex()) => {
       records.check(index, (await range(channel, { key: Buffer.from(keyOf(index)) })).kvs[0]?.value);
     },
     put: (index = records.anyIndex()) => put(channel, { key: Buffer.from(keyOf(index)), value: records.valueOf(index) }),

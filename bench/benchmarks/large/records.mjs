@@ -36,7 +36,7 @@ export function recordsOf({ keys, valueBytes }) {
     valueOf,
     anyIndex: () => Math.floor(Math.random() * keys),
     /** @type {(index: number, value: Uint8Array | undefined) => void} */
-    check(index, value) {
+    check: (index, value) => {
       if (value === undefined || !valueOf(index).equals(value)) throw new Error(`${keyOf(index)} lacks the value that was written`);
     },
   };
