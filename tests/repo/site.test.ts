@@ -82,6 +82,8 @@ const QUESTIONS: Readonly<Record<string, RegExp>> = {
   'run something every night': /scheduled-jobs/,
   'get notified when a value changes': /watches/,
   'add a node to the cluster': /membership/,
+  'what happens when the leader goes down': /concepts/,
+  'why are my writes slow': /troubleshooting|durability/,
   'transacton conflict': /transactions/,
   'how does Raft elect a leader': /04-election/,
   setMany: /api\/.*#setmany/,

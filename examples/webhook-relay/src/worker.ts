@@ -23,7 +23,7 @@ export function startWorker({ customers, events, deliveries }: Data, config: Con
       body: event.body,
       redirect: 'manual', // A redirect could lead to an origin that is not allowed.
       signal: job.signal,
-    });
+    }).catch((error: Error) => Promise.reject(error.cause instanceof Error ? error.cause : error)); // Its own message is "fetch failed".
     await response.body?.cancel();
     if (response.status === 410) throw new PermanentError('the receiver responded with 410');
     if (!response.ok) throw new Error(`the receiver responded with ${response.status}`);
