@@ -1,4 +1,5 @@
 // The HTTP API. A caller that gets no response, or a 503, can safely repeat any request.
+import { isUtf8 } from 'node:buffer';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { CursorError, IndexError, KvError, SchemaError, type Transaction } from 'distrokv';
 import { Hono } from 'hono';
@@ -30,7 +31,7 @@ export function createApp(data: Data, config: Config, metrics: Metrics, stopping
 
   app.put('/customers/:customer', async (c) => {
     const id = Id.parse(c.req.param('customer'));
-    const input = CustomerInput.parse(parseJson(await c.req.text()));
+    const input = CustomerInput.parse(parseJson(toText(await c.req.arrayBuffer())));
     if (!isAllowed(config, input.url)) fail(400, 'the url must have one of the ALLOWED_ORIGINS, and no user or password');
     const tokens = { secret: newToken(), feedToken: newToken() };
     return c.json(await customers.update(id, (old) => ({ ...tokens, ...old, ...input })));
@@ -39,7 +40,7 @@ export function createApp(data: Data, config: Config, metrics: Metrics, stopping
   // The caller chooses the ID of the event, by which the relay recognizes a duplicate.
   app.put('/customers/:customer/events/:event', async (c) => {
     const key = keyOf(c.req.param());
-    const body = await c.req.text();
+    const body = toText(await c.req.arrayBuffer());
     parseJson(body);
     const { event, isNew } = await events.transaction(async (tx) => {
       if ((await tx.in(customers).get(key[0])) === undefined) fail(404, 'no such customer');
@@ -93,6 +94,10 @@ function keyOf({ customer, event }: { customer: string; event: string }): EventK
 
 function newToken(): string {
   return randomBytes(24).toString('base64url');
+}
+
+function toText(body: ArrayBuffer): string {
+  return isUtf8(body) ? new TextDecoder().decode(body) : fail(400, 'the body is not UTF-8');
 }
 
 function parseJson(text: string): unknown {

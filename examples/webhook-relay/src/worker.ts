@@ -19,7 +19,13 @@ export function startWorker({ customers, events, deliveries }: Data, config: Con
     const signature = createHmac('sha256', customer.secret).update(`${key[1]}.${timestamp}.${event.body}`).digest('hex');
     const response = await fetch(customer.url, {
       method: 'POST',
-      headers: { 'content-type': 'application/json', 'relay-id': key[1], 'relay-timestamp': timestamp, 'relay-signature': signature },
+      headers: {
+        'content-type': 'application/json',
+        'relay-customer': key[0],
+        'relay-id': key[1],
+        'relay-timestamp': timestamp,
+        'relay-signature': signature,
+      },
       body: event.body,
       redirect: 'manual', // A redirect could lead to an origin that is not allowed.
       signal: job.signal,

@@ -40,6 +40,7 @@ test('invalid requests store nothing', async (t) => {
   assert.equal(await send('bob', 'e1'), 404);
   assert.equal(await send('ada', 'e.1'), 400);
   assert.equal(await send('ada', 'e1', 'no JSON'), 400);
+  assert.equal(await send('ada', 'e1', new Blob([Buffer.from('"café"', 'latin1')])), 400);
   assert.equal(await send('ada', 'e1', { text: 'x'.repeat(65_536) }), 413);
   assert.equal((await call('GET', '/customers/ada/events?cursor=nonsense')).status, 400);
   assert.equal((await app.request('/feeds/nonsense')).status, 404);

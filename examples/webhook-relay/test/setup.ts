@@ -49,7 +49,7 @@ export async function setUp(
   /** A string is sent as it is, and any other body as JSON. */
   async function call(method: string, path: string, body?: unknown) {
     const headers = { authorization: `Bearer ${config.API_TOKEN}` };
-    return app.request(path, { method, headers, body: typeof body === 'string' ? body : JSON.stringify(body) });
+    return app.request(path, { method, headers, body: typeof body === 'string' || body instanceof Blob ? body : JSON.stringify(body) });
   }
 
   async function addCustomer(id: string) {
