@@ -120,7 +120,7 @@ export interface OwnServer extends RunningServer {
    */
   sync(): Promise<void>;
   /**
-   * Like `sync`, but it blocks, and ignores a failure.
+   * Like `sync`, but it blocks, and throws.
    *
    * @internal
    */

@@ -7,8 +7,19 @@ import type { OwnServer } from '@distrokv/server';
 /** The open stores share one listener, because Node.js warns of more than ten. */
 const servers = new Set<OwnServer>();
 
+/** A warning would never be delivered at this point, so a failure goes to standard error. */
 function syncAll(): void {
-  for (const server of servers) server.syncAtExit();
+  for (const server of servers)
+    try {
+      server.syncAtExit();
+    } catch (error) {
+      process.stderr.write(`distrokv: ${mayBeLost(error)}\n`);
+      process.exitCode ||= 1;
+    }
+}
+
+function mayBeLost(error: unknown): string {
+  return `the store has stopped, and its latest writes may be lost: ${messageOf(error)}; check the disk, and open it again`;
 }
 
 export interface PeriodicSync {
@@ -26,8 +37,7 @@ export function periodicSync(env: Env, server: OwnServer): PeriodicSync {
     try {
       await server.sync();
     } catch (error) {
-      const message = `the store has stopped, and its latest writes may be lost: ${messageOf(error)}; check the disk, and open it again`;
-      throw new KvError('unreachable', message, { cause: error, reason: 'stopped' });
+      throw new KvError('unreachable', mayBeLost(error), { cause: error, reason: 'stopped' });
     } finally {
       env.stay?.end();
     }

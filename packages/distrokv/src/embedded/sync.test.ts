@@ -214,6 +214,22 @@ for (const [ending, code, output] of [
     assert.equal(await kv.get('key'), 'value');
   });
 
+for (const code of ['', 'process.exit()'])
+  test(`a process whose last sync fails says so, and exits with 1 ${code && `despite ${code}`}`, { timeout }, (t) => {
+    const program = `
+      import fs from 'node:fs';
+      import { open } from ${JSON.stringify(new URL('../index.js', import.meta.url))};
+      const kv = await open(process.argv[1], { sync: 'periodic' });
+      await kv.sync();
+      await kv.set('key', 'value');
+      fs.fdatasyncSync = () => { throw Object.assign(new Error('i/o error'), { code: 'EIO' }); };
+      ${code}`;
+    const args = ['--input-type=module', '-e', program, temporaryDirectory(t)];
+    const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8', timeout });
+    assert.match(stderr, /latest writes may be lost: .*raftlog/);
+    assert.equal(status, 1);
+  });
+
 test('the processes of a shared store may differ in whether they block', { timeout }, async (t) => {
   const directory = temporaryDirectory(t);
   const owner = await open(directory, { shared: true, sync: 'blocking' });
