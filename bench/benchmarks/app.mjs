@@ -32,8 +32,8 @@ const VARIANTS = {
 };
 const READS = ['get1', 'get64', 'getEvents'];
 const WRITES = ['set1', 'set64', 'setEvents', 'transfer1', 'transfer64'];
-/** A comparison of options measures only the calls that they affect. */
-const LOADS = { blocking: WRITES, periodic: WRITES, batching: READS };
+/** A comparison of options measures only the calls that they affect. Reads come first in all, so writes find the caches warm. */
+const LOADS = { blocking: ['get1', ...WRITES], periodic: ['get1', ...WRITES], batching: READS };
 const METRICS = {
   startMs: 'Process start to first read (ms)',
   get1: 'Reads per second, 1 caller',
