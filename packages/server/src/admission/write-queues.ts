@@ -228,7 +228,8 @@ export class WriteQueues {
   #time(result: Promise<CommandResult>): void {
     const { clock } = this.#options.env;
     const startedMs = clock.monotonicMs();
-    const isShallow = [...this.#flows.values()].every(({ inFlight }) => inFlight.count <= 1);
+    let isShallow = true;
+    for (const { inFlight } of this.#flows.values()) isShallow &&= inFlight.count <= 1;
     this.#isTiming = true;
     const end = (): void => void (this.#isTiming = false);
     result.then(() => {

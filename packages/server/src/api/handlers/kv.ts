@@ -7,6 +7,7 @@ import { encodedFrom } from '../audit/outcome.ts';
 import { type ServiceContext, handOver, header, withHeader } from './context.ts';
 import type { ServiceHandlers } from '../pipeline/chain.ts';
 import { encodeDeleteRange, encodeTxn, encodingCost, isLargeTxn, isSmall, txnEncodingCost } from './read/encode.ts';
+import { headerOnlyLength } from './read/encode-range.ts';
 import type { RangePipeline } from './read/range-pipeline.ts';
 import { streamRange } from './read/range-stream.ts';
 import type { Compactor } from '../tasks/compactor.ts';
@@ -45,7 +46,9 @@ export function kvHandlers(context: ServiceContext, ranges: RangePipeline, compa
 
   function putReply({ header: applied, prevKv }: pb.PutResponse, call: ServerCall): Reply<pb.PutResponse> {
     const response = { header: header(context, applied?.revision ?? 0), prevKv };
-    return prevKv === undefined ? handOver(call, pb.PutResponse, response) : admission.admitResponse(response, prevKv.value.length, call);
+    if (prevKv !== undefined) return admission.admitResponse(response, prevKv.value.length, call);
+    call.handOver?.(response, headerOnlyLength(response.header));
+    return response;
   }
 
   function deleteReply(response: pb.DeleteRangeResponse, call: ServerCall): Reply<pb.DeleteRangeResponse> {

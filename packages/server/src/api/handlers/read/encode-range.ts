@@ -43,6 +43,16 @@ export function encodedRangeLength({ header, kvs, more, count }: pb.RangeRespons
   return byteLength;
 }
 
+/** Returns the length of a response that has only a header. Encoding its two IDs would take as long as the rest of the reply. */
+export function headerOnlyLength({ clusterId, memberId, revision, raftTerm }: pb.ResponseHeader): number {
+  return fieldLength(idLength(clusterId) + idLength(memberId) + numberLength(revision) + numberLength(raftTerm));
+}
+
+function idLength(id: bigint): number {
+  if (id >= 0x100_0000_0000_0000n) return id >= 0x8000_0000_0000_0000n ? 11 : 10;
+  return id === 0n ? 0 : 1 + Math.ceil(id.toString(2).length / 7);
+}
+
 /** Returns the bytes that a pair adds to an encoded response, if its value has `valueBytes`. */
 export function encodedLength(kv: mvccpb.KeyValue, valueBytes: number): number {
   return fieldLength(lengthOf(kv, valueBytes));
