@@ -94,12 +94,9 @@ export class ClientWrites {
     const logged: LogCommand | ApiError = replica.proposer.encode(command, author);
     if (logged instanceof ApiError) return Promise.reject(logged);
     logged.outageWait = outageWaitOfWrite(call);
-    const applying = gate.submit(sender, logged, call);
-    // Only a command with a range or many reads can be left unfinished.
-    if (command.kind === 'put') return applying;
     const complete = (result: unknown): CommandResult | Promise<CommandResult> =>
       result instanceof Unfinished ? finish(result as Unfinished<CommandResult>, call) : (result as CommandResult);
-    return applying.then(complete);
+    return gate.submit(sender, logged, call).then(complete);
   }
 }
 
