@@ -36,6 +36,10 @@ export async function writeContents(kv: Store): Promise<void> {
 
   const events = kv.queue('app/events', text);
   for (const id of EVENTS) await events.send(id, { id, group: GROUP });
+
+  // The generated IDs of grouped jobs sort by time.
+  const steps = kv.queue('app/steps', text);
+  for (const step of EVENTS) await steps.send(step, { group: GROUP });
 }
 
 export async function checkContents(kv: Store): Promise<void> {
@@ -43,6 +47,7 @@ export async function checkContents(kv: Store): Promise<void> {
   await checkIndex(kv);
   await checkQueue(kv);
   await checkGroup(kv);
+  await checkGeneratedIds(kv);
 }
 
 async function checkValues(kv: Store): Promise<void> {
@@ -91,4 +96,12 @@ async function checkGroup(kv: Store): Promise<void> {
   );
   await worker.ended;
   assert.deepEqual(runs, EVENTS);
+}
+
+async function checkGeneratedIds(kv: Store): Promise<void> {
+  const jobs = await kv.queue('app/steps', text).list('waiting', { group: GROUP }).toArray();
+  assert.deepEqual(
+    jobs.toSorted((a, b) => (a.id < b.id ? -1 : 1)).map(({ value }) => value),
+    EVENTS,
+  );
 }
