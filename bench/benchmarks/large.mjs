@@ -10,6 +10,11 @@ import { dataDirectoryOf, load, scan, serve } from './large/member.mjs';
 import { MAX_KEYS, PAGE_KEYS } from './large/records.mjs';
 
 /** @typedef {import('./large/member.mjs').Store} Store */
+/** @typedef {import('./large/application.mjs').Figures} ApplicationFigures */
+/**
+ * @typedef {Awaited<ReturnType<typeof load>> & Awaited<ReturnType<typeof serve>> & Awaited<ReturnType<typeof scan>>} MemberFigures
+ * @typedef {MemberFigures & Store['dataset'] & { server: string, embedded?: ApplicationFigures, limited?: ApplicationFigures }} Figures
+ */
 /**
  * @typedef {object} Settings
  * @property {(keyof typeof SHAPES)[]} only
@@ -91,7 +96,7 @@ async function embed(store) {
   return { embedded: await application(), limited: await application(SMALL_LIMIT) };
 }
 
-/** @type {[label: string, pick: (figures: any) => number, isDetail?: 'detail'][]} */
+/** @type {[label: string, pick: (figures: Figures) => number | undefined, isDetail?: 'detail'][]} */
 const MEASUREMENTS = [
   ['Load, whole (s)', (f) => f.loadSeconds, 'detail'],
   ['Load, in its last fifth (keys/s)', (f) => f.loadPerSecond],
@@ -125,7 +130,7 @@ const MEASUREMENTS = [
 ];
 
 /**
- * @param {Record<string, any[]>} rows
+ * @param {Record<string, Figures[]>} rows
  * @param {typeof MEASUREMENTS} measurements
  */
 function tableOf(rows, measurements) {
@@ -139,10 +144,10 @@ function tableOf(rows, measurements) {
   );
 }
 
-/** @param {Record<string, any[]>} rows */
+/** @param {Record<string, Figures[]>} rows */
 export const format = (rows) => tableOf(rows, MEASUREMENTS);
 
-/** @param {Record<string, any[]>} rows */
+/** @param {Record<string, Figures[]>} rows */
 export const summarize = (rows) =>
   tableOf(
     rows,

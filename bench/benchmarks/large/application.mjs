@@ -5,6 +5,8 @@ import { handleJob } from '../../lib/processes.mjs';
 import { rateOf, secondsOf, watchMemory } from './meters.mjs';
 import { PAGE_KEYS, PREFIX, idOf, recordsOf } from './records.mjs';
 
+/** @typedef {Awaited<ReturnType<typeof measure>>} Figures */
+
 /** @param {{ directory: string, dataset: import('./records.mjs').Dataset, seconds: number, memoryLimit?: `${number}MiB` }} job */
 async function measure({ directory, dataset, seconds, memoryLimit }) {
   const { anyIndex, check, valueOf } = recordsOf(dataset);
