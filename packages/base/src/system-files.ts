@@ -19,6 +19,7 @@ export function placeholderOf(name: string): string {
 /**
  * Whether `name` is what a cloud drive may have made of the file `original`: a placeholder, or another name with the same
  * extension, such as `NAME 2.EXT`. Backups such as `NAME.EXT.bak`, sidecars such as `._NAME`, and temporary files are neither.
+ * Nor is a folder that a person has put aside, as `raft-old`. OneDrive's suffix differs by its capitals, as in `raft-DESKTOP-4F2`.
  */
 export function standsFor(name: string, original: string): boolean {
   if (name === placeholderOf(original)) return true;
@@ -26,6 +27,7 @@ export function standsFor(name: string, original: string): boolean {
   const [, stem = '', extension] = /^([^.]*)(.*)$/s.exec(original) ?? [];
   const at = name.indexOf(stem);
   const rest = name.slice(at + stem.length);
+  if (extension === '' && /^[-_][^A-Z]*$/.test(rest)) return false;
   return (at === 0 || name[at - 1] === ' ') && !/^[\da-z]/i.test(rest) && (/\.\w+$|~$/.exec(rest)?.[0] ?? '') === extension;
 }
 

@@ -61,7 +61,8 @@ test('copies and placeholders stand for a file, but sidecars, backups and other 
     for (const stray of straysOf(name)) assert.equal(standsFor(stray, name), !SIDECAR_OR_BACKUP.test(stray), stray);
   for (const other of ['000012.wal', '000012 2.sst', '0000123.wal', '1000012.wal', '000012.wal:Zone.Identifier', '000012.wal 2.tmp'])
     assert.equal(standsFor(other, '000012.wal'), false, other);
-  assert.equal(standsFor('raft.bak-2027-01-04', 'raft'), false);
+  for (const aside of ['raft.bak-2027-01-04', 'raft-broken', 'raft_backup', 'raft-2027-01-04'])
+    assert.equal(standsFor(aside, 'raft'), false, aside);
 });
 
 for (const crashes of [true, false])
@@ -214,11 +215,16 @@ test('a restore does not pass over a renamed timeline, unless it names another',
   const { keys } = await backup.rebuild();
   await fs.makeDirectory(`/backup/${'f'.repeat(32)} 2`);
   assert.equal((await backup.rebuild()).keys, keys, 'a folder without a base backup is no timeline');
-  for (const path of pathsIn(fs, new RegExp(cluster))) {
-    const copy = path.replace(cluster, `${'f'.repeat(32)} 3`);
-    await fs.makeDirectory(copy.replace(/\/[^/]+$/, ''));
-    await fs.link(path, copy);
-  }
+  const copyTo = async (name: string): Promise<void> => {
+    for (const path of pathsIn(fs, new RegExp(cluster))) {
+      const copy = path.replace(cluster, name);
+      await fs.makeDirectory(copy.replace(/\/[^/]+$/, ''));
+      await fs.link(path, copy);
+    }
+  };
+  await copyTo(`${'f'.repeat(32)}-old`);
+  assert.equal((await backup.rebuild()).keys, keys, 'an operator may put a timeline aside');
+  await copyTo(`${'f'.repeat(32)} 3`);
   await assert.rejects(backup.rebuild(), /f 3" exists: rename it back/);
   assert.equal((await backup.rebuild({ cluster })).keys, keys);
 });
