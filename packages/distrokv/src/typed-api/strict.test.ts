@@ -255,11 +255,13 @@ test('json(schema) warns of a default time that it loses, even while the clock i
   let runs = 0;
   const stoppedMs = now();
   await write('constant', () => Date.UTC(9999, 0));
+  await write('endOfTime', () => Date.UTC(9999, 0) - 1);
   await write('created', () => stoppedMs);
+  await write('expires', () => Math.floor(stoppedMs / 1000) * 1000 + 86_400_123);
   await write('changing', () => ++runs);
   assert.deepEqual(
     warnings.map((warning) => /generated default of "(\w+)"/.exec(warning)?.[1]),
-    ['created', 'changing'],
+    ['created', 'expires', 'changing'],
   );
 });
 

@@ -11,8 +11,11 @@ interface Mismatch {
   readonly isStored: boolean;
 }
 
-/** A default date that lies this close to the store's time is taken for a reading of the clock. */
 const NOW_WITHIN_MS = 60_000;
+
+/** A constant that somebody has typed is the start or the end of a second. So may be a stopped clock, but that is close to the store's. */
+const comesFromClock = (date: Date, nowMs: number): boolean =>
+  date.getUTCMilliseconds() % 999 > 0 || Math.abs(date.getTime() - nowMs) < NOW_WITHIN_MS;
 
 /** Describes each stored field that the schema ignores, and each missing one that it fills in with a new value at each read. */
 export function surprisesIn(stored: unknown, output: unknown, checked: (value: unknown) => unknown, nowMs: number = Number.NaN): string[] {
@@ -25,8 +28,8 @@ export function surprisesIn(stored: unknown, output: unknown, checked: (value: u
     if (isStored) return wasAsked(record, name) ? [] : `stores ${nameOf(path)}, which its schema does not declare`;
     const [first, second] = [output, read].map((whole) => path.reduce(partAt, whole));
     // Two readings of the clock are often equal, and under fake timers always.
-    const isNow = isDate(first) && first !== second && Math.abs(first.getTime() - nowMs) < NOW_WITHIN_MS;
-    const isGenerated = wasAsked(record, name) && (isNow || !isAlike(first, second));
+    const isTime = isDate(first) && first !== second && comesFromClock(first, nowMs);
+    const isGenerated = wasAsked(record, name) && (isTime || !isAlike(first, second));
     return isGenerated ? `does not store the generated default of ${nameOf(path)}` : [];
   });
 }
