@@ -182,27 +182,24 @@ test('a codec that returns no Uint8Array works if it reads its values back', asy
   assert.deepEqual([...((await client.get('flags')).kvs[0]?.value ?? [])], [1, 0, 0, 0]);
 });
 
-test('keys that are encoded as strings or lists work until a write would overwrite another', async (t) => {
-  const { kv } = await setUp(t);
+test('keys that are encoded as strings or lists cause one warning, and may take the place of an expired key', async (t) => {
   const rows = [
     [z.string(), 'ada', 'config', 'bob'],
     [z.string(), '105', '42', '1.5'],
     [z.tuple([z.number(), z.number()]), [1, 44], [44, 1], [1, 300]],
     [z.tuple([z.string(), z.number()]), ['a', 1], ['a', 2], ['b', 1]],
   ] as [unknown, string, string, string][];
-  for (const [i, [codec, first, other, colliding]] of rows.entries()) {
-    const space = kv.space(`${i}/`, json(), codec as Codec<string>);
-    assert.deepEqual([await space.get(colliding), await space.get(first), await space.delete(colliding)], [undefined, undefined, false]);
-    await space.setMany([[first, 1], [other, 2]]); // prettier-ignore
-    for (const [name, write] of SPACE_WRITES)
-      if (name !== 'register') await assert.rejects(write(space, colliding, 3), /would be the same key as/, name);
-    assert.deepEqual(await space.getMany([first, other, colliding]), [1, 2, 1]);
-    for (const remove of [() => space.delete(first), () => space.clear({}), () => space.transaction(async (tx) => tx.delete(first))]) {
-      await remove();
-      await space.set(colliding, 3);
-      await space.delete(colliding);
-      await space.set(first, 1);
-    }
+  for (const [codec, first, other, colliding] of rows) {
+    const { kv, warnings, advance } = await setUp(t);
+    const space = kv.space('a/', json(), codec as Codec<string>);
+    await space.set(first, 1, { ttl: '2s' });
+    await space.set(other, 2);
+    assert.deepEqual(await space.getMany([first, other]), [1, 2]);
+    await advance(10_000);
+    assert.equal(await space.get(first), undefined);
+    await space.set(colliding, 3);
+    assert.deepEqual(await space.getMany([other, colliding]), [2, 3]);
+    assert.equal(warnings.filter((warning) => /overwrite each other/.test(warning)).length, 1);
   }
 });
 

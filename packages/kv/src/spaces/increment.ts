@@ -21,7 +21,7 @@ type IncrementCall = BatchedCall<CheckedIncrement, number>;
 
 export async function increment<V, K>(ns: Namespace<V, K>, key: K, by: number, options: IncrementOptions): Promise<number> {
   const { ttl } = checkOptions('increment', options, INCREMENT_OPTIONS);
-  const write = { key: ns.encodeWrittenKey(key), by: checkAmount(by), expiry: ns.session.expiryOf(ttl), codec: ns.values };
+  const write = { key: ns.encodeKey(key), by: checkAmount(by), expiry: ns.session.expiryOf(ttl), codec: ns.values };
   const { session } = ns;
   // Both directions are one kind, or a count that goes up and down would take a commit for each call.
   return session.order.add(write.key, write, options, { kind: 'increment', run: (calls, shared) => commitAll(session, calls, shared) });

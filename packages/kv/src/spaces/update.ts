@@ -44,7 +44,7 @@ export function updateOf<V, K>(ns: Namespace<V, K>, key: K, change: (old: V | un
     return { value: isNormalizing(ns.values) ? ns.values.decode(encoded) : value, encoded };
   };
   return {
-    key: ns.encodeWrittenKey(key),
+    key: ns.encodeKey(key),
     expiry: ttl === 'keep' ? undefined : ns.session.expiryOf(ttl),
     // A batch runs in the asynchronous context of the call that started it, which may be another request.
     change: ns.session.env.bindContext?.(run) ?? run,

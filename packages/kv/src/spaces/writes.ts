@@ -8,7 +8,6 @@ import type { Bounds, Pair, SetManyOptions, SetOptions } from '../space.ts';
 import type { Expiry, Ttl } from '../ttl.ts';
 import { type Condition, type Put, type Write, checkClaim, commit, claimConditions, keyChange, unchanged } from './commit.ts';
 import { BOUND_OPTIONS, type Namespace } from './namespace.ts';
-import { forgetKey, forgetRange } from './string-keys.ts';
 
 const GUARD_OPTIONS: OptionNames<Guard> = { holding: true, signal: true };
 const SET_OPTIONS: OptionNames<SetOptions> = { ttl: true, ifAbsent: true, ifRevision: true, ...GUARD_OPTIONS };
@@ -41,11 +40,7 @@ export function putOfSet<V, K>(
   options: SetOptions,
 ): { readonly write: Put; readonly conditions: Condition[] } {
   const { ttl, ifAbsent, holding } = checkOptions('set', options, SET_OPTIONS);
-  const write: Put = {
-    key: ns.encodeWrittenKey(key),
-    value: ns.encodeValue(value),
-    expiry: ttl === 'keep' ? ttl : ns.session.expiryOf(ttl),
-  };
+  const write: Put = { key: ns.encodeKey(key), value: ns.encodeValue(value), expiry: ttl === 'keep' ? ttl : ns.session.expiryOf(ttl) };
   const conditions = [...claimConditions(holding), ...revisionCondition(write.key, options)];
   if (ifAbsent === true) conditions.push(unchanged(write.key, 0));
   return { write, conditions };
@@ -79,7 +74,7 @@ export function putsOfSetMany<V, K>(ns: Namespace<V, K>, pairs: Iterable<Pair<K,
     if (!Array.isArray(pair)) throw new TypeError(`setMany: expected [key, value] pairs, got ${typeof pair}`);
     const [key, value, own = {}] = pair as Pair<K, V>;
     const expiry = session.expiryOf(checkOptions('setMany', own, { ttl: true }).ttl) ?? defaultExpiry;
-    const put = { key: ns.encodeWrittenKey(key), value: ns.encodeValue(value), expiry };
+    const put = { key: ns.encodeKey(key), value: ns.encodeValue(value), expiry };
     puts.set(mapKeyOf(put.key), put);
   }
   return [...puts.values()];
@@ -125,7 +120,6 @@ export async function remove<V, K>(
   const { session } = ns;
   const fullKey = ns.encodeKey(key);
   const conditions = conditionsOfDelete(fullKey, options);
-  forgetKey(session, fullKey);
   const send = (call: Call): Promise<number> =>
     deleteRange(session, conditions, singleKeyRange(fullKey), companions && singleKeyRange(companions.deleted.encodeKey(key)), call);
   const deleting = companions
@@ -156,7 +150,6 @@ export async function clear<V, K>(ns: Namespace<V, K>, bounds: Bounds<K>, option
   const range = ns.range(bounds);
   if (range === undefined) return checkClaim(session, options).then(() => 0);
   const conditions = claimConditions(options.holding);
-  forgetRange(session, range);
   const [deleted, ordered] = [companions?.deleted.range(bounds), companions?.ordered.range(bounds)];
   return session.order.deleteRanges(ordered ? [range, ordered] : [range], options, () =>
     deleteRange(session, conditions, range, deleted, options),
