@@ -14,6 +14,7 @@ import { llmsText } from './llms.mjs';
 import { PICTURE } from './markdown.mjs';
 import { listFiles, readPages, safePath, stagedName } from './repository.mjs';
 import { searchData } from './search/documents.mjs';
+import { KEYWORDS_FILE, parseKeywords } from './search/keywords.mjs';
 import { courseSidebar, manualSidebar } from './sidebar.mjs';
 
 /**
@@ -40,6 +41,7 @@ export async function buildSite(root, outDir, base) {
     const files = listFiles(root);
     const pages = readPages(root, files);
     const [manual, course] = [manualSidebar(pages), courseSidebar(pages)];
+    const keywords = parseKeywords(readFileSync(`${root}/${KEYWORDS_FILE}`, 'utf8'), pages);
     log('generating the API reference');
     const api = await writeApiDocs(root, `${work}/api`, { Manual: `${base}docs/`, Examples: `${base}examples/` });
 
@@ -54,7 +56,7 @@ export async function buildSite(root, outDir, base) {
 
     write(`${outDir}/llms.txt`, llmsText(pages, [...manual, ...course]));
     for (const { file, text } of pages.values()) write(`${outDir}/${safePath(file)}`, text);
-    write(`${outDir}/search.json`, JSON.stringify(searchData(pages, api.symbols)));
+    write(`${outDir}/search.json`, JSON.stringify(searchData(pages, api.symbols, keywords)));
     cpSync(`${work}/api`, `${outDir}/api`, { recursive: true });
     await bundlePlayground(root, `${outDir}/playground`);
     const missingCode = writeSources(root, `${outDir}/playground`).map((link) => `playground: ${link} does not exist`);

@@ -86,6 +86,7 @@ const QUESTIONS: Readonly<Record<string, RegExp>> = {
   'why are my writes slow': /troubleshooting|durability/,
   'transacton conflict': /transactions/,
   'how does Raft elect a leader': /04-election/,
+  'pub/sub': /watches/,
   setMany: /api\/.*#setmany/,
 };
 
@@ -99,6 +100,21 @@ test('the search has the right page among its first three results', async () => 
     assert.match(found.slice(0, 3).join(' '), page, question);
   }
   for (const query of ['', 'how do I', '(*[', 'qqqqzzzz']) assert.deepEqual(search(query), [], query);
+});
+
+test('keywords for a section that does not exist fail the build', async () => {
+  const { parsePage } = await load<{ parsePage: (file: string, text: string) => unknown }>('site/repository.mjs');
+  const { parseKeywords } = await load<{ parseKeywords: (text: string, pages: unknown) => Map<{ title: string }, string> }>(
+    'site/search/keywords.mjs',
+  );
+  const pages = new Map([['docs/a.md', parsePage('docs/a.md', '# Page\n\n## A part\n')]]);
+  const parsed = [...parseKeywords('# A comment\r\n\r\na.md: one\r\na.md#a-part: two: three\r\n', pages)];
+  assert.deepEqual(
+    parsed.map(([{ title }, words]) => `${title}: ${words}`),
+    ['Page: one, ', 'A part: two: three, '],
+  );
+  for (const line of ['b.md: word', 'a.md#gone: word', 'a.md word'])
+    assert.throws(() => parseKeywords(`\n${line}`, pages), /search-keywords\.txt:2 names no section/);
 });
 
 test('llms.txt leads to the Markdown of every page of the manual and the course', () => {

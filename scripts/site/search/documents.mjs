@@ -31,9 +31,10 @@ const codeOf = (tokens) => tokens.map(({ type, content }) => (type === 'fence' ?
 /**
  * @param {Map<string, Page>} pages
  * @param {import('../../api-docs/main.mjs').ApiSymbol[]} symbols
+ * @param {Map<import('../repository.mjs').Section, string>} keywords
  * @returns {import('./search.mjs').SearchData}
  */
-export function searchData(pages, symbols) {
+export function searchData(pages, symbols, keywords) {
   // The text of a link says in other words what its target is about.
   const links = [...pages.values()]
     .filter(({ file }) => file.startsWith('docs/'))
@@ -53,6 +54,7 @@ export function searchData(pages, symbols) {
       sections: sections.map(({ anchor, title: heading, tokens }, i) => ({
         anchor: i === 0 ? '' : anchor,
         heading: i === 0 ? '' : heading,
+        keywords: keywords.get(sections[i]) ?? '',
         labels: labels(incoming.filter((link) => (link.anchor || sections[0].anchor) === anchor)),
         // The notes on the implementation are found by their headings and opening words, which halves the download.
         text: part === 'Project' ? proseOf(tokens).slice(0, 160) : proseOf(tokens),

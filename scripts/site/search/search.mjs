@@ -6,7 +6,7 @@ import MiniSearch from 'minisearch';
 import { synonyms, termsOf, termsOfQuery } from './words.mjs';
 
 /**
- * @typedef {{ anchor: string, heading: string, text: string }} Section
+ * @typedef {{ anchor: string, heading: string, keywords: string, text: string }} Section
  * @typedef {{ part: string, weight: number, title: string, address: string }} Page
  * @typedef {{ name: string, title: string, module: string, address: string, text: string }} Name
  * @typedef {{ pages: Page[], sections: (Section & { page: number })[], names: Name[], pageIndex: object, sectionIndex: object }} SearchData
@@ -16,8 +16,8 @@ import { synonyms, termsOf, termsOfQuery } from './words.mjs';
  */
 
 /** How many times a word counts in each field. */
-const PAGE_FIELDS = { title: 12, headings: 3, opening: 3, text: 1 };
-const SECTION_FIELDS = { title: 2, heading: 4, labels: 2, text: 1, code: 1 };
+const PAGE_FIELDS = { title: 12, headings: 3, keywords: 4, opening: 3, text: 1 };
+const SECTION_FIELDS = { title: 2, heading: 4, keywords: 3, labels: 2, text: 1, code: 1 };
 const PAGE_BM25 = { k: 20, b: 0.5, d: 0 };
 const SECTION_BM25 = { k: 2, b: 0.7, d: 0 };
 const SYNONYM_WEIGHT = 0.9;
@@ -58,13 +58,14 @@ export function createIndex(pages, names) {
   const wholePages = pages.map(({ title, description, sections }) => ({
     title: [...new Set(`${title} ${description}`.toLowerCase().split(/\W+/))].join(' '),
     headings: sections.map(({ heading }) => heading).join('. '),
+    keywords: sections.map(({ keywords }) => keywords).join(''),
     opening: sections[0]?.text.slice(0, 400) ?? '',
     text: sections.map(({ text }) => text).join(' '),
   }));
   const sections = pages.flatMap(({ title, sections }, page) => sections.map((section) => ({ ...section, title, page })));
   return {
     pages: pages.map(({ part, weight, title, address }) => ({ part, weight, title, address })),
-    sections: sections.map(({ anchor, heading, text, page }) => ({ anchor, heading, text, page })),
+    sections: sections.map(({ anchor, heading, keywords, text, page }) => ({ anchor, heading, keywords, text, page })),
     names,
     pageIndex: indexOf(PAGE_FIELDS, wholePages),
     sectionIndex: indexOf(SECTION_FIELDS, sections),
@@ -152,8 +153,8 @@ function scores(index, bm25, concepts) {
  * @param {Section} section
  * @returns {Phrases}
  */
-function phrasesOf(title, { heading, text }) {
-  return { heading: ` ${termsOf(heading || title).join(' ')} `, text: ` ${termsOf(text).join(' ')} ` };
+function phrasesOf(title, { heading, keywords, text }) {
+  return { heading: ` ${termsOf(`${heading || title}, ${keywords}`).join(' ')} `, text: ` ${termsOf(text).join(' ')} ` };
 }
 
 /**
