@@ -27,6 +27,8 @@ import type { World } from './world/world.ts';
 const ELECTION_DEADLINE_MS = 3 * 2 * serverDefaults.electionMs;
 /** The time that a member has to recover from its disk and start. */
 const START_DEADLINE_MS = 5000;
+/** A start that has met read errors asks its peers for a store ten times, a second apart. If they cannot help, it fails, and the next succeeds. */
+const FUTILE_RECOVERY_MS = 10_000;
 /** The time that a new member has to obtain its ID, receive a snapshot and restart on it. */
 const JOIN_DEADLINE_MS = 20_000;
 const RESPONSE_DEADLINE_MS = 10_000;
@@ -46,6 +48,9 @@ export interface LivenessOptions {
   /** Runs once the core has a leader, before it must serve every request. */
   readonly onRecovered: () => Promise<void>;
 }
+
+/** A member that joins, or whose files are corrupt, cannot start before the others have a leader. */
+const hasStarted = ({ process, joins, disk }: Machine): boolean => process?.server !== undefined || joins !== 'no' || disk.isCorrupt;
 
 export class LivenessPhase {
   readonly #options: LivenessOptions;
@@ -78,14 +83,12 @@ export class LivenessPhase {
    */
   async run(): Promise<readonly Machine[]> {
     const { world } = this.#options;
+    const isStarting = this.#core.some((machine) => machine.process !== undefined && !hasStarted(machine));
     this.#heal();
     world.trace.note('heal', `liveness phase: the healthy core is ${this.#core.map(({ name }) => name).join(' ')}`);
-    await world.until(
-      START_DEADLINE_MS,
-      () => this.#core.every((machine) => machine.process?.server !== undefined || machine.joins !== 'no' || machine.disk.isCorrupt),
-      'not all healed members started',
-    );
     const slowestRate = Math.min(...this.#options.plan.machines.map(({ clockRate }) => clockRate));
+    const startDeadlineMs = START_DEADLINE_MS + (isStarting ? FUTILE_RECOVERY_MS / slowestRate : 0);
+    await world.until(startDeadlineMs, () => this.#core.every(hasStarted), 'not all healed members started');
     await world.until(ELECTION_DEADLINE_MS / slowestRate, () => this.#hasLeader(), 'the healed majority did not elect a leader');
     this.#settleAddresses();
     await world.until(JOIN_DEADLINE_MS, () => this.#members.length > 0 && this.#members.every(isUp), 'a new member did not join');
