@@ -29,7 +29,9 @@ export async function saveSnapshot(session: Session, path: string, call: Call): 
       session.throwIfStopped(call.signal);
       if (error instanceof FsError)
         throw new KvError('refused', withDiskRemedy(`cannot save the snapshot to ${path}: ${messageOf(error)}`, error), { cause: error });
-      if (!(error instanceof KvError && error.retryable) || transfers === MAX_TRANSFERS) throw error;
+      // The login may have ended since the call above, which renews it in the next round.
+      const mayPass = error instanceof KvError && (error.retryable || error.reason === 'unauthenticated');
+      if (!mayPass || transfers === MAX_TRANSFERS) throw error;
     }
   }
 }

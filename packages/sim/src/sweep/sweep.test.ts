@@ -48,6 +48,7 @@ const REGRESSIONS = [
   'kv.rateLimit on etcd, alone, crash of the only member',
   'kv.rateLimit on etcd, alone, no leader',
   'kv.rateLimit with a cost on etcd, 100 at once, no leader at request 7',
+  'kv.saveSnapshot on etcd, 100 at once, restore',
   'kv.semaphore on DistroKV, 100 at once, dead connection to one of three members at request 1',
   'kv.semaphore on DistroKV, 100 at once, lost response',
   'kv.transaction on DistroKV, 100 at once, crash of the only member',
