@@ -255,9 +255,9 @@ test('json(schema) warns of a default time that it loses, even while the clock i
   let runs = 0;
   const stoppedMs = now();
   await write('constant', () => Date.UTC(9999, 0));
-  await write('endOfTime', () => Date.UTC(9999, 0) - 1);
+  await write('never', () => 0);
   await write('created', () => stoppedMs);
-  await write('expires', () => Math.floor(stoppedMs / 1000) * 1000 + 86_400_123);
+  await write('expires', () => stoppedMs + 365 * 86_400_000);
   await write('changing', () => ++runs);
   assert.deepEqual(
     warnings.map((warning) => /generated default of "(\w+)"/.exec(warning)?.[1]),

@@ -11,11 +11,8 @@ interface Mismatch {
   readonly isStored: boolean;
 }
 
-const NOW_WITHIN_MS = 60_000;
-
-/** A constant that somebody has typed is the start or the end of a second. So may be a stopped clock, but that is close to the store's. */
-const comesFromClock = (date: Date, nowMs: number): boolean =>
-  date.getUTCMilliseconds() % 999 > 0 || Math.abs(date.getTime() - nowMs) < NOW_WITHIN_MS;
+/** A default date within ten years of the store's time may derive from the clock. One such as 1970 or 9999 is taken for a constant. */
+const NEAR_MS = 10 * 365 * 86_400_000;
 
 /** Describes each stored field that the schema ignores, and each missing one that it fills in with a new value at each read. */
 export function surprisesIn(stored: unknown, output: unknown, checked: (value: unknown) => unknown, nowMs: number = Number.NaN): string[] {
@@ -28,7 +25,7 @@ export function surprisesIn(stored: unknown, output: unknown, checked: (value: u
     if (isStored) return wasAsked(record, name) ? [] : `stores ${nameOf(path)}, which its schema does not declare`;
     const [first, second] = [output, read].map((whole) => path.reduce(partAt, whole));
     // Two readings of the clock are often equal, and under fake timers always.
-    const isTime = isDate(first) && first !== second && comesFromClock(first, nowMs);
+    const isTime = isDate(first) && first !== second && Math.abs(first.getTime() - nowMs) < NEAR_MS;
     const isGenerated = wasAsked(record, name) && (isTime || !isAlike(first, second));
     return isGenerated ? `does not store the generated default of ${nameOf(path)}` : [];
   });
