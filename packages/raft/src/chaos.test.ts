@@ -53,6 +53,10 @@ test('delayed votes may elect a leader that lacks what a later term has committe
   assert.ok(runChaos(122_553_655, 5, 5 * eventsPerMember).committed > 24);
 });
 
+test('a sole member may lead a term again that no disk and no peer has seen', () => {
+  assert.ok(runChaos(268_538_255, 1, eventsPerMember).committed > 1);
+});
+
 test('the same seed produces the same run', () => {
   assert.deepEqual(runChaos(7, 3, 3000), runChaos(7, 3, 3000));
 });

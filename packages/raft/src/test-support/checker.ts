@@ -47,6 +47,8 @@ export class Checker {
   readonly #leaders: Map<Term, string> = new Map();
   readonly #votes: Map<string, MemberId> = new Map();
   readonly #entries: Map<string, { readonly entry: Entry; readonly termBefore: Term }> = new Map();
+  /** The terms in which any member has sent a message. */
+  readonly #publicTerms: Set<Term> = new Set();
   /** Every entry that any member has ever committed. `committed[i]` holds index i + 1. */
   readonly committed: Entry[] = [];
   /** For each committed entry, the term of the member that reported it first. */
@@ -59,10 +61,17 @@ export class Checker {
 
   /** Checks a Ready. `status` is the member's status when the Ready was taken. */
   ready(member: ObservedMember, ready: Ready, status: RaftStatus): void {
+    this.#forgetLostTerm(member, status);
     this.#checkLog(member, ready, status);
     this.#checkCommit(member, status);
     this.#checkLeader(member, status);
     this.#checkApply(member, ready);
+  }
+
+  /** A sole member may lead a term again that a crash has erased, with other entries, if no message has revealed that term. */
+  #forgetLostTerm({ disk, leaderTerm }: ObservedMember, { role, term }: RaftStatus): void {
+    if (role !== 'leader' || leaderTerm === term || disk.hardState.term >= term || this.#publicTerms.has(term)) return;
+    for (const [key, { entry }] of this.#entries) if (entry.term === term) this.#entries.delete(key);
   }
 
   /**
@@ -163,6 +172,7 @@ export class Checker {
    * Checks that a member votes at most once per term, across restarts. Requesting votes counts as voting for itself.
    */
   sent(message: Message): void {
+    this.#publicTerms.add(message.term);
     if (message.kind !== 'request-vote' && !(message.kind === 'request-vote-response' && message.granted)) return;
     const voted = message.kind === 'request-vote' ? message.from : message.to;
     const before = this.#votes.get(`${message.from}/${message.term}`);
