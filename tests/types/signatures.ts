@@ -123,9 +123,10 @@ class SignatureChecks {
     const { label, name, released, isTypeOnly } = subject;
     if (node.type === 'TSDeclareFunction' && !isTypeOnly) this.#call(subject, `call ${label}`, name, node);
     else if (node.type === 'VariableDeclaration' && !isTypeOnly) {
-      // A constant without an annotation has a literal type, such as a version, and may change its value.
+      // A constant without an annotation has a literal type, and may change its value. So may the version of the package.
       const type = (node.declarations[0]?.id as { readonly typeAnnotation?: ESTree.TSTypeAnnotation | null } | undefined)?.typeAnnotation;
-      this.#add(`read ${label}`, fn([], '', type ? this.#print(released, type.typeAnnotation) : 'unknown', name));
+      const isLiteral = !type || (label === 'version' && type.typeAnnotation.type === 'TSTypeQuery');
+      this.#add(`read ${label}`, fn([], '', isLiteral ? 'unknown' : this.#print(released, type.typeAnnotation), name));
     } else if (node.type === 'TSTypeAliasDeclaration') {
       const { parameters, args } = this.#generics(released, node);
       const old = this.#copy(released) + args;
