@@ -76,6 +76,12 @@ export class Deployment {
     return (await this.residents.operator.client.delete(APP, { prefix: true })).header?.revision ?? 0;
   }
 
+  async discardHistory(): Promise<void> {
+    const { client } = this.residents.operator;
+    await client.put(APP, '');
+    await client.compact(await this.deleteKeys(), { physical: true });
+  }
+
   /** Removes the users, roles and quotas that have got new names. */
   async deleteRecords(): Promise<void> {
     const { userList, userDelete, roleList, roleDelete } = pb.Auth.methods;
@@ -91,8 +97,7 @@ export class Deployment {
   async settle(): Promise<Holdings> {
     const { client } = this.residents.operator;
     await this.sleep(SETTLE_MS);
-    await client.put(APP, '');
-    await client.compact(await this.deleteKeys(), { physical: true });
+    await this.discardHistory();
     // On etcd, a key with a long TTL has a lease, which outlives the key by design.
     let leases = 0;
     for (const { id } of (await client.leases()).leases)

@@ -57,6 +57,8 @@ export class LeakSweep {
     const { seed, count, isSample } = this.#options;
     const draw = hashOf(name, seed);
     const endings = Object.entries(ENDINGS).filter((_, i, all) => !isSample || i === draw % all.length);
+    // Each of the many snapshots would otherwise hold the history of all earlier subjects.
+    if (/snapshot/i.test(name)) await this.#deployment.discardHistory();
     let requests = 0;
     for (const [way, ending] of [['success', SUCCESS] as const, ...endings]) {
       this.cells++;
