@@ -12,6 +12,7 @@ const EVERYTHING = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
 const TOKEN_TTL_MS = 30_000;
 /** Outlasts every timeout, token and lease that the calls leave behind. */
 const SETTLE_MS = 150_000;
+const ABANDONED_MS = 1000;
 /** Longer than the period of the log's truncation. */
 const TRUNCATION_MS = 11_000;
 
@@ -87,6 +88,8 @@ export class Deployment {
     const { userList, userDelete, roleList, roleDelete } = pb.Auth.methods;
     const { client } = this.residents.operator;
     const isNew = (name: string): boolean => name.startsWith(NEW_NAME);
+    // A deletion that its caller has given up on may still be on its way.
+    await this.sleep(ABANDONED_MS);
     await this.logIn();
     for (const name of (await this.#call(userList, {})).users.filter(isNew)) await this.#call(userDelete, { name });
     for (const role of (await this.#call(roleList, {})).roles.filter(isNew)) await this.#call(roleDelete, { role });
