@@ -110,6 +110,10 @@ export class Deployment {
     for (const endpoint of this.#endpoints) await client.defragment(endpoint);
     await this.sleep(TRUNCATION_MS);
     const { machines } = this.cluster;
+    // A simulated disk remembers each removed file until its directory is synced, which a kernel does by itself.
+    for (const { disk } of machines)
+      for (const directory of new Set(disk.fs.files().map(({ path }) => path.replace(/\/[^/]*$/, ''))))
+        await disk.fs.syncDirectory(directory);
     return {
       leases,
       watches: machines.reduce((sum, { store }) => sum + store.watches.size, 0),
