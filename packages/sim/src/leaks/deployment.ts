@@ -1,6 +1,6 @@
 // The cluster of the leak sweep and its resident processes. None of them is ever restarted, so they keep what they leak.
 import { defined, fromUtf8 } from '@distrokv/base';
-import { SimulatedTime } from '@distrokv/env';
+import { type MemoryFileSystem, SimulatedTime } from '@distrokv/env';
 import { type Method, authpb, etcdserverpb as pb } from '@distrokv/proto';
 import { APP } from '../sweep/row.ts';
 import { Cluster } from '../world/cluster.ts';
@@ -18,6 +18,16 @@ const TRUNCATION_MS = 11_000;
 
 /** What the members hold for their clients. */
 export type Holdings = Readonly<Record<'leases' | 'watches' | 'calls in progress', number>>;
+
+/** A simulated disk remembers each removed entry until its directory is synced, which a kernel does by itself. */
+async function syncDirectories(fs: MemoryFileSystem): Promise<void> {
+  const files = new Set(fs.files().map(({ path }) => path));
+  const directories = ['/data'];
+  for (const directory of directories) {
+    await fs.syncDirectory(directory);
+    for (const name of await fs.readDirectory(directory)) if (!files.has(`${directory}/${name}`)) directories.push(`${directory}/${name}`);
+  }
+}
 
 export class Deployment {
   readonly cluster: Cluster<SimulatedTime>;
@@ -110,10 +120,7 @@ export class Deployment {
     for (const endpoint of this.#endpoints) await client.defragment(endpoint);
     await this.sleep(TRUNCATION_MS);
     const { machines } = this.cluster;
-    // A simulated disk remembers each removed file until its directory is synced, which a kernel does by itself.
-    for (const { disk } of machines)
-      for (const directory of new Set(disk.fs.files().map(({ path }) => path.replace(/\/[^/]*$/, ''))))
-        await disk.fs.syncDirectory(directory);
+    for (const { disk } of machines) await syncDirectories(disk.fs);
     return {
       leases,
       watches: machines.reduce((sum, { store }) => sum + store.watches.size, 0),
