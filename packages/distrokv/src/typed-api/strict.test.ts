@@ -256,12 +256,14 @@ test('json(schema) warns of a default time that it loses, even while the clock i
   const stoppedMs = now();
   await write('constant', () => Date.UTC(9999, 0));
   await write('never', () => 0);
+  await write('last', () => Date.UTC(9999, 0) - 1);
   await write('created', () => stoppedMs);
-  await write('expires', () => stoppedMs + 365 * 86_400_000);
+  await write('expires', () => Date.UTC(new Date(stoppedMs).getUTCFullYear() + 11, 0));
+  await write('distant', () => Date.UTC(2200, 0) + 123);
   await write('changing', () => ++runs);
   assert.deepEqual(
     warnings.map((warning) => /generated default of "(\w+)"/.exec(warning)?.[1]),
-    ['created', 'expires', 'changing'],
+    ['created', 'expires', 'distant', 'changing'],
   );
 });
 

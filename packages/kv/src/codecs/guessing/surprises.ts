@@ -11,8 +11,8 @@ interface Mismatch {
   readonly isStored: boolean;
 }
 
-/** A default date within ten years of the store's time may derive from the clock. One such as 1970 or 9999 is taken for a constant. */
-const NEAR_MS = 10 * 365 * 86_400_000;
+/** Within twenty years of the store's time, even a round date may derive from the clock, as "midnight in ten years" does. */
+const NEAR_MS = 20 * 365.25 * 86_400_000;
 
 /** Describes each stored field that the schema ignores, and each missing one that it fills in with a new value at each read. */
 export function surprisesIn(stored: unknown, output: unknown, checked: (value: unknown) => unknown, nowMs: number = Number.NaN): string[] {
@@ -25,10 +25,15 @@ export function surprisesIn(stored: unknown, output: unknown, checked: (value: u
     if (isStored) return wasAsked(record, name) ? [] : `stores ${nameOf(path)}, which its schema does not declare`;
     const [first, second] = [output, read].map((whole) => path.reduce(partAt, whole));
     // Two readings of the clock are often equal, and under fake timers always.
-    const isTime = isDate(first) && first !== second && Math.abs(first.getTime() - nowMs) < NEAR_MS;
+    const isTime = isDate(first) && first !== second && !looksConstant(first, nowMs);
     const isGenerated = wasAsked(record, name) && (isTime || !isAlike(first, second));
     return isGenerated ? `does not store the generated default of ${nameOf(path)}` : [];
   });
+}
+
+/** A person writes a date such as 1970 or 9999 as the first or the last instant of a second, which a clock rarely shows. */
+function looksConstant(date: Date, nowMs: number): boolean {
+  return Math.abs(date.getTime() - nowMs) > NEAR_MS && [0, 999].includes(date.getUTCMilliseconds());
 }
 
 function mismatchesOf(stored: unknown, output: unknown, path: Path): Mismatch[] {
