@@ -17,6 +17,7 @@ export const releases = [
   '7d983a64',
   '04bb424d',
   '6d7d4e75',
+  'e3b2cc6e',
 ] as const;
 export type Release = (typeof releases)[number];
 

@@ -16,6 +16,7 @@ export const RELEASES = {
   '0.5.0': '7d983a64',
   '0.6.0': '04bb424d',
   '0.7.0': '6d7d4e75',
+  '0.8.0': 'e3b2cc6e',
 } as const;
 export const skip: string | false = Object.values(RELEASES).map(missingReason).find(Boolean) ?? false;
 
