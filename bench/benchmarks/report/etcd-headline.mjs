@@ -3,7 +3,6 @@ import { boldHighest, boldLowest, mediansOf, totalsOf } from '../../lib/comparis
 import { formatNumber, formatTable } from '../../lib/report.mjs';
 import { readResults, roundsByRow } from '../../lib/results.mjs';
 import { pairedIncident } from '../control-plane/figures.mjs';
-import { pairedSoak } from '../control-plane/soak-verdicts.mjs';
 import { formatPercentiles } from '../fleet/percentiles.mjs';
 import { hasBothServers } from '../fleet/phases.mjs';
 import { meansOf } from '../restart.mjs';
@@ -11,12 +10,12 @@ import { describeBuilds, listOf, wrap } from './runs.mjs';
 
 /** @import { Rounds } from '../../lib/comparison.mjs' */
 
-/** @type {Record<string, [load: string, section: string]>} */
+/** @type {Record<string, [load: string, link: string]>} */
 const LOADS = {
-  'control-plane': ['Real Kubernetes', 'a-real-kubernetes-control-plane'],
-  'control-plane-soak': ['Real Kubernetes for two hours', 'memory'],
-  'large-fleet': ['Generated load on 1.5 GB', 'with-15-gb-of-pods'],
-  restart: ['Generated load on 100 MB', 'restarting-after-a-crash'],
+  'control-plane': ['Real Kubernetes', 'docs/performance.md#a-real-kubernetes-control-plane'],
+  memory: ['A light generated load', 'bench/results/README.md#memory-under-a-light-load'],
+  'large-fleet': ['Generated load on 1.5 GB', 'docs/performance.md#with-15-gb-of-pods'],
+  restart: ['Generated load on 100 MB', 'docs/performance.md#restarting-after-a-crash'],
 };
 
 /** @type {(metric: string) => (rounds: Rounds) => string[]} */
@@ -28,7 +27,7 @@ const ROWS = [
   ['control-plane', 'cut-leader', 'starting 200 pods while the leader is cut off for a minute (s)', lowestMedian('readySeconds')],
   ['control-plane', 'healthy', 'starting one pod when all is well (ms)', lowestMedian('podMs')],
   ['control-plane', 'upgrade', 'starting one pod during a rolling upgrade (ms)', lowestMedian('podMs')],
-  ['control-plane-soak', 'distrokv', 'peak anonymous memory of all members (MiB)', peakMemoryCells],
+  ['memory', 'memory', 'peak anonymous memory of a member (MiB)', lowestMedian('anonymous')],
   ['large-fleet', 'capacity', 'requests per second in a burst', (rounds) => boldHighest(mediansOf(rounds, 'perSecond'))],
   ['large-fleet', 'compact', 'p99 latency during history compaction (ms)', p99Cells],
   ['restart', 'kill-all', 'recovery after all members crash (s)', (rounds) => boldLowest(meansOf(rounds, 'readySeconds'))],
@@ -40,9 +39,9 @@ export function etcdHeadline() {
     const saved = readResults(benchmark);
     const rounds = roundsOf(benchmark, roundsByRow(saved), name);
     if (rounds === undefined || !hasBothServers(rounds)) return [];
-    const [load, section] = LOADS[benchmark];
+    const [load, link] = LOADS[benchmark];
     const { run } = saved[name] ?? Object.values(saved)[0];
-    return [{ run, cells: [`[${load}](docs/performance.md#${section}): ${label}`, ...cellsOf(rounds)] }];
+    return [{ run, cells: [`[${load}](${link}): ${label}`, ...cellsOf(rounds)] }];
   });
   if (rows.length === 0) return [];
   const lines = rows.map(({ cells }) => cells);
@@ -55,13 +54,7 @@ export function etcdHeadline() {
 
 /** @type {(benchmark: string, rows: Record<string, any[]>, name: string) => Rounds | undefined} */
 function roundsOf(benchmark, rows, name) {
-  if (benchmark === 'control-plane') return pairedIncident(rows, 'all', name);
-  return benchmark === 'control-plane-soak' ? pairedSoak(rows) : rows[name];
-}
-
-/** `control-plane-soak` has one round, and saves every sample of memory. @param {Rounds} rounds */
-function peakMemoryCells([{ distrokv, etcd }]) {
-  return boldLowest([distrokv, etcd].map(({ memoryMiB }) => Math.max(...memoryMiB)));
+  return benchmark === 'control-plane' ? pairedIncident(rows, 'all', name) : rows[name];
 }
 
 /** @param {Rounds} rounds */
