@@ -7,8 +7,6 @@ import { Failure, log, mustSucceed, run } from '../processes.mjs';
 import { digestOf } from '../tracked-files.mjs';
 import { versionOf } from './version.mjs';
 
-const ORACLES = 'tests/sdk/oracle/builds.ts';
-
 /**
  * Returns the new text of each file that lists the releases.
  *
@@ -19,12 +17,11 @@ const ORACLES = 'tests/sdk/oracle/builds.ts';
 export function withRelease(root, commit, version) {
   /** @param {string} file */
   const read = (file) => readFileSync(`${root}/${file}`, 'utf8');
-  if (read(ORACLES).includes(`'${version}':`))
+  if (read('RELEASING.md').includes(`\n| ${version} `))
     throw new Failure(`${version} is recorded already; set the new version with \`npm run release -- VERSION\`, and commit that first`);
   /** @type {[file: string, upToLastItem: RegExp, item: string][]} */
   const lists = [
     ['tests/support/released.ts', /^export const releases = \[[^\]]*'/m, `, '${commit}'`],
-    [ORACLES, /^export const RELEASES = \{[^}]*'/m, `,\n  '${version}': '${commit}'`],
     ['RELEASING.md', /^\| Version +\| Commit.*(\n\|.*)+/m, `\n| ${version} | ${commit} |`],
   ];
   return new Map(
@@ -39,7 +36,7 @@ export function withRelease(root, commit, version) {
 /** @type {(commit: string, version: string) => string} */
 const readmeOf = (commit, version) => `# Release ${commit}
 
-These files record what commit ${commit} (${version}) offered and wrote. \`tests/repo/released.test.ts\` checks every later
+These files record what commit ${commit} (${version}) wrote. \`tests/repo/released.test.ts\` checks every later
 version against them. Do not regenerate them. [Releasing](../../../RELEASING.md#6-record-the-release) describes each file.
 `;
 
@@ -67,5 +64,5 @@ export async function record({ root, node }) {
   for (const [file, text] of lists) writeFileSync(`${root}/${file}`, text);
   const prettier = [`${root}/node_modules/prettier/bin/prettier.cjs`, '--write', '--log-level=warn', ...lists.keys()];
   mustSucceed(await run(node, prettier, { cwd: root }), 'formatting');
-  log(`recorded ${version} in ${directory}; run \`npm test -- repo/released types/released upgrade\`, and commit the result`);
+  log(`recorded ${version} in ${directory}; run \`npm test -- released upgrade\`, and commit the result`);
 }

@@ -18,7 +18,7 @@ const output = (cwd: string, command: string, ...args: string[]): string => exec
 
 /** These files tell what each release did, or have the versions of other projects. */
 const HISTORY =
-  /^(CHANGELOG\.md|RELEASING\.md|docs\/operations\/upgrades\.md|docs\/reference\/known-issues\.md|packages\/kv\/FORMAT\.md|tests\/sdk\/(queue-groups|embedded-limits)\.|decisions\/0027-|tests\/GUARANTEES\.md|tests\/released\/|tests\/sdk\/oracle\/|bench\/|\.ci\/)|lock\.json$/;
+  /^(CHANGELOG\.md|RELEASING\.md|docs\/operations\/upgrades\.md|docs\/reference\/known-issues\.md|packages\/kv\/FORMAT\.md|decisions\/0027-|tests\/GUARANTEES\.md|tests\/released\/|bench\/|\.ci\/)|lock\.json$/;
 
 test('all files agree on the version', () => {
   assert.deepEqual([...withVersion(repository, version).keys()], []);
@@ -51,7 +51,6 @@ test('recording adds a release to the end of each list, and refuses a version th
   const { withRelease } = await load<{ withRelease: (root: string, commit: string, version: string) => Map<string, string> }>('record.mjs');
   const lists = withRelease(repository, 'abcdef12', '9.8.7');
   assert.match(lists.get('tests/support/released.ts') ?? '', /', 'abcdef12',?\s*\] as const/);
-  assert.match(lists.get('tests/sdk/oracle/builds.ts') ?? '', /'9\.8\.7': 'abcdef12',\n\} as const/);
   assert.match(lists.get('RELEASING.md') ?? '', /\|\n\| 9\.8\.7 \| abcdef12 \|\n\n/);
   assert.throws(() => withRelease(repository, 'abcdef12', '0.4.0'), /is recorded already/);
 });

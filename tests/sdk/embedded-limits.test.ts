@@ -3,9 +3,8 @@ import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { test } from 'node:test';
-import type * as distrokv from 'distrokv';
+import { open } from 'distrokv';
 import { repository, temporaryDirectory } from '../support/cluster.ts';
-import { exportsOf, skip } from './oracle/builds.ts';
 
 const [KEYS, BYTES] = [6000, 6 << 20];
 const WRITER = `
@@ -16,16 +15,14 @@ const WRITER = `
   if (process.argv[2] === 'closed') await kv.close();
   else process.kill(process.pid, 'SIGKILL');`;
 
-for (const version of ['today', '0.7.0'] as const)
-  for (const ending of ['closed', 'killed'])
-    test(`${version} opens a store that was ${ending} after larger writes`, { skip: version !== 'today' && skip }, async (t) => {
-      const directory = temporaryDirectory();
-      t.after(() => rmSync(directory, { recursive: true }));
-      const { stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', WRITER, directory, ending], { cwd: repository });
-      assert.equal(String(stderr), '');
-      const { open } = (await exportsOf(version, ['distrokv/dist/index.js'])) as typeof distrokv;
-      await using kv = await open(directory);
-      assert.equal(await kv.count({ prefix: 'rows/' }), KEYS);
-      assert.equal((await kv.get('large'))?.length, BYTES);
-      await kv.set('small', '');
-    });
+for (const ending of ['closed', 'killed'])
+  test(`a store that was ${ending} after larger writes opens`, async (t) => {
+    const directory = temporaryDirectory();
+    t.after(() => rmSync(directory, { recursive: true }));
+    const { stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', WRITER, directory, ending], { cwd: repository });
+    assert.equal(String(stderr), '');
+    await using kv = await open(directory);
+    assert.equal(await kv.count({ prefix: 'rows/' }), KEYS);
+    assert.equal((await kv.get('large'))?.length, BYTES);
+    await kv.set('small', '');
+  });

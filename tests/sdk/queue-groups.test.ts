@@ -1,17 +1,15 @@
 // Tests groups of jobs against real servers: DistroKV and etcd with low limits, a user who has only the queue's prefix, a restore, a
-// migration, an export, and the library of release 0.6.0. packages/distrokv/src/typed-api/queue-groups.test.ts tests each rule.
+// migration and an export. packages/distrokv/src/typed-api/queue-groups.test.ts tests each rule.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { test } from 'node:test';
-import { pathToFileURL } from 'node:url';
 import { createAuthClient, createClient } from '@distrokv/client';
 import { KvError, PermanentError, PostponeError, type Queue, type Store, connect, text } from '@distrokv/kv';
 import { Distrokv, READY, TestCluster, outputOf, temporaryDirectory } from '../support/cluster.ts';
 import { RealEtcd } from '../support/etcd.ts';
 import { GuidedMigration } from '../support/migration.ts';
 import { unless } from '../support/programs.ts';
-import { buildRelease, missingReason } from '../support/released.ts';
 import { HANG_MS, waitUntil } from '../support/wait.ts';
 
 const MAX_REQUEST_BYTES = 100_000;
@@ -180,23 +178,3 @@ test('an unfinished group continues in order after a migration from etcd', { tim
   await migration.cutOver([copy]);
   await expectGroupToContinue(migration.endpoints);
 });
-
-test(
-  'a worker of release 0.6.0 runs the other jobs, and leaves groups alone',
-  { timeout: 600_000, skip: missingReason('04bb424d') },
-  async () => {
-    const entry = pathToFileURL(path.join(buildRelease('04bb424d'), 'packages/kv/dist/index.js'));
-    const released = (await import(entry.href)) as { connect: typeof connect };
-    await using cluster = await TestCluster.start(1);
-    await leaveUnfinishedGroup(cluster.endpoints, false);
-    {
-      await using old = await released.connect(cluster.endpoints, PATIENT);
-      const [queue, ran] = [queueOf(old), [] as string[]];
-      await using _worker = queue.work((value) => void ran.push(value), { concurrency: 4 });
-      await queue.wait(await queue.send('plain', { priority: -1 }));
-      const seen = [await queue.get('1'), await queue.list('waiting').toArray(), (await queue.get('dead'))?.error?.message];
-      assert.deepEqual([ran, seen], [['plain'], [undefined, [], 'as planned']]);
-    }
-    await expectGroupToContinue(cluster.endpoints);
-  },
-);

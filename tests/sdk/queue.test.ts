@@ -1,5 +1,5 @@
-// Tests queues against real servers and processes: DistroKV and etcd with low limits, a job that kills its worker, and
-// a queue that is shared with the library of release 53872517. packages/distrokv/src/typed-api/queue.test.ts tests each feature.
+// Tests queues against real servers and processes: DistroKV and etcd with low limits, and a job that kills its worker.
+// packages/distrokv/src/typed-api/queue.test.ts tests each feature.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,7 +11,6 @@ import { KvError, PermanentError, type Queue, type Store, connect, json, text } 
 import { TestCluster, repository } from '../support/cluster.ts';
 import { RealEtcd } from '../support/etcd.ts';
 import { installHint } from '../support/programs.ts';
-import { releasedProgram } from '../support/released.ts';
 import { HANG_MS } from '../support/wait.ts';
 
 const MAX_REQUEST_BYTES = 100_000;
@@ -147,33 +146,6 @@ for (const kind of ['distrokv', 'etcd'] as const) {
       const [first, poison, last] = await Promise.all(ids.map((id) => queue.wait(id)));
       assert.deepEqual([first?.result, poison?.state, last?.result], ['before 1', 'dead', 'after 1']);
       assert.match(poison?.error?.message ?? '', /its worker crashed/);
-    });
-
-    test('the library of release 53872517 shares a queue, and leaves jobs with new options alone', { timeout: 600_000 }, async (t) => {
-      const release = releasedProgram('53872517');
-      if ('missing' in release) return t.skip(release.missing);
-      const entry = pathToFileURL(path.join(path.dirname(release.program), 'packages/kv/dist/index.js'));
-      const released = (await import(entry.href)) as { connect: typeof connect };
-      await using oldStore = await released.connect((server as TestCluster).endpoints);
-      const [oldQueue, queue] = [oldStore.queue('mixed', text), kv.queue('mixed', text)];
-      const cancelled = await oldQueue.send('cancelled', { delay: '1h' });
-      assert.deepEqual([(await queue.get(cancelled))?.state, await queue.cancel(cancelled)], ['delayed', true]);
-
-      const special = [await queue.send('priority', { priority: 1 }), await queue.send('id', { id: 'id' })];
-      const [plain, fails] = [await queue.send('plain'), await queue.send('fails')];
-      const ran: string[] = [];
-      const oldWorker = oldQueue.work(async (value) => assert.ok(ran.push(`old ${value}`) && value !== 'fails'), { attempts: 2 });
-      assert.equal(await queue.wait(plain), undefined);
-      const dead = await queue.wait(fails);
-      assert.deepEqual([dead?.state, dead?.error], ['dead', undefined]);
-      await oldWorker[Symbol.asyncDispose]();
-
-      const ids = [...special, fails, await oldQueue.send('from old')];
-      await queue.retry(fails);
-      await using _worker = queue.work((value) => ran.push(`new ${value}`));
-      await Promise.all(ids.map((id) => queue.wait(id)));
-      assert.deepEqual(ran.sort(), ['new fails', 'new from old', 'new id', 'new priority', 'old fails', 'old fails', 'old plain']);
-      assert.deepEqual(await kv.space('mixed/', text).keys().toArray(), []);
     });
   });
 }

@@ -1,43 +1,15 @@
-// Tests the examples in the README and the guides. The `ts` blocks of each page form one program, which must compile
-// and print what its comments say. A `ts no-run` block needs certificates or other machines, so it is only compiled,
-// as a program of its own. A list of common mistakes must fail to compile.
+// Tests the examples in the README and the guides, which must compile and print what their comments say. A list of common
+// mistakes must fail to compile.
 import assert from 'node:assert/strict';
-import { execFile, spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
-import { open } from 'distrokv';
-import { freePorts } from '../support/cluster.ts';
-import { HANG_MS } from '../support/wait.ts';
+import { repository, temporaryDirectory } from '../support/cluster.ts';
+import { compilePages, readPages, runPage } from '../support/doc-examples.ts';
 
-const root = fileURLToPath(new URL('../../../', import.meta.url));
-const project = mkdtempSync(join(tmpdir(), 'distrokv-docs-'));
+const project = temporaryDirectory();
 after(() => rmSync(project, { recursive: true, force: true }));
-
-/** Only the published package has subpath exports, so examples import the workspaces behind them instead. */
-const withWorkspaceImports = (code: string): string =>
-  code
-    .replace(/'distrokv\/(lsm|server)'/g, "'@distrokv/$1'")
-    .replaceAll("'distrokv/cbor'", "'./node_modules/@distrokv/kv/dist/codecs/cbor.js'")
-    .replaceAll("'distrokv/s3'", "'./node_modules/distrokv/dist/s3/index.js'")
-    .replaceAll("'distrokv/testing'", "'./node_modules/distrokv/dist/testing/index.js'");
-
-const guides = readdirSync(join(root, 'docs/guides')).map((name) => `docs/guides/${name}`);
-const pages = ['README.md', 'packages/server/README.md', ...guides]
-  .map((path) => {
-    const text = readFileSync(join(root, path), 'utf8');
-    const blocks = (pattern: RegExp): string[] => [...text.matchAll(pattern)].map(([, code = '']) => withWorkspaceImports(code));
-    const program = blocks(/^```ts\n(.*?)^```/gms).join('\n');
-    return { path, name: path.replace(/\.md$/, '').replaceAll('/', '-'), program, compileOnly: blocks(/^```ts no-run\n(.*?)^```/gms) };
-  })
-  .filter(({ program, compileOnly }) => program !== '' || compileOnly.length > 0);
-
-/** The address at which examples expect a running server. */
-const SERVER_ADDRESS = '127.0.0.1:2379';
-const LOOPBACK_ADDRESS = /127\.0\.0\.1:\d+/g;
+const pages = readPages(repository);
 
 const INDEXED =
   "void (await import('distrokv')).indexed(kv.space('a/', json<{ email: string; age: number }>()), " +
@@ -80,23 +52,7 @@ ${INDEXED}.by.both.list({ prefix: ['a'], gte: ['a', 1] }).page();
 export const lock = (kv: Store, options: LockOptions = { wait: '5s' }): Promise<Lock> => kv.lock('locks/a', options);
 `;
 
-const options = {
-  strict: true,
-  exactOptionalPropertyTypes: true,
-  module: 'nodenext',
-  target: 'es2023',
-  lib: ['es2023', 'esnext.disposable'],
-};
-
 test('the examples compile, and common mistakes do not', () => {
-  assert.ok(pages.length >= 10);
-  symlinkSync(join(root, 'node_modules'), join(project, 'node_modules'), 'dir');
-  writeFileSync(join(project, 'package.json'), '{ "type": "module" }');
-  writeFileSync(join(project, 'tsconfig.json'), JSON.stringify({ compilerOptions: { ...options, types: ['node'], skipLibCheck: true } }));
-  for (const { name, program, compileOnly } of pages) {
-    writeFileSync(join(project, `page-${name}.ts`), program);
-    for (const [i, code] of compileOnly.entries()) writeFileSync(join(project, `block-${name}-${i}.ts`), code);
-  }
   writeFileSync(join(project, 'fine.ts'), validProgram);
   const files = Object.entries(mistakes).map(([description, code], i) => {
     const file = `mistake-${i}.ts`;
@@ -106,11 +62,7 @@ test('the examples compile, and common mistakes do not', () => {
     );
     return { description, file };
   });
-  const { stdout } = spawnSync(process.execPath, [join(root, 'node_modules/typescript/bin/tsc'), '-p', project], {
-    encoding: 'utf8',
-    cwd: project,
-  });
-  const diagnostics = stdout.split('\n').filter((line) => /^\S+\.ts\(/.test(line));
+  const diagnostics = compilePages(project, pages);
   for (const { description, file } of files)
     assert.ok(
       diagnostics.some((line) => line.startsWith(`${file}(4,`)),
@@ -122,25 +74,5 @@ test('the examples compile, and common mistakes do not', () => {
   );
 });
 
-for (const { path, name, program } of pages.filter((page) => page.program !== ''))
-  test(`the examples in ${path} print what their comments say`, async (t) => {
-    const printed = program.split('\n').flatMap((line) => /console\.log\(.*?\); \/\/ (.*)$/.exec(line)?.[1] ?? []);
-    assert.ok(printed.length > 0);
-    const directory = join(project, name);
-    mkdirSync(directory);
-
-    // Move every address to a free port, so that no example reaches a server that the developer is running.
-    const addresses: string[] = [...new Set(program.match(LOOPBACK_ADDRESS))];
-    const ports = await freePorts(addresses.length);
-    const relocate = (address: string): string => `127.0.0.1:${ports[addresses.indexOf(address)]}`;
-    if (addresses.includes(SERVER_ADDRESS)) {
-      const server = await open(join(directory, 'server'), { listen: `http://${relocate(SERVER_ADDRESS)}` });
-      t.after(() => server.close());
-    }
-    const compiled = readFileSync(join(project, `page-${name}.js`), 'utf8');
-    const main = join(project, `run-${name}.js`);
-    writeFileSync(main, compiled.replace(LOOPBACK_ADDRESS, relocate));
-
-    const { stdout, stderr } = await promisify(execFile)(process.execPath, [main], { cwd: directory, timeout: HANG_MS });
-    assert.deepEqual([stdout.trim().split('\n'), stderr], [printed, '']);
-  });
+for (const page of pages.filter(({ program }) => program !== ''))
+  test(`the examples in ${page.path} print what their comments say`, (t) => runPage(t, project, page));

@@ -1,5 +1,4 @@
-// Builds earlier releases from the repository's Git history. Every later version must be able to form a cluster with
-// each of them.
+// Lists the releases, and builds one from the repository's Git history.
 import { execFileSync, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -20,6 +19,8 @@ export const releases = [
   'e3b2cc6e',
 ] as const;
 export type Release = (typeof releases)[number];
+
+export const previousRelease: Release = releases.at(-1) ?? releases[0];
 
 /** Returns the path of a release's `distrokv` script, or a skip reason if the commit is unavailable. */
 export function releasedProgram(commit: Release): { readonly program: string } | { readonly missing: string } {

@@ -92,13 +92,6 @@ export class Module {
     return this.#statements.some((statement) => statement.type === 'ExportAllDeclaration' && statement.exported === null);
   }
 
-  /** Whether the comment before `node` has the tag `@internal`. */
-  isInternal(node: ESTree.Span): boolean {
-    const comment = this.#comments.findLast(({ end }) => end <= node.start);
-    if (comment === undefined || !/^\s*(export )?$/.test(this.#text.slice(comment.end, node.start))) return false;
-    return this.#text.slice(comment.start, comment.end).includes('@internal');
-  }
-
   /** Returns the references in `node`, in order. Globals and type parameters are not references. */
   references(node: unknown): Reference[] {
     if (typeof node !== 'object' || node === null) return [];

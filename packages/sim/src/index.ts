@@ -11,4 +11,3 @@ export { type CheckResult, InteractiveSimulation, type InteractiveSimulationOpti
 export { Violation } from './violation.ts';
 export type { LogState, Read, TableContents, TableEntry, TreeChange, WriteTrace } from './write-trace/trace.ts';
 export { traceWrite } from './write-trace/tracer.ts';
-export type { Row } from './sweep/row.ts';

@@ -101,7 +101,6 @@ function work(
       };
       /** The IDs of the jobs that were reported as dead. */
       const deaths: string[] = [];
-      // The other rows also run on releases that reject this option.
       const reporting: WorkOptions = hasReports ? { onFailure: ({ job, isDead }) => isDead && deaths.push(job.id) } : {};
       const drain = async (): Promise<void> => {
         const queue = hasResults ? kv.queue(`${APP}queue`, text, { results: text }) : queueOf(kv);

@@ -1,6 +1,5 @@
-// The rows for `register` and its handle. The comparison with earlier releases loads this file too, and importing `register`
-// by name would fail there.
-import * as api from '@distrokv/kv';
+// The rows for `register` and its handle.
+import { type KvError, type Registration, register } from '@distrokv/kv';
 import { range } from '../random-choice.ts';
 import { APP, type Row, type RowsOf, type Scene, mark, marksUnder, persist } from './row.ts';
 
@@ -8,13 +7,13 @@ const PREFIX = 'services/';
 const POLL_MS = 1000;
 
 const keyOf = (i: number): string => `${APP}${PREFIX}${i}`;
-const registerAll = ({ kv, own, count }: Scene): Promise<api.Registration<string>[]> =>
-  Promise.all(range(count).map(async (i) => own(await api.register(kv, keyOf(i), 'up'))));
+const registerAll = ({ kv, own, count }: Scene): Promise<Registration<string>[]> =>
+  Promise.all(range(count).map(async (i) => own(await register(kv, keyOf(i), 'up'))));
 
 /** A registration writes its value again when it has a new lease, or after a restore. */
 const distinctMarks: Row['effects'] = (changes) => [...new Set(marksUnder(PREFIX)(changes))];
 
-export const REGISTRATION_ROWS: RowsOf<api.Registration<string> & Pick<typeof api, 'register'>> = {
+export const REGISTRATION_ROWS: RowsOf<Registration<string> & { register: typeof register }> = {
   register: [
     {
       kind: 'write',
@@ -22,7 +21,7 @@ export const REGISTRATION_ROWS: RowsOf<api.Registration<string> & Pick<typeof ap
       prepare:
         async ({ kv, call, own }) =>
         async (i) =>
-          void own(await api.register(kv, keyOf(i), mark(i), call)),
+          void own(await register(kv, keyOf(i), mark(i), call)),
     },
     {
       variant: 'after its key was deleted',
@@ -33,7 +32,7 @@ export const REGISTRATION_ROWS: RowsOf<api.Registration<string> & Pick<typeof ap
         await other.clear({ prefix: APP + PREFIX });
         let probe: Promise<unknown> | undefined;
         // A registration never gives up, so only another call shows that the failure is final.
-        const throwIfFinal = (error: api.KvError): void => {
+        const throwIfFinal = (error: KvError): void => {
           if (['closed', 'stopped', 'permission-denied'].includes(error.reason ?? error.code)) throw error;
         };
         return async (i) => {
@@ -50,7 +49,7 @@ export const REGISTRATION_ROWS: RowsOf<api.Registration<string> & Pick<typeof ap
       isOrdered: true,
       isUncancellable: true,
       async prepare({ kv, own }) {
-        const registration = own(await api.register(kv, keyOf(0), 'up'));
+        const registration = own(await register(kv, keyOf(0), 'up'));
         return (i) => registration.update(mark(i));
       },
     },

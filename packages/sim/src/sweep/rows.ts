@@ -1,4 +1,4 @@
-// Every row of the sweep, by name. The leak sweep and the comparison with earlier releases take their calls from here too.
+// Every row of the sweep, by name. The leak sweep takes its calls from here too.
 import { INDEXED_SPACE_ROWS, INDEX_ROWS, PAGE_ROWS, TRANSACTION_INDEX_ROWS } from './index-rows.ts';
 import { DEAD_LETTER_ROWS, JOB_ROWS, QUEUE_ROWS } from './queue-rows.ts';
 import { REGISTRATION_ROWS } from './registration-rows.ts';
