@@ -277,3 +277,23 @@ test('a backup in S3 is restored', { skip: unless('minio') }, async (t) => {
   await checkShop(restored);
   assert.deepEqual(project.warnings, []);
 });
+
+test('a watch fails with compacted after each restore of one snapshot, although the store has passed its revision', async (t) => {
+  const project = new Project(t);
+  const listen = `http://127.0.0.1:${(await freePorts(1))[0]}`;
+  let server = await open(project.data, { listen });
+  t.after(() => server.close());
+  await server.saveSnapshot(project.snapshot);
+  await using kv = await connect(listen);
+  for (const writes of [2, 4]) {
+    await using watch = kv.watch({ signal: AbortSignal.timeout(HANG_MS) });
+    await watch.ready;
+    await server.close();
+    const restored = await project.restore(FROM_SNAPSHOT);
+    await using unseen = await open(restored);
+    for (let i = 0; i < writes; i++) await unseen.set('key', 'value');
+    await unseen.close();
+    server = await open(restored, { listen });
+    await assert.rejects(watch[Symbol.asyncIterator]().next(), { code: 'compacted' });
+  }
+});

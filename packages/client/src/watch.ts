@@ -4,8 +4,10 @@
 // recreates the watch from that revision on any member, so each event is delivered exactly once and in order.
 //
 // Resuming is impossible in two cases, and both are reported as `compacted`: the revision has been compacted, or the
-// cluster was restored to an older state. The stream carries etcd's `hasleader` metadata, so a member without a leader
-// fails the watch instead of leaving it silent.
+// store was replaced. DistroKV sends the ID of its store when it creates a watch. etcd has none, so there a replacement shows
+// only if the revision has gone back. The stream carries etcd's `hasleader` metadata, so a member without a leader fails the
+// watch instead of leaving it silent.
+import { hex } from '@distrokv/base';
 import { GrpcError } from '@distrokv/grpc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { ClientError } from './errors.ts';
@@ -55,6 +57,13 @@ export interface WatchOptions extends KeySelection {
    * ignores the request while the watch is still catching up.
    */
   readonly onCreated?: (revision: number, askProgress: () => void) => void;
+  /**
+   * Called with the ID of the store, if the server sends one, each time that it creates the watch. That is before `onCreated`,
+   * and before the watch fails because of the ID.
+   *
+   * @internal
+   */
+  readonly onStore?: (id: string | undefined) => void;
   /** Called when a connection or a connection attempt fails. No events arrive until the next `onCreated`. */
   readonly onLost?: () => void;
   /** Ends the watch. The loop exits without an error. */
@@ -77,6 +86,7 @@ export async function* watch(
   let nextRevision = afterRevision === undefined ? (options.startRevision ?? 0) : afterRevision + 1;
   /** The highest revision that the store is known to have reached. */
   let highestRevision = afterRevision ?? 0;
+  let firstStoreId: string | undefined;
   const backoff = new Backoff(pool.random);
   using cancel = new LinkedSignal(options.signal, ended);
   const isAborted = (): boolean => cancel.signal.aborted;
@@ -88,7 +98,7 @@ export async function* watch(
     let sentMetadata: Readonly<Record<string, string>> | undefined;
     try {
       sentMetadata = await pool.tokenSource?.metadata();
-      const metadata = { hasleader: 'true' };
+      const metadata = { hasleader: 'true', 'distrokv-store-id': 'true' };
       routed = await pool.openStream(pb.Watch.methods.watch, { metadata, signal: cancel.signal });
       for await (const response of readResponses(pool, routed, createRequest(key, options, nextRevision))) {
         const revision = response.header?.revision ?? 0;
@@ -100,6 +110,10 @@ export async function* watch(
           throw cancellationError(response, keyRange(key, options));
         }
         if (response.created) {
+          const storeId = response.storeId.length > 0 ? hex(response.storeId) : undefined;
+          options.onStore?.(storeId);
+          if (isAborted()) return;
+          if (storeId !== undefined && storeId !== (firstStoreId ??= storeId)) throw replacedError(revision);
           if (revision < highestRevision) await checkNotRolledBack(pool, keyRange(key, options).key, highestRevision, stop.signal);
           if (nextRevision === 0) nextRevision = revision + 1;
           const { stream } = routed;
@@ -157,6 +171,11 @@ function cancellationError({ compactRevision, cancelReason }: pb.WatchResponse, 
   if (compactRevision === 0) return new ClientError('refused', cancelReason, { request: summarizeRequest(range) });
   const message = `the required revision has been compacted: the oldest revision that can be watched is ${compactRevision}`;
   return new ClientError('compacted', message, { compactRevision });
+}
+
+function replacedError(revision: number): ClientError {
+  const message = 'the watched store was replaced, for example by a restore; read the keys again, and start a new watch';
+  return new ClientError('compacted', message, { compactRevision: revision + 1 });
 }
 
 /**

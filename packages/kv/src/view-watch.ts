@@ -1,9 +1,11 @@
 // The watch of a view that mirrors a key range in memory, such as a live map or a worker's view of its queue.
 //
 // A watch resumes from a revision, and a revision means nothing in another store. If a server restarts empty and passes the
-// view's revision before the client has reconnected, the watch would continue and leave the view wrong. No response
-// identifies a store, because a cluster's ID derives from its configuration. So the watch remembers a few recent pairs as
-// landmarks, and after each reconnect asks in one request whether the store had them at the view's revision.
+// view's revision before the client has reconnected, the watch would continue and leave the view wrong. DistroKV sends the ID
+// of its store with each watch, and the view is loaded again when that changes.
+//
+// No response of etcd identifies a store, because a cluster's ID derives from its configuration. There, the watch remembers a
+// few recent pairs as landmarks, and after each reconnect asks in one request whether the store had them at the view's revision.
 import { equalBytes } from '@distrokv/base';
 import { retry } from '@distrokv/client';
 import { mvccpb, etcdserverpb as pb } from '@distrokv/proto';
@@ -39,9 +41,11 @@ export class ViewWatch {
   readonly #mirrored: Range;
   readonly #landmarks = new Map<string, Landmark>();
   #revision = 0;
+  /** The store of the last watch. It outlasts `reset`, so that equal IDs before and after a load show where that came from. */
+  #storeId: string | undefined;
   /** Set from the loss of a connection until a check has passed. */
   #isInDoubt = false;
-  /** Whether a check since the last `reset` has found another store. */
+  /** Whether a watch or a check since the last `reset` has found another store. */
   #isReplaced = false;
   #running: CancelScope | undefined;
 
@@ -50,6 +54,11 @@ export class ViewWatch {
     this.#session = session;
     this.#range = range;
     this.#mirrored = mirrored;
+  }
+
+  /** Whether the store has an ID, which only a new watch reveals. Otherwise `check` compares the landmarks. */
+  get hasStoreId(): boolean {
+    return this.#storeId !== undefined;
   }
 
   /** Starts over for a view that has been loaded at `revision`. It ends a running watch. */
@@ -62,7 +71,7 @@ export class ViewWatch {
 
   /** Takes the newest of the pairs that the view has read as landmarks. */
   sample(pairs: readonly mvccpb.KeyValue[], { hasValues }: { readonly hasValues: boolean }): void {
-    if (this.#landmarks.size === MAX_LANDMARKS) return;
+    if (this.hasStoreId || this.#landmarks.size === MAX_LANDMARKS) return;
     let newest: mvccpb.KeyValue[] = [];
     for (const pair of pairs) {
       const isNewer = pair.modRevision > (newest.at(-MAX_LANDMARKS)?.modRevision ?? 0);
@@ -83,6 +92,15 @@ export class ViewWatch {
       this.#isInDoubt = true;
       options.onLost?.();
     };
+    const onStore = (id: string | undefined): void => {
+      // The first watch follows the load at once, unless a connection was lost in between.
+      if (id !== this.#storeId && (this.hasStoreId || this.#isInDoubt)) this.#isReplaced = true;
+      this.#storeId = id;
+      if (this.#isReplaced) return scope.abortAfter(0);
+      if (id === undefined) return;
+      this.#isInDoubt = false;
+      this.#landmarks.clear();
+    };
     const onCreated = (_: number, requestProgress: () => void): void => {
       if (!this.#isInDoubt) return options.onCreated?.(requestProgress);
       const checked = connection;
@@ -98,6 +116,7 @@ export class ViewWatch {
       for await (const response of client.watch(key, {
         rangeEnd,
         afterRevision: this.#revision,
+        onStore,
         onCreated,
         onLost,
         signal: scope.signal,
@@ -105,7 +124,8 @@ export class ViewWatch {
         if (checking !== undefined) await checking;
         checking = undefined;
         if (scope.signal.aborted) return;
-        this.#advance(response);
+        if (!this.hasStoreId) this.#updateLandmarks(response.events);
+        this.#revision = Math.max(this.#revision, response.events.at(-1)?.kv?.modRevision ?? response.header?.revision ?? 0);
         yield response;
       }
     } finally {
@@ -143,7 +163,7 @@ export class ViewWatch {
     }
   }
 
-  /** Whether a check, or one of the pairs that were loaded again, shows a store whose revisions cannot be compared with the view's. */
+  /** Whether a watch, a check, or one of the pairs that were loaded again, shows a store whose revisions cannot be compared with the view's. */
   isOtherStore(pairs: readonly mvccpb.KeyValue[]): boolean {
     const contradicts = (pair: mvccpb.KeyValue): boolean => {
       const landmark = pair.modRevision <= this.#revision ? this.#landmarks.get(mapKeyOf(pair.key)) : undefined;
@@ -159,7 +179,7 @@ export class ViewWatch {
     return all.filter((each) => each.untilRevision === untilRevision);
   }
 
-  #advance({ events, header }: pb.WatchResponse): void {
+  #updateLandmarks(events: readonly mvccpb.Event[]): void {
     // A busy worker must not pay for each event. Those that are skipped may delete any landmark.
     if (events.length > MAX_LANDMARKS)
       for (const landmark of this.#landmarks.values()) landmark.untilRevision = Math.min(landmark.untilRevision, this.#revision);
@@ -171,7 +191,6 @@ export class ViewWatch {
         if (landmark?.untilRevision === Infinity) landmark.untilRevision = kv.modRevision - 1;
       }
     }
-    this.#revision = Math.max(this.#revision, events.at(-1)?.kv?.modRevision ?? header?.revision ?? 0);
   }
 
   #remember({ key, modRevision, lease, value }: mvccpb.KeyValue, hasValue: boolean): void {

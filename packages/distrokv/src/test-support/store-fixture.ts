@@ -30,6 +30,8 @@ export interface Fixture {
   readonly setNospace: (isOn: boolean) => Promise<void>;
   readonly disconnect: () => void;
   readonly reconnect: () => void;
+  /** Keeps the member from sending the ID of its store with later watches, as etcd sends none. */
+  readonly hideStoreId: () => void;
   /** Restarts the member, with its data or on an empty disk. */
   readonly restart: (disk: 'kept' | 'empty') => Promise<void>;
 }
@@ -68,13 +70,19 @@ export async function setUp(t: TestContext, interceptor?: Interceptor): Promise<
   await testEnv.time.until(server.ready);
   const env = clientEnv(testEnv);
   const warnings: string[] = [];
-  let isConnected = true;
+  let [isConnected, hidesStoreId] = [true, false];
+  const hiding = (channel: OwnChannel): OwnChannel => {
+    const open = channel.stream.bind(channel);
+    const stream = (...[method, options]: Parameters<typeof open>): unknown =>
+      open(method, hidesStoreId ? { ...options, metadata: { ...options?.metadata, 'distrokv-store-id': 'false' } } : options);
+    return Object.assign(channel, { stream });
+  };
   const connect = (isUp: () => boolean, intercept?: Interceptor): Client =>
     createClient({
       endpoints: ['memory'],
       env,
       ...(intercept === undefined && clientOptions),
-      channelTo: (name) => intercepted(new OwnChannel(name, () => (isUp() ? server : undefined)), intercept),
+      channelTo: (name) => intercepted(hiding(new OwnChannel(name, () => (isUp() ? server : undefined))), intercept),
     });
   const [client, admin] = [connect(() => isConnected, interceptor), connect(() => true)];
   const kv = storeOn(client, { env: { ...env, warn: (message) => void warnings.push(message) }, close: () => client.close() });
@@ -110,6 +118,7 @@ export async function setUp(t: TestContext, interceptor?: Interceptor): Promise<
     },
     disconnect: () => void (isConnected = false),
     reconnect: () => void (isConnected = true),
+    hideStoreId: () => void (hidesStoreId = true),
     async restart(disk) {
       await testEnv.time.until(server.stop({ graceMs: 0 }));
       if (disk === 'empty') fs = new MemoryFileSystem();

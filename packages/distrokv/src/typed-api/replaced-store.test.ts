@@ -1,8 +1,8 @@
-// Tests live maps and workers whose server restarts empty, and reaches their revision before they have reconnected.
+// Tests watches, live maps and workers whose server restarts empty, and reaches their revision before they have reconnected.
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
-import { type Store, text } from '@distrokv/kv';
-import { type Fixture, setUp } from '../test-support/store-fixture.ts';
+import { type TestContext, test } from 'node:test';
+import { type KvError, type Store, text } from '@distrokv/kv';
+import { type Fixture, type Interceptor, setUp, track } from '../test-support/store-fixture.ts';
 
 /** Each write is `key=value`, or `-key` for a delete. */
 async function write(kv: Store, writes: string): Promise<void> {
@@ -17,6 +17,15 @@ async function restart(fixture: Fixture, disk: 'kept' | 'empty', meanwhile: (kv:
   fixture.reconnect();
 }
 
+async function synced(fixture: Fixture, live: { sync(): Promise<void> }): Promise<void> {
+  const sync = track(live.sync());
+  await fixture.until(() => sync.state !== 'pending');
+  assert.equal(sync.state, 'resolved');
+}
+
+/** More keys than a view compares on a store without an ID. */
+const SAME = Array.from({ length: 20 }, (_, i) => `same${i}=1`).join(' ');
+
 const HISTORIES = {
   'another key': ['s/a=1 s/b=1', 's/c=1 s/b=1'],
   'another value at the same revision': ['s/a=1 s/b=1', 's/a=2 s/b=1 other=1'],
@@ -25,92 +34,161 @@ const HISTORIES = {
   'no key': ['s/a=1', 'other=1 other=2'],
 } as const;
 
-for (const [name, [before, after]] of Object.entries(HISTORIES))
-  for (const learns of ['load', 'events'])
-    for (const waits of ['sync', 'time'])
-      test(`a live map notices a new store with ${name} (it learns by ${learns}, and waits for ${waits})`, async (t) => {
-        const fixture = await setUp(t);
-        const space = fixture.kv.space('s/', text);
-        if (learns === 'load') await write(fixture.kv, before);
-        await using live = await space.live();
-        if (learns === 'events') await write(fixture.kv, before);
-        await live.sync();
-        await restart(fixture, 'empty', (kv) => write(kv, after));
-        await (waits === 'sync' ? live.sync() : fixture.until(() => !live.stale));
-        assert.deepEqual(new Map(live), new Map(await space.list().toArray()));
-      });
-
-test('a live map notices other values at the same revisions, even if the new store has been compacted', async (t) => {
-  const fixture = await setUp(t);
-  await write(fixture.kv, 's/a=1 s/b=1');
-  await using live = await fixture.kv.space('s/', text).live();
-  await restart(fixture, 'empty', async (kv) => {
-    await write(kv, 's/a=2 s/b=2 other=1 other=2');
-    await fixture.admin.compact((await kv.entry('other')).revision);
-  });
-  await live.sync();
-  assert.deepEqual([...live.values()], ['2', '2']);
+test('a watch fails with compacted on a new store, and continues after an ordinary restart', async (t) => {
+  for (const disk of ['kept', 'empty'] as const) {
+    const fixture = await setUp(t);
+    const watch = fixture.kv.watch();
+    await watch.ready;
+    await write(fixture.kv, 'old=1');
+    const changes = watch[Symbol.asyncIterator]();
+    await changes.next();
+    await restart(fixture, disk, (kv) => write(kv, 'first=1 second=1'));
+    let outcome: unknown;
+    changes.next().then(
+      ({ value }) => (outcome = value?.key),
+      (error: KvError) => (outcome = error.code),
+    );
+    await fixture.until(() => outcome !== undefined);
+    assert.equal(outcome, disk === 'kept' ? 'first' : 'compacted');
+  }
 });
 
-test('a live map that has had a large change notices a new store, and only that', async (t) => {
-  for (const disk of ['kept', 'empty'] as const) {
+for (const waits of ['sync', 'time'])
+  test(`a live map notices a new store whose newest keys are the same (it waits for ${waits})`, async (t) => {
+    const fixture = await setUp(t);
+    await write(fixture.kv, `a=old ${SAME}`);
+    await using live = await fixture.kv.live();
+    await fixture.advance(1000);
+    await restart(fixture, 'empty', (kv) => write(kv, `a=new ${SAME}`));
+    await (waits === 'sync' ? synced(fixture, live) : fixture.until(() => !live.stale));
+    assert.equal(live.get('a'), 'new');
+  });
+
+test('a live map notices a store that was replaced between its load and its first watch', async (t) => {
+  let afterRead: (() => Promise<void>) | undefined;
+  const fixture = await setUp(t, async (path, send) => {
+    const response = await send();
+    if (path === '/etcdserverpb.KV/Range') await afterRead?.();
+    return response;
+  });
+  await write(fixture.kv, `a=old ${SAME}`);
+  afterRead = async () => {
+    afterRead = undefined;
+    await restart(fixture, 'empty', (kv) => write(kv, `a=new ${SAME}`));
+    fixture.disconnect();
+  };
+  await using live = await fixture.kv.live();
+  await fixture.until(() => live.stale);
+  fixture.reconnect();
+  await fixture.until(() => !live.stale);
+  assert.equal(live.get('a'), 'new');
+});
+
+test('a live map stays right while it moves between members with and without the ID', async (t) => {
+  const fixture = await setUp(t);
+  await write(fixture.kv, 'a=old');
+  await using live = await fixture.kv.live();
+  await fixture.advance(1000);
+  fixture.hideStoreId();
+  await restart(fixture, 'empty', (kv) => write(kv, '-a b=1 -b'));
+  await synced(fixture, live);
+  assert.equal(live.size, 0);
+});
+
+for (const server of ['with an ID', 'without an ID']) {
+  const start = async (t: TestContext, interceptor?: Interceptor): Promise<Fixture> => {
+    const fixture = await setUp(t, interceptor);
+    if (server === 'without an ID') fixture.hideStoreId();
+    return fixture;
+  };
+
+  for (const [name, [before, after]] of Object.entries(HISTORIES))
+    for (const learns of ['load', 'events'])
+      for (const waits of ['sync', 'time'])
+        test(`${server}: a live map notices a new store with ${name} (it learns by ${learns}, and waits for ${waits})`, async (t) => {
+          const fixture = await start(t);
+          const space = fixture.kv.space('s/', text);
+          if (learns === 'load') await write(fixture.kv, before);
+          await using live = await space.live();
+          if (learns === 'events') await write(fixture.kv, before);
+          await live.sync();
+          await restart(fixture, 'empty', (kv) => write(kv, after));
+          await (waits === 'sync' ? synced(fixture, live) : fixture.until(() => !live.stale));
+          assert.deepEqual(new Map(live), new Map(await space.list().toArray()));
+        });
+
+  test(`${server}: a live map notices other values at the same revisions, even if the new store has been compacted`, async (t) => {
+    const fixture = await start(t);
+    await write(fixture.kv, 's/a=1 s/b=1');
+    await using live = await fixture.kv.space('s/', text).live();
+    await restart(fixture, 'empty', async (kv) => {
+      await write(kv, 's/a=2 s/b=2 other=1 other=2');
+      await fixture.admin.compact((await kv.entry('other')).revision);
+    });
+    await synced(fixture, live);
+    assert.deepEqual([...live.values()], ['2', '2']);
+  });
+
+  test(`${server}: a live map that has had a large change notices a new store, and only that`, async (t) => {
+    for (const disk of ['kept', 'empty'] as const) {
+      const paths: string[] = [];
+      const fixture = await start(t, (path, send) => {
+        paths.push(path);
+        return send();
+      });
+      const space = fixture.connect().space('s/', text);
+      await space.set('a', 'old');
+      await using live = await fixture.kv.space('s/', text).live();
+      await space.setMany(Array.from({ length: 20 }, (_, i) => [`b${i}`, 'old']));
+      await space.clear({ lt: 'b9' });
+      await live.sync();
+      await restart(fixture, disk, (kv) => write(kv, 's/c=new other=1 other=2'));
+      paths.length = 0;
+      await fixture.until(() => live.has('c'));
+      assert.deepEqual([live.has('b9'), paths.includes('/etcdserverpb.KV/Range')], [disk === 'kept', disk === 'empty']);
+    }
+  });
+
+  test(`${server}: a worker runs the jobs that were sent to a new store before it reconnected`, async (t) => {
+    for (const hasRunJobs of [false, true]) {
+      const fixture = await start(t);
+      const queue = fixture.kv.queue('jobs', text);
+      await write(fixture.kv, 'other=1 other=2');
+      const done: string[] = [];
+      await using _worker = queue.work((value) => void done.push(value));
+      if (hasRunJobs) await queue.wait(await queue.send('old'));
+      await fixture.advance(1000);
+      await restart(fixture, 'empty', async (kv) => {
+        await kv.queue('jobs', text).send('new');
+        for (let i = 0; i < 10; i++) await kv.set('other', 'x');
+      });
+      await fixture.until(() => done.includes('new'));
+    }
+  });
+
+  test(`${server}: after an ordinary restart, a live map and a worker load nothing`, async (t) => {
     const paths: string[] = [];
-    const fixture = await setUp(t, (path, send) => {
+    const fixture = await start(t, (path, send) => {
       paths.push(path);
       return send();
     });
-    const space = fixture.connect().space('s/', text);
-    await space.set('a', 'old');
+    await write(fixture.kv, 's/a=1 s/b=1');
+    const { header } = await fixture.admin.put('other', '1');
+    await fixture.admin.compact(header?.revision ?? 0);
     await using live = await fixture.kv.space('s/', text).live();
-    await space.setMany(Array.from({ length: 20 }, (_, i) => [`b${i}`, 'old']));
-    await space.clear({ lt: 'b9' });
-    await live.sync();
-    await restart(fixture, disk, (kv) => write(kv, 's/c=new other=1 other=2'));
-    paths.length = 0;
-    await fixture.until(() => live.has('c'));
-    assert.deepEqual([live.has('b9'), paths.includes('/etcdserverpb.KV/Range')], [disk === 'kept', disk === 'empty']);
-  }
-});
-
-test('a worker runs the jobs that were sent to a new store before it reconnected', async (t) => {
-  for (const hasRunJobs of [false, true]) {
-    const fixture = await setUp(t);
     const queue = fixture.kv.queue('jobs', text);
-    await write(fixture.kv, 'other=1 other=2');
-    const done: string[] = [];
-    await using _worker = queue.work((value) => void done.push(value));
-    if (hasRunJobs) await queue.wait(await queue.send('old'));
+    await using _worker = queue.work(() => {});
+    await queue.wait(await queue.send('old'));
     await fixture.advance(1000);
-    await restart(fixture, 'empty', async (kv) => {
-      await kv.queue('jobs', text).send('new');
-      for (let i = 0; i < 10; i++) await kv.set('other', 'x');
+    await restart(fixture, 'kept', async (kv) => {
+      await write(kv, 's/a=2');
+      paths.length = 0;
     });
-    await fixture.until(() => done.includes('new'));
-  }
-});
-
-test('after an ordinary restart, a live map and a worker each make one request, and load nothing', async (t) => {
-  const paths: string[] = [];
-  const fixture = await setUp(t, (path, send) => {
-    paths.push(path);
-    return send();
+    await fixture.advance(10_000);
+    assert.deepEqual([live.stale, live.get('a')], [false, '2']);
+    assert.deepEqual(
+      paths.filter((path) => path.includes('.KV/')),
+      server === 'with an ID' ? [] : ['/etcdserverpb.KV/Txn', '/etcdserverpb.KV/Txn'],
+    );
   });
-  await write(fixture.kv, 's/a=1 s/b=1');
-  const { header } = await fixture.admin.put('other', '1');
-  await fixture.admin.compact(header?.revision ?? 0);
-  await using live = await fixture.kv.space('s/', text).live();
-  const queue = fixture.kv.queue('jobs', text);
-  await using _worker = queue.work(() => {});
-  await queue.wait(await queue.send('old'));
-  await fixture.advance(1000);
-  await restart(fixture, 'kept', async (kv) => {
-    await write(kv, 's/a=2');
-    paths.length = 0;
-  });
-  await fixture.advance(10_000);
-  assert.deepEqual([live.stale, live.get('a')], [false, '2']);
-  assert.deepEqual(
-    paths.filter((path) => path.includes('.KV/')),
-    ['/etcdserverpb.KV/Txn', '/etcdserverpb.KV/Txn'],
-  );
-});
+}

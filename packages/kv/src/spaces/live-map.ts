@@ -178,7 +178,8 @@ class LiveMap<V, K> implements Live<K, V> {
     };
     throwIfStopped();
     let [target, readAt] = [Infinity, -1];
-    const isBehind = (): boolean => this.#revision < target;
+    // Until the watch is back, the revision that was read may be that of another store.
+    const isBehind = (): boolean => this.#revision < target || (this.stale && this.#source.hasStoreId);
     const startedMs = session.env.clock.monotonicMs();
     while (isBehind()) {
       // A new connection may lead to a restored store, which would never reach the target.
@@ -187,7 +188,8 @@ class LiveMap<V, K> implements Live<K, V> {
         readAt = this.#connections;
         const { header } = await session.read({ signal }, (call) => session.client.get(this.#range.key, { countOnly: true, ...call }));
         target = Math.min(target, header?.revision ?? 0);
-        if ((header?.revision ?? 0) < before || (this.stale && !(await this.#isSameStore(signal)))) await this.reload({ signal });
+        const needsCheck = this.stale && !this.#source.hasStoreId;
+        if ((header?.revision ?? 0) < before || (needsCheck && !(await this.#isSameStore(signal)))) await this.reload({ signal });
         continue;
       }
       session.checkGrace(startedMs);

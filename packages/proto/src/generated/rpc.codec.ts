@@ -1251,11 +1251,12 @@ export function createWatchResponse(fields: Partial<WatchResponse>): WatchRespon
     cancelReason: fields.cancelReason ?? '',
     fragment: fields.fragment ?? false,
     events: fields.events ?? noItems,
+    storeId: fields.storeId ?? EMPTY,
   };
 }
 
 export function readWatchResponse(r: Reader, end: number, before: WatchResponse): WatchResponse {
-  let { header, watchId, created, canceled, compactRevision, cancelReason, fragment, events } = before;
+  let { header, watchId, created, canceled, compactRevision, cancelReason, fragment, events, storeId } = before;
   while (r.at < end) {
     const tag = r.tag();
     switch (tag) {
@@ -1283,15 +1284,19 @@ export function readWatchResponse(r: Reader, end: number, before: WatchResponse)
       case 90:
         events = append(events, readEvent(r, r.enter(), emptyEvent));
         break;
+      case 8002:
+        storeId = r.bytes();
+        break;
       default:
-        r.unknown(tag, [1, 2, 3, 4, 5, 6, 7, 11]);
+        r.unknown(tag, [1, 2, 3, 4, 5, 6, 7, 11, 1000]);
     }
   }
   r.leave(end);
-  return { header, watchId, created, canceled, compactRevision, cancelReason, fragment, events };
+  return { header, watchId, created, canceled, compactRevision, cancelReason, fragment, events, storeId };
 }
 
 export function writeWatchResponse(w: Writer, m: WatchResponse): void {
+  if (m.storeId.length > 0) w.bytes(8002, m.storeId);
   for (let i = m.events.length - 1; i >= 0; i--) {
     const end = w.mark();
     writeEvent(w, m.events[i] as Event);

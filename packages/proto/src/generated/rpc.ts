@@ -525,13 +525,18 @@ export interface WatchResponse {
   /** More events of the same revision follow. */
   readonly fragment: boolean;
   readonly events: readonly Event[];
+  /**
+   * A DistroKV extension: the UUID of the store, which differs between stores whose revisions cannot be compared. It is set
+   * in a response with `created`, if the stream has the metadata `distrokv-store-id: true`.
+   */
+  readonly storeId: Uint8Array;
 }
 export const WatchResponse: GeneratedType<WatchResponse> = messageType(
   'etcdserverpb.WatchResponse',
   codec.createWatchResponse,
   codec.readWatchResponse,
   codec.writeWatchResponse,
-  { header: 1, watchId: 2, created: 3, canceled: 4, compactRevision: 5, cancelReason: 6, fragment: 7, events: 11 },
+  { header: 1, watchId: 2, created: 3, canceled: 4, compactRevision: 5, cancelReason: 6, fragment: 7, events: 11, storeId: 1000 },
 );
 
 /** The request of `Lease.LeaseGrant`. */

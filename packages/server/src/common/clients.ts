@@ -13,6 +13,11 @@ export function requiresLeader({ metadata }: Call): boolean {
   return metadata.get('hasleader') === 'true';
 }
 
+/** Only a client that asks gets `WatchResponse.store_id`, because a strict JSON parser would reject the field. */
+export function wantsStoreId({ metadata }: Call): boolean {
+  return metadata.get('distrokv-store-id') === 'true';
+}
+
 /** DistroKV's client repeats a call that has had no effect, on another member if it has one. */
 export function isOwnClient({ isOwnProcess, metadata }: Call): boolean {
   return isOwnProcess === true || metadata.get('user-agent')?.startsWith('grpc-typescript-distrokv/') === true;

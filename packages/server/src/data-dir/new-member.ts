@@ -81,7 +81,11 @@ export async function createMemberDirectory(
   await (await fs.open(dataPath(dataDirectory, 'RESTORING'), 'create')).close();
   await fs.syncDirectory(dataDirectory);
   try {
-    const revision = await populate(stagedStore(dataDirectory), initialState);
+    const revision = await populate(stagedStore(dataDirectory), (data) => {
+      const state = initialState(data);
+      // A sole member need not agree with others, so a random UUID can tell two restores of one backup apart.
+      return state.members.length === 1 ? { ...state, clusterUuid: env.random.bytes(UUID_BYTES) } : state;
+    });
     await installNewMember(options, identity, await checkStore(env, dataDirectory, { remedy }));
     await fs.removeFile(dataPath(dataDirectory, 'RESTORING'));
     return { revision, memberId: identity.memberId };

@@ -19,7 +19,7 @@
 //
 // A watch is served from the local store, so it can lag behind the leader. Permissions are checked when a watcher is
 // created, and again when those of its user change (`api/auth/revocations.ts`).
-import { type Deferred, Histogram, deferred, exponentialBounds } from '@distrokv/base';
+import { type Deferred, EMPTY, Histogram, deferred, exponentialBounds } from '@distrokv/base';
 import { TimeSlice, type Timer } from '@distrokv/env';
 import { type Encoded, GrpcError, type ServerStream, SharedCopies } from '@distrokv/grpc';
 import {
@@ -37,12 +37,13 @@ import { etcdserverpb as pb } from '@distrokv/proto';
 import type { Principal } from '../auth/principal.ts';
 import type { TrackedCall } from '../auth/revocations.ts';
 import { serverDefaults } from '../../common/config.ts';
+import { NIL_UUID } from '../../consensus/peers/handshake.ts';
 import { serverStopped } from '../../consensus/replica/errors.ts';
 import { type ServiceContext, header, isReplaced } from './context.ts';
 import { SLICE_MS } from '../../common/time-slices.ts';
 import type { ServiceHandlers } from '../pipeline/chain.ts';
 import { watchRows } from '../pipeline/methods.ts';
-import { requiresLeader } from '../../common/clients.ts';
+import { requiresLeader, wantsStoreId } from '../../common/clients.ts';
 import { authorize } from '../pipeline/policy.ts';
 import { Requests } from './requests.ts';
 import { StreamedRevision } from './streamed-revision.ts';
@@ -366,7 +367,8 @@ class WatchStream implements WatchSink {
     });
     if (refusal !== undefined) return reject(refusal);
     this.#track();
-    this.#send({ header: header(this.#context, revision), watchId: id, created: true });
+    const storeId = wantsStoreId(this.#call) ? (store.cluster.uuid ?? NIL_UUID) : EMPTY;
+    this.#send({ header: header(this.#context, revision), watchId: id, created: true, storeId });
   }
 
   /** Returns the reason if a limit of the sender refuses the watch. */

@@ -46,7 +46,7 @@ export interface Greeting extends Incarnation {
 /** A greeting without any information, equivalent to that of a version that predates greetings. */
 export const ANONYMOUS_GREETING: Greeting = { number: 0, run: 0, clusterUuid: EMPTY };
 /** Stands for the UUID of a cluster that was created by a version without cluster UUIDs. */
-const NIL_UUID = new Uint8Array(16);
+export const NIL_UUID: Uint8Array = new Uint8Array(16);
 
 /** The reason for rejecting a peer: it belongs to another cluster or to a superseded one, or it has lost state. */
 export interface PeerRejection {
