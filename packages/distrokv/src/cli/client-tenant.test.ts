@@ -85,6 +85,7 @@ describe('commands of a tenant and of root', () => {
       assert.match(await run('shop', words), /= 2$/);
     assert.equal(await run('shop', 'increment shop/n --ttl 1h'), '1\n= 0');
     assert.equal(await run('shop', 'incr shop/n -5 --ttl 9h'), '-4\n= 0');
+    for (const { expiresAtMs } of (await client.expiries(['shop/t', 'shop/n'])).expiries) assert.ok(expiresAtMs > 0, 'on the wall clock');
     assert.equal(await hoursLeft('shop/n'), 1);
     assert.match(await run('shop', 'increment shop/t'), /value is not an integer.*\n= 1$/);
   });

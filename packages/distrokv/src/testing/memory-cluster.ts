@@ -5,7 +5,7 @@ import { type Store, storeOn } from '@distrokv/kv';
 import { OwnChannel, type OwnServer } from '@distrokv/server';
 import { Cluster, type Machine } from '@distrokv/sim/cluster';
 import { memberConfig } from '../embedded/member-config.ts';
-import { DATA_DIRECTORY, SMALL_SIZES, type TestEnvironment, clientEnv, createTestEnvironment, storeParts } from './memory-member.ts';
+import { DATA_DIRECTORY, SMALL_SIZES, type TestEnvironment, clientEnv, createTestEnvironment, storeEnv } from './memory-member.ts';
 import type { TestClock } from './test-clock.ts';
 
 /**
@@ -89,7 +89,7 @@ class TestCluster implements MemoryCluster {
 
   connect(): Store {
     const client = this.#createClient();
-    const store = storeOn(client, { ...storeParts(this.#testEnv), close: () => client.close() });
+    const store = storeOn(client, { env: storeEnv(this.#testEnv), close: () => client.close() });
     this.#stores.push(store);
     return store;
   }

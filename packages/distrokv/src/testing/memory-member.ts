@@ -1,6 +1,5 @@
 // Starts a real member on an in-memory disk, with a virtual clock.
 import { type Env, type MemoryFileSystem, createMemoryEnv, createNodeEnv, silentLogger } from '@distrokv/env';
-import type { StoreParts } from '@distrokv/kv';
 import { type OwnServer, type StorageSizes, startServer } from '@distrokv/server';
 import { memberConfig } from '../embedded/member-config.ts';
 import type { OpenOptions } from '../embedded/options.ts';
@@ -27,9 +26,9 @@ export function clientEnv({ time, host }: TestEnvironment): Env {
   return { ...host, clock: time, timers: time.timers };
 }
 
-/** Returns the parts of a store whose time includes what the clock skips. Only the wall clock of members does. */
-export function storeParts({ time, host }: TestEnvironment): Pick<StoreParts, 'env' | 'ttlClock'> {
-  return { env: { ...host, ...time.store }, ttlClock: 'wall' };
+/** Returns the environment for a store, whose time includes what the clock skips. */
+export function storeEnv({ time, host }: TestEnvironment): Env {
+  return { ...host, ...time.store };
 }
 
 export interface MemberOptions extends Pick<OpenOptions, 'maxTxnOps' | 'maxRequestBytes'> {

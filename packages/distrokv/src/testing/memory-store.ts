@@ -2,7 +2,7 @@
 import { type KvWarning, type Store, storeOn, withOnWarning } from '@distrokv/kv';
 import { createInProcessClient } from '../embedded/in-process-client.ts';
 import { inTermsOfOpen } from '../embedded/option-names.ts';
-import { clientEnv, createTestEnvironment, startMember, storeParts } from './memory-member.ts';
+import { clientEnv, createTestEnvironment, startMember, storeEnv } from './memory-member.ts';
 import type { TestClock } from './test-clock.ts';
 
 const reword = (message: string): string => inTermsOfOpen(message).replace(/(the option \w+ of) open/, '$1 memoryStore');
@@ -59,8 +59,7 @@ export interface MemoryStoreOptions {
 export async function memoryStore(options: MemoryStoreOptions = {}): Promise<MemoryStore> {
   const { runsTwice = true, maxTxnOps, maxRequestBytes, onWarning } = options;
   const testEnv = createTestEnvironment();
-  const parts = storeParts(testEnv);
-  const env = withOnWarning(parts.env, onWarning);
+  const env = withOnWarning(storeEnv(testEnv), onWarning);
   const server = await startMember(testEnv, { maxTxnOps, maxRequestBytes });
   await testEnv.time.until(server.ready);
   testEnv.time.leases = () => server.leases();
@@ -71,7 +70,6 @@ export async function memoryStore(options: MemoryStoreOptions = {}): Promise<Mem
     testEnv.time.close();
   };
   const store = storeOn(client, {
-    ...parts,
     env,
     close,
     peek: (key, end) => server.peek(key, end),

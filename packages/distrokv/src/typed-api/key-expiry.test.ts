@@ -163,19 +163,22 @@ test('a touch extends a key without a revision, an event or a conflict', async (
   });
 });
 
-test('a duration pauses while the store is closed, unlike a date, the wall clock option and a rate limit', async () => {
+test('only a duration on the running clock pauses while the store is closed', async () => {
   const world = new World();
   const limit = async (kv: Store): Promise<boolean> => (await world.until(kv.rateLimit('limit', { limit: 1, window: '1h' }))).allowed;
-  await world.run(async (kv) => {
-    await world.until(
-      kv.setMany([
-        ['duration', 'x', { ttl: '1h' }],
-        ['date', 'x', { ttl: new Date(world.nowMs + 3_600_000) }],
-      ]),
-    );
-    assert.deepEqual([await limit(kv), await limit(kv)], [true, false]);
-  });
-  await world.run((kv) => world.until(kv.set('wall', 'x', { ttl: '1h' })), { ttlClock: 'wall' });
+  await world.run(
+    async (kv) => {
+      await world.until(
+        kv.setMany([
+          ['duration', 'x', { ttl: '1h' }],
+          ['date', 'x', { ttl: new Date(world.nowMs + 3_600_000) }],
+        ]),
+      );
+      assert.deepEqual([await limit(kv), await limit(kv)], [true, false]);
+    },
+    { ttlClock: 'running' },
+  );
+  await world.run((kv) => world.until(kv.set('wall', 'x', { ttl: '1h' })));
   world.stallMs += 2 * DAY_MS;
   await world.run(async (kv) => {
     assert.deepEqual(await world.until(Promise.all(['date', 'wall', 'duration'].map((key) => kv.get(key)))), [undefined, undefined, 'x']);
@@ -183,17 +186,20 @@ test('a duration pauses while the store is closed, unlike a date, the wall clock
   });
 });
 
-test('a change of the system time does not affect a duration', async () => {
+test('a change of the system time does not affect a duration on the running clock', async () => {
   const world = new World();
-  await world.run(async (kv) => {
-    await world.until(kv.set('key', 'x', { ttl: '2s' }));
-    world.wallOffsetMs += DAY_MS;
-    await world.time.advance(1000);
-    assert.equal(await world.until(kv.get('key')), 'x');
-    world.wallOffsetMs -= 2 * DAY_MS;
-    await world.time.advance(1200);
-    assert.equal(await world.until(kv.get('key')), undefined);
-  });
+  await world.run(
+    async (kv) => {
+      await world.until(kv.set('key', 'x', { ttl: '2s' }));
+      world.wallOffsetMs += DAY_MS;
+      await world.time.advance(1000);
+      assert.equal(await world.until(kv.get('key')), 'x');
+      world.wallOffsetMs -= 2 * DAY_MS;
+      await world.time.advance(1200);
+      assert.equal(await world.until(kv.get('key')), undefined);
+    },
+    { ttlClock: 'running' },
+  );
 });
 
 for (const [crashes, mostRuns] of [

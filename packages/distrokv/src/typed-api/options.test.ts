@@ -21,8 +21,8 @@ test("an embedded store takes half of its container's memory, unless memoryLimit
   await assert.rejects(open(directory, { memoryLimit: '64MiB' }), { name: 'TypeError', message: /^memoryLimit: .* minimum of 128MiB$/ });
 });
 
-test('with ttlClock set to wall, a TTL runs while the store is closed', { timeout }, async () => {
-  const first = await open(join(directory, 'wall'), { ttlClock: 'wall' });
+test('a TTL runs while the store is closed', { timeout }, async () => {
+  const first = await open(join(directory, 'wall'));
   await first.set('a', '', { ttl: '1500ms' });
   await first.close();
   await sleep(1500);

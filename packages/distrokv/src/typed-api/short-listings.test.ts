@@ -5,7 +5,7 @@ import { type Random, fromUtf8, seededRandom, utf8 } from '@distrokv/base';
 import type { Client } from '@distrokv/client';
 import { type Codec, KvError, type ListOptions, type Store, bytes, json, storeOn, text } from '@distrokv/kv';
 import { createInProcessClient } from '../embedded/in-process-client.ts';
-import { clientEnv, createTestEnvironment, startMember, storeParts } from '../testing/memory-member.ts';
+import { clientEnv, createTestEnvironment, startMember, storeEnv } from '../testing/memory-member.ts';
 import type { TestClock } from '../testing/test-clock.ts';
 
 interface Stores {
@@ -22,7 +22,7 @@ async function setUp(t: TestContext): Promise<Stores> {
   const server = await startMember(testEnv);
   await testEnv.time.until(server.ready);
   const client = createInProcessClient(server, { name: 'store', env: clientEnv(testEnv) });
-  const parts = { ...storeParts(testEnv), close: async () => {} };
+  const parts = { env: storeEnv(testEnv), close: async () => {} };
   const peeks = { served: 0, declined: 0 };
   const peekRange: typeof server.peekRange = (range) => {
     const peeked = server.peekRange?.(range);
