@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { seededRandom } from '@distrokv/base';
-import { type IndexedTransaction, type KvError, indexed, json } from '@distrokv/kv';
+import { IndexError, type IndexedTransaction, type KvError, indexed, json } from '@distrokv/kv';
 import { z } from 'zod';
 import { CLEAN, INDEXES, type User, ids, setUpUsers, user } from '../test-support/indexed-users.ts';
 import { setUp, track } from '../test-support/store-fixture.ts';
@@ -175,6 +175,17 @@ test('a clear by an index that fails says whether it has deleted something, and 
     assert.ok(error === undefined ? left === 0 : error.code === 'cancelled' && (error.maybeApplied || left === before));
   }
   assert.equal(await count('users.index/by/'), 0);
+});
+
+test('a clear by an index that is dropped midway does not deny its deletions', async (t) => {
+  let beforeCall = async (): Promise<void> => undefined;
+  const { users, count, connect } = await setUpUsers(t, (_path, send) => beforeCall().then(() => send()));
+  for (const i of numbers(2)) await users.setMany(numbers(35).map((j) => member(`${i}.${j}`, i)));
+  const next = indexed(connect().space('users/', json<User>()), { version: 9, indexes: { other: { key: (each) => each.rank } } });
+  beforeCall = async () => {
+    if ((await count('users/')) < 70) await next.migrate();
+  };
+  await assert.rejects(users.by.team.clear({}), (error) => error instanceof IndexError && error.maybeApplied);
 });
 
 test('concurrent updates of one record share commits, and keep their order and the TTL', async (t) => {

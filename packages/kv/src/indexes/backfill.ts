@@ -163,7 +163,8 @@ export async function inSteps<A>(run: (onCommit: () => void) => Promise<A>): Pro
   try {
     return await run(() => (hasCommitted = true));
   } catch (error) {
-    if (hasCommitted && !(error instanceof IndexError)) throwAfterEffect(error);
-    throw error;
+    if (!hasCommitted) throw error;
+    if (!(error instanceof IndexError)) throwAfterEffect(error);
+    throw new IndexError(error.kind, error.message, { index: error.index, key: error.key, maybeApplied: true });
   }
 }

@@ -3,7 +3,8 @@ import { shareAcrossBundles } from '@distrokv/base';
 import { KvError } from '../errors.ts';
 
 /**
- * The error with which an {@link IndexedSpace} protects an index. The write that it rejects has had no effect.
+ * The error with which an {@link IndexedSpace} protects an index. The write that it rejects has had no effect. A call of
+ * many commits, such as an index's `clear`, sets `maybeApplied` if an earlier one has had an effect.
  *
  * @example
  * ```ts
@@ -27,8 +28,16 @@ export class IndexError extends KvError {
     shareAcrossBundles(this, 'IndexError');
   }
 
-  constructor(kind: IndexError['kind'], message: string, { index, key }: { readonly index?: string; readonly key?: Uint8Array } = {}) {
-    super(kind === 'duplicate' ? 'conflict' : 'refused', message, { key });
+  constructor(
+    kind: IndexError['kind'],
+    message: string,
+    {
+      index,
+      key,
+      maybeApplied = false,
+    }: { readonly index?: string | undefined; readonly key?: Uint8Array | undefined; readonly maybeApplied?: boolean } = {},
+  ) {
+    super(kind === 'duplicate' ? 'conflict' : 'refused', message, { key, maybeApplied });
     this.kind = kind;
     this.index = index;
   }
