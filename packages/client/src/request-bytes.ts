@@ -38,5 +38,7 @@ function findInOperation(operation: pb.RequestOp | undefined): TypeError | undef
 
 function wrongBytes(name: string, field: unknown): TypeError | undefined {
   if (field instanceof Uint8Array || field === undefined || holdsBytes(field)) return undefined;
-  return new TypeError(`the ${name} in a request must be a Uint8Array, got ${typeNameOf(field)}; encode a string with text.encode`);
+  return new TypeError(
+    `the ${name} in a request must be a Uint8Array, got ${typeNameOf(field)}; encode a string with text.encode, and other data with json().encode`,
+  );
 }

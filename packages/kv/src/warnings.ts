@@ -17,11 +17,9 @@ export type KvWarningCode =
   | 'job-stuck'
   | 'job-unreported'
   | 'lock-leaked'
-  | 'lossy-key'
   | 'migration-undone'
   | 'registration-failed'
   | 'schedule-ignored'
-  | 'schema-surprise'
   | 'still-locked'
   | 'waiting-for-space';
 

@@ -180,27 +180,6 @@ test('no write stores a field that the schema strips, and keys keep their bytes'
   assert.equal(await kv.space('keys/', text, json(user)).get({ id: 1, name: 'Ada' } as never), 'found');
 });
 
-test('a schema whose output cannot be stored still strips fields, and its defaults are generated once', async (t) => {
-  const { kv } = await setUp(t);
-  let lastId = 0;
-  const escaped = z.string().transform((name) => name.replaceAll('&', '&amp;'));
-  const rows: readonly [Codec<unknown>, unknown][] = [
-    [json(z.object({ id: z.number().default(() => ++lastId), name: escaped })), { name: 'A&B', password: 'secret' }],
-    [
-      json(z.object({ tags: z.array(z.number()).transform((tags) => new Set(tags)) }) as StandardSchemaV1),
-      { tags: [1], password: 'secret' },
-    ],
-    [json(z.object({ count: z.coerce.bigint() })), { count: '1', password: 'secret' }],
-    [cbor(z.map(z.string(), z.object({ name: escaped }))), new Map([['a', { name: 'A&B', password: 'secret' }]])],
-  ];
-  for (const [codec, value] of rows) {
-    const space = kv.space('s/', codec);
-    await space.set('a', value);
-    assert.equal(Buffer.from((await kv.space('s/', bytes).get('a')) ?? 'secret').includes('secret'), false);
-    assert.deepEqual(await space.get('a'), await space.get('a'));
-  }
-});
-
 test('increments away from the bounds of a schema do not conflict, and need no read', async (t) => {
   const paths: string[] = [];
   const { kv } = await setUp(t, (path, send) => {
@@ -209,35 +188,19 @@ test('increments away from the bounds of a schema do not conflict, and need no r
   });
   const counters = kv.space('c/', json(z.number().min(0)));
   let runs = 0;
-  const addToAll = (by: number): Promise<void> =>
+  const addToAll = (by: number, count = 200): Promise<void> =>
     counters.transaction(async (tx) => {
       runs++;
-      for (let i = 0; i < 200; i++) tx.increment(`${i}`, by);
+      for (let i = 0; i < count; i++) tx.increment(`${i}`, by);
     });
   await Promise.all([addToAll(1), addToAll(1), counters.increment('0')]);
   assert.deepEqual(
     paths.filter((path) => path.startsWith('/etcdserverpb.KV/')),
     [],
   );
-  await Promise.all([addToAll(-1), addToAll(-1)]);
-  await assert.rejects(addToAll(-1), /minimum of 0/);
-  assert.deepEqual([runs, await counters.getMany(['0', '199'])], [5, [1, 0]]);
-});
-
-test('a generated ID is stored beside a default whose instance the schema would not read back', () => {
-  class Fee {
-    readonly cents: number;
-    constructor(cents: number) {
-      this.cents = cents;
-    }
-    toJSON(): string {
-      return `${this.cents}`;
-    }
-  }
-  const fee = z.number().default(0);
-  let generated = 0;
-  const codec = json(z.object({ id: z.number().default(() => ++generated), fee: fee.transform((cents) => new Fee(cents)) }) as z.ZodType);
-  assert.deepEqual(json().decode(codec.encode({ password: 'secret' })), { id: 1 });
+  await Promise.all([addToAll(-1, 128), addToAll(-1, 128)]);
+  await assert.rejects(addToAll(-1, 128), /minimum of 0/);
+  assert.deepEqual([runs, await counters.getMany(['0', '127', '199'])], [5, [1, 0, 2]]);
 });
 
 const BOUNDED_INCREMENTS = Object.entries({
@@ -255,6 +218,32 @@ test('concurrent increments stop at either bound of a schema, also those of two 
       const accepted = results.filter(({ status }) => status === 'fulfilled').length;
       assert.deepEqual([accepted, await spaces[0]?.get('n')], [10, 10 + 10 * by], `${name}(${by})`);
     }
+});
+
+test('a transaction that has no room for the guard of a bounded counter is too large', async (t) => {
+  const { kv } = await setUp(t);
+  const space = kv.space('c/', strict(z.int().min(0)));
+  await space.set('n', 5000);
+  const order = (reads: number): Promise<void> =>
+    space.transaction(async (tx) => {
+      await Promise.all(Array.from({ length: reads }, (_, i) => tx.get(`${i}`)));
+      tx.increment('n', -1);
+    });
+  await order(127);
+  await assert.rejects(order(128), { code: 'too-large', maybeApplied: false });
+  assert.equal(await space.get('n'), 4999);
+});
+
+test('setMany refuses too many keys before it has read them all', async (t) => {
+  const { kv } = await setUp(t);
+  let taken = 0;
+  function* pairs(count: number): Generator<[string, string]> {
+    for (taken = 0; taken < count; taken++) yield [`${taken}`, ''];
+  }
+  await assert.rejects(kv.setMany(pairs(20_000)), { code: 'too-large', reason: 'operation-count' });
+  assert.deepEqual([taken, await kv.count()], [4096, 0]);
+  await kv.setMany(pairs(4096));
+  assert.equal(await kv.count(), 4096);
 });
 
 test('a count that is out of bounds can move back, but no further out', async (t) => {

@@ -1,5 +1,4 @@
-// Tests the rule of `strict` with real schema libraries, and the warnings of the codecs that guess. codecs.test.ts crosses
-// `strict` with every call of a store.
+// Tests the rule of `strict` with real schema libraries. codecs.test.ts crosses `strict` with every call of a store.
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { createRequire } from 'node:module';
@@ -46,14 +45,14 @@ function assertRejects(run: () => unknown, kind: typeof SchemaError | typeof Typ
 }
 
 for (const [library, schema] of Object.entries(INVOICES)) {
-  test(`${library}: strict stores the encoded output, which the codecs that guess read too`, () => {
-    for (const guessing of [json as typeof cbor, cbor]) {
-      const codec = strict(schema, { encode, format: guessing() });
+  test(`${library}: strict stores the encoded output, which json(schema) and cbor(schema) read too`, () => {
+    for (const format of [json as typeof cbor, cbor]) {
+      const codec = strict(schema, { encode, format: format() });
       const stored = codec.encode({ total, password: SECRET });
       const read = codec.decode(stored);
-      assert.deepEqual(guessing().decode(stored), { id: read['id'], total: '19.9' });
-      assert.deepEqual(guessing(schema).decode(codec.encode(read)), read);
-      assert.deepEqual(codec.decode(guessing(schema).encode({ id: 'a', total: '19.9' })), { id: 'a', total });
+      assert.deepEqual(format().decode(stored), { id: read['id'], total: '19.9' });
+      assert.deepEqual(format(schema).decode(codec.encode(read)), read);
+      assert.deepEqual(codec.decode(format().encode({ id: 'a', total: '19.9' })), { id: 'a', total });
     }
   });
 
@@ -67,7 +66,7 @@ for (const [library, schema] of Object.entries(INVOICES)) {
     assertRejects(() => strict(schema).encode({ total: '1' }), TypeError, /"total" is not plain data; pass an encode function/);
   });
 
-  test(`${library}: encode may leave out only the fields that the schema does not ask for`, () => {
+  test(`${library}: encode may leave out only the fields that the schema strips`, () => {
     const without = (name: string): Codec<Fields> =>
       strict(schema, { encode: (invoice) => encode(Object.fromEntries(Object.entries(invoice).filter(([each]) => each !== name))) });
     assertRejects(() => without('email').encode({ total, email: 'ada@example.com' }), TypeError, /leaves out "email"/);
@@ -83,6 +82,14 @@ test('encode can undo a renaming and omit a derived field, but cannot forget a r
   const value = { n: 2, twice: 4, note: 'a' };
   assert.equal(text.decode(strict(schema, { encode: ({ n, note }) => ({ n, memo: note }) }).encode(value)), '{"n":2,"memo":"a"}');
   assertRejects(() => strict(schema, { encode: ({ n }) => ({ n }) }).encode(value), TypeError, /"note" would read back changed/);
+});
+
+test('encode cannot forget a field that is unknown or preprocessed, nor an instance in a list', () => {
+  const note = z.object({ id: z.int(), note: z.string().optional() });
+  for (const schema of [z.looseObject({ id: z.int() }), z.preprocess((each) => ({ ...(each as object) }), note)] as z.ZodType<Fields>[])
+    assertRejects(() => strict(schema, { encode: ({ id }) => ({ id }) }).encode({ id: 1, note: 'a' }), TypeError, /leaves out "note"/);
+  const amounts = strict(z.array(z.string().transform(toDecimal)), { encode: (list) => list.slice(1).map(String) });
+  assertRejects(() => amounts.encode([total, total]), TypeError, /leaves out an item/);
 });
 
 test('an encode that is not the inverse of its schema rejects, but the schema may still normalize a field', () => {
@@ -205,99 +212,7 @@ test('no codec silently loses the zone that a subclass of Date hides in a proper
     }
     const schema: StandardSchemaV1 = z.object({ start: z.string().transform((start) => new ZonedDate(start)) });
     const meeting = { start: '2030-03-01T09:00:00.000Z Europe/Berlin' };
-    for (const codec of [json(schema), cbor(schema)])
-      assert.equal(Reflect.get((codec.decode(codec.encode(meeting)) as { start: Date }).start, property), 'Europe/Berlin');
-    assertRejects(() => strict(schema).encode(meeting), TypeError, /"start" would read back changed/);
-  }
-});
-
-class Vault {
-  readonly #token: unknown;
-  constructor(token: unknown) {
-    this.#token = token;
-  }
-  toJSON(): string {
-    return typeof this.#token;
-  }
-}
-
-/** Its codec stores the input as it is. */
-const leakingSchema = (): StandardSchemaV1 => z.object({ token: z.string() }).transform(({ token }) => ({ vault: new Vault(token) }));
-const LEAKED = { token: 'a', password: SECRET };
-
-test('json(schema) warns once of a stripped field that it stores, and stores the same bytes', async (t) => {
-  const { kv, warnings } = await setUp(t);
-  const schema = leakingSchema();
-  await kv.space('a/', json(schema)).set('a', { token: 'a' });
-  assert.equal(warnings.length, 0);
-  for (const prefix of ['a/', 'b/'] as const) await kv.space(prefix, json(schema)).set('a', LEAKED);
-  assert.deepEqual(warnings, [
-    'the space "a/" stores "password", which its schema does not declare; use strict(schema, { encode }) instead of json(schema) or cbor(schema)',
-  ]);
-  assert.deepEqual(await kv.getMany(['a/a', 'b/a']), [JSON.stringify(LEAKED), JSON.stringify(LEAKED)]);
-});
-
-test('cbor(schema) warns of a generated default that it loses, but not of a constant one', async (t) => {
-  const { kv, warnings } = await setUp(t);
-  const schema: StandardSchemaV1 = z.object({
-    id: z.string().default(newId),
-    tax: z.int().default(0),
-    total: z.string().transform(toDecimal),
-  });
-  await kv.space('a/', cbor(schema)).set('a', { total: '1' });
-  assert.match(warnings.join(), /^the space "a\/" does not store the generated default of "id"; use strict/);
-});
-
-test('json(schema) warns of a default time that it loses, even while the clock is stopped, but not of a constant one', async (t) => {
-  const { kv, warnings, now } = await setUp(t);
-  const write = (name: string, timeMs: () => number): Promise<unknown> =>
-    kv.space('a/', json(z.object({ [name]: z.date().default(() => new Date(timeMs())) }))).set('a', {});
-  let runs = 0;
-  const stoppedMs = now();
-  await write('constant', () => Date.UTC(9999, 0));
-  await write('never', () => 0);
-  await write('last', () => Date.UTC(9999, 0) - 1);
-  await write('created', () => stoppedMs);
-  await write('expires', () => Date.UTC(new Date(stoppedMs).getUTCFullYear() + 11, 0));
-  await write('distant', () => Date.UTC(2200, 0) + 123);
-  await write('changing', () => ++runs);
-  assert.deepEqual(
-    warnings.map((warning) => /generated default of "(\w+)"/.exec(warning)?.[1]),
-    ['created', 'expires', 'distant', 'changing'],
-  );
-});
-
-test('the jobs, schedules and results of a queue warn too', async (t) => {
-  const { kv, warnings } = await setUp(t);
-  await kv.queue('jobs', json(leakingSchema())).send(LEAKED);
-  await kv.queue('schedules', json(leakingSchema())).schedule('a', LEAKED, { cron: '0 0 * * *' });
-  const results = kv.queue('results', text, { results: json(leakingSchema()) });
-  await using _ = results.work(async () => LEAKED);
-  await results.wait(await results.send('a'));
-  assert.deepEqual(
-    warnings.map((warning) => warning.split(' ')[2]),
-    ['jobs', 'schedules', 'results'],
-  );
-});
-
-test('the warnings end even if each write has a new schema and a new space', async (t) => {
-  const { kv, warnings } = await setUp(t);
-  const write = (i: number): Promise<unknown> => kv.space(`${i}/`, json(leakingSchema())).set('a', LEAKED);
-  await Promise.all([0, 0, 0].map(write));
-  assert.equal(warnings.length, 1);
-  await Promise.all(Array.from({ length: 150 }, (_, i) => write(i)));
-  assert.equal(warnings.length, 100);
-});
-
-test('the warning does not run a schema with plain output again', async (t) => {
-  const { kv } = await setUp(t);
-  for (const field of [z.number(), z.number().transform((n) => 100 * n)]) {
-    let runs = 0;
-    const codec = json(z.object({ id: z.string().default(newId), n: field }).refine(() => ++runs));
-    const value = { id: 'a', n: 1, password: SECRET };
-    codec.encode(value);
-    const withoutWarning = runs;
-    await kv.space('a/', codec).set('a', value);
-    assert.equal(runs, 2 * withoutWarning);
+    for (const codec of [json(schema), cbor(schema), strict(schema)])
+      assertRejects(() => codec.encode(meeting), TypeError, /"start"|cannot be stored/);
   }
 });

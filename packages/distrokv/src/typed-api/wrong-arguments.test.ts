@@ -19,20 +19,21 @@ const NOT_BYTES = [
   {},
   { length: 2, width: 3 },
   [TEXT],
+  [7, 300],
+  [1.5],
+  [-1],
+  Uint16Array.of(1, 2),
   [new Date(5)],
   new Date(0),
   Promise.resolve(BYTES),
   new ArrayBuffer(2),
   json,
 ] as never[];
-/** Release 6d7d4e75 stored each of these as `BYTES`. */
+/** Each of these is stored as `BYTES`. */
 const LIKE_BYTES = [
   [...BYTES],
-  Array.from(BYTES, (byte) => byte + 256.5),
   Array.from(BYTES, String),
   Object.assign({ length: BYTES.length }, BYTES),
-  Int8Array.from(BYTES),
-  Uint16Array.from(BYTES),
   runInNewContext(`Uint8Array.of(${BYTES.join()})`),
 ] as never[];
 
@@ -141,24 +142,17 @@ test('a result that a schema encodes fails its job, and one that is encoded as a
   await until(async () => (await bare.counts()).dead === 1);
 });
 
-test('no write accepts a key that would overwrite others, and the keys of earlier releases stay where they are', async (t) => {
-  const { kv, count, warnings } = await setUp(t);
+test('no write accepts a key that would overwrite others', async (t) => {
+  const { kv, count } = await setUp(t);
   for (const [name, write] of SPACE_WRITES) {
     for (const key of [undefined, null, ...NOT_BYTES] as never[])
       await assert.rejects(write(kv.space('s/', json()), key, 1), TypeError, name);
-    for (const codec of NOT_BYTES.filter((each) => !Array.isArray(each)).map(returning))
+    for (const codec of ['ada', '107', ...NOT_BYTES].map(returning))
       await assert.rejects(write(kv.space('s/', json(), codec as Codec<string>), 'ada', 1), TypeError, name);
   }
   assert.equal(await count('s/'), 0);
-  await kv.space('s/', text, bytes).setMany([
-    [BYTES, 'bytes'],
-    [Uint8Array.of(1, 0, 7), 'digits'],
-  ]);
+  await kv.space('s/', text, bytes).set(BYTES, 'bytes');
   for (const encoded of LIKE_BYTES) assert.equal(await kv.space('s/', text, returning(encoded)).get('a'), 'bytes');
-  assert.equal(await kv.space('s/', text, returning('107')).get('a'), 'digits');
-  assert.equal(warnings.length, 0);
-  assert.equal(await kv.space('s/', text, returning('1a7')).get('a'), 'digits');
-  assert.match(warnings.join('\n'), /^the key codec of the space "s\/" returns a string.*$/);
 });
 
 test('a codec that returns no Uint8Array works if it reads its values back', async (t) => {
@@ -178,29 +172,20 @@ test('a codec that returns no Uint8Array works if it reads its values back', asy
     await space.set(value, value);
     assert.deepEqual([await space.get(value), await space.keys().toArray()], [value, [value]], `row ${i}`);
   }
-  await client.put('flags', [true, false, undefined, null] as never);
-  assert.deepEqual([...((await client.get('flags')).kvs[0]?.value ?? [])], [1, 0, 0, 0]);
+  await client.put('flags', [true, false] as never);
+  assert.deepEqual([...((await client.get('flags')).kvs[0]?.value ?? [])], [1, 0]);
 });
 
-test('keys that are encoded as strings or lists cause one warning, and may take the place of an expired key', async (t) => {
-  const rows = [
-    [z.string(), 'ada', 'config', 'bob'],
-    [z.string(), '105', '42', '1.5'],
-    [z.tuple([z.number(), z.number()]), [1, 44], [44, 1], [1, 300]],
-    [z.tuple([z.string(), z.number()]), ['a', 1], ['a', 2], ['b', 1]],
-  ] as [unknown, string, string, string][];
-  for (const [codec, first, other, colliding] of rows) {
-    const { kv, warnings, advance } = await setUp(t);
-    const space = kv.space('a/', json(), codec as Codec<string>);
-    await space.set(first, 1, { ttl: '2s' });
-    await space.set(other, 2);
-    assert.deepEqual(await space.getMany([first, other]), [1, 2]);
-    await advance(10_000);
-    assert.equal(await space.get(first), undefined);
-    await space.set(colliding, 3);
-    assert.deepEqual(await space.getMany([other, colliding]), [2, 3]);
-    assert.equal(warnings.filter((warning) => /overwrite each other/.test(warning)).length, 1);
-  }
+test('the error for a key that is encoded as a string names the code that reaches the stored records', async (t) => {
+  const { kv } = await setUp(t);
+  // Release 0.8.0 stored the key `1a7` as these bytes.
+  await kv.space('s/', text, bytes).set(Uint8Array.of(1, 0, 7), 'old');
+  const error = await kv
+    .space('s/', text, returning('1a7'))
+    .get('1a7')
+    .catch((thrown: Error) => thrown.message);
+  const advised = /Uint8Array\.from\(.*\)(?= to reach)/.exec(String(error))?.[0] ?? '';
+  assert.equal(await kv.space('s/', text, returning(runInNewContext(advised, { key: '1a7' }))).get('1a7'), 'old');
 });
 
 const putOf = (fields: object): pb.RequestOp => ({

@@ -3,6 +3,7 @@
 import { equalBytes } from '@distrokv/base';
 import { isDate } from '../../date.ts';
 import { type Path, isRecord } from '../fields.ts';
+import { hasPrivateState } from '../hidden-state.ts';
 
 /** This also ends the walk of a cycle. */
 export const MAX_DEPTH = 1000;
@@ -23,10 +24,12 @@ function partsOf(value: unknown): Parts | undefined {
 const namesOf = (parts: Parts): Iterable<string | number> => (Array.isArray(parts) ? parts.keys() : Object.keys(parts));
 const own = (parts: Parts, name: string | number): unknown => (Object.hasOwn(parts, name) ? parts[name] : undefined);
 
-/** A date counts as its time, whatever its class, because fake timers replace `Date` with a subclass. */
+/** A date counts as its time whatever its class, because fake timers replace `Date` with a subclass, unless it holds more, such as a zone. */
+export const isBareDate = (value: unknown): boolean => isDate(value) && Object.keys(value).length === 0 && !hasPrivateState(value);
+
 function isAtom(value: unknown): boolean {
   if (typeof value !== 'object') return typeof value !== 'function' && typeof value !== 'symbol';
-  return value === null || ArrayBuffer.isView(value) || (isDate(value) && Object.keys(value).length === 0);
+  return value === null || ArrayBuffer.isView(value) || isBareDate(value);
 }
 
 /** Returns the path of the first part that is not plain data, or that lies too deep. */
@@ -41,15 +44,19 @@ export function findNotPlain(value: unknown, depth = 0): Path | undefined {
   return undefined;
 }
 
+/** Compares a part that is not plain data. */
+type CompareOther = (written: unknown, read: unknown) => Path | undefined;
+
 /** Returns the path of the first difference from the plain data `written`. A field that is undefined equals a missing one. */
-export function findDifference(written: unknown, read: unknown): Path | undefined {
+export function findDifference(written: unknown, read: unknown, compareOther?: CompareOther): Path | undefined {
   if (written === read || Object.is(written, read)) return undefined;
   if (typeof written !== 'object' || tagOf(written) !== tagOf(read)) return [];
   const [a, b] = [partsOf(written), partsOf(read)];
+  if (a === undefined && compareOther !== undefined && !isAtom(written)) return compareOther(written, read);
   if (a === undefined || b === undefined) return isAtom(read) && isSameAtom(written, read) ? undefined : [];
   if (Array.isArray(a) && a.length !== b['length']) return [];
   for (const name of namesOf(a)) {
-    const path = findDifference(a[name], own(b, name));
+    const path = findDifference(a[name], own(b, name), compareOther);
     if (path !== undefined) return [name, ...path];
   }
   for (const name of namesOf(b)) if (!Object.hasOwn(a, name) && b[name] !== undefined) return [name];

@@ -5,7 +5,7 @@
 // and the change is the schema's own if the schema then reads the same.
 import { type Path, fieldAt, nameOf } from '../../fields.ts';
 import { findDifference, findNotPlain, mapStrings, stringsOf } from '../plain-data.ts';
-import type { Place, TrySchema, Versions } from './place.ts';
+import { type Place, type TrySchema, type Versions, withGiven } from './place.ts';
 
 const changed = (path: Path): string => `${nameOf(path)} would read back changed`;
 const withoutSpelling = (text: string): string => text.normalize('NFKC').replace(/\s+/g, '').toLowerCase().toUpperCase();
@@ -70,12 +70,7 @@ export class Leaves {
 
   #withGivenLeaves(): unknown {
     const spellings = new Map(this.#moved.flatMap(({ given }) => stringsOf(given)).map((text) => [withoutSpelling(text), text]));
-    const copy = mapStrings(this.#encoded, (text, isName) => (isName ? text : (spellings.get(withoutSpelling(text)) ?? text)));
-    for (const { given, path } of this.#inPlace) {
-      const name = path.at(-1);
-      if (name === undefined) return given;
-      Object.defineProperty(Object(fieldAt(copy, path.slice(0, -1))), name, { value: given });
-    }
-    return copy;
+    const respelled = mapStrings(this.#encoded, (text, isName) => (isName ? text : (spellings.get(withoutSpelling(text)) ?? text)));
+    return withGiven(respelled, this.#inPlace);
   }
 }

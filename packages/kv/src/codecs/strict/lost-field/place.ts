@@ -1,7 +1,7 @@
 // One place in the three versions of a value, and the questions that records, instances and leaves all ask about it.
 import { isDate } from '../../../date.ts';
-import { type Path, type WatchedFields, fieldOf, isRecord, nameOf, watchFields } from '../../fields.ts';
-import { findDifference, findNotPlain, somePart } from '../plain-data.ts';
+import { type Path, type WatchedFields, fieldAt, fieldOf, isRecord, nameOf, watchFields } from '../../fields.ts';
+import { findDifference, findNotPlain, mapStrings, somePart } from '../plain-data.ts';
 
 /** A value, its encoding, and the schema's output for that. */
 export interface Versions {
@@ -23,6 +23,17 @@ export type AsksFor = (record: unknown, name: string) => boolean;
 
 export function placeIn({ given, encoded, read, path }: Place, name: string, isAsked: () => boolean): Place {
   return { given: fieldOf(given, name), encoded: fieldOf(encoded, name), read: fieldOf(read, name), path: [...path, name], isAsked };
+}
+
+/** Returns a copy of an encoding in which some places have the values that were given. */
+export function withGiven(encoded: unknown, places: readonly Place[]): unknown {
+  const copy = mapStrings(encoded, String);
+  for (const { given, path } of places) {
+    const name = path.at(-1);
+    if (name === undefined) return given;
+    Object.defineProperty(Object(fieldAt(copy, path.slice(0, -1))), name, { value: given, enumerable: true });
+  }
+  return copy;
 }
 
 /** The first question runs the schema. */
@@ -49,4 +60,4 @@ const mayBeTime = (part: unknown): boolean =>
   ((typeof part === 'string' || typeof part === 'number' || typeof part === 'bigint') &&
     /\d{10}|\d[-/]\d+[-/]\d|\d\.\d+\.\d{4}|\d:\d\d/.test(String(part)));
 
-export const leftOut = (path: Path): string => `encode leaves out ${nameOf(path)}, which the schema asks for`;
+export const leftOut = (path: Path): string => `encode leaves out ${nameOf(path)}`;

@@ -10,7 +10,7 @@ export function describeIfOpaque(value: object): string | undefined {
 }
 
 /** Only the source of a class shows that it has private fields. */
-export const hasPrivateFields: (value: object) => boolean = sourceTest(/this\.#/);
+const hasPrivateFields: (value: object) => boolean = sourceTest(/this\.#/);
 
 /** Detects compiled private fields, and a WeakMap that is used directly or as in `internal(this).name = name`. */
 const usesWeakMap = sourceTest(
@@ -23,19 +23,12 @@ const passesThisOn = sourceTest(/(?<!Object\.\w+)\(\s*this\s*(\)|,(?!\s*"))/);
 /** The WeakMap of MongoDB's ObjectId is only a cache. */
 export const hasPrivateState = (value: object): boolean => hasPrivateFields(value) || (!('_bsontype' in value) && usesWeakMap(value));
 
-/** A function may be a closure, and an instance without properties must keep its state elsewhere. */
-export function isPrivate(value: object): boolean {
-  if (typeof value === 'function') return true;
-  if (Object.keys(value).length === 0 || hasPrivateState(value)) return true;
-  return Object.getPrototypeOf(value) !== Object.prototype && hasGetter(value);
-}
-
 /**
- * Returns whether an object may have state that its properties do not show: in private fields, closures or a WeakMap. Without a
- * `toJSON`, it is already suspect to pass `this` on.
+ * Returns whether an instance may have state that its properties do not show: in private fields, getters or a WeakMap. One without
+ * properties must keep its state elsewhere. Without a `toJSON`, it is already suspect to pass `this` on.
  */
-export function mayHideState(value: object, hasToJson: boolean): boolean {
-  return hasGetter(value) || isPrivate(value) || (!hasToJson && passesThisOn(value));
+export function mayHideState(instance: object, hasToJson: boolean): boolean {
+  return Object.keys(instance).length === 0 || hasGetter(instance) || hasPrivateState(instance) || (!hasToJson && passesThisOn(instance));
 }
 
 function hasGetter(value: object): boolean {
