@@ -1,5 +1,6 @@
 // Writes outside transactions: `Space.set`, `setMany`, `delete`, `clear` and `touch`.
 import { keyspb, etcdserverpb as pb } from '@distrokv/proto';
+import { KvError } from '../errors.ts';
 import { type Range, mapKeyOf, singleKeyRange } from '../key-range.ts';
 import { type OptionNames, checkOptions } from '../options.ts';
 import type { Session } from '../session.ts';
@@ -8,6 +9,9 @@ import type { Bounds, Pair, SetManyOptions, SetOptions } from '../space.ts';
 import type { Expiry, Ttl } from '../ttl.ts';
 import { type Condition, type Put, type Write, checkClaim, commit, claimConditions, keyChange, unchanged } from './commit.ts';
 import { BOUND_OPTIONS, type Namespace } from './namespace.ts';
+
+/** The server's limit on the changes of one request. */
+const MAX_SET_MANY = 4096;
 
 const GUARD_OPTIONS: OptionNames<Guard> = { holding: true, signal: true };
 const SET_OPTIONS: OptionNames<SetOptions> = { ttl: true, ifAbsent: true, ifRevision: true, ...GUARD_OPTIONS };
@@ -76,6 +80,9 @@ export function putsOfSetMany<V, K>(ns: Namespace<V, K>, pairs: Iterable<Pair<K,
     const expiry = session.expiryOf(checkOptions('setMany', own, { ttl: true }).ttl) ?? defaultExpiry;
     const put = { key: ns.encodeKey(key), value: ns.encodeValue(value), expiry };
     puts.set(mapKeyOf(put.key), put);
+    // Building the request for the server to refuse could exhaust the heap.
+    if (puts.size > MAX_SET_MANY)
+      throw new KvError('too-large', `setMany takes at most ${MAX_SET_MANY} keys: split it`, { reason: 'operation-count' });
   }
   return [...puts.values()];
 }
