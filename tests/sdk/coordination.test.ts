@@ -218,33 +218,15 @@ test('a lock survives a leader failure, and no acknowledged job is lost', async 
   await cluster.startAll();
 });
 
-test('a leaked lock is released with a warning when it is garbage collected', async () => {
-  const warned = event(process, 'warning') as Promise<[Error]>;
-  await (async () => void (await kv.lock('locks/forgotten')))();
-  const next = kv.lock('locks/forgotten');
-  const collecting = setInterval(gc, 10);
-  await (await next).release();
-  clearInterval(collecting);
-  assert.match((await warned)[0].message, /the lock locks\/forgotten was never released/);
-});
-
-test('a lock is held for as long as anything that it has handed out may be in use, and a leadership even without that', async (t) => {
+test('a lock, a leadership and a slot outlast their handles, and close releases them', async () => {
   const own = await connect(cluster.endpoints);
-  t.after(() => own.close({ timeout: '1ms' }));
-  const parts = await Promise.all([
-    own.lock('kept/release').then((lock) => Reflect.get(lock, 'release')),
-    own.lock('kept/dispose').then((lock) => Reflect.get(lock, Symbol.asyncDispose)),
-    own.lock('kept/signal').then(({ signal }) => signal),
-    own.lock('kept/listener').then(({ signal }) => signal.addEventListener('abort', () => undefined)),
-    own.elect('kept/leader', 'me').then(({ fence }) => fence),
-    own.semaphore('kept/slot', 1).then((lock) => Reflect.get(lock, 'release')),
-  ]);
+  const claims = [() => own.lock('kept/lock'), () => own.elect('kept/leader', 'me'), () => own.semaphore('kept/slots', 1)];
+  await Promise.all(claims.map(async (claim) => void (await claim())));
+  // These round trips also give a finalizer the time to release its lock.
+  for (let i = 0; i < 20; i++) await own.set('collected', '').then(() => gc());
   const held = await kv.count({ prefix: 'kept/' });
-  await kv.lock('locks/dropped').then((holding) => kv.set('fenced', '', { holding }));
-  const collecting = setInterval(gc, 10);
-  await (await kv.lock('locks/dropped')).release();
-  clearInterval(collecting);
-  assert.equal(await kv.count({ prefix: 'kept/' }), held, `of ${parts.length} claims`);
+  await own.close();
+  assert.deepEqual([held, await kv.count({ prefix: 'kept/' })], [claims.length, 0]);
 });
 
 test('a released lock, leadership or semaphore slot is garbage collected', async () => {

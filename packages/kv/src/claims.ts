@@ -6,16 +6,10 @@ import type { Claim } from './call.ts';
 
 /** A registered symbol, so that a store also accepts a claim from another copy of the package. */
 const CLAIM_KEY = Symbol.for('distrokv.claimKey');
-const CLAIM_SIGNAL = Symbol('claimSignal');
 
-/** Records that `key` proves `claim`, and returns the claim. With `signal`, the store need not read `claim.signal`. */
-export function registerClaim<C extends Claim>(claim: C, key: Uint8Array, signal?: AbortSignal): C {
-  return Object.defineProperties(claim, { [CLAIM_KEY]: { value: key }, [CLAIM_SIGNAL]: { value: signal } });
-}
-
-/** Returns the signal of a claim, without marking a lock as one whose signal the application has (`lock-handle.ts`). */
-export function signalOf(claim: Claim): AbortSignal {
-  return (claim as { readonly [CLAIM_SIGNAL]?: AbortSignal })[CLAIM_SIGNAL] ?? claim.signal;
+/** Records that `key` proves `claim`, and returns the claim. */
+export function registerClaim<C extends Claim>(claim: C, key: Uint8Array): C {
+  return Object.defineProperty(claim, CLAIM_KEY, { value: key });
 }
 
 /** Returns a comparison that is true while the claim is held. Throws a TypeError if no store issued the claim. */

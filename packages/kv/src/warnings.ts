@@ -16,7 +16,6 @@ export type KvWarningCode =
   | 'job-failed'
   | 'job-stuck'
   | 'job-unreported'
-  | 'lock-leaked'
   | 'migration-undone'
   | 'registration-failed'
   | 'schedule-ignored'

@@ -69,6 +69,5 @@ export async function acquireWithTimeout<T extends Ownership, H>(
     throw asKvError(error, session.reword);
   } finally {
     grace.cancel();
-    handle = undefined; // The client's lease refers to this scope, which must not keep the handle from being collected.
   }
 }

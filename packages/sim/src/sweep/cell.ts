@@ -61,7 +61,6 @@ async function play(site: Site, cell: Cell): Promise<readonly string[]> {
   const scene = sceneOf(site, cell);
   if (!row.isCold) await site.kv.set('warm', '');
   const call = await row.prepare(scene);
-  site.retained.push(call);
   site.bypass.isEtcd = false;
   const revision = (await site.root.get(APP)).header?.revision ?? 0;
   const strike = await failure?.arrange(site);

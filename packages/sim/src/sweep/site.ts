@@ -24,8 +24,6 @@ export class Site {
   readonly bypass: Link;
   /** Cancels the calls under test. */
   readonly cancellation: AbortController = new AbortController();
-  /** A lock that is garbage collected is released, at a time that no seed determines. */
-  readonly retained: unknown[] = [];
   readonly #clients: Client[] = [];
   #started: { readonly kv: Store; readonly root: Client } | undefined;
 

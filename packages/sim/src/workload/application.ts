@@ -5,7 +5,7 @@
 import { type Random, seededRandom } from '@distrokv/base';
 import { type Client, ClientError } from '@distrokv/client';
 import type { Timers } from '@distrokv/env';
-import { type Claim, type Job, type Lock, KvError, type Store } from '@distrokv/kv';
+import { type Claim, type Job, KvError, type Store } from '@distrokv/kv';
 import type { ApiHistory } from '../api/api-history.ts';
 import type { Call } from '../api/calls.ts';
 import { COUNTERS, GUARDED, type CoordinationLog, LOCK, QUEUE, SEMAPHORE, SLOTS, grantId } from '../api/coordination-log.ts';
@@ -59,12 +59,7 @@ export class Application {
   readonly #random: Random;
   readonly #script: ApplicationScript;
   readonly #queue: ApplicationQueue;
-  /**
-   * All incarnations and all locks that they acquired are retained. A garbage-collected lock is released, and the
-   * timing of garbage collection is not deterministic.
-   */
   readonly #incarnations: Incarnation[] = [];
-  readonly #retainedLocks: Lock[] = [];
   /** The most recently acquired lock, slot or job, until a lock or slot is released. */
   #holding: { readonly proof: string; readonly held: Claim } | undefined;
   /** Set while the last write before a pause or crash is sent, so that this write arrives seconds later. */
@@ -146,8 +141,6 @@ export class Application {
   /** Kills every incarnation, so that none of their callbacks runs again. */
   kill(): void {
     for (const { gate } of this.#incarnations) gate.kill();
-    // The leak detector of an unreleased lock would keep the whole world in memory.
-    void Promise.allSettled(this.#retainedLocks.splice(0).map((lock) => lock.release()));
   }
 
   get #current(): Incarnation {
@@ -279,7 +272,6 @@ export class Application {
     );
     const acquiring = what === 'lock' ? store.lock(LOCK, options) : store.semaphore(SEMAPHORE, SLOTS, options);
     const held = await acquiring.finally(() => deadline.cancel());
-    this.#retainedLocks.push(held);
     const slot = 'slot' in held ? (held.slot as number) : undefined;
     if (slot !== undefined && slot >= SLOTS)
       this.#world.reportViolation(new Violation('held', `${this.#name} acquired slot ${slot}, but the semaphore has only ${SLOTS}`));
