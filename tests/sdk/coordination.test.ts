@@ -55,7 +55,6 @@ test('a lock has one holder at a time and increasing fencing tokens, and a waite
   assert.equal(await codeOf(kv.lock('locks/door', { wait: '0s' })), 'busy');
   assert.equal(await codeOf(kv.lock('locks/door', { wait: '50ms' })), 'busy');
   assert.equal(await codeOf(kv.lock('locks/door', { signal: AbortSignal.timeout(50) })), 'cancelled');
-  assert.equal(await codeOf(kv.lock('locks', { wait: '0s' })), 'busy', 'a lock conflicts with the locks under its name, as in etcd');
   const second = client.lock('locks/door');
   await first.release();
   await aborted(first);

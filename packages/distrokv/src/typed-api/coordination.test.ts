@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { deferred } from '@distrokv/base';
 import { type Client, ClientError } from '@distrokv/client';
-import { type Claim, type KvError, type Store, text } from '@distrokv/kv';
+import { type Claim, type KvError, type Lock, type Store, text } from '@distrokv/kv';
 import { type Fixture, setUp, track } from '../test-support/store-fixture.ts';
 
 const thirdParty = {
@@ -211,6 +211,32 @@ test('data under the name of a lock or an election is not taken for a contender'
   }
   assert.deepEqual(leaders, ['first', 'second']);
   await until(() => second.state === 'resolved');
+});
+
+test('a lock, an election or a semaphore does not wait for one whose name is nested in its own', async (t) => {
+  const { kv } = await setUp(t);
+  const kinds: ((name: string) => Promise<Lock>)[] = [
+    (name) => kv.lock(name, { wait: '0s' }),
+    (name) => kv.elect(name, name, { wait: '0s' }),
+    (name) => kv.semaphore(name, 1, { wait: '0s' }),
+  ];
+  for (const nested of ['a/b', 'a/', 'a/slot', 'a/line/b'])
+    for (const inner of kinds)
+      for (const outer of kinds) {
+        await using _inner = await inner(nested);
+        await using _outer = await outer('a');
+        await assert.rejects(outer('a'), { code: 'busy' });
+      }
+});
+
+test('an observer does not see the leader of a nested name', async (t) => {
+  const { kv } = await setUp(t);
+  await kv.elect('a/b', 'nested');
+  const leaders = kv.observe('a')[Symbol.asyncIterator]();
+  const first = leaders.next();
+  await kv.elect('a', 'own', { wait: '0s' });
+  assert.equal((await first).value, 'own');
+  await leaders.return?.();
 });
 
 test('releasing a lost lock succeeds without a server, and releasing a held one does not', async (t) => {
