@@ -5,7 +5,7 @@ import type { Host } from '../host.ts';
 import type * as handlers from './quota.ts';
 
 const quotaExamples = `
-A key counts with its name and its current value. An omitted flag means no limit, also if the prefix had one before.
+A key counts with its name and its current value.
 
 Examples:
   distrokv quota set shop/ --bytes 1GiB --keys 1000000
@@ -23,19 +23,19 @@ export function addQuotaCommands(program: Command, host: Host): void {
     });
   };
   const quota = program.command('quota').description('limit the bytes and keys under a prefix');
-  add<handlers.QuotaFlags>(quota, 'set', 'create the quota of a prefix, or replace its limits', (all) => all.runQuotaSet)
+  add<handlers.QuotaFlags>(quota, 'set', 'create the quota of a prefix, or change its limits', (all) => all.runQuotaSet)
     .argument('<prefix>', 'key prefix ("" for all keys)')
-    .option('--bytes <size>', 'limit on the live keys and values, such as 512MiB')
-    .option('--keys <n>', 'limit on the number of keys')
+    .option('--bytes <size>', 'limit on the live keys and values, such as 512MiB, or "unlimited" (default: unchanged)')
+    .option('--keys <n>', 'limit on the number of keys, or "unlimited" (default: unchanged)')
     .addHelpText('after', quotaExamples);
   add(quota, 'remove', 'remove the quota of a prefix', (all) => all.runQuotaRemove).argument('<prefix>', 'key prefix');
   add(quota, 'list', 'list the quotas and their usage', (all) => all.runQuotaList);
 
   const rateLimit = program.command('rate-limit').description('limit the requests per second of a user');
-  add<handlers.RateLimitFlags>(rateLimit, 'set', 'create or replace the rate limit of a user', (all) => all.runRateLimitSet)
+  add<handlers.RateLimitFlags>(rateLimit, 'set', 'create or change the rate limit of a user', (all) => all.runRateLimitSet)
     .argument('<user>', 'name of an existing user')
     .argument('<rate>', 'requests per second that each member allows')
-    .option('--burst <n>', 'requests that may be sent at once after a pause (default: RATE)')
+    .option('--burst <n>', 'requests that may be sent at once after a pause (default: a burst that was set earlier, or RATE)')
     .option('--leases <n>', 'limit on the number of leases, or "unlimited" (default: unchanged)')
     .option('--lease-ttl <time>', 'limit on the TTL of a lease, or "unlimited" (default: unchanged)')
     .option('--watches <n>', 'limit on the watches on each member, or "unlimited" (default: unchanged)')

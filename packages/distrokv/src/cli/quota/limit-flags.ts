@@ -19,7 +19,7 @@ export function positive(text: string, name: string): number {
   return n;
 }
 
-export function positiveSize(text: string, name: string): number {
+function positiveSize(text: string, name: string): number {
   const bytes = parseByteSize(text);
   if (!bytes) throw usage(`${name}: invalid value ${JSON.stringify(text)}: expected a size of at least 1 byte, such as 512MiB`);
   return bytes;

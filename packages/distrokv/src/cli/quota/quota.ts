@@ -1,5 +1,5 @@
 // Handlers of the `quota` and `rate-limit` commands.
-import { utf8 } from '@distrokv/base';
+import { equalBytes, utf8 } from '@distrokv/base';
 import type { Client, quotapb } from '@distrokv/client';
 import { defaultFormat } from '../admin/endpoints.ts';
 import { textToBytes } from '../byte-text.ts';
@@ -8,7 +8,7 @@ import { CommandError, usage } from '../errors.ts';
 import type { Host } from '../host.ts';
 import { escapeBytes, goQuote } from '../output/escape.ts';
 import type { OutputRecord, RecordField } from '../output/record.ts';
-import { type UserLimitFlags, positive, positiveSize, userLimitsOf } from './limit-flags.ts';
+import { type UserLimitFlags, countLimit, positive, sizeLimit, userLimitsOf } from './limit-flags.ts';
 
 export interface QuotaFlags {
   readonly bytes?: string;
@@ -23,12 +23,21 @@ type Words = readonly string[];
 
 export async function runQuotaSet(host: Host, globals: Globals, [prefix = '']: Words, { bytes, keys }: QuotaFlags): Promise<void> {
   if (bytes === undefined && keys === undefined) throw usage('quota set needs --bytes, --keys or both');
-  const maxBytes = bytes === undefined ? 0 : positiveSize(bytes, '--bytes');
-  const maxKeys = keys === undefined ? 0 : positive(keys, '--keys');
+  const named = { maxBytes: sizeLimit(bytes, '--bytes'), maxKeys: countLimit(keys, '--keys') };
   await change(host, globals, async (client) => {
-    const { header, quota } = await client.setQuota(textToBytes(prefix), { maxBytes, maxKeys });
+    const { header, quota } = await setQuota(client, textToBytes(prefix), named);
     return { header, text: quota ? quotaLine(quota) : '', fields: quota ? quotaFields(quota) : [] };
   });
+}
+
+/** Sets the limits that are defined, and keeps the others. */
+export async function setQuota(
+  client: Client,
+  prefix: Uint8Array,
+  { maxBytes, maxKeys }: Readonly<Record<'maxBytes' | 'maxKeys', number | undefined>>,
+): Promise<quotapb.SetQuotaResponse> {
+  const old = (await client.listQuotas()).quotas.find((each) => equalBytes(each.prefix, prefix));
+  return client.setQuota(prefix, { maxBytes: maxBytes ?? old?.maxBytes ?? 0, maxKeys: maxKeys ?? old?.maxKeys ?? 0 });
 }
 
 export const runQuotaRemove = (host: Host, globals: Globals, [text = '']: Words): Promise<void> =>
@@ -39,7 +48,7 @@ export const runQuotaRemove = (host: Host, globals: Globals, [text = '']: Words)
 
 export async function runRateLimitSet(host: Host, globals: Globals, [user = '', rate = '']: Words, flags: RateLimitFlags): Promise<void> {
   const requestsPerSecond = positive(rate, 'RATE');
-  const burst = flags.burst === undefined ? requestsPerSecond : positive(flags.burst, '--burst');
+  const burst = flags.burst === undefined ? undefined : positive(flags.burst, '--burst');
   const named = userLimitsOf(flags);
   await change(host, globals, async (client) => {
     const { header, limit } = await setRateLimit(client, user, { requestsPerSecond, burst }, named);
@@ -47,17 +56,21 @@ export async function runRateLimitSet(host: Host, globals: Globals, [user = '', 
   });
 }
 
-/** Sets the user's rate and the `named` limits, keeps its other limits, and returns the result. */
+/** Sets the limits that are defined, keeps the user's others, and returns the result. */
 export async function setRateLimit(
   client: Client,
   user: string,
-  rate: Pick<quotapb.RateLimit, 'requestsPerSecond' | 'burst'>,
+  { requestsPerSecond, burst }: Readonly<Record<'requestsPerSecond' | 'burst', number | undefined>>,
   named: Partial<quotapb.UserLimits>,
 ): Promise<quotapb.QuotaChangeResponse & { readonly limit: quotapb.RateLimit }> {
   const read = async (): Promise<quotapb.RateLimit | undefined> =>
     (await client.listQuotas()).rateLimits.find((each) => each.user === user);
+  const old = await read();
+  // A burst that equals the rate is the default, and follows the rate.
+  const ownBurst = old?.burst === old?.requestsPerSecond ? undefined : old?.burst;
+  const rate = { requestsPerSecond: requestsPerSecond ?? old?.requestsPerSecond ?? 0, burst: burst ?? ownBurst ?? 0 };
   // Without `limits`, the request needs no new feature level.
-  const limits = Object.keys(named).length === 0 ? undefined : { ...(await read())?.limits, ...named };
+  const limits = Object.keys(named).length === 0 ? undefined : { ...old?.limits, ...named };
   const { header } = await client.setRateLimit(user, { ...rate, ...(limits && { limits }) });
   const limit = (await read()) ?? { user, ...rate, limits: undefined };
   if (limit.limits === undefined && Object.values(named).some((max) => max > 0))

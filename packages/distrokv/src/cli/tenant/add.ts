@@ -10,9 +10,9 @@ import type { Host } from '../host.ts';
 import { goQuote } from '../output/escape.ts';
 import { loadFormat } from '../output/format.ts';
 import { type UserLimitFlags, countLimit, positive, sizeLimit, userLimitsOf } from '../quota/limit-flags.ts';
-import { type QuotaFlags, setRateLimit } from '../quota/quota.ts';
+import { type QuotaFlags, setQuota, setRateLimit } from '../quota/quota.ts';
 import { tenantFields, tenantText } from './list.ts';
-import { type Clients, type Tenancy, type Tenant, isRoot, nameText, overlapping, readTenancy, tenantOf, withClients } from './tenants.ts';
+import { type Tenancy, type Tenant, isRoot, nameText, overlapping, readTenancy, tenantOf, withClients } from './tenants.ts';
 
 interface LimitFlags extends QuotaFlags, UserLimitFlags {
   readonly rate?: string;
@@ -64,10 +64,13 @@ export async function runTenantAdd(
 
     if (!tenancy.roles.has(name)) await auth.addRole(name);
     if (existing === undefined) await auth.grant(name, 'readwrite', tenant.prefix, { prefix: true });
-    await setQuota(clients, tenant, tenant.quota ? named : initial);
+    const quota = tenant.quota ? named : initial;
+    if (quota.maxBytes !== undefined || quota.maxKeys !== undefined) await setQuota(client, tenant.prefix, quota);
     if (!hasUser) await auth.addUser(name, password);
     else if (password !== undefined) await auth.changePassword(name, password);
-    await setUserLimits(clients, tenant, tenant.rateLimit ? named : initial);
+    const { rate, burst, ofUser } = tenant.rateLimit ? named : initial;
+    if (rate !== undefined || burst !== undefined || Object.keys(ofUser).length > 0)
+      await setRateLimit(client, name, { requestsPerSecond: rate, burst }, ofUser);
     if (!(await auth.user(name)).roles.includes(name)) await auth.grantRole(name, name);
 
     const limits = await client.listQuotas({ withUserUsage: true });
@@ -103,16 +106,4 @@ function checkNewPrefix(host: Host, tenancy: Tenancy, tenant: Tenant): void {
       throw new CommandError('failed', `${overlap} of tenant ${nameText(other.name)}: choose another with --prefix`);
     host.stderr.write(`Warning: ${overlap}, which the role ${nameText(other.name)} may read and write\n`);
   }
-}
-
-async function setQuota({ client }: Clients, { prefix, quota }: Tenant, { maxBytes, maxKeys }: Limits): Promise<void> {
-  if (maxBytes === undefined && maxKeys === undefined) return;
-  await client.setQuota(prefix, { maxBytes: maxBytes ?? quota?.maxBytes ?? 0, maxKeys: maxKeys ?? quota?.maxKeys ?? 0 });
-}
-
-async function setUserLimits({ client }: Clients, { name, rateLimit }: Tenant, { rate, burst, ofUser }: Limits): Promise<void> {
-  if (rate === undefined && burst === undefined && Object.keys(ofUser).length === 0) return;
-  // A burst that equals the rate is the default, and follows the rate.
-  const ownBurst = rateLimit?.burst === rateLimit?.requestsPerSecond ? undefined : rateLimit?.burst;
-  await setRateLimit(client, name, { requestsPerSecond: rate ?? rateLimit?.requestsPerSecond ?? 0, burst: burst ?? ownBurst ?? 0 }, ofUser);
 }
