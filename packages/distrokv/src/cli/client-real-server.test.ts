@@ -44,6 +44,17 @@ describe('client commands on a real member', () => {
   });
   after(() => server.close());
 
+  test('put without a value refuses empty input, and stores an empty value only if told to', async () => {
+    for (const empty of ['', '-']) {
+      await ok('put', 'config', 'important');
+      const { code, err } = await run(['put', 'config'], '');
+      assert.deepEqual([code, await ok('get', 'config', '--print-value-only')], [2, 'important\n']);
+      assert.match(err, /put KEY ""/);
+      assert.equal((await run(['put', 'config', empty], '')).code, 0);
+      assert.equal(await ok('get', 'config', '--print-value-only'), '\n');
+    }
+  });
+
   test('lease: grant, put, timetolive, list, keep-alive, revoke', async () => {
     const grantedMs = performance.now();
     const granted = await ok('lease', 'grant', '100');

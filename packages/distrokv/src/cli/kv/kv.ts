@@ -38,7 +38,11 @@ export async function runPut(host: Host, globals: Globals, key: string, value: s
 async function readValue(host: Host, argument: '-' | undefined): Promise<Uint8Array> {
   if (argument === undefined && host.stdin.isTerminal)
     throw usage('missing value: use "distrokv put KEY VALUE", or pipe the value to standard input');
-  return host.stdin.readAll(maxValueBytes);
+  const value = await host.stdin.readAll(maxValueBytes);
+  // A script whose variable is unset omits the value too, and usually has no input.
+  if (argument === undefined && value.length === 0)
+    throw usage('missing value, and standard input is empty: to store an empty value, use distrokv put KEY ""');
+  return value;
 }
 
 export interface GetFlags {
