@@ -9,6 +9,7 @@ export { KEY_EXPIRY_LEASE } from './key-expiry-lease.ts';
 export * from './numbered-write.ts';
 export * from './write-summary.ts';
 export * from './recipes/contenders.ts';
+export * from './recipes/group-order.ts';
 export * from './recipes/queue-control.ts';
 export * from './recipes/queue-jobs.ts';
 export * from './recipes/queue-keys.ts';

@@ -51,6 +51,18 @@ test('JSON export leaves keys and values unchanged', async () => {
   assert.deepEqual(JSON.parse(await exportText(json, [])), []);
 });
 
+test('the jobs of a group are exported in the order in which they were created', async () => {
+  const job = (id: string, revision: number): KeyValue => {
+    const created = { create_revision: `${revision}` };
+    return { ...pair(toBase64(`q/todo/g/000000000000001/${id}/ada/${id}`), toBase64(id)), ...created };
+  };
+  const rows = JSON.parse(await exportText(json, [job('a', 10), job('b', 9), job('c', 9), pair(toBase64('z'))])) as { value: string }[];
+  assert.deepEqual(
+    rows.map(({ value }) => value),
+    ['', 'b', 'c', 'a'],
+  );
+});
+
 test('an export is truncated at the size limit, and a canceled export produces no file', async () => {
   const file = await buildExportFile(pagesOf(hostile, 1), json, () => true, 100);
   assert.equal(file?.isComplete, false);

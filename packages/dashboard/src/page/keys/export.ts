@@ -1,5 +1,7 @@
 // Exports the keys, values and expiries of a folder as CSV or JSON, with the fields of `distrokv export`. A key or value
-// that is not valid UTF-8 is written as base64 in a separate field.
+// that is not valid UTF-8 is written as base64 in a separate field. As there, the jobs of groups come last, in the order in
+// which they must be created.
+import { groupOfKey } from '@distrokv/proto';
 import type { ExpiringPair } from './store-client.ts';
 import { decodeUtf8, toBytes } from './bytes.ts';
 
@@ -53,16 +55,20 @@ export async function buildExportFile(
   maxBytes: number = MAX_EXPORT_BYTES,
 ): Promise<ExportedFile | undefined> {
   const parts = [new Blob([header])];
-  let [count, bytes, isComplete] = [0, 0, true];
+  const grouped: ExpiringPair[] = [];
+  let [count, written, bytes, isComplete] = [0, 0, 0, true];
+  const append = (pairs: readonly ExpiringPair[]): number => parts.push(new Blob(pairs.map((pair) => row(pair, written++ === 0))));
   for await (const pairs of pages) {
-    const part = new Blob(pairs.map((pair, i) => row(pair, count + i === 0)));
-    bytes += part.size;
+    bytes += new Blob(pairs.map((pair) => row(pair, false))).size;
     isComplete = bytes <= maxBytes;
     if (!isComplete) break;
-    parts.push(part);
+    const others: ExpiringPair[] = [];
+    for (const pair of pairs) (groupOfKey(toBytes(pair.key)) === undefined ? others : grouped).push(pair);
+    append(others);
     count += pairs.length;
     if (!onProgress(count)) return undefined;
   }
+  append(grouped.sort((a, b) => Number(a.create_revision) - Number(b.create_revision)));
   return { blob: new Blob([...parts, footer], { type }), count, isComplete };
 }
 

@@ -19,6 +19,7 @@ const KEY_EXPIRY_LEASE = `${-0x7e57_0000_0000_0000n}`;
 
 /** A key with its remaining TTL or its absolute expiry, in the fields of `distrokv export`. */
 export interface ExpiringPair extends KeyValue {
+  readonly create_revision?: string;
   readonly ttl_ms?: number;
   readonly expires?: string;
 }

@@ -3,6 +3,7 @@
 import { EMPTY, equalBytes, hex } from '@distrokv/base';
 import { type Client, etcdserverpb as pb, keyRange, type mvccpb } from '@distrokv/client';
 import { type Pair, type Space, bytes as rawBytes, storeOn } from '@distrokv/kv';
+import { groupOfKey } from '@distrokv/proto';
 import { forEachStorePage, readStoreRange } from '@distrokv/server';
 import { textToBytes } from '../byte-text.ts';
 import { type Globals, withClient } from '../client/globals.ts';
@@ -76,10 +77,10 @@ class KeyWriter implements AsyncDisposable {
   readonly #expiring: Space<Uint8Array, Uint8Array>;
   readonly #dropsLeases: boolean;
   /**
-   * The leased keys that `finish` will create, sorted by their create revision in the backup. Each value is an encoded
-   * PutRequest.
+   * The leased keys and grouped jobs that `finish` will create, sorted by their create revision in the backup. Each value is
+   * an encoded PutRequest.
    */
-  readonly #leased = sorterByRevision();
+  readonly #ordered = sorterByRevision();
 
   constructor(client: Client, expiring: Space<Uint8Array, Uint8Array>, dropsLeases: boolean) {
     this.#expiring = expiring;
@@ -99,11 +100,11 @@ class KeyWriter implements AsyncDisposable {
   }
 
   /**
-   * Creates the leased keys in their original order, one revision each, so that the wait queue of a lock has a single
-   * holder again.
+   * Creates these keys in their original order, one revision each, so that the wait queue of a lock has a single
+   * holder again, and a group runs in order.
    */
   async finish(): Promise<void> {
-    for (const { value: encoded } of this.#leased.sorted()) {
+    for (const { value: encoded } of this.#ordered.sorted()) {
       const { key, value, lease } = pb.PutRequest.decode(encoded);
       await this.#client.put(key, value, { lease });
       this.counts.written++;
@@ -111,7 +112,7 @@ class KeyWriter implements AsyncDisposable {
   }
 
   [Symbol.asyncDispose](): Promise<void> {
-    return this.#leased.close();
+    return this.#ordered.close();
   }
 
   async #writeBatch(kvs: readonly mvccpb.KeyValue[], expiresAtMs: ExpiryLookup): Promise<void> {
@@ -139,7 +140,8 @@ class KeyWriter implements AsyncDisposable {
       const [existing, lease] = [current.get(hex(key)), hasExpired ? 0n : original];
       const request = pb.PutRequest.create({ key, value, lease });
       if (hasExpired && !this.#dropsLeases) this.counts.leaseEnded++;
-      else if (existing === undefined && lease !== 0n) await this.#leased.add(key, createRevision, pb.PutRequest.encode(request));
+      else if (existing === undefined && (lease !== 0n || groupOfKey(key) !== undefined))
+        await this.#ordered.add(key, createRevision, pb.PutRequest.encode(request));
       else if (existing?.lease !== lease || !equalBytes(existing.value, value)) {
         puts.push({ request: { case: 'requestPut', value: request } });
         if (hasExpired) this.counts.leaseDropped++;

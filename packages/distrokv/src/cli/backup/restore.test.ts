@@ -3,11 +3,13 @@ import assert from 'node:assert/strict';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
+import { createClient } from '@distrokv/client';
 import { connect } from '@distrokv/kv';
 import { runCommandLine } from '../program.ts';
 import { open } from '../../open.ts';
 import { FakeHost } from '../../test-support/fake-host.ts';
 import { type RealServer, startRealServer } from '../../test-support/real-server.ts';
+import { runGroup, sendInOrder } from '../../test-support/skewed-group.ts';
 import { openTarget } from './open-target.ts';
 import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
 import { waitUntil } from '../../test-support/wait-until.ts';
@@ -127,6 +129,16 @@ describe('the restore and backup commands', () => {
       /^3 of 3 keys were written back/,
     );
     assert.equal((await run('get', 'lock/', '--prefix', '--sort-by', 'CREATE', '--print-value-only')).out, 'c\na\nb\n');
+  });
+
+  slowTest('put creates the jobs of a group in their original order', async () => {
+    await using client = createClient({ endpoints: [server?.endpoint ?? ''] });
+    await sendInOrder(client, 'cab');
+    const revision = `${(await client.get('q/')).header?.revision}`;
+    await client.delete('q/', { prefix: true });
+    await untilRestorable('--revision', revision);
+    assert.equal((await run('backup', 'put', join(root, 'backup'), 'q/', '--prefix', '--revision', revision)).code, 0);
+    assert.equal(await runGroup(client), 'cab');
   });
 
   test('verify fails against a cluster with different data, and prune does not delete an active timeline', async () => {

@@ -12,7 +12,7 @@ import { CommandError, usage } from '../errors.ts';
 import type { Host } from '../host.ts';
 import { type Globals, readConnection } from '../client/globals.ts';
 import { isMirrorKey, MirrorFence } from './mirror-fence.ts';
-import { LeasedKeys, isLeased } from './mirror-order.ts';
+import { OrderedKeys, isOrdered } from './mirror-order.ts';
 import { pairsWithPrefix } from './mirror-pages.ts';
 import { revisionOf, revokeLeases, switchOver } from './mirror-switch.ts';
 import { MAX_OPERATIONS, MirrorWriter } from './mirror-writer.ts';
@@ -108,21 +108,21 @@ async function* pairsOf(client: Client, revision: number, signal: AbortSignal): 
 }
 
 async function synchronize(source: Client, target: Client, writer: MirrorWriter, revision: number, signal: AbortSignal): Promise<void> {
-  await using leased = new LeasedKeys();
+  await using ordered = new OrderedKeys();
   const targetPairs = pairsOf(target, 0, signal);
   let targetPair = (await targetPairs.next()).value;
   for await (const sourcePair of pairsOf(source, revision, signal)) {
     for (; targetPair && compareBytes(targetPair.key, sourcePair.key) < 0; targetPair = (await targetPairs.next()).value)
       await writer.add([{ key: targetPair.key, value: undefined }]);
     const existing = targetPair && equalBytes(targetPair.key, sourcePair.key) ? targetPair : undefined;
-    if (isLeased(sourcePair)) await leased.add(sourcePair, existing);
+    if (isOrdered(sourcePair)) await ordered.add(sourcePair, existing);
     // An unfinished cutover may have given the key an expiry, which the put removes.
     else if (existing?.lease !== 0n || !equalBytes(existing.value, sourcePair.value))
       await writer.add([{ key: sourcePair.key, value: sourcePair.value }]);
     if (existing) targetPair = (await targetPairs.next()).value;
   }
   for (; targetPair; targetPair = (await targetPairs.next()).value) await writer.add([{ key: targetPair.key, value: undefined }]);
-  await leased.writeTo(writer);
+  await ordered.writeTo(writer);
   await writer.flush();
 }
 

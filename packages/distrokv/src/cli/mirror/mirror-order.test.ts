@@ -1,5 +1,5 @@
-// Tests between two real members that mirrors preserve the order of lock wait queues, and that a cutover distinguishes
-// expiring leases from writes.
+// Tests between two real members that mirrors preserve the order of lock wait queues and of job groups, and that a cutover
+// distinguishes expiring leases from writes.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, type Socket, connect, createServer } from 'node:net';
@@ -9,6 +9,7 @@ import { type Client, createClient } from '@distrokv/client';
 import { connect as connectStore } from '@distrokv/kv';
 import { runCommandLine } from '../program.ts';
 import { FakeHost } from '../../test-support/fake-host.ts';
+import { groupedKey, runGroup, sendInOrder } from '../../test-support/skewed-group.ts';
 import { type RealServer, startRealServer } from '../../test-support/real-server.ts';
 import { waitUntil } from '../../test-support/wait-until.ts';
 
@@ -36,7 +37,7 @@ async function queue(): Promise<string> {
 }
 
 /** Runs a mirror until the target has `lastKey`. */
-async function mirrorUntil(lastKey: string, argv: readonly string[]): Promise<void> {
+async function mirrorUntil(lastKey: string | Uint8Array, argv: readonly string[]): Promise<void> {
   const host = new FakeHost();
   const code = runCommandLine([...argv], host);
   await waitUntil(async () => (await target.get(lastKey)).kvs.length > 0);
@@ -122,6 +123,27 @@ describe('the order of mirrored keys', () => {
     assert.equal(await switchOver(), 'switched');
     assert.equal(await queue(), 'c d b a 0');
     assert.equal(await holderRevision(), revision);
+  });
+
+  test('make-mirror keeps the order of a group when it copies keys and when it replays changes', async () => {
+    const { header } = await source.put('start', '');
+    await sendInOrder(source, 'cdaeb');
+    for (const flags of [[], [`--rev=${header?.revision}`]]) {
+      await target.delete('', { prefix: true });
+      await mirrorUntil(groupedKey('b'), ['--endpoints', sourceUrl, 'make-mirror', targetUrl, ...flags]);
+      assert.equal(await runGroup(target), 'cdaeb');
+    }
+  });
+
+  test('--switch corrects a group that changed while the mirror was stopped', async () => {
+    await sendInOrder(source, 'cdaeb');
+    await mirrorUntil(groupedKey('b'), mirrorFrom());
+    const firstRevision = async (): Promise<number | undefined> => (await target.get(groupedKey('d'))).kvs[0]?.createRevision;
+    const revision = await firstRevision();
+    await source.delete(groupedKey('a'));
+    await sendInOrder(source, 'a0');
+    assert.equal(await switchOver(), 'switched');
+    assert.deepEqual([await firstRevision(), await runGroup(target)], [revision, 'cdeba0']);
   });
 
   test('--switch succeeds while leases expire, and deletes their keys', async () => {

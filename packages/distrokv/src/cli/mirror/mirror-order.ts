@@ -1,12 +1,13 @@
-// Copies leased keys in the order of their creation.
+// Copies leased keys and the jobs of groups in the order of their creation.
 //
 // A lock or an election is a queue of leased keys, and the key with the lowest create revision wins. Copying in key
 // order would change the winner, and keys that are created in one transaction would all win. Each leased key therefore
 // gets its own revision at the destination, in the source's order. Keys without a lease are not in such a queue, so
-// they are batched, which is much faster.
-import { concatBytes, equalBytes } from '@distrokv/base';
+// they are batched, which is much faster. The jobs of a group can share a revision as far as `group-order.ts` allows.
+import { compareBytes, concatBytes, equalBytes } from '@distrokv/base';
 import { KEY_EXPIRY_LEASE, type mvccpb } from '@distrokv/client';
 import { createNodeEnv } from '@distrokv/env';
+import { groupOfKey } from '@distrokv/proto';
 import { ExternalSorter } from '@distrokv/server';
 import { randomUUID } from 'node:crypto';
 import { tmpdir } from 'node:os';
@@ -32,8 +33,13 @@ export function isLeased({ lease }: mvccpb.KeyValue): boolean {
   return lease !== 0n && lease !== KEY_EXPIRY_LEASE;
 }
 
-/** Collects leased keys in any order, and writes them in creation order. */
-export class LeasedKeys implements AsyncDisposable {
+/** Whether the key's create revision can decide its place in a wait queue or in a group of jobs. */
+export function isOrdered(pair: mvccpb.KeyValue): boolean {
+  return isLeased(pair) || groupOfKey(pair.key) !== undefined;
+}
+
+/** Collects such keys in key order, and writes them in creation order. */
+export class OrderedKeys implements AsyncDisposable {
   readonly #sorter = sorterByRevision();
 
   /** Adds a source key. `existing` is the destination's key-value pair, if it is known to have one. */
@@ -54,18 +60,29 @@ export class LeasedKeys implements AsyncDisposable {
     // current key.
     let [newest, newestOlder] = [0, 0];
     let isInOrder = true;
+    // The destination's last job of each group. One that is created now is newer than all that exist.
+    const lastJobs = new Map<string, { readonly key: Uint8Array; readonly revision: number }>();
     for (const { key, order, value: row } of this.#sorter.sorted()) {
-      if (order > sourceRevision) [sourceRevision, newestOlder] = [order, newest];
       const existingRevision = row.readDoubleLE(0);
       const value = row.subarray(HEADER_BYTES);
-      newest = Math.max(newest, existingRevision);
-      isInOrder &&= existingRevision > newestOlder;
-      if (isInOrder) {
+      const group = groupOfKey(key);
+      let isKept: boolean;
+      if (group === undefined) {
+        if (order > sourceRevision) [sourceRevision, newestOlder] = [order, newest];
+        newest = Math.max(newest, existingRevision);
+        isKept = isInOrder &&= existingRevision > newestOlder;
+      } else {
+        const last = lastJobs.get(group);
+        isKept = existingRevision > 0 && (last === undefined || (existingRevision - last.revision || compareBytes(key, last.key)) > 0);
+        // The copy lets go of the sorter's buffer.
+        lastJobs.set(group, { key: Uint8Array.from(key), revision: isKept ? existingRevision : Infinity });
+      }
+      if (isKept) {
         if (row[8] === 0) await writer.add([{ key, value }]);
         continue;
       }
       if (existingRevision > 0) await writer.add([{ key, value: undefined }]);
-      await writer.add([{ key, value, createRevision: order }]);
+      await writer.add([{ key, value, createRevision: group === undefined ? order : undefined }]);
     }
   }
 

@@ -2,6 +2,7 @@
 // revision is split across transactions only if it does not fit in one.
 import { hex } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/client';
+import { BatchedGroups } from '@distrokv/proto';
 
 export interface Change {
   readonly key: Uint8Array;
@@ -28,6 +29,7 @@ export class MirrorWriter {
   readonly #keys = new Set<string>();
   /** Keys with different create revisions never share a transaction, which would give them the same create revision. */
   #createRevision: number | undefined;
+  readonly #groups = new BatchedGroups();
 
   /** `write` sends one transaction. */
   constructor(write: (operations: readonly pb.RequestOp[]) => Promise<unknown>, maxOperations: number) {
@@ -39,12 +41,14 @@ export class MirrorWriter {
   async add(revision: readonly Change[]): Promise<void> {
     const bytes = revision.reduce((sum, change) => sum + sizeOf(change), 0);
     const isFull = this.#operations.length + revision.length > this.#maxOperations || this.#bytes + bytes > MAX_BYTES;
-    if (isFull || revision.some((change) => this.#conflicts(change))) await this.flush();
+    const reordersGroup = revision.some(({ key, value }) => value !== undefined && this.#groups.wouldOvertake(key));
+    if (isFull || reordersGroup || revision.some((change) => this.#conflicts(change))) await this.flush();
     for (const change of revision) {
       if (this.#operations.length === this.#maxOperations || this.#conflicts(change)) await this.flush();
       this.#createRevision ??= change.createRevision;
       this.#operations.push(operationOf(change));
       this.#keys.add(hex(change.key));
+      if (change.value !== undefined) this.#groups.add(change.key);
       this.#bytes += sizeOf(change);
     }
   }
@@ -55,6 +59,7 @@ export class MirrorWriter {
     this.written += this.#operations.length;
     this.#operations = [];
     this.#keys.clear();
+    this.#groups.clear();
     this.#bytes = 0;
     this.#createRevision = undefined;
   }

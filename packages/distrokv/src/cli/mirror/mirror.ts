@@ -9,7 +9,7 @@ import { type Globals, parseLogin, readConnection } from '../client/globals.ts';
 import { retryRequest } from '../client/retry.ts';
 import { integerFlag } from '../kv/kv.ts';
 import { MirrorFence } from './mirror-fence.ts';
-import { LeasedKeys, isLeased } from './mirror-order.ts';
+import { OrderedKeys, isLeased, isOrdered } from './mirror-order.ts';
 import { pairsWithPrefix } from './mirror-pages.ts';
 import { type Change, MirrorWriter } from './mirror-writer.ts';
 import { stopSignal } from '../client/stop-signal.ts';
@@ -128,12 +128,12 @@ export class Mirror {
   async copy(revision: number): Promise<void> {
     const { prefix, writer } = this.#route;
     const options = { revision, signal: this.#signal };
-    await using leased = new LeasedKeys();
+    await using ordered = new OrderedKeys();
     for await (const pair of pairsWithPrefix(prefix, (key, page) => this.retry(() => this.#source.get(key, { ...page, ...options })))) {
       const key = this.#destinationKey(pair.key);
-      await (isLeased(pair) ? leased.add({ ...pair, key }) : writer.add([{ key, value: pair.value }]));
+      await (isOrdered(pair) ? ordered.add({ ...pair, key }) : writer.add([{ key, value: pair.value }]));
     }
-    await leased.writeTo(writer);
+    await ordered.writeTo(writer);
     await writer.flush();
     this.revision = revision;
   }

@@ -1,6 +1,8 @@
-// Writes imported rows in batches, one batch at a time, so that the last row with a key wins.
+// Writes imported rows in batches, one batch at a time, so that the last row with a key wins, and the jobs of a group keep
+// the order of their rows.
 import { type Client, classifyFailure } from '@distrokv/client';
 import { KvError, type Pair, type Space, bytes, connect } from '@distrokv/kv';
+import { BatchedGroups, groupOfKey } from '@distrokv/proto';
 import { retryRequest } from '../client/retry.ts';
 import { LineError, type Row } from './row.ts';
 
@@ -39,16 +41,17 @@ export class RowWriter {
   readonly #space: Space<Uint8Array, Uint8Array>;
   #batch: Pair<Uint8Array, Uint8Array>[] = [];
   #batchBytes = 0;
+  readonly #groups = new BatchedGroups();
   /** The batch in flight, while the next is being read. */
   #writing: Promise<void> = Promise.resolve();
 
   /**
    * The server's size limit is unknown, so a large `largest`, the largest row of the import, is written ahead of its
-   * turn. Throws LineError if the server rejects it.
+   * turn, unless it is the job of a group. Throws LineError if the server rejects it.
    */
   static async create(client: Client, largest: (Row & { readonly line: number }) | undefined): Promise<RowWriter> {
     const writer = new RowWriter((await connect(client)).space(new Uint8Array(0), bytes, bytes));
-    if (largest === undefined || sizeOf(largest) < ALWAYS_ACCEPTED_BYTES) return writer;
+    if (largest === undefined || sizeOf(largest) < ALWAYS_ACCEPTED_BYTES || groupOfKey(largest.key) !== undefined) return writer;
     await writer.#write([[largest.key, largest.value, { ttl: largest.ttl }]]).catch((error: unknown) => {
       throw error instanceof KvError && error.code === 'too-large' ? new LineError(largest.line, error.message) : error;
     });
@@ -63,7 +66,9 @@ export class RowWriter {
   async add(row: Row): Promise<void> {
     const { key, value, ttl } = row;
     if (hasExpired(row)) return void this.expired++;
-    if (this.#batch.length === BATCH_ROWS || this.#batchBytes + sizeOf(row) > BATCH_BYTES) await this.#flush();
+    const isFull = this.#batch.length === BATCH_ROWS || this.#batchBytes + sizeOf(row) > BATCH_BYTES;
+    if (isFull || this.#groups.wouldOvertake(key)) await this.#flush();
+    this.#groups.add(key);
     this.#batch.push([key, value, { ttl }]);
     this.#batchBytes += sizeOf(row);
   }
@@ -79,6 +84,7 @@ export class RowWriter {
     this.#writing = this.#write(this.#batch);
     this.#writing.catch(() => undefined); // The next flush throws it.
     [this.#batch, this.#batchBytes] = [[], 0];
+    this.#groups.clear();
   }
 
   async #write(batch: readonly Pair<Uint8Array, Uint8Array>[]): Promise<void> {

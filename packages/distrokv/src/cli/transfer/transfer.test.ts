@@ -6,6 +6,7 @@ import { after, before, describe, test } from 'node:test';
 import { type Store, bytes, connect, createClient, indexed, open } from '../../index.ts';
 import { FakeHost } from '../../test-support/fake-host.ts';
 import { type RealServer, startRealServer } from '../../test-support/real-server.ts';
+import { groupedKey, runGroup, sendInOrder } from '../../test-support/skewed-group.ts';
 import { runCommandLine } from '../program.ts';
 import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
 
@@ -52,6 +53,16 @@ describe('export and import', () => {
     }
     const { out } = await run(['export', 'app/abs', '--data-dir', dataDir]);
     assert.equal(out, `{"key":"app/absolute","value":"","expires":"${expires.toISOString()}"}\n`);
+  });
+
+  test('a group keeps its order, also if its last job is the largest row', { timeout }, async () => {
+    await using client = createClient({ endpoints: [server.endpoint] });
+    await sendInOrder(client, 'cdaeb');
+    await client.put(groupedKey('b'), 'x'.repeat(100_000));
+    const { out } = await run(['export', 'q/']);
+    await client.delete('q/', { prefix: true });
+    assert.equal((await run(['import', '-'], out)).out, 'Imported 5 keys\n');
+    assert.equal(await runGroup(client), 'cdaeb');
   });
 
   test('an export of an indexed space warns that it leaves out the indexes', { timeout }, async () => {
