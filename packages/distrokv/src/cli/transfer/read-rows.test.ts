@@ -117,13 +117,12 @@ test('import keeps a row of totals in a CSV file, and warns of it', async () => 
   assert.deepEqual(warnings, [`3: "Total" is taken as a key: if this is a spreadsheet's row of totals, remove it`]);
 });
 
-test('until it is decoded, a dump of etcd is refused, and one of Consul is read with a warning', async () => {
+test('until it is decoded, a dump of etcd or Consul is refused', async () => {
   const etcd = (key: string, value: string): object => ({ key, create_revision: 2, mod_revision: 2, version: 1, value });
   const consul = (key: string, value: string): object => ({ key, flags: 0, value });
   await assert.rejects(read(JSON.stringify([etcd('L2FwcC9h', 'b25l')])), /dump of etcd, .*key_base64: \.key/);
   const warnings: string[] = [];
-  assert.equal((await read(JSON.stringify([consul('app/', ''), consul('app/db', '/w==')]), 'utf-8', warnings)).length, 2);
-  assert.match(warnings.splice(0).join(), /dump of Consul, .*\{key, value_base64/);
+  await assert.rejects(read(JSON.stringify([consul('app/', ''), consul('app/db', '/w==')])), /dump of Consul, .*\{key, value_base64/);
   await assert.rejects(read(JSON.stringify({ header: {}, kvs: [etcd('L2FwcC9h', 'b25l')] })), /dump of etcd/);
   await assert.rejects(read('{"key":"L2FwcC9h","mod_revision":2}'), /dump of etcd/);
   const readable = [
@@ -137,12 +136,13 @@ test('until it is decoded, a dump of etcd is refused, and one of Consul is read 
   assert.doesNotMatch(warnings.join(), /dump of/);
 });
 
-test('import does not make a leased key permanent without saying so', async () => {
+test('import does not make a leased key permanent', async () => {
   const advice = /select\(\(\.lease .* leaves out the keys on a lease.*"distrokv export"/;
   await assert.rejects(read('{"kvs":[{"key":"L2FwcC9h","mod_revision":2,"lease":7}]}'), advice);
-  const warnings: string[] = [];
-  await read('key,value,lease,ttl_ms\na,,0,\nb,,,\nc,,7,1000\nd,,7,\ne,,7,', 'utf-8', warnings);
-  assert.deepEqual(warnings.slice(1), ['5: this key was on a lease, but will never expire: give such rows a ttl_ms, or remove them']);
+  await assert.rejects(read('[{"key":"L2FwcC9h","value":"b25l","mod_revision":2,"lease":7}]'), advice);
+  const safe = 'key,value,lease,ttl_ms\na,,0,\nb,,,\nc,,7,1000\n';
+  assert.equal((await read(safe, 'utf-8', [])).length, 3);
+  await assert.rejects(read(`${safe}d,,7,`, 'utf-8', []), { line: 5, message: /on a lease.*ttl_ms/ });
 });
 
 test('import decodes a value that is marked as base64', async () => {
