@@ -9,7 +9,7 @@ export const libraryEntries = {
   cbor: 'packages/kv/dist/codecs/cbor.js',
   keyv: 'packages/keyv/dist/index.js',
   level: 'packages/abstract-level/dist/index.js',
-  lsm: 'packages/lsm/dist/index.js',
+  lsm: 'packages/lsm/dist/published.js',
   s3: 'packages/distrokv/dist/s3/index.js',
   server: 'packages/server/dist/published.js',
   testing: 'packages/distrokv/dist/testing/index.js',

@@ -11,7 +11,7 @@ import type { StatefulSet } from '../support/kubernetes/objects.ts';
 import { type Kubernetes, Release, chart, chartOf, productionValues, startKubernetes } from '../support/kubernetes/release.ts';
 import { blocksOf } from '../support/manual.ts';
 import { unless } from '../support/programs.ts';
-import { releasedProgram } from '../support/released.ts';
+import { previousRelease, releasedProgram } from '../support/released.ts';
 import { isSoak } from '../support/tier.ts';
 
 const load = { writers: 1, restMs: 200 };
@@ -101,11 +101,11 @@ test('the CronJob deletes only its own older snapshots, and only after a verifie
 const skip = needsLinux || unless('helm', 'kube-apiserver', 'kube-controller-manager');
 
 describe('on a Kubernetes control plane', { skip, timeout: 800_000 }, () => {
-  const released = isSoak && skip === false ? releasedProgram('53872517') : { missing: skip };
+  const released = isSoak && skip === false ? releasedProgram(previousRelease) : { missing: skip };
   let kubernetes: Kubernetes;
   before(async () => {
     const programOf = (image: string): string | undefined =>
-      image.endsWith(':0.1.0') && 'program' in released ? released.program : undefined;
+      image.endsWith(':previous') && 'program' in released ? released.program : undefined;
     kubernetes = await startKubernetes({ dnsDelayMs: 1500, volumeDelayMs: 1500, programOf });
   });
   after(() => kubernetes[Symbol.asyncDispose]());
@@ -160,15 +160,13 @@ describe('on a Kubernetes control plane', { skip, timeout: 800_000 }, () => {
   if (!isSoak) return;
 
   test(
-    'a release of 53872517 is upgraded with its values, one pod at a time',
+    'an installation of the previous release is upgraded with its values, one pod at a time',
     { skip: 'missing' in released && released.missing },
     async () => {
       await using release = await Release.prepare(kubernetes, 'earlier');
-      await release.install({ copies: { claim: 'copies' } }, chartOf(kubernetes, '53872517'));
-      await assert.rejects(release.upgrade(), /this chart needs DistroKV 0.2.0 or later/);
-      await assert.rejects(release.upgrade('image.tag=0.2.0', 'tls.peerSecret=peer'), /TLS on the peer port cannot be switched/);
+      await release.install({ image: { tag: 'previous' }, copies: { claim: 'copies' } }, chartOf(kubernetes, previousRelease));
       await underLoad(release.client, load, async () => {
-        await release.upgrade('image.tag=0.2.0', 'rejoin=true');
+        await release.upgrade('image.tag=next');
         // The new member needs the same generated secret as the others, so this also shows that an upgrade keeps it.
         await release.upgrade('members=4');
       });

@@ -1,5 +1,4 @@
 // The public API of a build: the exports of its entry points, and every declaration that they lead to.
-import fs from 'node:fs';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { repository } from '../support/cluster.ts';
@@ -37,17 +36,6 @@ export function publicNames(entryPoints: EntryPoints): Map<Target, PublicName> {
       if (known === undefined || (known.specifier === specifier && isOwnName)) names.set(target, { specifier, name });
     }
   return names;
-}
-
-/**
- * Returns the exports of one of today's entry points that are only for the other workspaces. In its source, they follow a
- * comment that starts with "Internal:". Their names are kept, but their types may change.
- */
-export function internalNames(file: string): Set<string> {
-  const source = fs.readFileSync(file.replace(/(.*)\bdist\b(.*)\.d\.ts$/, '$1src$2.ts'), 'utf8');
-  const start = source.indexOf('\n// Internal:');
-  const words = new Set(source.slice(0, start).match(/\w+/g));
-  return new Set(start < 0 ? [] : [...moduleAt(file).exports.keys()].filter((name) => !words.has(name)));
 }
 
 /** Returns the declarations that `roots` need, directly or indirectly, and that have no public name. */

@@ -1,7 +1,8 @@
 // The checks of the labs on logs and crash safety.
 import { crc32Pure, defined, seededRandom, utf8 } from '@distrokv/base';
 import { type CrashMode, type MemoryEnv, type MemoryFileSystem, createMemoryEnv, nodeZlib, silentLogger } from '@distrokv/env';
-import { LogWriter, LsmError, RECORD_HEADER_BYTES, readLog } from '@distrokv/lsm';
+import { LogWriter, RECORD_HEADER_BYTES, readLog } from '@distrokv/log-file';
+import { LsmError } from '@distrokv/lsm';
 import { MANIFEST, parseName, temporaryName } from '../../../packages/lsm/dist/file-names.js';
 import { Manifest, readManifest, replaceManifest, writeManifest } from '../../../packages/lsm/dist/log/manifest.js';
 import { encodeEdit } from '../../../packages/lsm/dist/log/version-edit.js';

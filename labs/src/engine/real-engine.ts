@@ -106,6 +106,8 @@ function fileSystemOn(disk: Disk): FileSystem {
     removeFile: async (path) => disk.remove(existing(path)),
     sizeOf: async (path) => (exists(path) ? disk.size(nameOf(path)) : undefined),
     diskReads: () => undefined,
+    freeBytes: async () => undefined,
+    volumeBytes: async () => undefined,
     link: unsupported,
     removeDirectory: unsupported,
     lock: unsupported,

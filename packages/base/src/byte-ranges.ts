@@ -56,7 +56,6 @@ function copyView(this: Uint8Array, into: Uint8Array, at: number, start: number,
  * must make sure that the range fits.
  *
  * @throws RangeError if a range longer than 64 bytes does not fit. Shorter ranges are not checked.
- * @internal
  */
 export function copyRange(from: Uint8Array, start: number, end: number, into: Uint8Array, at: number): number {
   const next = at + end - start;

@@ -46,7 +46,6 @@ const values = new Slab();
 
 /**
  * Returns a copy of `bytes[start, end)` for a caller to keep. It avoids `subarray`, which has to look up `Symbol.species`.
- * @internal
  */
 export function copyOut(bytes: Uint8Array, start: number, end: number): Uint8Array {
   const copy = values.allocateOffHeap(end - start);

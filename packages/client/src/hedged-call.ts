@@ -50,8 +50,6 @@ export type Send<A> = (channel: Channel, options: CallOptions) => Promise<A>;
 /**
  * Writes that share this object go to one endpoint, on one connection. Each is sent only once, because a repeat could follow
  * a later one. If one fails without an effect, it is up to the caller to repeat it.
- *
- * @internal
  */
 export interface Pipeline extends CallSequence {
   route?: Route;

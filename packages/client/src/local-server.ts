@@ -3,7 +3,6 @@
 import type { Env, Socket } from '@distrokv/env';
 import { type Channel, createChannel } from '@distrokv/grpc';
 
-/** @internal */
 export interface LocalServer {
   /**
    * Resolves with a connection to the current server, and waits if there is none. If there will never be one again, it rejects

@@ -10,7 +10,6 @@ interface Access {
   readonly rangeEnd: Uint8Array;
 }
 
-/** @internal */
 export interface RequestSummary {
   /** The keys that the request names, in order. For a range, this is its first key. */
   readonly keys: readonly Uint8Array[];

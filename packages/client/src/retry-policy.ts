@@ -33,16 +33,10 @@ const OVER_A_SIZE_LIMIT = /too large|larger than max|too many operations|respons
  * - `exhausted`: the request is refused until someone acts, because a quota or the disk is full, or because of the alarm
  *   CORRUPT, which is also the fence of a migration. Fail, or warn before retrying.
  * - `permanent`: the request is denied, invalid or cancelled, or an embedded member has stopped for good. Fail.
- *
- * @internal
  */
 export type FailureClass = 'outage' | 'overload' | 'exhausted' | 'permanent';
 
-/**
- * Classifies a ClientError, or an error whose `cause` is one. Any other error is `permanent`.
- *
- * @internal
- */
+/** Classifies a ClientError, or an error whose `cause` is one. Any other error is `permanent`. */
 export function classifyFailure(error: unknown): FailureClass {
   const failure = error instanceof Error && !(error instanceof ClientError) ? error.cause : error;
   if (!(failure instanceof ClientError) || failure.reasons.includes('stopped')) return 'permanent';
@@ -56,21 +50,13 @@ export function classifyFailure(error: unknown): FailureClass {
   return status === 'internal' || status === 'unknown' || status === 'deadline-exceeded' ? 'outage' : 'permanent';
 }
 
-/**
- * Whether the failure passes without anyone's help.
- *
- * @internal
- */
+/** Whether the failure passes without anyone's help. */
 export function isTemporaryFailure(error: unknown): boolean {
   const failureClass = classifyFailure(error);
   return failureClass === 'outage' || failureClass === 'overload';
 }
 
-/**
- * Whether the server turned the request away, without any effect, because of a rate limit or its load.
- *
- * @internal
- */
+/** Whether the server turned the request away, without any effect, because of a rate limit or its load. */
 export function isThrottled(error: unknown): boolean {
   return error instanceof ClientError && error.message === TOO_MANY_REQUESTS;
 }

@@ -9,11 +9,7 @@ const MAX_DELAY_MS = 2000;
 /** A call with a deadline must not sleep through the end of an election. */
 const MAX_DELAY_WITHIN_CALL_MS = 400;
 
-/**
- * Exponential backoff with jitter, so that clients which failed together do not return together.
- *
- * @internal
- */
+/** Exponential backoff with jitter, so that clients which failed together do not return together. */
 export class Backoff {
   readonly #random: Env['random'];
   readonly #maxMs: number;
@@ -35,7 +31,6 @@ export class Backoff {
   }
 }
 
-/** @internal */
 export interface RetryOptions {
   /** Ends the retries with ClientError `cancelled`. An attempt in progress must observe it by itself. */
   readonly signal?: AbortSignal | undefined;
@@ -49,11 +44,7 @@ export interface RetryOptions {
 
 type RetryEnv = Pick<Env, 'clock' | 'timers' | 'random'>;
 
-/**
- * Runs `attempt` until it succeeds. It must be safe to repeat after any failure that `shouldRetry` accepts.
- *
- * @internal
- */
+/** Runs `attempt` until it succeeds. It must be safe to repeat after any failure that `shouldRetry` accepts. */
 export async function retry<A>(env: RetryEnv, attempt: () => Promise<A>, options: RetryOptions = {}): Promise<A> {
   if (options.signal?.aborted === true) throw cancelledError(options.signal);
   return attempt().catch((error: unknown) => retryAfter(error, env, attempt, options));

@@ -28,10 +28,7 @@ export async function storageOf(endpoint: string, options: PoolOptions): Promise
   return await pool.callOne(endpoint, usage.Usage.methods.storage, {}, 'read', {});
 }
 
-/**
- * Returns the digest of one member's state after a log entry, or 0 if the member does not know it.
- * @internal
- */
+/** Returns the digest of one member's state after a log entry, or 0 if the member does not know it. */
 export async function digestAt(endpoint: string, entry: usage.DigestRequest, options: PoolOptions): Promise<number> {
   using pool = new Pool(options);
   return (await pool.callOne(endpoint, usage.Usage.methods.digest, entry, 'read', {})).digest;

@@ -3,7 +3,6 @@
 export type { ClientConnection, Connection, ConnectionHandler, PeerSettings, SharedAbuseLimiter, Stream, StreamReset } from './types.ts';
 export type { HeaderList } from './header-list.ts';
 export type { ConnectionOptions } from './options.ts';
-export type { SharedNuisance } from './released.ts';
 export { ErrorCode, errorName, isOnlyHandshake, startsLikeHttp2 } from './constants.ts';
 export { HeaderBlock } from './header-block.ts';
 export { Http2Error, type Http2ErrorCode } from './errors.ts';

@@ -6,11 +6,7 @@ export type Duration = `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`;
 const DURATION = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/;
 const units: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
-/**
- * Converts a duration to milliseconds. Throws a TypeError that names `optionName` if the duration is malformed.
- *
- * @internal
- */
+/** Converts a duration to milliseconds. Throws a TypeError that names `optionName` if the duration is malformed. */
 export function toMs(duration: Duration, optionName: string): number {
   const [, number = '', unit = ''] = DURATION.exec(duration) ?? [];
   const ms = Number(number) * (units[unit] ?? Number.NaN);

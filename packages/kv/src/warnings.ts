@@ -47,21 +47,13 @@ export interface KvWarning {
 /** The part of an environment that receives warnings. */
 export type WarningSink = Pick<Env, 'onWarning' | 'warn'>;
 
-/**
- * Reports a warning to the application.
- *
- * @internal
- */
+/** Reports a warning to the application. */
 export function warn(sink: WarningSink, warning: KvWarning): void {
   if (sink.onWarning === undefined) sink.warn?.(warning.message);
   else sink.onWarning(warning);
 }
 
-/**
- * Returns an environment whose warnings go to the option `onWarning`, if that is set.
- *
- * @internal
- */
+/** Returns an environment whose warnings go to the option `onWarning`, if that is set. */
 export function withOnWarning(env: Env, onWarning: ((warning: KvWarning) => unknown) | undefined): Env {
   if (onWarning === undefined) return env;
   if (typeof (onWarning as unknown) !== 'function') throw new TypeError(`onWarning: expected a function, got ${typeof onWarning}`);

@@ -9,8 +9,6 @@ const BUFFER_BYTES = 1 << 20;
 
 /**
  * Copies `existing` to `path`, which may be the same. The copy appears atomically, and the caller syncs the directory.
- *
- * @internal
  */
 export async function copyFile(fs: FileSystem, existing: string, path: string): Promise<void> {
   const temporary = `${path}.tmp`;

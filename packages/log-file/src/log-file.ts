@@ -25,30 +25,18 @@ import { LsmError, corrupt } from './errors.ts';
 
 export const HEADER_BYTES = 28;
 export const RECORD_HEADER_BYTES = 20;
-/**
- * The maximum size of a log file. Record positions are 32-bit.
- *
- * @internal
- */
+/** The maximum size of a log file. Record positions are 32-bit. */
 export const MAX_LOG_BYTES = 0xffff_ffff;
 export const EXTRA_BYTES = 8;
 
-/**
- * Identifies the kind of a log file (WAL segment, manifest or Raft log) and its format version.
- *
- * @internal
- */
+/** Identifies the kind of a log file (WAL segment, manifest or Raft log) and its format version. */
 export interface LogKind {
   /** Eight ASCII characters. */
   readonly magic: string;
   readonly format: number;
 }
 
-/**
- * The result of parsing a log file.
- *
- * @internal
- */
+/** The result of parsing a log file. */
 export interface LogContents {
   readonly salt: number;
   readonly extra: Uint8Array;
@@ -73,7 +61,6 @@ export interface LogContents {
  * Parses the bytes of a log file. Returns undefined if the header was never completely written.
  *
  * @throws LsmError `corrupt` if synced data is unreadable, or `newer-format` if the file has another format version.
- * @internal
  */
 export function readLog(bytes: Uint8Array, kind: LogKind, path: string): LogContents | undefined {
   const contents = salvageLog(bytes, kind, path);
@@ -187,8 +174,6 @@ export function findSyncProof(bytes: Uint8Array, start: number, end: number, sal
 /**
  * Returns the payload of the record at index `at` of `bytes`, a slice of a log file, or undefined unless a complete,
  * intact record for file offset `position` is there. It is for callers that keep their own index of record positions.
- *
- * @internal
  */
 export function recordAt(bytes: Uint8Array, at: number, position: number, salt: number): Uint8Array | undefined {
   const length = recordLength(bytes, at, position, salt);

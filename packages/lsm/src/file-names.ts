@@ -52,10 +52,7 @@ export function parseName(name: string): EngineFile | undefined {
   return { kind: match[2] === 'sst' ? 'table' : match[2] === 'val' ? 'values' : 'segment', number: Number(match[1]) };
 }
 
-/**
- * Whether the engine writes a file of this name in a store's directory.
- * @internal
- */
+/** Whether the engine writes a file of this name in a store's directory. */
 export function isStoreFile(name: string): boolean {
   return name === RESERVE || parseName(name.replace(/\.tmp$/, '')) !== undefined;
 }

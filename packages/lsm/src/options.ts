@@ -45,7 +45,7 @@ const MIN_DEFAULT_MEMTABLE_BYTES = 1 << 20;
  */
 export async function diskBytesFor({ env: { fs }, directory, memtableBytes }: EngineOptions): Promise<number> {
   if (memtableBytes !== undefined) return Infinity;
-  let bytes = (await fs.freeBytes?.(directory)) ?? Infinity;
+  let bytes = (await fs.freeBytes(directory)) ?? Infinity;
   if (bytes * MEMTABLE_DISK_FRACTION >= MAX_DEFAULT_MEMTABLE_BYTES) return Infinity;
   for (const name of (await fs.readDirectory(directory)).filter(isStoreFile)) bytes += (await fs.sizeOf(`${directory}/${name}`)) ?? 0;
   return bytes;

@@ -116,11 +116,7 @@ export async function recover({ settings, files, cache, owner, space }: Resource
   }
 }
 
-/**
- * Replaces the files that a former owner may still write and that recovery keeps. See `LockOptions.onTakeover`.
- *
- * @internal
- */
+/** Replaces the files that a former owner may still write and that recovery keeps. See `LockOptions.onTakeover`. */
 export async function fenceStore(fs: FileSystem, directory: string): Promise<void> {
   if ((await fs.sizeOf(`${directory}/${MANIFEST}`)) === undefined) return;
   for (const name of await fs.readDirectory(directory))

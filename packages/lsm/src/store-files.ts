@@ -8,7 +8,6 @@ import { faultOf } from './tools/fault.ts';
 import { checkTable } from './tools/verify-table.ts';
 import { checkValueFile } from './tools/verify-value-file.ts';
 
-/** @internal */
 export interface ManifestSummary {
   /** The highest version that each `caller` keyspace has flushed, by name. The engine accepts no lower one. */
   readonly lastVersions: ReadonlyMap<string, number>;
@@ -22,7 +21,6 @@ export interface ManifestSummary {
 /**
  * Returns undefined if the directory has no manifest. Modifies nothing.
  * @throws `LsmError` with code `corrupt` or `newer-format`.
- * @internal
  */
 export async function summarizeManifest(env: Env, directory: string): Promise<ManifestSummary | undefined> {
   const { state } = (await readManifest(env, directory)) ?? {};
@@ -34,10 +32,7 @@ export async function summarizeManifest(env: Env, directory: string): Promise<Ma
   };
 }
 
-/**
- * Verifies the checksums of a manifest, an SSTable or a value file, without the rest of its store.
- * @internal
- */
+/** Verifies the checksums of a manifest, an SSTable or a value file, without the rest of its store. */
 export async function verifyFile(env: Env, path: string): Promise<readonly Fault[]> {
   const { directory, name } = splitPath(path);
   const { kind, number = 0 } = parseName(name) ?? {};

@@ -24,8 +24,6 @@ export const LEVELS: readonly string[] = [
  * The highest feature level that this version of DistroKV supports. Feature levels identify the log commands and file
  * formats that a member understands. A cluster uses a feature only once all of its members support that feature's
  * level.
- *
- * @internal
  */
 export const OWN_LEVEL: number = LEVELS.length;
 

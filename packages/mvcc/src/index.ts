@@ -45,7 +45,6 @@ export type { LeaseEnd, LeaseTick } from './leases/commands.ts';
 export { type ClockReadings, type Deadline, type Expiries, msUntil } from './leases/expiries.ts';
 export { LEASES_PER_TICK, LOST_EXPIRY_SECONDS, type Lease, type Leases, MAX_LEASE_TTL, MAX_TICK_MS, secondsLeft } from './leases/leases.ts';
 export { type LoadedState, StoreLoader, recordBytes } from './state/loader.ts';
-export * from './released.ts';
 export { hasPut, revisionHeader } from './txn.ts';
 export { StepWork, type Steps, isSteps, runSteps } from './steps.ts';
 export { LARGE_DELETE_KEYS } from './read/range-cost.ts';

@@ -6,10 +6,7 @@ import { isBorrowed } from './fast-path/borrowed.ts';
 import { type KeyRange, isEmptyRange, isInRange, keyRange, latin1 } from './key-range.ts';
 import { MAX_DEADLINE_MS } from './leases/expiries.ts';
 
-/**
- * Slightly below the engine's limit, because the lease index stores each key with a lease ID in front of it.
- * @internal
- */
+/** Slightly below the engine's limit, because the lease index stores each key with a lease ID in front of it. */
 export const MAX_KEY_BYTES: number = (1 << 20) - 64;
 /** The engine's limit, minus space for the record header. */
 const MAX_VALUE_BYTES = (255 << 20) - 64;

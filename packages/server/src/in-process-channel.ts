@@ -11,8 +11,6 @@ interface Connectable {
 /**
  * A gRPC channel to whichever member is currently running in this process. Applications get one from
  * `OwnServer.connect`.
- *
- * @internal
  */
 export class OwnChannel implements Channel {
   readonly target: string;

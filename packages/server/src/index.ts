@@ -65,7 +65,7 @@ export { OWN_LEVEL } from '@distrokv/mvcc';
 export { verifyRaftLog } from './data-dir/verify-log.ts';
 export { type Loss, describeLoss } from './data-dir/losses.ts';
 export type { RepairPosition } from './data-dir/rebuild.ts';
-export { type Repair, type RepairPlan, prepareRepair, rebuildIndexes } from './operations/recovery/offline-repair.ts';
+export { type Repair, type RepairPlan, prepareRepair } from './operations/recovery/offline-repair.ts';
 export { baseBackupSize } from './operations/backup/base-backup.ts';
 export { describeRevision } from './operations/backup/catalog.ts';
 export { type RestorePlan, planRestore } from './operations/backup/restore-plan.ts';
@@ -105,18 +105,3 @@ export { type EtcdSnapshotStatus, etcdSnapshotStatus } from './operations/etcd-s
 export { ExternalSorter } from './operations/etcd-snapshot/external-sorter.ts';
 export type { Restored } from './data-dir/new-member.ts';
 export { type RestoreOptions, restoreEtcdSnapshot } from './operations/etcd-snapshot/restore.ts';
-
-export {
-  FolderPlace,
-  clusterFolder,
-  copyHash,
-  copyStatus,
-  described,
-  noteDamage,
-  openMended,
-  rangeIn,
-  restoreCopy,
-  sizeOfCopy,
-  writeCopy,
-} from './released.ts';
-export type { CopyHash, CopyStatus, MendingOptions, Moment, Reached } from './released.ts';

@@ -8,7 +8,6 @@ import { text } from './common/http-responses.ts';
 import type { HttpHandler, HttpRequest, HttpResponse } from './common/http-types.ts';
 import type { ClientTransport } from './consensus/peers/transport.ts';
 
-/** @internal */
 export class KeptClients {
   readonly handover: Handover;
   /** The tokens that the previous member has left to the next. */

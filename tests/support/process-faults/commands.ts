@@ -46,8 +46,6 @@ export const SCENARIOS: Readonly<Record<string, readonly Scenario[] | string>> =
   'backup get': [{ words: 'backup get @/backup key' }],
   'backup put': [{ words: 'backup put @/backup key --endpoints ENDPOINT' }],
   'backup promote': [{ words: 'backup promote --data-dir @/standby' }],
-  'copy get': 'it is another name of backup get',
-  'copy put': 'it is another name of backup put',
   repair: [{ words: 'repair @/data --yes' }],
   'lsm inspect': [{ words: 'lsm inspect @/data' }],
   'lsm dump': [{ words: 'lsm dump SSTABLE' }],

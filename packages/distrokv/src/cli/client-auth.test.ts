@@ -54,10 +54,7 @@ describe('the auth, user and role commands', () => {
         /^Error: failed to get the status of \S+: etcdserver: user name is empty: authentication is enabled: log in with --user NAME\n= 1$/,
       ],
       [`mirror --from ${server.endpoint}`, {}, /^Error: remote cluster: etcdserver: user name is empty: check --from-user/],
-      ...['from', 'dest'].map(
-        (side) =>
-          [`mirror --from ${server.endpoint} --${side}-user root:wrong`, {}, /^Error: remote cluster: .*authentication failed/] as const,
-      ),
+      [`mirror --from ${server.endpoint} --from-user root:wrong`, {}, /^Error: remote cluster: .*authentication failed/],
       ['--user app put app/x 1', { stdin: 'a:b' }, 'OK\n= 0'],
       [
         '--user app endpoint health',

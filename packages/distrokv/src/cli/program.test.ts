@@ -83,6 +83,7 @@ const usageErrors: readonly [string[], RegExp][] = [
   [['lock'], /^Error: missing required argument 'name' /],
   [['get', '--prefxi', 'k'], /^Error: unknown option '--prefxi' \(Did you mean --prefix\?\)/],
   [['put', 'a', 'b', 'c'], /^Error: too many arguments for 'put'/],
+  [['watch', 'a', 'b', 'c'], /^Error: too many arguments: .* a program must follow "--"/],
   [['get', 'a', '--limit'], /^Error: option '--limit <n>' argument missing/],
   [['get', 'a', '--limit', 'x'], /^Error: --limit: invalid value "x": expected a non-negative integer\n/],
   [['get', 'a', '--prefix=maybe'], /^Error: --prefix: invalid value "maybe": expected true or false\n/],

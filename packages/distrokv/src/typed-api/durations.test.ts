@@ -4,7 +4,8 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { createMemoryEnv, reservePort } from '@distrokv/env';
-import { type Client, type Duration, type Store, connect, open, storeOn, text } from '../index.ts';
+import { storeOn } from '@distrokv/kv';
+import { type Client, type Duration, type Store, connect, open, text } from '../index.ts';
 import { startRealServer } from '../test-support/real-server.ts';
 import { temporaryDirectory } from '../test-support/temporary-directory.ts';
 

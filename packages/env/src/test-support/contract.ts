@@ -166,16 +166,16 @@ function fileTests(createFixture: CreateFixture): void {
 
   test('freeBytes reports the free space, and rejects a missing path', async (t) => {
     const { env, directory } = await createFixture(t);
-    const free = await env.fs.freeBytes?.(directory);
+    const free = await env.fs.freeBytes(directory);
     assert.ok(free === undefined || free >= 0, `${free}`);
-    await rejectsWith(env.fs.freeBytes?.(`${directory}/none`) ?? Promise.resolve(), 'not-found', `${directory}/none`);
+    await rejectsWith(env.fs.freeBytes(`${directory}/none`), 'not-found', `${directory}/none`);
   });
 
   test('volumeBytes is at least the free space, and rejects a missing path', async (t) => {
     const { env, directory } = await createFixture(t);
-    const [volume, free] = [await env.fs.volumeBytes?.(directory), await env.fs.freeBytes?.(directory)];
+    const [volume, free] = [await env.fs.volumeBytes(directory), await env.fs.freeBytes(directory)];
     assert.ok((volume ?? Infinity) >= (free ?? 0), `${volume} < ${free}`);
-    await rejectsWith(env.fs.volumeBytes?.(`${directory}/none`) ?? Promise.resolve(), 'not-found', `${directory}/none`);
+    await rejectsWith(env.fs.volumeBytes(`${directory}/none`), 'not-found', `${directory}/none`);
   });
 
   test('a removed file stays readable through an open handle', async (t) => {

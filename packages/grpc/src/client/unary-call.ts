@@ -8,8 +8,6 @@ import { Call, type CallOwner, type StreamOpener } from './call.ts';
 /**
  * Unary calls that must arrive in order share this as their option `sequence`. One that would use another connection than the
  * first fails without being sent.
- *
- * @internal
  */
 export interface CallSequence {
   connection?: object;

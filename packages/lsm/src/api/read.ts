@@ -59,18 +59,17 @@ export interface Keyspace {
   readonly prefixes: PointReads;
   /**
    * Whether a recent read of the engine had to wait for the disk, so that a synchronous one is likely to block too.
-   * The engine always has this method and `prefetch`. They are optional only because the released type lacks them.
    *
    * @internal
    */
-  isDiskSlow?(): boolean;
+  isDiskSlow(): boolean;
   /**
    * Reads a key like `getEntry`, only so that a synchronous read that follows finds it in memory. Returns a promise if
    * it has to wait for the disk. It neither throws nor rejects.
    *
    * @internal
    */
-  prefetch?(key: Uint8Array, at?: number, isPrefixEnough?: boolean): Promise<void> | undefined;
+  prefetch(key: Uint8Array, at?: number, isPrefixEnough?: boolean): Promise<void> | undefined;
   /** Returns an iterator over a range, positioned before its first key. The caller must close it. */
   iterator(range?: RangeOptions): KeyIterator;
   /** Returns an iterator over the version history of a `caller` keyspace. The caller must close it. */

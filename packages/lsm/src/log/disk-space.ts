@@ -204,7 +204,7 @@ export class DiskSpace {
 
   async #freeBytes(): Promise<number> {
     const { env, directory } = this.#options;
-    return (await env.fs.freeBytes?.(directory).catch(() => undefined)) ?? Infinity;
+    return (await env.fs.freeBytes(directory).catch(() => undefined)) ?? Infinity;
   }
 
   /**

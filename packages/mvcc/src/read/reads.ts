@@ -55,10 +55,10 @@ class PeekedValue {
   start = 0;
   end = 0;
   modRevision = 0;
-  /** The current revision of the store. It is optional only because the released type lacks it. */
-  revision?: number = 0;
-  /** The lease of the key, or 0. It is optional for the same reason. */
-  lease?: bigint = 0n;
+  /** The current revision of the store. */
+  revision = 0;
+  /** The lease of the key, or 0. */
+  lease = 0n;
 }
 
 export interface ReadsOptions {

@@ -18,23 +18,23 @@ export const storeKeyspaces: readonly KeyspaceOptions[] = [
 ];
 
 export interface StoreKeyspaces {
-  readonly kv: Required<Keyspace>;
+  readonly kv: Keyspace;
   readonly changes: Keyspace;
   readonly meta: Keyspace;
   readonly leases: Keyspace;
-  readonly leaseKeys: Required<Keyspace>;
-  readonly expiries: Required<Keyspace>;
+  readonly leaseKeys: Keyspace;
+  readonly expiries: Keyspace;
   readonly writer: UnloggedWriter;
 }
 
 export function keyspacesOf(engine: Engine): StoreKeyspaces {
   return {
-    kv: engine.keyspace('kv') as Required<Keyspace>,
+    kv: engine.keyspace('kv'),
     changes: engine.keyspace('changes'),
     meta: engine.keyspace('meta'),
     leases: engine.keyspace('leases'),
-    leaseKeys: engine.keyspace('lease-keys') as Required<Keyspace>,
-    expiries: engine.keyspace('expiries') as Required<Keyspace>,
+    leaseKeys: engine.keyspace('lease-keys'),
+    expiries: engine.keyspace('expiries'),
     writer: engine.unlogged(),
   };
 }

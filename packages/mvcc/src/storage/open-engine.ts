@@ -10,7 +10,6 @@ const SEPARATE_VALUE_BYTES = 1024;
  */
 const CODECS: readonly Codec[] = ['none', 'none', 'none', 'none', 'none', 'none', 'lz4'];
 
-/** @internal */
 export interface StoreEngineOptions extends Omit<EngineOptions, 'keyspaces' | 'wal' | 'codecs'>, MemoryUse, ExternalLog {
   /** The size from which values are separated once the feature level allows it. */
   readonly separateValueBytes?: number | undefined;
@@ -19,7 +18,6 @@ export interface StoreEngineOptions extends Omit<EngineOptions, 'keyspaces' | 'w
 /**
  * Opens an engine with the store's keyspaces and no WAL. It writes value files only once the store has reached their
  * feature level, because its files may be sent to another member, or opened by an older version after a rollback.
- * @internal
  */
 export async function openStoreEngine({ separateValueBytes = SEPARATE_VALUE_BYTES, ...options }: StoreEngineOptions): Promise<Engine> {
   const opened: { meta?: Keyspace } = {};

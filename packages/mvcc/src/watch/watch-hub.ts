@@ -127,9 +127,6 @@ export class WatchHub {
     this.#onDelivered = listener;
   }
 
-  /** @deprecated Use `onDelivered`. */
-  readonly onGiven = (listener: () => void): void => this.onDelivered(listener);
-
   /** Creates a watcher. `tag` identifies it in calls to the sink. */
   create(options: WatchOptions, sink: WatchSink, tag = 0): Watcher {
     this.#size++;

@@ -6,8 +6,6 @@ import { DamageError } from './errors.ts';
 
 /**
  * Returns which of the member's files the error shows to be corrupt, or undefined if it does not indicate corruption.
- *
- * @internal
  */
 export function damagedPart(error: unknown): DamageError['part'] | undefined {
   if (error instanceof DamageError) return error.part;

@@ -89,10 +89,7 @@ export function dataFilesWhere(matches: (row: Row) => boolean): DataFile[] {
   return (Object.keys(DATA_FILES) as DataFile[]).filter((name) => matches(DATA_FILES[name]));
 }
 
-/**
- * Whether a member may write to this name. Some file systems ignore case.
- * @internal
- */
+/** Whether a member may write to this name. Some file systems ignore case. */
 export function isDataFile(name: string): boolean {
   const given = name.toLowerCase();
   const ownNames = Object.keys(DATA_FILES).map((own) => own.toLowerCase());

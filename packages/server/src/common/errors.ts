@@ -57,16 +57,12 @@ export class DamageError extends ServerError {
 
 /**
  * The flags with which a member that has lost its data rejoins the cluster, as a new member that replaces the old one.
- *
- * @internal
  */
 export const REJOIN_FLAGS = '--initial-cluster-state existing --rejoin';
 
 /**
  * Returns the error message for a member that was removed from the cluster, by `member remove` or by being replaced.
  * It begins with etcd's message, which the entry point of Bitnami's image looks for.
- *
- * @internal
  */
 export function removedText(dataDirectory: string): string {
   return (

@@ -19,10 +19,7 @@ const TRIAL_KEY = utf8('distrokv-trial-write');
 
 declare const checked: unique symbol;
 
-/**
- * A store that may be installed. Only this file can make one.
- * @internal
- */
+/** A store that may be installed. Only this file can make one. */
 export interface CheckedStore {
   readonly [checked]: true;
   /** The index of the last entry that the store has applied. */

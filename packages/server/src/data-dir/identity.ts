@@ -31,10 +31,7 @@ export interface Bootstrap {
   readonly members: readonly pb.Member[];
 }
 
-/**
- * Computes the initial identity and membership from settings that have passed `checkConfig`.
- * @internal
- */
+/** Computes the initial identity and membership from settings that have passed `checkConfig`. */
 export function bootstrapOf(config: Pick<ServerConfig, 'name' | 'initialCluster' | 'initialClusterToken'>): Bootstrap {
   const members = config.initialCluster.map((m) => {
     const peerURLs = m.peerUrls.map((u) => u.text);

@@ -2,7 +2,6 @@
 import { quote, unreachable } from '@distrokv/base';
 import { LOST_EXPIRY_SECONDS, type PartName } from '@distrokv/mvcc';
 
-/** @internal */
 export type Loss =
   /** The newest value of a key. */
   | { readonly kind: 'key'; readonly key: Uint8Array; readonly revision: number }
@@ -34,10 +33,7 @@ const PARTS: Readonly<Record<PartName, string>> = {
   historyUsage: 'the history usage of users',
 };
 
-/**
- * Returns one line.
- * @internal
- */
+/** Returns one line. */
 export function describeLoss(loss: Loss, quoteKey: (key: Uint8Array) => string = quote): string {
   switch (loss.kind) {
     case 'key':

@@ -44,11 +44,7 @@ export interface NewMemberOptions {
   readonly bumpRevision?: number;
 }
 
-/**
- * The ID of a restored member, and the revision at which its cluster starts.
- *
- * @internal
- */
+/** The ID of a restored member, and the revision at which its cluster starts. */
 export interface Restored {
   readonly memberId: MemberId;
   readonly revision: number;

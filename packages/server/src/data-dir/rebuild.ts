@@ -55,11 +55,7 @@ export interface RebuildOptions {
   readonly refusal?: (problem: string) => ServerError;
 }
 
-/**
- * A revision and log index up to which the data is complete.
- *
- * @internal
- */
+/** A revision and log index up to which the data is complete. */
 export interface RepairPosition {
   readonly revision: Revision;
   readonly entry: LogIndex;

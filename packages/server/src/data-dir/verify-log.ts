@@ -9,11 +9,7 @@ import { readWitness } from './witness.ts';
 
 const ATTEMPTS = 3;
 
-/**
- * Returns the faults of the Raft log in a data directory. A standby has no log, and so no faults.
- *
- * @internal
- */
+/** Returns the faults of the Raft log in a data directory. A standby has no log, and so no faults. */
 export async function verifyRaftLog(fs: FileSystem, dataDirectory: string): Promise<Fault[]> {
   if (!(await hasMarker(fs, dataDirectory, 'VERSION'))) return [];
   const directory = dataPath(dataDirectory, 'raft');

@@ -51,8 +51,6 @@ export function addBackupCommands(program: Command, host: Host): void {
   addMaintenanceCommands(backup, host);
   addKeyCommands(backup, host);
   addPromoteCommand(backup, host);
-  // `copy get` and `copy put` are the released names of `backup get` and `backup put`.
-  addKeyCommands(program.command('copy', { hidden: true }).description('deprecated alias of "distrokv backup"'), host);
 }
 
 function addMaintenanceCommands(backup: Command, host: Host): void {

@@ -41,20 +41,20 @@ describe('the restore and backup commands', () => {
     const target = join(root, 'backup');
     for (const name of ['a', 'b', 'c']) await run('put', `users/${name}`, `of ${name}`);
     await run('put', 'last', 'x');
-    await waitUntil(async () => (await run('copy', 'get', target, 'last')).code === 0);
+    await waitUntil(async () => (await run('backup', 'get', target, 'last')).code === 0);
     await run('del', 'users/a');
     await run('put', 'users/b', 'wrong');
     await run('put', 'users/new', 'stays');
-    assert.equal((await run('copy', 'get', target, 'users/b', '--revision', '5')).out, 'of b\n');
+    assert.equal((await run('backup', 'get', target, 'users/b', '--revision', '5')).out, 'of b\n');
     assert.equal(
-      (await run('copy', 'get', target, 'users/', '--prefix', '--revision', '5')).out,
+      (await run('backup', 'get', target, 'users/', '--prefix', '--revision', '5')).out,
       'users/a\nof a\nusers/b\nof b\nusers/c\nof c\n',
     );
-    assert.equal((await run('copy', 'get', target, 'last', '-w', 'json')).out.includes('"value":"eA=="'), true);
-    const { out, err } = await run('copy', 'put', target, 'users/', '--prefix', '--revision', '5');
+    assert.equal((await run('backup', 'get', target, 'last', '-w', 'json')).out.includes('"value":"eA=="'), true);
+    const { out, err } = await run('backup', 'put', target, 'users/', '--prefix', '--revision', '5');
     assert.match(out, /^2 of 3 keys were written back/, err);
     assert.equal((await run('get', 'users/', '--prefix', '--print-value-only')).out, 'of a\nof b\nof c\nstays\n');
-    assert.match((await run('copy', 'get', target, 'nobody/', '--prefix')).err, /no keys with this prefix existed at the restore point/);
+    assert.match((await run('backup', 'get', target, 'nobody/', '--prefix')).err, /no keys with this prefix existed at the restore point/);
     assert.match(
       (await run('restore', target, '--dry-run')).out,
       /^would restore the latest state of timeline [0-9a-f]{32}\nfrom the base backup at position/,

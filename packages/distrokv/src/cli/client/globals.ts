@@ -109,8 +109,7 @@ export function readGlobals(command: Command, host: Host): Globals {
   const requestTimeoutMs = requestTimeout ? parseDuration(requestTimeout.text, requestTimeout.source) : 5000;
   const store = namedStore(command, host);
   // As in an application, only the disk can be slow, so calls to a store have no timeout unless the flag asks for one.
-  // Released scripts may pass it to `export` and `import`, which have always ignored it for a store.
-  const storeTimeoutMs = flags.commandTimeout === undefined || ['export', 'import'].includes(command.name()) ? Infinity : requestTimeoutMs;
+  const storeTimeoutMs = flags.commandTimeout === undefined ? Infinity : requestTimeoutMs;
   return {
     ...(store && { openStore: async () => (await store.visit()).open(host, storeTimeoutMs) }),
     endpoints: store ? [store.path] : (endpoints?.text ?? '127.0.0.1:2379').split(',').filter((item) => item.trim() !== ''),

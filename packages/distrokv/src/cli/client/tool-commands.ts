@@ -1,5 +1,5 @@
 // Defines the `check`, `make-mirror`, `mirror`, `upgrade`, `du` and `top` commands. Handlers are imported on demand.
-import { type Command, Option } from 'commander';
+import type { Command } from 'commander';
 import type { Host } from '../host.ts';
 import type { CheckFlags } from '../check/check.ts';
 import type { MirrorFlags } from '../mirror/mirror.ts';
@@ -103,8 +103,6 @@ function addRemoteClusterOptions(command: Command, side: 'dest' | 'from'): void 
     ],
   ]) {
     command.option(`--${side}-${flag}`, description);
-    // Earlier versions of `mirror` had only the names of `make-mirror`.
-    if (side === 'from') command.addOption(new Option(`--dest-${flag}`).hideHelp());
   }
 }
 

@@ -4,11 +4,8 @@ import { join } from 'node:path';
 import { CommandError, usage } from '../errors.ts';
 import type { VisitOptions } from './visit-options.ts';
 
-/** Released scripts may use these to turn a stopped standby into a store. */
-const OPENS_STANDBY: ReadonlySet<string> = new Set(['distrokv export', 'distrokv import']);
-
 /** Throws CommandError. */
-export async function checkDirectory({ path, use, command }: VisitOptions): Promise<void> {
+export async function checkDirectory({ path, use }: VisitOptions): Promise<void> {
   const errorOf = (name: string): Promise<string | undefined> =>
     readFile(join(path, name)).then(
       () => undefined,
@@ -23,7 +20,7 @@ export async function checkDirectory({ path, use, command }: VisitOptions): Prom
       `cannot be read: ${isOfOther ? `run the command as its user, as with "sudo -u '#${owner.uid}'"` : 'check its permissions'}`,
     );
   }
-  if (!OPENS_STANDBY.has(command) && ((await errorOf('STANDBY')) === undefined || (await errorOf('STANDBY.json')) === undefined))
+  if ((await errorOf('STANDBY')) === undefined || (await errorOf('STANDBY.json')) === undefined)
     throw refuse('is a standby, which could not follow its backup once it had been opened: read the backup with "distrokv backup get"');
   if (use !== 'may-create' && (versionError === 'ENOENT' || versionError === 'ENOTDIR'))
     throw usage(`--data-dir: ${path} is not the directory of a store`);

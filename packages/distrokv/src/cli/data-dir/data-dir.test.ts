@@ -110,7 +110,7 @@ test('a directory that is not a standalone store is refused, and stays as it was
   ] as const) {
     fs.writeFileSync(join(path, name), text);
     const files = fs.readdirSync(path);
-    assert.match((await run(path, 'get a')).err, error);
+    for (const command of ['get a', 'export']) assert.match((await run(path, command)).err, error);
     assert.deepEqual(fs.readdirSync(path), files);
   }
 });
@@ -122,10 +122,6 @@ test('for a store that one process holds, the error says how to share it', async
   assert.equal(code, 1);
   assert.match(err, /is locked by process.*\{ shared: true \}/);
   assert.equal(await kv.get('a'), '1');
-});
-
-test('export ignores --command-timeout for a store, as it did in earlier releases', async () => {
-  assert.match(await output(await closedStore('patient'), 'export --command-timeout 1ms'), /"key":"a"/);
 });
 
 test("a server's variables neither select a store nor get in its way", async () => {

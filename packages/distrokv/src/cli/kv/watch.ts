@@ -74,18 +74,15 @@ function withEnvKey(words: readonly string[], env: Host['env']): readonly string
   return [key, ...(rangeEnd === undefined ? [] : [rangeEnd]), ...words];
 }
 
-/**
- * Parses KEY [RANGE_END] [-- PROGRAM ARGUMENTS…]. A "--" before the key only marks the end of the flags. For
- * compatibility with 0.1.0, a program may also follow both keys without "--".
- */
+/** Parses KEY [RANGE_END] [-- PROGRAM ARGUMENTS…]. A "--" before the key only marks the end of the flags. */
 function parseWords(allWords: readonly string[]): Pick<WatchSpec, 'key' | 'rangeEnd' | 'program'> {
   const words = allWords[0] === '--' ? allWords.slice(1) : allWords;
   const end = words.includes('--') ? words.indexOf('--') : words.length;
   const [key, rangeEnd, ...extra] = words.slice(0, end);
   const hasDashes = end < words.length;
-  const program = hasDashes ? words.slice(end + 1) : extra;
+  const program = words.slice(end + 1);
   if (key === undefined) throw usage('watch requires a key, or -i');
-  if (hasDashes && extra.length > 0) throw usage('too many arguments: watch takes KEY [RANGE_END], and a program must follow "--"');
+  if (extra.length > 0) throw usage('too many arguments: watch takes KEY [RANGE_END], and a program must follow "--"');
   if (hasDashes && program.length === 0) throw usage('missing program after "--"');
   if (!program.every(isWellFormed)) throw usage('the program and its arguments must be valid UTF-8');
   return { key, rangeEnd, program };

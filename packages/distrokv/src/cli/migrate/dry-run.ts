@@ -85,7 +85,7 @@ async function scanKeys(
 
 async function freeBytesAt(fs: FileSystem, path: string): Promise<number | undefined> {
   try {
-    return await fs.freeBytes?.(path);
+    return await fs.freeBytes(path);
   } catch (error) {
     if (diskFailureOf(error) !== undefined || dirname(path) === path) throw error;
     return freeBytesAt(fs, dirname(path));

@@ -86,7 +86,7 @@ export async function firstRemoteRequest<T>(response: Promise<T>, side: Side): P
 }
 
 export function remoteGlobals(host: Host, globals: Globals, destination: string, flags: RemoteFlags, side: Side): Globals {
-  const flag = (setting: Setting): string | undefined => flags[`${side}${setting}`] ?? flags[`dest${setting}`];
+  const flag = (setting: Setting): string | undefined => flags[`${side}${setting}`];
   const [ca, cert, key, insecure] = [flag('Cacert'), flag('Cert'), flag('Key'), flag('InsecureTransport')];
   if ((cert === undefined) !== (key === undefined)) throw usage(`--${side}-cert and --${side}-key must be specified together`);
   const isSecure = ca !== undefined || cert !== undefined || insecure === 'false';

@@ -27,11 +27,7 @@ export function targetsOf(urls: readonly string[]): string[] {
   });
 }
 
-/**
- * Converts a dial target back to a URL.
- *
- * @internal
- */
+/** Converts a dial target back to a URL. */
 export function urlOf(target: string): string {
   const isSecure = target.startsWith(SECURE);
   const path = socketPathOf(isSecure ? target.slice(SECURE.length) : target);

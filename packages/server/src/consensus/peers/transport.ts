@@ -11,11 +11,7 @@ import type { HttpHandler, HttpObserver } from '../../common/http-types.ts';
 import type { PeerRejection, Greeting } from './handshake.ts';
 import type { PeerSender } from '../replica/options.ts';
 
-/**
- * The addresses at which to reach a member.
- *
- * @internal
- */
+/** The addresses at which to reach a member. */
 export interface PeerAddress {
   readonly id: MemberId;
   /** One or more dial targets: "host:port", or "https://host:port" for TLS. */
@@ -29,20 +25,12 @@ export interface PeerAddress {
   readonly isVacated?: boolean;
 }
 
-/**
- * Returns the registered targets at which the member may still be.
- *
- * @internal
- */
+/** Returns the registered targets at which the member may still be. */
 export function currentTargetsOf({ targets, isVacated = false }: PeerAddress): readonly string[] {
   return isVacated ? [] : targets;
 }
 
-/**
- * Where the peers of a member are supposed to be.
- *
- * @internal
- */
+/** Where the peers of a member are supposed to be. */
 export interface PeerDirectory {
   /** Returns undefined if `member` is not in the configuration. */
   addressOf(member: MemberId): PeerAddress | undefined;
@@ -50,11 +38,7 @@ export interface PeerDirectory {
   allowsMoveTo(peerUrls: readonly string[]): boolean;
 }
 
-/**
- * A member that is connected at an address that the configuration does not list.
- *
- * @internal
- */
+/** A member that is connected at an address that the configuration does not list. */
 export interface MovedPeer {
   readonly id: MemberId;
   /** The dial target at which the member is connected. */
@@ -64,11 +48,7 @@ export interface MovedPeer {
   readonly sinceMs: number;
 }
 
-/**
- * The identity that a joining member is assigned.
- *
- * @internal
- */
+/** The identity that a joining member is assigned. */
 export interface JoinedAs {
   readonly clusterId: ClusterId;
   readonly memberId: MemberId;
@@ -81,26 +61,16 @@ export interface JoinedAs {
  * - `new`: the peer is the leader, and confirms that the member has never participated.
  * - `known`: the member has participated before.
  * - `unknown`: the peer has data but is not the leader, so it cannot be sure.
- *
- * @internal
  */
 export type Standing = 'empty' | 'new' | 'known' | 'unknown';
 
-/**
- * The name and size of one file of a Raft snapshot.
- *
- * @internal
- */
+/** The name and size of one file of a Raft snapshot. */
 export interface SnapshotFile {
   readonly name: string;
   readonly bytes: number;
 }
 
-/**
- * A Raft snapshot on another member. Its files are read in chunks, at the pace of the reader.
- *
- * @internal
- */
+/** A Raft snapshot on another member. Its files are read in chunks, at the pace of the reader. */
 export interface SnapshotSource {
   /** Identifies the checkpoint. An interrupted transfer can resume if the ID is the same. */
   readonly id: bigint;
@@ -112,27 +82,19 @@ export interface SnapshotSource {
   read(file: number, offset: number, length: number): Promise<Uint8Array>;
 }
 
-/**
- * A Raft snapshot that another member keeps available until it is closed.
- *
- * @internal
- */
+/** A Raft snapshot that another member keeps available until it is closed. */
 export interface LentSnapshot extends SnapshotSource {
   close(): Promise<void>;
 }
 
 /**
  * Requests a Raft snapshot that covers at least `index` from the member at one of `targets`. Rejects with GrpcError.
- *
- * @internal
  */
 export type Borrow = (targets: readonly string[], requester: JoinedAs, index: LogIndex) => Promise<LentSnapshot>;
 
 /**
  * A hash of a member's state, for the corruption check. `hash` covers the keys and their history since
  * `compactRevision`.
- *
- * @internal
  */
 export interface StateHash {
   readonly hash: number;
@@ -145,8 +107,6 @@ export interface StateHash {
 /**
  * A request for a member's state hash at a revision. If the hash differs from the majority's, the request is repeated
  * with `majority` set.
- *
- * @internal
  */
 export interface Comparison {
   readonly revision: number;
@@ -157,11 +117,7 @@ export interface Comparison {
   readonly unversionedIndex: number;
 }
 
-/**
- * A member's identity, and the callbacks through which the peer transport delivers messages and requests to it.
- *
- * @internal
- */
+/** A member's identity, and the callbacks through which the peer transport delivers messages and requests to it. */
 export interface PeerOptions {
   readonly clusterId: ClusterId;
   readonly memberId: MemberId;
@@ -221,11 +177,7 @@ export interface PeerOptions {
   readonly onRenew: (request: pb.RenewRequest) => Promise<pb.RenewResponse>;
 }
 
-/**
- * Statistics on the traffic with one peer since this member started.
- *
- * @internal
- */
+/** Statistics on the traffic with one peer since this member started. */
 export interface PeerTraffic {
   readonly member: MemberId;
   readonly isConnected: boolean;
@@ -251,11 +203,7 @@ export interface PeerTraffic {
   readonly snapshots: Histogram;
 }
 
-/**
- * A member's connections to its peers.
- *
- * @internal
- */
+/** A member's connections to its peers. */
 export interface PeerTransport extends PeerSender {
   /** Starts accepting connections from peers. */
   listen(): Promise<void>;
@@ -296,11 +244,7 @@ export interface PeerTransport extends PeerSender {
   close(): Promise<void>;
 }
 
-/**
- * The endpoints on which a member serves clients.
- *
- * @internal
- */
+/** The endpoints on which a member serves clients. */
 export interface ClientTransport extends Pick<Server, 'addService'> {
   /**
    * Adds an HTTP handler for clients. With `forMonitors` it is also served on the metrics ports, which are often more
@@ -339,11 +283,7 @@ export interface ClientTransport extends Pick<Server, 'addService'> {
   close(options: { readonly graceMs: number }): Promise<void>;
 }
 
-/**
- * Creates the peer and client transports of a member.
- *
- * @internal
- */
+/** Creates the peer and client transports of a member. */
 export interface Transport {
   peers(options: PeerOptions): PeerTransport;
   clients(): ClientTransport;
@@ -351,7 +291,5 @@ export interface Transport {
 
 /**
  * Bounds the memory of a snapshot transfer: the bytes that are in flight, or have arrived and are not consumed yet.
- *
- * @internal
  */
 export const MAX_READ_AHEAD_BYTES: number = 16 << 20;

@@ -21,11 +21,7 @@ const BYTES_PER_SYNC = 8 << 20;
 const SENDER_REMEDY = 'if the sender does not recover by itself, stop it and run "distrokv lsm repair" on its data directory';
 const VALID_FILE_NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$/;
 
-/**
- * A Raft snapshot that has been completely received, and has passed its check.
- *
- * @internal
- */
+/** A Raft snapshot that has been completely received, and has passed its check. */
 export type ReceivedSnapshot = CheckedStore;
 
 export interface SnapshotReceiverOptions {

@@ -141,7 +141,7 @@ export class DiskSpace {
   async #poll(): Promise<void> {
     const { env, directory, log, engine, onCritical, tracksVolume } = this.#options;
     // A volume can be resized while it is mounted. A failed call must not make the quota drop.
-    if (tracksVolume) this.#volumeBytes = (await env.fs.volumeBytes?.(directory).catch(() => undefined)) ?? this.#volumeBytes;
+    if (tracksVolume) this.#volumeBytes = (await env.fs.volumeBytes(directory).catch(() => undefined)) ?? this.#volumeBytes;
     this.#freeBytes = await this.#minFreeBytes();
     if (this.#isStopped) return;
     const { wholeBytes } = this.reserve;
@@ -173,7 +173,7 @@ export class DiskSpace {
   async #minFreeBytes(): Promise<number | undefined> {
     const { env, directory, walDirectory } = this.#options;
     const directories = walDirectory === undefined ? [directory] : [directory, walDirectory];
-    const free = await Promise.all(directories.map(async (path) => env.fs.freeBytes?.(path).catch(() => undefined)));
+    const free = await Promise.all(directories.map(async (path) => env.fs.freeBytes(path).catch(() => undefined)));
     return free.reduce((min, bytes) => (min === undefined || bytes === undefined ? (min ?? bytes) : Math.min(min, bytes)), undefined);
   }
 

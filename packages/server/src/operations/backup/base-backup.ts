@@ -118,7 +118,6 @@ export async function readManifest(archive: Archive, base: string): Promise<Mani
  * Returns the uncompressed size, in bytes, of the store in the base backup `name`.
  * @throws `ServerError` with code `corrupt` if the manifest is missing or corrupt, or `invalid-config` if its key is
  * missing.
- * @internal
  */
 export async function baseBackupSize(target: BackupPlace, name: string): Promise<number> {
   return (await readManifest(new Archive(target), name)).bytes;

@@ -80,10 +80,7 @@ export function segmentName(timeline: string, segment: Omit<Segment, 'name' | 'b
   return `${timeline}/segments/${padded(index, from, revision, firstMs, timeMs, plainBytes)}-${keyId}-${kind === 'merged' ? 'm' : 's'}${writer}`;
 }
 
-/**
- * Formats the revision and time of a mark for display.
- * @internal
- */
+/** Formats the revision and time of a mark for display. */
 export function describeRevision({ revision, timeMs }: Mark): string {
   return `revision ${revision} of ${httpDate(Math.floor(timeMs / 1000))}`;
 }

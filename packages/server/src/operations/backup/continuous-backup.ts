@@ -367,7 +367,6 @@ export class ContinuousBackup {
     const isFirst = shipper.base === undefined;
     shipper.base = base;
     shipper.logBytes -= logBytes;
-    // Scripts written for 0.1.0 wait for the second half of this message.
     logger.info('base backup complete: made a copy for the backup target', {
       to: timelineDirectory(archive, timeline),
       bytes: base.bytes,

@@ -3,10 +3,7 @@
 import { createHash } from 'node:crypto';
 import { NO_KEY } from './encryption-keys.ts';
 
-/**
- * Returns eight hexadecimal digits that identify a key in objects and messages without revealing it.
- * @internal
- */
+/** Returns eight hexadecimal digits that identify a key in objects and messages without revealing it. */
 export function keyIdOf(key: Uint8Array | undefined): string {
   return key === undefined ? NO_KEY : createHash('sha256').update('distrokv backup key id').update(key).digest('hex').slice(0, 8);
 }

@@ -19,18 +19,10 @@ import { type HighestRevision, warnOfRevision } from '../../data-dir/revision-wa
 import { stagedStore } from '../../data-dir/staging.ts';
 import { encodeTimeline } from '../../data-dir/timeline-record.ts';
 
-/**
- * Options for {@link restoreBackup}.
- *
- * @internal
- */
+/** Options for {@link restoreBackup}. */
 export type RestoreBackupOptions = NewMemberOptions & Pick<RebuildOptions, 'place' | 'plan' | 'onProgress' | 'logger'>;
 
-/**
- * The result of {@link restoreBackup}.
- *
- * @internal
- */
+/** The result of {@link restoreBackup}. */
 export interface RestoredBackup extends Restored {
   /** The ID of the timeline that was restored. */
   readonly timeline: string;
@@ -63,8 +55,6 @@ export interface RestoredBackup extends Restored {
  * };
  * await server.restoreBackup({ env, place, plan, member, onProgress: async () => {} });
  * ```
- *
- * @internal
  */
 export async function restoreBackup(options: RestoreBackupOptions): Promise<RestoredBackup> {
   const { cluster: timeline, moment } = options.plan;
@@ -81,11 +71,7 @@ export async function restoreBackup(options: RestoreBackupOptions): Promise<Rest
   return { ...restored, timeline, ...defined(result, 'the restored point') };
 }
 
-/**
- * Logs the warning about revisions that {@link restoreBackup} would log, without restoring anything.
- *
- * @internal
- */
+/** Logs the warning about revisions that {@link restoreBackup} would log, without restoring anything. */
 export async function previewRevision(
   options: Pick<RestoreBackupOptions, 'env' | 'place' | 'plan' | 'bumpRevision' | 'logger'>,
 ): Promise<void> {

@@ -14,11 +14,7 @@ import { LogReplayer } from './log-replayer.ts';
 import { type LogPosition, type RestorePoint, formatPosition } from './restore-point.ts';
 import { CorruptStoreError, fetchBaseBackup } from './verify-base-backup.ts';
 
-/**
- * Options for {@link rebuildStore}.
- *
- * @internal
- */
+/** Options for {@link rebuildStore}. */
 export interface RebuildOptions {
   readonly env: Env;
   /** The backup target, or an `Archive` if the backup is encrypted. */
@@ -33,22 +29,14 @@ export interface RebuildOptions {
   readonly logger?: Logger | undefined;
 }
 
-/**
- * The revision that a rebuilt store reached, and the last change to the watched key.
- *
- * @internal
- */
+/** The revision that a rebuilt store reached, and the last change to the watched key. */
 export interface Rebuilt {
   readonly revision: number;
   /** The last revision after the base backup that changed the `watched` key, if any. */
   readonly changedAt: number | undefined;
 }
 
-/**
- * The result of {@link rebuildStore}.
- *
- * @internal
- */
+/** The result of {@link rebuildStore}. */
 export interface RebuiltPoint extends Rebuilt {
   readonly position: LogPosition;
   /** The time of the last applied entry, in milliseconds since the Unix epoch. */
@@ -66,8 +54,6 @@ export interface RebuiltPoint extends Rebuilt {
  * directory that a server can start from.
  * @throws `ServerError` with code `corrupt` or `invalid-config` if the planned point cannot be reached exactly. Errors
  * from the target and from `onProgress` propagate.
- *
- * @internal
  */
 export async function rebuildStore(options: RebuildOptions): Promise<RebuiltPoint> {
   const { env, watched, onProgress } = options;
@@ -194,7 +180,6 @@ async function openBaseBackup(
  * Finds the last change to a key at or before `restorePoint`, working backward one base backup at a time. `rebuild`
  * must replay the given plan with the key as `watched`.
  * @throws `ServerError` with code `invalid-config` if the backup contains no change to the key.
- * @internal
  */
 export async function findLastChange<T extends Rebuilt>(
   target: BackupPlace,
@@ -216,8 +201,6 @@ export async function findLastChange<T extends Rebuilt>(
  * @param rebuild - Replays one plan, typically by calling {@link rebuildStore}.
  * @param cluster - The ID of the timeline. Required if the target has several candidates.
  * @throws `ServerError` with code `invalid-config` if the backup contains no change to the key.
- *
- * @internal
  */
 export async function revisionBeforeChange(
   target: BackupPlace,

@@ -11,10 +11,7 @@ function withStore<T>(env: Env, directory: string, read: (store: Store) => Steps
   return withEngine(env, directory, (engine) => runInSlices(env, read(new Store(engine)), undefined));
 }
 
-/**
- * Reads a whole key range into memory from the store in `directory`.
- * @internal
- */
+/** Reads a whole key range into memory from the store in `directory`. */
 export function readStoreRange(env: Env, directory: string, key: Uint8Array, rangeEnd: Uint8Array): Promise<pb.RangeResponse> {
   return withStore(env, directory, function* ({ reads }) {
     const { steps, toResponse } = reads.rangeSteps(pb.RangeRequest.create({ key, rangeEnd }));
@@ -26,7 +23,6 @@ export function readStoreRange(env: Env, directory: string, key: Uint8Array, ran
  * Reads a key range of any size from the store in `directory`, and calls `onPage` for each page. `timeMs` is the Unix
  * time of the store's state, from which `expiresAtMs` counts a relative TTL. It returns undefined for a key without an
  * expiry of its own.
- * @internal
  */
 export function forEachStorePage(
   env: Env,
@@ -54,7 +50,6 @@ export function forEachStorePage(
 
 /**
  * Returns the hash of the store in `directory`. It equals what a member's HashKV call returns for the same revision.
- * @internal
  */
 export async function hashStoreKeys(env: Env, directory: string): Promise<number> {
   const { hash } = await withStore(env, directory, ({ reads }) => reads.hash(0, 'keys'));
@@ -63,7 +58,6 @@ export async function hashStoreKeys(env: Env, directory: string): Promise<number
 
 /**
  * Returns the digest of the store in `directory`. It equals what a member's Digest call returns for the same log entry.
- * @internal
  */
 export function digestStore(env: Env, directory: string): Promise<number> {
   return withEngine(env, directory, (engine) => digestOf(new ReplicatedState(engine)));

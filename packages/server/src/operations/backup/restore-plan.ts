@@ -20,11 +20,7 @@ import type { BackupPlace } from '../../common/backup-target.ts';
 import { type RestorePoint, describeMark, formatPosition, formatTime } from './restore-point.ts';
 import { checkNoTimelineRenamed, chooseTimeline, noBackupError, timelineIds } from './timelines.ts';
 
-/**
- * The objects that a point-in-time restore has to read. Created by {@link planRestore}.
- *
- * @internal
- */
+/** The objects that a point-in-time restore has to read. Created by {@link planRestore}. */
 export interface RestorePlan {
   /** The ID of the timeline. */
   readonly cluster: string;
@@ -64,8 +60,6 @@ interface TimelineContents {
  * const target = new DirectoryBackupTarget(createNodeEnv(), '/mnt/backups');
  * const plan = await planRestore(target, { timeMs: Date.parse('2026-03-01T12:30:00Z') });
  * ```
- *
- * @internal
  */
 export async function planRestore(target: BackupPlace, restorePoint: RestorePoint, before?: BaseBackupRef): Promise<RestorePlan> {
   const archive = new Archive(target);

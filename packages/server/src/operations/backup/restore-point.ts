@@ -4,8 +4,6 @@ import type { Mark } from './catalog.ts';
 /**
  * A position in the log of a timeline: after the entry `index`, or after only the first `commands` commands of that
  * entry.
- *
- * @internal
  */
 export interface LogPosition {
   readonly index: number;
@@ -15,8 +13,6 @@ export interface LogPosition {
 /**
  * The state that a point-in-time restore recovers. The restore stops at the first bound that it reaches, or at the end
  * of the backup if no bound is given.
- *
- * @internal
  */
 export interface RestorePoint {
   /**
@@ -40,35 +36,24 @@ export interface RestorePoint {
 /**
  * The precision of a restore by time, in milliseconds. Entries are timestamped once a second, after a round trip to the
  * leader.
- *
- * @internal
  */
 export const TIME_TOLERANCE_MS = 3000;
 
-/**
- * Formats a position as `--position` accepts it: "1234" or "1234.2".
- * @internal
- */
+/** Formats a position as `--position` accepts it: "1234" or "1234.2". */
 export function formatPosition({ index, commands }: LogPosition): string {
   return commands === undefined ? `${index}` : `${index}.${commands}`;
 }
 
 const TIME_FIELDS = { year: 'numeric', month: '2-digit', day: '2-digit', hour: '2-digit', minute: '2-digit', second: '2-digit' } as const;
 
-/**
- * Formats a time as `--at` accepts it: "2026-03-01T12:30:00Z".
- * @internal
- */
+/** Formats a time as `--at` accepts it: "2026-03-01T12:30:00Z". */
 export function formatTime(timeMs: number): string {
   const parts = new Intl.DateTimeFormat('en-US', { ...TIME_FIELDS, hourCycle: 'h23', timeZone: 'UTC' }).formatToParts(timeMs);
   const { year, month, day, hour, minute, second } = Object.fromEntries(parts.map(({ type, value }) => [type, value]));
   return `${year}-${month}-${day}T${hour}:${minute}:${second}Z`;
 }
 
-/**
- * Formats the position, revision and time of a mark for display.
- * @internal
- */
+/** Formats the position, revision and time of a mark for display. */
 export function describeMark({ index, revision, timeMs }: Mark): string {
   return `position ${index} (revision ${revision}, ${formatTime(timeMs)})`;
 }

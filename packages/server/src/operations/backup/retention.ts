@@ -19,10 +19,7 @@ export interface PruneOptions {
   readonly isDryRun?: boolean | undefined;
 }
 
-/**
- * The number and total size of the objects that were removed.
- * @internal
- */
+/** The number and total size of the objects that were removed. */
 export interface Pruned {
   readonly objects: number;
   readonly bytes: number;
@@ -32,7 +29,6 @@ export interface Pruned {
  * Removes expired objects from a timeline. Keeps the newest base backup that is at least `keepMs` old, and everything
  * after it.
  * @throws `ServerError` with code `invalid-config` if the timeline records no ages. Errors from the target propagate.
- * @internal
  */
 export async function pruneTimeline(target: BackupPlace, timeline: string, options: PruneOptions): Promise<Pruned> {
   const archive = new Archive(target);
@@ -67,7 +63,6 @@ export async function pruneTimeline(target: BackupPlace, timeline: string, optio
 
 /**
  * Removes a whole timeline. Manifests are removed first, so that a partly removed base backup never looks complete.
- * @internal
  */
 export async function removeTimeline(target: BackupPlace, timeline: string, isDryRun = false): Promise<Pruned> {
   const archive = new Archive(target);

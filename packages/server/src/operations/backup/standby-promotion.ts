@@ -7,11 +7,7 @@ import { checkNotMigration } from '../../data-dir/foreign-files.ts';
 import type { RestoredBackup } from './point-in-time-restore.ts';
 import { inspectStandby, knownShortfall, withStandbyDirectory } from './standby-directory.ts';
 
-/**
- * Options for {@link promoteStandby}.
- *
- * @internal
- */
+/** Options for {@link promoteStandby}. */
 export interface PromoteOptions {
   readonly env: Env;
   readonly dataDirectory: string;
@@ -27,8 +23,6 @@ export interface PromoteOptions {
  * Turns a standby that was stopped or killed into a member's data directory, which can no longer follow the backup.
  * @throws `ServerError` with code `data-locked` if the standby is running, `foreign-data` if the directory holds other
  * data, or `invalid-config` if it has no store or is known to lack writes.
- *
- * @internal
  */
 export async function promoteStandby({
   env,

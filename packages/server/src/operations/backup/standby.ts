@@ -28,11 +28,7 @@ const SAVE_MS = 5000;
 /** The time after which a base backup that was corrupt is downloaded again. */
 const CORRUPT_BASE_RETRY_MS = 600_000;
 
-/**
- * The progress of a warm standby. It is durable by the time that it is reported.
- *
- * @internal
- */
+/** The progress of a warm standby. It is durable by the time that it is reported. */
 export interface StandbyStatus {
   readonly timeline: string;
   readonly position: number;
@@ -43,11 +39,7 @@ export interface StandbyStatus {
   readonly error: string | undefined;
 }
 
-/**
- * Options for {@link followBackup}.
- *
- * @internal
- */
+/** Options for {@link followBackup}. */
 export interface FollowOptions extends NewMemberOptions {
   /** The backup target, or an `Archive` if the backup is encrypted. */
   readonly place: BackupPlace;
@@ -71,8 +63,6 @@ export interface FollowOptions extends NewMemberOptions {
  * @returns The state that was reached. `point.shortfall` is set unless that is known to be the end of the backup, and
  * `lacksWrites` is true if it is known not to be.
  * @throws The same errors as `restoreBackup`. A failure leaves the standby's store in place.
- *
- * @internal
  */
 export async function followBackup(options: FollowOptions): Promise<RestoredBackup & { readonly lacksWrites: boolean }> {
   const { env, place, member, signal, bumpRevision = 0 } = options;

@@ -21,10 +21,7 @@ import { SHARED_TIMELINE } from '../../data-dir/timeline-record.ts';
 
 export const TIMELINE_ID: RegExp = /^[0-9a-f]{32}$/;
 
-/**
- * A summary of one timeline in a backup target.
- * @internal
- */
+/** A summary of one timeline in a backup target. */
 export interface Timeline {
   readonly id: string;
   /** Undefined in layout 1, and if the head cannot be read. */
@@ -42,10 +39,7 @@ export interface Timeline {
   readonly bytes: number;
 }
 
-/**
- * Returns the location of a timeline's directory, which commands accept in place of the target.
- * @internal
- */
+/** Returns the location of a timeline's directory, which commands accept in place of the target. */
 export function timelineDirectory(target: Pick<BackupPlace, 'title'>, timeline: string): string {
   return `${target.title.replace(/\/$/, '')}/${timeline}`;
 }
@@ -65,10 +59,7 @@ export async function checkNoTimelineRenamed(archive: Archive): Promise<void> {
   }
 }
 
-/**
- * Lists the timelines that have a complete base backup, oldest first.
- * @internal
- */
+/** Lists the timelines that have a complete base backup, oldest first. */
 export async function listTimelines(target: BackupPlace): Promise<Timeline[]> {
   const archive = new Archive(target);
   const timelines: Timeline[] = [];
@@ -152,10 +143,7 @@ export async function relatedTimelines(archive: Archive, id: string, parent: str
   return Object.fromEntries(timelines.filter((each) => family.has(each.id)).map((each) => [each.id, endToken(each)]));
 }
 
-/**
- * Whether one of the timelines in `by` took over from `timeline`, which has written nothing since.
- * @internal
- */
+/** Whether one of the timelines in `by` took over from `timeline`, which has written nothing since. */
 export function isSuperseded(timeline: Timeline, by: readonly Timeline[]): boolean {
   return by.some(({ head }) => head?.follows[timeline.id] === endToken(timeline));
 }
@@ -163,7 +151,6 @@ export function isSuperseded(timeline: Timeline, by: readonly Timeline[]): boole
 /**
  * Returns the ID of the timeline that was current at `timeMs`. Pass `Infinity` for the latest one.
  * @throws `ServerError` with code `invalid-config` if there is no candidate, or more than one.
- * @internal
  */
 export async function chooseTimeline(target: BackupPlace, timeMs: number): Promise<string> {
   const archive = new Archive(target);

@@ -39,10 +39,7 @@ interface Span {
   readonly end: number;
 }
 
-/**
- * Sorts rows with bounded memory. Call `add` for each row, iterate over `sorted`, and then call `close`.
- * @internal
- */
+/** Sorts rows with bounded memory. Call `add` for each row, iterate over `sorted`, and then call `close`. */
 export class ExternalSorter {
   readonly #options: ExternalSorterOptions;
   readonly #runBytes: number;

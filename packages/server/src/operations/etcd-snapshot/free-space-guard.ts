@@ -16,11 +16,11 @@ const CHECK_INTERVAL_MS = 200;
 export async function createFreeSpaceGuard(env: Env, path: string): Promise<() => Promise<void> | undefined> {
   const { fs, clock } = env;
   const directory = path.slice(0, path.lastIndexOf('/'));
-  const initialFree = (await fs.freeBytes?.(directory)) ?? Infinity;
+  const initialFree = (await fs.freeBytes(directory)) ?? Infinity;
   const threshold = Math.min(MIN_FREE_BYTES, initialFree / 2);
   let nextMs = clock.monotonicMs() + CHECK_INTERVAL_MS;
   const check = async (): Promise<void> => {
-    const free = (await fs.freeBytes?.(directory)) ?? Infinity;
+    const free = (await fs.freeBytes(directory)) ?? Infinity;
     if (free < threshold)
       throw new ServerError('disk', `not enough disk space in ${directory} for a snapshot: ${mib(initialFree)} were free at the start`);
   };

@@ -7,11 +7,7 @@ import { ServerError } from '../../common/errors.ts';
 import { crc32c } from './crc32c.ts';
 import { EtcdSnapshotReader, type SnapshotRow, type OnProgress } from './reader.ts';
 
-/**
- * The result of {@link etcdSnapshotHash}.
- *
- * @internal
- */
+/** The result of {@link etcdSnapshotHash}. */
 export interface EtcdSnapshotHash {
   readonly hash: number;
   /** The last revision that the hash covers. */
@@ -28,8 +24,6 @@ const LEAVES_PER_STEP = 64;
  * @param onProgress - Awaited periodically with the fraction done. Reject to abort.
  * @throws `ServerError` with code `invalid-config` if the revision is compacted or in the future, or `corrupt`,
  * `foreign-data` or `newer-format` if the file is unusable. `FsError` and errors from `onProgress` propagate.
- *
- * @internal
  */
 export async function etcdSnapshotHash(env: Env, path: string, revision: number, onProgress: OnProgress): Promise<EtcdSnapshotHash> {
   const snapshot = await EtcdSnapshotReader.open(env, path);

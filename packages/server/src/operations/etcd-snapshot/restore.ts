@@ -14,11 +14,7 @@ const ROWS_PER_STEP = 4096;
 /** The approximate fraction of the total time at which each phase ends, for progress reports. */
 const phaseEnds = { hash: 0.1, read: 0.5, sort: 0.8 } as const;
 
-/**
- * Options for {@link restoreEtcdSnapshot}.
- *
- * @internal
- */
+/** Options for {@link restoreEtcdSnapshot}. */
 export interface RestoreOptions extends NewMemberOptions {
   /** The path of the snapshot file. */
   readonly path: string;
@@ -56,8 +52,6 @@ export interface RestoreOptions extends NewMemberOptions {
  *   onProgress: async () => {},
  * });
  * ```
- *
- * @internal
  */
 export async function restoreEtcdSnapshot(options: RestoreOptions): Promise<Restored> {
   const { dataDirectory } = options.member;

@@ -5,11 +5,7 @@ import { crc32c } from './crc32c.ts';
 import { LiveKeyCounter } from './live-key-counter.ts';
 import { EtcdSnapshotReader, type OnProgress } from './reader.ts';
 
-/**
- * The result of {@link etcdSnapshotStatus}.
- *
- * @internal
- */
+/** The result of {@link etcdSnapshotStatus}. */
 export interface EtcdSnapshotStatus {
   /** The CRC-32C of all buckets and rows. It is equal for snapshots with the same contents. */
   readonly hash: number;
@@ -39,8 +35,6 @@ const LEAVES_PER_STEP = 64;
  *
  * const { revision, totalKeys } = await etcdSnapshotStatus(createNodeEnv(), 'snapshot.db', async () => {});
  * ```
- *
- * @internal
  */
 export async function etcdSnapshotStatus(env: Env, path: string, onProgress: OnProgress): Promise<EtcdSnapshotStatus> {
   const snapshot = await EtcdSnapshotReader.open(env, path);

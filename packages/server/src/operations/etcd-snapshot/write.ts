@@ -59,7 +59,6 @@ export interface WriteEtcdSnapshotOptions {
  * Converts an engine checkpoint to an etcd snapshot, and returns the size of the file in bytes. To take a snapshot of a
  * running member, call the Maintenance.Snapshot RPC instead.
  * @throws `FsError`, `LsmError` or `StoreError`, and any error from `pause`. The partial file is removed.
- * @internal
  */
 export async function writeEtcdSnapshot({ env, checkpoint, path, sortBytes, pause }: WriteEtcdSnapshotOptions): Promise<number> {
   const engine = await openStoreEngine({

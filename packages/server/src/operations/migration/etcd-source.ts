@@ -2,10 +2,7 @@
 import { CodedError } from '@distrokv/base';
 import type { etcdserverpb as pb, mvccpb } from '@distrokv/proto';
 
-/**
- * The state of etcd, read linearizably and in the order of these fields.
- * @internal
- */
+/** The state of etcd, read linearizably and in the order of these fields. */
 export interface EtcdStatus {
   /** Whether etcd lists the fence, which should freeze its keys, history and leases. `testFence` shows that it does. */
   readonly isFenced: boolean;
@@ -13,10 +10,7 @@ export interface EtcdStatus {
   readonly revision: number;
 }
 
-/**
- * A connection to etcd.
- * @internal
- */
+/** A connection to etcd. */
 export interface EtcdSource {
   readonly clusterId: bigint;
   /** Whether a watch may omit the deletions of the compaction revision, as it does before etcd 3.5.16. */
@@ -44,7 +38,6 @@ export interface EtcdSource {
 /**
  * The reason why a migration ended without a cutover: the copy `differs` from etcd, a client has `modified` etcd during
  * the cutover, or the migration was `interrupted`.
- * @internal
  */
 export class MigrationError extends CodedError<'differs' | 'modified' | 'interrupted'> {}
 

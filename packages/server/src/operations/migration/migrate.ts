@@ -37,10 +37,7 @@ const DOWNLOAD_FRACTION = 0.3;
 /** etcd sends a snapshot in chunks of 32 KiB. */
 const CHUNKS_PER_WRITE = 32;
 
-/**
- * The progress of a migration.
- * @internal
- */
+/** The progress of a migration. */
 export interface MigrationStatus {
   readonly phase: 'catching up' | 'verifying' | 'ready';
   readonly revision: number;
@@ -52,10 +49,7 @@ export interface MigrationStatus {
   readonly error: string | undefined;
 }
 
-/**
- * Options for {@link migrateFromEtcd}.
- * @internal
- */
+/** Options for {@link migrateFromEtcd}. */
 export interface MigrateOptions extends Omit<NewMemberOptions, 'bumpRevision'> {
   readonly source: EtcdSource;
   /** Whether to cut over as soon as the copy is verified, without waiting for a fence. */
@@ -67,10 +61,7 @@ export interface MigrateOptions extends Omit<NewMemberOptions, 'bumpRevision'> {
   readonly logger: Logger;
 }
 
-/**
- * The state with which the new member starts.
- * @internal
- */
+/** The state with which the new member starts. */
 export interface Migrated {
   readonly revision: number;
   readonly leases: number;
@@ -84,7 +75,6 @@ export interface Migrated {
  * Follows an etcd until the cutover, and then makes the data directory ready for a server. It resumes in the directory
  * of an earlier call, unless a server has used it.
  * @throws `MigrationError`, the errors of `restoreEtcdSnapshot`, and permanent errors of the source.
- * @internal
  */
 export async function migrateFromEtcd(options: MigrateOptions): Promise<Migrated> {
   const { env, member, source } = options;

@@ -41,10 +41,7 @@ const VERIFIED_AFTER_READ_ERROR = 'store passed checksum verification after an e
 /** Enough to repair the store, the log, and whatever a crash left of an earlier attempt. */
 const MAX_REPAIRS = 3;
 
-/**
- * Options for {@link openStorageWithRecovery}.
- * @internal
- */
+/** Options for {@link openStorageWithRecovery}. */
 export interface RecoveryOptions extends Omit<StorageOptions, 'join'> {
   /** Like `StorageOptions.join`, but takes the settings to join with. */
   readonly join: (config: ServerConfig) => Promise<LogIdentity>;
@@ -55,7 +52,6 @@ export interface RecoveryOptions extends Omit<StorageOptions, 'join'> {
 /**
  * Like `openStorage`, but recovers from corruption with the help of the member's peers.
  * @throws `ServerError`. If no peer can help, it has code `corrupt` and describes the original corruption.
- * @internal
  */
 export async function openStorageWithRecovery(options: RecoveryOptions): Promise<Storage> {
   const { config, env, logger } = options;
@@ -79,7 +75,6 @@ export async function openStorageWithRecovery(options: RecoveryOptions): Promise
 /**
  * Prepares the next start to recover from a runtime failure. If the store is corrupt, writes a marker that makes the
  * next start replace it. Returns false if the error is not corruption or the member has no peers.
- * @internal
  */
 export async function recordCorruption(env: Env, config: ServerConfig, error: unknown): Promise<boolean> {
   const part = damagedPart(error);

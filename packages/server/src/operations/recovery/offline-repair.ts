@@ -9,11 +9,11 @@
 //   log, and its store is marked so that the next start replaces it with a peer's. Only `--force-new-cluster` uses it.
 import { type LogIndex, logIndex } from '@distrokv/base';
 import type { Env } from '@distrokv/env';
-import type { LostKey, RepairReport } from '@distrokv/lsm';
-import { checkState, lostKeysInHistory, rebuildState } from '@distrokv/mvcc';
+import type { RepairReport } from '@distrokv/lsm';
+import { rebuildState } from '@distrokv/mvcc';
 import { REPAIRED_PREFIX, dataPath, hasMarker } from '../../common/data-files.ts';
 import { REJOIN_FLAGS, ServerError } from '../../common/errors.ts';
-import { isDirectory, removeTree } from '../../common/files.ts';
+import { isDirectory } from '../../common/files.ts';
 import { checkStore } from '../../data-dir/check-store.ts';
 import { asServerError, hasStartedBefore, openDataDirectory } from '../../data-dir/data-directory.ts';
 import { type Installation, finishInstall, install } from '../../data-dir/install.ts';
@@ -28,11 +28,7 @@ import { MANIFEST, cloneStore, discardStaging, stagedStore } from '../../data-di
 /** The losses that wrong indexes reveal. The others arise only if the log is applied. */
 const INDEX_LOSSES: readonly Loss['kind'][] = ['key', 'part'];
 
-/**
- * Describes what a repair would recover and what it would lose.
- *
- * @internal
- */
+/** Describes what a repair would recover and what it would lose. */
 export interface RepairPlan {
   /** One line per fault in the store or the log. If it is empty, both are intact and there is nothing to repair. */
   readonly faults: readonly string[];
@@ -59,11 +55,7 @@ export interface RepairPlan {
   readonly keptIn: string;
 }
 
-/**
- * A prepared repair, returned by {@link prepareRepair}. It holds the lock on the data directory until `close`.
- *
- * @internal
- */
+/** A prepared repair, returned by {@link prepareRepair}. It holds the lock on the data directory until `close`. */
 export interface Repair {
   readonly plan: RepairPlan;
   /** Replaces the files. Call it at most once, and before `close`. */
@@ -90,8 +82,6 @@ export interface Repair {
  *   await repair.close();
  * }
  * ```
- *
- * @internal
  */
 export async function prepareRepair(
   env: Env,
@@ -198,24 +188,4 @@ async function stage(env: Env, path: string, rebuilt: RebuiltMember): Promise<St
   const outcome = { losses, raisedRevision, revisionWarning: leadOverClock(env, raisedRevision), needsNewCluster: hasPeers };
   if (!hasPeers) return { replaces: 'cluster', log: { identity, hardState }, outcome };
   return { replaces: 'store', log: 'keep', markers: { DAMAGED: `${REPAIRED_PREFIX}it was rebuilt without its peers` }, outcome };
-}
-
-/**
- * Makes the indexes and counters of the closed store in `directory` agree with its keys, and returns the parts of the
- * state that did not, and the lost keys that the history still named. The caller must hold the store's lock.
- * @deprecated Use `prepareRepair`, which also keeps a loss from widening access or reusing revisions.
- * @internal
- */
-export async function rebuildIndexes(env: Env, directory: string): Promise<{ parts: readonly string[]; lostKeys: readonly LostKey[] }> {
-  // Opening a store changes its files, so a clone is checked.
-  const clone = `${directory}.check`;
-  try {
-    await cloneStore(env.fs, directory, clone);
-    const parts = await withEngine(env, clone, checkState);
-    const lostKeys = parts.includes('keys') ? await withEngine(env, clone, lostKeysInHistory) : [];
-    if (parts.length > 0) await withEngine(env, directory, rebuildState);
-    return { parts, lostKeys };
-  } finally {
-    await removeTree(env.fs, clone);
-  }
 }

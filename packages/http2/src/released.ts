@@ -1,5 +1,0 @@
-// Deprecated aliases for names that earlier releases exported.
-import type { SharedAbuseLimiter } from './types.ts';
-
-/** @deprecated Use {@link SharedAbuseLimiter}. */
-export type SharedNuisance = SharedAbuseLimiter;
