@@ -1,5 +1,5 @@
-// Tests the tools that must cover the whole replicated state, with real members: restores, the consistency check beside
-// an earlier release, `backup verify` and `lsm repair`.
+// Tests the tools that must cover the whole replicated state, with real members: restores, the consistency check across
+// feature levels, `backup verify` and `lsm repair`.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { join } from 'node:path';
@@ -9,14 +9,14 @@ import { utf8 } from '@distrokv/base';
 import { createAuthClient, createClient, moveLeader } from '@distrokv/client';
 import { createNodeEnv } from '@distrokv/env';
 import { openStoreEngine } from '@distrokv/mvcc';
-import { OWN_LEVEL } from '@distrokv/server';
+import { OLDEST_PEER, OWN_LEVEL } from '@distrokv/server';
 import { connect } from 'distrokv';
 import { Distrokv, LONG_TIMEOUTS, READY, TestCluster, distrokv, outputOf } from '../support/cluster.ts';
-import { releasedProgram } from '../support/released.ts';
 import { waitForFeatureLevel } from '../support/verify.ts';
 import { waitUntil } from '../support/wait.ts';
 
 const CHECK_MS = 100;
+const NEXT_RELEASE = join(import.meta.dirname, '../support/next-level.js');
 
 const run = (args: readonly string[], program = distrokv): Promise<string> => outputOf(new Distrokv(args, { program, env: LONG_TIMEOUTS }));
 
@@ -28,7 +28,6 @@ test('members that are restored from one backup', async (t) => {
   await waitUntil('the backup is restorable', async () => (await new Distrokv(['backup', 'status', backup]).exited).code === 0);
   await using client = createClient({ endpoints: [cluster.endpoint(source)] });
   await using auth = createAuthClient({ endpoints: [cluster.endpoint(source)] });
-  // The typed API would open a write session, whose log entries ac9578ca cannot restore.
   const changes = [{ key: btoa('app/session'), value: btoa('x'), expires_at_ms: Date.now() + 3_600_000 }];
   const written = await fetch(`http://${cluster.endpoint(source)}/v3/keys/write`, { method: 'POST', body: JSON.stringify({ changes }) });
   assert.equal(written.status, 200, await written.text());
@@ -58,38 +57,41 @@ test('members that are restored from one backup', async (t) => {
     assert.match(both.map(({ output }) => output).join(), /was restored to a different state/);
   });
 
-  await t.test(
-    'work at two feature levels, and raise no alarm, if ac9578ca restored some of them, at any stage of an upgrade and under any leader',
-    async (mixed) => {
-      const released = releasedProgram('ac9578ca');
-      if ('missing' in released) return mixed.skip(released.missing);
-      await Promise.all(members.map((member) => restore(member, later, member === 0 ? distrokv : released.program)));
-      await using all = createClient({ endpoints: members.map((member) => cluster.endpoint(member)), requestTimeoutMs: 30_000 });
-      await using newest = createClient({ endpoints: [cluster.endpoint(0)], requestTimeoutMs: 30_000 });
-      cluster.program = distrokv;
-      for (const upgraded of members) {
-        if (upgraded > 0) {
-          await cluster.kill(upgraded, 'SIGTERM');
-          cluster.launch(upgraded, clusterFlags);
-        }
-        await Promise.all(members.map((member) => cluster.process(member).waitForOutput(READY)));
-        // ac9578ca takes its checksum every 64 log entries.
-        for (let i = 0; i < 70; i++) await all.put(`app/${i}`, `${upgraded}`);
-        for (const leader of [2, 0]) {
-          const { header } = await all.status(cluster.endpoint(leader));
-          await moveLeader({ endpoints: all.endpoints, to: header?.memberId ?? assert.fail() });
-          await sleep(5 * CHECK_MS);
-        }
-        // CI relies on this test to mix two feature levels. That of ac9578ca is 4, and limits on leases need 6.
-        const isMixed = upgraded < 2;
-        await waitForFeatureLevel([cluster.endpoint(0), cluster.endpoint(2)], isMixed ? 4 : OWN_LEVEL);
-        const limit = { requestsPerSecond: 6, limits: { maxLeases: 1 } };
-        if (isMixed) await assert.rejects(newest.setRateLimit('ada', limit), /runs an older version \(n[23]\)/);
-        for (const member of members) assert.doesNotMatch(cluster.process(member).output, /inconsisten|rejected a peer/);
+  await t.test('work at two feature levels, and raise no alarm, at any stage of an upgrade and under any leader', async () => {
+    await Promise.all(members.map((member) => restore(member, later, member === 0 ? NEXT_RELEASE : distrokv)));
+    await using all = createClient({ endpoints: members.map((member) => cluster.endpoint(member)), requestTimeoutMs: 30_000 });
+    await using newest = createClient({ endpoints: [cluster.endpoint(0)], requestTimeoutMs: 30_000 });
+    cluster.program = NEXT_RELEASE;
+    const useNextLevel = (): Promise<unknown> => newest.setRateLimit('ada', { requestsPerSecond: 6, limits: { maxLeases: 1 } });
+    for (const upgraded of members) {
+      if (upgraded > 0) {
+        await cluster.kill(upgraded, 'SIGTERM');
+        cluster.launch(upgraded, clusterFlags);
       }
-      assert.deepEqual((await all.listQuotas()).rateLimits, [{ user: 'ada', requestsPerSecond: 6, burst: 6, limits: undefined }]);
-    },
-  );
+      await Promise.all(members.map((member) => cluster.process(member).waitForOutput(READY)));
+      await all.put('app/upgraded', `${upgraded}`);
+      for (const leader of [2, 0]) {
+        const { header } = await all.status(cluster.endpoint(leader));
+        await moveLeader({ endpoints: all.endpoints, to: header?.memberId ?? assert.fail() });
+        await sleep(5 * CHECK_MS);
+      }
+      const isMixed = upgraded < 2;
+      await waitForFeatureLevel([cluster.endpoint(0), cluster.endpoint(2)], isMixed ? OWN_LEVEL : OWN_LEVEL + 1);
+      if (isMixed) await assert.rejects(useNextLevel(), /runs an older version \(n[23]\)/);
+      for (const member of members) assert.doesNotMatch(cluster.process(member).output, /inconsisten|rejected a peer/);
+    }
+    assert.deepEqual((await all.listQuotas()).rateLimits, [{ user: 'ada', requestsPerSecond: 6, burst: 6, limits: undefined }]);
+
+    // A member that is down could return with an older version, unless the cluster has already reached the level.
+    await cluster.kill(2, 'SIGTERM');
+    await waitForFeatureLevel([cluster.endpoint(0)], OLDEST_PEER.level);
+    await assert.rejects(useNextLevel(), /member n3 is not connected, and may run an older version/);
+    await cluster.launch(2, clusterFlags).waitForOutput(READY);
+    await waitForFeatureLevel([cluster.endpoint(0)], OWN_LEVEL + 1);
+    await useNextLevel();
+    await cluster.kill(2, 'SIGTERM');
+    await useNextLevel();
+  });
 });
 
 test('backup verify finds a difference outside the keys, and says when it can compare only the keys', async () => {

@@ -5,7 +5,7 @@
 import type { LogPosition } from './log-ribbon.ts';
 import type { Role } from './roles.ts';
 import type { ClusterCondition, MemberCondition } from './health-summary.ts';
-import { type Problem, problemOf } from './problems.ts';
+import type { Problem } from './problems.ts';
 
 export interface MemberStatus {
   readonly id: string;
@@ -26,17 +26,13 @@ export interface MemberStatus {
   readonly delayMs?: number;
   /** The latency of syncing the member's Raft log. */
   readonly diskMs?: number;
-  /** What the member itself reports, which includes the alarms of the others. Older versions send none of these four. */
+  /** What the member itself reports, which includes the alarms of the others. */
   readonly problems?: readonly Problem[];
   /** The names of the peers that it has no connection to. */
   readonly cannotReach?: readonly string[];
   readonly isDiskSlow?: boolean;
   /** Whether the leader's heartbeats list the member as silent or unfit. */
   readonly isUnfit?: boolean;
-  /** Whether the member has a NOSPACE alarm, for whatever reason. Only older versions rely on this and the next. */
-  readonly isDiskFull: boolean;
-  /** Whether the member has a CORRUPT alarm. */
-  readonly isDamaged: boolean;
 }
 
 /** A few milliseconds of log replication, as observed by the leader. */
@@ -160,15 +156,10 @@ export function conditionOf(from: string, { members, leaderlessMs, membership }:
   return {
     seenFrom: from,
     members: conditions,
-    problems: members.flatMap((member) => problemsOf(member, responding.includes(member))),
+    // The last report of an unreachable member may be outdated.
+    problems: responding.flatMap(({ problems = [] }) => problems),
     membership,
     ...(goneMs !== undefined && { goneMs }),
     ...(leaderlessMs !== undefined && { leaderlessMs }),
   };
-}
-
-/** The last report of an unreachable member may be outdated. */
-function problemsOf({ name, problems, isDiskFull, isDamaged }: MemberStatus, isResponding: boolean): readonly Problem[] {
-  if (problems !== undefined) return isResponding ? problems : [];
-  return [...(isDiskFull ? [problemOf('nospace-alarm', name)] : []), ...(isDamaged ? [problemOf('corrupt-alarm', name)] : [])];
 }

@@ -102,7 +102,7 @@ const pictures: Readonly<Record<string, Shape>> = {
   ),
   'ribbon-follower': ribbon(at([1, 4, 6, 7]), scale, 'n1, follower, 0.6 ms behind'),
   'ribbon-silent': ribbon(at([49_360, 49_360, 49_360, 49_360]), scale, 'n2, silent'),
-  'ribbon-old': ribbon('not reported by this version', scale, 'n1, leader, no lag'),
+  'ribbon-unknown': ribbon('no status received', scale, 'n1, leader, no lag'),
   'ribbon-new': ribbon({ last: 3, onDisk: 2, commit: 1, applied: 1 }, { width: 400, newest: 3, committed: 2 }, 'n1, leader'),
   'ribbon-ruler': ribbonRuler(scale, '2 of 3 disks'),
   roles: picture(

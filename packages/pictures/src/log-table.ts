@@ -54,16 +54,10 @@ function rowOf(member: MemberStatus, newest: number): LogRow {
     id,
     name,
     role,
-    log: log === undefined ? unknownLogReason(member, role) : clampTo(log, newest),
+    log: log === undefined ? (member.isNew ? 'waiting to be started' : 'no status received') : clampTo(log, newest),
     ...lagOf(member, role, newest),
     disk: diskOf(member, role),
   };
-}
-
-/** Explains why a member's log position is unknown, briefly enough for a terminal column. */
-function unknownLogReason({ isNew }: MemberStatus, role: Role): string {
-  if (isNew) return 'waiting to be started';
-  return role === 'silent' ? 'no status received' : 'not reported by this version';
 }
 
 function diskOf({ diskMs, isNew }: MemberStatus, role: Role): string {
@@ -89,7 +83,6 @@ function lagOf({ heardMsAgo, isNew, delayMs, log }: MemberStatus, role: Role, ne
     return { lag: formatDuration(heardMsAgo), description: `unreachable for ${measureText(formatDuration(heardMsAgo))}` };
   }
   if (delayMs !== undefined) return { lag: formatDuration(delayMs), description: `${measureText(formatDuration(delayMs))} behind` };
-  if (log === undefined) return { lag: ['–', ''], description: 'running an older version' };
-  const text = log.last >= newest ? 'in sync' : 'behind';
+  const text = log !== undefined && log.last >= newest ? 'in sync' : 'behind';
   return { lag: [text, ''], description: text };
 }

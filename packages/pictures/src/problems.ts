@@ -48,7 +48,7 @@ export const PROBLEM_TABLE: Readonly<Record<ProblemKind, ProblemRow>> = {
     remedy: 'start the other members that are down, and check the disks of the rest',
     effect: 'no-writes',
   },
-  /** A member of an earlier release, of which only the leader's heartbeats say that it has one of the above. */
+  /** Only the leader's heartbeats say that the member has one of the above. */
   unfit: { says: 'is unfit', remedy: ASK_MEMBER, effect: 'unfit' },
   'disk-full': { says: 'has a full disk', remedy: `${MAKE_ROOM}, or free disk space`, effect: 'no-puts' },
   quota: { says: 'has reached its storage quota', remedy: `${MAKE_ROOM}, or raise --quota-backend-bytes`, effect: 'no-puts' },

@@ -59,6 +59,7 @@ export { isDataFile } from './common/data-files.ts';
 export { bootstrapOf } from './data-dir/identity.ts';
 export { SocketStream } from './http/socket-stream.ts';
 export { OwnChannel } from './in-process-channel.ts';
+export { OLDEST_PEER } from './common/oldest-peer.ts';
 export { OWN_LEVEL } from '@distrokv/mvcc';
 
 // The offline operations behind the command line's repair, backup and snapshot commands.

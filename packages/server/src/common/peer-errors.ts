@@ -3,14 +3,12 @@
 // A gRPC status carries only a general code and a message, so released members recognize these rejections by a marker
 // in the message. The markers are therefore part of the peer protocol and must never be reworded. All other code
 // branches on the code, through `hasPeerError`.
-import { ApiError } from '@distrokv/mvcc';
 
 export const peerErrorMarkers: Readonly<Record<PeerErrorCode, string>> = {
   'cluster-id-mismatch': 'etcdserver: cluster ID mismatch',
   'cluster-has-data': ', and has data',
   'cluster-uuid-mismatch': 'the data of this member is of another cluster',
   'state-lost': 'this member has lost its memory',
-  'member-exists': new ApiError('member-exists').message,
   'member-removed': 'the member has been permanently removed from the cluster',
   'cluster-superseded': 'the member has been permanently removed from the cluster by force',
   'member-running': 'runs, and has its data: --rejoin is for a member whose disk was lost',
@@ -28,8 +26,6 @@ export type PeerErrorCode =
   | 'cluster-uuid-mismatch'
   /** The receiver has lost votes or entries, because its data directory is stale or empty. */
   | 'state-lost'
-  /** The receiver requested the ID of a member that has already started once. */
-  | 'member-exists'
   | 'member-removed'
   /** A peer has forced a new cluster. The marker contains that of `member-removed`, which stops older versions too. */
   | 'cluster-superseded'

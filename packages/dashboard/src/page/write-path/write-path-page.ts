@@ -6,8 +6,6 @@ import {
   formatList,
   type MemberStatus,
   type WriteTiming,
-  type ClusterStatus,
-  roleOf,
   type HealthSummary,
   waterfallAxis,
   waterfallRow,
@@ -18,7 +16,7 @@ import { h, type JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { ResponsiveSvg } from '../svg.ts';
 import type { PageProps } from '../page-props.ts';
-import { Summary, plainSummary } from '../summary.ts';
+import { Summary } from '../summary.ts';
 import { Figure } from '../text.ts';
 import { chapters } from './chapters.ts';
 import { Stages } from './stages.ts';
@@ -30,7 +28,7 @@ export function WritePathPage({ state: { history, status, recording }, connectio
   const isFirst = displayed === undefined && recording !== undefined;
   useEffect(() => setDisplayed(newest), [isFirst]);
   const button = history.readOnly === undefined && h(WriteButton, { connection, recording, show: setDisplayed });
-  if (displayed === undefined) return h(Summary, { summary: emptySummary(status) }, button);
+  if (displayed === undefined) return h(Summary, { summary: emptySummary() }, button);
   const responseMs = isOwnWrite(displayed) ? displayed.written?.ms : undefined;
   const write = writeTimingOf(displayed.recording);
   const members = sortByName(status.members).filter(({ id }) => write.onDisk.has(id));
@@ -73,10 +71,7 @@ export function WritePathPage({ state: { history, status, recording }, connectio
   );
 }
 
-function emptySummary({ members }: ClusterStatus): HealthSummary {
-  const leader = members.find((member) => roleOf(member) === 'leader');
-  if (leader !== undefined && leader.log === undefined)
-    return plainSummary(`${leader.name} does not report write timings.`, 'It is the leader and runs an older version.');
+function emptySummary(): HealthSummary {
   return {
     headline: [{ text: 'No writes recorded yet.' }],
     detail: [{ text: 'Run ' }, { text: 'distrokv put hello world', tone: 'code' }, { text: ' to see the latency breakdown of a write.' }],

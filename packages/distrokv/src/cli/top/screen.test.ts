@@ -16,8 +16,6 @@ function member(name: string, role: MemberStatus['role'], lag: number, overrides
     heardMsAgo: 0,
     log,
     diskMs: 1.1,
-    isDiskFull: false,
-    isDamaged: false,
     ...overrides,
   };
 }

@@ -25,10 +25,7 @@ function clientName({ user, address }: pb.ClientTraffic): string {
 
 /** Returns a sentence for each member whose traffic is not included. */
 export function missingMembers({ missing }: pb.TrafficResponse): string[] {
-  return missing.map(
-    ({ name, unsupported }) =>
-      `${escapeBytes(utf8(name))} is not included: it ${unsupported ? 'runs an older version' : 'did not respond'}.`,
-  );
+  return missing.map(({ name }) => `${escapeBytes(utf8(name))} is not included: it did not respond.`);
 }
 
 export interface TrafficLayout {

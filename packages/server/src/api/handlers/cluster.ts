@@ -18,7 +18,6 @@ import type { ServiceHandlers } from '../pipeline/chain.ts';
 
 /** A learner can be promoted once it has replicated this fraction of the leader's log. */
 const PROMOTION_READY_RATIO = 0.9;
-/** Members of version 0.1.0 cannot decode a configuration of more than 1,000 members. */
 const MAX_MEMBERS = 100;
 /** The limit for all peer URLs of one member together. Every configuration entry repeats the URLs of all members. */
 const MAX_URL_BYTES = 4096;

@@ -31,7 +31,7 @@ export class LeaseForwarding {
     replica.onLeaderChange(forwardAll);
   }
 
-  /** Resolves once the renewal is committed. A leader of an older version cannot be asked, so the log is the fallback. */
+  /** Resolves once the renewal is committed. If the leader cannot be asked, the log is the fallback. */
   renew(id: bigint, caller: Caller | undefined, waitsOutOutage: boolean): Promise<Response> {
     const propose = (): Promise<Response> =>
       new Promise((resolve, reject) => {

@@ -40,10 +40,8 @@ export function leaseDeadlines(context: SweepContext, onEarlier: () => void): Sw
   });
 
   function canEnd({ ttl, endsMs }: Lease): boolean {
-    // Older versions do not know `lease-end`, so it would prevent a rollback. A cluster with a UUID never ran them.
-    const isSupported = store.level >= 2 || store.cluster.uuid !== undefined;
     // A concurrent renewal cancels the expiry by changing `endsMs`, but only if the clock has advanced since the last.
-    return isSupported && store.state.leaseClockMs + MAX_TICK_MS + ttl * 1000 > endsMs;
+    return replica.canPropose('lease-end') && store.state.leaseClockMs + MAX_TICK_MS + ttl * 1000 > endsMs;
   }
 
   return {

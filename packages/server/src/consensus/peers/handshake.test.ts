@@ -62,8 +62,8 @@ test('a member of another cluster with the same settings is rejected', async () 
   assert.equal(observer.knows(A), false, 'a rejected peer is not recorded');
   assert.equal(await rejectionKind(observer, { ...other, clusterUuid: new Uint8Array(16) }), 'other-cluster', 'a cluster without a UUID');
   assert.equal(await rejectionKind(observer, { ...other, clusterUuid: CLUSTER }), undefined);
-  assert.equal(await rejectionKind(observer, ANONYMOUS_GREETING, B), undefined, 'an anonymous greeting comes from an older version');
-  assert.equal(await rejectionKind(observer, ANONYMOUS_GREETING), undefined, 'a known member may have been downgraded');
+  assert.equal(await rejectionKind(observer, ANONYMOUS_GREETING, B), undefined, 'a member that is not participating yet is anonymous');
+  assert.equal(await rejectionKind(observer, ANONYMOUS_GREETING), undefined, 'a known member may have started on a full disk');
 });
 
 test('the kind and reason of a rejection can be parsed from an error message', () => {

@@ -5,7 +5,7 @@
 // that lacks acknowledged writes. It cannot notice the loss by itself, so its peers have to.
 //
 // Every peer stream begins with a hello from each side. `peers.ts` checks the protocol version, the cluster ID, the
-// member ID and the feature level. This file checks the rest of the hello, which is called the greeting:
+// member ID, the release and the feature level. This file checks the rest of the hello, which is called the greeting:
 //
 // - The incarnation. Each start on a data directory increments a counter and draws a random run ID. Members record the
 //   latest incarnation of every peer in the file STARTS. A peer must return with a higher start number, or with the
@@ -14,7 +14,7 @@
 //   settings has the same ID. The UUID is random and tells the two apart.
 //
 // The check is best effort. It cannot detect a rollback that does not go back before the last start that this member
-// saw, and it accepts peers that send no incarnation: older versions, and members that started on a full disk.
+// saw, and it accepts peers that send no incarnation, as a member does that started on a full disk.
 import { EMPTY, type MemberId, type Random, hex, hexId, memberId } from '@distrokv/base';
 import { type FileSystem, FsError, type Logger } from '@distrokv/env';
 import { type DataFile, readMarker } from '../../common/data-files.ts';
@@ -43,7 +43,7 @@ export interface Greeting extends Incarnation {
   readonly initialDigest?: number;
 }
 
-/** A greeting without any information, equivalent to that of a version that predates greetings. */
+/** A greeting without any information. */
 export const ANONYMOUS_GREETING: Greeting = { number: 0, run: 0, clusterUuid: EMPTY };
 /** Stands for the UUID of a cluster that was created by a version without cluster UUIDs. */
 export const NIL_UUID: Uint8Array = new Uint8Array(16);

@@ -90,7 +90,7 @@ export class PeerLink {
 
   /** The feature level that the peer reported, while it is connected. See packages/mvcc/src/feature-levels.ts. */
   get level(): number | undefined {
-    return this.#stream && this.#hello && featureLevelOf(this.#hello);
+    return this.#stream && this.#hello?.level;
   }
 
   /** The release that the peer reported, while it is connected. */
@@ -203,7 +203,6 @@ export class PeerLink {
     const read = async (): Promise<void> => {
       for await (const { hello } of stream.responses) {
         if (this.#stream === stream) {
-          // The first acknowledgement shows that the peer's version sends them.
           const wasOverdue = this.isOverdue;
           this.#detector ??= new SilenceDetector({ ...this.#options, target, ping: () => void stream.send(EMPTY_BATCH), onSilent });
           this.#detector.acknowledged();
@@ -247,9 +246,4 @@ export class PeerLink {
     const rejection = await this.#options.rejectionOf(hello);
     if (rejection !== undefined) throw new Error(rejection);
   }
-}
-
-/** Versions that report no feature level are at level 1. */
-export function featureLevelOf({ level }: pb.PeerHello): number {
-  return Math.max(1, level);
 }

@@ -1,7 +1,7 @@
 // Traffic counters for one peer, and the round-trip time and clock offset, which a ping measures every few seconds.
 import { Histogram, exponentialBounds } from '@distrokv/base';
 import type { Env } from '@distrokv/env';
-import { type Channel, GrpcError } from '@distrokv/grpc';
+import type { Channel } from '@distrokv/grpc';
 import { peer as pb } from '@distrokv/proto';
 import type { Message } from '@distrokv/raft';
 
@@ -26,12 +26,11 @@ export class TrafficCounters {
       const { wallMs } = await channel.unary(pb.Peer.methods.ping, {}, { timeoutMs });
       // The peer read its clock at some moment of the round trip.
       const [endMs, tookMs] = [clock.wallMs(), clock.monotonicMs() - startMs];
-      this.clockOffsetMs = wallMs === 0 ? 0 : wallMs - Math.min(endMs, Math.max(endMs - tookMs, wallMs));
-    } catch (error) {
-      // An older version responds with UNIMPLEMENTED, which measures the round trip just as well.
-      if (!(error instanceof GrpcError && error.code === 'unimplemented')) return;
+      this.clockOffsetMs = wallMs - Math.min(endMs, Math.max(endMs - tookMs, wallMs));
+      this.roundTrips.observe(tookMs / 1000);
+    } catch {
+      // The link reports a peer that does not respond.
     }
-    this.roundTrips.observe((clock.monotonicMs() - startMs) / 1000);
   }
 
   async trackSnapshot<T>({ clock }: Env, sending: Promise<T>): Promise<T> {

@@ -1,5 +1,4 @@
-// Tests the peer handshake and the send queue on a simulated network, against an older peer that reports no feature
-// level.
+// Tests the peer handshake and the send queue on a simulated network, against a peer of the oldest supported release.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { RELEASE, clusterId, logIndex, memberId, term } from '@distrokv/base';
@@ -8,11 +7,12 @@ import { createChannel, createServer } from '@distrokv/grpc';
 import { peer as pb } from '@distrokv/proto';
 import { type Greeting, ANONYMOUS_GREETING } from './handshake.ts';
 import { Peers, type PeersOptions } from './peers.ts';
+import { OLDEST_PEER } from '../../common/oldest-peer.ts';
 import { anonymousPeerOptions } from '../../test-support/anonymous-peer.ts';
 
 const CLUSTER = 77n;
 const [LOCAL, OLDER] = [memberId(1n), memberId(2n)];
-const older = pb.PeerHello.create({ clusterId: CLUSTER, memberId: OLDER, formatVersion: 1 });
+const older = pb.PeerHello.create({ clusterId: CLUSTER, memberId: OLDER, formatVersion: 1, ...OLDEST_PEER });
 
 const options = {
   ...anonymousPeerOptions,
@@ -33,7 +33,7 @@ const options = {
 } satisfies Omit<PeersOptions, 'env'>;
 
 /** Connects member 1, whose store requires feature level `level`, to an older member 2 in both directions. */
-async function connectToOlder(level: number, overrides: Partial<PeersOptions> = {}) {
+async function connectToOlder(level: number, overrides: Partial<PeersOptions> = {}, hello = older) {
   const env = createMemoryEnv({ seed: 1 });
   const reasons: unknown[] = [];
   const logger: Logger = { ...silentLogger, warn: (_, fields) => void reasons.push(fields?.['reason']) };
@@ -42,7 +42,7 @@ async function connectToOlder(level: number, overrides: Partial<PeersOptions> = 
   peers.serve(server);
   olderServer.addService(pb.Peer, {
     async exchange(stream) {
-      stream.send({ messages: [], hello: older });
+      stream.send({ messages: [], hello });
       for await (const _ of stream.requests);
     },
   });
@@ -51,7 +51,7 @@ async function connectToOlder(level: number, overrides: Partial<PeersOptions> = 
   peers.update([{ id: OLDER, targets: [`localhost:${olderPort}`] }]);
   const channel = createChannel(`localhost:${port}`, { env });
   const stream = channel.stream(pb.Peer.methods.exchange);
-  stream.send({ messages: [], hello: older });
+  stream.send({ messages: [], hello });
   const response = stream.responses[Symbol.asyncIterator]()
     .next()
     .catch((error: unknown) => error);
@@ -80,23 +80,28 @@ test('a member that rejects a stale peer does not conclude that it was rejected 
   await end();
 });
 
-test('a peer that reports no feature level is at level 1, and is accepted if it can read the store', async () => {
-  const { response, reportedLevel, reasons, end } = await connectToOlder(1);
-  assert.ok(!(response instanceof Error));
-  assert.equal(reportedLevel, 1);
-  assert.deepEqual(reasons, []);
+test('the handshake carries the release and the feature level, and accepts the oldest supported release', async () => {
+  const { response, reportedLevel, reportedRelease, reasons, end } = await connectToOlder(OLDEST_PEER.level);
+  assert.equal((response as { value: pb.PeerBatch }).value.hello?.release, RELEASE);
+  assert.deepEqual([{ release: reportedRelease, level: reportedLevel }, reasons], [OLDEST_PEER, []]);
   await end();
 });
 
-test('the handshake carries the release, which is empty for a peer that reports none', async () => {
-  const { response, reportedRelease, end } = await connectToOlder(1);
-  assert.equal((response as { value: pb.PeerBatch }).value.hello?.release, RELEASE);
-  assert.equal(reportedRelease, '');
-  await end();
-});
+for (const [release, level, named] of [
+  ['0.7.0', 7, '0.7.0'],
+  ['', 7, '0.4.0 or earlier'],
+  ['', 4, '0.4.0 or earlier'],
+] as const)
+  test(`a peer of ${named} with level ${level} is refused by name, whichever side dials`, async () => {
+    const { response, reportedLevel, reasons, end } = await connectToOlder(1, {}, { ...older, release, level });
+    assert.ok(response instanceof Error);
+    assert.ok(response.message.startsWith(`member 2 runs DistroKV ${named}, but a rolling upgrade must start from ${OLDEST_PEER.release}`));
+    assert.deepEqual([reportedLevel, reasons], [undefined, [response.message]]);
+    await end();
+  });
 
 test('a peer that cannot read the store is rejected, whichever side dials', async () => {
-  const { response, reportedLevel, reasons, end } = await connectToOlder(2);
+  const { response, reportedLevel, reasons, end } = await connectToOlder(OLDEST_PEER.level + 1);
   const rejection = "member 2 runs an older version, which cannot read this cluster's data: upgrade it";
   assert.ok(response instanceof Error);
   assert.equal(response.message, rejection);

@@ -21,13 +21,13 @@ import { dial, targetsOf } from './address.ts';
 import { fromPeerMessage } from './codec.ts';
 import { CopyCheck } from './copy-check.ts';
 import { checkCluster, parseRejection, formatRejection } from './handshake.ts';
-import { featureLevelOf } from './link.ts';
 import { queryStanding, standingToProto } from './bootstrap-query.ts';
 import { Outbound } from './outbound.ts';
 import { estimateMessageBytes } from './peer-traffic.ts';
 import { acknowledgeData } from './silence-detector.ts';
 import { borrowSnapshot, lendSnapshot, offerSnapshot, receiveSnapshot } from './snapshot-stream.ts';
 import { StripedSnapshot } from './striped-snapshot.ts';
+import { checkPeerRelease } from '../../common/oldest-peer.ts';
 import { peerTimeoutMs } from '../../common/peer-timeouts.ts';
 import { hasPeerError, peerErrorMarkers } from '../../common/peer-errors.ts';
 
@@ -189,8 +189,10 @@ export class Peers implements PeerSender {
     });
   }
 
-  /** Returns the error message with which to reject the peer if it has lost state or belongs to another cluster. */
+  /** Returns the error message with which to reject the peer if it is too old, has lost state or belongs to another cluster. */
   async #checkGreeting(member: MemberId, hello: pb.PeerHello): Promise<string | undefined> {
+    const tooOld = checkPeerRelease(hello);
+    if (tooOld !== undefined) return tooOld;
     const { startNumber, run, clusterUuid, initialDigest } = hello;
     const rejection = await this.#options.onGreeting(member, { number: startNumber, run, clusterUuid, initialDigest });
     if (rejection === undefined) this.#copyCheck.onAccepted(member, hello);
@@ -425,7 +427,7 @@ export class Peers implements PeerSender {
    * receive neither log entries nor a snapshot.
    */
   #checkFeatureLevel(hello: pb.PeerHello): string | undefined {
-    if (featureLevelOf(hello) >= this.#options.level()) return undefined;
+    if (hello.level >= this.#options.level()) return undefined;
     return `member ${hexId(hello.memberId)} runs an older version, which cannot read this cluster's data: upgrade it`;
   }
 }

@@ -3,9 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { memberId, term } from '@distrokv/base';
-import { type Socket, createMemoryEnv } from '@distrokv/env';
-import { createServer } from '@distrokv/grpc';
-import { peer as pb } from '@distrokv/proto';
+import type { Socket } from '@distrokv/env';
 import { PeerNetwork } from '../../test-support/peer-network.ts';
 
 const STEP_MS = 50;
@@ -34,20 +32,11 @@ class Pipe {
 }
 
 /** Member 1 sends to member 2, which listens on host b, through a relay. */
-async function connect({ olderReceiver = false } = {}) {
+async function connect() {
   const talkers = new PeerNetwork(1);
   const { time, network } = talkers;
   const sender = await talkers.start(1, 'http://a:1');
-  const receiver = await talkers.start(2, olderReceiver ? 'http://b:2' : 'http://b:1');
-  const older = createServer({ env: createMemoryEnv({ seed: 3, time, network, host: 'b' }) });
-  older.addService(pb.Peer, {
-    ping: () => ({ wallMs: 0 }),
-    async exchange(stream) {
-      stream.send({ messages: [], hello: pb.PeerHello.create({ clusterId: 7n, memberId: 2n, formatVersion: 1 }) });
-      for await (const _ of stream.requests);
-    },
-  });
-  if (olderReceiver) await older.listen({ host: 'b', port: 1 });
+  const receiver = await talkers.start(2, 'http://b:1');
 
   const relay = { bytesPerSecond: Infinity, connections: [] as { readonly forward: Pipe; readonly back: Pipe }[] };
   const net = network.at('relay');
@@ -67,7 +56,7 @@ async function connect({ olderReceiver = false } = {}) {
     sender,
     receiver,
     disconnects: () => sender.peers.traffic[0]?.disconnects,
-    [Symbol.asyncDispose]: async () => void (await Promise.all([sender.stop(), receiver.stop(), older.close({ graceMs: 0 })])),
+    [Symbol.asyncDispose]: async () => void (await Promise.all([sender.stop(), receiver.stop()])),
   };
 }
 
@@ -164,10 +153,4 @@ test('a peer that stalls keeps its connection, and loses no message', async () =
     await fixture.time.advance(1500);
   }
   assert.deepEqual([fixture.receiver.received, fixture.disconnects()], [[1, 2, 3, 4, 5], 0]);
-});
-
-test('a member of version 0.1, which sends no acknowledgements, keeps its connection', async () => {
-  await using fixture = await connect({ olderReceiver: true });
-  await fixture.time.advance(5000);
-  assert.deepEqual([fixture.sender.peers.traffic[0]?.isConnected, fixture.disconnects()], [true, 0]);
 });

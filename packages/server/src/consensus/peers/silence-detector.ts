@@ -9,8 +9,7 @@
 //    responds on neither connection. The old connection is replaced only if the probe succeeds and the old connection
 //    stays silent.
 //
-// An acknowledgement is an empty batch on the Exchange stream. Members of version 0.1 send none, so connections to them
-// are not monitored, and rely on the HTTP/2 keepalive.
+// An acknowledgement is an empty batch on the Exchange stream. A connection is monitored from its first one on.
 import type { Clock, Timer } from '@distrokv/env';
 import type { Channel, ServerStream } from '@distrokv/grpc';
 import { peer as pb } from '@distrokv/proto';

@@ -6,6 +6,7 @@ import { fromUtf8 } from '@distrokv/base';
 import { createMemoryEnv } from '@distrokv/env';
 import { type Unguarded, OWN_LEVEL, commands } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
+import { OLDEST_PEER } from '../../common/oldest-peer.ts';
 import { openDataDirectory } from '../../data-dir/data-directory.ts';
 import { Replicas } from '../../test-support/replicas.ts';
 
@@ -52,45 +53,21 @@ test('a new command is rejected until every member supports it', () =>
 
 test('a member of an earlier release counts as older although it has the same level', () =>
   withNewCommand(async (replicas) => {
-    replicas.releases.set(2, '').set(3, '1000.0.0');
+    replicas.releases.set(2, '0.0.1').set(3, '1000.0.0');
     assert.deepEqual(replicas.member(1).replica.olderMembers, ['2']);
     assert.equal(await propose(replicas, 1), 'done');
   }));
 
-test('a disconnected member counts as the oldest version until a new command has been applied', () =>
-  withNewCommand(async (replicas) => {
-    replicas.isolated.add(3);
-    assert.match(
-      String(await propose(replicas, 1)),
-      /member 0*3 is not connected, and may run an older version: start it, or remove it, first/,
-    );
-    replicas.isolated.clear();
-    await replicas.time.advance(5000);
-    assert.equal(await propose(replicas, 1), 'done');
-    replicas.isolated.add(3);
-    assert.equal(await propose(replicas, 1), 'done');
-    await replicas.crash(1);
-    await replicas.start(1);
-    await replicas.time.advance(5000);
-    assert.equal(replicas.member(1).replica.level, 2, 'the level survives a restart');
-    assert.equal(await propose(replicas, 1), 'done');
-  }));
-
-test('in a cluster created by this version, a member that is down blocks no command', () =>
-  withNewCommand(async (replicas) => {
-    await replicas.crash(3);
-    await replicas.time.advance(5000);
-    assert.equal(await propose(replicas, 1), 'done');
-  }, false));
-
-test('a member that was last seen running an older version blocks new commands while it is down, in any cluster', () =>
-  withNewCommand(async (replicas) => {
-    replicas.featureLevels.set(3, 1);
-    await replicas.time.advance(1000);
-    await replicas.crash(3);
-    await replicas.time.advance(5000);
-    assert.match(String(await propose(replicas, 1)), /member 0*3 is not connected, and may run an older version/);
-  }, false));
+for (const isLegacy of [false, true])
+  test(`a member that is down blocks no level of the oldest supported release, in a cluster ${isLegacy ? 'without' : 'with'} a UUID`, () =>
+    withNewCommand(async (replicas) => {
+      await replicas.crash(3);
+      await replicas.time.advance(5000);
+      const { replica } = replicas.member(1);
+      for (const kind of Object.keys(commands) as Unguarded['kind'][])
+        assert.equal(replica.canPropose(kind), commands[kind].level <= OLDEST_PEER.level, kind);
+      assert.equal(await propose(replicas, 1), 'done');
+    }, isLegacy));
 
 test('a data directory records its feature level, and an older version refuses to open it', async () => {
   const { fs } = createMemoryEnv({ seed: 1 });

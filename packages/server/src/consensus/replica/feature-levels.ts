@@ -2,20 +2,18 @@
 //
 // An older member stops when it applies a command that it does not know. A command is therefore proposed only if every
 // member has reported a sufficient feature level (packages/mvcc/src/feature-levels.ts) on its current connection. A
-// disconnected member could return with any version, so it counts as the oldest version that this cluster can contain.
+// disconnected member could return with any version, so it counts as the oldest one that the handshake accepts.
 //
 // Once a command of some level has been applied, that level needs no further check, because no member can be downgraded
 // below it (decisions/0007-feature-levels.md).
 import { type MemberId, RELEASE, isEarlierRelease } from '@distrokv/base';
 import type { Logger } from '@distrokv/env';
-import { OWN_LEVEL, type Store } from '@distrokv/mvcc';
+import { LEVEL, OWN_LEVEL, type Store } from '@distrokv/mvcc';
 import type { Configuration } from '@distrokv/raft';
+import { OLDEST_PEER } from '../../common/oldest-peer.ts';
 import { MemberNotConnected, featureLevelHeld, olderMember } from './errors.ts';
 import { memberName } from './membership.ts';
 import type { ReplicaOptions } from './options.ts';
-
-/** Only versions of this level or above give a new cluster a UUID. */
-const UUID_LEVEL = 2;
 
 export interface FeatureLevelsOptions {
   readonly id: MemberId;
@@ -31,8 +29,6 @@ export class FeatureLevels {
   readonly #options: FeatureLevelsOptions;
   /** The names of the older members, as last logged. */
   #lastLogged: string | undefined;
-  /** The level that each member reported when it was last connected. */
-  readonly #lastSeen = new Map<MemberId, number>();
 
   constructor(options: FeatureLevelsOptions) {
     this.#options = options;
@@ -40,7 +36,7 @@ export class FeatureLevels {
 
   /** The highest feature level whose commands and files every member is known to support. */
   get clusterLevel(): number {
-    const lowest = Math.min(...this.#members().map(({ level = 1 }) => level));
+    const lowest = Math.min(...this.#members().map(({ level = OLDEST_PEER.level }) => level));
     return Math.max(lowest, this.#options.store.level);
   }
 
@@ -48,7 +44,7 @@ export class FeatureLevels {
   check(needed: number): Error | undefined {
     if (needed <= this.#options.store.level) return undefined;
     if (this.#options.isHeld && needed > this.#initialLevel) return featureLevelHeld();
-    const outdated = this.#members().find(({ id, level }) => (level ?? this.#assumedLevel(id)) < needed);
+    const outdated = this.#members().find(({ level = OLDEST_PEER.level }) => level < needed);
     if (outdated === undefined) return undefined;
     const name = memberName(this.#options.store.members, outdated.id);
     return outdated.level === undefined ? new MemberNotConnected(name) : olderMember(name);
@@ -62,13 +58,9 @@ export class FeatureLevels {
     return older.map(({ id }) => memberName(this.#options.store.members, id));
   }
 
-  /**
-   * Called on every tick. Records the members' levels, and logs when the set of older members changes. Logs nothing
-   * while a member is disconnected.
-   */
+  /** Called on every tick. Logs when the set of older members changes, but not while a member is disconnected. */
   poll(): void {
     const members = this.#members();
-    for (const { id, level } of members) if (level !== undefined) this.#lastSeen.set(id, level);
     if (members.some(({ level }) => level === undefined)) return;
     const older = this.olderMembers.join(', ');
     if (older === this.#lastLogged) return;
@@ -78,16 +70,9 @@ export class FeatureLevels {
     else logger.info('some members run an older version: features that they lack are rejected until they are upgraded', { members: older });
   }
 
-  /**
-   * The level to assume for a disconnected member: the level at which the cluster was created, unless the member was
-   * last seen at a lower one.
-   */
-  #assumedLevel(id: MemberId): number {
-    return Math.min(this.#initialLevel, this.#lastSeen.get(id) ?? Infinity);
-  }
-
+  /** The level that a held cluster may still reach. Only a version with that level gives a new cluster a UUID. */
   get #initialLevel(): number {
-    return this.#options.store.cluster.uuid === undefined ? 1 : UUID_LEVEL;
+    return this.#options.store.cluster.uuid === undefined ? LEVEL.first : LEVEL.auth;
   }
 
   #members(): { readonly id: MemberId; readonly level: number | undefined }[] {

@@ -8,17 +8,16 @@ import { conditionOf, logTable, plainText, statusAtPlayback, summarizeCluster } 
 import type { ServiceContext } from '../../api/handlers/context.ts';
 import { ClusterPoller } from './cluster-poller.ts';
 
-const [local, old, gone, added] = [1n, 2n, 3n, 4n].map(memberId) as [MemberId, MemberId, MemberId, MemberId];
+const [local, mute, gone, added] = [1n, 2n, 3n, 4n].map(memberId) as [MemberId, MemberId, MemberId, MemberId];
 
-test("an older member's position comes from the leader, and an unreachable member shows the age of its last status", async () => {
+test('the position of a member that has not responded comes from the leader, and an unreachable member shows the age of its last status', async () => {
   const env = createMemoryEnv({ seed: 1 });
   let isReachable = true;
   const observe = async (id: MemberId): Promise<pb.ObserveResponse> => {
-    if (id === old) throw new GrpcError('unimplemented', 'unknown method');
-    if (!isReachable) throw new GrpcError('unavailable', 'connection refused');
+    if (id === mute || !isReachable) throw new GrpcError('unavailable', 'connection refused');
     return pb.ObserveResponse.create({ leader: local, lastIndex: 9, durableIndex: 9, commit: 9, applied: 9, syncMicros: 1_100 });
   };
-  const members = [local, old, gone].map((id) => {
+  const members = [local, mute, gone].map((id) => {
     const urls = { peerURLs: [`http://10.0.0.1${id}:2380`], clientURLs: [`http://10.0.0.1${id}:2379`] };
     return { id, name: `n${id}`, isLearner: false, ...urls };
   });
@@ -27,18 +26,17 @@ test("an older member's position comes from the leader, and an unreachable membe
     term: 3,
     unfitMembers: [] as MemberId[],
     leaderless: { currentMs: undefined },
-    status: { configuration: { voters: [local, old, gone] } },
+    status: { configuration: { voters: [local, mute, gone] } },
   };
   const context = {
     env,
     memberId: local,
     replica,
     peers: { observe },
-    store: { members, alarms: { list: () => [] } },
-    space: { isFull: false },
+    store: { members },
   } as unknown as ServiceContext;
   const followers = [
-    { memberId: old, match: 8, delayMicros: 600 },
+    { memberId: mute, match: 8, delayMicros: 600 },
     { memberId: gone, match: 9, delayMicros: 0 },
   ];
   const localResponse = pb.ObserveResponse.create({ leader: local, lastIndex: 10, durableIndex: 9, commit: 9, applied: 8, followers });
@@ -53,34 +51,25 @@ test("an older member's position comes from the leader, and an unreachable membe
     rows.map(({ role, log, description }) => [role, typeof log === 'string' ? log : log.onDisk, description]),
     [
       ['leader', 9, 'no lag'],
-      ['follower', 8, '0.6 ms behind'],
+      ['silent', 8, 'unreachable'],
       ['follower', 9, 'behind'],
     ],
   );
-  // It sends no verdict either, but the leader's heartbeats tell whether it is fit.
-  replica.unfitMembers = [old];
-  assert.equal(plainText(summarizeCluster(conditionOf('n1', await pollStatus())).headline), 'n1 is the leader. n2 is unfit.');
-  replica.unfitMembers = [];
-  // A leader on an older version reports no positions, not even its own.
-  replica.leader = old;
-  assert.equal(logTable(await pollStatus()).rows[1]?.log, 'not reported by this version');
-  replica.leader = local;
   isReachable = false;
   for (let i = 0; i < 12; i++) await pollStatus();
   const status = await pollStatus();
   assert.equal(status.members.find(({ id }) => id === hexId(gone))?.heardMsAgo, 3_500);
-  assert.equal(plainText(summarizeCluster(conditionOf('n1', status)).headline), 'n1 is the leader. n3 is unreachable.');
+  assert.equal(plainText(summarizeCluster(conditionOf('n1', status)).headline), 'n1 is the leader. n2 and n3 are unreachable.');
   assert.equal(status.members[2]?.peerAddress, '10.0.0.13:2380');
 });
 
 test('a newly added member is not a voter until the configuration includes it', () => {
-  const members = [local, old, added].map((id) => ({ id, name: '', isLearner: false, peerURLs: [], clientURLs: [] }));
+  const members = [local, mute, added].map((id) => ({ id, name: '', isLearner: false, peerURLs: [], clientURLs: [] }));
   const context = {
     env: createMemoryEnv({ seed: 1 }),
     memberId: local,
-    replica: { leader: local, term: 3, leaderless: { currentMs: undefined }, status: { configuration: { voters: [local, old] } } },
-    store: { members, alarms: { list: () => [] } },
-    space: { isFull: false },
+    replica: { leader: local, term: 3, leaderless: { currentMs: undefined }, status: { configuration: { voters: [local, mute] } } },
+    store: { members },
   } as unknown as ServiceContext;
   const status = new ClusterPoller(context, () => pb.ObserveResponse.create({ leader: local })).status();
   assert.deepEqual(

@@ -1,10 +1,8 @@
 // Builds the status of the whole cluster as this member sees it. While the dashboard has subscribers, the member polls
 // its peers. For a peer that has not reported a status, it uses the leader's replication progress.
 import { EMPTY, type MemberId, hexId, memberId } from '@distrokv/base';
-import { GrpcError } from '@distrokv/grpc';
-import { etcdserverpb, type peer as pb } from '@distrokv/proto';
+import { type etcdserverpb, type peer as pb } from '@distrokv/proto';
 import { type LogRecording, type LogPosition, type MemberStatus, type ClusterStatus, type Sample, problemOf } from '@distrokv/pictures';
-import { activeAlarms } from '../../api/handlers/alarms.ts';
 import type { ServiceContext } from '../../api/handlers/context.ts';
 import { mergeSamples, appendActivity } from './merge-samples.ts';
 
@@ -12,8 +10,7 @@ const MICROS_PER_MS = 1_000;
 const HISTORY_TIMEOUT_MS = 300;
 
 interface PollResult {
-  /** Undefined if the peer runs an older version that does not implement the Observe call. */
-  readonly response: pb.ObserveResponse | undefined;
+  readonly response: pb.ObserveResponse;
   readonly atMs: number;
 }
 
@@ -71,11 +68,11 @@ export class ClusterPoller {
     this.#inFlight.add(id);
     try {
       const response = await peers.observe?.(id, { withPast, traffic: EMPTY });
-      this.#activity.set(id, appendActivity(this.#activity.get(id) ?? [], response?.past ?? [], env.clock.wallMs()));
+      if (response === undefined) return;
+      this.#activity.set(id, appendActivity(this.#activity.get(id) ?? [], response.past, env.clock.wallMs()));
       this.#results.set(id, { response, atMs: env.clock.monotonicMs() });
-    } catch (error) {
-      const isOlderVersion = error instanceof GrpcError && error.code === 'unimplemented';
-      if (isOlderVersion) this.#results.set(id, { response: undefined, atMs: env.clock.monotonicMs() });
+    } catch {
+      // The age of its last result shows that the peer does not respond.
     } finally {
       this.#inFlight.delete(id);
     }
@@ -127,7 +124,6 @@ export class ClusterPoller {
     const response = result?.response;
     const follower = leaderResponse?.followers.find(({ memberId: each }) => each === id);
     const log = response === undefined ? follower && positionFromMatch(follower, leaderResponse) : positionOf(response);
-    const alarms = activeAlarms(this.#context).filter(({ memberID }) => memberID === id);
     const { host, address } = parsePeerUrl(peerURLs[0]);
     // A standalone embedded member without a port never publishes its name.
     const name = member.name || (this.#context.store.members.length === 1 ? this.#context.config.name : '');
@@ -146,8 +142,6 @@ export class ClusterPoller {
       ...(follower !== undefined && follower.delayMicros > 0 && { delayMs: follower.delayMicros / MICROS_PER_MS }),
       ...(response !== undefined && response.syncMicros > 0 && { diskMs: response.syncMicros / MICROS_PER_MS }),
       ...this.#healthOf(member, response?.health),
-      isDiskFull: alarms.some(({ alarm }) => alarm === etcdserverpb.AlarmType.NOSPACE),
-      isDamaged: alarms.some(({ alarm }) => alarm === etcdserverpb.AlarmType.CORRUPT),
     };
   }
 

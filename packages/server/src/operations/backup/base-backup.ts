@@ -84,8 +84,7 @@ export async function writeBaseBackup(
       await file.close();
     }
   }
-  // The outer file list is for leaders of the previous version, which read it during a rolling upgrade. This version
-  // trusts only the sealed list.
+  // The format requires the outer file list, which a reader trusts only in layout 1.
   const sealed = await archive.seal(`${base}/files`, utf8(JSON.stringify({ files, ...metadata })));
   await archive.put(`${base}/files`, utf8(JSON.stringify({ files, sealed: Buffer.from(sealed).toString('base64') })));
   return bytesOf(files);

@@ -157,7 +157,8 @@ export class LogShipper {
     const base = (await listBaseBackups(archive, timeline)).at(-1);
     if (base === undefined) throw new Error('no base backup exists yet');
     const { digest, isLegacy } = await readManifest(archive, base.name);
-    if (isLegacy) throw new Error('a leader of an earlier version is writing the backup');
+    // Layout 1 has no digest, so this could be the base backup of another cluster.
+    if (isLegacy) throw new Error('no base backup of the current layout exists yet');
     if (base.index <= now.index && digest !== undefined && digest !== (digestAt(log, base.index) ?? digest)) throw this.#forkError();
     return this.#findEndAfter(base.index, now);
   }

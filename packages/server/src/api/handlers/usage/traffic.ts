@@ -59,13 +59,13 @@ export class TrafficService {
 
   async #ask(member: etcdserverpb.Member, query: Uint8Array): Promise<pb.TrafficResponse | pb.MissingMember> {
     const id = memberId(member.id);
-    const name = member.name || hexId(id);
+    const missing = pb.MissingMember.create({ name: member.name || hexId(id) });
     try {
       const { traffic = EMPTY } = (await this.#context.peers.observe?.(id, { withPast: false, traffic: query })) ?? {};
-      return traffic.length === 0 ? { name, unsupported: true } : pb.TrafficResponse.decode(traffic);
+      return traffic.length === 0 ? missing : pb.TrafficResponse.decode(traffic);
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;
-      return { name, unsupported: error.code === 'unimplemented' };
+      return missing;
     }
   }
 }
