@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { KUBERNETES, previousRelease } from '../../scripts/guest/downloads.mjs';
 import { root } from '../../scripts/guest/host.mjs';
 import { packedPackage } from '../../tests/dist/support/package.js';
-import { releasedProgram } from '../../tests/dist/support/released.js';
+import { previousRelease as commit, releasedProgram } from '../../tests/dist/support/released.js';
 import { comparisonOptions } from '../lib/cluster.mjs';
 import { UsageError, choice, list } from '../lib/options.mjs';
 import { continueOnFailure, logProgress, printComparison, printTable } from '../lib/report.mjs';
@@ -69,9 +69,7 @@ export async function run(settings, results) {
 /** @type {Record<string, string[]>} */
 const NEEDS = { life: ['openssl'], switch: ['etcd', 'etcdutl'], 'hung-disk': ['etcd', 'strace'], external: [], stacked: ['etcd'] };
 
-/** 0.7.0 is the last release whose image has a socket in its data directory, and whose manual creates `member`. */
 function previousImage() {
-  const commit = '6d7d4e75';
   const release = releasedProgram(commit);
   if ('missing' in release) throw new UsageError(release.missing);
   const command = execFileSync('git', ['show', `${commit}:deploy/container/kubeadm/etcd`], { cwd: root, encoding: 'utf8' });

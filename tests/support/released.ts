@@ -70,15 +70,12 @@ function compile(commit: Release, directory: string): void {
   const generated = path.join(directory, 'packages/dashboard/src/generated');
   fs.mkdirSync(generated, { recursive: true });
   fs.writeFileSync(path.join(generated, 'page.ts'), "export const html = '', style = '', script = '', chapters = {};\n");
-  const projects = ['distrokv', 'abstract-level', 'keyv', 'unstorage']
-    .map((name) => `packages/${name}`)
-    .filter((project) => fs.existsSync(path.join(directory, project)));
+  const projects = ['distrokv', 'abstract-level', 'keyv', 'unstorage'].map((name) => `packages/${name}`);
   const tsc = path.join(repository, 'node_modules/typescript/bin/tsc');
   execFileSync(process.execPath, [tsc, '-b', '--noCheck', '--sourceMap', 'false', '--declarationMap', 'false', ...projects], {
     cwd: directory,
     stdio: 'inherit',
   });
-  const main = commit === 'cbb3d05' || commit === '53872517' ? 'main.js' : 'cli/main.js';
-  const entry = `import { main } from './packages/distrokv/dist/${main}';\nawait main(process.argv.slice(2));\n`;
+  const entry = `import { main } from './packages/distrokv/dist/cli/main.js';\nawait main(process.argv.slice(2));\n`;
   fs.writeFileSync(path.join(directory, 'main.mjs'), entry);
 }

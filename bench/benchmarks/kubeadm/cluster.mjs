@@ -22,7 +22,7 @@ export const manual = (heading, page = 'control-plane') => blocksOf(`operations/
 
 const [CONFIGURATION] = blocksOf('operations/control-plane', 'Start a cluster', 'yaml');
 const [, REPOSITORY, MANUAL_TAG] = mustMatch(/imageRepository: (\S+).*\n *imageTag: (\S+)/, CONFIGURATION);
-/** In ascending order. `previous` is 0.7.0, and the others are the current build, which may have the same version. */
+/** In ascending order. `previous` is the previous release, and the others are the current build, which may have the same version. */
 export const TAGS = { previous: `${MANUAL_TAG}-0`, latest: MANUAL_TAG, next: '998.0.0', broken: '999.0.0' };
 /** These checks need a container runtime. */
 const WITHOUT_PREFLIGHT = '--skip-phases=preflight';

@@ -16,7 +16,7 @@ const MANIFEST = '/etc/kubernetes/manifests/etcd.yaml';
 
 /** @type {Record<string, import('./steps.mjs').Step>} */
 export const STEPS = {
-  previous: { title: 'Upgrade from 0.7.0, and start its image again', run: leavePrevious },
+  previous: { title: 'Upgrade from the previous release, and start its image again', run: leavePrevious },
   upgrade: { title: 'Upgrade with kubeadm', run: upgrade },
   rollback: { title: 'Roll a failed upgrade back', run: failUpgrade },
   'stale-copy': { title: 'Put an older copy of the data back, reset and join', run: putCopyBack },

@@ -10,8 +10,6 @@ import { TAGS, imageOf, manual } from './cluster.mjs';
 
 /** kubeadm checks a failed member ten times, and each check would otherwise take two minutes. */
 const SHORT_TIMEOUTS = 'apiVersion: kubeadm.k8s.io/v1beta4\nkind: UpgradeConfiguration\ntimeouts: { etcdAPICall: 5s }\n';
-/** What the manual of 0.7.0 had operators do. */
-const CREATE_MEMBER = 'true >/var/lib/etcd/member';
 const [STORE_CONFIGURATION, UPGRADE] = manual('Upgrade the members');
 const [SET_IMAGE] = manual('Change the image by hand');
 
@@ -80,22 +78,19 @@ async function assertSoleOwner({ machine, member }) {
 /** @param {Node} node */
 const assertGuarded = ({ machine }) => machine.sh('cd /var/lib/etcd; test -f proxy; test ! -e member');
 
-/** Every node has the file `member`, and the last one's member was stopped cleanly. @type {(cluster: Cluster, job: Job) => Promise<void>} */
+/** The last node's member was stopped cleanly. @type {(cluster: Cluster, job: Job) => Promise<void>} */
 export async function leavePrevious(cluster, job) {
   const [, second, third] = cluster.nodes;
-  await cluster.onEach(CREATE_MEMBER);
   await chooseImage(cluster, TAGS.latest);
-  if (isNewest(job)) await assert.rejects(cluster.machine.sh(UPGRADE), /failed to back up etcd data.*LOCK.*no such device or address/);
   for (const node of cluster.nodes) {
     if (node === third) await upgradeStopped(job, node, TAGS.latest);
-    else await (isNewest(job) ? setImageByHand(node, TAGS.latest) : node.machine.sh(UPGRADE));
+    else await node.machine.sh(UPGRADE);
     await waitForImage(cluster, node, TAGS.latest);
     await assertGuarded(node);
   }
   await assertSoleOwner(second);
 
-  // 0.7.0 finds the files of a lock that it has never written.
-
+  // The previous release finds the lock of a killed member.
   await second.member.hold('SIGKILL');
   await second.machine.sh('test -f /var/lib/etcd/LOCK/.gitignore');
   await setImageByHand(second, TAGS.previous);
@@ -120,7 +115,7 @@ export async function upgrade(cluster, job) {
 export async function failUpgrade(cluster, job) {
   const [, second, third] = cluster.nodes;
   const [, tag] = mustMatch(/:([^:]+)$/, second.member.image);
-  await second.machine.sh(`${CREATE_MEMBER}; timeout 60 sh -c 'while test -e /var/lib/etcd/member; do sleep 0.2; done'`);
+  await second.machine.sh(`cd /var/lib/etcd; true >member; timeout 60 sh -c 'while test -e member; do sleep 0.2; done'`);
   await chooseImage(cluster, TAGS.broken);
   if (isNewest(job)) await failOnMajority(cluster, second, third, tag);
   else {
