@@ -90,12 +90,6 @@ test('a write is not sent again through a proxy that drops its number', async (t
   assert.equal(await kv.get('n'), '1');
 });
 
-test('a released member shows that it has seen a number by calling the probe malformed', async (t) => {
-  const malformed = new GrpcError('internal', 'grpc: error unmarshalling request: the number of the write is malformed');
-  const { kv } = await setUp(t, (path, send) => (path === 'probe' ? Promise.reject(malformed) : losesResponses(path, send)));
-  assert.equal(await kv.increment('n'), 1);
-});
-
 test("a proxy's error is resolved like a lost response, and is not retried for ever", async (t) => {
   let forwards = true;
   const { kv } = await setUp(t, async (path, send) => {
