@@ -53,6 +53,8 @@ export type Send<A> = (channel: Channel, options: CallOptions) => Promise<A>;
  */
 export interface Pipeline extends CallSequence {
   route?: Route;
+  /** Set if the writes carry their place, so that a member which gets it applies them only in the order of their `position`. */
+  id?: number | undefined;
 }
 
 export interface HedgedCallOptions {

@@ -136,6 +136,12 @@ export interface CallOptions {
   /** @internal */
   readonly pipeline?: Pipeline | undefined;
   /**
+   * The position of a write in its `pipeline`, from 0.
+   *
+   * @internal
+   */
+  readonly position?: number | undefined;
+  /**
    * Overrides the client's `waitsOutOutages`.
    *
    * @internal

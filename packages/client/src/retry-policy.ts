@@ -45,7 +45,7 @@ export function classifyFailure(error: unknown): FailureClass {
   if (code !== 'refused') return 'permanent';
   if (EXHAUSTED.test(message)) return 'exhausted';
   if (OVER_A_SIZE_LIMIT.test(message)) return 'permanent';
-  if (status === 'resource-exhausted' || message === TOO_MANY_REQUESTS) return 'overload';
+  if (status === 'resource-exhausted' || status === 'aborted' || message === TOO_MANY_REQUESTS) return 'overload';
   // A reset stream or a proxy's error arrives as `internal` or `unknown`.
   return status === 'internal' || status === 'unknown' || status === 'deadline-exceeded' ? 'outage' : 'permanent';
 }

@@ -4,10 +4,14 @@
 // rebuilds the response from the remembered outcome, or knows that the write can no longer be applied and sends it again
 // under a new number. Without such an answer, it never sends the write again. Nor does it ask unless the number is known to
 // have reached the member, because the answer would be that the write was not applied.
+//
+// A pipelined write also carries its place, with which the member keeps it in order (`server/src/consensus/replica/write-pipelines.ts`).
 import { VarintReader } from '@distrokv/base';
 import {
+  MALFORMED_NUMBER,
   type Method,
   NumberedWrite,
+  type PipelinePlace,
   type Summarizer,
   changesSummary,
   deleteSummary,
@@ -18,9 +22,14 @@ import {
   withNumbers,
 } from '@distrokv/proto';
 import { ClientError } from './errors.ts';
+import { LateWrites } from './late-writes.ts';
+import { LinkedSignal } from './linked-signal.ts';
 import { afterBarring, afterEffect } from './outcome.ts';
 import type { CallOptions, Pool } from './pool.ts';
 import { findWrongBytes } from './request-bytes.ts';
+import { retry } from './retry.ts';
+import { isTemporaryFailure } from './retry-policy.ts';
+import { unlessCancelled } from './token-source.ts';
 import { type Ticket, WriteSlots, notAppliedInTime } from './write-slots.ts';
 
 export interface WriteKind<Q, A> {
@@ -41,6 +50,9 @@ export const CHANGES: WriteKind<keyspb.WriteRequest, keyspb.WriteResponse> = kin
 const SESSION_NOT_FOUND = 'etcdserver: write session not found';
 
 const MAX_UNEXPLAINED_LOSSES = 2;
+/** How long to send no places after a member has rejected one, as those of 0.8.0 do. */
+const NO_PLACES_MS = 60_000;
+const NO_NUMBER: keyspb.WriteId = { session: 0, slot: 0, sequence: 0 };
 
 interface Write<Q, A> {
   readonly kind: WriteKind<Q, A>;
@@ -54,24 +66,60 @@ interface Write<Q, A> {
 export class Writer {
   readonly #pool: Pool;
   readonly #slots: WriteSlots;
+  readonly #late: LateWrites;
+  #noPlacesUntilMs = -Infinity;
 
   constructor(pool: Pool) {
     this.#pool = pool;
     this.#slots = new WriteSlots(pool);
+    this.#late = new LateWrites(pool);
   }
 
   write<Q, A>(kind: WriteKind<Q, A>, request: Q, options: CallOptions): Promise<A> {
     const pool = this.#pool;
     const mistake = findWrongBytes(request);
     if (mistake !== undefined) return Promise.reject(mistake);
-    if (options.isExactlyOnce !== true || !pool.canLoseResponses) return pool.call(kind.method, request, 'write', options);
+    if (options.isExactlyOnce !== true || !pool.canLoseResponses) {
+      const place = this.#placeOf(options);
+      if (place === undefined) return pool.call(kind.method, request, 'write', options);
+      const placed = new NumberedWrite(NO_NUMBER, request, place);
+      return pool.send((channel, call) => channel.unary(kind.numbered, placed, call), 'write', options, undefined, request);
+    }
     const deadlineMs = pool.clock.monotonicMs() + (options.timeoutMs ?? pool.requestTimeoutMs);
-    return this.#submit({ kind, request, options, deadlineMs, losses: 0 }, options);
+    const write = { kind, request, options, deadlineMs, losses: 0 };
+    if (this.#late.barBefore(request) === undefined) return this.#submit(write, options);
+    return this.#barLateWrites(write).then(() => this.#submit(write, this.#remaining(write)));
   }
 
   /** Closes the pool, and with it the write session. */
   close(): Promise<void> {
     return this.#pool.closeAfter(this.#slots.farewell());
+  }
+
+  /** Waits until no earlier write of the same keys can be applied any more. */
+  async #barLateWrites<Q, A>({ request, options, deadlineMs }: Write<Q, A>): Promise<void> {
+    const pool = this.#pool;
+    using stop = new LinkedSignal(options.signal);
+    const timer = deadlineMs === Infinity ? undefined : pool.timers.after(deadlineMs - pool.clock.monotonicMs(), () => stop.abort());
+    const attempt = async (): Promise<void> => {
+      for (let barring; (barring = this.#late.barBefore(request)) !== undefined;) await unlessCancelled(barring, stop.signal);
+    };
+    try {
+      await retry(pool, attempt, { signal: stop.signal, deadlineMs });
+    } catch (error) {
+      throw options.signal?.aborted !== true && (stop.signal.aborted || isTemporaryFailure(error)) ? notAppliedInTime(pool) : error;
+    } finally {
+      timer?.cancel();
+    }
+  }
+
+  /** The first write of a pipeline decides whether all carry their place. */
+  #placeOf({ pipeline, position }: CallOptions): PipelinePlace | undefined {
+    if (pipeline === undefined || position === undefined) return undefined;
+    const { clock, random } = this.#pool;
+    if (position === 0 && clock.monotonicMs() >= this.#noPlacesUntilMs)
+      pipeline.id ??= (random.uint32() >>> 12) * 2 ** 32 + random.uint32();
+    return pipeline.id === undefined ? undefined : { pipeline: pipeline.id, position };
   }
 
   #submit<Q, A>(write: Write<Q, A>, options: CallOptions): Promise<A> {
@@ -83,7 +131,7 @@ export class Writer {
   #send<Q, A>(write: Write<Q, A>, id: Ticket, options: CallOptions): Promise<A> {
     const { kind, request } = write;
     if (typeof id === 'string') return this.#pool.call(kind.method, request, id, options);
-    const numbered = new NumberedWrite(id, request);
+    const numbered = new NumberedWrite(id, request, this.#placeOf(options));
     const sent = this.#pool.send(
       (channel, call) => channel.unary(kind.numbered, numbered, call),
       'numbered-write',
@@ -103,7 +151,9 @@ export class Writer {
   async #recover<Q, A>(write: Write<Q, A>, id: keyspb.WriteId, error: unknown): Promise<A> {
     try {
       if (!(error instanceof ClientError)) throw error;
-      if (error.message === SESSION_NOT_FOUND) this.#slots.forget(id);
+      if (error.message.includes(MALFORMED_NUMBER) && write.options.pipeline?.id !== undefined)
+        this.#noPlacesUntilMs = this.#pool.clock.monotonicMs() + NO_PLACES_MS;
+      else if (error.message === SESSION_NOT_FOUND) this.#slots.forget(id);
       else if (error.maybeApplied && error.isResolvable && error.code !== 'cancelled') {
         const response = await this.#resolve(write, id, error);
         if (response !== undefined) return response;
@@ -112,6 +162,9 @@ export class Writer {
         if (error.code === 'refused') throw afterBarring(error, 'refused');
         if (mayBeProvoked && ++write.losses > MAX_UNEXPLAINED_LOSSES) throw afterBarring(error, 'unreachable');
       } else throw error;
+    } catch (failure) {
+      if (failure instanceof ClientError && failure.maybeApplied) this.#late.add(id, write.request);
+      throw failure;
     } finally {
       this.#slots.release(id);
     }

@@ -48,6 +48,7 @@ const BY_MESSAGE: readonly (readonly [RegExp, KvErrorReason])[] = [
 ];
 const BY_STATUS: Partial<Record<NonNullable<ClientError['status']>, KvErrorReason>> = {
   unavailable: 'unavailable',
+  aborted: 'unavailable',
   unauthenticated: 'unauthenticated',
   'permission-denied': 'permission-denied',
   unimplemented: 'unsupported',

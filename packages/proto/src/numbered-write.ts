@@ -1,5 +1,7 @@
 // How a write carries its number: as field 2047, in front of an otherwise ordinary request. The request thus keeps its
 // method and its fast path. Metadata would do as well, but headers that differ in each call cannot be cached.
+//
+// The place of a pipelined write follows its number in the same field, so a member that would ignore the place rejects the write.
 import { VarintReader, varintLength, writeVarint } from '@distrokv/base';
 import { ProtoError } from './errors.ts';
 import type { WriteId } from './generated/keys.ts';
@@ -11,13 +13,27 @@ export const SESSION_SLOTS = 4096;
 /** The field starts with a tag of two bytes and a length of one. */
 const [TAG_LOW, TAG_HIGH, HEAD_BYTES] = [0xfa, 0x7f, 3];
 
+/** Where a write stands among those that must be applied in order. */
+export interface PipelinePlace {
+  /** A random ID. */
+  readonly pipeline: number;
+  /** It counts from 0. */
+  readonly position: number;
+}
+
+/** The error for a field that a member cannot read. The write has had no effect. */
+export const MALFORMED_NUMBER = 'the number of the write is malformed';
+
 export class NumberedWrite<Request = unknown> {
+  /** Its session is 0 if the write has only a place. */
   readonly id: WriteId;
   readonly request: Request;
+  readonly place: PipelinePlace | undefined;
 
-  constructor(id: WriteId, request: Request) {
+  constructor(id: WriteId, request: Request, place?: PipelinePlace) {
     this.id = id;
     this.request = request;
+    this.place = place;
   }
 }
 
@@ -51,8 +67,9 @@ export function acceptingNumbers<Q>(decode: MessageType<Q>['decode']): MessageTy
       return new NumberedWrite(NUMBER_PROBE.id, decode(bytes.subarray(HEAD_BYTES), ownsBytes));
     const reader = new VarintReader(bytes, HEAD_BYTES);
     const id = decodeWriteId(reader);
-    if (!reader.ok || reader.at - HEAD_BYTES !== bytes[2]) throw new ProtoError('malformed', 'the number of the write is malformed');
-    return new NumberedWrite(id, decode(bytes.subarray(reader.at), ownsBytes));
+    const place = reader.at - HEAD_BYTES === bytes[2] ? undefined : { pipeline: reader.varint(), position: reader.varint() };
+    if (!reader.ok || reader.at - HEAD_BYTES !== bytes[2]) throw new ProtoError('malformed', MALFORMED_NUMBER);
+    return new NumberedWrite(id, decode(bytes.subarray(reader.at), ownsBytes), place);
   };
 }
 
@@ -65,12 +82,16 @@ export function withNumbers<Q, A>(method: Method<Q, A, 'unary'>): Method<Q | Num
     decode: acceptingNumbers((bytes, ownsBytes) => plain.decode(bytes, ownsBytes)),
     encode(write, headroom = 0, allocate, rest) {
       if (!(write instanceof NumberedWrite)) return plain.encode(write, headroom, allocate, rest);
-      const length = write.id === NUMBER_PROBE.id ? 0 : writeIdLength(write.id);
+      const { id, place } = write;
+      const placeLength = place === undefined ? 0 : varintLength(place.pipeline) + varintLength(place.position);
+      const length = id === NUMBER_PROBE.id ? 0 : writeIdLength(id) + placeLength;
       const bytes = plain.encode(write.request, headroom + HEAD_BYTES + length, allocate, rest);
       bytes[headroom] = TAG_LOW;
       bytes[headroom + 1] = TAG_HIGH;
       bytes[headroom + 2] = length;
-      if (length > 0) encodeWriteId(bytes, headroom + HEAD_BYTES, write.id);
+      if (length === 0) return bytes;
+      const at = encodeWriteId(bytes, headroom + HEAD_BYTES, id);
+      if (place !== undefined) writeVarint(bytes, writeVarint(bytes, at, place.pipeline), place.position);
       return bytes;
     },
   };

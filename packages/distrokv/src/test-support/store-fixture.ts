@@ -38,18 +38,27 @@ export interface Fixture {
 
 /**
  * Stands between the store and the member in each unary call. The probe for numbers has the path `probe`. A request that is
- * dropped leaves the client, but does not reach the member.
+ * dropped leaves the client, but does not reach the member. Without its options, a call outlives its cancellation.
  */
-export type Interceptor = (path: string, send: (drops?: 'number' | 'request') => Promise<unknown>) => Promise<unknown>;
+export type Interceptor = (
+  path: string,
+  send: (drops?: 'number' | 'options' | 'request') => Promise<unknown>,
+  request?: unknown,
+) => Promise<unknown>;
 
 function intercepted(channel: OwnChannel, intercept: Interceptor | undefined): OwnChannel {
   if (intercept === undefined) return channel;
   const send = channel.unary.bind(channel);
   const unary = (...[method, request, options]: Parameters<typeof send>): Promise<unknown> =>
-    intercept(request === NUMBER_PROBE ? 'probe' : method.path, (drops) => {
-      if (drops === 'request') return Promise.resolve((options as { sequence?: CallSequence }).sequence?.onSent?.(true));
-      return send(method, drops === 'number' && request instanceof NumberedWrite ? request.request : request, options);
-    });
+    intercept(
+      request === NUMBER_PROBE ? 'probe' : method.path,
+      (drops) => {
+        if (drops === 'options') return send(method, request);
+        if (drops === 'request') return Promise.resolve((options as { sequence?: CallSequence }).sequence?.onSent?.(true));
+        return send(method, drops === 'number' && request instanceof NumberedWrite ? request.request : request, options);
+      },
+      request,
+    );
   return Object.assign(channel, { unary });
 }
 

@@ -1,10 +1,12 @@
 // The order of a store's concurrent writes to one key. The sweep in the simulator checks each call against each failure.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { deferred, forceYields, utf8 } from '@distrokv/base';
 import { GrpcError } from '@distrokv/grpc';
-import { type KvError, PermanentError, bytes, connect, text } from '@distrokv/kv';
+import { type KvError, PermanentError, type Store, bytes, connect, text } from '@distrokv/kv';
+import { MALFORMED_NUMBER, NumberedWrite, etcdserverpb as pb } from '@distrokv/proto';
 import { startRealServer } from '../test-support/real-server.ts';
-import { setUp } from '../test-support/store-fixture.ts';
+import { setUp, track } from '../test-support/store-fixture.ts';
 import { slowTest } from '../test-support/tier.ts';
 
 const throttled = (): GrpcError => new GrpcError('resource-exhausted', 'etcdserver: too many requests');
@@ -56,10 +58,8 @@ slowTest('writes keep their order when they take several frames, or fill a flow-
 
 test('sets that keep their TTL are pipelined, and stay in order among large values', async (t) => {
   let [inFlight, most] = [0, 0];
-  const paths = new Set<string>();
-  const { kv } = await setUp(t, (path, send) => {
+  const { kv } = await setUp(t, (_path, send) => {
     most = Math.max(most, ++inFlight);
-    if (inFlight > 1) paths.add(path);
     return send().finally(() => inFlight--);
   });
   await kv.set('a', '0', { ttl: '1h' });
@@ -69,8 +69,7 @@ test('sets that keep their TTL are pipelined, and stay in order among large valu
     revisions,
     sizes.map((_, i) => i + 3),
   );
-  // Only this call goes to the log without a read.
-  assert.deepEqual([most > 1, [...paths]], [true, ['/distrokv.Keys/Write']]);
+  assert.ok(most > 1);
   assert.notEqual((await kv.entry('a')).expires, undefined);
 });
 
@@ -91,15 +90,153 @@ test('on etcd, which may reorder concurrent requests, a write waits for the resp
   assert.deepEqual([most, revisions], [1, [2, 3, 4, 5]]);
 });
 
-test('a refused set is repeated unless a later one has overtaken it', async (t) => {
+test('a refused set is repeated, and so are those behind it', async (t) => {
   let puts = 0;
   const { kv } = await setUp(t, (path, send) =>
-    path.endsWith('/Put') && [2, 4].includes(++puts) ? send('request').then(() => Promise.reject(throttled())) : send(),
+    path.endsWith('/Put') && [2, 5].includes(++puts) ? send('request').then(() => Promise.reject(throttled())) : send(),
   );
-  const outcomes = ['1', '2', '3', '4'].map((value) =>
-    kv.set('a', value).catch(({ reason, retryable }: KvError) => `${reason} ${retryable}`),
+  assert.deepEqual(await Promise.all(['1', '2', '3', '4'].map((value) => kv.set('a', value))), [2, 3, 4, 5]);
+});
+
+test('whichever call a proxy delays, writes of all kinds resolve, and in their order', async (t) => {
+  for (let delayed = 1; delayed <= 7; delayed++) {
+    let calls = -Infinity;
+    const { kv } = await setUp(t, async (_path, send) => {
+      if (++calls !== delayed) return send();
+      await send('request');
+      for (let i = 0; i < 20; i++) await new Promise(setImmediate);
+      return send('options');
+    });
+    await kv.set('other', '');
+    calls = 0;
+    const results = await Promise.all([
+      kv.set('a', '1'),
+      kv.delete('a'),
+      kv.delete('a'),
+      kv.set('a', '2', { ifAbsent: true }),
+      kv.touch('a', '1h'),
+      kv.set('a', '3', { ifAbsent: true }).catch(({ code }: KvError) => code),
+      kv.set('a', '4'),
+    ]);
+    assert.deepEqual([results, await kv.get('a')], [[3, true, false, 5, true, 'conflict', 7], '4'], `call ${delayed}`);
+  }
+});
+
+test('on a member that rejects the place of a write, as 0.8.0 does, each write waits for its predecessor', async (t) => {
+  let [inFlight, most, rejected] = [0, 0, 0];
+  const { kv } = await setUp(t, (_path, send, request) => {
+    if (request instanceof NumberedWrite && request.place !== undefined) {
+      rejected++;
+      return send('request').then(() => Promise.reject(new GrpcError('internal', MALFORMED_NUMBER)));
+    }
+    most = Math.max(most, ++inFlight);
+    return send().finally(() => inFlight--);
+  });
+  const burst = (): Promise<number[]> => Promise.all(['1', '2', '3', '4'].map((value) => kv.set('a', value)));
+  assert.deepEqual([await burst(), await burst(), most, rejected], [[2, 3, 4, 5], [6, 7, 8, 9], 1, 3]);
+});
+
+test('a cancelled write that arrives late overwrites no later one, and holds up no other key', async (t) => {
+  const abandoned: Record<string, (kv: Store, call: { signal: AbortSignal }) => Promise<unknown>> = {
+    set: (kv, call) => kv.set('a', 'late', call),
+    'set with a TTL': (kv, call) => kv.set('a', 'late', { ...call, ttl: '1h' }),
+    delete: (kv, call) => kv.delete('a', call),
+    clear: (kv, call) => kv.clear({ lt: 'b' }, call),
+    transaction: (kv, call) => kv.transaction(async (tx) => tx.set('a', 'late'), call),
+  };
+  for (const [name, write] of Object.entries(abandoned)) {
+    const [cancellation, cancelled, mayBar] = [new AbortController(), deferred<void>(), deferred<void>()];
+    let [holds, isOther, arrive] = [false, false, (): Promise<unknown> => Promise.resolve()];
+    const { kv } = await setUp(t, (path, send) => {
+      if (path.endsWith('/ResolveWrite')) return mayBar.promise.then(() => send());
+      if (!holds) return isOther ? cancelled.promise.then(() => send()) : send();
+      [holds, arrive] = [false, () => send('options')];
+      cancellation.abort();
+      return Promise.reject(new GrpcError('cancelled', 'the call was cancelled'));
+    });
+    await kv.set('a', 'first');
+    // A later write in the same slot would bar the late one by itself, so this one frees another slot last.
+    isOther = true;
+    const other = kv.set('other', '');
+    await new Promise(setImmediate);
+    holds = true;
+    await assert.rejects(write(kv, { signal: cancellation.signal }), { code: 'cancelled', maybeApplied: true });
+    cancelled.resolve();
+    await other;
+    const later = kv.set('a', 'last');
+    await kv.delete('unused');
+    mayBar.resolve();
+    await later;
+    await Promise.allSettled([arrive()]);
+    assert.equal(await kv.get('a'), 'last', name);
+  }
+});
+
+test('a write is not applied while an abandoned one of its key cannot be barred', async (t) => {
+  let [losesPut, isReachable] = [false, false];
+  const lost = (): Promise<never> => Promise.reject(new GrpcError('unavailable', 'the connection was lost'));
+  const fixture = await setUp(t, (path, send) => ((path.endsWith('/ResolveWrite') ? !isReachable : losesPut) ? lost() : send()));
+  const outcomeOf = async (write: Promise<unknown>): Promise<string> => {
+    const tracked = track(write);
+    await fixture.until(() => tracked.state !== 'pending');
+    return tracked.state;
+  };
+  await fixture.kv.set('a', 'first');
+  losesPut = true;
+  assert.equal(await outcomeOf(fixture.kv.set('a', 'lost')), 'unknown-outcome');
+  losesPut = false;
+  assert.deepEqual([await outcomeOf(fixture.kv.set('a', 'early')), await fixture.kv.get('a')], ['unreachable', 'first']);
+  isReachable = true;
+  assert.equal(await outcomeOf(fixture.kv.set('a', 'last')), 'resolved');
+});
+
+test('a write that is cancelled while the member reads from its disk overwrites no later one', async (t) => {
+  const { channel, kv } = await setUp(t);
+  await kv.set('a', 'first');
+  let reads = 0;
+  forceYields((point) => point === 'disk-read' && reads++ < 3);
+  t.after(() => forceYields(undefined));
+  const [key, cancellation] = [utf8('a'), new AbortController()];
+  const txn = pb.TxnRequest.create({
+    compare: [pb.Compare.create({ key, rangeEnd: utf8('b'), result: pb.CompareResult.GREATER })],
+    success: [{ request: { case: 'requestPut', value: pb.PutRequest.create({ key, value: utf8('late') }) } }],
+  });
+  // A caller in the member's own process has no number that could be barred.
+  const cancelled = channel.unary(pb.KV.methods.txn, txn, { signal: cancellation.signal });
+  for (let i = 0; i < 10; i++) await Promise.resolve();
+  cancellation.abort();
+  await assert.rejects(cancelled, { code: 'cancelled' });
+  await channel.unary(pb.KV.methods.put, pb.PutRequest.create({ key, value: utf8('last') }));
+  await kv.set('other', '');
+  assert.equal(await kv.get('a'), 'last');
+});
+
+test('a transaction commits after the earlier writes to its keys', async (t) => {
+  const { kv } = await setUp(t);
+  const append = (): Promise<void> => kv.transaction(async (tx) => tx.set('a', `${await tx.get('a')}t`));
+  await Promise.all([kv.set('a', '1'), kv.set('a', '2'), kv.setMany([['a', '3']]), kv.transaction(async (tx) => tx.set('a', 'last'))]);
+  assert.equal(await kv.get('a'), 'last');
+  await Promise.all([kv.set('a', '1'), kv.update('a', (old) => `${old}u`), kv.update('a', (old) => `${old}u`), append(), append()]);
+  assert.equal(await kv.get('a'), '1uutt');
+  await Promise.all([kv.set('b', '1'), kv.set('b', '2'), kv.clear({}), kv.transaction(async (tx) => tx.set('c', 'kept'))]);
+  assert.deepEqual(await kv.list().toArray(), [['c', 'kept']]);
+});
+
+test('transactions that wait for a busy counter do not split the commit of its increments', async (t) => {
+  const { kv } = await setUp(t);
+  const increments: Promise<unknown>[] = [];
+  const add = (): unknown => increments.push(kv.increment('n'));
+  const transactions = Array.from({ length: 20 }, () =>
+    kv.transaction(async (tx) => {
+      tx.increment('n');
+      add();
+      queueMicrotask(() => queueMicrotask(add));
+    }),
   );
-  assert.deepEqual([await Promise.all(outcomes), await kv.get('a')], [[2, 'overloaded true', 3, 4], '4']);
+  await Promise.all(transactions);
+  await Promise.all(increments);
+  const { value, revision } = await kv.entry('n');
+  assert.deepEqual([value, revision], ['60', 1 + 2 + 20]);
 });
 
 test('overlapping replacements of a job leave the last value', async (t) => {

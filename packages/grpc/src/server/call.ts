@@ -135,6 +135,10 @@ export abstract class Call implements ServerCall, Expirable {
     return this.request.timeoutMs;
   }
 
+  get isCancelled(): boolean {
+    return this.#cancelled;
+  }
+
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
       this.#controller = new AbortController();

@@ -60,6 +60,8 @@ export interface ServerCall {
    * completed. It is created on first access.
    */
   readonly signal: AbortSignal;
+  /** Like `signal.aborted`, without creating the signal. */
+  readonly isCancelled?: boolean;
   /**
    * Ends the call with `error` without waiting for the handler, for which the call is then canceled. Messages that are
    * already queued are still sent, and later ones are dropped. It has no effect if the call has ended.

@@ -19,6 +19,9 @@ const MAX_BATCH_CALLS = 1000;
 /** A request gives up as much as this before its timeout, rather than make an attempt that has no time left. */
 const EARLY_MS = 1000;
 
+/** The batch of a call that only waits until it is first in its line. It never runs. */
+const FOLLOWER: Batch<undefined, undefined> = { kind: undefined, run: () => Promise.resolve() };
+
 /** The part of the session that the order uses. */
 interface OrderSession {
   readonly client: Client;
@@ -97,9 +100,26 @@ export class KeyOrder {
     }
   }
 
-  /** Runs a write in its turn. Writes of the same `kind` are pipelined, so each must be a single request. */
-  write<A>(key: Uint8Array, options: Guard, send: Send<A>, kind?: string): Promise<A> {
-    return this.add(key, send, options, { kind, run: pipeline } as Batch<Send<A>, A>);
+  /** Runs a write alone, in its turn. */
+  write<A>(key: Uint8Array, options: Guard, send: Send<A>): Promise<A> {
+    return this.add(key, send, options, { kind: undefined, run: pipeline } as Batch<Send<A>, A>);
+  }
+
+  /** Like `write`, for a single request, which need not wait for the responses to others of its kind. `send` must not throw. */
+  pipeline<A>(key: Uint8Array, options: Guard, send: Send<A>): Promise<A> {
+    return this.add(key, send, options, { kind: 'pipeline', run: pipeline } as Batch<Send<A>, A>);
+  }
+
+  /** Resolves when the calls that are writing these keys have ended. Later calls do not wait for the caller. */
+  follow(keys: Iterable<Uint8Array>, options: Call): Promise<unknown> | undefined {
+    if (!this.#hasSole && this.#lines.size === 0 && this.#ranges.size === 0) return undefined;
+    const turns: Promise<unknown>[] = [];
+    for (const key of keys) {
+      const line = this.tryEnter(key);
+      if (line === undefined) turns.push(this.add(key, undefined, options, FOLLOWER));
+      else this.leave(line, undefined);
+    }
+    return turns.length === 0 ? undefined : Promise.all(turns);
   }
 
   /** Runs a call in its turn, in one batch with its neighbors that have the same `batch` and `holding`. */
@@ -287,8 +307,10 @@ function nextBatch(calls: ReadonlySet<QueuedCall>, limit: number): QueuedCall[] 
   const batch: QueuedCall[] = [];
   for (const call of calls) {
     const [first] = batch;
-    if (first !== undefined && (batch.length === limit || !canShare(first, call))) break;
-    batch.push(call);
+    if (call.batch === FOLLOWER) {
+      if (first === undefined) call.resolve(undefined);
+    } else if (first === undefined || (batch.length < limit && canShare(first, call))) batch.push(call);
+    else break;
   }
   return batch;
 }

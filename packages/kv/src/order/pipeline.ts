@@ -26,16 +26,17 @@ export interface Batch<I, R> {
 /** The options of a write, which must reach `Session.read` and `Session.write`. */
 export interface WriteCall extends Guard {
   readonly pipeline?: Pipeline | undefined;
+  readonly position?: number | undefined;
   /** For a call that has spent some of its timeout in the line, the monotonic time at which that ends. */
   readonly deadlineMs?: number | undefined;
 }
 
-/** It must reject instead of throwing, if it has a `kind`. */
 export type Send<A> = (call: WriteCall) => Promise<A>;
 
 /**
- * Sends the writes on one connection, and each only once. A write leaves when all of its predecessor is in the output of that
- * connection. If flow control holds a part back, or the server may reorder requests, the rest return to the line.
+ * Sends the writes on one connection, and each only once. The member applies them in the order of their positions, or refuses them.
+ * A write leaves when all of its predecessor is in the output of that connection. If flow control holds a part back, or the
+ * positions would not be checked, the rest return to the line.
  *
  * So do those that had no effect, unless a later one was applied or may have been. They then fail, because sending them again
  * would reverse the order.
@@ -47,9 +48,8 @@ export async function pipeline<A>(calls: readonly BatchedCall<Send<A>, A>[], opt
   const writes: Promise<A>[] = [];
   for (const { input, options: own } of calls) {
     const mayFollow = await new Promise<boolean>((resolve) => {
-      // A server that numbers writes is DistroKV, which takes requests as they arrive. etcd runs each in its own goroutine.
-      shared.onSent = (isWhole) => resolve(isWhole && shared.route?.keepsNumbers === true);
-      const write = input({ signal: own.signal, pipeline: shared });
+      shared.onSent = (isWhole) => resolve(isWhole && shared.id !== undefined && shared.route?.keepsNumbers === true);
+      const write = input({ signal: own.signal, pipeline: shared, position: writes.length });
       writes.push(write);
       write.then(
         () => resolve(true),

@@ -12,7 +12,7 @@ import type { Prefix, Space } from '../space.ts';
 import { SKIPPED, decodeOrSkip, pages } from '../spaces/listing.ts';
 import { type Namespace, namespaceOf } from '../spaces/namespace.ts';
 import { readExpiry } from '../spaces/reads.ts';
-import { commitAll, kindOf, touchKey } from '../spaces/writes.ts';
+import { commitAll, touchKey } from '../spaces/writes.ts';
 import { type Expiry, MAX_TTL_MS, toExpiry } from '../ttl.ts';
 
 /** Options for {@link sessionStore}. */
@@ -85,7 +85,7 @@ export function sessionStore<S extends object>(
     const value = method === 'set' ? sessionCodec.encode(data) : undefined;
     const send = (call: Call): Promise<unknown> =>
       value === undefined ? touchKey(session, key, expiry, call) : commitAll(session, [], [{ key, value, expiry }], call);
-    await session.accept(() => session.order.write(key, {}, send, kindOf(method, expiry)));
+    await session.accept(() => session.order.pipeline(key, {}, send));
   };
   const callBack = <T>(work: Promise<T>, done: Callback<T> | undefined): void => {
     const finish: Callback<T> = (...outcome) => warnIfRejected(ns.session.env, 'a callback of the session store', done?.(...outcome));

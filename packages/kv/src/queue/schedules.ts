@@ -88,12 +88,7 @@ async function store(session: Session, key: Uint8Array, wanted: StoredSchedule, 
 
 export async function unschedule(session: Session, keys: QueueKeys, name: string, options: Call): Promise<boolean> {
   const key = keys.of('schedule', checkName('name', name));
-  const { deleted } = await session.order.write(
-    key,
-    options,
-    (turn) => session.write(turn, (call) => session.client.delete(key, call)),
-    'plain',
-  );
+  const { deleted } = await session.order.pipeline(key, options, (turn) => session.write(turn, (call) => session.client.delete(key, call)));
   return deleted > 0;
 }
 

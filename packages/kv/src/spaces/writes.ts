@@ -21,10 +21,8 @@ export async function set<V, K>(ns: Namespace<V, K>, key: K, value: V, options: 
   const { session } = ns;
   const { write, conditions } = putOfSet(ns, key, value, options);
   const line = session.order.tryEnter(write.key);
-  if (line === undefined) {
-    const kind = kindOf('set', write.expiry, options.ifAbsent === true ? 0 : options.ifRevision);
-    return (await session.order.write(write.key, options, (call) => sendPut(session, conditions, write, call), kind)).header?.revision ?? 0;
-  }
+  if (line === undefined)
+    return (await session.order.pipeline(write.key, options, (call) => sendPut(session, conditions, write, call))).header?.revision ?? 0;
   let failure: unknown;
   try {
     return (await sendPut(session, conditions, write, options)).header?.revision ?? 0;
@@ -53,12 +51,6 @@ export function putOfSet<V, K>(
 function sendPut(session: Session, conditions: readonly Condition[], write: Put, call: Call): Promise<Pick<pb.PutResponse, 'header'>> {
   if (conditions.length > 0 || write.expiry !== undefined) return commitAll(session, conditions, [write], call);
   return session.write(call, (signal) => session.client.put(write.key, write.value, signal));
-}
-
-/** Writes of one kind take the same path through the server, so they stay in order when they are pipelined. */
-export function kindOf(method: 'set' | 'delete' | 'touch', expiry: Put['expiry'], ifRevision?: number): string {
-  if (method !== 'touch' && expiry === undefined && ifRevision === undefined) return 'plain';
-  return `${method} ${ifRevision} ${typeof expiry}`;
 }
 
 export async function setMany<V, K>(ns: Namespace<V, K>, pairs: Iterable<Pair<K, V>>, options: SetManyOptions): Promise<number> {
@@ -131,7 +123,7 @@ export async function remove<V, K>(
     deleteRange(session, conditions, singleKeyRange(fullKey), companions && singleKeyRange(companions.deleted.encodeKey(key)), call);
   const deleting = companions
     ? session.order.writeAll([fullKey, companions.ordered.encodeKey(key)], options, () => send(options))
-    : session.order.write(fullKey, options, send, kindOf('delete', undefined, options.ifRevision));
+    : session.order.pipeline(fullKey, options, send);
   return (await deleting) > 0;
 }
 
@@ -181,7 +173,7 @@ export async function deleteRange(
 export async function touch<V, K>(ns: Namespace<V, K>, key: K, ttl: Ttl, options: Call): Promise<boolean> {
   const expiry = expiryOfTouch(ns.session, ttl, options);
   const [{ session }, fullKey] = [ns, ns.encodeKey(key)];
-  return session.order.write(fullKey, options, (call) => touchKey(session, fullKey, expiry, call), kindOf('touch', expiry));
+  return session.order.pipeline(fullKey, options, (call) => touchKey(session, fullKey, expiry, call));
 }
 
 /** Validates the arguments of `touch`. */

@@ -1,7 +1,7 @@
 // The encoding of commands in the Raft log: the caller and the number of the write, if there are any, then the tag and the
 // request as the command's row encodes it. packages/mvcc/FORMAT.md specifies the bytes.
 import { EMPTY, VarintReader, copyRange } from '@distrokv/base';
-import { decodeWriteId, encodeWriteId, type keyspb, writeIdLength } from '@distrokv/proto';
+import { type PipelinePlace, decodeWriteId, encodeWriteId, type keyspb, writeIdLength } from '@distrokv/proto';
 import { CallerReader, encodeCaller } from '../auth/commands.ts';
 import { NUMBERED } from '../commands/sessions.ts';
 import { type Command, type Unguarded, commands, definitionOf, kindsByTag } from '../commands/table.ts';
@@ -27,6 +27,8 @@ export class LogCommand {
    * an early error would leave its outcome unknown, or `always`. It is not part of the encoding.
    */
   outageWait: 'never' | 'if-submitted' | 'always' = 'never';
+  /** Set for a pipelined write, which the proposer keeps in order. It is not part of the encoding either. */
+  place: PipelinePlace | undefined = undefined;
   readonly #caller: Uint8Array;
   readonly #writeId: keyspb.WriteId | undefined;
   readonly #tag: number;

@@ -1,7 +1,7 @@
 // The way of a client's command into the Raft log. Its row in the command table fills in the stages:
 //
 //   feature level → space → the user's write rate → the tenant's share of space → size → gate → fair queue → replica
-import type { ServerCall } from '@distrokv/grpc';
+import { GrpcError } from '@distrokv/grpc';
 import {
   ApiError,
   type Caller,
@@ -17,16 +17,13 @@ import {
   owned,
 } from '@distrokv/mvcc';
 import { keyspb, etcdserverpb as pb } from '@distrokv/proto';
-import { waitsOutOutage, outageWaitOfWrite } from '../common/clients.ts';
+import { type NumberedCall as Call, waitsOutOutage, outageWaitOfWrite } from '../common/clients.ts';
 import type { Replica } from '../consensus/replica/replica.ts';
 import type { HistoryShares } from './history-shares.ts';
 import { asTxn, namesReservedLease, proposeWithReservedLease } from './reserved-lease.ts';
 import type { Sender } from './sender.ts';
 import type { Quota } from '../data-dir/storage/storage-quota.ts';
 import type { WriteGate } from './write-gate.ts';
-
-/** The call that a command comes from. The chain sets `writeId` if the client has numbered it. */
-type Call = ServerCall & { readonly writeId?: keyspb.WriteId };
 
 export interface ClientWritesOptions {
   readonly store: Pick<Store, 'alarms' | 'reads'>;
@@ -90,10 +87,14 @@ export class ClientWrites {
 
   #enqueue(command: Unguarded, author: Caller | undefined, call: Call, sender: Sender): Promise<CommandResult> {
     const { finish, gate, replica } = this.#options;
+    // A caller in this process has no number to bar, and may already have made its next write.
+    if (call.isCancelled === true && call.isOwnProcess === true)
+      return Promise.reject(new GrpcError('cancelled', 'the call was cancelled'));
     if (call.writeId !== undefined) command = { kind: command.kind, request: command.request, writeId: call.writeId } as Unguarded;
     const logged: LogCommand | ApiError = replica.proposer.encode(command, author);
     if (logged instanceof ApiError) return Promise.reject(logged);
     logged.outageWait = outageWaitOfWrite(call);
+    logged.place = call.place;
     const complete = (result: unknown): CommandResult | Promise<CommandResult> =>
       result instanceof Unfinished ? finish(result as Unfinished<CommandResult>, call) : (result as CommandResult);
     return gate.submit(sender, logged, call).then(complete);

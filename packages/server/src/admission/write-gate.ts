@@ -112,7 +112,7 @@ export class WriteGate {
     const scanned = await run(store.reads.scanCompares(txn), sender, signal);
     return scanned === txn
       ? write.logged
-      : Object.assign(new LogCommand(replaceTxn(command, scanned)), { outageWait: write.logged.outageWait });
+      : Object.assign(new LogCommand(replaceTxn(command, scanned)), { outageWait: write.logged.outageWait, place: write.logged.place });
   }
 
   #queue(sender: Sender, logged: LogCommand, call: WriteCall): Promise<CommandResult> {

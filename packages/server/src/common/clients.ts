@@ -2,8 +2,12 @@
 // decisions/0025-steering-clients.md says where each was checked. Any other client is treated as etcd would treat it.
 import type { ServerCall } from '@distrokv/grpc';
 import type { LogCommand } from '@distrokv/mvcc';
+import type { PipelinePlace, keyspb } from '@distrokv/proto';
 
 type Call = Pick<ServerCall, 'connection' | 'isOwnProcess' | 'metadata'>;
+
+/** The call of a write. The chain adds the number and the place that DistroKV's client may have given it. */
+export type NumberedCall = ServerCall & { writeId?: keyspb.WriteId; place?: PipelinePlace };
 
 /** The gRPC project's libraries name themselves `grpc-LANGUAGE/VERSION`, after the application's own name if it has one. */
 const GRPC_LIBRARY = /(?:^| )grpc-(?:go|java|c|node-js|typescript-distrokv)[/-]/;

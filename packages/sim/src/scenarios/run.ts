@@ -24,6 +24,7 @@
 // - membership.ts: automatic membership loses no write, never forms a second cluster, and converges.
 // - honest.ts: no burst of a well-behaved client fails or stalls.
 // - tenants.ts: a careless tenant neither fails nor delays a quiet one, and a revoked watch ends.
+// - order.ts: no write to a key is applied after a later one, whatever delays, repeats or abandons it.
 // - thresholds.ts: writes keep their order and leases live, whichever paths the drawn sizes and times select.
 //
 // The world checks Raft's invariants and every fail-stop, a witness checks linearizability, and at the end each member's derived state is checked.
@@ -56,6 +57,7 @@ import { repairScenario } from './repair.ts';
 import { ScenarioWitness } from './scenario-witness.ts';
 import { sweepScenario } from './sweep.ts';
 import { tenantsScenario } from './tenants.ts';
+import { orderScenario } from './order.ts';
 import { thresholdsScenario } from './thresholds.ts';
 import { burstAfterStallScenario, largeRequestsScenario, silentConnectionsScenario, slowDiskLeasesScenario } from './stress.ts';
 import { wideAreaScenario } from './wide-area.ts';
@@ -92,6 +94,7 @@ export type ScenarioName =
   | 'sweep'
   | 'honest'
   | 'tenants'
+  | 'order'
   | 'thresholds'
   | 'wide-area';
 
@@ -129,18 +132,20 @@ const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   sweep: sweepScenario,
   honest: honestScenario,
   tenants: tenantsScenario,
+  order: orderScenario,
   thresholds: thresholdsScenario,
   'wide-area': wideAreaScenario,
 };
 
 /**
- * No witness runs in the background of these. `gray` and `thresholds` have their own. The others restore older data on
- * purpose, so their witness begins after the recovery.
+ * No witness runs in the background of these. `gray` and `thresholds` have their own, and `order` starts it once it has
+ * enabled authentication. The others restore older data on purpose, so their witness begins after the recovery.
  */
 const UNWITNESSED: readonly ScenarioName[] = [
   'auto-recovery',
   'periodic-sync',
   'gray',
+  'order',
   'thresholds',
   'backup-faults',
   'backup-clones',
@@ -185,6 +190,7 @@ export function scenarioOf(seed: number): ScenarioName | undefined {
   if (seed % 200 === 38) return 'repair';
   if (seed % 100 === 54) return 'periodic-sync';
   if (seed % 100 === 36) return 'exactly-once';
+  if (seed % 100 === 34) return 'order';
   if (seed % 100 === 56) return 'batched-gets';
   if (seed % 100 === 42) return 'records';
   if (seed % 100 === 92) return 'bookings';

@@ -11,7 +11,7 @@ import type { Principal } from '../auth/principal.ts';
 import { type Read, type ReadKind, type ReadMemory, growIn } from '../../admission/read-queue.ts';
 import type { ServiceContext } from './context.ts';
 import { kvRows } from '../pipeline/methods.ts';
-import { waitsOutOutage } from '../../common/clients.ts';
+import { type NumberedCall, waitsOutOutage } from '../../common/clients.ts';
 import { authorize } from '../pipeline/policy.ts';
 import { txnEncodingCost } from './read/encode.ts';
 
@@ -34,7 +34,7 @@ export class Transactions {
   }
 
   /** `request` may be borrowed. If it is read-only, the chain has passed the read barrier. */
-  run(request: pb.TxnRequest, call: ServerCall, principal: Principal | undefined): TxnResult {
+  run(request: pb.TxnRequest, call: NumberedCall, principal: Principal | undefined): TxnResult {
     const { admission, store } = this.#context;
     if (isReadOnlyTxn(request))
       return admission.reads.admit(
@@ -46,7 +46,8 @@ export class Transactions {
         store.reads.waitForTxn(request),
       );
     const txn = { request, call, principal };
-    if (!this.#mayUseLeases(request, principal)) return this.#propose(txn);
+    // A read would not see the earlier writes of a pipeline.
+    if (call.place !== undefined || !this.#mayUseLeases(request, principal)) return this.#propose(txn);
     return request instanceof BorrowedTxn ? this.#compareAndSwap(txn, request) : this.#predictBranch(txn);
   }
 

@@ -11,7 +11,7 @@
 import { defined } from '@distrokv/base';
 import { EncodedMessage, GrpcError, type Handlers, type ServerCall } from '@distrokv/grpc';
 import { ApiError, StaleCallerError, isBorrowed, isReadOnlyTxn, owned } from '@distrokv/mvcc';
-import { type Method, NUMBER_PROBE, NumberedWrite, type Service, acceptingNumbers, etcdserverpb as pb, type keyspb } from '@distrokv/proto';
+import { type Method, NUMBER_PROBE, NumberedWrite, type Service, acceptingNumbers, etcdserverpb as pb } from '@distrokv/proto';
 import { memoryOfCall } from '../../admission/controller.ts';
 import { failureOf } from '../audit/outcome.ts';
 import type { Credentials } from '../../common/credentials.ts';
@@ -20,7 +20,7 @@ import { Interrupted, NotReady, afterEffect, noLeader, notSupportedForLearner } 
 import { type ServiceContext, isReplaced, statusOf } from '../handlers/context.ts';
 import { logInForCall } from '../handlers/login.ts';
 import type { ExpiryTask } from '../tasks/expiry.ts';
-import { waitsOutOutage, requiresLeader } from '../../common/clients.ts';
+import { type NumberedCall, waitsOutOutage, requiresLeader } from '../../common/clients.ts';
 import { type Serve, isUnderWay } from './handover.ts';
 import { ForwardedRead, InternalCall, type OuterCall } from './internal-call.ts';
 import { lasting } from './lasting-calls.ts';
@@ -271,10 +271,11 @@ function transportHandler(method: Method<unknown, unknown>, serve: Serve, borrow
  * Like a PING, the probe for numbers concerns only the connection, and passes no link.
  */
 function numbered(serve: Serve, decode: NonNullable<Endpoint['borrow']>, answersProbe: boolean): Serve {
-  const handler = (request: unknown, call: ServerCall & { writeId?: keyspb.WriteId }): unknown => {
+  const handler = (request: unknown, call: NumberedCall): unknown => {
     if (!(request instanceof NumberedWrite)) return serve(request, call);
     if (request.id === NUMBER_PROBE.id && answersProbe) return pb.TxnResponse.create({ succeeded: false });
-    call.writeId = request.id;
+    if (request.place !== undefined) call.place = request.place;
+    if (request.place === undefined || request.id.session !== 0) call.writeId = request.id;
     return serve(request.request, call);
   };
   return Object.assign(handler, { read: acceptingNumbers(decode) });

@@ -37,6 +37,9 @@ export const featureLevelHeld = (): GrpcError =>
     'this member must remain able to run an older version: restart it without --hold-feature-level first',
   );
 export const tooManyRequests = (): GrpcError => new GrpcError('resource-exhausted', 'etcdserver: too many requests', EXPECTED_ERROR);
+/** The write had no effect. See `write-pipelines.ts`. */
+export const outOfOrder = (): GrpcError =>
+  new GrpcError('aborted', 'etcdserver: write was not applied, because it is out of turn among the writes to its key', EXPECTED_ERROR);
 
 /**
  * The member may not serve clients yet (`readiness.ts`), and the request had no effect. The message begins like

@@ -102,6 +102,11 @@ export class Proposals {
     return this.#batchedBytes;
   }
 
+  /** The sequence number of the proposal that the next command joins. */
+  get openSequence(): number {
+    return this.#openBatch?.sequence ?? this.#sequence + 1;
+  }
+
   /** The size of the commands whose clients are waiting. */
   get waitingBytes(): number {
     return this.#waitingBytes;

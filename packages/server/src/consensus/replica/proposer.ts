@@ -5,6 +5,8 @@ import { runInSlices } from '../../common/time-slices.ts';
 import { MemberNotConnected } from './errors.ts';
 import type { FeatureLevels } from './feature-levels.ts';
 import type { ReplicaOptions } from './options.ts';
+import type { Proposals } from './proposals.ts';
+import { WritePipelines } from './write-pipelines.ts';
 
 /** How long the first administrative command of a feature level waits for members that are not connected. */
 const CONNECT_TIMEOUT_MS = 3000;
@@ -12,6 +14,7 @@ const CONNECT_POLL_MS = 100;
 
 export interface ProposerOptions extends Pick<ReplicaOptions, 'env' | 'maxCommandBytes' | 'store'> {
   readonly levels: FeatureLevels;
+  readonly proposals: Pick<Proposals, 'openSequence'>;
   readonly submit: Proposer['submit'];
 }
 
@@ -24,7 +27,13 @@ export class Proposer {
   constructor(options: ProposerOptions) {
     this.#options = options;
     this.levels = options.levels;
-    this.submit = options.submit;
+    const { proposals, store, submit } = options;
+    const pipelines = new WritePipelines({
+      submit,
+      openProposal: () => proposals.openSequence,
+      isSoleMember: () => store.members.length === 1,
+    });
+    this.submit = (command) => (command.place === undefined ? submit(command) : pipelines.submit(command, command.place));
   }
 
   /** Returns the error `request-too-large` instead of a command that exceeds the limit. */
