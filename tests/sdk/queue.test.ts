@@ -96,30 +96,26 @@ for (const kind of ['distrokv', 'etcd'] as const) {
       assert.equal((await queue.wait('last'))?.result, 6);
     });
 
-    testWithServer('the largest job that can be sent is retried, dies and is retried again, and its worker continues', async () => {
+    testWithServer('the largest job that can be sent is retried and dies, and its worker continues', async () => {
       const queue = kv.queue('large', text);
       const { id, bytes } = await sendLargest(queue);
       const sizes: number[] = [];
       await using _worker = queue.work((value) => assert.ok(sizes.push(value.length) > 2, 'as planned'), { attempts: 2 });
       const dead = await queue.wait(id);
       assert.deepEqual([dead?.state, dead?.error?.message], ['dead', 'as planned']);
-      await queue.retry(id);
-      assert.equal(await queue.wait(id), undefined);
-      assert.deepEqual([sizes, await kv.space('large/', text).keys().toArray()], [[bytes, bytes, bytes], []]);
+      assert.equal(await queue.wait(await queue.send('small')), undefined);
+      assert.deepEqual(sizes, [bytes, bytes, 'small'.length]);
     });
 
-    testWithServer('retrying the largest job records its position before a worker can take it', async (endpoints) => {
+    testWithServer('a retry that is too large rejects, and changes nothing', async () => {
       const queue = kv.queue('large-retry', text);
       const { id } = await sendLargest(queue);
       {
         await using _worker = queue.work(() => assert.fail('as planned'), { attempts: 1 });
         await queue.wait(id);
       }
-      await queue.retry(id);
-      await using client = createClient({ endpoints });
-      const { kvs } = await client.get('large-retry/', { prefix: true, keysOnly: true });
-      const folders = kvs.toSorted((a, b) => a.modRevision - b.modRevision).map(({ key }) => Buffer.from(key).toString().split('/')[1]);
-      assert.deepEqual(folders, ['job', 'todo']);
+      await assert.rejects(queue.retry(id), { code: 'too-large', maybeApplied: false });
+      assert.deepEqual(await kv.space('large-retry/', text).keys().toArray(), [`dead/${id}`, `reason/${id}`]);
     });
 
     if (kind === 'etcd') return;

@@ -24,7 +24,6 @@ import {
 import type { Connection } from '../connection.ts';
 import { decodeUtf8, toBytes } from '../keys/bytes.ts';
 import type { KeyValue } from '../keys/store-client.ts';
-import { errorMessage } from '../text.ts';
 
 const BLOCKED_GROUPS = { counted: 200, shown: 5 } as const;
 
@@ -53,8 +52,6 @@ export class QueueClient {
       const success = changes.map((change) => (change.value ? { requestPut: change } : { requestDeleteRange: change }));
       return (await this.#connection.call<{ succeeded?: boolean }>('kv/txn', { compare, success })).succeeded === true;
     },
-    put: (key, value) => this.#connection.call('kv/put', { key, value }),
-    isTooLarge: (error) => /too large|larger than/.test(errorMessage(error)),
   };
 
   /** It leaves out the values of jobs and their results, which can be large. */
