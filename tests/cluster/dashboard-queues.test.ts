@@ -156,10 +156,12 @@ test('the dashboard lists every state in pages, names the job that blocks a grou
   await hooks.send('fails', { group, id: 'blocker' });
   for (let i = 10; i < 22; i++) await hooks.send('follows', { group, id: `follower-${i}` });
   const ran: string[] = [];
+  let holds = 0;
   await using _worker = hooks.work(
     async (value, job) => {
       if (value === 'fails') throw new Error('503 from acme');
       if (value === 'hangs' && !job.signal.aborted) await once(job.signal, 'abort');
+      if (value === 'hangs') holds = await kv.count({ prefix: 'hooks/stopping/' });
       ran.push(job.id);
     },
     { concurrency: 2, backoff: () => '1h' },
@@ -183,10 +185,11 @@ test('the dashboard lists every state in pages, names the job that blocks a grou
   for (const label of ['Cancel job', 'Delete the job']) await click('Waiting jobs', label);
   await page.waitForText(/Waiting jobs\s+Highest priority first\.\s+follower-11/);
 
-  const running = await hooks.send('hangs');
-  await page.waitForText(new RegExp(`Running jobs\\s+By ID\\.\\s+${running}\\s+Attempt 1`));
+  const running = await hooks.send('hangs', { group: 'other' });
+  await page.waitForText(new RegExp(`Running jobs\\s+By ID\\.\\s+${running}\\s+Group other\\s+Attempt 1`));
   for (const label of ['Cancel job', 'Delete the job']) await click('Running jobs', label);
   await waitUntil('the handler has been aborted', async () => ran.includes(running));
+  assert.equal(holds, 1);
   for (const label of ['Cancel job', 'Delete the job']) await click('Blocked groups', label);
   await page.waitForText(/The queue has no unfinished jobs/);
   assert.deepEqual(ran, [running, ...Array.from({ length: 11 }, (_, i) => `follower-${11 + i}`)]);

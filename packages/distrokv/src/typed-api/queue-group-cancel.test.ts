@@ -6,7 +6,6 @@ import { type Job, type Queue, text } from '@distrokv/kv';
 import { type Fixture, type Interceptor, setUp } from '../test-support/store-fixture.ts';
 
 const group = 'a';
-const GRACE_MS = 5000;
 
 /** A handler that never ended would keep the process alive. */
 const untilEnd = (t: TestContext): Promise<void> => new Promise((resolve) => t.after(() => resolve()));
@@ -29,12 +28,11 @@ async function runFirst(t: TestContext, handler: (job: Job, queue: Queue<string>
 test('a cancelled handler is told at once, and only its own group waits until it has ended', async (t) => {
   let signal: AbortSignal | undefined;
   const cleanup = deferred<void>();
-  const { other, started, until, advance, now, warnings } = await runFirst(t, (job) => {
+  const { other, started, until, advance, count, warnings } = await runFirst(t, (job) => {
     ({ signal } = job);
     return cleanup.promise;
   });
   await until(() => signal !== undefined);
-  const cancelledMs = now();
   await other.cancel('first');
   await other.send('other group', { group: 'b' });
   await until(() => started.includes('other group'));
@@ -43,32 +41,64 @@ test('a cancelled handler is told at once, and only its own group waits until it
   assert.deepEqual(started, ['first', 'other group']);
   cleanup.reject(signal.reason);
   await until(() => started.includes('next'));
-  assert.deepEqual([now() - cancelledMs < GRACE_MS, warnings], [true, []]);
+  await until(async () => (await count('q/')) === 0);
+  assert.deepEqual(warnings, []);
 });
 
-test('a handler that has not used its signal does not hold up its group, and finds the signal aborted later', async (t) => {
+test('no worker starts the next job while a cancelled handler runs, however long that ignores its signal', async (t) => {
   let first: Job | undefined;
-  const { other, started, until, now } = await runFirst(t, (job) => {
+  const end = deferred<void>();
+  const { other, started, until, advance, count } = await runFirst(t, (job) => {
     first = job;
-    return untilEnd(t);
+    return end.promise;
   });
   await until(() => first !== undefined);
-  const cancelledMs = now();
+  other.work((value) => started.push(value));
+  await advance(100);
   await other.cancel('first');
-  await until(() => started.includes('next'));
-  assert.deepEqual([now() - cancelledMs < GRACE_MS, first?.signal.aborted], [true, true]);
+  // This worker finds the hold when it loads its view.
+  other.work((value) => started.push(value));
+  await advance(120_000);
+  assert.deepEqual([started, first?.signal.aborted], [['first'], true]);
+  end.resolve();
+  await until(async () => (await count('q/')) === 0);
+  assert.deepEqual(started, ['first', 'next']);
 });
 
-test('a handler that cancels its own job and waits for the next one holds up its group for five seconds', async (t) => {
-  let hasEnded = false;
-  const { started, until, now } = await runFirst(t, async ({ id, signal }, queue) => {
-    await queue.cancel(id);
-    await queue.wait('next');
-    hasEnded = signal.aborted;
+for (const event of ['times out', 'is cut off', 'is stopping'] as const)
+  test(`a group goes on after a cancellation if the worker ${event}`, async (t) => {
+    const { kv, connect, until, advance, disconnect } = await setUp(t);
+    const [other, started, stop, end] = [connect().queue('q', text), [] as string[], new AbortController(), deferred<void>()];
+    t.after(() => end.resolve());
+    for (const id of ['a1', 'a2', 'b1']) await other.send(id, { group: id[0], id });
+    const options = { concurrency: 2, ttl: '5s', signal: stop.signal, ...(event === 'times out' && { timeout: '5s' as const }) } as const;
+    kv.queue('q', text).work((id) => started.push(id) && (id === 'a1' ? end.promise : untilEnd(t)), options);
+    await until(() => started.length === 2);
+    if (event === 'is stopping') stop.abort();
+    other.work((id) => started.push(id));
+    await other.cancel('a1');
+    await advance(1000);
+    assert.equal(started.includes('a2'), false);
+    if (event === 'is stopping') end.resolve();
+    if (event === 'is cut off') disconnect();
+    await until(() => started.includes('a2'));
   });
-  const startedMs = now();
-  await until(() => hasEnded);
-  assert.deepEqual([started, now() - startedMs >= GRACE_MS], [['first', 'next'], true]);
+
+test('a job that is claimed between the read and the write of its cancellation holds up its group', async (t) => {
+  let txns = 0;
+  const { kv, connect, until, advance } = await setUp(t, async (path, send) => {
+    if (path.endsWith('/Txn') && ++txns === 2) await startWorkers();
+    return send();
+  });
+  const [other, started] = [connect().queue('q', text), [] as string[]];
+  for (const id of ['first', 'next']) await other.send(id, { group, id });
+  const startWorkers = async (): Promise<void> => {
+    for (let i = 0; i < 2; i++) other.work((id) => started.push(id) && untilEnd(t));
+    await until(() => started.length > 0);
+  };
+  assert.equal(await kv.queue('q', text).cancel('first'), true);
+  await advance(10_000);
+  assert.deepEqual(started, ['first']);
 });
 
 test('a job that is cancelled while the response to its claim is on its way does not start', async (t) => {
@@ -95,7 +125,8 @@ test('a worker that reloads its view stops the cancelled handler, and no other',
   const { kv, connect, admin, until, advance, disconnect, reconnect } = await setUp(t);
   const [other, signals] = [connect().queue('q', text), new Map<string, AbortSignal>()];
   for (const id of ['a1', 'a2', 'b1']) await other.send(id, { group: id[0], id });
-  kv.queue('q', text).work((id, job) => signals.set(id, job.signal) && untilEnd(t), { concurrency: 4 });
+  const end = deferred<void>();
+  kv.queue('q', text).work((id, job) => signals.set(id, job.signal) && end.promise, { concurrency: 4 });
   await until(() => signals.size === 2);
   disconnect();
   await advance(100);
@@ -104,5 +135,6 @@ test('a worker that reloads its view stops the cancelled handler, and no other',
   reconnect();
   await advance(3000);
   assert.deepEqual([signals.get('a1')?.aborted, signals.get('b1')?.aborted, signals.has('a2')], [true, false, false]);
+  end.resolve();
   await until(() => signals.has('a2'));
 });

@@ -1,4 +1,5 @@
 // The `Job` object that a handler receives, for the duration of one attempt.
+import { type Deferred, deferred } from '@distrokv/base';
 import { CancelScope } from '../cancel-scope.ts';
 import { registerClaim } from '../claims.ts';
 import { json } from '../codecs/json.ts';
@@ -10,8 +11,6 @@ import type { Job } from './types.ts';
 
 /** Every worker of the queue receives each progress report through its watch. */
 const MAX_PROGRESS_BYTES = 4096;
-/** How long a group waits for a cancelled handler. The handler may never end, or may itself be waiting for the next job. */
-const STOP_GRACE_MS = 5000;
 const progressCodec = json();
 
 export class RunningJob implements Disposable {
@@ -23,7 +22,7 @@ export class RunningJob implements Disposable {
   #monitoring: Disposable | undefined;
   #hasEnded = false;
   /** Defined while the job's group waits for the handler to stop. */
-  #stopping: CancelScope | undefined;
+  #stopped: Deferred<void> | undefined;
   #timeoutError: KvError | undefined;
   /** The latest progress that has not been sent, and the loop that sends it. */
   #progress: Uint8Array | undefined;
@@ -63,21 +62,16 @@ export class RunningJob implements Disposable {
     return await Promise.race([work, timedOut]);
   }
 
-  /**
-   * Aborts the job's signal, and resolves when the handler has ended or has had its time to. It returns undefined if the
-   * handler has not used the signal, and so will not react.
-   */
+  /** Aborts the job's signal, and resolves when the attempt has ended. It returns undefined if that has ended already. */
   stop(): Promise<void> | undefined {
-    if (this.#held === undefined || this.#hasEnded) return undefined;
+    if (this.#hasEnded) return undefined;
     this.#abortAsLost();
-    this.#stopping = new CancelScope(this.#session.env.timers);
-    this.#stopping.abortAfter(STOP_GRACE_MS);
-    return this.#stopping.whenAborted;
+    return (this.#stopped ??= deferred<void>()).promise;
   }
 
   [Symbol.dispose](): void {
     this.#hasEnded = true;
-    this.#stopping?.abortAfter(0);
+    this.#stopped?.resolve();
     this.#monitoring?.[Symbol.dispose]();
     this.#held?.abortAfter(0, this.#timeoutError ?? new KvError('lost', 'the job has ended'));
     this.#held?.[Symbol.dispose]();

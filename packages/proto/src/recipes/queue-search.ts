@@ -8,7 +8,7 @@ import { readFailure } from './queue-records.ts';
 const SCHEDULE_HEADER = /^\{"cron":.*,"nextMs":\d+\}\n/;
 const MAX_VISITED_FOLDERS = 300;
 const CONCURRENCY = 3;
-const QUEUE_FOLDERS = ['busy', 'dead', 'error', 'job', 'next', 'reason', 'result', 'schedule', 'slot', 'todo', 'tries'];
+const QUEUE_FOLDERS = ['busy', 'dead', 'error', 'job', 'next', 'reason', 'result', 'schedule', 'slot', 'stopping', 'todo', 'tries'];
 const QUEUE_ENTRIES = new Set([...QUEUE_FOLDERS.map((folder) => `${folder}/`), 'paused', 'window']);
 const LIKELY_NAME = /queue|job|task|work/i;
 

@@ -6,7 +6,7 @@
 // - A write with `holding: job` takes effect only while that job is the oldest of its group.
 // - The acknowledged sends of one store to one group are committed in the order of their calls.
 // - The IDs that one store generates ascend, so that its dead jobs are listed in that order too.
-// - A worker tells a cancelled handler to stop, and gives it time to, before it starts another job of that group.
+// - A worker tells a cancelled handler to stop, and waits for it, before it starts another job of that group.
 //
 // The order of a group is that of the events, so it does not depend on the create revisions that workers use. The checker parses
 // the stored keys itself, and so also holds the queue to its documented format.

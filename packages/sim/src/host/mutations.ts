@@ -277,8 +277,8 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: 'queue: a group does not wait for its cancelled handler',
-    file: 'kv/dist/queue/queue-view.js',
-    find: 'this.#heldGroups.add(name);',
+    file: 'kv/dist/queue/group-holds.js',
+    find: 'this.#local.add(group);',
     replace: '',
     scenario: 'job-groups',
     ciSeed: 78,

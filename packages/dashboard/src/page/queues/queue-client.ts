@@ -47,9 +47,14 @@ export class QueueClient {
   readonly #keys: QueueKeys;
   readonly #connection: Connection;
   readonly #writer: QueueWriter = {
-    swap: async (expected, changes) => {
-      const compare = [{ key: expected.key, target: 'MOD', result: 'EQUAL', modRevision: expected.modRevision }];
-      const success = changes.map((change) => (change.value ? { requestPut: change } : { requestDeleteRange: change }));
+    swap: async (expected, changes, claim) => {
+      const compare = [
+        { key: expected.key, target: 'MOD', result: 'EQUAL', modRevision: expected.modRevision },
+        ...(claim ? [{ key: claim.key, target: 'CREATE', result: 'EQUAL', createRevision: claim.createRevision }] : []),
+      ];
+      const success = changes.map(({ key, value, lease = 0n }) =>
+        value ? { requestPut: { key, value, lease: `${lease}` } } : { requestDeleteRange: { key } },
+      );
       return (await this.#connection.call<{ succeeded?: boolean }>('kv/txn', { compare, success })).succeeded === true;
     },
   };
@@ -150,5 +155,6 @@ function pairsOf({ kvs = [] }: RangeResponse): QueuePair[] {
     createRevision: Number(kv.create_revision),
     modRevision: Number(kv.mod_revision),
     version: Number(kv.version),
+    lease: BigInt(kv.lease ?? 0),
   }));
 }
