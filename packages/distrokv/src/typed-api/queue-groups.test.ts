@@ -281,3 +281,29 @@ test('a worker reads its groups again if the history is compacted while it start
   };
   assert.deepEqual(await drain(), numbers(3));
 });
+
+test('a claim that succeeds in a restored store does not start a job whose predecessor has returned', async (t) => {
+  const [restored, reloading] = [deferred<void>(), deferred<void>()];
+  const started: string[] = [];
+  let txnsAfterStart = 0;
+  const { kv, admin, restart, until, advance, count } = await setUp(t, async (path, send) => {
+    // The first transaction completes `a`, and the second claims `b`.
+    if (started.length > 0 && path.endsWith('/Txn') && ++txnsAfterStart === 2) await restored.promise;
+    if (txnsAfterStart >= 2 && path.endsWith('/Range')) await reloading.promise;
+    return send();
+  });
+  const jobs = ['a', 'b'].map((id) => `q/todo/g/000000000000001/0/ada/${id}`);
+  for (const key of jobs) await admin.put(key, '');
+  kv.queue('q', text).work((_, { id }) => void started.push(id));
+  await until(() => txnsAfterStart === 2);
+  const { leases } = await admin.leases();
+  await restart('empty');
+  for (const key of jobs) await admin.put(key, '');
+  for (const { id } of leases) await admin.leaseGrant(30, { id });
+  restored.resolve();
+  await until(async () => (await count('q/busy/')) === 1 || started.length > 1);
+  await advance(1000);
+  reloading.resolve();
+  await until(async () => (await count('q/')) === 0);
+  assert.deepEqual(started, ['a', 'a', 'b']);
+});
