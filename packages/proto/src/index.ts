@@ -14,6 +14,8 @@ export * from './recipes/queue-control.ts';
 export * from './recipes/queue-jobs.ts';
 export * from './recipes/queue-keys.ts';
 export * from './recipes/queue-listing.ts';
+export * from './recipes/queue-nesting.ts';
+export * from './recipes/queue-reading.ts';
 export * from './recipes/queue-records.ts';
 export * from './recipes/queue-search.ts';
 export * from './recipes/txn-builders.ts';

@@ -65,7 +65,7 @@ export class Scheduler {
   apply({ key, value, modRevision }: mvccpb.KeyValue, isPut: boolean): void {
     const name = this.#keys.idIn('schedule', key);
     if (name === undefined) return;
-    const stored = isPut ? decodeSchedule(Uint8Array.from(value)) : undefined;
+    const stored = isPut ? decodeSchedule(name, Uint8Array.from(value)) : undefined;
     if (stored === undefined) this.#schedules.delete(name);
     else this.#schedules.set(name, { ...stored, modRevision });
     this.#wakeup.notify();

@@ -17,6 +17,8 @@ const MAX_VALUE_BYTES = 64 << 10;
 const NEWLINE = 0x0a;
 
 export interface StoredSchedule {
+  /** The name that `schedule` was given. Releases up to 0.8.0 do not store it. */
+  readonly name?: string | undefined;
   readonly cron: string;
   readonly timeZone: string;
   readonly priority: number;
@@ -26,15 +28,16 @@ export interface StoredSchedule {
 }
 
 /** A line of JSON, followed by the job's value. */
-export function encodeSchedule({ cron, timeZone, priority, nextMs, value }: StoredSchedule): Uint8Array {
-  return concatBytes([encodeRecord({ cron, timeZone, priority, nextMs }), utf8('\n'), value]);
+export function encodeSchedule({ name, cron, timeZone, priority, nextMs, value }: StoredSchedule): Uint8Array {
+  return concatBytes([encodeRecord({ cron, timeZone, name, priority, nextMs }), utf8('\n'), value]);
 }
 
-/** Returns undefined if a queue did not write the bytes. */
-export function decodeSchedule(bytes: Uint8Array): StoredSchedule | undefined {
+/** Returns undefined if no queue has written the bytes under this name. A queue that is nested in `schedule/` has used a shorter one. */
+export function decodeSchedule(name: string, bytes: Uint8Array): StoredSchedule | undefined {
   const end = bytes.indexOf(NEWLINE);
-  const header = end < 0 ? undefined : parseRecord(bytes.subarray(0, end), { cron: '', timeZone: '', priority: 0, nextMs: 0 });
-  return header && { ...header, value: bytes.subarray(end + 1) };
+  const header: Omit<StoredSchedule, 'value'> | undefined =
+    end < 0 ? undefined : parseRecord(bytes.subarray(0, end), { cron: '', timeZone: '', priority: 0, nextMs: 0 });
+  return header !== undefined && (header.name ?? name) === name ? { ...header, value: bytes.subarray(end + 1) } : undefined;
 }
 
 /**
@@ -69,14 +72,14 @@ export async function schedule(
   const key = keys.of('schedule', checkName('name', name));
   const firstMs = nextTimeMs({ cron, timeZone }, session.env.clock.wallMs());
   if (firstMs === undefined) throw new TypeError(`schedule: the cron expression ${JSON.stringify(cron)} matches no future time`);
-  await session.order.write(key, options, (call) => store(session, key, { cron, timeZone, priority, nextMs: firstMs, value }, call));
+  await session.order.write(key, options, (call) => store(session, key, { name, cron, timeZone, priority, nextMs: firstMs, value }, call));
 }
 
 /** An unchanged expression keeps its next time. */
-async function store(session: Session, key: Uint8Array, wanted: StoredSchedule, options: Call): Promise<void> {
+async function store(session: Session, key: Uint8Array, wanted: StoredSchedule & { readonly name: string }, options: Call): Promise<void> {
   for (;;) {
     const [pair] = (await session.read(options, (call) => session.client.get(key, call))).kvs;
-    const old = pair && decodeSchedule(pair.value);
+    const old = pair && decodeSchedule(wanted.name, pair.value);
     const encoded = encodeSchedule(
       old?.cron === wanted.cron && old.timeZone === wanted.timeZone ? { ...wanted, nextMs: old.nextMs } : wanted,
     );
@@ -96,9 +99,10 @@ export async function listSchedules(session: Session, keys: QueueKeys, options: 
   const { key: from, rangeEnd } = keys.range('schedule');
   const { kvs } = await session.read(options, (call) => session.client.get(from, { rangeEnd, ...call }));
   return kvs.flatMap(({ key, value }) => {
-    const stored = decodeSchedule(value);
+    const name = keys.idIn('schedule', key) as string;
+    const stored = decodeSchedule(name, value);
     if (stored === undefined) return [];
     const { cron, timeZone, priority, nextMs } = stored;
-    return { name: keys.idIn('schedule', key) as string, cron, timeZone, priority, next: dateAt(nextMs) };
+    return { name, cron, timeZone, priority, next: dateAt(nextMs) };
   });
 }

@@ -108,6 +108,8 @@ export interface Companions<K> {
   readonly deleted: Namespace<unknown, K>;
   /** The deletion also takes its turn among the writes to the namesake. */
   readonly ordered: Namespace<unknown, K>;
+  /** Rejects if `clear` must not delete these keys and their namesakes, and otherwise returns its further conditions. */
+  readonly checkClear: (range: Range, deleted: Range, call: Call) => Promise<readonly Condition[]>;
 }
 
 export async function remove<V, K>(
@@ -150,9 +152,10 @@ export async function clear<V, K>(ns: Namespace<V, K>, bounds: Bounds<K>, option
   if (range === undefined) return checkClaim(session, options).then(() => 0);
   const conditions = claimConditions(options.holding);
   const [deleted, ordered] = [companions?.deleted.range(bounds), companions?.ordered.range(bounds)];
-  return session.order.deleteRanges(ordered ? [range, ordered] : [range], options, () =>
-    deleteRange(session, conditions, range, deleted, options),
-  );
+  return session.order.deleteRanges(ordered ? [range, ordered] : [range], options, async () => {
+    const further = companions && deleted ? await companions.checkClear(range, deleted, options) : [];
+    return deleteRange(session, [...conditions, ...further], range, deleted, options);
+  });
 }
 
 /** Returns the number of keys that it has deleted in `range`. */

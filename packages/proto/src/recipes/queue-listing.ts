@@ -3,19 +3,12 @@
 // A state is a few ranges of keys: a part of each lane, or one folder. A listing reads their keys in pages, and looks up each
 // job that may belong to it. Groups have no index, so a search by group reads the keys of all grouped jobs, or the reasons of
 // all dead jobs, and keeps only one page of them in memory.
-import { EMPTY, compareBytes, concatBytes, successor, utf8 } from '@distrokv/base';
-import {
-  type JobCounts,
-  type PageSizes,
-  type QueuePair,
-  type QueueReader,
-  REASON_PAGES,
-  findLanes,
-  rangePages,
-  readerAtOneRevision,
-} from './queue-control.ts';
+import { EMPTY, compareBytes, concatBytes, utf8 } from '@distrokv/base';
+import { type JobCounts, REASON_PAGES, findLanes } from './queue-control.ts';
 import { type JobPairs, type JobReport, type QueueSource, type QueueState, readJob, reportOf, unfinishedState } from './queue-jobs.ts';
 import { GROUP_LANE, type JobKey, type KeyRange, type QueueKeys, priorityOf } from './queue-keys.ts';
+import { idsInFolder } from './queue-nesting.ts';
+import { type PageSizes, type QueuePair, type QueueReader, rangePages, readerAtOneRevision } from './queue-reading.ts';
 import { readFailure } from './queue-records.ts';
 
 /** A listing looks up this many jobs concurrently. */
@@ -177,23 +170,12 @@ export async function readGroupCounts(keys: QueueKeys, readLatest: QueueReader, 
     for (const job of page.map(({ key }) => keys.readTodo(key)))
       if (job?.group?.name === group) counts[unfinishedState(job, running.has(job.id), nowMs)]++;
   const reasons = reasonsOf(keys, group);
-  for await (const page of rangePages(read, reasons.range, reasons.sizes))
-    counts.dead += await countDead(
-      keys,
-      read,
-      page.flatMap((pair) => reasons.candidate(pair)?.id ?? []),
-    );
+  for await (const page of rangePages(read, reasons.range, reasons.sizes)) {
+    // A reason outlives a dead job whose key was deleted by hand.
+    const ids = page.flatMap((pair) => reasons.candidate(pair)?.id ?? []);
+    counts.dead += (await idsInFolder(keys, read, 'dead', ids)).size;
+  }
   return counts;
-}
-
-/** A reason outlives a dead job whose key was deleted by hand. `ids` are in the order of their keys. */
-async function countDead(keys: QueueKeys, read: QueueReader, ids: readonly string[]): Promise<number> {
-  const [first, last, wanted] = [ids[0], ids.at(-1), new Set(ids)];
-  if (first === undefined || last === undefined) return 0;
-  let count = 0;
-  for await (const page of rangePages(read, { key: keys.of('dead', first), rangeEnd: successor(keys.of('dead', last)) }))
-    count += page.filter(({ key }) => wanted.has(keys.idIn('dead', key) ?? '')).length;
-  return count;
 }
 
 /** Returns the time since the oldest waiting job became due, or 0 if none is waiting. It reads at one revision. */

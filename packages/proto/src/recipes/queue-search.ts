@@ -2,13 +2,12 @@
 // subfolders. The search is bounded: it visits the likeliest folders first, and gives up after a fixed number.
 import { fromUtf8, utf8 } from '@distrokv/base';
 import { isGeneratedId } from './queue-jobs.ts';
-import { QueueKeys } from './queue-keys.ts';
+import { QUEUE_FOLDERS, QueueKeys } from './queue-keys.ts';
 import { readFailure } from './queue-records.ts';
 
 const SCHEDULE_HEADER = /^\{"cron":.*,"nextMs":\d+\}\n/;
 const MAX_VISITED_FOLDERS = 300;
 const CONCURRENCY = 3;
-const QUEUE_FOLDERS = ['busy', 'dead', 'error', 'job', 'next', 'reason', 'result', 'schedule', 'slot', 'stopping', 'todo', 'tries'];
 const QUEUE_ENTRIES = new Set([...QUEUE_FOLDERS.map((folder) => `${folder}/`), 'paused', 'window']);
 const LIKELY_NAME = /queue|job|task|work/i;
 

@@ -1,0 +1,53 @@
+// How the queue's recipes read ranges of keys, through the SDK's client or the dashboard's.
+import { EMPTY, successor } from '@distrokv/base';
+import type { KeyValue } from '../generated/kv.ts';
+import type { RangeRequest } from '../generated/rpc.ts';
+import type { KeyRange, QueueKeys } from './queue-keys.ts';
+
+const PAGE_KEYS = 2000;
+const DESCENDING = { by: 'key', descending: true } as const;
+
+export type QueuePair = Pick<KeyValue, 'key' | 'value' | 'createRevision' | 'modRevision' | 'version' | 'lease'>;
+
+export type QueueReader = (
+  range: KeyRange,
+  options?: Partial<Pick<RangeRequest, 'revision' | 'limit' | 'keysOnly' | 'countOnly'>> & { readonly sort?: typeof DESCENDING },
+) => Promise<{
+  readonly header: { readonly revision: number } | undefined;
+  readonly kvs: readonly QueuePair[];
+  readonly more: boolean;
+  readonly count: number;
+}>;
+
+export interface PageSizes {
+  /** The pages grow from `firstKeys` to `mostKeys`. */
+  readonly firstKeys?: number;
+  readonly mostKeys?: number;
+  readonly keysOnly?: boolean;
+  readonly isDescending?: boolean;
+}
+
+/** Yields the pairs of a range in pages, by default without their values. */
+export async function* rangePages(
+  read: QueueReader,
+  whole: KeyRange,
+  { mostKeys = PAGE_KEYS, firstKeys = PAGE_KEYS, keysOnly = true, isDescending = false }: PageSizes = {},
+): AsyncGenerator<readonly QueuePair[], void, undefined> {
+  for (let [range, limit] = [whole, Math.min(firstKeys, mostKeys)]; ; limit = Math.min(4 * limit, mostKeys)) {
+    const { kvs, more } = await read(range, { keysOnly, limit, ...(isDescending && { sort: DESCENDING }) });
+    yield kvs;
+    const last = kvs.at(-1);
+    if (!more || last === undefined) return;
+    range = isDescending ? { ...range, rangeEnd: last.key } : { ...range, key: successor(last.key) };
+  }
+}
+
+/** Returns a reader of the current revision, and whether the queue is paused at that revision. */
+export async function readerAtOneRevision(
+  keys: QueueKeys,
+  readLatest: QueueReader,
+): Promise<{ readonly read: QueueReader; readonly revision: number; readonly paused: boolean }> {
+  const { header, kvs } = await readLatest({ key: keys.paused, rangeEnd: EMPTY });
+  const revision = header?.revision ?? 0;
+  return { read: (range, options) => readLatest(range, { ...options, revision }), revision, paused: kvs.length > 0 };
+}
