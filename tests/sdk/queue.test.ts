@@ -114,7 +114,7 @@ for (const kind of ['distrokv', 'etcd'] as const) {
         await using _worker = queue.work(() => assert.fail('as planned'), { attempts: 1 });
         await queue.wait(id);
       }
-      await assert.rejects(queue.retry(id), { code: 'too-large', maybeApplied: false });
+      await assert.rejects(queue.retry(id), { code: 'too-large', maybeApplied: false, message: new RegExp(`^job ${id} `) });
       assert.deepEqual(await kv.space('large-retry/', text).keys().toArray(), [`dead/${id}`, `reason/${id}`]);
     });
 
