@@ -106,11 +106,12 @@ test('a failure of onFailure is only a warning, and the option must be a functio
 for (const [isStored, meanwhile, expected] of [
   [true, [], 'reported'],
   [true, ['cancel'], 'reported'],
-  [true, ['cancel', 'compact'], 'reported'],
+  [true, ['cancel', 'compact'], 'warned'],
   [true, ['cancel', 'expire'], 'reported'],
   [true, ['cancel', 'compact', 'expire'], 'warned'],
   [false, [], 'reported'],
   [false, ['cancel'], 'ignored'],
+  [false, ['cancel', 'compact'], 'warned'],
   [false, ['cancel', 'expire'], 'ignored'],
 ] as const)
   for (const attempts of [1, 2])

@@ -80,16 +80,9 @@ export class FailureReports<T, R> {
   }
 
   async #whereStored(failure: AcknowledgedFailure): Promise<Stored> {
-    const { claimed, isFinal, recorded } = failure;
-    const intended = isFinal ? 'reason' : 'error';
-    if (recorded !== 'in-doubt') return ({ applied: intended, superseded: 'error', lost: 'nowhere' } as const)[recorded];
-    try {
-      return await this.#search(failure);
-    } catch (error) {
-      // While the lease lives, only a cancellation could have ended the claim instead, and that is far less likely.
-      if (isCompacted(error) && !claimed.lease.signal.aborted) return intended;
-      throw error;
-    }
+    const { isFinal, recorded } = failure;
+    if (recorded === 'in-doubt') return this.#search(failure);
+    return ({ applied: isFinal ? 'reason' : 'error', superseded: 'error', lost: 'nowhere' } as const)[recorded];
   }
 
   /** Rejects with `compacted` if the history no longer has the answer. */
