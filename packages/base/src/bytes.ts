@@ -15,7 +15,20 @@ const encoder = new TextEncoder();
 const lenient = new TextDecoder('utf-8', { fatal: false, ignoreBOM: true });
 const strict = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-export const EMPTY: Uint8Array = new Uint8Array(0);
+/** A browser has no such module. The playground, which runs in one, hands no bytes to an application. */
+const threads = (globalThis as NodeGlobals).process?.getBuiltinModule?.('node:worker_threads');
+
+interface NodeGlobals {
+  readonly process?: { getBuiltinModule?(name: string): { markAsUntransferable?(buffer: object): void } | undefined };
+}
+
+/** Protects a buffer that several arrays share from being detached by `postMessage` or `structuredClone`. */
+export function untransferable<A extends Uint8Array>(bytes: A): A {
+  threads?.markAsUntransferable?.(bytes.buffer);
+  return bytes;
+}
+
+export const EMPTY: Uint8Array = untransferable(new Uint8Array(0));
 
 /** V8 allocates typed arrays up to this length on its own heap, at about a tenth of the cost of larger ones. */
 const SMALL_BYTES = 64;

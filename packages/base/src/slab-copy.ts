@@ -2,16 +2,16 @@
 // more than the rest of a read or of decoding a message. Short arrays are therefore carved from a shared slab, as Node
 // does for small Buffers. The drawback is also the same: a long-lived one keeps its whole 8 KiB slab alive.
 //
-// An application that transfers the buffer of a value empties every array of that slab. `markAsUntransferable` would
-// prevent that, but would make such a transfer throw on Node 24, Bun and Deno. So each use has a `Slab` of its own, and
-// arrays that only DistroKV holds stay apart from those that it hands out.
+// A transfer of the buffer would empty every array of the slab, so it is forbidden, as it is for Node's pool. The typed API and
+// the client hand out no array of a slab. The storage engine does, because a read takes little longer than the allocation.
 import { copyRange } from './byte-ranges.ts';
+import { untransferable } from './bytes.ts';
 
 const SLAB_BYTES = 8 << 10;
 /** Larger arrays get their own allocation. */
 const LARGE_BYTES = SLAB_BYTES >>> 2;
 /** V8 allocates typed arrays up to this length on its own heap. */
-const ON_HEAP_BYTES = 64;
+export const ON_HEAP_BYTES = 64;
 
 /** Allocates zeroed arrays, and never reuses their memory. */
 export class Slab {
@@ -30,9 +30,8 @@ export class Slab {
    */
   allocateOffHeap(length: number): Uint8Array {
     if (length > LARGE_BYTES) return new Uint8Array(length);
-    // The length of the slab is 0 if its buffer has been transferred.
     if (this.#used + length >= this.#bytes.length) {
-      this.#bytes = new Uint8Array(SLAB_BYTES);
+      this.#bytes = untransferable(new Uint8Array(SLAB_BYTES));
       this.#buffer = this.#bytes.buffer;
       this.#used = 0;
     }

@@ -19,6 +19,7 @@ import { retryAfter } from './retry.ts';
 import { TokenSource, unlessCancelled } from './token-source.ts';
 import { HedgeTimer } from './hedge-timer.ts';
 import { type LocalServer, channelToLocalServer } from './local-server.ts';
+import { withOwnBuffers } from './own-buffers.ts';
 import { orWithPassword } from './password-fallback.ts';
 import { Route } from './route.ts';
 import { ConnectionRace } from './connection-race.ts';
@@ -114,6 +115,12 @@ export interface PoolOptions {
    * @internal
    */
   readonly canLoseResponses?: boolean;
+  /**
+   * Lets the byte arrays of responses share buffers, which is faster. It suits a caller that hands none of them to an application.
+   *
+   * @internal
+   */
+  readonly sharesBuffers?: boolean;
 }
 
 /** Options that every unary call of the low-level client accepts. */
@@ -242,6 +249,10 @@ export class Pool implements Dispatcher, Disposable {
     return this.#options.canLoseResponses ?? true;
   }
 
+  get sharesBuffers(): boolean {
+    return this.#options.sharesBuffers === true;
+  }
+
   /** Whether the server is on this machine, where no connection dies silently and no proxy stands in between. */
   get #isLocal(): boolean {
     return !this.canLoseResponses || this.#options.localServer !== undefined;
@@ -298,7 +309,9 @@ export class Pool implements Dispatcher, Disposable {
   }
 
   #run<A>(send: Send<A>, kind: CallKind, options: CallOptions, pinnedRoute?: Route, request?: unknown): Promise<A> {
-    return this.isClosed ? Promise.reject(closedError()) : this.#supervise(send, kind, options, pinnedRoute, request);
+    if (this.isClosed) return Promise.reject(closedError());
+    const response = this.#supervise(send, kind, options, pinnedRoute, request);
+    return this.sharesBuffers ? response : response.then(withOwnBuffers);
   }
 
   #supervise<A>(send: Send<A>, kind: CallKind, options: CallOptions, pinnedRoute: Route | undefined, request: unknown): Promise<A> {

@@ -12,6 +12,7 @@ import { GrpcError } from '@distrokv/grpc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { ClientError } from './errors.ts';
 import { LinkedSignal } from './linked-signal.ts';
+import { withOwnBuffers } from './own-buffers.ts';
 import { summarizeRequest } from './request-summary.ts';
 import { Backoff } from './retry.ts';
 import { isTemporaryFailure } from './retry-policy.ts';
@@ -124,7 +125,7 @@ export async function* watch(
         // Before 3.4.25 and 3.5.8, etcd can send a requested progress notification ahead of the events that it covers,
         // so the watch must not resume from it.
         if (response.watchId !== BROADCAST_WATCH_ID) nextRevision = Math.max(nextRevision, last + 1);
-        yield response;
+        yield pool.sharesBuffers ? response : withOwnBuffers(response);
       }
     } catch (error) {
       if (isAborted()) return;

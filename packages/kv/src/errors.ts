@@ -73,7 +73,8 @@ export class KvError extends CodedError<KvErrorCode> {
     this.reason = options.reason;
     const passes = this.reason ? isTemporary(this.reason) : code === 'unreachable' || code === 'no-answer' || code === 'busy';
     this.retryable = passes && !this.maybeApplied;
-    this.key = options.key;
+    // The key may share its buffer with others.
+    this.key = options.key && new Uint8Array(options.key);
     this.revision = options.revision;
   }
 }

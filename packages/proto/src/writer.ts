@@ -9,7 +9,6 @@ import { copyInto, copyOf } from './copy.ts';
 import { MAX_MESSAGE_BYTES, ProtoError } from './errors.ts';
 import type { Allocate } from './message.ts';
 
-/** Apart from the reader's, so that transferring a decoded value cannot empty a message that waits to be sent or logged. */
 const slab = new Slab();
 
 const TWO_32 = 0x1_0000_0000;

@@ -26,7 +26,7 @@ export function createInProcessClient(server: OwnServer, { name, env, isClustere
     ...SOLE_MEMBER_OPTIONS,
     leaseId: () => FIRST_LOCAL_LEASE_ID + BigInt(env.random.uint32()),
   };
-  return createClient({ endpoints: [name], channelTo, env, ...(!isClustered && standaloneOptions) });
+  return createClient({ endpoints: [name], channelTo, env, sharesBuffers: true, ...(!isClustered && standaloneOptions) });
 }
 
 /**

@@ -115,7 +115,7 @@ function changeOf<V, K>(ns: Namespace<V, K>, { type, kv }: etcdserverpb.WatchRes
     const key = ns.decodeKey(kv);
     return type === DELETE ? { type: 'delete', key, revision } : { type: 'set', key, value: ns.decodeValue(kv), revision };
   } catch (error) {
-    if (error instanceof KvError) return { type: 'unreadable', key: kv.key, revision, error };
+    if (error instanceof KvError) return { type: 'unreadable', key: new Uint8Array(kv.key), revision, error };
     throw error;
   }
 }
