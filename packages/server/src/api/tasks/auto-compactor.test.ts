@@ -1,7 +1,7 @@
 // Tests automatic history compaction in simulated time: the three modes, restarts, leader changes and clock changes.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { seededRandom, utf8 } from '@distrokv/base';
+import { seededRandom, fromUtf8, utf8 } from '@distrokv/base';
 import { silentLogger } from '@distrokv/env';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { AutoCompaction } from '../../common/config.ts';
@@ -111,7 +111,17 @@ test('the time during which a member is down counts toward the retention period'
   const fixture = await Fixture.start(PERIODIC);
   await fixture.write(20);
   await fixture.restartCompactor(1, () => fixture.replicas.time.advance(60_000));
-  assert.ok(fixture.compactRevision >= fixture.revisionAgo(6));
+  assert.equal(fixture.compactRevision, fixture.revisionAgo(0));
+});
+
+test('many short runs keep few samples', async () => {
+  const fixture = await Fixture.start(PERIODIC);
+  for (let run = 0; run < 50; run++) {
+    await fixture.write(1);
+    await fixture.restartCompactor(1);
+  }
+  const file = await fixture.replicas.member(1).env.fs.readFile('/REVISION_TIMES', 1 << 20);
+  assert.ok(fromUtf8(file).split('\n').length < 20);
 });
 
 test('setting the wall clock forward during a run, or back between runs, does not change the age of the history', async () => {

@@ -36,7 +36,10 @@ export class AutoCompactor {
   readonly #context: ServiceContext;
   readonly #times: RevisionTimes;
   #timer: Timer | undefined;
-  #isProposing = false;
+  /** The time between samples. It is undefined until the member has replayed its log, and sampling has begun. */
+  #sampleMs: number | undefined;
+  #starting: Promise<void> | undefined;
+  #proposing: Promise<void> | undefined;
   #isStopped = false;
   #lastPeriodicMs = -Infinity;
   /** The compaction revision at the last check, and the lowest used fraction since it changed. */
@@ -59,17 +62,23 @@ export class AutoCompactor {
     const { env, config, store } = this.#context;
     const auto = config.autoCompaction;
     if (auto === undefined) return;
-    if (auto.mode !== 'revision') return void this.#startSampling(auto.mode, auto.retentionMs);
+    if (auto.mode !== 'revision') return void (this.#starting = this.#startSampling(auto.mode, auto.retentionMs));
     this.#timer = env.timers.every(REVISION_PERIOD_MS, () => {
       if (this.#isLeader) this.#propose(store.state.revision - auto.retention);
     });
+  }
+
+  /** Resolves when the history that expired while the member was down has been compacted, if this member does that. */
+  async started(): Promise<void> {
+    await this.#starting;
+    await this.#proposing;
   }
 
   /** Resolves when this task no longer writes to the data directory. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#timer?.cancel();
-    await this.#times.saved();
+    if (this.#sampleMs !== undefined) await this.#times.recordLast(this.#context.store.state.revision, this.#sampleMs);
   }
 
   get #isLeader(): boolean {
@@ -96,6 +105,7 @@ export class AutoCompactor {
       this.#timer = env.timers.after(CATCH_UP_RETRY_MS, () => void this.#startSampling(mode, retentionMs));
       return;
     }
+    this.#sampleMs = sampleMs;
     // The first check runs at once, because an embedded store may be open for only a moment.
     check();
     this.#timer = env.timers.every(Math.min(sampleMs, CHECK_MS), check);
@@ -129,9 +139,8 @@ export class AutoCompactor {
   /** Returns false if there is nothing to discard before `revision`, or if an earlier proposal is still in flight. */
   #propose(revision: number): boolean {
     const { replica, store, logger } = this.#context;
-    if (this.#isProposing || revision <= Math.max(1, store.state.compactRevision)) return false;
-    this.#isProposing = true;
-    replica
+    if (this.#proposing !== undefined || revision <= Math.max(1, store.state.compactRevision)) return false;
+    this.#proposing = replica
       .propose({ kind: 'compact', request: pb.CompactionRequest.create({ revision }) })
       .then(
         () => logger.info('completed auto-compaction', { revision }),
@@ -139,7 +148,7 @@ export class AutoCompactor {
           if (!(error instanceof ApiError) && !this.#isStopped) logger.warn('auto-compaction failed', { revision, error });
         },
       )
-      .finally(() => (this.#isProposing = false));
+      .finally(() => (this.#proposing = undefined));
     return true;
   }
 }

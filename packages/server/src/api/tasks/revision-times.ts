@@ -65,6 +65,18 @@ export class RevisionTimes {
     this.#saving ??= this.#save().finally(() => (this.#saving = undefined));
   }
 
+  /**
+   * Saves the revision at which a run ends. Otherwise the age of the run's last writes would count only from the next start.
+   * The sample replaces one that followed its predecessor within `intervalMs`, so that short runs do not fill the file.
+   */
+  async recordLast(revision: number, intervalMs: number): Promise<void> {
+    await this.#saving;
+    const [before, last] = [this.#samples.at(-2), this.#samples.at(-1)];
+    if (before !== undefined && last !== undefined && last.revision < revision && last.atMs - before.atMs < intervalMs) this.#samples.pop();
+    this.record(revision, 0);
+    await this.#saving;
+  }
+
   /** Returns the newest revision that is known to be at least `ageMs` old, or 0. Forgets the samples before it. */
   expire(ageMs: number): number {
     const nowMs = this.#context.env.clock.monotonicMs();
@@ -72,11 +84,6 @@ export class RevisionTimes {
     if (last < 0) return 0;
     this.#samples.splice(0, last);
     return (this.#samples[0] as Sample).revision;
-  }
-
-  /** Resolves when no save is in progress. */
-  async saved(): Promise<void> {
-    await this.#saving;
   }
 
   async #save(): Promise<void> {
