@@ -12,7 +12,7 @@ export type { KvErrorReason };
  * - `busy`: a lock, leadership or semaphore slot did not become free within `wait`.
  * - `unreadable`: the codec cannot decode the key or value stored under `key`.
  * - `too-large`: a value or a transaction exceeds the server's limit.
- * - `locked`: the data directory is already open.
+ * - `locked`: the data directory is already open, or `close` could not release it because its disk hangs.
  *
  * A read with `at` also fails with `compacted` if that revision has been compacted.
  */

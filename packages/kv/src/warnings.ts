@@ -19,7 +19,6 @@ export type KvWarningCode =
   | 'migration-undone'
   | 'registration-failed'
   | 'schedule-ignored'
-  | 'still-locked'
   | 'waiting-for-space';
 
 /**
