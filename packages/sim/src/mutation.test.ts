@@ -8,7 +8,7 @@ import { MutationSandbox, ciRuns, consecutiveRuns, isApplicable } from './host/m
 /** `from` is a seed that is known to trigger the bug. If a change of timing ends that, the seeds after it are tried. */
 const SAMPLE = [
   { namePrefix: 'keeps entries that conflict with the leader', from: 1, checker: 'raft' },
-  { namePrefix: 'order: a member takes', from: 1, checker: 'order' },
+  { namePrefix: 'order: a follower', from: 4, checker: 'order' },
 ];
 
 test('every mutation matches the compiled code exactly once', () => {

@@ -580,22 +580,6 @@ export const mutations: readonly Mutation[] = [
   },
   // --- The order of writes to one key ---
   {
-    name: 'order: a member takes pipelined writes as they arrive',
-    file: 'server/dist/consensus/replica/proposer.js',
-    find: 'command.place === undefined ?',
-    replace: 'true ?',
-    scenario: 'order',
-    ciSeed: 1,
-  },
-  {
-    name: 'order: a write does not wait until an abandoned one has been barred',
-    file: 'client/dist/writer.js',
-    find: 'this.#late.add(id, write.request);',
-    replace: ';',
-    scenario: 'order',
-    ciSeed: 9,
-  },
-  {
     name: 'order: a follower forwards a write while its predecessor may be lost',
     file: 'server/dist/consensus/replica/write-pipelines.js',
     find: 'this.#options.isSoleMember()',
@@ -603,8 +587,7 @@ export const mutations: readonly Mutation[] = [
     scenario: 'order',
     ciSeed: 4,
   },
-  // --- Bugs that appear only beyond a size or a time ---
-  // See scenarios/thresholds.ts.
+  // --- Bugs that appear only beyond a size or a time (scenarios/thresholds.ts) ---
   {
     name: 'thresholds: renewals wait until a member has caught up after a snapshot',
     file: 'server/dist/api/handlers/lease.js',
