@@ -75,7 +75,14 @@ const commands = {
   lint: { description: 'check formatting, lint rules, import rules and the types of scripts', action: lint },
   format: {
     description: 'format all files with Prettier',
-    action: (context) => runScript(context, 'node_modules/prettier/bin/prettier.cjs', ['--write', '--log-level=warn', '.']),
+    action: (context) =>
+      runScript(context, 'node_modules/prettier/bin/prettier.cjs', [
+        '--write',
+        '--log-level=warn',
+        '--cache',
+        '--cache-location=.cache/prettier',
+        '.',
+      ]),
   },
   sim: {
     description: 'run the deterministic simulator: `sim -- --seed N` replays one seed, `sim -- --seeds N` runs N seeds',
