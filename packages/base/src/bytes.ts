@@ -2,6 +2,7 @@
 //
 // This package is compiled without Node's types, so `TextEncoder` and `TextDecoder`, which every JavaScript runtime
 // provides, are declared here.
+import { untransferable } from './untransferable.ts';
 
 declare class TextEncoder {
   encode(text: string): Uint8Array<ArrayBuffer>;
@@ -14,19 +15,6 @@ declare class TextDecoder {
 const encoder = new TextEncoder();
 const lenient = new TextDecoder('utf-8', { fatal: false, ignoreBOM: true });
 const strict = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
-
-/** A browser has no such module. The playground, which runs in one, hands no bytes to an application. */
-const threads = (globalThis as NodeGlobals).process?.getBuiltinModule?.('node:worker_threads');
-
-interface NodeGlobals {
-  readonly process?: { getBuiltinModule?(name: string): { markAsUntransferable?(buffer: object): void } | undefined };
-}
-
-/** Protects a buffer that several arrays share from being detached by `postMessage` or `structuredClone`. */
-export function untransferable<A extends Uint8Array>(bytes: A): A {
-  threads?.markAsUntransferable?.(bytes.buffer);
-  return bytes;
-}
 
 export const EMPTY: Uint8Array = untransferable(new Uint8Array(0));
 

@@ -5,7 +5,7 @@
 // A transfer of the buffer would empty every array of the slab, so it is forbidden, as it is for Node's pool. The typed API and
 // the client hand out no array of a slab. The storage engine does, because a read takes little longer than the allocation.
 import { copyRange } from './byte-ranges.ts';
-import { untransferable } from './bytes.ts';
+import { untransferable } from './untransferable.ts';
 
 const SLAB_BYTES = 8 << 10;
 /** Larger arrays get their own allocation. */
