@@ -332,7 +332,7 @@ export const mutations: readonly Mutation[] = [
     find: 'conditions.push(unchanged(key, old?.modRevision ?? 0));',
     replace: '',
     scenario: 'records',
-    ciSeed: 1,
+    ciSeed: 2,
   },
   // --- Derived state ---
   {
