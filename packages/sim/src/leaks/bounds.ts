@@ -18,6 +18,7 @@ export const BOUNDS: ReadonlyMap<string, number> = new Map([
   ['ServerConnection.#lastRequest', 32],
   // MAX_TOTAL_BYTES, of which a slot with its three objects takes at least 96.
   ['WriteSessions.#byId', ((16 << 20) / 96) * 3],
+  ['WritePipelines.#byId', 4096 * 3], // MAX_PIPELINES
   ['BufferPool.#blocks', 1024 * 5], // MAX_BLOCKS
   ['BufferPool.#free', ((256 << 20) / 4096) * 2], // The blocks that fit in the engine's memory.
   ['RangeSummaries.#summaries', 256 * 10], // MAX_ENTRIES
