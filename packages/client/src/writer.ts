@@ -50,7 +50,7 @@ export const CHANGES: WriteKind<keyspb.WriteRequest, keyspb.WriteResponse> = kin
 const SESSION_NOT_FOUND = 'etcdserver: write session not found';
 
 const MAX_UNEXPLAINED_LOSSES = 2;
-/** How long to send no places after a member has rejected one, as those of 0.8.0 do. */
+/** How long to send no places after a member has rejected one, as one of the previous release does during a rolling upgrade. */
 const NO_PLACES_MS = 60_000;
 const NO_NUMBER: keyspb.WriteId = { session: 0, slot: 0, sequence: 0 };
 

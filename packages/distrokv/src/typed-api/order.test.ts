@@ -122,7 +122,7 @@ test('whichever call a proxy delays, writes of all kinds resolve, and in their o
   }
 });
 
-test('on a member that rejects the place of a write, as 0.8.0 does, each write waits for its predecessor', async (t) => {
+test('on a member that rejects the place of a write, each write waits for its predecessor', async (t) => {
   let [inFlight, most, rejected] = [0, 0, 0];
   const { kv } = await setUp(t, (_path, send, request) => {
     if (request instanceof NumberedWrite && request.place !== undefined) {

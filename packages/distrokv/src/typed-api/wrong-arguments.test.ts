@@ -178,7 +178,7 @@ test('a codec that returns no Uint8Array works if it reads its values back', asy
 
 test('the error for a key that is encoded as a string names the code that reaches the stored records', async (t) => {
   const { kv } = await setUp(t);
-  // Release 0.8.0 stored the key `1a7` as these bytes.
+  // Such a codec has stored the key `1a7` as these bytes.
   await kv.space('s/', text, bytes).set(Uint8Array.of(1, 0, 7), 'old');
   const error = await kv
     .space('s/', text, returning('1a7'))

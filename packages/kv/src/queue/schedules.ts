@@ -17,7 +17,7 @@ const MAX_VALUE_BYTES = 64 << 10;
 const NEWLINE = 0x0a;
 
 export interface StoredSchedule {
-  /** The name that `schedule` was given. Releases up to 0.8.0 do not store it. */
+  /** The name that `schedule` was given. A schedule that an earlier release has stored lacks it. */
   readonly name?: string | undefined;
   readonly cron: string;
   readonly timeZone: string;
