@@ -60,7 +60,7 @@ test('a command uses up TTLs only while it runs, and leaves the lock of a crashe
     '--input-type=module',
     '-e',
     `import { open } from 'distrokv';
-     const kv = await open(${JSON.stringify(path)}, { shared: true });
+     const kv = await open(${JSON.stringify(path)}, { shared: true, ttlClock: 'running' });
      await kv.lock('locks/a', { ttl: '1h' });
      await kv.set('session', 'x', { ttl: '1h' });
      console.log('ready');

@@ -45,6 +45,15 @@ test('a cancelled handler is told at once, and only its own group waits until it
   assert.deepEqual(warnings, []);
 });
 
+test('a full store refuses to cancel the running job of a group, and names the way on', async (t) => {
+  const { other, started, until, setNospace } = await runFirst(t, () => untilEnd(t));
+  await until(() => started.includes('first'));
+  await setNospace(true);
+  await assert.rejects(other.cancel('first'), { reason: 'no-space', maybeApplied: false, message: /stop its worker first/ });
+  assert.equal(await other.cancel('next'), true);
+  await setNospace(false);
+});
+
 test('no worker starts the next job while a cancelled handler runs, however long that ignores its signal', async (t) => {
   let first: Job | undefined;
   const end = deferred<void>();

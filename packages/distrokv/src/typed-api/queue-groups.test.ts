@@ -6,6 +6,7 @@ import { deferred, fromUtf8, utf8 } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/client';
 import { GrpcError } from '@distrokv/grpc';
 import { PermanentError, PostponeError, type Queue, type SendOptions, text } from '@distrokv/kv';
+import { QueueKeys, type QueueReader, requeueDeadJobs } from '@distrokv/proto';
 import { type Fixture, type Interceptor, setUp } from '../test-support/store-fixture.ts';
 
 interface GroupFixture extends Fixture {
@@ -306,4 +307,19 @@ test('a claim that succeeds in a restored store does not start a job whose prede
   reloading.resolve();
   await until(async () => (await count('q/')) === 0);
   assert.deepEqual(started, ['a', 'a', 'b']);
+});
+
+test('a job that cannot be retried holds up only its own group', async (t) => {
+  const { kv, admin, until } = await setUp(t);
+  const queue = kv.queue('q', text);
+  for (const id of ['stuck', 'behind']) await queue.send('', { id, group: 'a' });
+  for (let i = 0; i < 100; i++) await queue.send('', { group: 'b' });
+  {
+    await using _worker = queue.work(() => assert.fail('as planned'), { attempts: 1 });
+    await until(async () => (await queue.counts()).dead === 102);
+  }
+  const read: QueueReader = ({ key, rangeEnd }, options) => admin.get(key, { rangeEnd, ...options });
+  const retry = ({ id }: { id: string }): Promise<boolean> => (id === 'stuck' ? Promise.reject(new Error('too large')) : queue.retry(id));
+  await assert.rejects(requeueDeadJobs(new QueueKeys('q'), read, retry), /too large/);
+  assert.deepEqual(await queue.dead.keys().toArray(), ['behind', 'stuck']);
 });

@@ -180,7 +180,6 @@ export interface ObserveResponse {
   readonly past: readonly Activity[];
   /** An encoded distrokv.TrafficResponse. */
   readonly traffic: Uint8Array;
-  /** Absent from older versions. */
   readonly health: MemberHealth | undefined;
 }
 export const ObserveResponse: GeneratedType<ObserveResponse> = messageType(
@@ -299,7 +298,7 @@ export const PingRequest: GeneratedType<PingRequest> = messageType(
 
 /** The response of `Peer.Ping`. */
 export interface PingResponse {
-  /** The sender's wall clock, in milliseconds since the Unix epoch. 0 in older versions. */
+  /** The sender's wall clock, in milliseconds since the Unix epoch. */
   readonly wallMs: number;
 }
 export const PingResponse: GeneratedType<PingResponse> = messageType(
@@ -335,7 +334,7 @@ export interface PeerHello {
   readonly formatVersion: number;
   /** The sender's peer URLs, which the receiver may not know yet. */
   readonly peerUrls: readonly string[];
-  /** The sender's feature level (packages/mvcc/src/feature-levels.ts). 0 means level 1. */
+  /** The sender's feature level (packages/mvcc/src/feature-levels.ts). */
   readonly level: number;
   /** How many times the sender has started on its data directory, or 0 if it is not participating yet. */
   readonly startNumber: number;
@@ -353,7 +352,7 @@ export interface PeerHello {
   readonly ackIntervalMs: number;
   /** The digest of the state that the cluster was restored to, or 0 if none was recorded. */
   readonly initialDigest: number;
-  /** The sender's release, such as "1.2.3". It is only reported to operators. Empty in older versions. */
+  /** The sender's release, such as "1.2.3". A stream of messages from too old a release is refused. */
   readonly release: string;
 }
 export const PeerHello: GeneratedType<PeerHello> = messageType(
@@ -740,7 +739,7 @@ export interface Heartbeat {
   readonly leaderCommit: number;
   /** The latest read index round, or 0 if there has been none. */
   readonly readRound: number;
-  /** Only in periodic heartbeats, and absent from older versions. */
+  /** Only in periodic heartbeats. */
   readonly survey: FitnessSurvey | undefined;
 }
 export const Heartbeat: GeneratedType<Heartbeat> = messageType(
@@ -798,7 +797,6 @@ export interface HeartbeatResponse {
    * promise.
    */
   readonly quietMs: number;
-  /** Absent from older versions. */
   readonly fitness: Fitness | undefined;
 }
 export const HeartbeatResponse: GeneratedType<HeartbeatResponse> = messageType(
@@ -816,7 +814,6 @@ export interface Fitness {
   /** The recent sync latency of the Raft log, or 0 if it is unknown. */
   readonly syncMs: number;
   readonly canLead: boolean;
-  /** These are absent from older versions. */
   readonly vitals: Vitals | undefined;
   readonly problem: FitnessProblem;
   readonly hasSlowDisk: boolean;

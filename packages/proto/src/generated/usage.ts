@@ -248,7 +248,7 @@ export const TrafficResponse: GeneratedType<TrafficResponse> = messageType(
 
 export interface MissingMember {
   readonly name: string;
-  /** Whether it runs a version that does not report traffic. Otherwise it did not respond. */
+  /** Always false, because every release that can be a member reports its traffic. */
   readonly unsupported: boolean;
 }
 export const MissingMember: GeneratedType<MissingMember> = messageType(
