@@ -3,6 +3,7 @@ import { type KvWarning, type Store, storeOn, withOnWarning } from '@distrokv/kv
 import { createInProcessClient } from '../embedded/in-process-client.ts';
 import { inTermsOfOpen } from '../embedded/option-names.ts';
 import { clientEnv, createTestEnvironment, startMember, storeEnv } from './memory-member.ts';
+import { ageHistoryBySkips } from './skipped-history.ts';
 import type { TestClock } from './test-clock.ts';
 
 const reword = (message: string): string => inTermsOfOpen(message).replace(/(the option \w+ of) open/, '$1 memoryStore');
@@ -64,6 +65,7 @@ export async function memoryStore(options: MemoryStoreOptions = {}): Promise<Mem
   await testEnv.time.until(server.ready);
   testEnv.time.leases = () => server.leases();
   const client = createInProcessClient(server, { name: 'memory', env: clientEnv(testEnv) });
+  ageHistoryBySkips(testEnv.time, client);
   const close = async (): Promise<void> => {
     await client.close();
     await testEnv.time.until(server.stop({ graceMs: 0 }));

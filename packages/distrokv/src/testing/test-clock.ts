@@ -51,6 +51,8 @@ export class VirtualClock implements Clock, TestClock {
   readonly store: { readonly clock: Clock; readonly timers: Timers };
   /** Lists the members' leases. Until this is set, no time is skipped. */
   leases: (() => Iterable<{ readonly id: bigint; readonly ttl: number }>) | undefined;
+  /** Called after time has been skipped, during which nothing has happened. */
+  onSkip: ((skippedMs: number) => void) | undefined;
   readonly #host: { readonly clock: Clock; readonly timers: Timers };
   /** Used to detect when all in-memory work has settled. */
   readonly #simulated = new SimulatedTime();
@@ -161,6 +163,7 @@ export class VirtualClock implements Clock, TestClock {
     if (skipMs < SETTLE_MS) return 0;
     for (const entry of counting) entry.dueMs -= skipMs;
     this.#skippedMs += skipMs;
+    this.onSkip?.(skipMs);
     return skipMs;
   }
 

@@ -22,6 +22,16 @@ test('the clock advances on demand even under fake timers, and a transaction run
   await kv.close();
 });
 
+test('a memory store keeps an hour of history, as an embedded store does', async () => {
+  await using kv = await memoryStore();
+  const at = await kv.set('a', 'old');
+  await kv.set('a', 'new');
+  await kv.clock.advance('50m');
+  assert.equal(await kv.get('a', { at }), 'old');
+  await kv.clock.advance('20m');
+  await assert.rejects(kv.get('a', { at }), { code: 'compacted' });
+});
+
 test('a memory store takes the limits of `open`, and its errors name them', async () => {
   const write = (kv: Store): Promise<void> =>
     kv.transaction(async (tx) => {
