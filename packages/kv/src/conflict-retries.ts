@@ -85,6 +85,12 @@ export class ConflictRetries implements Disposable {
     };
   }
 
+  /** Lets this process's other writers of the key go ahead. Call it before waiting for one of them. */
+  release(): void {
+    this.#unlock();
+    this.#key = undefined;
+  }
+
   /** Reports the caller's error. In an outage, all waiters go ahead at once, instead of each taking a timeout in turn. */
   fail(error: unknown): void {
     if (this.#key !== undefined && isPassing(error)) for (const begin of this.#session.keyLocks.get(this.#key)?.waiters ?? []) begin();

@@ -232,6 +232,11 @@ test('a transaction that has no room for the guard of a bounded counter is too l
   await order(127);
   await assert.rejects(order(128), { code: 'too-large', maybeApplied: false });
   assert.equal(await space.get('n'), 4999);
+  await space.transaction(async (tx) => {
+    await Promise.all(Array.from({ length: 127 }, (_, i) => tx.get(`${i}`)));
+    if (await tx.get('n')) tx.increment('n', -1);
+  });
+  assert.equal(await space.get('n'), 4998, 'a counter that was read needs no guard');
 });
 
 test('setMany refuses too many keys before it has read them all', async (t) => {

@@ -222,6 +222,24 @@ test('a transaction commits after the earlier writes to its keys', async (t) => 
   assert.deepEqual(await kv.list().toArray(), [['c', 'kept']]);
 });
 
+test('a retry that writes another key does not deadlock with an update that waits for its local lock', async (t) => {
+  const { kv, now, until } = await setUp(t);
+  await kv.set('used', '9');
+  let [runs, isDone] = [0, false];
+  let updating: Promise<unknown> | undefined;
+  const startMs = now();
+  const billing = kv.transaction(async (tx) => {
+    const used = await tx.get('used');
+    if (++runs === 1) await kv.set('used', '10');
+    else updating ??= kv.update('used', (old) => `${Number(old) + 1}`);
+    tx.set(used === '9' ? 'checked' : 'used', '0');
+  });
+  void billing.finally(() => (isDone = true));
+  await until(() => isDone);
+  await Promise.all([billing, updating]);
+  assert.ok(now() - startMs < 4000, `it took ${now() - startMs} simulated ms`);
+});
+
 test('transactions that wait for a busy counter do not split the commit of its increments', async (t) => {
   const { kv } = await setUp(t);
   const increments: Promise<unknown>[] = [];
