@@ -86,7 +86,16 @@ test('no write accepts a schema as its codec, and the error names strict', async
 
 test('no write accepts what is no codec, or a codec that returns no bytes', async (t) => {
   const { kv, count } = await setUp(t);
-  const codecs = [undefined, null, json, strict, JSON, 'json', Promise.resolve(json()), ...[undefined, null, ...NOT_BYTES].map(returning)];
+  const codecs = [
+    undefined,
+    null,
+    json,
+    strict,
+    JSON,
+    'json',
+    Promise.resolve(json()),
+    ...[undefined, null, '\ud800', ...NOT_BYTES].map(returning),
+  ];
   for (const [i, codec] of codecs.entries())
     for (const [name, write] of WRITES) await assert.rejects(async () => write(kv, codec as never, TEXT), TypeError, `${name}, ${i}`);
   assert.throws(() => kv.space(json() as never, 's/' as never), TypeError);
@@ -185,7 +194,7 @@ test('the error for a key that is encoded as a string names the code that reache
     .get('1a7')
     .catch((thrown: Error) => thrown.message);
   const advised = /Uint8Array\.from\(.*\)(?= to reach)/.exec(String(error))?.[0] ?? '';
-  assert.equal(await kv.space('s/', text, returning(runInNewContext(advised, { key: '1a7' }))).get('1a7'), 'old');
+  assert.equal(await kv.space('s/', text, returning(runInNewContext(advised, { s: '1a7' }))).get('1a7'), 'old');
 });
 
 const putOf = (fields: object): pb.RequestOp => ({

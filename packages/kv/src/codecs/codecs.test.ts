@@ -41,6 +41,7 @@ test('json rejects values that would not round-trip', () => {
   for (const [value, kind] of [
     [new Map([[1, 2]]), 'a Map'],
     [{ user: Promise.resolve(1) }, 'a Promise \\(in user\\)'],
+    [[new Error('a')], 'an Error'],
   ] as const)
     assert.throws(() => any.encode(value), { name: 'TypeError', message: new RegExp(`^JSON cannot represent ${kind}`) });
   assert.deepEqual(any.decode(any.encode({ a: {}, b: new (class Empty {})() })), { a: {}, b: {} });
@@ -71,19 +72,12 @@ test('an instance is stored as its properties without a call of its getters, unl
   }
 });
 
-test('json keeps the name, the message and the causes of an error, and rejects a cycle through one', () => {
-  const cause: unknown = runInNewContext('new RangeError("b")');
-  const error = Object.assign(new AggregateError([new Error('c')], 'a', { cause }), { code: 'E' });
-  assert.deepEqual(json().decode(json().encode({ error })), {
-    error: {
-      name: 'AggregateError',
-      message: 'a',
-      code: 'E',
-      cause: { name: 'RangeError', message: 'b' },
-      errors: [{ name: 'Error', message: 'c' }],
-    },
-  });
-  assert.throws(() => json().encode(Object.assign(error, { cause: error })), { name: 'TypeError', message: /circular/ });
+test('json keeps the message of an error beside its properties, and rejects a cycle through one', () => {
+  for (const made of [new Error('a', { cause: 1n }), runInNewContext('new RangeError("a")') as Error]) {
+    const error = Object.assign(made, { code: 'E' });
+    assert.deepEqual(json().decode(json().encode({ error })), { error: { message: 'a', code: 'E' } });
+    assert.throws(() => json().encode(Object.assign(error, { self: error })), { name: 'TypeError', message: /circular/ });
+  }
 });
 
 test('cbor rejects a date whose zone it would lose', () => {

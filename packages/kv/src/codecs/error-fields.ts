@@ -1,4 +1,4 @@
-// What `json` and `cbor` store of an error. Most of it is not enumerable, so a format would otherwise drop it.
+// What `cbor` stores of an error. Most of it is not enumerable, so a format would otherwise drop it.
 
 /** The tag recognizes the errors of another realm, such as those of Node inside a test runner's sandbox. */
 export const isError = (value: unknown): value is Error =>

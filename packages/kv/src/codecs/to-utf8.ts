@@ -13,6 +13,18 @@ export function toUtf8(text: string): Uint8Array {
   return new Uint8Array(buffer, byteOffset, length);
 }
 
+/** Matches an unpaired UTF-16 surrogate, which UTF-8 cannot encode. */
+const LONE_SURROGATE = /\p{Surrogate}/u;
+
+/** Like `toUtf8`, but throws a TypeError instead of replacing a character. */
+export function toExactUtf8(text: string): Uint8Array {
+  const bytes = toUtf8(text);
+  // If the byte length equals the string length, the string is ASCII and needs no check.
+  if (bytes.length !== text.length && LONE_SURROGATE.test(text))
+    throw new TypeError('the string contains a lone surrogate, which UTF-8 cannot encode');
+  return bytes;
+}
+
 export function pooledCopy(bytes: Uint8Array): Uint8Array {
   if (bytes.length <= MAX_UNPOOLED_LENGTH) return new Uint8Array(bytes);
   const { buffer, byteOffset, length } = Buffer.from(bytes);
