@@ -220,7 +220,7 @@ test('embedded, it survives a crash and a stop, and its backup has every event',
   const [events, lastId] = [await service.call('GET', '/customers/ada/events'), await service.currentId()];
   await stop(relay);
 
-  await distrokv('restore', './backups', '--data-dir', './restored', '--bump-revision', '1000000000', '--mark-compacted');
+  await distrokv('restore', './backups', '--data-dir', './restored');
   await service.start({ STORE: './restored', BACKUP_DIR: './backups' });
   assert.equal((await service.call('GET', '/customers/ada/events')).split('"revision"')[0], events.split('"revision"')[0]);
   assert.match((await service.readFeed(lastId, /^/)).join(), /^event: snapshot/);

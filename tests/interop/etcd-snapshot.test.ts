@@ -75,6 +75,7 @@ test('a snapshot round trip from DistroKV to etcd and back loses and changes not
     'snapshot',
     'restore',
     etcdSnapshotFile,
+    '--bump-revision=0',
     '--data-dir',
     restored,
     '--initial-advertise-peer-urls',
@@ -243,19 +244,53 @@ test('a cluster restores from one snapshot with a revision bump, an unrestored m
   const members = [0, 1, 2].map((i) => new Distrokv(['server', ...memberFlags(i), ...listen(i)]));
   t.after(() => Promise.all(members.map((member) => member.kill())));
   await Promise.all(members.map((member) => member.waitForOutput(READY)));
+  let raised: number | undefined;
   for (const i of [0, 1, 2]) {
     await using memberClient = createClient({ endpoints: [`127.0.0.1:${ports[2 * i]}`], requestTimeoutMs: 60_000 });
     const now = await memberClient.get('k', { prefix: true });
     assert.deepEqual(now.kvs, kvs, `member ${i}`);
-    assert.equal(now.header?.revision, 1021 + i);
-    await assert.rejects(memberClient.get('k1', { revision: 1020 }), /compacted/);
-    assert.equal((await memberClient.put('more', String(i))).header?.revision, 1022 + i);
+    raised ??= now.header?.revision ?? 0;
+    assert.ok(raised > 1020);
+    assert.equal(now.header?.revision, raised + i);
+    await assert.rejects(memberClient.get('k1', { revision: 21 }), /compacted/);
+    assert.equal((await memberClient.put('more', String(i))).header?.revision, raised + 1 + i);
   }
   // Saving a snapshot must work without a quorum, because it is the only way left to recover the data.
   await Promise.all(members.slice(1).map((member) => member.kill()));
   const last = join(source.directory, 'last.db');
   await distrokv('snapshot', 'save', last, '--endpoints', `127.0.0.1:${ports[0]}`);
-  assert.match(await distrokv('snapshot', 'status', last), /, 102[34], 8, /);
+  const [, revision, keys] = (await distrokv('snapshot', 'status', last)).split(', ');
+  assert.ok(Number(revision) >= (raised ?? Infinity) + 2 && keys === '8');
+});
+
+test('etcd continues at the revision of a restored cluster, and a snapshot remembers the skipped revisions', roundTrip, async (t) => {
+  await using ours = await TestCluster.start(1);
+  await using client = createClient({ endpoints: ours.endpoints, requestTimeoutMs: 60_000 });
+  const snapshot = join(ours.directory, 'copy.db');
+  const moveFrom = async (endpoints: readonly string[], ...flags: string[]): Promise<void> => {
+    await distrokv('snapshot', 'save', snapshot, '--endpoints', endpoints.join());
+    await ours.restore((member) => distrokv('snapshot', 'restore', snapshot, ...member, ...flags));
+    await ours.startAll();
+  };
+  await client.put('k', 'old');
+  await moveFrom(ours.endpoints);
+  const raised = (await client.get('k')).header?.revision ?? 0;
+  await distrokv('snapshot', 'save', snapshot, '--endpoints', ours.endpoint(0));
+  assert.equal((await distrokv('snapshot', 'status', snapshot)).split(', ')[1], `${raised}`);
+  await etcdSnapshot('restore', snapshot, '--data-dir', join(ours.directory, 'etcd'));
+  await using etcd = (await RealEtcd.start(1, [`--data-dir=${join(ours.directory, 'etcd')}`])) ?? assert.fail();
+  await using etcdClient = createClient({ endpoints: etcd.endpoints, requestTimeoutMs: 60_000 });
+  await etcdClient.put('k', 'new');
+  const assertHistory = async (reader: typeof client): Promise<void> => {
+    const revisions: (number | undefined)[] = [];
+    for await (const { events } of reader.watch('', { prefix: true, startRevision: 1, signal: t.signal }))
+      if (revisions.push(...events.map(({ kv }) => kv?.modRevision)) >= 2) break;
+    assert.deepEqual([revisions, (await reader.get('', { prefix: true })).count], [[2, raised + 1], 1]);
+  };
+  await assertHistory(etcdClient);
+  await moveFrom(etcd.endpoints, '--bump-revision=0');
+  await assertHistory(client);
+  await assert.rejects(client.get('k', { revision: 3 }), /compacted/);
 });
 
 test('restoring a corrupt, truncated or non-snapshot file fails with a one-line error and leaves no data directory', async () => {

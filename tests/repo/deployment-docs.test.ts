@@ -60,7 +60,7 @@ class SecuredCluster {
     return this.#machines.run(1, user, LONG_TIMEOUT + variables.join('') + script);
   }
 
-  /** Follows the procedure with one of its variants on every machine, and checks the greeting and the bumped revision on every member. */
+  /** Follows the procedure with one of its variants on every machine, and checks the greeting and the raised revision on every member. */
   async restore(heading: string, greeting: string, preparation = ''): Promise<void> {
     await Promise.all(this.#members.map((member) => member.kill()));
     await onEach(async (i) => {
@@ -70,7 +70,7 @@ class SecuredCluster {
     await this.start();
     for (const i of MACHINES) {
       const fields = await this.run(`distrokv --endpoints 10.0.0.${i}:2379 get greeting -w fields`);
-      assert.match(fields, new RegExp(`"Revision" : 1\\d{9}$.*"Value" : "${greeting}"`, 'ms'));
+      assert.match(fields, new RegExp(`"Revision" : \\d{14,}$.*"Value" : "${greeting}"`, 'ms'));
     }
   }
 }

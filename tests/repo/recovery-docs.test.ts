@@ -54,7 +54,6 @@ function follows(command: Command, example: Command): boolean {
 const MEMBERS = [1, 2, 3];
 const STANDBY = 4;
 const [DATA, NEW_DATA] = ['/var/lib/distrokv', '/var/lib/distrokv-new'];
-const BUMP = '--bump-revision 1000000000 --mark-compacted';
 
 const block = (page: string, heading: string, index = 0, language = 'sh'): string =>
   blocksOf(`operations/${page}`, heading, language)[index]?.trim() ?? assert.fail(`${page}.md has too few blocks under "${heading}"`);
@@ -177,15 +176,14 @@ async function restoreCluster(operator: Operator, goodTime: string): Promise<voi
   const [, position] = /position (\d+(\.\d+)?)/.exec(await restoreWith('--revision 4', 4)) ?? [];
   await restoreWith(`--position ${position}`, 4);
   await restoreWith('--before-key-change app/config', before.revision - 1);
-  await restoreWith(`--revision 1000 --allow-incomplete ${BUMP}`, before.revision + 1e9);
-  const bump = Number(await operator.run(block(DETAILS, 'A second restore needs a larger bump')));
-  await restoreWith(`--bump-revision ${bump} --mark-compacted`, before.revision + bump);
+  await restoreWith('--revision 1000 --allow-incomplete', before.revision);
 
   for (const machine of MEMBERS) await newDirectory(machine);
   assert.match(await operator.run(restore), /start n2 and n3 on empty data directories with --initial-cluster-state existing/);
   await operator.run(block(DETAILS, 'Restore on only one machine', 1));
   for (const machine of MEMBERS) {
-    assert.deepEqual(await contentsOf(operator, machine), before);
+    const { revision, kvs } = await contentsOf(operator, machine);
+    assert.deepEqual([kvs, revision > before.revision], [before.kvs, true]);
     assert.equal(await operator.run(`distrokv --endpoints 10.0.0.${machine}:2379 user list`), 'hired\n');
   }
   await waitForBackup(operator);
@@ -201,8 +199,8 @@ async function failOverToStandby(operator: Operator): Promise<void> {
   await operator.stop(STANDBY);
 
   // A promotion cannot be repeated, so its flags are tried on a copy.
-  const promoteCopy = `cp -a /var/lib/distrokv-standby/. ${DATA}\ndistrokv backup promote --name standby --data-dir ${DATA} --allow-incomplete ${BUMP}`;
-  assert.match(await operator.run(promoteCopy, { machine: STANDBY }), /\b10000000\d\d\b/);
+  const promoteCopy = `cp -a /var/lib/distrokv-standby/. ${DATA}\ndistrokv backup promote --name standby --data-dir ${DATA} --allow-incomplete`;
+  assert.match(await operator.run(promoteCopy, { machine: STANDBY }), /^restored revision \d+/m);
   await operator.run(block(WARM_STANDBY, 'Fail over to a standby'), { machine: STANDBY });
   assert.equal(await valueOf(operator, 'last', STANDBY), 'write');
   await operator.kill(STANDBY);

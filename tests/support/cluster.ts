@@ -222,6 +222,18 @@ export class TestCluster implements AsyncDisposable {
     return running.kill(signal);
   }
 
+  /** Kills the members, deletes their data, and calls `run` for each with the flags that a restore needs for it. */
+  async restore(run: (flags: readonly string[]) => Promise<unknown>): Promise<void> {
+    await Promise.all([...this.#running.keys()].map((member) => this.kill(member)));
+    const nameOf = (member: number): string => (this.#slots[member] as MemberSlot).name;
+    const cluster = this.members.map((member) => `${nameOf(member)}=${this.peerUrl(member)}`).join();
+    for (const member of this.members) {
+      fs.rmSync(this.dataDirectory(member), { recursive: true });
+      const place = [`--data-dir=${this.dataDirectory(member)}`, `--initial-advertise-peer-urls=${this.peerUrl(member)}`];
+      await run([`--name=${nameOf(member)}`, `--initial-cluster=${cluster}`, ...place]);
+    }
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all([...this.#running.keys()].map((member) => this.kill(member)));
     fs.rmSync(this.directory, { recursive: true, force: true });

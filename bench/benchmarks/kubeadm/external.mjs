@@ -1,6 +1,6 @@
 // The procedures of a control plane that has DistroKV as its external etcd.
 import assert from 'node:assert/strict';
-import { blocksOf, sectionOf } from '../../../tests/dist/support/manual.js';
+import { blocksOf } from '../../../tests/dist/support/manual.js';
 import { sleep, waitFor } from '../../lib/async.mjs';
 import { mustMatch } from '../../lib/match.mjs';
 import { configure, manualConfig, runPhases, startControlPlane } from '../control-plane/kubeadm.mjs';
@@ -97,11 +97,10 @@ async function restore(members, plane) {
   await Promise.all(members.machines.map((_, i) => members.stop(i)));
   for (const machine of members.machines) await machine.sh(blocksOf(BACKUP_DETAILS, 'Restore on only one machine', 'sh root')[0]);
   const [restoreCommand, servers] = blocksOf(BACKUP_DETAILS, 'Restore on only one machine');
-  const [bump, revisions] = mustMatch(/--bump-revision (\d+) --mark-compacted/, sectionOf(BACKUPS, 'Revisions after a restore'));
-  await members.sh(`${restoreCommand.trim()} --at ${time} ${bump}`);
+  await members.sh(`${restoreCommand.trim()} --at ${time}`);
   await members.startAll(servers);
   await plane.machine.sh('mv /etc/kubernetes/manifests{.stopped,}');
   await plane.restart();
   const list = await plane.api.retry('GET', '/api/v1/namespaces');
-  assert.ok(list.metadata.resourceVersion - metadata.resourceVersion > Number(revisions) / 2, 'the revision was not bumped');
+  assert.ok(list.metadata.resourceVersion - metadata.resourceVersion > 1e9, 'the revision did not rise');
 }

@@ -18,6 +18,7 @@ export const LEVELS: readonly string[] = [
   'touching keys while the store is out of space; raising the revision; the digest of all replicated state; write sessions',
   'limits on the leases, watches and write rate of a user',
   'closing a write session',
+  'skipping revisions after a restore, without compacting the history',
 ];
 
 /**
@@ -41,6 +42,7 @@ export const LEVEL = {
   sessions: 5,
   userLimits: 6,
   closedSessions: 7,
+  skippedRevisions: 8,
 } as const;
 
 const LEVEL_KEY = utf8('level');

@@ -29,7 +29,9 @@ export { MAX_RANGE_BYTES, keyValueBytes, responseTooLarge } from './response-siz
 export { type RangeChunks, type RangeResult, type RoomCheck, isInKeyOrder } from './read/range.ts';
 export type { Membership } from './storage/cluster.ts';
 export { PREFETCHES_AT_ONCE, type Prefetch, allOf } from './storage/prefetch.ts';
+export { decodeSkips, encodeSkips } from './storage/skipped-revisions.ts';
 export * from './storage/state.ts';
+export { MAX_RAISED_REVISION } from './commands/admin.ts';
 export { type FolderLevel, MAX_FOLDER_BYTES, folderLength } from './read/folders.ts';
 export type { UsageByFolder } from './read/prefix-usage.ts';
 export type { PeekedRange, ShortRange } from './read/peek-range.ts';

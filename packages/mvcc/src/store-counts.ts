@@ -6,6 +6,8 @@ import { type PrefixLimit, Rejections, type UserLimit } from './quotas/rejection
 export class StoreCounts {
   /** The TTLs of granted leases, in seconds. */
   readonly leaseTtls: Histogram = new Histogram(exponentialBounds(1, 2, 24));
+  /** The revisions that writes have made. Unlike the store's revision, it does not jump after a restore. */
+  revisions = 0;
   puts = 0;
   /** The key and value bytes of all puts. */
   putBytes = 0;

@@ -79,6 +79,8 @@ export class Leader {
     this.#syncProgress();
     this.placement = new Placement(member, this.#followers);
     if (predecessor !== undefined) this.#followers.get(predecessor)?.assumeMatching();
+    const command = limits.openingCommand?.(this.firstIndex);
+    if (command !== undefined) this.#append('command', [command]);
     this.#append('noop', [this.firstIndex === 1 ? limits.firstEntryData : EMPTY]);
     this.#periodicHeartbeat();
   }

@@ -18,13 +18,14 @@ export interface Limits {
   readonly maxApplyBytes: number;
   readonly maxUncommittedBytes: number;
   readonly firstEntryData: Uint8Array;
+  readonly openingCommand?: RaftOptions['openingCommand'];
   /** Undefined if lease reads are disabled. */
   readonly lease: LeaseTimes | undefined;
 }
 
 /** Throws `RaftError` with the code `bad-options` if an option is invalid. */
 export function limitsOf(options: RaftOptions): Limits {
-  const limits: Omit<Limits, 'lease' | 'firstEntryData'> = {
+  const limits: Omit<Limits, 'lease' | 'firstEntryData' | 'openingCommand'> = {
     electionTicks: options.electionTicks,
     heartbeatTicks: options.heartbeatTicks,
     maxAppendBytes: options.maxAppendBytes ?? MIB,
@@ -43,5 +44,10 @@ export function limitsOf(options: RaftOptions): Limits {
   if (id === 0n) throw new RaftError('bad-options', 'member id must not be 0');
   const fault = configuration.addresses.size > 0 ? faultOf(configuration) : undefined;
   if (fault !== undefined) throw new RaftError('bad-options', `invalid cluster configuration: ${fault}`);
-  return { ...limits, firstEntryData: options.firstEntryData ?? EMPTY, lease: leaseTimesOf(options) };
+  return {
+    ...limits,
+    firstEntryData: options.firstEntryData ?? EMPTY,
+    openingCommand: options.openingCommand,
+    lease: leaseTimesOf(options),
+  };
 }

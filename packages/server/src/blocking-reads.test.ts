@@ -152,6 +152,7 @@ const COMMANDS: { readonly [K in Unguarded['kind']]: readonly (RequestOf<K> | ((
   'member-attributes': [({ members }) => pb.Member.create({ ...members[0], name: 'renamed' })],
   timeline: [utf8('record')],
   'separate-values': [undefined],
+  'skip-revisions': [{ revision: 2000, physical: false }],
   'open-session': [{ id: 1 }],
   'resolve-write': [{ session: 1, slot: 0, sequence: 1 }],
   'close-session': [{ id: 1 }],

@@ -79,12 +79,7 @@ export {
   revisionBeforeChange,
 } from './operations/backup/rebuild.ts';
 export { digestStore, forEachStorePage, hashStoreKeys, readStoreRange } from './operations/backup/rebuilt-store.ts';
-export {
-  type RestoreBackupOptions,
-  type RestoredBackup,
-  previewRevision,
-  restoreBackup,
-} from './operations/backup/point-in-time-restore.ts';
+export { type RestoreBackupOptions, type RestoredBackup, restoreBackup } from './operations/backup/point-in-time-restore.ts';
 export {
   type LogPosition,
   type RestorePoint,

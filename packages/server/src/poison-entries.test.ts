@@ -241,9 +241,9 @@ for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
     await client.logIn();
     for (const member of cluster.names) assert.deepEqual(await client.stateOf(member), expected, `the replica of ${member}`);
     await cluster.stop();
-    // Clients cannot influence the `timeline` and `separate-values` commands.
+    // Clients cannot influence these three commands.
     assert.deepEqual(
-      [...kinds, 'timeline', 'separate-values'].sort(),
+      [...kinds, 'timeline', 'separate-values', 'skip-revisions'].sort(),
       ['guarded', ...Object.keys(commands)].sort(),
       'a kind of command was never applied: extend this test',
     );

@@ -48,9 +48,6 @@ spec:
             - --data-dir=/data/store
             - --initial-advertise-peer-urls={{ $url }}
             - --initial-cluster-token={{ include "distrokv.token" . }}
-            # Clients must never see a revision a second time with different contents.
-            - --bump-revision=1000000000
-            - --mark-compacted
             {{- range .Values.restoreFrom.args }}
             - {{ include "distrokv.text" . | quote }}
             {{- end }}

@@ -144,6 +144,7 @@ export class StateMachine {
     const { authors, counts, deletions, historyUsage, rateLimits, state, writes } = this.#context;
     if (writes.count > 0) {
       state.revision = revision(state.revision + 1);
+      counts.revisions++;
       authors.record(state.revision);
       const bytes = counts.writtenBytes - this.#writtenBytes;
       this.#writtenBytes += bytes;

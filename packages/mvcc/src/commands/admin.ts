@@ -9,7 +9,7 @@ import { revisionHeader } from '../txn.ts';
 import { type ApplyOptions, type ApplyContext, type CommandDefinition, everything, noKeys } from './definition.ts';
 
 /** Leaves ample room below 2^53 for later writes. */
-const MAX_RAISED_REVISION = 2 ** 48;
+export const MAX_RAISED_REVISION: number = 2 ** 48;
 
 /** A request for an auth token. The token is `letters` followed by the log index of the command. */
 export interface TokenRequest {
@@ -36,6 +36,8 @@ export const adminCommands: {
   readonly 'separate-values': CommandDefinition<undefined, undefined>;
   /** Skips revisions, so that a cluster can take over from one whose revision is higher. */
   readonly 'raise-revision': CommandDefinition<pb.CompactionRequest, pb.CompactionResponse>;
+  /** Like `raise-revision`, but keeps the history. Only the first leader of a restored cluster proposes it. */
+  readonly 'skip-revisions': CommandDefinition<pb.CompactionRequest, undefined>;
 } = {
   auth: {
     tag: 11,
@@ -138,6 +140,17 @@ export const adminCommands: {
     prefetch: (context, { revision: to }) => [context.prefetchCompaction(Math.min(to, MAX_RAISED_REVISION))],
     apply: raiseRevision,
   },
+  'skip-revisions': {
+    tag: 32,
+    codec: pb.CompactionRequest,
+    level: LEVEL.skippedRevisions,
+    lane: 'internal',
+    authorize: 'proposer-only',
+    addedBytes: () => 0,
+    ifCorrupt: 'apply',
+    scope: everything,
+    apply: skipRevisions,
+  },
 };
 
 /** The skipped revisions had other contents elsewhere. Compacting them makes a watcher that resumes there list again. */
@@ -145,6 +158,12 @@ function raiseRevision({ state }: ApplyContext, { revision: to }: pb.CompactionR
   if (to > MAX_RAISED_REVISION) throw new ApiError('future-revision', { detail: 'the revision can be raised to at most 2^48' });
   if (to > state.revision) state.compactRevision = state.revision = revision(to);
   return { header: revisionHeader(state.revision) };
+}
+
+function skipRevisions({ skipped, state }: ApplyContext, { revision: to }: pb.CompactionRequest): undefined {
+  if (to <= state.revision) return;
+  skipped.set([...skipped.after(state.compactRevision), { from: state.revision, to }]);
+  state.revision = revision(to);
 }
 
 function changeAuth({ auth, state }: ApplyContext, change: AuthChange): pb.AuthUserAddResponse {

@@ -38,6 +38,7 @@ import { type PeekedRange, type ShortRange, peekRange } from './peek-range.ts';
 import { type UsageByFolder, type UsageQuery, usageSteps } from './prefix-usage.ts';
 import { RecordHead } from '../storage/record.ts';
 import type { Retention } from './retention.ts';
+import type { SkippedRevisions } from '../storage/skipped-revisions.ts';
 import type { StoreState } from '../storage/state.ts';
 import { type Steps, type Work, after, afterWait, isSteps } from '../steps.ts';
 import { type TxnPath, choosePath, forEachOp, onlyReads, revisionHeader, runPath } from '../txn.ts';
@@ -69,6 +70,7 @@ export interface ReadsOptions {
   readonly deletions: Deletions;
   /** The store's live state object. */
   readonly state: StoreState;
+  readonly skipped: SkippedRevisions;
   readonly counts: StoreCounts;
   /** Returns the revision of the last fully applied log entry. The history of an entry in progress is incomplete. */
   readonly committedRevision: () => number;
@@ -116,11 +118,12 @@ export class Reads {
   }
 
   /**
-   * Throws `ApiError` if revision `requested` is compacted or in the future. Zero or less means the latest revision.
+   * Throws `ApiError` if revision `requested` is compacted, skipped or in the future. Zero or less means the latest revision.
    */
   checkRevision(requested: number, state: Bounds = this.#state): void {
     if (requested > state.revision) throw new ApiError('future-revision');
-    if (requested > 0 && requested < state.compactRevision) throw new ApiError('compacted');
+    if (requested <= 0) return;
+    if (requested < state.compactRevision || this.#options.skipped.resumedAt(requested) > requested) throw new ApiError('compacted');
   }
 
   /** Looks up the key `key[0, keyEnd)` in memory. Returns undefined if that would have to wait. */

@@ -26,6 +26,8 @@ export interface LoadedState {
   readonly term: Term;
   /** The feature level to record. It defaults to what the store's contents need. */
   readonly level?: number;
+  /** A lower bound for that default. */
+  readonly minLevel?: number;
 }
 
 export class StoreLoader {
@@ -93,7 +95,7 @@ export class StoreLoader {
       encodeState({ appliedIndex: index, appliedTerm: term, revision: revision(at), compactRevision, leaseClockMs: 0 }),
     );
     const loaded = new ReplicatedState(this.#engine);
-    const level = state.level ?? Math.max(...eachPart('level').map(({ run }) => run(loaded, this.#engine)));
+    const level = state.level ?? Math.max(state.minLevel ?? 0, ...eachPart('level').map(({ run }) => run(loaded, this.#engine)));
     writeLevel(writer, meta, level);
     cluster.setInitialDigest(digestOf(loaded));
     if (compactRevision > 0) kv.setRetention(compactRevision);

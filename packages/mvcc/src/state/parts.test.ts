@@ -45,6 +45,7 @@ function write(kind: keyspb.KeyChangeKind, ttlMs: number): Command {
   return { kind: 'write', request: keyspb.WriteCommand.create({ request: { txn: undefined, changes } }) };
 }
 
+const skipTo = (revision: number): Command => ({ kind: 'skip-revisions', request: { revision, physical: false } });
 const OPEN_SESSION: Command = { kind: 'open-session', request: { id: 1 } };
 const MEMBERS = [pb.Member.create({ id: 1n, peerURLs: ['http://a:1', 'http://b:1'] })];
 const SETUP: readonly Command[] = [
@@ -99,6 +100,7 @@ const variants: Record<Exclude<PartName, 'authors' | 'historyUsage'>, Command[][
     ...[3, 4000].map((slot): Command[] => [OPEN_SESSION, { kind: 'resolve-write', request: { session: 1, slot, sequence: 1 } }]),
   ],
   cluster: [[{ kind: 'member-attributes', request: pb.Member.create({ id: 1n, name: 'n1' }) }]],
+  skipped: [[skipTo(1000)], [skipTo(500), skipTo(1000)]],
 };
 
 test('every change alters the digest, a restart does not, and a restore tells apart the states that it keeps', async () => {
@@ -143,6 +145,8 @@ test('a restored store needs the highest feature level of what it holds', async 
     [LEVEL.quotas, addUser('a'), setRate('a', 1)],
     [LEVEL.userLimits, addUser('root'), limitLeases(1)],
     [LEVEL.userLimits, addUser('root'), ...OWNED_LEASE],
+    [LEVEL.skippedRevisions, skipTo(1000)],
+    [LEVEL.auth, skipTo(1000), { kind: 'compact', request: { revision: 1000, physical: false } }],
   ] as const) {
     const { engine, store } = await storeAfter(commands);
     await engine.flush();

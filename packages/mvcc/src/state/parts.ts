@@ -195,6 +195,15 @@ const parts: Readonly<Record<PartName, StatePart>> = {
     adopt: NEW_SHARES,
     check: PRIMARY,
   },
+  skipped: {
+    records: inMeta('skipped'),
+    digest: ({ skipped }) => skipped.sum,
+    level: ({ skipped }) => (skipped.sum === 0 ? LEVEL.first : LEVEL.skippedRevisions),
+    export: ({ skipped, keys }, to) => (to.skips = skipped.after(keys.state.compactRevision)),
+    import: ({ skipped }, from) => skipped.set(from.skips),
+    adopt: ({ skipped, keys }, keepsHistory) => skipped.set(keepsHistory ? skipped.after(keys.state.compactRevision) : []),
+    check: PRIMARY,
+  },
 };
 
 type Column<K extends keyof StatePart> = { readonly name: PartName; readonly run: Exclude<StatePart[K], string> }[];

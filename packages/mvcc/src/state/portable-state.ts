@@ -6,6 +6,7 @@
 import type { leasepb, mvccpb, quotapb } from '@distrokv/proto';
 import { type AuthRecords, NO_AUTH } from '../auth/records.ts';
 import type { Change } from '../storage/history.ts';
+import type { Skip } from '../storage/skipped-revisions.ts';
 
 /** Everything but the keys. */
 export interface PortableState {
@@ -14,6 +15,7 @@ export interface PortableState {
   auth: AuthRecords;
   quotas: readonly quotapb.SetQuotaRequest[];
   rateLimits: readonly quotapb.RateLimit[];
+  skips: readonly Skip[];
   /** Whether leases that stand for deadlines stay leases. A store that follows etcd must see its keys as etcd does. */
   keepsAllLeases?: boolean;
 }
@@ -30,5 +32,15 @@ export interface ExportedState extends PortableState {
 export type OnVersion = (key: Uint8Array, record: { lease: bigint; readonly value: Uint8Array }, isLive: boolean) => void;
 
 export function emptyExport(): ExportedState {
-  return { leases: new Map(), leaseOwners: [], auth: NO_AUTH, quotas: [], rateLimits: [], compactRevision: -1, puts: [], changes: [] };
+  return {
+    leases: new Map(),
+    leaseOwners: [],
+    auth: NO_AUTH,
+    quotas: [],
+    rateLimits: [],
+    skips: [],
+    compactRevision: -1,
+    puts: [],
+    changes: [],
+  };
 }

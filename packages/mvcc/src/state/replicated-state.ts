@@ -13,6 +13,7 @@ import { WriteSessions } from '../sessions/write-sessions.ts';
 import { Cluster } from '../storage/cluster.ts';
 import { History } from '../storage/history.ts';
 import { type StoreKeyspaces, keyspacesOf } from '../storage/keyspaces.ts';
+import { SkippedRevisions } from '../storage/skipped-revisions.ts';
 import { type StoreState, readState } from '../storage/state.ts';
 
 export type StateParts = Omit<ReplicatedState, 'endEntry'>;
@@ -31,6 +32,7 @@ export class ReplicatedState {
   readonly authors: Authors;
   readonly sessions: WriteSessions;
   readonly historyUsage: HistoryUsage;
+  readonly skipped: SkippedRevisions;
 
   /** Loads every part. Throws `StoreError` with code `corrupt` on a malformed record. */
   constructor(engine: Engine) {
@@ -46,6 +48,7 @@ export class ReplicatedState {
     this.authors = new Authors(this.spaces);
     this.sessions = new WriteSessions(this.spaces, this.keys.state);
     this.historyUsage = new HistoryUsage(this.spaces, this.keys.state.compactRevision);
+    this.skipped = new SkippedRevisions(this.spaces);
     this.auth.listen({
       onUserChanged: (name) => {
         if (this.auth.user(name) !== undefined) return;

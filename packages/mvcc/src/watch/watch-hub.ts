@@ -22,6 +22,7 @@ import type { mvccpb } from '@distrokv/proto';
 import { type Changes, NO_CHANGES } from '../apply/command-writes.ts';
 import type { Change, Scan } from '../storage/history.ts';
 import { PREFETCHES_AT_ONCE, type Prefetch, allOf } from '../storage/prefetch.ts';
+import type { SkippedRevisions } from '../storage/skipped-revisions.ts';
 import type { KeyRange } from '../key-range.ts';
 import type { Steps } from '../steps.ts';
 import { DeferredWatchers } from './deferred-watchers.ts';
@@ -55,6 +56,7 @@ const MAX_SLICE_BYTES = 8 << 20;
 
 export interface WatchHubOptions extends LargeRevisionsOptions {
   readonly revision: number;
+  readonly skipped: SkippedRevisions;
   /** The ranges in which the events of a revision are not all in the history yet. Their watchers wait for `onComplete`. */
   readonly incomplete: () => readonly { readonly range: KeyRange }[];
 }
@@ -308,7 +310,10 @@ export class WatchHub {
 
   /** Returns the oldest revision that the watcher may read. */
   #compactRevisionOf(watcher: Watcher): number {
-    return this.#deferred.compactRevisionOf(watcher) ?? this.#options.compactRevision();
+    const compactRevision = this.#deferred.compactRevisionOf(watcher) ?? this.#options.compactRevision();
+    // A watcher stands for a client that has seen the revision before `next`. If that was skipped, another cluster made it.
+    const resumedAt = this.#options.skipped.resumedAt(watcher.next - 1);
+    return resumedAt >= watcher.next ? Math.max(compactRevision, resumedAt) : compactRevision;
   }
 
   /** Returns a function that builds the event for a change on first use, so that all groups share it. */
@@ -419,7 +424,8 @@ export class WatchHub {
     const streamedBytes = streamedBytesOf(sink);
     const groups = new Map(watchers.map(({ group }) => [group, new EventCollector(this.#options.revisionBytes, streamedBytes)] as const));
     assert(from >= this.#compactRevisionOf(first), 'history must not be read before the compaction revision');
-    const to = Math.min(this.#revision, from + SLICE_REVISIONS - 1);
+    // A slice never ends among skipped revisions, from which neither the watcher nor its client could go on.
+    const to = Math.min(this.#revision, this.#options.skipped.resumedAt(from + SLICE_REVISIONS - 1));
     let revision = 0;
     let [cost, costOfStep, totalBytes] = [0, 0, 0];
     const isWanted = (): boolean => watchers.some(({ state, group }) => state === 'behind' && groups.get(group)?.missedFrom === Infinity);

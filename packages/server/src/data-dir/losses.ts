@@ -31,6 +31,7 @@ const PARTS: Readonly<Record<PartName, string>> = {
   authors: 'the authors of revisions',
   sessions: 'the outcomes of exactly-once writes',
   historyUsage: 'the history usage of users',
+  skipped: 'the revisions that restores have skipped',
 };
 
 /** Returns one line. */

@@ -21,7 +21,7 @@ import { type CheckedStore, checkStore } from './check-store.ts';
 import { UNFINISHED_RESTORE_ADVICE, listContents } from './foreign-files.ts';
 import { bootstrapOf } from './identity.ts';
 import { install } from './install.ts';
-import { UUID_BYTES } from './new-history.ts';
+import { type RevisionOptions, UUID_BYTES, raiseOf } from './new-history.ts';
 import { stagedStore } from './staging.ts';
 import { openWalDirectory } from './wal-directory.ts';
 
@@ -29,22 +29,16 @@ export const FIRST_INDEX: LogIndex = logIndex(1);
 export const FIRST_TERM: Term = term(1);
 
 /** The options that all kinds of restore share. */
-export interface NewMemberOptions {
+export interface NewMemberOptions extends RevisionOptions {
   readonly env: Env;
   /** The settings with which the restored member will be started. */
   readonly member: Pick<
     ServerConfig,
     'name' | 'dataDirectory' | 'walDirectory' | 'initialCluster' | 'initialClusterToken' | 'initialAdvertisePeerUrls'
   >;
-  /**
-   * Advances the revision by this amount and marks all earlier history as compacted. Use it so that clients that saw
-   * revisions newer than the restored data never see those revisions again with different contents.
-   * @defaultValue 0
-   */
-  readonly bumpRevision?: number;
 }
 
-/** The ID of a restored member, and the revision at which its cluster starts. */
+/** The ID of a restored member, and the revision of its data. */
 export interface Restored {
   readonly memberId: MemberId;
   readonly revision: number;
@@ -55,7 +49,7 @@ export type InitialClusterState = Pick<LoadedState, 'members' | 'clusterUuid' | 
 
 /**
  * Creates a member's data directory. `populate` builds the store in the directory that it is given, and returns the
- * revision at which the cluster starts. It gets the initial cluster state by calling `initialState` with a hash of the
+ * revision of the data. It gets the initial cluster state by calling `initialState` with a hash of the
  * data, from which the UUID is derived. `remedy` says what to do if the store then fails its check.
  *
  * Throws `ServerError` or `FsError`, and propagates errors from `populate`. A failure removes everything that was
@@ -93,7 +87,7 @@ export async function createMemberDirectory(
 }
 
 /** Validates the settings of a new member, and derives its identity. Throws `ServerError` with code `invalid-config`. */
-export async function planMember({ env, member, bumpRevision }: NewMemberOptions): Promise<{
+export async function planMember({ env, member, ...revisions }: NewMemberOptions): Promise<{
   readonly identity: LogIdentity;
   readonly initialState: (data: Uint8Array) => InitialClusterState;
 }> {
@@ -101,7 +95,7 @@ export async function planMember({ env, member, bumpRevision }: NewMemberOptions
   const { identity, members } = bootstrapOf(member);
   return {
     identity,
-    initialState: (data) => ({ members, clusterUuid: uuidOf(identity, data, bumpRevision), index: FIRST_INDEX, term: FIRST_TERM }),
+    initialState: (data) => ({ members, clusterUuid: uuidOf(identity, data, revisions), index: FIRST_INDEX, term: FIRST_TERM }),
   };
 }
 
@@ -144,6 +138,8 @@ async function cleanUp(fs: FileSystem, directory: string, existed: boolean): Pro
  * Derives the cluster UUID. It is equal on all members restored from the same data with the same settings, and
  * different for any other cluster.
  */
-function uuidOf({ clusterId }: LogIdentity, data: Uint8Array, bumpRevision = 0): Uint8Array {
-  return createHash('sha256').update(data).update(`${clusterId} ${bumpRevision}`).digest().subarray(0, UUID_BYTES);
+function uuidOf({ clusterId }: LogIdentity, data: Uint8Array, revisions: RevisionOptions): Uint8Array {
+  const raise = raiseOf(revisions);
+  const settings = raise === undefined ? '0' : `raised ${raise.bump} ${raise.compacts}`;
+  return createHash('sha256').update(data).update(`${clusterId} ${settings}`).digest().subarray(0, UUID_BYTES);
 }

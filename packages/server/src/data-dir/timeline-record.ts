@@ -13,12 +13,24 @@ import type { Store } from '@distrokv/mvcc';
  */
 export type TimelineOrigin = 'first-start' | 'restore' | 'snapshot-restore' | 'forced-new-cluster' | 'repair' | 'upgrade' | 'fork';
 
+/** How the first leader of a restored cluster raises the revision (`new-history.ts`). */
+export interface RevisionRaise {
+  /** The highest revision that the backup target showed, or 0. */
+  readonly knownRevision: number;
+  /** The least amount by which the revision must rise. */
+  readonly bump?: number | undefined;
+  /** Whether the restored history must be discarded. */
+  readonly compacts?: boolean;
+}
+
 export interface TimelineRecord {
   /** 32 hexadecimal digits. Undefined until a leader has generated the ID. */
   readonly id?: string | undefined;
   readonly origin: TimelineOrigin;
   /** The timeline that this one branched from, and the index of the last entry that they share. */
   readonly parent?: { readonly id: string; readonly index: number } | undefined;
+  /** Set by a restore. It has no meaning once the log has an entry. */
+  readonly raise?: RevisionRaise | undefined;
 }
 
 /** The timeline to which the previous version backs up every cluster that has no UUID. */

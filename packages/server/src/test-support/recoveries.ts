@@ -1,12 +1,13 @@
 // Every documented way to bring a cluster back, on the remains of one that is lost.
-import { type Env, type FileSystem, type Logger, MemoryFileSystem, createMemoryEnv, silentLogger } from '@distrokv/env';
+import { type Env, type FileSystem, MemoryFileSystem, createMemoryEnv, silentLogger } from '@distrokv/env';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { hostConfig } from '@distrokv/sim/world';
 import type { BackupPlace } from '../common/backup-target.ts';
+import type { ServerConfig } from '../common/config.ts';
 import { isDirectory, listDirectory, removeIfExists, removeTree } from '../common/files.ts';
-import { clockRevision } from '../data-dir/new-history.ts';
+import type { RevisionOptions } from '../data-dir/new-history.ts';
 import { DirectoryBackupTarget } from '../operations/backup/directory-target.ts';
-import { previewRevision, restoreBackup } from '../operations/backup/point-in-time-restore.ts';
+import { restoreBackup } from '../operations/backup/point-in-time-restore.ts';
 import { planRestore } from '../operations/backup/restore-plan.ts';
 import { promoteStandby } from '../operations/backup/standby-promotion.ts';
 import { followBackup } from '../operations/backup/standby.ts';
@@ -28,24 +29,14 @@ export interface Remains {
   readonly targetCopy: BackupPlace;
 }
 
-interface Attempt {
+interface Attempt extends RevisionOptions {
   readonly remains: Remains;
   readonly place: BackupPlace;
-  readonly bumpRevision: number;
-  readonly logger: Logger;
   /** Returns the environment of the command, on a copy of `disk` or on an empty disk. */
   readonly envOn: (disk?: MemoryFileSystem) => Promise<Env>;
 }
 
-/** Returns the revision at which the cluster continues. */
-type Run = (attempt: Attempt) => Promise<number>;
-
-interface Recovery {
-  readonly run: Run;
-  readonly takesBump?: true;
-  /** Whether it reads a target to which every cluster has backed up. */
-  readonly knowsSuccessor?: true;
-}
+type Recovery = (attempt: Attempt) => Promise<unknown>;
 
 const member = hostConfig('n1');
 const onProgress = async (): Promise<void> => {};
@@ -65,95 +56,54 @@ async function copyOf(from: MemoryFileSystem, path = '/data', to = new MemoryFil
   return to;
 }
 
-const restore: Run = async ({ remains, envOn, ...options }) => {
+const restore: Recovery = async ({ remains, envOn, ...options }) => {
   const plan = await planRestore(options.place, { cluster: remains.timeline });
-  return (await restoreBackup({ ...options, env: await envOn(), member, plan, onProgress })).revision;
+  await restoreBackup({ ...options, env: await envOn(), member, plan, onProgress });
 };
 
-async function follow(options: Pick<Attempt, 'place' | 'bumpRevision' | 'logger'>, env: Env, timeline: string): Promise<number> {
+function follow(options: Omit<Attempt, 'remains' | 'envOn'>, env: Env, timeline: string): Promise<unknown> {
   const stop = new AbortController();
-  const onStatus = (): void => stop.abort();
-  return (await followBackup({ ...options, env, member, timeline, signal: stop.signal, onProgress() {}, onStatus })).revision;
+  return followBackup({ ...options, env, member, timeline, signal: stop.signal, onProgress() {}, onStatus: () => stop.abort() });
 }
 
-type Name = 'repair' | 'force' | 'restore' | 'restore from a copy of the target' | 'dry run' | 'snapshot restore' | 'follow' | 'promote';
+/** The recoveries that keep the history. */
+export const RESTORES: Readonly<Record<string, Recovery>> = {
+  restore,
+  'restore from a copy of the target': (attempt) => restore({ ...attempt, place: attempt.remains.targetCopy }),
+  async 'snapshot restore'({ remains, envOn, ...options }) {
+    const env = await envOn();
+    await writeFile(env.fs, '/snapshot.db', remains.snapshot);
+    await restoreEtcdSnapshot({ ...options, env, member, path: '/snapshot.db', onProgress });
+  },
+  follow: async ({ remains, envOn, ...options }) => follow(options, await envOn(remains.standbyDisk), remains.timeline),
+  promote: async ({ remains, envOn, ...options }) =>
+    promoteStandby({ env: await envOn(remains.standbyDisk), dataDirectory: '/data', settingsOf: () => ({ ...options, member }) }),
+};
 
-export const RECOVERIES: Readonly<Record<Name, Recovery>> = {
-  repair: {
-    async run({ remains, envOn, logger }) {
-      const env = await envOn(remains.loneDisk);
-      await removeTree(env.fs, '/data/raft');
-      const repair = await prepareRepair(env, '/data');
-      if (repair.plan.revisionWarning !== undefined) logger.warn(repair.plan.revisionWarning);
-      await repair.carryOut();
-      await repair.close();
-      return repair.plan.raisedRevision ?? 0;
-    },
+export const RECOVERIES: Readonly<Record<string, Recovery>> = {
+  ...RESTORES,
+  async repair({ remains, envOn }) {
+    const env = await envOn(remains.loneDisk);
+    await removeTree(env.fs, '/data/raft');
+    const repair = await prepareRepair(env, '/data');
+    await repair.carryOut();
+    await repair.close();
   },
-  force: {
-    async run({ remains, envOn, logger: outer }) {
-      let revision = 0;
-      const warn: Logger['warn'] = (message, fields) => {
-        outer.warn(message);
-        revision = Number(fields?.['new_revision'] ?? revision);
-      };
-      const logger = { ...silentLogger, warn };
-      const env = await envOn(remains.survivorDisk);
-      // A second loss of quorum requires this.
-      await removeIfExists(env.fs, '/data/FORCED');
-      await forceNewCluster({ env, logger, config: member });
-      return revision;
-    },
-  },
-  restore: { takesBump: true, knowsSuccessor: true, run: restore },
-  'restore from a copy of the target': { takesBump: true, run: (attempt) => restore({ ...attempt, place: attempt.remains.targetCopy }) },
-  'dry run': {
-    takesBump: true,
-    knowsSuccessor: true,
-    async run({ remains, envOn, ...options }) {
-      const plan = await planRestore(options.place, { cluster: remains.timeline });
-      await previewRevision({ ...options, env: await envOn(), plan });
-      return plan.end.revision + options.bumpRevision;
-    },
-  },
-  'snapshot restore': {
-    takesBump: true,
-    async run({ remains, envOn, ...options }) {
-      const env = await envOn();
-      await writeFile(env.fs, '/snapshot.db', remains.snapshot);
-      return (await restoreEtcdSnapshot({ ...options, env, member, path: '/snapshot.db', onProgress })).revision;
-    },
-  },
-  follow: {
-    takesBump: true,
-    knowsSuccessor: true,
-    run: async ({ remains, envOn, ...options }) => follow(options, await envOn(remains.standbyDisk), remains.timeline),
-  },
-  promote: {
-    takesBump: true,
-    async run({ remains, envOn, bumpRevision, logger }) {
-      const options = { env: await envOn(remains.standbyDisk), dataDirectory: '/data', logger };
-      return (await promoteStandby({ ...options, settingsOf: () => ({ member, bumpRevision }) })).revision;
-    },
+  async force({ remains, envOn }) {
+    const env = await envOn(remains.survivorDisk);
+    // A second loss of quorum requires this.
+    await removeIfExists(env.fs, '/data/FORCED');
+    await forceNewCluster({ env, logger: silentLogger, config: member });
   },
 };
 
 export class Scene {
-  readonly #fixture = new BackupFixture();
+  readonly fixture: BackupFixture = new BackupFixture();
   #seed = 0;
-
-  get clockRevision(): number {
-    return clockRevision(this.#fixture.env);
-  }
-
-  async sleepUntil(wallMs: number): Promise<void> {
-    const { members, env } = this.#fixture;
-    await members.time.advance(Math.max(0, wallMs - env.clock.wallMs()));
-  }
 
   /** Runs a cluster, new or on `disk`, until it is lost. `seen` is the last revision that its clients have seen. */
   async live(disk?: MemoryFileSystem): Promise<{ readonly remains: Remains; readonly seen: number }> {
-    const t = this.#fixture;
+    const t = this.fixture;
     const known = (await listTimelines(t.target)).map(({ id }) => id);
     if (disk) t.members.setDisk('n1', disk);
     t.members.forgetCommittedLog();
@@ -164,7 +114,7 @@ export class Scene {
     const timeline = (await listTimelines(t.target)).find(({ id }) => !known.includes(id))?.id ?? '';
     const targetCopy = new DirectoryBackupTarget(this.#envOn(await copyOf(t.env.fs, '/backup')), '/backup');
     const standbyDisk = new MemoryFileSystem();
-    await t.waitFor(follow({ place: t.target, bumpRevision: 0, logger: silentLogger }, this.#envOn(standbyDisk), timeline));
+    await t.waitFor(follow({ place: t.target }, this.#envOn(standbyDisk), timeline));
 
     await t.start();
     const snapshot = await t.waitFor(this.#saveSnapshot());
@@ -176,32 +126,33 @@ export class Scene {
     return { remains: { timeline, loneDisk, survivorDisk, standbyDisk, snapshot, targetCopy }, seen };
   }
 
-  /** Leaves the remains unchanged. `warning` is the last one about revisions. */
-  async recover(
-    run: Run,
-    remains: Remains,
-    bumpRevision: number,
-  ): Promise<{
-    readonly revision: number;
-    readonly warning: string | undefined;
-    readonly warnings: readonly string[];
-    readonly disk: MemoryFileSystem;
-  }> {
-    const warnings: string[] = [];
+  /** Returns the disk of the recovered member, and leaves the remains unchanged. */
+  async recover(run: Recovery, remains: Remains, options: RevisionOptions = {}): Promise<MemoryFileSystem> {
     let disk = new MemoryFileSystem();
     const envOn = async (from?: MemoryFileSystem): Promise<Env> => this.#envOn((disk = from ? await copyOf(from) : disk));
-    const revision = await this.#fixture.waitFor(
-      run({ remains, place: this.#fixture.target, bumpRevision, logger: loggerTo(warnings), envOn }),
-    );
-    return { revision, warning: warnings.findLast((warning) => warning.includes('--bump-revision')), warnings, disk };
+    await this.fixture.waitFor(run({ ...options, remains, place: this.fixture.target, envOn }));
+    return disk;
+  }
+
+  /** Runs a member on `disk`, without a backup, for the duration of `use`. */
+  async serve<T>(disk: MemoryFileSystem, use: () => Promise<T>, settings: Partial<ServerConfig> = {}): Promise<T> {
+    const t = this.fixture;
+    t.members.setDisk('n1', disk);
+    t.members.forgetCommittedLog();
+    await t.launch({}, 'n1', { backup: undefined, ...settings });
+    try {
+      return await use();
+    } finally {
+      await t.stop();
+    }
   }
 
   #envOn(fs: MemoryFileSystem): Env {
-    return createMemoryEnv({ seed: ++this.#seed, fs, time: this.#fixture.members.time });
+    return createMemoryEnv({ seed: ++this.#seed, fs, time: this.fixture.members.time });
   }
 
   async #saveSnapshot(): Promise<Uint8Array> {
-    const channel = this.#fixture.members.channel('n1');
+    const channel = this.fixture.members.channel('n1');
     const stream = channel.stream(pb.Maintenance.methods.snapshot);
     stream.send({});
     stream.finish();
@@ -210,8 +161,4 @@ export class Scene {
     channel.close();
     return Buffer.concat(blobs);
   }
-}
-
-function loggerTo(warnings: string[]): Logger {
-  return { ...silentLogger, warn: (message) => void warnings.push(message) };
 }

@@ -60,13 +60,16 @@ export async function restore(parent: World, target: Target, point: RestorePoint
   }
 }
 
+/** The revision in the result does not count those that the cluster has skipped at its start. */
 export async function startAndRead(cluster: World): Promise<State> {
   const machine = cluster.machines[0] as Machine;
   machine.start();
   await untilHealthy(cluster);
   const state = await stateOf(cluster, machine);
+  const skip = machine.store.skipped.after(0).at(-1);
   cluster.close();
-  return state;
+  if (skip === undefined) throw new Violation('backup', `a restored cluster continues at revision ${state.revision}, without skipping any`);
+  return { ...state, revision: state.revision - (skip.to - skip.from) };
 }
 
 export async function restoredState(parent: World, target: Target, point: RestorePoint): Promise<State | ServerError> {

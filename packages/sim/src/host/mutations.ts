@@ -420,8 +420,8 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'membership: a recovery does not raise the revision',
     file: 'server/dist/data-dir/new-history.js',
-    find: 'Math.max(known + REVISION_BUMP, byClock)',
-    replace: 'readState(engine).revision',
+    find: 'byClock > known ? byClock : known + REVISION_BUMP',
+    replace: 'known',
     scenario: 'auto-recovery',
     ciSeed: 68,
   },

@@ -17,7 +17,6 @@ export async function runBackupPromote(host: Host, flags: BackupRestoreFlags): P
     dataDirectory: target.member.dataDirectory,
     settingsOf: (recorded) => (target = newMember({ ...withRecorded(flags, recorded), dataDir: target.member.dataDirectory })),
     allowsIncomplete: flags.allowIncomplete,
-    logger,
   });
   const restored = await withActivityReports(host, promoting);
   const { shortfall, timeMs, revision } = restored.point;
@@ -34,7 +33,13 @@ function withRecorded(flags: RestoreFlags, recorded: Parameters<PromoteOptions['
     if (flags.name !== undefined) return flags;
     throw usage('this standby has not recorded its flags: pass --name and the other member flags of "distrokv restore --follow"');
   }
-  const { member, bumpRevision = 0 } = recorded;
+  const { member, marksCompacted } = recorded;
+  // Earlier releases recorded no `marksCompacted`. It came with every bump, and a bump of 0 was their default.
+  const bumpRevision = marksCompacted === undefined && recorded.bumpRevision === 0 ? undefined : recorded.bumpRevision;
+  const revisionFlags = {
+    ...(bumpRevision !== undefined && { bumpRevision: String(bumpRevision) }),
+    ...((marksCompacted ?? bumpRevision !== undefined) && { markCompacted: true as const }),
+  };
   const urls = member.initialAdvertisePeerUrls.map(({ text }) => text).join();
   const isSameMember = (flags.name ?? member.name) === member.name && (flags.initialAdvertisePeerUrls ?? urls) === urls;
   const initialCluster = member.initialCluster.flatMap(({ name, peerUrls }) => peerUrls.map(({ text }) => `${name}=${text}`)).join();
@@ -44,7 +49,7 @@ function withRecorded(flags: RestoreFlags, recorded: Parameters<PromoteOptions['
     initialClusterToken: member.initialClusterToken,
     initialAdvertisePeerUrls: urls,
     ...(isSameMember && { initialCluster }),
-    ...(bumpRevision > 0 && flags.bumpRevision === undefined && { bumpRevision: String(bumpRevision), markCompacted: true }),
+    ...(flags.bumpRevision === undefined && flags.markCompacted === undefined && revisionFlags),
     ...flags,
   };
 }

@@ -61,17 +61,6 @@ describe('the restore and backup commands', () => {
     );
   });
 
-  test('a dry run says which bump keeps revisions from going backward', async () => {
-    const dryRun = (...flags: string[]) => run('restore', join(root, 'backup'), '--dry-run', '--revision', '5', ...flags);
-    // The warning needs a later revision in the backup.
-    await untilRestorable('--revision', '6');
-    const advice = /^Warning: .* (--bump-revision \d+ --mark-compacted)$/m.exec((await dryRun()).err)?.[1] ?? assert.fail('no warning');
-    assert.equal(advice, '--bump-revision 1000000000 --mark-compacted');
-    assert.equal((await dryRun(...advice.split(' '))).err, '');
-    // Only a replay would find the revision at a position or a time, so the warning names none.
-    assert.match((await run('restore', join(root, 'backup'), '--dry-run', '--position', '6')).err, /cluster may continue below it: /);
-  });
-
   slowTest('put keeps a lease that still exists, and reports keys whose leases have expired', async () => {
     const target = join(root, 'backup');
     const [live = '', ended = ''] = [await run('lease', 'grant', '600'), await run('lease', 'grant', '600')].map(

@@ -8,7 +8,6 @@ import {
   findLastChange,
   formatPosition,
   formatTime,
-  previewRevision,
   restoreBackup,
   baseBackupSize,
 } from '@distrokv/server';
@@ -63,10 +62,7 @@ export async function runBackupRestore(host: Host, url: string, flags: BackupRes
     beforeKeyChange === undefined ? moment : await beforeChange(host, source, moment, { key: beforeKeyChange, dataDirectory }),
   );
   const { env, archive: place } = source;
-  if (dryRun) {
-    await previewRevision({ env, place, plan, bumpRevision: target.bumpRevision, logger: warningLogger(host) });
-    return describePlan(host, source, plan);
-  }
+  if (dryRun) return describePlan(host, source, plan);
   const restored = await withProgress(host, env.timers, `no data was left in ${dataDirectory}`, (onProgress) =>
     withTargetErrors(source, restoreBackup({ env, place, plan, ...target, onProgress, logger: warningLogger(host) })),
   );

@@ -117,8 +117,9 @@ export class StoreVisit implements LocalServer {
 async function configOf({ path, use }: VisitOptions): Promise<ServerConfig> {
   const { autoCompaction: _, ...config } = await memberConfig(path, {});
   if (use === 'may-create') return config;
+  const level = { holdsFeatureLevel: use === 'keeps-level', keepsRestoredHistory: true };
   // A server's alarm may be about a quota that this member does not know.
-  return { ...config, holdsFeatureLevel: use === 'keeps-level', snapshotCatchUpEntries: KEPT_LOG_ENTRIES, autoDisarm: false };
+  return { ...config, ...level, snapshotCatchUpEntries: KEPT_LOG_ENTRIES, autoDisarm: false };
 }
 
 function inCommandTerms(error: unknown): unknown {

@@ -62,9 +62,9 @@ export function addMemberOptions(command: Command): Command {
   return addIdentityOptions(command)
     .option(
       '--bump-revision <n>',
-      'increase the revision by this amount so that clients never see a revision reused; requires --mark-compacted',
+      '0 continues at the restored revision, so revisions may be used again; by default, the revision rises above all earlier ones',
     )
-    .option('--mark-compacted', 'mark all history before the bumped revision as compacted; requires --bump-revision');
+    .option('--mark-compacted', 'discard the restored history, so that every watch has to start over');
 }
 
 function addRestore(snapshot: Command, host: Host): void {

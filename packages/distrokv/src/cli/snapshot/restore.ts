@@ -6,7 +6,6 @@ import { commandEnv } from '../command-env.ts';
 import { integerFlag } from '../kv/kv.ts';
 import { usage } from '../errors.ts';
 import type { Host } from '../host.ts';
-import { warningLogger } from '../backup/source.ts';
 import { withProgress } from './progress.ts';
 import { initialClusterFor } from '../member-name.ts';
 
@@ -25,21 +24,20 @@ export interface RestoreFlags {
 /** The same default as that of `distrokv server`. */
 const PEER_URL = 'http://127.0.0.1:2380';
 
-export interface NewMember {
-  readonly member: RestoreOptions['member'];
-  readonly bumpRevision: number;
-}
+export type NewMember = Pick<RestoreOptions, 'member' | 'bumpRevision' | 'marksCompacted'>;
 
 /** Parses the flags that describe the restored member. Throws CommandError `usage` or ServerError `invalid-config`. */
 export function newMember(flags: RestoreFlags): NewMember {
   const { name = serverDefaults.name, initialClusterToken = serverDefaults.initialClusterToken } = flags;
-  const bumpRevision = integerFlag(flags.bumpRevision ?? '0', '--bump-revision');
-  if (bumpRevision > 0 !== (flags.markCompacted === true)) throw usage('--bump-revision and --mark-compacted must be used together');
+  const bumpRevision = flags.bumpRevision === undefined ? undefined : integerFlag(flags.bumpRevision, '--bump-revision');
+  const marksCompacted = flags.markCompacted === true;
+  if (bumpRevision === 0 && marksCompacted) throw usage('--mark-compacted cannot be combined with --bump-revision 0');
   const initialAdvertisePeerUrls = parseEndpointUrls(flags.initialAdvertisePeerUrls ?? PEER_URL, 'initial-advertise-peer-urls');
   const initialCluster = initialClusterFor(name, initialAdvertisePeerUrls, flags.initialCluster);
   const dataDirectory = resolve(flags.dataDir || `${name}.distrokv`);
   const walDirectory = flags.walDir ? resolve(flags.walDir) : undefined;
-  return { member: { name, dataDirectory, walDirectory, initialCluster, initialClusterToken, initialAdvertisePeerUrls }, bumpRevision };
+  const member = { name, dataDirectory, walDirectory, initialCluster, initialClusterToken, initialAdvertisePeerUrls };
+  return { member, bumpRevision, marksCompacted };
 }
 
 /** Returns a line for the owner of an embedded store, who has no member to start. It is empty if `open` would not fit. */
@@ -48,19 +46,12 @@ export function openAdvice({ name, initialCluster }: NewMember['member']): strin
 }
 
 export async function runRestore(host: Host, path: string, flags: RestoreFlags): Promise<void> {
-  const { member, bumpRevision } = newMember(flags);
+  const target = newMember(flags);
+  const { member } = target;
   const { name, dataDirectory, initialCluster } = member;
   const env = commandEnv(host);
   const { revision } = await withProgress(host, env.timers, `no data was left in ${dataDirectory}`, (onProgress) =>
-    restoreEtcdSnapshot({
-      env,
-      path,
-      member,
-      skipHashCheck: flags.skipHashCheck === true,
-      bumpRevision,
-      onProgress,
-      logger: warningLogger(host),
-    }),
+    restoreEtcdSnapshot({ env, path, ...target, skipHashCheck: flags.skipHashCheck === true, onProgress }),
   );
   const others = initialCluster.filter((other) => other.name !== name).map((other) => other.name);
   const next = others.length === 0 ? '' : `restore the same file for ${others.join(' and ')} before starting them; `;

@@ -64,7 +64,7 @@ export class AutoCompactor {
     if (auto === undefined) return;
     if (auto.mode !== 'revision') return void (this.#starting = this.#startSampling(auto.mode, auto.retentionMs));
     this.#timer = env.timers.every(REVISION_PERIOD_MS, () => {
-      if (this.#isLeader) this.#propose(store.state.revision - auto.retention);
+      if (this.#isLeader) this.#propose(store.skipped.countBack(store.state.revision, auto.retention));
     });
   }
 

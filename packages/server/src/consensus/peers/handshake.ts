@@ -168,18 +168,20 @@ export class IncarnationRegistry {
   }
 }
 
+const RESTORE_ADVICE = '; if it was restored, every member needs the same version, --bump-revision and --mark-compacted';
+
 /** Returns a rejection if the data of the two members belongs to different clusters. */
 export function checkCluster(member: MemberId, remote: Omit<Greeting, keyof Incarnation>, local: Greeting): PeerRejection | undefined {
   // This comes first because a different restore usually changes the UUID too, which does not name the cause.
   if (remote.initialDigest && local.initialDigest && remote.initialDigest !== local.initialDigest)
     return {
       kind: 'other-cluster',
-      why: `member ${hexId(member)} was restored to a different state: restore every member from the same snapshot or --position, with the same --bump-revision`,
+      why: `member ${hexId(member)} was restored to a different state: restore every member from the same snapshot or --position`,
     };
   if (remote.clusterUuid.length > 0 && local.clusterUuid.length > 0 && hex(remote.clusterUuid) !== hex(local.clusterUuid))
     return {
       kind: 'other-cluster',
-      why: `the data of member ${hexId(member)} belongs to cluster UUID ${hex(remote.clusterUuid)}, not ${hex(local.clusterUuid)}, although the cluster settings match`,
+      why: `the data of member ${hexId(member)} belongs to cluster UUID ${hex(remote.clusterUuid)}, not ${hex(local.clusterUuid)}, although the cluster settings match${remote.initialDigest ? RESTORE_ADVICE : ''}`,
     };
   return undefined;
 }

@@ -1,7 +1,7 @@
 // What a Replica needs from the member around it, and the events that it reports back.
 import type { MemberId } from '@distrokv/base';
 import type { Env, Logger } from '@distrokv/env';
-import type { Store } from '@distrokv/mvcc';
+import type { Command, Store } from '@distrokv/mvcc';
 import type { Configuration, Message } from '@distrokv/raft';
 import type { ServerConfig } from '../../common/config.ts';
 import type { StallDetector } from '../../common/event-loop-stalls.ts';
@@ -44,6 +44,11 @@ export interface ReplicaOptions {
   readonly leaderPriority?: number | undefined;
   readonly stalls?: Pick<StallDetector, 'starvedMs'> | undefined;
   readonly holdsFeatureLevel?: boolean | undefined;
+  /**
+   * Returns the command, if any, that must come first in a cluster whose store stands in for entry 1. `canSkip` says whether
+   * it may be `skip-revisions`.
+   */
+  readonly firstCommand?: (canSkip: boolean) => Command | undefined;
   /** Larger commands are rejected. */
   readonly maxCommandBytes: number;
   /** New commands are rejected while this many bytes of commands are waiting. */

@@ -193,6 +193,7 @@ export class Dashboard {
       reads: rangeCalls,
       bytes: store.sizeBytes,
       revision: store.watches.revision,
+      revisions: store.counts.revisions,
       writes: replica.writeLatency,
     };
   }

@@ -7,11 +7,12 @@ import { MetricsHistory, quantile } from './metrics-history.ts';
 test('a sample covers its five-second interval, and 15 minutes of samples are kept', async () => {
   const env = createMemoryEnv({ seed: 1 });
   const writes = new Histogram([0.001, 0.002, 0.004]);
-  const totals = { reads: 1000, bytes: 7, revision: 100, writes };
+  const totals = { reads: 1000, bytes: 7, revision: 100, revisions: 0, writes };
   const events: unknown[] = [];
   const history = new MetricsHistory({ env, totals: () => totals, onEvent: (event) => events.push(event) });
   history.start();
-  totals.revision += 50;
+  totals.revision += 1e9;
+  totals.revisions += 50;
   totals.reads += 5;
   for (let i = 0; i < 100; i++) writes.observe(0.0015);
   await env.time.advance(5_000);

@@ -16,6 +16,8 @@ export interface Totals {
   /** The current size of the store. */
   readonly bytes: number;
   readonly revision: number;
+  /** See `StoreCounts.revisions`. */
+  readonly revisions: number;
   /** Write latency in seconds. */
   readonly writes: Histogram;
 }
@@ -31,7 +33,7 @@ export class MetricsHistory {
   readonly samples: Sample[] = [];
   readonly leaders: LeaderChange[] = [];
   #timer: Timer | undefined;
-  #last: (Pick<Totals, 'reads' | 'revision'> & { readonly atMs: number; readonly counts: readonly number[] }) | undefined;
+  #last: (Pick<Totals, 'reads' | 'revisions'> & { readonly atMs: number; readonly counts: readonly number[] }) | undefined;
 
   constructor(options: MetricsHistoryOptions) {
     this.#options = options;
@@ -54,11 +56,11 @@ export class MetricsHistory {
 
   #sample(): void {
     const { env, totals, onEvent } = this.#options;
-    const { reads, bytes, revision, writes } = totals();
+    const { reads, bytes, revision, revisions, writes } = totals();
     const atMs = env.clock.monotonicMs();
     const counts = [...writes.counts];
     const last = this.#last;
-    this.#last = { atMs, reads, revision, counts };
+    this.#last = { atMs, reads, revisions, counts };
     if (last === undefined) return;
     const seconds = (atMs - last.atMs) / 1_000;
     const deltas = counts.map((count, i) => count - (last.counts[i] ?? 0));
@@ -68,7 +70,7 @@ export class MetricsHistory {
       kind: 'sample',
       atMs: env.clock.wallMs(),
       // Writes are counted by revision, because one log entry can contain many of them.
-      writes: (revision - last.revision) / seconds,
+      writes: (revisions - last.revisions) / seconds,
       reads: (reads - last.reads) / seconds,
       bytes,
       revision,

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EMPTY, memberId } from '@distrokv/base';
-import { createMemoryEnv, silentLogger } from '@distrokv/env';
+import { createMemoryEnv } from '@distrokv/env';
 import { ReplicatedState } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { parseEndpointUrls, parseInitialCluster, serverDefaults } from '../../common/config.ts';
@@ -81,28 +81,26 @@ test('a restart keeps the log for a target that is still unreachable', async () 
   assert.deepEqual([timeline?.gaps, timeline?.end.revision], [[], 9]);
 });
 
-test('a restore warns if its bump stays below the revision of another timeline', async () => {
+test('a restore passes the revisions of another timeline that is ahead of the clock', async () => {
   const { t, plan } = await clusterWithBackup();
   await t.stop();
-  const warningsOf = async (bumpRevision: number): Promise<string> => {
-    const warnings: string[] = [];
-    const logger = { ...silentLogger, warn: (message: string) => void warnings.push(message) };
-    await t.waitFor(restoreBackup({ ...restoreOptions(t, 'new'), plan, bumpRevision, logger }));
-    return warnings.join();
+  const firstRevision = async (bumpRevision?: number): Promise<number> => {
+    await t.waitFor(restoreBackup({ ...restoreOptions(t, 'new'), plan, bumpRevision }));
+    t.members.forgetCommittedLog();
+    await t.start({}, 'new');
+    const revision = await t.put('next', '', 'new');
+    await t.stop('new');
+    return revision;
   };
-  // These bumps are ahead of the clock, which is all that the restore has to say about them.
-  const onlyLead = /^until \S+, another recovery must start from data written after this one, or revisions up to \d+ may be used again$/;
-  assert.match(await warningsOf(2e13), onlyLead);
-  await t.start({}, 'new');
-  await t.stop('new');
-  const advice = /reached revision 20000000000002, .* --bump-revision (\d+)/.exec(await warningsOf(1e9));
-  assert.match(await warningsOf(Number(advice?.[1] ?? assert.fail('no warning'))), onlyLead);
+  const ahead = await firstRevision(2e13);
+  assert.match(t.members.warnings.join(), /until \S+, another recovery must start from data written after this one/);
+  assert.ok((await firstRevision()) > ahead);
 });
 
 test('members that were restored with different bumps reject each other, and name the cause', async () => {
   const { t, plan } = await clusterWithBackup();
   await t.stop();
-  const greetingAfter = async (name: string, bumpRevision: number): Promise<Greeting> => {
+  const greetingAfter = async (name: string, bumpRevision?: number): Promise<Greeting> => {
     const options = restoreOptions(t, name, THREE_MEMBERS);
     await t.waitFor(restoreBackup({ ...options, plan, bumpRevision }));
     const greetingOf = ({ cluster }: ReplicatedState): Greeting => ({
@@ -113,9 +111,9 @@ test('members that were restored with different bumps reject each other, and nam
     });
     return t.waitFor(withEngine(options.env, '/data/db', async (engine) => greetingOf(new ReplicatedState(engine))));
   };
-  const [a, b, c] = [await greetingAfter('a', 1e9), await greetingAfter('b', 1e9), await greetingAfter('c', 2e9)];
+  const [a, b, c] = [await greetingAfter('a'), await greetingAfter('b'), await greetingAfter('c', 0)];
   assert.equal(checkCluster(memberId(2n), b, a), undefined);
-  assert.match(checkCluster(memberId(3n), c, a)?.why ?? '', /was restored to a different state: .* the same --bump-revision/);
+  assert.match(checkCluster(memberId(3n), c, a)?.why ?? '', /every member needs the same version, --bump-revision/);
 });
 
 test('a restore accepts a new volume with certificates, and leaves them alone whether it fails or not', async () => {
@@ -143,6 +141,7 @@ test('a restored cluster records its parent timeline and supersedes it only if t
   await assert.rejects(t.rebuild(), /several clusters/);
   await t.stop();
   await t.waitFor(restoreBackup({ ...restoreOptions(t, 'drill'), plan }));
+  t.members.forgetCommittedLog();
   await t.start({}, 'drill');
   await t.put('real', '', 'drill');
   await t.stop('drill');

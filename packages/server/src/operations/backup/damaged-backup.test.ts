@@ -4,6 +4,9 @@ import { test } from 'node:test';
 import { fromUtf8, hex, seededRandom } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { hostConfig } from '@distrokv/sim/world';
+import { Store } from '@distrokv/mvcc';
+import { withEngine } from '../../data-dir/offline-engine.ts';
+import { timelineOf } from '../../data-dir/timeline-record.ts';
 import { BackupFixture } from '../../test-support/backup-fixture.ts';
 import { Archive } from './archive.ts';
 import { restoreBackup } from './point-in-time-restore.ts';
@@ -59,11 +62,14 @@ test('a restore skips a base backup of a corrupt store, and accepts it only on r
   assert.match(rebuilt.shortfall ?? '', /has no intact base backup/);
 
   const member = { ...hostConfig('restored'), dataDirectory: '/restored' };
-  const restored = await t.waitFor(restoreBackup({ env, place: target, plan, member, onProgress: () => Promise.resolve() }));
+  const restored = await t.waitFor(
+    restoreBackup({ env, place: target, plan, member, bumpRevision: 0, onProgress: () => Promise.resolve() }),
+  );
   const lost = restored.losses.flatMap((loss) => (loss.kind === 'key' ? fromUtf8(loss.key) : []));
   const { kvs } = await t.waitFor(readStoreRange(env, '/restored/db', Uint8Array.of(0), Uint8Array.of(0)));
   assert.deepEqual([lost.length, [...lost, ...kvs.map(({ key }) => fromUtf8(key))].sort()], [1, ['a', 'b', 'c']]);
-  assert.ok(restored.revision > rebuilt.revision, 'the revision of a store that has lost a key rises');
+  const { raise } = await t.waitFor(withEngine(env, '/restored/db', (engine) => timelineOf(new Store(engine))));
+  assert.equal(raise?.compacts, true, 'a store that has lost a key passes for no old revision, even with a bump of 0');
 });
 
 for (const [title, pattern, position, withinMs] of [

@@ -12,12 +12,10 @@ import { type RebuildOptions, type RebuiltPoint, rebuildStore } from './rebuild.
 import { highestRevision, listTimelines } from './timelines.ts';
 import { ETCD_SOURCE } from '../../data-dir/foreign-files.ts';
 import type { Loss } from '../../data-dir/losses.ts';
-import { REVISION_BUMP } from '../../data-dir/new-history.ts';
+import { raiseOf, restoredTimeline } from '../../data-dir/new-history.ts';
 import { salvageStaged } from '../../data-dir/rebuild.ts';
 import { withEngine } from '../../data-dir/offline-engine.ts';
-import { type HighestRevision, warnOfRevision } from '../../data-dir/revision-warning.ts';
 import { stagedStore } from '../../data-dir/staging.ts';
-import { encodeTimeline } from '../../data-dir/timeline-record.ts';
 
 /** Options for {@link restoreBackup}. */
 export type RestoreBackupOptions = NewMemberOptions & Pick<RebuildOptions, 'place' | 'plan' | 'onProgress' | 'logger'>;
@@ -26,7 +24,7 @@ export type RestoreBackupOptions = NewMemberOptions & Pick<RebuildOptions, 'plac
 export interface RestoredBackup extends Restored {
   /** The ID of the timeline that was restored. */
   readonly timeline: string;
-  /** The point that was reached. Its revision is the one in the backup, before `bumpRevision` is added. */
+  /** The point that was reached. */
   readonly point: Pick<RebuiltPoint, 'position' | 'revision' | 'timeMs' | 'shortfall'>;
   /** What a damaged store lacks. It is empty unless an incomplete result was allowed. */
   readonly losses: readonly Loss[];
@@ -64,32 +62,16 @@ export async function restoreBackup(options: RestoreBackupOptions): Promise<Rest
     const point = await rebuildStore({ ...options, directory });
     const losses = moment.allowsIncomplete === true ? await salvageStaged(options.env, options.member.dataDirectory) : [];
     result = { point, losses };
-    const bumped = afterLosses(options, losses);
-    warnOfRevision(bumped, { revision: point.revision, highest: await highestIn(options) });
-    return initializeCluster(bumped, timeline, initialState);
+    // Another cluster's objects may be unreadable, which must not fail this restore.
+    const knownRevision = highestRevision(await listTimelines(options.place).catch(() => []));
+    return initializeCluster({ ...afterLosses(options, losses), knownRevision }, timeline, initialState);
   });
   return { ...restored, timeline, ...defined(result, 'the restored point') };
 }
 
-/** Logs the warning about revisions that {@link restoreBackup} would log, without restoring anything. */
-export async function previewRevision(
-  options: Pick<RestoreBackupOptions, 'env' | 'place' | 'plan' | 'bumpRevision' | 'logger'>,
-): Promise<void> {
-  const { moment, copy, end } = options.plan;
-  // Only the replay finds the revision at a time or a position.
-  const isLowerBound = (moment.timeMs ?? moment.position) !== undefined;
-  const revision = isLowerBound ? copy.revision : (moment.revision ?? end.revision);
-  warnOfRevision(options, { revision, isLowerBound, highest: await highestIn(options) });
-}
-
-/** Another cluster's objects may be unreadable, which must not fail this restore. */
-async function highestIn({ place, logger }: Pick<RestoreBackupOptions, 'place' | 'logger'>): Promise<HighestRevision | undefined> {
-  return logger && highestRevision(await listTimelines(place).catch(() => []));
-}
-
-/** A store that has lost records must not pass for the state at its revision, so the revision rises. */
+/** A store that has lost records must not pass for the state at any old revision, whatever the options say. */
 export function afterLosses<T extends NewMemberOptions>(options: T, losses: readonly Loss[]): T {
-  return losses.length === 0 ? options : { ...options, bumpRevision: Math.max(options.bumpRevision ?? 0, REVISION_BUMP) };
+  return losses.length === 0 ? options : { ...options, bumpRevision: options.bumpRevision || undefined, marksCompacted: true };
 }
 
 export interface NewClusterOptions extends NewMemberOptions {
@@ -98,28 +80,29 @@ export interface NewClusterOptions extends NewMemberOptions {
    * must not get the same UUID.
    */
   readonly checksum?: number | undefined;
+  /** See `RevisionRaise.knownRevision`. */
+  readonly knownRevision?: number | undefined;
 }
 
 /**
- * Turns the staged store, rebuilt from the timeline `parent`, into the initial state of a new cluster. Returns the
- * revision at which that starts.
+ * Turns the staged store, rebuilt from the timeline `parent`, into the initial state of a new cluster. Returns its
+ * revision.
  */
 export function initializeCluster(
-  { env, member, bumpRevision = 0, checksum }: NewClusterOptions,
+  { env, member, checksum, knownRevision, ...revisions }: NewClusterOptions,
   parent: string,
   initialState: (data: Uint8Array) => InitialClusterState,
 ): Promise<number> {
   return withEngine(env, stagedStore(member.dataDirectory), async (engine) => {
     const old = new ReplicatedState(engine);
-    const revision = old.keys.state.revision + bumpRevision;
-    const compactRevision = bumpRevision > 0 ? revision : old.keys.state.compactRevision;
-    const timeline = encodeTimeline(
-      parent.startsWith(ETCD_SOURCE)
-        ? { origin: 'snapshot-restore' }
-        : { origin: 'restore', parent: { id: parent, index: old.keys.state.appliedIndex } },
+    const { revision, compactRevision, appliedIndex } = old.keys.state;
+    const timeline = restoredTimeline(
+      parent.startsWith(ETCD_SOURCE) ? { origin: 'snapshot-restore' } : { origin: 'restore', parent: { id: parent, index: appliedIndex } },
+      revision,
+      raiseOf(revisions, knownRevision),
     );
-    const state = { ...initialState(uuidSeed(checksum === undefined ? parent : `${parent}/${checksum}`, old)), timeline };
-    await StoreLoader.adopt(engine, bumpRevision === 0).finish({ ...state, revision, compactRevision });
+    const state = initialState(uuidSeed(checksum === undefined ? parent : `${parent}/${checksum}`, old));
+    await StoreLoader.adopt(engine, true).finish({ ...state, ...timeline, revision, compactRevision });
     return revision;
   });
 }

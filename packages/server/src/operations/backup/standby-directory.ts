@@ -10,7 +10,7 @@
 // opens the directory next discards the store that was meant for the other.
 import { createHash } from 'node:crypto';
 import { messageOf } from '@distrokv/base';
-import { type Env, type FileSystem, FsError, type Logger } from '@distrokv/env';
+import { type Env, type FileSystem, FsError } from '@distrokv/env';
 import { isStoreFile } from '@distrokv/lsm';
 import { type StoreState, readState } from '@distrokv/mvcc';
 import { damagedPart } from '../../common/corruption.ts';
@@ -24,7 +24,6 @@ import type { Loss } from '../../data-dir/losses.ts';
 import { type NewMemberOptions, checkEmpty, installNewMember, planMember } from '../../data-dir/new-member.ts';
 import { withEngine } from '../../data-dir/offline-engine.ts';
 import { salvageStaged } from '../../data-dir/rebuild.ts';
-import { type HighestRevision, warnOfRevision } from '../../data-dir/revision-warning.ts';
 import { keepForOperator } from '../../data-dir/set-aside.ts';
 import { cloneStore, discardStaging, stagedStore } from '../../data-dir/staging.ts';
 import { type NewClusterOptions, type RestoredBackup, afterLosses, initializeCluster } from './point-in-time-restore.ts';
@@ -51,8 +50,8 @@ interface StandbyRecord {
   readonly timeMs: number;
   /** The timeline on which the cluster has been seen to continue. */
   readonly successor?: string | undefined;
-  /** The highest revision that a target with several timelines had when the standby last stopped. */
-  readonly highest?: HighestRevision | undefined;
+  /** The highest revision that a target with several timelines had when the standby last looked. */
+  readonly knownRevision?: number;
   /** For a migration: whether all keys of the store have been compared with etcd's. */
   readonly isVerified?: boolean;
   /** The hash of the Raft log when the standby stopped. It reveals use by a server of an earlier release. */
@@ -66,13 +65,10 @@ interface Contents {
 
 interface NewCluster {
   readonly store: CheckedStore;
-  /** The state of the standby, and the revision at which the new cluster starts. */
+  /** The state of the standby. */
   readonly reached: StoreState;
-  readonly revision: number;
   readonly losses: readonly Loss[];
 }
-
-type StopOptions = NewClusterOptions & { readonly logger?: Logger | undefined };
 
 const newRecord = (timeline: string): StandbyRecord => ({ timeline, index: 0, knownIndex: 0, timeMs: 0 });
 
@@ -222,11 +218,11 @@ export class StandbyDirectory {
    * Makes a directory that has a store ready for a server, and keeps a clone from which `resume` can continue. Throws
    * `RejectedStoreError`, having changed nothing, if the store is damaged and `salvages` is not set.
    */
-  async stop(options: StopOptions, shortfall: string | undefined, salvages = false): Promise<RestoredBackup> {
+  async stop(options: NewClusterOptions, shortfall: string | undefined, salvages = false): Promise<RestoredBackup> {
     const { fs } = this.#env;
     const { timeline, timeMs } = this.#record;
     const { identity } = await planMember(options);
-    const { store, reached, revision, losses } = await this.#stageNewCluster(options, salvages).catch(async (error: unknown) => {
+    const { store, reached, losses } = await this.#stageNewCluster(options, salvages).catch(async (error: unknown) => {
       await discardStaging(fs, this.#path);
       throw damagedPart(error) === undefined ? error : new RejectedStoreError(this.#path, messageOf(error), DAMAGE_REMEDY, error);
     });
@@ -247,11 +243,11 @@ export class StandbyDirectory {
     });
     await removeMarkers(fs, this.#path, 'RESTORING');
     const point = { position: { index: reached.appliedIndex }, revision: reached.revision, timeMs, shortfall };
-    return { memberId: identity.memberId, revision, timeline, point, losses };
+    return { memberId: identity.memberId, revision: reached.revision, timeline, point, losses };
   }
 
-  async #stageNewCluster(options: StopOptions, salvages: boolean): Promise<NewCluster> {
-    const [env, path, { timeline, index, highest }] = [this.#env, this.#path, this.#record];
+  async #stageNewCluster(options: NewClusterOptions, salvages: boolean): Promise<NewCluster> {
+    const [env, path, { timeline, index, knownRevision }] = [this.#env, this.#path, this.#record];
     const isMigration = timeline.startsWith(ETCD_SOURCE);
     await discardStaging(env.fs, path);
     await cloneStore(env.fs, this.#state === 'loaded' ? this.db : this.staged, stagedStore(path));
@@ -260,12 +256,11 @@ export class StandbyDirectory {
     // A manifest that has lost its last edits describes an earlier state. A migration counts revisions, not entries.
     if (!salvages && !isMigration && reached.appliedIndex < index)
       throw new RejectedStoreError(path, `it ends at position ${reached.appliedIndex}, but had reached ${index}`, DAMAGE_REMEDY);
-    const bumped = afterLosses(options, losses);
-    if (!isMigration) warnOfRevision(bumped, { revision: reached.revision, highest });
-    const revision = await initializeCluster(bumped, timeline, (await planMember(options)).initialState);
+    const cluster = { ...afterLosses(options, losses), knownRevision };
+    await initializeCluster(cluster, timeline, (await planMember(cluster)).initialState);
     // Clients are waiting for a cutover, whose store was checked when it was loaded and has been compared with etcd since.
     const store = await checkStore(env, path, { remedy: DAMAGE_REMEDY, wasScanned: isMigration });
-    return { store, reached, revision, losses };
+    return { store, reached, losses };
   }
 
   async #keepServersOut(): Promise<void> {

@@ -1,5 +1,5 @@
 // Promotes a warm standby to a member of a new cluster, using only its data directory.
-import type { Env, Logger } from '@distrokv/env';
+import type { Env } from '@distrokv/env';
 import { ServerError } from '../../common/errors.ts';
 import type { NewMemberOptions } from '../../data-dir/new-member.ts';
 import { endStandby } from '../../data-dir/data-directory.ts';
@@ -15,8 +15,6 @@ export interface PromoteOptions {
   readonly settingsOf: (recorded: Omit<NewMemberOptions, 'env'> | undefined) => Omit<NewMemberOptions, 'env'>;
   /** Whether to promote a standby that has seen writes in the backup that it has not applied, or whose store is damaged. */
   readonly allowsIncomplete?: boolean | undefined;
-  /** Gets a warning if revisions may go backward. */
-  readonly logger?: Logger | undefined;
 }
 
 /**
@@ -24,13 +22,7 @@ export interface PromoteOptions {
  * @throws `ServerError` with code `data-locked` if the standby is running, `foreign-data` if the directory holds other
  * data, or `invalid-config` if it has no store or is known to lack writes.
  */
-export async function promoteStandby({
-  env,
-  dataDirectory,
-  settingsOf,
-  allowsIncomplete,
-  logger,
-}: PromoteOptions): Promise<RestoredBackup> {
+export async function promoteStandby({ env, dataDirectory, settingsOf, allowsIncomplete }: PromoteOptions): Promise<RestoredBackup> {
   const found = await inspectStandby(env.fs, dataDirectory);
   if (found) checkNotMigration(dataDirectory, found.record.timeline);
   if (found === undefined || found.state === 'loading')
@@ -46,7 +38,7 @@ export async function promoteStandby({
         `the backup ${shortfall}; nothing was changed: get the later writes with "distrokv restore", or pass --allow-incomplete to give them up`,
       );
     const settings = settingsOf(directory.record.settings);
-    const options = { ...settings, env, logger, member: { ...settings.member, dataDirectory } };
+    const options = { ...settings, env, member: { ...settings.member, dataDirectory } };
     const restored = await directory.stop(options, shortfall, allowsIncomplete);
     await endStandby(env.fs, dataDirectory);
     return restored;

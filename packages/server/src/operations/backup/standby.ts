@@ -65,7 +65,7 @@ export interface FollowOptions extends NewMemberOptions {
  * @throws The same errors as `restoreBackup`. A failure leaves the standby's store in place.
  */
 export async function followBackup(options: FollowOptions): Promise<RestoredBackup & { readonly lacksWrites: boolean }> {
-  const { env, place, member, signal, bumpRevision = 0 } = options;
+  const { env, place, member, signal, bumpRevision, marksCompacted = false } = options;
   await planMember(options);
   const found = await inspectStandby(env.fs, member.dataDirectory);
   if (found) checkNotMigration(member.dataDirectory, found.record.timeline);
@@ -75,7 +75,7 @@ export async function followBackup(options: FollowOptions): Promise<RestoredBack
     : (await planRestore(new Archive(place, { env, signal }), { cluster: options.timeline, allowsIncomplete: true })).cluster;
   return withStandbyDirectory(env, member.dataDirectory, timeline, async (directory) => {
     await directory.resume();
-    await directory.update({ settings: { member: identityOf(member), bumpRevision } });
+    await directory.update({ settings: { member: identityOf(member), bumpRevision, marksCompacted } });
     const error = await new Standby(options, directory).follow();
     const restored = await directory.stop(options, error && `could not be read to its end: ${error}`);
     return { ...restored, lacksWrites: knownShortfall(directory.record) !== undefined };
@@ -229,7 +229,7 @@ class Standby implements FollowedSource<LogReplayer> {
     const all = (await timelineIds(this.#archive)).length > 1 ? await listTimelines(this.#archive) : [];
     const own = all.find(({ id }) => id === this.#timeline);
     const successor = own && all.find((other) => other !== own && isSuperseded(own, [other]))?.id;
-    await this.#directory.update({ successor, highest: highestRevision(all) });
+    await this.#directory.update({ successor, knownRevision: highestRevision(all) });
     if (successor !== undefined) throw new Error(`it continues on timeline ${successor}, which this standby does not follow`);
   }
 

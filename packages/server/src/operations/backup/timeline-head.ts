@@ -9,7 +9,7 @@ import type { TimelineRecord } from '../../data-dir/timeline-record.ts';
  * The contents of the head. Every write that was acknowledged before `timeMs` is in the backup, at or before the entry
  * `index`.
  */
-export interface Head extends Mark, Omit<TimelineRecord, 'id'> {
+export interface Head extends Mark, Pick<TimelineRecord, 'origin' | 'parent'> {
   /**
    * The backup clock: the total time for which leaders have backed up this timeline, measured by their monotonic
    * clocks. Retention uses it, so jumps of the wall clock do no harm.

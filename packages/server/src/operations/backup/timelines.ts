@@ -16,7 +16,6 @@ import { type Mark, type ListedBaseBackup, listAllBaseBackups, scanLegacySegment
 import { type Head, readHead } from './timeline-head.ts';
 import type { BackupPlace } from '../../common/backup-target.ts';
 import { describeMark } from './restore-point.ts';
-import type { HighestRevision } from '../../data-dir/revision-warning.ts';
 import { SHARED_TIMELINE } from '../../data-dir/timeline-record.ts';
 
 export const TIMELINE_ID: RegExp = /^[0-9a-f]{32}$/;
@@ -70,9 +69,8 @@ export async function listTimelines(target: BackupPlace): Promise<Timeline[]> {
   return timelines.sort((a, b) => a.first.timeMs - b.first.timeMs);
 }
 
-export function highestRevision(timelines: readonly Timeline[]): HighestRevision | undefined {
-  const [highest] = timelines.toSorted((a, b) => b.end.revision - a.end.revision);
-  return highest && { timeline: highest.id, revision: highest.end.revision };
+export function highestRevision(timelines: readonly Timeline[]): number {
+  return timelines.reduce((highest, { end }) => Math.max(highest, end.revision), 0);
 }
 
 async function readTimeline(archive: Archive, id: string): Promise<Timeline | undefined> {

@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import { EMPTY, fromUtf8, messageOf } from '@distrokv/base';
 import type { Env, File } from '@distrokv/env';
-import { type AuthRecords, MAX_QUOTAS, type PortableState, checkQuotaChange } from '@distrokv/mvcc';
+import { type AuthRecords, MAX_QUOTAS, type PortableState, checkQuotaChange, decodeSkips } from '@distrokv/mvcc';
 import { authpb, leasepb, mvccpb, quotapb } from '@distrokv/proto';
 import { BoltReader, type Bucket, type Leaf } from './bolt/reader.ts';
 import { ServerError } from '../../common/errors.ts';
@@ -15,6 +15,7 @@ import {
   QUOTA_SETTINGS,
   type RowKey,
   SCHEDULED_COMPACTION,
+  SKIPPED_REVISIONS,
   STORAGE_VERSION_KEY,
   decodeRowKey,
   readNumber,
@@ -139,7 +140,13 @@ export class SnapshotContents {
   /** Reads everything but the keys. Throws `ServerError` with code `corrupt` if a record is invalid. */
   state(): PortableState {
     const leases = [...this.#readSmallBucket('lease').values()].map((value) => this.#decode(leasepb.Lease, value, 'a lease'));
-    return { leases: new Map(leases.map((lease) => [lease.id, lease])), auth: this.#auth(), ...this.#quotaSettings() };
+    const own = this.#readSmallBucket('distrokv');
+    return {
+      leases: new Map(leases.map((lease) => [lease.id, lease])),
+      auth: this.#auth(),
+      skips: this.#decode({ decode: decodeSkips }, own.get(SKIPPED_REVISIONS) ?? EMPTY, 'the skipped revisions'),
+      ...this.#quotaSettings(own.get(QUOTA_SETTINGS) ?? EMPTY),
+    };
   }
 
   #auth(): AuthRecords {
@@ -152,7 +159,7 @@ export class SnapshotContents {
     return { enabled, revision, users, roles };
   }
 
-  #quotaSettings(): quotapb.QuotaSettings {
+  #quotaSettings(stored: Uint8Array): quotapb.QuotaSettings {
     const decode = (bytes: Uint8Array): quotapb.QuotaSettings => {
       const settings = quotapb.QuotaSettings.decode(bytes);
       if (settings.quotas.length > MAX_QUOTAS) throw new Error(`there are more than ${MAX_QUOTAS}`);
@@ -160,7 +167,7 @@ export class SnapshotContents {
       for (const value of settings.rateLimits) checkQuotaChange({ case: 'setRateLimit', value });
       return settings;
     };
-    return this.#decode({ decode }, this.#readSmallBucket('distrokv').get(QUOTA_SETTINGS) ?? EMPTY, 'the quotas');
+    return this.#decode({ decode }, stored, 'the quotas');
   }
 
   /**
@@ -192,8 +199,8 @@ export class SnapshotContents {
   }
 
   /**
-   * Decodes a row of the `key` bucket. Returns undefined for the empty marker row that a restore with `--bump-revision`
-   * leaves.
+   * Decodes a row of the `key` bucket. Returns undefined for the empty marker row that stands for a revision without
+   * changes, as after a restore.
    */
   decodeRow(leaf: Leaf, i: number): SnapshotRow | undefined {
     const row = decodeRowKey(leaf.key(i)) ?? this.#fail(`row key ${leaf.key(i).toString('hex')} is not a valid revision`);

@@ -1,9 +1,7 @@
 // Restores an etcd snapshot into the data directory of a new member, like `etcdutl snapshot restore`.
-import type { Logger } from '@distrokv/env';
 import { StoreLoader, netChanges } from '@distrokv/mvcc';
 import { dataPath } from '../../common/data-files.ts';
-import { warnOfRevision } from '../../data-dir/revision-warning.ts';
-import { encodeTimeline } from '../../data-dir/timeline-record.ts';
+import { raiseOf, restoredTimeline } from '../../data-dir/new-history.ts';
 import { SSTableBuilder } from './sstable-builder.ts';
 import { type InitialClusterState, type NewMemberOptions, type Restored, createMemberDirectory } from '../../data-dir/new-member.ts';
 import { openOfflineEngine } from '../../data-dir/offline-engine.ts';
@@ -24,8 +22,6 @@ export interface RestoreOptions extends NewMemberOptions {
    */
   readonly skipHashCheck?: boolean;
   readonly onProgress: OnProgress;
-  /** Gets a warning if a later recovery could reuse the bumped revisions. */
-  readonly logger?: Logger | undefined;
 }
 
 /**
@@ -58,11 +54,9 @@ export async function restoreEtcdSnapshot(options: RestoreOptions): Promise<Rest
   const snapshot = await EtcdSnapshotReader.open(options.env, options.path);
   try {
     const scratch = dataPath(dataDirectory, 'tables');
-    return await createMemberDirectory(options, 'restore another snapshot', async (directory, initialState) => {
-      const revision = await loadEtcdSnapshot({ ...options, directory, scratch }, snapshot, initialState);
-      warnOfRevision(options, { revision: revision - (options.bumpRevision ?? 0) });
-      return revision;
-    });
+    return await createMemberDirectory(options, 'restore another snapshot', (directory, initialState) =>
+      loadEtcdSnapshot({ ...options, directory, scratch }, snapshot, initialState),
+    );
   } finally {
     await snapshot.close();
   }
@@ -77,7 +71,7 @@ interface LoadOptions extends Omit<RestoreOptions, 'member' | 'path'> {
   readonly keepsAllLeases?: boolean;
 }
 
-/** Verifies a snapshot and builds a durable store from it. Returns the revision at which that starts. */
+/** Verifies a snapshot and builds a durable store from it. Returns its revision. */
 export async function loadEtcdSnapshot(
   options: LoadOptions,
   snapshot: EtcdSnapshotReader,
@@ -89,7 +83,7 @@ export async function loadEtcdSnapshot(
 }
 
 async function populateStore(
-  { env, directory, scratch, bumpRevision = 0, keepsAllLeases = false, onProgress }: LoadOptions,
+  { env, directory, scratch, keepsAllLeases = false, onProgress, ...revisions }: LoadOptions,
   contents: SnapshotContents,
   initialState: InitialClusterState,
 ): Promise<number> {
@@ -99,8 +93,9 @@ async function populateStore(
   const engine = await openOfflineEngine(env, directory);
   try {
     const loader = new StoreLoader(engine);
-    loader.import({ ...contents.state(), keepsAllLeases });
-    let revision = Math.max(1, compacted);
+    const state = contents.state();
+    loader.import({ ...state, keepsAllLeases, skips: state.skips.filter(({ to }) => to > compacted) });
+    let revision = Math.max(1, compacted, state.skips.at(-1)?.to ?? 0);
     let leaves = 0;
     for (const changes of contents.revisions()) {
       if (changes === undefined) {
@@ -109,22 +104,20 @@ async function populateStore(
       }
       revision = Math.max(revision, changes[0].revision);
       for (const [subRevision, row] of netChanges(changes).entries()) {
-        const isHistory = bumpRevision === 0 && row.revision >= compacted;
-        const wait = isHistory ? loader.change(row.revision, subRevision, row.kv.key) : undefined;
+        const wait = row.revision >= compacted ? loader.change(row.revision, subRevision, row.kv.key) : undefined;
         if (wait !== undefined) await wait;
         const sorting = tables.add(row);
         if (sorting !== undefined) await sorting;
       }
     }
-    revision += bumpRevision;
     let rows = 0;
     const onRow = (fraction: number): Promise<void> | undefined =>
       ++rows % ROWS_PER_STEP === 0 ? onProgress(interpolate(phaseEnds.read, phaseEnds.sort, fraction)) : undefined;
     const files = await tables.write(loader, onRow);
     await loader.commit();
     if (files.length > 0) await engine.ingest(engine.keyspace('kv'), files);
-    const timeline = encodeTimeline({ origin: 'snapshot-restore' });
-    await loader.finish({ ...initialState, timeline, revision, compactRevision: bumpRevision > 0 ? revision : compacted });
+    const timeline = restoredTimeline({ origin: 'snapshot-restore' }, revision, raiseOf(revisions));
+    await loader.finish({ ...initialState, ...timeline, revision, compactRevision: compacted });
     return revision;
   } finally {
     await engine.close();

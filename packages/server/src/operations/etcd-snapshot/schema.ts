@@ -34,6 +34,8 @@ export const AUTH_REVISION = 'authRevision';
 
 /** The key in the `distrokv` bucket whose value is a `QuotaSettings` message. A restore counts the usage again. */
 export const QUOTA_SETTINGS = 'quotas';
+/** The key in the `distrokv` bucket for the revisions that restores have skipped. */
+export const SKIPPED_REVISIONS = 'skipped';
 
 export const PUT_KEY_BYTES = 17;
 const UNDERSCORE = 0x5f;

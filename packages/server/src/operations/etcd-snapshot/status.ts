@@ -4,6 +4,7 @@ import type { Env } from '@distrokv/env';
 import { crc32c } from './crc32c.ts';
 import { LiveKeyCounter } from './live-key-counter.ts';
 import { EtcdSnapshotReader, type OnProgress } from './reader.ts';
+import { decodeRowKey } from './schema.ts';
 
 /** The result of {@link etcdSnapshotStatus}. */
 export interface EtcdSnapshotStatus {
@@ -49,10 +50,10 @@ export async function etcdSnapshotStatus(env: Env, path: string, onProgress: OnP
       for (const leaf of contents.bolt.leaves(bucket)) {
         for (let i = 0; i < leaf.count; i++) {
           hash = crc32c(leaf.value(i), crc32c(leaf.key(i), hash));
-          const row = bucket.name === 'key' ? contents.decodeRow(leaf, i) : undefined;
-          if (row === undefined) continue;
-          liveKeys.add(row);
-          revision = row.revision;
+          if (bucket.name !== 'key') continue;
+          const row = contents.decodeRow(leaf, i);
+          if (row !== undefined) liveKeys.add(row);
+          revision = (row ?? decodeRowKey(leaf.key(i)))?.revision ?? revision;
         }
         if (++leaves % LEAVES_PER_STEP === 0)
           await onProgress(FIRST_PASS_FRACTION + (1 - FIRST_PASS_FRACTION) * contents.bolt.fractionRead);

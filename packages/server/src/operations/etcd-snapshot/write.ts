@@ -7,9 +7,17 @@
 // `etcdutl snapshot restore` turns the file into an etcd member, and `distrokv snapshot restore` into a DistroKV
 // member. The file is compatible with etcd 3.4 to 3.7, because it omits the membership, which a restore recreates.
 import { createHash } from 'node:crypto';
-import { ensureCapacity, utf8 } from '@distrokv/base';
+import { EMPTY, ensureCapacity, utf8 } from '@distrokv/base';
 import type { Env, File } from '@distrokv/env';
-import { type AuthRecords, type ExportedState, ReplicatedState, exportState, isAuthConfigured, openStoreEngine } from '@distrokv/mvcc';
+import {
+  type AuthRecords,
+  type ExportedState,
+  ReplicatedState,
+  encodeSkips,
+  exportState,
+  isAuthConfigured,
+  openStoreEngine,
+} from '@distrokv/mvcc';
 import { authpb, leasepb, mvccpb, quotapb } from '@distrokv/proto';
 import { BoltWriter, needsOwnLeaf } from './bolt/writer.ts';
 import { removeIfExists } from '../../common/files.ts';
@@ -21,6 +29,7 @@ import {
   PUT_KEY_BYTES,
   QUOTA_SETTINGS,
   SCHEDULED_COMPACTION,
+  SKIPPED_REVISIONS,
   STORAGE_VERSION_KEY,
   bucketNames,
   encodeRowKey,
@@ -76,18 +85,18 @@ export async function writeEtcdSnapshot({ env, checkpoint, path, sortBytes, paus
     const contents = exportState(new ReplicatedState(engine), env.clock.wallMs());
     const writer = new BoltWriter(file);
     const { auth, users, roles } = authRows(contents.auth);
-    const quotas = quotaRows(contents);
+    const own = ownRows(contents);
     const fill: Partial<Record<BucketName, () => Promise<void>>> = {
       auth: () => writeRows(auth, writer),
       authRoles: () => writeRows(roles, writer),
       authUsers: () => writeRows(users, writer),
-      distrokv: () => writeRows(quotas, writer),
+      distrokv: () => writeRows(own, writer),
       key: () => writeKeys(contents, writer, { env, path: `${path}.sort`, sortBytes, pause }),
       lease: () => writeRows(leaseRows(contents), writer),
       meta: () => writeRows([...compactionRows(contents.compactRevision), VERSION_ROW], writer),
     };
     for (const name of bucketNames) {
-      if (name === 'distrokv' && quotas.length === 0) continue;
+      if (name === 'distrokv' && own.length === 0) continue;
       await fill[name]?.();
       writer.endBucket(name);
     }
@@ -124,7 +133,9 @@ async function writeKeys(
       const wait = sorter.add(kv.key, kv.modRevision, isLarge ? reference : value) ?? writer.flushIfFull() ?? pause();
       if (wait !== undefined) await wait;
     }
+    let lastRevision = 0;
     for (const row of rowsInRevisionOrder(sorter.sorted(), contents.changes)) {
+      lastRevision = row.revision;
       const key = encodeRowKey(row);
       const { value } = row;
       const isLarge = value[0] === LEAF_REFERENCE;
@@ -132,6 +143,9 @@ async function writeKeys(
         (isLarge ? writer.putLeaf(key, readNumber(Buffer.from(value), 1), firstKeyOf(row.revision)) : writer.put(key, value)) ?? pause();
       if (wait !== undefined) await wait;
     }
+    // etcd takes its revision from the last row. An empty one is how etcdutl raises it.
+    const skippedTo = contents.skips.at(-1)?.to ?? 0;
+    if (skippedTo > lastRevision) await writer.put(firstKeyOf(skippedTo), EMPTY);
   } finally {
     await sorter.close();
   }
@@ -164,9 +178,13 @@ function authRows(records: AuthRecords): Readonly<Record<'auth' | 'users' | 'rol
   };
 }
 
-function quotaRows(settings: quotapb.QuotaSettings): Row[] {
-  const value = quotapb.QuotaSettings.encode(settings);
-  return value.length === 0 ? [] : [[utf8(QUOTA_SETTINGS), value]];
+/** Returns the rows of the bucket that etcd does not know. */
+function ownRows(contents: ExportedState): Row[] {
+  const rows: Row[] = [
+    [utf8(QUOTA_SETTINGS), quotapb.QuotaSettings.encode(contents)],
+    [utf8(SKIPPED_REVISIONS), encodeSkips(contents.skips)],
+  ];
+  return rows.filter(([, value]) => value.length > 0);
 }
 
 function leaseRows({ leases }: ExportedState): Row[] {

@@ -50,7 +50,7 @@ export interface MigrationStatus {
 }
 
 /** Options for {@link migrateFromEtcd}. */
-export interface MigrateOptions extends Omit<NewMemberOptions, 'bumpRevision'> {
+export interface MigrateOptions extends Pick<NewMemberOptions, 'env' | 'member'> {
   readonly source: EtcdSource;
   /** Whether to cut over as soon as the copy is verified, without waiting for a fence. */
   readonly cutsOverNow: boolean;
@@ -84,7 +84,8 @@ export async function migrateFromEtcd(options: MigrateOptions): Promise<Migrated
   return withStandbyDirectory(env, member.dataDirectory, ETCD_SOURCE + source.clusterId.toString(16), async (directory) => {
     await directory.resume();
     const migrated = await new Migration(options, directory).follow();
-    await directory.stop({ env, member, checksum: migrated.checksum }, undefined);
+    // The copy has every write that etcd has acknowledged, so its revisions simply go on.
+    await directory.stop({ env, member, bumpRevision: 0, checksum: migrated.checksum }, undefined);
     return migrated;
   });
 }
@@ -293,7 +294,11 @@ async function loadSnapshot(options: MigrateOptions, scratch: string, directory:
   const { initialState } = await planMember(options);
   const snapshot = await EtcdSnapshotReader.open(env, file.path);
   try {
-    await loadEtcdSnapshot({ env, directory, scratch: `${scratch}/tables`, keepsAllLeases: true, onProgress }, snapshot, initialState);
+    await loadEtcdSnapshot(
+      { env, directory, scratch: `${scratch}/tables`, keepsAllLeases: true, bumpRevision: 0, onProgress },
+      snapshot,
+      initialState,
+    );
   } finally {
     await snapshot.close();
   }

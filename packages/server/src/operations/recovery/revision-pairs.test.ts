@@ -1,64 +1,72 @@
 // Every pair of recoveries. The first one replaces a cluster, and clients use its successor. The second one then starts
-// from the remains of either cluster. Its revisions must continue above all that clients have seen. If they do not and the
-// backup target shows it, it must say so, with a bump that is enough. Otherwise the manual's bump must be enough. It must
-// also say if a third recovery could fall behind it.
+// from the remains of either cluster, again and again. Each time, its revisions must continue above all that clients have seen.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { RECOVERIES, type Remains, Scene } from '../../test-support/recoveries.ts';
+import { utf8 } from '@distrokv/base';
+import { etcdserverpb as pb } from '@distrokv/proto';
+import { RECOVERIES, RESTORES, Scene } from '../../test-support/recoveries.ts';
 
-/** Otherwise the first recovery is always a repair. */
 const isFullRun = process.env['DISTROKV_TEST_SWEEP'] === 'all';
-const USUAL_BUMP = 1_000_000_000;
+/** The flags that etcd's manual advises. */
+const USUAL_BUMP = { bumpRevision: 1_000_000_000, marksCompacted: true };
+const COMPACTED = { message: /required revision has been compacted/ };
 
-const advisedBump = (warning: string | undefined): number => Number(/--bump-revision (\d+) --mark-compacted$/.exec(warning ?? '')?.[1]);
-
-async function checkSecondRecoveries(scene: Scene, remains: Remains, seen: number, source: string): Promise<void> {
-  for (const [name, { takesBump, knowsSuccessor, run }] of Object.entries(RECOVERIES))
-    for (const bump of takesBump ? [0, USUAL_BUMP] : [0]) {
-      const label = `${name} of ${source} with a bump of ${bump}, after revision ${seen}`;
-      const { revision, warning, warnings } = await scene.recover(run, remains, bump);
-      // A third recovery, from the original, would continue at the revision of the clock.
-      const isAhead = revision > scene.clockRevision && (bump > 0 || !takesBump);
-      assert.equal(
-        warnings.some((each) => each.endsWith(`up to ${revision} may be used again`)),
-        isAhead,
-        label,
-      );
-      if (!knowsSuccessor && bump === USUAL_BUMP) assert.equal(warning, undefined, `${label}: it warns without evidence`);
-      if (revision >= seen) continue;
-      assert.ok(takesBump, `${label}: it continues at ${revision}`);
-      if (knowsSuccessor)
-        assert.match(warning ?? '', new RegExp(`reached revision ${seen},.* continues at revision ${revision}\\b`), label);
-      const enough = knowsSuccessor ? advisedBump(warning) : scene.clockRevision + 2 * USUAL_BUMP;
-      const advised = await scene.recover(run, remains, enough);
-      assert.ok(advised.revision >= seen, `${label}: a bump of ${enough} continues at ${advised.revision}`);
-      assert.equal(advised.warning, undefined, label);
-    }
+function countAt({ fixture: t }: Scene, revision: number): Promise<number> {
+  return t.waitFor(t.send(pb.KV.methods.range, { key: utf8('early'), revision })).then(({ count }) => count);
 }
 
-/** The ways in which a successor's revision comes about. The other recoveries lead to the same ones. */
-const FIRST_RECOVERIES = [
-  ['repair', 'no'],
-  ['force', 'no'],
-  ['restore', 'no'],
-  ['restore', 'the usual'],
-  ['restore', "the clock's"],
-  ['snapshot restore', 'the usual'],
-  ['promote', 'the usual'],
-] as const;
-
-for (const [name, bumpKind] of isFullRun ? FIRST_RECOVERIES : FIRST_RECOVERIES.slice(0, 1))
-  test(`after ${name} with ${bumpKind} bump, every recovery can keep revisions from going backward`, async () => {
+for (const [first, recover] of Object.entries(RECOVERIES).filter(([name]) => isFullRun || name === 'restore'))
+  test(`after ${first}, no recovery uses a revision again`, async () => {
     const scene = new Scene();
     const original = await scene.live();
-    const { run } = RECOVERIES[name];
-    const bump = { no: 0, 'the usual': USUAL_BUMP, "the clock's": scene.clockRevision + 2 * USUAL_BUMP }[bumpKind];
-    const { disk, warnings } = await scene.recover(run, original.remains, bump);
-    const successor = await scene.live(disk);
-    const seen = Math.max(original.seen, successor.seen);
-    await checkSecondRecoveries(scene, successor.remains, seen, 'the successor');
-    // A recovery that is ahead of the clock says until when no other may start from older data.
-    const until = /^until (\S+), another recovery/m.exec(warnings.join('\n'))?.[1];
-    if (until !== undefined) await scene.sleepUntil(Date.parse(until) + 1000);
-    await checkSecondRecoveries(scene, original.remains, seen, 'the original');
+    const successor = await scene.live(await scene.recover(recover, original.remains));
+    assert.ok(successor.seen > original.seen + 2);
+    let { seen } = successor;
+    for (const [second, run] of Object.entries(RECOVERIES))
+      for (const options of second in RESTORES ? [{}, USUAL_BUMP] : [{}])
+        for (const { remains } of [successor, successor, original]) {
+          await scene.fixture.advance(10);
+          await scene.serve(await scene.recover(run, remains, options), async () => {
+            const revision = await scene.fixture.put('next');
+            assert.ok(revision > seen, `${second} continues at ${revision}, after ${seen}`);
+            if (second !== 'restore' && second !== 'follow') await assert.rejects(countAt(scene, seen), COMPACTED, second);
+            seen = revision;
+          });
+        }
   });
+
+test('a restore keeps the history, and what an earlier restore has skipped stays skipped', async () => {
+  const scene = new Scene();
+  const original = await scene.live();
+  const { remains } = await scene.live(await scene.recover(RESTORES['snapshot restore'] ?? assert.fail(), original.remains));
+  for (const [name, run] of Object.entries(RESTORES))
+    await scene.serve(await scene.recover(run, remains), async () => {
+      assert.deepEqual([await countAt(scene, 1), await countAt(scene, 2)], [0, 1], name);
+      await assert.rejects(countAt(scene, original.seen), COMPACTED, name);
+    });
+});
+
+test('a bump of 0 continues at the restored revision, and one above a billion is a minimum', async () => {
+  const scene = new Scene();
+  const { remains } = await scene.live();
+  for (const [name, run] of Object.entries(RESTORES)) {
+    const next = async (bumpRevision: number): Promise<number> =>
+      scene.serve(await scene.recover(run, remains, { bumpRevision }), () => scene.fixture.put('next'));
+    assert.equal((await next(2 ** 47)) - (await next(0)), 2 ** 47, name);
+    await assert.rejects(next(2 ** 48), /pass a smaller --bump-revision/, name);
+  }
+});
+
+test('a member that holds the feature level raises the revision by compacting, which the previous release can do', async () => {
+  const scene = new Scene();
+  const { remains, seen } = await scene.live();
+  for (const [name, run] of Object.entries(RESTORES)) {
+    const disk = await scene.recover(run, remains);
+    const check = async (): Promise<void> => {
+      assert.ok((await scene.fixture.put('next')) > seen + 1, name);
+      await assert.rejects(countAt(scene, 2), COMPACTED, name);
+    };
+    await scene.serve(disk, check, { holdsFeatureLevel: true });
+    assert.match(Buffer.from(await disk.readFile('/data/VERSION', 100)).toString(), /\b5\n/, name);
+  }
+});
