@@ -69,18 +69,24 @@ export async function runMirrorFrom(host: Host, globals: Globals, flags: MirrorF
   );
 }
 
-/** Makes the target's revision exceed the source's, or warns if the target cannot do that. */
+/** Makes the target's revision exceed the source's. etcd has no way to do that, so there it only warns. */
 async function passRevision(host: Host, target: Client, options: ClientOptions, sourceRevision: number): Promise<void> {
   const own = await revisionOf(target);
   if (own > sourceRevision) return;
   try {
     await raiseRevision(sourceRevision + 1, options);
   } catch (error) {
-    if (!(error instanceof ClientError) || !['unimplemented', 'failed-precondition', 'permission-denied'].includes(error.status ?? ''))
-      throw error;
-    const reason = error.status === 'unimplemented' ? 'it is etcd or an older DistroKV' : error.message;
-    host.stderr.write(
-      `Warning: the revision falls from ${sourceRevision} to ${own}, because the target cannot raise it: ${reason}. Watchers may miss events and fencing tokens may repeat, so restart all clients and discard stored revisions.\n`,
+    if (!(error instanceof ClientError)) throw error;
+    if (error.status === 'unimplemented')
+      return host.stderr.write(
+        `Warning: the revision falls from ${sourceRevision} to ${own}, because the target cannot raise it: it is etcd. Watchers may miss events and fencing tokens may repeat, so restart all clients and discard stored revisions.\n`,
+      );
+    const remedy =
+      error.status === 'permission-denied' ? 'run this command again as a user with the root role' : 'then run this command again';
+    throw new CommandError(
+      'failed',
+      `the cutover is not complete, because the revision would fall from ${sourceRevision} to ${own}: ${error.message}; ${remedy}`,
+      { cause: error },
     );
   }
 }

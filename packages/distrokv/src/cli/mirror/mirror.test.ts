@@ -82,6 +82,27 @@ describe('mirrors', () => {
     await runOn(target, 'del', '--prefix', '');
   });
 
+  test('a cutover that may not raise the revision fails, and root can repeat it', async (t) => {
+    const guarded = await startRealServer();
+    t.after(() => guarded.close());
+    for (const command of [
+      'user add root:pw',
+      'user grant-role root root',
+      'user add mover:pw',
+      'role add mover',
+      'user grant-role mover mover',
+    ])
+      await runOn(guarded, ...command.split(' '));
+    await runOn(guarded, 'role', 'grant-permission', 'mover', 'readwrite', '', '--prefix');
+    await runOn(guarded, 'auth', 'enable');
+    await raiseRevision(2 ** 41, { endpoints: [source?.endpoint ?? ''] });
+    const cutover = ['mirror', '--from', source?.endpoint ?? '', '--switch'];
+    const host = new FakeHost({ env: { DISTROKV_ENDPOINTS: guarded.endpoint } });
+    assert.equal(await runCommandLine([...cutover, '--user', 'mover:pw'], host), 1);
+    assert.match(host.err, /the revision would fall .* as a user with the root role/);
+    assert.match(await runOn(guarded, ...cutover, '--user', 'root:pw'), /^Cutover complete/);
+  });
+
   test('a cluster cannot mirror itself', async () => {
     const endpoint = source?.endpoint ?? '';
     await runOn(source, 'del', '--prefix', '');
