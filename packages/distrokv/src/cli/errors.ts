@@ -28,4 +28,4 @@ export function usage(message: string): CommandError {
 }
 
 /** `closedPipe` is what a shell reports for a program that SIGPIPE has ended. */
-export const exitCodes = { ok: 0, failed: 1, usage: 2, closedPipe: 141 } as const;
+export const exitCodes = { ok: 0, failed: 1, usage: 2, noBackup: 3, closedPipe: 141 } as const;

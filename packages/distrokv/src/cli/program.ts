@@ -110,8 +110,10 @@ export async function runCommandLine(argv: readonly string[], host: Host): Promi
     // Commander has already printed its own errors. It also throws after printing help or the version.
     if (error instanceof CommanderError) return error.exitCode === 0 ? exitCodes.ok : exitCodes.usage;
     if (!(error instanceof CodedError)) throw error;
-    host.stderr.write(`Error: ${await describeError(error, running, host)}\n`);
+    const lines = hasChoices(error) ? [error.summary, ...error.choices].map(messageLine) : [await describeError(error, running, host)];
+    host.stderr.write(`Error: ${lines.join('\n  ')}\n`);
     if (error instanceof CommandError) return error.exitCode;
+    if (error.code === 'no-backup') return exitCodes.noBackup;
     return isUsageError(error) ? exitCodes.usage : exitCodes.failed;
   }
 }
@@ -152,6 +154,11 @@ async function describeError(error: CodedError<string>, command: Command | undef
   if (command === undefined || !message.includes('permission denied')) return messageLine(message);
   const { explainDenial } = await import('./client/denial.ts');
   return messageLine(message + explainDenial(error, command, host));
+}
+
+/** Whether the error asks the user to choose, as between the timelines of a backup. */
+function hasChoices(error: object): error is { readonly summary: string; readonly choices: readonly string[] } {
+  return 'choices' in error;
 }
 
 /** Invalid settings are usage errors, even when the server or the client library detects them. */

@@ -6,7 +6,8 @@ import { type RestorePlan, planRestore } from '../operations/backup/restore-plan
 import { readHead } from '../operations/backup/timeline-head.ts';
 import {
   type Timeline,
-  ambiguityError,
+  AmbiguityError,
+  checkIsLatest,
   continuationsOf,
   isSuperseded,
   listTimelines,
@@ -47,14 +48,20 @@ export class BackupCheck {
     const all = await listTimelines(this.archive);
     if (all.length === 0) throw await noBackupError(this.archive);
     const current = all.filter((timeline) => !isSuperseded(timeline, all));
-    return this.#choose(current, all, desired);
+    return this.#checked(this.#choose(current, all, desired), desired);
   }
 
   /** Returns the timeline `id` or the one that has superseded it, or undefined if the target has no backup of `id`. */
   async continuationOf(id: string, desired: DesiredMembership): Promise<Timeline | undefined> {
     const all = await listTimelines(this.archive);
     const candidates = continuationsOf(id, all);
-    return candidates.length > 1 ? this.#choose(candidates, all, desired) : candidates[0];
+    const chosen = candidates.length > 1 ? this.#choose(candidates, all, desired) : candidates[0];
+    return chosen && this.#checked(chosen, desired);
+  }
+
+  async #checked(chosen: Timeline, { timeline }: DesiredMembership): Promise<Timeline> {
+    if (timeline !== chosen.id) await checkIsLatest(this.archive, chosen.id, 'timeline:');
+    return chosen;
   }
 
   #choose(current: readonly Timeline[], all: readonly Timeline[], { members, timeline }: DesiredMembership): Timeline {
@@ -63,7 +70,7 @@ export class BackupCheck {
     const matching = candidates.filter(({ head }) => head === undefined || members.some(({ name }) => head.members.includes(name)));
     const [chosen, rival] = matching.length > 0 ? matching : candidates;
     if (chosen === undefined) throw new Error(`${this.archive.title} has no usable timeline ${timeline}: correct the members file`);
-    if (rival !== undefined) throw ambiguityError(this.archive, candidates, 'name one in the members file', 'timeline:');
+    if (rival !== undefined) throw new AmbiguityError(this.archive, candidates, 'name one in the members file', 'timeline:');
     return chosen;
   }
 

@@ -12,6 +12,7 @@ import { CodedError, type CodedErrorOptions, shareAcrossBundles } from '@distrok
  * - `removed`: this member was permanently removed from its cluster.
  * - `lost-data`: this member has been part of the cluster, but its data is missing, stale, or from an earlier cluster.
  *   The message explains how to rejoin.
+ * - `no-backup`: the backup target could be read, and no cluster has completed a backup in it.
  * - `corrupt`: a file has a checksum mismatch that is not a torn write at its end. Nothing was changed.
  * - `disk`: a file operation failed.
  * - `fail-stop`: a sync failed or an invariant was violated while the server was running.
@@ -26,6 +27,7 @@ export type ServerErrorCode =
   | 'cannot-join'
   | 'removed'
   | 'lost-data'
+  | 'no-backup'
   | 'corrupt'
   | 'disk'
   | 'fail-stop';

@@ -150,8 +150,14 @@ export async function removeGradually(fs: FileSystem, path: string): Promise<voi
 }
 
 /** Writes a file atomically and durably, through a temporary file and a rename. */
-export async function writeFileAtomically(fs: FileSystem, directory: string, name: string, contents: string | Uint8Array): Promise<void> {
-  const temporary = `${directory}/${name}.tmp`;
+export async function writeFileAtomically(
+  fs: FileSystem,
+  directory: string,
+  name: string,
+  contents: string | Uint8Array,
+  temporaryName: string = `${name}.tmp`,
+): Promise<void> {
+  const temporary = `${directory}/${temporaryName}`;
   await removeIfExists(fs, temporary);
   const file = await fs.open(temporary, 'create');
   try {

@@ -1,6 +1,6 @@
 // Runs the `restore` and `backup` commands against a backup that a real member wrote.
 import assert from 'node:assert/strict';
-import { mkdir, writeFile } from 'node:fs/promises';
+import { cp, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { createClient } from '@distrokv/client';
@@ -59,6 +59,16 @@ describe('the restore and backup commands', () => {
       (await run('restore', target, '--dry-run')).out,
       /^would restore the latest state of timeline [0-9a-f]{32}\nfrom the base backup at position/,
     );
+  });
+
+  test('only a target without a backup gives the exit code 3, and each candidate among several has its own line', async () => {
+    const to = join(root, 'two stores');
+    assert.equal((await run('restore', to, '--dry-run')).code, 3);
+    for (const name of ['one', 'other']) await (await open(join(root, name), { backup: { to: name === 'one' ? to : `${to} 2` } })).close();
+    await cp(`${to} 2`, to, { recursive: true });
+    const { code, err } = await run('restore', to, '--dry-run');
+    assert.equal(code, 2);
+    assert.match(err, /^Error: .*choose one\n( {2}--timeline [0-9a-f]{32} .*\n){2}$/);
   });
 
   slowTest('put keeps a lease that still exists, and reports keys whose leases have expired', async () => {

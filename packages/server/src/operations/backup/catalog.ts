@@ -12,7 +12,6 @@
 //
 // Numbers are padded to 16 digits, so names sort by log position. Segments may overlap, because two leaders can ship
 // the same committed entries.
-import { standsFor } from '@distrokv/base';
 import { isStoreFile } from '@distrokv/lsm';
 import { httpDate } from '../../common/dates.ts';
 import type { Archive } from './archive.ts';
@@ -63,11 +62,13 @@ const LEGACY_SEGMENT_NAME = /\/log\/(\d{16})-(\d{16})-(\d{16})-(\d{16})$/;
 
 const padded = (...numbers: readonly number[]): string => numbers.map((each) => String(each).padStart(16, '0')).join('-');
 
+const SUCCESSOR_NAME = /^[^/]+\/next\/([0-9a-f]{32})-(\d{16})$/;
+
 /** Whether a backup writes an object of this name. Other programs may leave files in a backup's directories. */
 export function isBackupObject(name: string): boolean {
   const file = BASE_BACKUP_NAME.exec(name)?.[5];
   if (file !== undefined) return file === 'files' || isStoreFile(/^(.+)\.\d{6}$/.exec(file)?.[1] ?? '');
-  return /^[^/]+\/head$/.test(name) || SEGMENT_NAME.test(name) || LEGACY_SEGMENT_NAME.test(name);
+  return /^[^/]+\/head$/.test(name) || SUCCESSOR_NAME.test(name) || SEGMENT_NAME.test(name) || LEGACY_SEGMENT_NAME.test(name);
 }
 
 export function baseBackupName(timeline: string, { index, revision, timeMs }: Mark): string {
@@ -122,24 +123,22 @@ export async function* scanSegments(archive: Archive, timeline: string, index: n
     }
 }
 
-/** Finds a copy or a placeholder that another program has made of a missing segment that ends after `afterIndex`. */
-export async function findRenamedSegment(
-  archive: Archive,
-  timeline: string,
-  afterIndex: number,
-): Promise<{ readonly name: string; readonly standIn: string } | undefined> {
-  const directory = `${timeline}/segments/`;
-  const [present, copies] = [new Set<string>(), new Map<string, string>()];
-  for await (const page of archive.scan(directory))
-    for (const { name } of page) {
-      const standIn = name.slice(directory.length);
-      const [original, to] = /(\d{16})-(?:\d{16}-){5}[0-9a-f]{8}-[sm][0-9a-f]{8}/.exec(standIn) ?? [];
-      if (original === undefined || Number(to) <= afterIndex) continue;
-      if (standsFor(standIn, original)) copies.set(original, standIn);
-      else present.add(standIn);
-    }
-  const found = [...copies].find(([original]) => !present.has(original));
-  return found && { name: directory + found[0], standIn: found[1] };
+/** Says that the timeline `successor` began while the marker's own timeline ended at `revision`. */
+export interface SuccessorMarker {
+  readonly name: string;
+  readonly successor: string;
+  readonly revision: number;
+}
+
+export function successorMarkerName(timeline: string, successor: string, revision: number): string {
+  return `${timeline}/next/${successor}-${padded(revision)}`;
+}
+
+export async function listSuccessors(archive: Archive, timeline: string): Promise<SuccessorMarker[]> {
+  return (await archive.list(`${timeline}/next/`)).flatMap(({ name }) => {
+    const [, successor, revision] = SUCCESSOR_NAME.exec(name) ?? [];
+    return successor === undefined ? [] : { name, successor, revision: Number(revision) };
+  });
 }
 
 /** Yields the layout 1 segments that start at or after the entry `first`. There may be over a hundred thousand. */

@@ -132,14 +132,18 @@ test('a restore accepts a new volume with certificates, and leaves them alone wh
   for (const path of files) assert.equal(await fs.sizeOf(path), 0, path);
 });
 
-test('a restored cluster records its parent timeline and supersedes it only if the parent has stopped', async () => {
+test('a restored cluster records its parent timeline and supersedes it only if the parent changes no more keys', async () => {
   const { t, plan } = await clusterWithBackup();
   await t.waitFor(restoreBackup({ ...restoreOptions(t, 'drill'), plan }));
   await t.start({}, 'drill');
   await t.advance(10_000);
   await t.stop('drill');
-  await assert.rejects(t.rebuild(), /several clusters/);
+  // As in a rolling deployment, the parent has only been idle so far.
+  assert.notEqual((await planRestore(t.target, {})).cluster, plan.cluster);
+  t.members.forgetCommittedLog();
+  await t.put('later');
   await t.stop();
+  await assert.rejects(t.rebuild(), /several clusters/);
   await t.waitFor(restoreBackup({ ...restoreOptions(t, 'drill'), plan }));
   t.members.forgetCommittedLog();
   await t.start({}, 'drill');

@@ -1,4 +1,5 @@
 // A backup target that stores objects as files in a directory, which several machines may share.
+import { hex } from '@distrokv/base';
 import { type Env, FsError } from '@distrokv/env';
 import { ServerError } from '../../common/errors.ts';
 import { isDirectory, listDirectory, writeFileAtomically } from '../../common/files.ts';
@@ -34,10 +35,11 @@ export class DirectoryBackupTarget implements BackupPlace {
   }
 
   async put(name: string, bytes: Uint8Array): Promise<void> {
-    const { fs } = this.#env;
+    const { fs, random } = this.#env;
     const [directory, file] = this.#split(name);
     await fs.makeDirectory(directory);
-    await writeFileAtomically(fs, directory, file, bytes);
+    // Several members may write the head at once, and none must rename a file that another is still writing.
+    await writeFileAtomically(fs, directory, file, bytes, file === 'head' ? `head.${hex(random.bytes(4))}.tmp` : undefined);
   }
 
   async get(name: string): Promise<Uint8Array> {

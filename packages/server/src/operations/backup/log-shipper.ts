@@ -3,7 +3,7 @@
 //
 // Invariants:
 // 1. Only committed entries are shipped, so the segments of two members agree wherever they overlap.
-// 2. The head is written only when a base backup and contiguous segments reach its position.
+// 2. Apart from the first, a head is written only when a base backup and contiguous segments reach its position.
 // 3. Nothing more is written to a timeline once entries of another cluster were seen in it (`ForkDetectedError`).
 import { hex, logIndex } from '@distrokv/base';
 import type { Env } from '@distrokv/env';
@@ -12,12 +12,21 @@ import { ServerError } from '../../common/errors.ts';
 import type { RaftLog } from '../../consensus/raft-log/raft-log.ts';
 import { type Archive, MissingObjectError } from './archive.ts';
 import { type Manifest, findMissingPart, readManifest } from './base-backup.ts';
-import { type Segment, type BaseBackupRef, listBaseBackups, contiguousEnd, scanSegments, segmentName, segmentsAfter } from './catalog.ts';
-import { type Head, readHead, writeHead } from './timeline-head.ts';
+import {
+  type Mark,
+  type Segment,
+  type BaseBackupRef,
+  listBaseBackups,
+  contiguousEnd,
+  scanSegments,
+  segmentName,
+  segmentsAfter,
+} from './catalog.ts';
+import { type Head, endOf, readHead, writeHead } from './timeline-head.ts';
 import type { ConfirmedMark, TimeMarks } from './time-marks.ts';
 import { digestOf, encodeGroup, readSegment } from './segment.ts';
 import { timelineOf } from '../../data-dir/timeline-record.ts';
-import { isSuperseded, listTimelines, relatedTimelines } from './timelines.ts';
+import { isSuperseded, listTimelines, markPredecessors, relatedTimelines } from './timelines.ts';
 
 /** The approximate size limit of a segment. */
 const SEGMENT_BYTES = 4 << 20;
@@ -81,7 +90,7 @@ export class LogShipper {
   /**
    * Ships the entries that this member has applied and the timeline lacks. It needs neither leadership nor a quorum. A
    * member applies a write before it acknowledges it, so once all members have done this, the backup has every
-   * acknowledged write. The head is left alone, because several members may be doing this at once.
+   * acknowledged write. The head only gets a `tail`, because this member cannot know what the others have acknowledged.
    *
    * Abort the archive's signal to give up.
    */
@@ -91,13 +100,21 @@ export class LogShipper {
     const now = marks.takeLocal();
     // Only the leader retains its log for the backup, so a follower may have to wait for the leader's segments.
     while (!(await shipper.#findEnd(now))) await env.timers.sleep(TAIL_POLL_MS);
-    if (shipper.#end >= now.index) return;
-    if (env.clock.monotonicMs() - now.confirmedAtMs > ISOLATED_MS) {
+    if (shipper.#end < now.index && env.clock.monotonicMs() - now.confirmedAtMs > ISOLATED_MS) {
       // One more segment would make a superseded timeline a candidate for restores again.
       const all = await listTimelines(archive);
       if (all.some((each) => each.id === timeline && isSuperseded(each, all))) throw new Error('another cluster has replaced this one');
     }
     while (shipper.#end < now.index) await shipper.#shipSegment();
+    // The writes are safe by now, so a failure here is not worth a report.
+    await shipper.#recordTail(now).catch(() => {});
+  }
+
+  /** Lets a restore notice if the last segments are missing. Another member may have replaced the head since it was read. */
+  async #recordTail({ index, revision, timeMs }: Mark): Promise<void> {
+    const head = await readHead(this.archive, this.timeline);
+    if (head !== undefined && endOf(head).index < index)
+      await writeHead(this.archive, this.timeline, { ...head, tail: { index, revision, timeMs } });
   }
 
   private constructor(options: LogShipperOptions) {
@@ -153,7 +170,7 @@ export class LogShipper {
   async #findEnd(now: ConfirmedMark): Promise<boolean> {
     const { archive, timeline, log } = this.#options;
     this.#head = await readHead(archive, timeline);
-    if (this.#head && (await this.#findEndAfter(this.#head.index, now))) return true;
+    if (this.#head && this.#head.index > 0 && (await this.#findEndAfter(this.#head.index, now))) return true;
     const base = (await listBaseBackups(archive, timeline)).at(-1);
     if (base === undefined) throw new Error('no base backup exists yet');
     const { digest, isLegacy } = await readManifest(archive, base.name);
@@ -250,26 +267,31 @@ export class LogShipper {
    * backup yet.
    */
   async ship(now: ConfirmedMark): Promise<boolean> {
-    const { archive, timeline, store, marks } = this.#options;
+    const { archive, timeline, marks } = this.#options;
     while (this.#end < now.index) await this.#shipSegment();
     marks.dropShipped(this.#end);
     if (this.base === undefined) return false;
-    const { origin, parent } = timelineOf(store);
-    const follows = this.#head?.follows ?? (parent && parent.id !== timeline ? await relatedTimelines(archive, timeline, parent.id) : {});
-    const members = store.members.map(({ name }) => name);
-    const head = {
-      index: now.index,
-      revision: now.revision,
-      timeMs: now.confirmedMs,
-      clockMs: this.clockMs,
-      origin,
-      parent,
-      follows,
-      members,
-    };
+    const previous = this.#head?.index === 0 ? undefined : this.#head;
+    const head = await this.#headAt({ index: now.index, revision: now.revision, timeMs: now.confirmedMs }, previous);
+    if (this.#head?.index === 0) await markPredecessors(archive, timeline);
     this.#head = head;
     await writeHead(archive, timeline, head);
     return true;
+  }
+
+  /** Must precede a base backup. A restore can then take a missing head as proof that the backup is incomplete. */
+  async ensureHead(): Promise<void> {
+    if (this.#head !== undefined || this.base !== undefined) return;
+    const head = await this.#headAt({ index: 0, revision: 0, timeMs: 0 }, undefined);
+    await writeHead(this.archive, this.timeline, head);
+    this.#head = head;
+  }
+
+  async #headAt(end: Mark, previous: Head | undefined): Promise<Head> {
+    const { archive, timeline, store } = this.#options;
+    const { origin, parent } = timelineOf(store);
+    const { follows, followsRevision } = previous ?? (await relatedTimelines(archive, timeline, parent?.id));
+    return { ...end, clockMs: this.clockMs, origin, parent, follows, followsRevision, members: store.members.map(({ name }) => name) };
   }
 
   /** Whether the log still has the entries that follow the backup. */

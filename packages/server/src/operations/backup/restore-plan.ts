@@ -1,24 +1,23 @@
 // Plans a point-in-time restore from object names: which base backup to start from, and which segments to replay. A
 // plan reaches the requested point exactly. If that is impossible, planning fails with an error that says what the
 // backup contains instead.
-import { describeStandIn } from '@distrokv/base';
 import { ServerError } from '../../common/errors.ts';
 import { Archive } from './archive.ts';
+import { readManifest } from './base-backup.ts';
 import {
   type SegmentRef,
   type Mark,
   type Segment,
   type BaseBackupRef,
-  findRenamedSegment,
   listBaseBackups,
   contiguousSegments,
   segmentsAfter,
   withoutRedundant,
 } from './catalog.ts';
-import { type Head, readHead } from './timeline-head.ts';
+import { type Head, endOf, readHead } from './timeline-head.ts';
 import type { BackupPlace } from '../../common/backup-target.ts';
 import { type RestorePoint, describeMark, formatPosition, formatTime } from './restore-point.ts';
-import { checkNoTimelineRenamed, chooseTimeline, noBackupError, timelineIds } from './timelines.ts';
+import { chooseTimeline, noBackupError, timelineIds } from './timelines.ts';
 
 /** The objects that a point-in-time restore has to read. Created by {@link planRestore}. */
 export interface RestorePlan {
@@ -51,7 +50,7 @@ interface TimelineContents {
  * @param restorePoint - The state to restore. `{}` selects the end of the backup.
  * @param before - If given, only base backups older than this one are considered.
  * @throws `ServerError` with code `invalid-config` if the backup does not contain the point, the timeline is ambiguous
- * or a key is missing, or with code `corrupt` if the end of the backup cannot be determined.
+ * or a key is missing, `no-backup` if there is none, or `corrupt` if the end of the backup cannot be determined.
  * @example
  * ```ts
  * import { createNodeEnv } from 'distrokv/lsm';
@@ -64,7 +63,6 @@ interface TimelineContents {
 export async function planRestore(target: BackupPlace, restorePoint: RestorePoint, before?: BaseBackupRef): Promise<RestorePlan> {
   const archive = new Archive(target);
   const needsLatest = !isBounded(restorePoint) && restorePoint.allowsIncomplete !== true;
-  if (needsLatest && restorePoint.cluster === undefined) await checkNoTimelineRenamed(archive);
   const timeline = restorePoint.cluster ?? (await chooseTimeline(archive, restorePoint.timeMs ?? Infinity));
   // Read the head first, so that the listings below include everything that it claims.
   const head = await readHead(archive, timeline).catch((error: unknown) => {
@@ -89,12 +87,13 @@ export async function planRestore(target: BackupPlace, restorePoint: RestorePoin
     const others = (await timelineIds(archive)).length > 1 ? '; "distrokv backup list" shows other timelines for --timeline' : '';
     throw restoreError(archive, `begins at ${describeMark(all[0] as Mark)}: no earlier state is available${others}`);
   }
+  // Only layout 1 has no head.
+  if (needsLatest && head === undefined && !(await readManifest(archive, base.name)).isLegacy)
+    throw new ServerError(
+      'corrupt',
+      `${archive.titleOf(`${timeline}/head`)} is missing, so later writes may be missing too: complete the copy of the backup, or pass --allow-incomplete`,
+    );
   const plan = await planFrom(contents, base, restorePoint);
-  // The head may be older than the newest segment, or be missing too, so it does not always reveal the loss of that segment.
-  if (needsLatest) {
-    const renamed = await findRenamedSegment(archive, timeline, plan.end.index);
-    if (renamed) throw restoreError(archive, `needs ${renamed.name}: ${describeStandIn(renamed.standIn)}, or pass --allow-incomplete`);
-  }
   if (plan.shortfall === undefined) return plan;
   // A base backup that follows a gap may be at exactly the requested revision.
   const exact = contents.bases.find(({ index, revision }) => index > base.index && revision === restorePoint.revision);
@@ -173,7 +172,7 @@ async function planFrom(contents: TimelineContents, base: BaseBackupRef, restore
     moment: restorePoint,
     end: { index: end.index, revision: end.revision, timeMs: end.timeMs },
   };
-  const later = [...log, ...bases, ...(head ? [head] : [])].filter(({ index }) => index > end.index);
+  const later = [...log, ...bases, ...(head ? [endOf(head)] : [])].filter(({ index }) => index > end.index);
   if (
     segmentCount > 0 ||
     reaches(end) ||

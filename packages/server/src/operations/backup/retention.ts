@@ -4,11 +4,12 @@
 import { ServerError } from '../../common/errors.ts';
 import { Archive } from './archive.ts';
 import { readManifest } from './base-backup.ts';
-import { type ListedBaseBackup, isBackupObject, listAllBaseBackups, scanLegacySegments, scanSegments } from './catalog.ts';
+import { type ListedBaseBackup, isBackupObject, listAllBaseBackups, listSuccessors, scanLegacySegments, scanSegments } from './catalog.ts';
 import { readHead } from './timeline-head.ts';
 import type { BackupPlace, StoredObject } from '../../common/backup-target.ts';
 import { forEachConcurrently } from './prefetch.ts';
 import { unlessUnreadable } from './log-shipper.ts';
+import { timelineIds } from './timelines.ts';
 
 export interface PruneOptions {
   /** The retention period. Every point within it stays restorable. */
@@ -67,6 +68,9 @@ export async function pruneTimeline(target: BackupPlace, timeline: string, optio
 export async function removeTimeline(target: BackupPlace, timeline: string, isDryRun = false): Promise<Pruned> {
   const archive = new Archive(target);
   const remover = new Remover(archive, isDryRun);
+  // A timeline that is removed on purpose is not missing.
+  for (const id of isDryRun ? [] : await timelineIds(archive))
+    for (const { name, successor } of await listSuccessors(archive, id)) if (successor === timeline) await archive.remove(name);
   for (const { name } of await listAllBaseBackups(archive, timeline)) await remover.removeBase(name);
   for await (const page of archive.scan(`${timeline}/`))
     for (const object of page) if (!object.name.startsWith(`${timeline}/copy/`)) await remover.add(object);

@@ -8,8 +8,9 @@ import { ServerError } from '../../common/errors.ts';
 import { checkNotMigration } from '../../data-dir/foreign-files.ts';
 import { Archive, KeyMismatchError, MissingObjectError } from './archive.ts';
 import { fetchBaseBackup } from './verify-base-backup.ts';
-import { type Segment, listBaseBackups, contiguousSegments, segmentsAfter } from './catalog.ts';
-import { readHead } from './timeline-head.ts';
+import { type Segment, listBaseBackups, listSuccessors, contiguousSegments, segmentsAfter } from './catalog.ts';
+import { unlessUnreadable } from './log-shipper.ts';
+import { type Head, endOf, readHead } from './timeline-head.ts';
 import type { BackupPlace } from '../../common/backup-target.ts';
 import { planRestore } from './restore-plan.ts';
 import { type FollowedSource, Follower } from './follower.ts';
@@ -17,9 +18,11 @@ import { LogReplayer } from './log-replayer.ts';
 import type { RestoredBackup } from './point-in-time-restore.ts';
 import { readSegment } from './segment.ts';
 import { type StandbyDirectory, inspectStandby, knownShortfall, withStandbyDirectory } from './standby-directory.ts';
-import { highestRevision, isSuperseded, listTimelines, timelineIds } from './timelines.ts';
+import { isSuperseded, timelineIds } from './timelines.ts';
 
 const POLL_MS = 1000;
+/** While no key changes, the standby asks this often whether the cluster has gone on in another timeline. */
+const IDLE_POLLS = 10;
 const CALL_TIMEOUT_MS = 60_000;
 /** The time allowed for the final poll after a stop is requested. */
 const LAST_POLL_MS = 5000;
@@ -105,6 +108,7 @@ class Standby implements FollowedSource<LogReplayer> {
   readonly #retryAtMs = new Map<string, number>();
   readonly #follower: Follower<LogReplayer>;
   #caughtUpToMs: number;
+  #idlePolls = 0;
   /** The index at which the listing of layout 1 segments resumes. */
   #legacyFirst = 0;
 
@@ -152,13 +156,18 @@ class Standby implements FollowedSource<LogReplayer> {
   }
 
   async poll(isLast: boolean): Promise<boolean> {
+    const before = this.#follower.store.revision;
     await this.#catchUp().catch((error: unknown) => {
       const { reloadKeys } = this.#options;
       if (!(error instanceof KeyMismatchError) || reloadKeys === undefined) throw error;
       this.#keys.splice(0, Infinity, ...reloadKeys());
       return this.#catchUp();
     });
-    if (isLast) await this.#checkNotSuperseded();
+    const isIdle = this.#follower.store.revision === before;
+    if (!isIdle) await this.#directory.update({ successor: undefined });
+    if (isLast || (isIdle && this.#idlePolls++ % IDLE_POLLS === 0)) await this.#lookForSuccessor();
+    const { successor } = this.#directory.record;
+    if (successor !== undefined) throw new Error(`it continues on timeline ${successor}, which this standby does not follow`);
     return false;
   }
 
@@ -184,7 +193,7 @@ class Standby implements FollowedSource<LogReplayer> {
     });
     const head = headOrError instanceof ServerError ? undefined : headOrError;
     const log = await segmentsAfter(archive, timeline, replayer.position.index, this.#legacyFirst);
-    const marks = [...log, ...(head ? [head] : await listBaseBackups(archive, timeline))];
+    const marks = [...log, ...(head && head.index > 0 ? [endOf(head)] : await listBaseBackups(archive, timeline))];
     if (marks.length === 0) throw new Error(`timeline ${timeline} is missing from the target`);
     const knownIndex = marks.reduce((last, { index }) => Math.max(last, index), directory.record.knownIndex);
     await directory.update({ knownIndex });
@@ -224,13 +233,19 @@ class Standby implements FollowedSource<LogReplayer> {
     }
   }
 
-  /** Throws if the cluster was restored or recovered, and has since written to another timeline instead. */
-  async #checkNotSuperseded(): Promise<void> {
-    const all = (await timelineIds(this.#archive)).length > 1 ? await listTimelines(this.#archive) : [];
-    const own = all.find(({ id }) => id === this.#timeline);
-    const successor = own && all.find((other) => other !== own && isSuperseded(own, [other]))?.id;
-    await this.#directory.update({ successor, knownRevision: highestRevision(all) });
-    if (successor !== undefined) throw new Error(`it continues on timeline ${successor}, which this standby does not follow`);
+  /** Records whether the cluster was restored or recovered, and has since written to another timeline instead. */
+  async #lookForSuccessor(): Promise<void> {
+    const [archive, id, { position, revision }] = [this.#archive, this.#timeline, this.#follower.store];
+    const others: { readonly id: string; readonly head: Head }[] = [];
+    for (const other of await timelineIds(archive)) {
+      const head = other === id ? undefined : await unlessUnreadable(readHead(archive, other));
+      if (head !== undefined && head.index > 0) others.push({ id: other, head });
+    }
+    // A marker also reveals a successor that came from a snapshot, or whose key this standby lacks.
+    const successor =
+      others.find((other) => isSuperseded({ id, end: { index: position.index, revision } }, [other]))?.id ??
+      (await listSuccessors(archive, id)).find((marker) => marker.revision === revision)?.successor;
+    await this.#directory.update({ successor, knownRevision: Math.max(0, ...others.map(({ head }) => endOf(head).revision)) });
   }
 
   /**

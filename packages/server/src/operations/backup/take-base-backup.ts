@@ -36,6 +36,7 @@ export async function takeBaseBackup(
   try {
     // Retry earlier checkpoints whose removal failed. Those failures were already logged.
     await removeTree(env.fs, parent).catch(() => {});
+    await shipper.ensureHead();
     await store.checkpoint(directory);
     const [timeMs, { clockMs }] = [Math.ceil(env.clock.wallMs()), shipper];
     const { appliedIndex: index, revision } = await readCheckpointState(env, directory);

@@ -7,7 +7,7 @@ import type { TimelineRecord } from '../../data-dir/timeline-record.ts';
 
 /**
  * The contents of the head. Every write that was acknowledged before `timeMs` is in the backup, at or before the entry
- * `index`.
+ * `index`. A timeline gets a head with the index 0 before its first base backup, so that a complete one never lacks a head.
  */
 export interface Head extends Mark, Pick<TimelineRecord, 'origin' | 'parent'> {
   /**
@@ -17,8 +17,17 @@ export interface Head extends Mark, Pick<TimelineRecord, 'origin' | 'parent'> {
   readonly clockMs: number;
   /** The names of the members. */
   readonly members: readonly string[];
-  /** Maps each related timeline that existed when this one began to its `endToken` at that time. */
+  /** Maps each related timeline that existed when this one began to its last index and backup clock at that time. */
   readonly follows: Readonly<Record<string, string>>;
+  /** Maps the same timelines to their last revision. Versions up to 0.8.0 do not write it. */
+  readonly followsRevision?: Readonly<Record<string, number>> | undefined;
+  /** The end of the segments that stopping members have shipped beyond `index`. */
+  readonly tail?: Mark | undefined;
+}
+
+/** Returns the furthest point that the head knows the backup to have reached. */
+export function endOf(head: Head): Mark {
+  return head.tail ?? head;
 }
 
 export function writeHead(archive: Archive, timeline: string, head: Head): Promise<void> {

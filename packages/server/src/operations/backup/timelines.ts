@@ -4,16 +4,29 @@
 // cloned volume produces a cluster whose log shares a prefix with the original and then diverges. Each such cluster
 // backs up to a timeline of its own, which records its parent.
 //
-// A timeline is superseded if a related timeline began and the older one has written nothing since. This is decided
+// A timeline is superseded if a related timeline began and the older one has changed no key since. This is decided
 // without clocks, by comparing its current end with the end that the newer timeline recorded. A cluster that was
-// replaced by a restore is therefore superseded. A production cluster remains a candidate next to a clone from a
-// restore drill, and so does a lost cluster next to an unrelated, empty successor. If several candidates remain, the
-// operator must choose.
-import { describeStandIn, standsFor } from '@distrokv/base';
+// replaced by a restore is therefore superseded, even if it ran on idly for a while. A production cluster that takes writes
+// remains a candidate next to a clone from a restore drill, and so does a lost cluster next to an unrelated, empty
+// successor. If several candidates remain, the operator must choose.
+//
+// If the newest timeline were missing, the one before it would pass for the latest. So a new timeline leaves a marker in each
+// candidate that it finds, which counts for as long as that one changes no key.
+import { EMPTY } from '@distrokv/base';
+import { FsError } from '@distrokv/env';
 import { ServerError } from '../../common/errors.ts';
-import { Archive, KeyMismatchError } from './archive.ts';
-import { type Mark, type ListedBaseBackup, listAllBaseBackups, scanLegacySegments, scanSegments } from './catalog.ts';
-import { type Head, readHead } from './timeline-head.ts';
+import { Archive } from './archive.ts';
+import {
+  type Mark,
+  type ListedBaseBackup,
+  listAllBaseBackups,
+  listBaseBackups,
+  listSuccessors,
+  scanLegacySegments,
+  scanSegments,
+  successorMarkerName,
+} from './catalog.ts';
+import { type Head, endOf, readHead } from './timeline-head.ts';
 import type { BackupPlace } from '../../common/backup-target.ts';
 import { describeMark } from './restore-point.ts';
 import { SHARED_TIMELINE } from '../../data-dir/timeline-record.ts';
@@ -45,17 +58,6 @@ export function timelineDirectory(target: Pick<BackupPlace, 'title'>, timeline: 
 
 export async function timelineIds(archive: Archive): Promise<string[]> {
   return (await archive.directories()).filter((name) => TIMELINE_ID.test(name));
-}
-
-/** Throws `invalid-config` if another program seems to have renamed the directory of a timeline, which may be the latest. */
-export async function checkNoTimelineRenamed(archive: Archive): Promise<void> {
-  const names = await archive.directories();
-  for (const name of names) {
-    const [id] = /[0-9a-f]{32}/.exec(name) ?? [];
-    if (id === undefined || names.includes(id) || !standsFor(name, id)) continue;
-    if ((await listAllBaseBackups(archive, name)).length > 0)
-      throw new ServerError('invalid-config', `${archive.titleOf(id)}: ${describeStandIn(name)}, or pass --timeline to restore another`);
-  }
 }
 
 /** Lists the timelines that have a complete base backup, oldest first. */
@@ -100,7 +102,7 @@ async function readTimeline(archive: Archive, id: string): Promise<Timeline | un
       if (range && segment.from >= range.from && segment.from <= range.to + 1) range.to = Math.max(range.to, segment.index);
       else covered.push({ from: segment.from, to: segment.index });
     }
-  if (head && head.index >= end.index) end = head;
+  if (head && endOf(head).index >= end.index) end = endOf(head);
   const gaps = gapsBetween([...covered, { from: end.index + 1, to: end.index + 1 }]);
   const objects = all.reduce((sum, base) => sum + base.objects, segments + (head || headError ? 1 : 0));
   return {
@@ -128,32 +130,75 @@ function gapsBetween(ranges: Timeline['gaps']): Timeline['gaps'] {
     });
 }
 
-/** A token that changes whenever a leader of the timeline completes a shipping round, even if the cluster is idle. */
-const endToken = ({ end, head }: Timeline): string => `${end.index}/${head?.clockMs ?? 0}`;
-
-/** Computes `Head.follows` for a new timeline: the end tokens of its parent and of the parent's other descendants. */
-export async function relatedTimelines(archive: Archive, id: string, parent: string): Promise<Record<string, string>> {
+/** Returns what the head of a new timeline records of its parent, and of the parent's other descendants. */
+export async function relatedTimelines(
+  archive: Archive,
+  id: string,
+  parent: string | undefined,
+): Promise<Pick<Head, 'follows' | 'followsRevision'>> {
+  if (parent === undefined || parent === id) return { follows: {} };
   const timelines = (await listTimelines(archive)).filter((timeline) => timeline.id !== id);
   const family = new Set([parent]);
   // Clusters that merely shared the legacy directory are not related.
   if (parent !== SHARED_TIMELINE)
     for (const ancestor of family) for (const each of timelines) if (each.head?.parent?.id === ancestor) family.add(each.id);
-  return Object.fromEntries(timelines.filter((each) => family.has(each.id)).map((each) => [each.id, endToken(each)]));
+  const related = timelines.filter((each) => family.has(each.id));
+  return {
+    follows: Object.fromEntries(related.map((each) => [each.id, `${each.end.index}/${each.head?.clockMs ?? 0}`])),
+    followsRevision: Object.fromEntries(related.map((each) => [each.id, each.end.revision])),
+  };
 }
 
-/** Whether one of the timelines in `by` took over from `timeline`, which has written nothing since. */
-export function isSuperseded(timeline: Timeline, by: readonly Timeline[]): boolean {
-  return by.some(({ head }) => head?.follows[timeline.id] === endToken(timeline));
+/** Whether one of the timelines in `by` took over from `timeline`, which has changed no key since. */
+export function isSuperseded(
+  { id, end }: { readonly id: string; readonly end: Pick<Mark, 'index' | 'revision'> },
+  by: readonly Pick<Timeline, 'head'>[],
+): boolean {
+  return by.some(({ head }) => head?.followsRevision?.[id] === end.revision || head?.follows[id]?.startsWith(`${end.index}/`));
+}
+
+/** Leaves the markers of the timeline `id`, which must have a complete base backup. */
+export async function markPredecessors(archive: Archive, id: string): Promise<void> {
+  try {
+    const others = (await listTimelines(archive)).filter((timeline) => timeline.id !== id);
+    for (const other of others)
+      if (!isSuperseded(other, others)) await archive.write(successorMarkerName(other.id, id, other.end.revision), EMPTY);
+  } catch (error) {
+    // A timeline that belongs to another user, or has been made read-only, must not stop this one.
+    if (!(error instanceof FsError) || error.code !== 'permission') throw error;
+  }
+}
+
+/**
+ * Throws `corrupt` if the timeline `id` was followed by one that the target lacks, so that it is not the latest.
+ * `setting` is how the user selects a timeline.
+ */
+export async function checkIsLatest(archive: Archive, id: string, setting: string): Promise<void> {
+  for (const { successor, revision } of await listSuccessors(archive, id)) {
+    if ((await listBaseBackups(archive, successor)).length > 0) continue;
+    if ((await readTimeline(archive, id))?.end.revision !== revision) continue;
+    throw new ServerError(
+      'corrupt',
+      `${archive.titleOf(successor)} has the latest writes, but is missing or incomplete: put it back, or give them up with "${setting} ${id}"`,
+    );
+  }
 }
 
 /**
  * Returns the ID of the timeline that was current at `timeMs`. Pass `Infinity` for the latest one.
- * @throws `ServerError` with code `invalid-config` if there is no candidate, or more than one.
+ * @throws `ServerError` with code `no-backup`, `invalid-config` if there are several candidates, or `corrupt` if the latest
+ * timeline is missing.
  */
 export async function chooseTimeline(target: BackupPlace, timeMs: number): Promise<string> {
   const archive = new Archive(target);
   const ids = await timelineIds(archive);
-  if (ids.length === 1) return ids[0] as string;
+  const id = ids.length === 1 ? (ids[0] as string) : await chooseAmongSeveral(archive, timeMs);
+  // A moment that the timeline covers needs no successor, and a later one is refused for its own reason.
+  if (timeMs === Infinity) await checkIsLatest(archive, id, '--timeline');
+  return id;
+}
+
+async function chooseAmongSeveral(archive: Archive, timeMs: number): Promise<string> {
   const timelines = await listTimelines(archive);
   if (timelines.length === 0) throw await noBackupError(archive);
   const started = timelines.filter(({ bases }) => bases.some((base) => base.timeMs <= timeMs));
@@ -161,15 +206,23 @@ export async function chooseTimeline(target: BackupPlace, timeMs: number): Promi
   const covering = current.filter(({ end }) => end.timeMs >= timeMs);
   const candidates = covering.length > 0 ? covering : current;
   if (candidates.length === 1) return (candidates[0] as Timeline).id;
-  throw ambiguityError(archive, candidates, 'choose one', '--timeline');
+  throw new AmbiguityError(archive, candidates, 'choose one', '--timeline');
 }
 
-/** Returns the error for a target with several candidates. It lists each after `setting`, which selects one. */
-export function ambiguityError(archive: Archive, candidates: readonly Timeline[], advice: string, setting: string): ServerError {
-  const unreadable = candidates.find(({ headError }) => headError !== undefined)?.headError;
-  const lines = candidates.map((timeline) => `\n  ${setting} ${timeline.id}   ${describeTimeline(timeline)}`);
-  const message = `${archive.title} contains backups of several clusters: ${advice}${lines.join('')}`;
-  return unreadable === undefined ? new ServerError('invalid-config', message) : new KeyMismatchError(`${message}\n${unreadable}`);
+/** The error for a target with several candidates. Its message is the `summary`, followed by a line for each of the `choices`. */
+export class AmbiguityError extends ServerError {
+  readonly summary: string;
+  readonly choices: readonly string[];
+
+  /** `setting` is how the user selects a timeline. */
+  constructor(archive: Archive, candidates: readonly Timeline[], advice: string, setting: string) {
+    const unreadable = candidates.find(({ headError }) => headError !== undefined)?.headError;
+    const summary = `${archive.title} contains backups of several clusters${unreadable === undefined ? '' : ` (${unreadable})`}: ${advice}`;
+    const choices = candidates.map((timeline) => `${setting} ${timeline.id}   ${describeTimeline(timeline)}`);
+    super('invalid-config', [summary, ...choices].join('\n  '));
+    this.summary = summary;
+    this.choices = choices;
+  }
 }
 
 /** Returns the timelines in which the history of the timeline `id` ends: itself, or those that have superseded it. */
@@ -187,16 +240,27 @@ function describeTimeline({ head, end }: Timeline): string {
   return `${origin ?? ''}ends at ${describeMark(end)}`;
 }
 
-/** Returns the error for a target without a backup. If a subdirectory holds one, the message points to it. */
+/**
+ * Returns the error for a target in which no timeline has a complete base backup. Its code is `no-backup` only if nothing
+ * shows that there has been one.
+ */
 export async function noBackupError(archive: Archive): Promise<ServerError> {
-  let hint = '';
-  for await (const page of archive.scan('')) {
-    const subdirectory = page
-      .map(({ name }) => /^(.+)\/[0-9a-f]{32}\/copy\/[\d-]+\/files$/.exec(name)?.[1])
-      .find((each) => each !== undefined);
-    if (subdirectory === undefined) continue;
-    hint = `, but ${archive.titleOf(subdirectory)} does`;
-    break;
-  }
-  return new ServerError('invalid-config', `${archive.title} contains no complete DistroKV backup${hint}`);
+  const none = `${archive.title} contains no complete DistroKV backup`;
+  for (const id of await timelineIds(archive))
+    if (((await readHead(archive, id))?.index ?? 0) > 0)
+      return new ServerError(
+        'corrupt',
+        `${none}, because the base backups of timeline ${id} are missing: put ${archive.titleOf(`${id}/copy`)} back`,
+      );
+  for await (const page of archive.scan(''))
+    for (const { name } of page) {
+      const [, parent, folder] = /^(?:(.+)\/)?([^/]+)\/copy\/[\d-]+\/files$/.exec(name) ?? [];
+      if (folder === undefined) continue;
+      if (parent !== undefined) return new ServerError('invalid-config', `${none}, but ${archive.titleOf(parent)} does`);
+      return new ServerError(
+        'corrupt',
+        `${none}, but ${archive.titleOf(folder)} is a timeline: name it after its ID again, or move it away`,
+      );
+    }
+  return new ServerError('no-backup', none);
 }
