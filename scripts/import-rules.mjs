@@ -23,7 +23,7 @@ const importPattern = /^(?:import|export)\s(?:[^'";`]*?\sfrom\s)?'([^']+)'|\bimp
 const layersByPackage = {
   '@distrokv/lsm': [
     ['api', 'engine.ts', 'errors.ts', 'fail-stop.ts', 'file-names.ts', 'options.ts'],
-    ['keys', 'renamed-files.ts'],
+    ['keys'],
     ['log', 'memtable', 'table'],
     ['tree'],
     ['row-cache'],

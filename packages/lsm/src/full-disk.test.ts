@@ -205,7 +205,9 @@ test('a segment that follows a torn one is not replayed after the WAL has contin
   const torn = await env.fs.open('/db/000001.wal', 'write');
   await torn.truncate(lengths.findLast((bytes) => bytes < segmentBytes - 2500) as number);
   await torn.close();
-  env.fs.onOperation = ({ kind, path }) => (kind === 'open' && path.endsWith('000002.wal') ? 'too-many-files' : undefined);
+  // Recovery may empty the second segment, but cannot start it again.
+  let opens = 0;
+  env.fs.onOperation = ({ kind, path }) => (kind === 'open' && path.endsWith('000002.wal') && ++opens > 1 ? 'too-many-files' : undefined);
   const engine = await open(env, 'sync');
   while (engine.stats().walBytes < segmentBytes) await set(engine, 'key', 1000);
   assert.equal(engine.stats().walBytes, segmentBytes);

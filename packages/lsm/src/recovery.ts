@@ -6,9 +6,9 @@
 //
 // Recovery has two phases. The first only reads and validates, and the second starts to modify the directory only if
 // the first succeeded. A corrupt store, or one in a newer format, is therefore left exactly as it was found.
-import { placeholderOf, standInFor, standsFor, unreachable } from '@distrokv/base';
+import { unreachable } from '@distrokv/base';
 import type { FileSystem } from '@distrokv/env';
-import { CorruptError, copyFile, isTransient, syncDirectoryOrFail } from '@distrokv/log-file';
+import { copyFile, isTransient, syncDirectoryOrFail } from '@distrokv/log-file';
 import { SlicedApplier } from './write/sliced-apply.ts';
 import { beginApply } from './write/batch.ts';
 import type { BlockCache } from './table/block-cache.ts';
@@ -19,8 +19,7 @@ import type { FilePool } from './table/file-pool.ts';
 import { Memtables } from './memtable/memtable-list.ts';
 import { Keyspaces } from './read/keyspaces.ts';
 import { Manifest, ManifestState, readManifest } from './log/manifest.ts';
-import { MANIFEST, parseName, segmentName, segmentNumbers, valueFileName } from './file-names.ts';
-import { checkNotRenamed } from './renamed-files.ts';
+import { MANIFEST, parseName, segmentNumbers, valueFileName } from './file-names.ts';
 import type { Settings } from './options.ts';
 import type { VersionEdit } from './log/version-edit.ts';
 import { type Run, areDisjoint, makeRun } from './tree/sorted-run.ts';
@@ -94,11 +93,14 @@ export async function recover({ settings, files, cache, owner, space }: Resource
     // The following steps may need the space of the reserve.
     const isSpaceShort = await space.isShort();
     if (isSpaceShort) await space.release();
-    const walOptions = { env, directory, memtableBytes: settings.memtableBytes, isSynced: settings.wal === 'sync', space };
+    const walOptions = { env, directory, memtableBytes: settings.memtableBytes, isSynced: settings.wal === 'sync', space, manifest };
     // Without a WAL, any segments past the end of the replayed log stay until the store is reopened after a flush.
     const nextSegment = Math.max(state.walFrom, ((hasLog ? log.segments.at(-1)?.number : numbers.at(-1)) ?? 0) + 1);
-    const sealed = new SealedSegments(walOptions, await sealSegments(env, directory, hasLog ? log : { ...log, rest: [] }, nextSegment));
+    const lastRequired = Math.max(state.walFrom, state.logEnd?.number ?? 0);
+    const sealed = new SealedSegments(walOptions, await sealSegments(env, directory, hasLog ? log : { ...log, rest: [] }, lastRequired));
     wal = hasLog ? await Wal.begin(walOptions, sealed, nextSegment) : undefined;
+    // The edit below records the first segment of a new store.
+    if (stored !== undefined) await wal?.recordEnd();
     if (newKeyspaces.length > 0 && !recordKeyspacesAtCreation)
       await manifest.append({ keyspaces: newKeyspaces, ...(hasLog ? { walFrom: state.walFrom, hasLog } : {}) });
     // Size the reserve for one memtable, or for the store's contents if they are smaller.
@@ -111,7 +113,6 @@ export async function recover({ settings, files, cache, owner, space }: Resource
     for (const table of tables) await table.close().catch(() => {});
     await wal?.drop().catch(() => {});
     await manifest?.drop().catch(() => {});
-    if (error instanceof CorruptError) checkNotRenamed(names, error.path);
     throw error;
   }
 }
@@ -128,16 +129,9 @@ export async function fenceStore(fs: FileSystem, directory: string): Promise<voi
  * Throws `corrupt` if a directory without a manifest holds SSTables, value files or WAL segments. The manifest is
  * always created before them.
  */
-function checkEmpty({ directory, wal }: Settings, names: readonly string[]): void {
-  // Without a WAL, the caller's own log shows whether the store was lost, and the caller may be replacing it.
-  // A copy of a segment alone proves nothing, because `destroyStore` leaves it behind.
-  const mayBeRenamed = wal !== 'none' && standInFor(names, MANIFEST) !== undefined;
-  const isRenamed = (name: string): boolean =>
-    mayBeRenamed && (name === placeholderOf(MANIFEST) || standsFor(name, segmentName(Number(/\d{6,15}/.exec(name)?.[0] ?? 0))));
-  const other = names.find((name) => ['table', 'values', 'segment'].includes(parseName(name)?.kind ?? '') || isRenamed(name));
-  if (other === undefined) return;
-  checkNotRenamed(names, `${directory}/${MANIFEST}`);
-  throw corrupt(`${directory}/${MANIFEST}`, 0, `the manifest is missing, but ${other} exists`);
+function checkEmpty({ directory }: Settings, names: readonly string[]): void {
+  const other = names.find((name) => ['table', 'values', 'segment'].includes(parseName(name)?.kind ?? ''));
+  if (other !== undefined) throw corrupt(`${directory}/${MANIFEST}`, 0, `the manifest is missing, but ${other} exists`);
 }
 
 async function openRuns(

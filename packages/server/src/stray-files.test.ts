@@ -117,15 +117,6 @@ test('the storage engine and its tools leave stray files alone', async (t) => {
   await repaired.close();
   await destroyStore(env, '/db');
   check(/^\/checkpoint$/);
-  // This is also what iCloud leaves of a store when it frees space.
-  await assert.rejects(openEngine(options), /manifest.*rename it back|only in iCloud/);
-});
-
-test('a data directory whose files are only in iCloud does not start empty', async () => {
-  const fs = new MemoryFileSystem();
-  await fs.makeDirectory('/d/LOCK');
-  await writeFileAtomically(fs, '/d', '.VERSION.icloud', '');
-  await assert.rejects(openDataDirectory(fs, '/d'), /VERSION: the file is only in iCloud/);
 });
 
 test('the rotation of the audit log leaves stray files alone', async (t) => {

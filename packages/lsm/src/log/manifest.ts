@@ -47,7 +47,7 @@ export class ManifestState {
   walFrom = 1;
   /** Whether segment `walFrom` must exist. */
   hasLog = false;
-  /** The end of the WAL at the last clean shutdown, if that segment is still needed. */
+  /** The newest WAL segment, and a length that it is known to have reached, if that segment is still needed. */
   logEnd: LogEnd | undefined;
   sequence = 0;
   nextNumber = 1;

@@ -1,5 +1,5 @@
 // Creates, validates, recycles and deletes WAL segment files. wal.ts explains why the log is split into segments.
-import { EMPTY, describeStandIn, placeholderOf, readUint32, standsFor, writeUint32 } from '@distrokv/base';
+import { EMPTY, readUint32, writeUint32 } from '@distrokv/base';
 import type { Env } from '@distrokv/env';
 import {
   type LogContents,
@@ -10,12 +10,12 @@ import {
   isTransient,
   makeDurable,
   readLog,
-  salvageLog,
   syncDirectoryOrFail,
+  syncOrFail,
 } from '@distrokv/log-file';
 import type { DiskSpace } from './disk-space.ts';
 import { corrupt } from '../errors.ts';
-import type { ManifestState } from './manifest.ts';
+import type { Manifest, ManifestState } from './manifest.ts';
 import { segmentName } from '../file-names.ts';
 import { resumeLog } from './resume-log.ts';
 import type { LogEnd } from './version-edit.ts';
@@ -41,6 +41,7 @@ export interface WalOptions {
   /** Whether every write group is synced. */
   readonly isSynced: boolean;
   readonly space: DiskSpace;
+  readonly manifest: Pick<Manifest, 'append'>;
 }
 
 interface FoundSegment {
@@ -59,9 +60,9 @@ export interface ReadSegment extends LogContents {
 export interface ReadSegments {
   readonly segments: readonly ReadSegment[];
   /**
-   * The paths of segments after the end of the log: one that was created but never started, or those after a torn tail.
+   * The numbers of the segments after the end of the log: one that was created but never started, or those after a torn tail.
    */
-  readonly rest: readonly string[];
+  readonly rest: readonly number[];
 }
 
 /**
@@ -74,7 +75,10 @@ export async function readSegments(
   numbers: readonly number[],
   { walFrom: from, hasLog, logEnd }: Pick<ManifestState, 'walFrom' | 'hasLog' | 'logEnd'>,
 ): Promise<ReadSegments> {
-  if (hasLog && numbers[0] !== from) throw corrupt(`${directory}/${segmentName(from)}`, 0, 'file is listed in the manifest but missing');
+  const lastRequired = Math.max(hasLog ? from : 0, logEnd?.number ?? 0);
+  for (let number = from; number <= lastRequired; number++)
+    if (numbers[number - from] !== number)
+      throw corrupt(`${directory}/${segmentName(number)}`, 0, 'file is listed in the manifest but missing');
   const found: FoundSegment[] = [];
   for (const number of numbers) {
     const path = `${directory}/${segmentName(number)}`;
@@ -82,31 +86,7 @@ export async function readSegments(
   }
   const read = contiguousSegments(directory, from, found);
   if (logEnd !== undefined) checkEnd(directory, read.segments, logEnd);
-  const last = read.segments.at(-1);
-  if (last !== undefined && !numbers.includes(last.number + 1)) await checkNextNotRenamed(env, directory, last);
   return read;
-}
-
-/**
- * Nothing refers to the newest segment after a crash, so the log would look complete without it. A copy's name proves nothing,
- * because the engine itself deletes an unused next segment, and those after a torn tail. Its start record tells them apart.
- */
-async function checkNextNotRenamed({ fs }: Env, directory: string, last: ReadSegment): Promise<void> {
-  const next = segmentName(last.number + 1);
-  for (const name of (await fs.readDirectory(directory)).filter((each) => standsFor(each, next))) {
-    if (name !== placeholderOf(next)) {
-      const path = `${directory}/${name}`;
-      const contents = await fs
-        .readFile(path, MAX_LOG_BYTES)
-        .then((bytes) => salvageLog(bytes, WAL_KIND, path))
-        .catch((error: unknown) => {
-          if (isTransient(error)) throw error;
-          return undefined; // It is a folder, or a file that is not a log.
-        });
-      if (contents === undefined || previousSegmentBytes(contents) !== last.end) continue;
-    }
-    throw corrupt(`${directory}/${next}`, 0, describeStandIn(name));
-  }
 }
 
 /** Returns the segments that make up the log, up to the first torn one. */
@@ -120,14 +100,14 @@ function contiguousSegments(directory: string, from: number, found: readonly Fou
       // A torn tail cannot explain a missing first segment when later ones exist.
       if (segment.number !== from && i === 0) throw error;
       if (rest.some(({ contents }) => contents !== undefined && contents.synced > 0)) throw error;
-      return { segments, rest: rest.map(({ path }) => path) };
+      return { segments, rest: rest.map(({ number }) => number) };
     }
   }
   return { segments, rest: [] };
 }
 
 /**
- * Checks that the log is as long as it was at the last clean shutdown. Everything was synced then, including the last
+ * Checks that the log is as long as it was when the store was last opened or closed. Everything was synced then, including the last
  * record, for which no later record vouches.
  */
 function checkEnd(directory: string, segments: readonly ReadSegment[], { number, byteLength }: LogEnd): void {
@@ -136,7 +116,7 @@ function checkEnd(directory: string, segments: readonly ReadSegment[], { number,
     throw corrupt(
       `${directory}/${segmentName(number)}`,
       end,
-      `segment is truncated: it had ${byteLength} bytes of records when the store was closed`,
+      `segment is truncated: it had ${byteLength} bytes of records when the store was last opened or closed`,
     );
 }
 
@@ -185,12 +165,19 @@ export function previousSegmentBytes({ records: [first] }: LogContents): number 
 
 /**
  * Prepares recovered segments to be followed by a new one. It truncates a torn tail, deletes the segments after it, and
- * syncs the rest, which a killed process may not have done. If no segment remains, the manifest may refer to segment
- * `next`, so that file is kept and later overwritten.
+ * syncs the rest, which a killed process may not have done. The manifest may refer to the segments up to
+ * `lastRequired`, so those are only emptied, and later overwritten.
  */
-export async function sealSegments(env: Env, directory: string, { segments, rest }: ReadSegments, next: number): Promise<Segment[]> {
-  const keptPath = segments.length === 0 ? `${directory}/${segmentName(next)}` : undefined;
-  for (const path of rest) if (path !== keptPath) await env.fs.removeFile(path);
+export async function sealSegments(
+  env: Env,
+  directory: string,
+  { segments, rest }: ReadSegments,
+  lastRequired: number,
+): Promise<Segment[]> {
+  for (const number of rest) {
+    const path = `${directory}/${segmentName(number)}`;
+    await (number > lastRequired ? env.fs.removeFile(path) : emptyFile(env, path));
+  }
   // The deleted segments must not reappear after a crash once the earlier ones are gone.
   if (rest.length > 0) await syncDirectoryOrFail(env.fs, directory);
   // A sync proof in one segment also proves that all earlier segments were fully synced.
@@ -207,6 +194,16 @@ export async function sealSegments(env: Env, directory: string, { segments, rest
     }
   }
   return segments.map(({ number, end, salt }) => ({ number, byteLength: end, salt }));
+}
+
+async function emptyFile({ fs }: Env, path: string): Promise<void> {
+  const file = await fs.open(path, 'write');
+  try {
+    await file.truncate(0);
+    await syncOrFail(file);
+  } finally {
+    await file.close();
+  }
 }
 
 /**

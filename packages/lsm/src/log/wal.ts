@@ -4,7 +4,8 @@
 // The log is a series of consecutively numbered segments, one per memtable, in the format of the `log-file` package. A
 // segment's *start record* holds the length of the previous segment, and its later records prove that the previous
 // segment was fully synced (see `LogWriter.isAhead`). Recovery therefore always detects a missing, truncated or corrupt
-// segment in the middle of the log. Every other record is one group of batches (write/batch.ts).
+// segment in the middle of the log. Every other record is one group of batches (write/batch.ts). The manifest names
+// the newest segment before that gets any write, so a missing last segment is detected too.
 //
 // The next segment is created, and its header and directory entry synced, while the memtable is still filling. Writers
 // would otherwise wait for those syncs at rotation, and they can take 200 ms while tables are being written.
@@ -19,6 +20,7 @@
 // new header is written and synced, and only then is it renamed. Until the rename, its old number marks it as obsolete.
 import { type LogWriter, MAX_LOG_BYTES, RECORD_HEADER_BYTES, isTransient } from '@distrokv/log-file';
 import { segmentName } from '../file-names.ts';
+import type { LogEnd } from './version-edit.ts';
 import { type SealedSegments, type Segment, type WalOptions, encodeStartRecord, createSegment, resumeSegment } from './wal-segments.ts';
 
 /**
@@ -143,7 +145,7 @@ export class Wal {
     const previous = this.#log;
     // Write groups are already synced, but a segment without any still has an unsynced start record.
     if (isSynced && !previous.isSynced) await previous.sync();
-    const next = (this.#next ??= await createSegment(this.#options, this.#sealed, this.#number + 1));
+    const next = this.#next ?? (await this.#createNext());
     // If this throws, the partial record proves nothing, and the next attempt overwrites it.
     next.append(encodeStartRecord(previous.byteLength));
     next.isAhead = !isSynced;
@@ -160,7 +162,31 @@ export class Wal {
     if (isSynced) this.#closingPrevious = this.#closeSealed(previous, this.#closingPrevious);
   }
 
+  /** Makes the log durable, and records in the manifest where it ends. */
+  async recordEnd(): Promise<void> {
+    await this.sync();
+    await this.#record(this.current);
+  }
+
+  /** Returns false if the disk is full. The manifest then keeps its earlier record, which is still true. */
+  #record({ number, byteLength }: LogEnd): Promise<boolean> {
+    return this.#options.manifest.append({ logEnd: { number, byteLength } }).then(
+      () => true,
+      (error: unknown) => (isTransient(error) ? false : Promise.reject(error as Error)),
+    );
+  }
+
+  async #createNext(): Promise<LogWriter> {
+    const number = this.#number + 1;
+    const next = (this.#next = await createSegment(this.#options, this.#sealed, number));
+    await this.#record({ number, byteLength: 0 });
+    return next;
+  }
+
+  /** Also records the end in the manifest. Without that record, a WAL that later loses its tail would look complete. */
   async close(): Promise<void> {
+    const { env, directory } = this.#options;
+    const end = this.current;
     await this.#dropNext();
     await this.#closingPrevious;
     try {
@@ -175,6 +201,9 @@ export class Wal {
     }
     await this.#log.close(this.isFull ? this.#deleteReserveBytes : 0);
     await this.#sealed.removeSpare();
+    // Until then, the manifest requires the unused next segment. If that is not deleted here, the next open does so.
+    const isRecorded = await this.#record(end);
+    if (isRecorded && this.#next !== undefined) await env.fs.removeFile(`${directory}/${segmentName(end.number + 1)}`).catch(() => {});
   }
 
   /** Closes the files without syncing them, after a fatal error. */
@@ -192,20 +221,16 @@ export class Wal {
   async #prepareNext(): Promise<void> {
     try {
       // A failed rotation may have left the segment already created.
-      this.#next ??= await createSegment(this.#options, this.#sealed, this.#number + 1);
+      if (this.#next === undefined) await this.#createNext();
     } catch (error) {
       if (!isTransient(error)) this.#failure ??= error as Error;
     }
   }
 
-  /** Deletes the unused next segment at shutdown. If that fails, the next open deletes it. */
   async #dropNext(): Promise<void> {
-    const { env, directory } = this.#options;
     await this.#preparing;
-    if (this.#next === undefined) return;
     // The segment has no records, so a failed close loses nothing.
-    await this.#next.drop().catch(() => {});
-    await env.fs.removeFile(`${directory}/${segmentName(this.#number + 1)}`).catch(() => {});
+    await this.#next?.drop().catch(() => {});
   }
 
   /** Closes a sealed, synced segment in the background. Writers need neither wait for the close nor see its errors. */

@@ -35,14 +35,18 @@ test('Engine.tree agrees with inspectStore and marks the inputs of a compaction'
   const keyspaces = [{ name: 'meta', versions: 'latest' }] as const;
   const engine = await openEngine({ env, directory: '/db', keyspaces, wal: 'nosync', mergeFanIn: 2 });
   const merging = new Set<number>();
+  env.fs.onOperation = () => {
+    for (const table of engine.tree().tables) if (table.isMerging) merging.add(table.number);
+    return undefined;
+  };
   for (let i = 0; i < 12; i++) {
     const batch = engine.batch();
     for (let k = 0; k < 200; k++) batch.put(engine.keyspace('meta'), utf8(`k${(i * 37 + k) % 500}`), utf8('v'.repeat(100)));
     await engine.write(batch);
     await engine.flush();
-    for (const table of engine.tree().tables) if (table.isMerging) merging.add(table.number);
   }
   await engine.settle();
+  env.fs.onOperation = undefined;
   const { tables, arrivedBytes, writtenBytes } = engine.tree();
   assert.ok(merging.size > 0 && tables.every(({ isMerging, number }) => !isMerging && !merging.has(number)));
   const outside = await inspectStore(env, '/db');

@@ -19,7 +19,6 @@ import { ManifestState, replaceManifest } from '../log/manifest.ts';
 import { MemtableCursor } from '../memtable/memtable-cursor.ts';
 import { MergingCursor } from '../keys/merging-cursor.ts';
 import { MANIFEST, parseName } from '../file-names.ts';
-import { checkNotRenamed } from '../renamed-files.ts';
 import { isApplicable } from '../tree/range-tombstone-gc.ts';
 import { Retention, watermarksOf } from '../keys/retention.ts';
 import { removeTables, writeRun } from '../table/run-writer.ts';
@@ -110,7 +109,6 @@ export async function repairStore(env: Env, directory: string, { keyspaces = [] 
   const newer = faults.find(({ kind }) => kind === 'newer-format');
   if (newer !== undefined) throw new LsmError('newer-format', newer.what);
   const listed = await env.fs.readDirectory(directory);
-  for (const { file } of faults) checkNotRenamed(listed, file);
   const { state, tables: records, isComplete } = await salvageManifest(env, directory, keyspaces);
   const tables = new SalvagedTables(env);
   try {
