@@ -43,7 +43,7 @@ test('a directory with foreign data is rejected with a specific error and left u
 
 test('system files and certificates are ignored, and so are foreign files in an initialized data directory', async () => {
   const certificates = ['/d/cert.pem', '/d/ca.crt', '/d/tls/tls.key', '/d/tls/..data/'];
-  for (const files of [certificates, ['/d/lost+found/', '/d/.DS_Store', '/d/..data/'], ['/d/LOCK/', '/d/notes'], ['/e/f']]) {
+  for (const files of [certificates, ['/d/lost+found/', '/d/.DS_Store', '/d/..data/'], ['/d/LOCK/', '/d/STARTS'], ['/e/f']]) {
     const directory = await openDataDirectory(await withFiles(...files), '/d');
     assert.equal(directory.initialized, false, files.join());
   }
@@ -53,6 +53,11 @@ test('system files and certificates are ignored, and so are foreign files in an 
   await first.release();
   await fs.makeDirectory('/d/member/wal');
   assert.equal((await openDataDirectory(fs, '/d')).initialized, true);
+});
+
+test('a leftover LOCK admits no first start beside other files, or beside a sign of an earlier start', async () => {
+  for (const other of ['/d/VERSION.bak', '/d/WITNESS', '/d/raft/.0000000000000001.raftlog.icloud'])
+    await assert.rejects(openDataDirectory(await withFiles('/d/LOCK/', other), '/d'), /put back whatever was moved or renamed/, other);
 });
 
 test('a configured path excuses neither other files, nor the data of etcd, nor a name that the member uses', async () => {
@@ -73,7 +78,7 @@ test('a configured path excuses neither other files, nor the data of etcd, nor a
 test('the directory is recognized after a crash at any point of the first start', async () => {
   const start = async (fs: MemoryFileSystem): Promise<void> => {
     const directory = await openDataDirectory(fs, '/var/d');
-    await (await fs.open('/var/d/a-file', 'create')).close();
+    await (await fs.open('/var/d/STARTS', 'create')).close();
     await fs.makeDirectory(directory.db);
     await fs.makeDirectory(directory.raft);
     await directory.markLevel(1);

@@ -88,8 +88,7 @@ async function completeStaging({ env, dataDirectory, store, replaces, log, marke
     const { identity, hardState: old = { term: term(0), vote: undefined } } = log;
     const hardState = { ...(old.term < store.term ? { term: store.term, vote: undefined } : old), commit: store.index };
     const start = { previousIndex: store.index, previousTerm: store.term, hardState };
-    const destination = dataPath(dataDirectory, 'raft');
-    await (await RaftLog.open({ env, logger: silentLogger, directory, destination, identity, start, onFatal: () => {} })).close();
+    await (await RaftLog.open({ env, logger: silentLogger, directory, identity, start, onFatal: () => {} })).close();
   }
   for (const [name, text] of Object.entries(markers)) await writeMarker(fs, staging, name as DataFile, text);
   await fs.syncDirectory(stagedStore(dataDirectory));

@@ -29,6 +29,10 @@ async function diskOfMember(): Promise<MemoryFileSystem> {
 test('a log that is intact in itself, but ends before an applied entry, is a fault', async () => {
   const fs = await diskOfMember();
   await fs.removeFile(segmentPath('/d/raft', 2));
+  assert.match((await verifyRaftLog(fs, '/d'))[0]?.what ?? '', /segment is missing/);
+  // Earlier releases sealed no segment.
+  const first = await fs.open(segmentPath('/d/raft', 1), 'write');
+  await first.truncate(first.size() - 1);
   assert.match((await verifyRaftLog(fs, '/d'))[0]?.what ?? '', /has applied entry 2, but the log ends at entry 1$/);
 });
 

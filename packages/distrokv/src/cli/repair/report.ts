@@ -15,7 +15,7 @@ export function describePlan(plan: RepairPlan, path: string): string {
     ...faults.map((fault) => `corrupt: ${fault}`),
     `recoverable: ${hasOtherLosses ? 'the remaining data' : 'everything'} up to revision ${repaired.revision} (log entry ${repaired.entry})`,
     `  from ${path}/db: up to revision ${flushed.revision} (entry ${flushed.entry}); from the Raft log: ${fromLog === 0 ? 'no further entries' : `${fromLog} further entries`}`,
-    ...(losses.length === 0 ? ['lost: no writes'] : describeLosses(plan)),
+    ...(losses.length === 0 ? ['lost: no writes'] : [...describeLosses(plan), 'if a file was only moved or renamed, put it back instead']),
     ...(raisedRevision === undefined
       ? []
       : ['the revision will rise, the history will count as compacted, and the backup will begin a new timeline']),

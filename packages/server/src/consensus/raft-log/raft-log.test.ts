@@ -123,6 +123,26 @@ test('random writes read back from memory, from disk, and after a clean restart'
   }
 });
 
+test('wherever a crash interrupts the start of a segment, the loss of the newest one is noticed once it has a reported write', async () => {
+  const entryAt = (index: number): Entry => ({ index: logIndex(index), term: term(1), kind: 'command', data: new Uint8Array(400) });
+  const append = (log: RaftLog): Promise<void> =>
+    new Promise((onDurable) => log.write({ hardState: undefined, entries: [entryAt(log.lastIndex() + 1)], onDurable }));
+  const env = createMemoryEnv({ seed: 1 });
+  const log = await openLog(env);
+  const random = seededRandom(1);
+  const disks: MemoryFileSystem[] = [];
+  env.fs.onOperation = () => void disks.push(...modes.map((mode) => env.fs.copy(random).crash(mode, random)));
+  for (let i = 0; i < 3; i++) await append(log);
+  env.fs.onOperation = undefined;
+  for (const fs of disks) {
+    await append(await openLog(createMemoryEnv({ seed: 2, fs })));
+    const killed = fs.kill();
+    const [newest, ...older] = (await killed.readDirectory('/raft')).toSorted().reverse();
+    await killed.removeFile(`/raft/${newest}`);
+    if (older.length > 0) await assert.rejects(openLog(createMemoryEnv({ seed: 3, fs: killed })), /segment is missing/);
+  }
+});
+
 slowTest('entries can be read from any index of a long segment that was reopened repeatedly', async () => {
   const random = seededRandom(1);
   const writes = randomWrites(random, 1500);

@@ -1,7 +1,7 @@
 // Creates, deletes and recovers the segments of the Raft log. Recovery reads the segments in order, verifies every
 // batch, and truncates a torn write at the end. Of leading segments that the caller has no use for, it reads only the
 // headers.
-import { messageOf, standsFor } from '@distrokv/base';
+import { messageOf } from '@distrokv/base';
 import type { Env, File, FileSystem } from '@distrokv/env';
 import {
   type LogKind,
@@ -20,12 +20,14 @@ import { listDirectory } from '../../common/files.ts';
 import { SECTOR_BYTES, isReadError, readAroundBadSectors } from './bad-sectors.ts';
 import { type BatchRecord, type LogIdentity, type LogRecord, type SegmentHeader, decodeRecord, encodeHeader } from './codec.ts';
 import type { LogState } from './log-state.ts';
+import { isSealed } from './seal.ts';
 import { Segment } from './segment.ts';
 
 export const RAFT_LOG: LogKind = { magic: 'DKVRAFTL', format: 2 };
 const SUFFIX = '.raftlog';
 const FILE_NAME = /^\d{16}\.raftlog(\.tmp)?$/;
 export const TEMPORARY_SUFFIX = '.tmp';
+export const MISSING_SEGMENT = 'segment is missing: put it back if it was moved or renamed';
 /**
  * The eight user-defined bytes of the file header. They are unused, because the header record holds the segment's
  * metadata.
@@ -151,6 +153,8 @@ async function recoverInto(
       );
     if (state.segments.at(-1)?.sequence !== sequence)
       throw new ServerError('corrupt', `${path}: missing segment header record: nothing was changed`);
+    if (sequence === newest && (await isSealed(state.current)))
+      throw new ServerError('corrupt', `${segmentPath(directory, sequence + 1)}: ${MISSING_SEGMENT}; nothing was changed`);
     await removeSegments(env.fs, directory, leftovers);
     if (sequence !== newest) continue;
     // A killed process may not have synced the directory entry of its last segment, which this member is about to rely
@@ -266,36 +270,6 @@ export function sequencesIn(names: readonly string[]): number[] {
   return segments.map((name) => Number(name.slice(0, -SUFFIX.length))).sort((a, b) => a - b);
 }
 
-/** A copy or a placeholder that another program has made of a segment. */
-export interface SegmentCopy {
-  readonly sequence: number;
-  readonly name: string;
-}
-
-/** Returns the copies among `names` of segments that do not exist, in ascending order. */
-export function copiesOfMissingSegments(names: readonly string[]): SegmentCopy[] {
-  const present = new Set(sequencesIn(names));
-  return names
-    .map((name) => ({ name, sequence: Number(/0\d{15}/.exec(name)?.[0] ?? 0) }))
-    .filter(({ name, sequence }) => !present.has(sequence) && standsFor(name, segmentName(sequence)))
-    .sort((a, b) => a.sequence - b.sequence);
-}
-
-/**
- * Returns a copy of a missing segment that is newer than the log's oldest. A log deletes only its oldest segments, and begins
- * after any copies (`firstSequenceIn`), so that segment was renamed. Nothing else reveals this of the newest one.
- */
-export function renamedSegmentIn(names: readonly string[]): SegmentCopy | undefined {
-  const [oldest = 0] = sequencesIn(names);
-  return copiesOfMissingSegments(names).find(({ sequence }) => sequence > oldest);
-}
-
-/** Returns the sequence number for a new log in `directory`, at which no copy from an earlier log passes for a part of it. */
-export async function firstSequenceIn(fs: FileSystem, directory: string): Promise<number> {
-  const others = (await listDirectory(fs, directory)).filter((name) => !isLogFile(name));
-  return (copiesOfMissingSegments(others).at(-1)?.sequence ?? 0) + 1;
-}
-
 /** Deletes the unfinished and spare segments, and returns the sequence numbers of the others. */
 async function removeTemporaries(fs: FileSystem, directory: string): Promise<number[]> {
   const names = await listDirectory(fs, directory);
@@ -315,10 +289,7 @@ async function listSegments(fs: FileSystem, directory: string): Promise<number[]
   for (let i = 1; i < sequences.length; i++) {
     const missing = (sequences[i - 1] as number) + 1;
     if (sequences[i] !== missing)
-      throw new ServerError(
-        'corrupt',
-        `${segmentPath(directory, missing)}: segment is missing, but newer segments exist: nothing was changed`,
-      );
+      throw new ServerError('corrupt', `${segmentPath(directory, missing)}: ${MISSING_SEGMENT}; nothing was changed`);
   }
   return sequences;
 }

@@ -1,6 +1,6 @@
 // Salvages a corrupt Raft log for `data-dir/rebuild.ts`. Reads every intact record, including those after the corruption,
 // and modifies nothing.
-import { type LogIndex, describeStandIn, logIndex, messageOf, term } from '@distrokv/base';
+import { type LogIndex, logIndex, messageOf, term } from '@distrokv/base';
 import type { FileSystem } from '@distrokv/env';
 import { HEADER_BYTES, RECORD_HEADER_BYTES, LsmError, recordAt, salvageHeaderless, salvageLog, areZeros } from '@distrokv/log-file';
 import type { Entry, HardState } from '@distrokv/raft';
@@ -8,7 +8,8 @@ import { ServerError } from '../../common/errors.ts';
 import { listDirectory } from '../../common/files.ts';
 import { SECTOR_BYTES, readAroundBadSectors } from './bad-sectors.ts';
 import { type LogIdentity, type LogRecord, decodeRecord } from './codec.ts';
-import { RAFT_LOG, renamedSegmentIn, segmentPath, sequencesIn } from './recovery.ts';
+import { MISSING_SEGMENT, RAFT_LOG, hasSegment, segmentPath, sequencesIn } from './recovery.ts';
+import { endsInSeal } from './seal.ts';
 
 export const UNREADABLE_SECTOR = 'unreadable sector';
 
@@ -47,12 +48,11 @@ export interface LogSalvage {
  */
 export async function salvageRaftLog(fs: FileSystem, directory: string, applied: LogIndex): Promise<LogSalvage> {
   const salvage = new Salvage(applied);
-  const names = await listDirectory(fs, directory);
-  const sequences = sequencesIn(names);
+  const sequences = sequencesIn(await listDirectory(fs, directory));
   for (const [i, sequence] of sequences.entries()) {
     const path = segmentPath(directory, sequence);
     if (i > 0 && sequence !== (sequences[i - 1] as number) + 1)
-      salvage.addFault({ file: segmentPath(directory, sequence - 1), what: 'segment is missing' });
+      salvage.addFault({ file: segmentPath(directory, sequence - 1), what: MISSING_SEGMENT });
     const file = await fs.open(path, 'read');
     try {
       const { bytes, badSectors } = await readAroundBadSectors(file);
@@ -61,8 +61,10 @@ export async function salvageRaftLog(fs: FileSystem, directory: string, applied:
       await file.close();
     }
   }
-  const renamed = renamedSegmentIn(names);
-  if (renamed) salvage.addFault({ file: segmentPath(directory, renamed.sequence), what: describeStandIn(renamed.name) });
+  const next = (sequences.at(-1) ?? 0) + 1;
+  // A running member may have begun that segment since the listing.
+  if (salvage.isSealed && !(await hasSegment(fs, directory, next)))
+    salvage.addFault({ file: segmentPath(directory, next), what: MISSING_SEGMENT });
   else if (sequences.length === 0) salvage.addFault({ file: directory, what: 'no segments found' });
   return salvage;
 }
@@ -75,6 +77,8 @@ class Salvage implements LogSalvage {
   lastIndex: LogIndex = logIndex(0);
   firstIndex = Infinity;
   isEndLost = false;
+  /** Whether the last segment that was added is sealed. */
+  isSealed = false;
   readonly mayBeOverwritten: Set<number> = new Set();
   readonly #applied: LogIndex;
   #lastTerm = 0;
@@ -93,6 +97,7 @@ class Salvage implements LogSalvage {
   addSegment(bytes: Uint8Array, badSectors: readonly number[], path: string, isLast: boolean): void {
     if (badSectors[0] !== undefined) this.faults.push({ file: path, offset: badSectors[0], what: UNREADABLE_SECTOR });
     const found = this.#read(bytes, path);
+    this.isSealed = found !== undefined && endsInSeal(bytes, bytes.length, found.salt);
     if (!found) return;
     const { salt, end, proof } = found;
     // A segment gets its name only when its first record is durable.

@@ -7,12 +7,11 @@ import type { Store, StoreState } from '@distrokv/mvcc';
 import { DamageError, REJOIN_FLAGS, ServerError, removedText } from '../../common/errors.ts';
 import { isManifestCut } from '../cut-manifest.ts';
 import type { DataDirectory } from '../data-directory.ts';
-import { checkNotRenamed } from '../renamed-files.ts';
 import { MANIFEST, discardStaging, stagingDirectory } from '../staging.ts';
 import type { RaftLog } from '../../consensus/raft-log/raft-log.ts';
 
 function damage(part: DamageError['part'], path: string, problem: string): DamageError {
-  const remedy = `if this is the only member, run "distrokv repair ${path}"; otherwise move ${path} aside and start with ${REJOIN_FLAGS}`;
+  const remedy = `put back whatever was moved or renamed; failing that, if this is the only member, run "distrokv repair ${path}"; otherwise move ${path} aside and start with ${REJOIN_FLAGS}`;
   return new DamageError(part, `${problem}: nothing was changed; ${remedy}`);
 }
 
@@ -33,11 +32,8 @@ export function checkLogEnd(log: RaftLog, index: number, path: string): void {
 
 /** Call it before the store is opened, which creates a missing one and deletes the SSTables that the manifest does not list. */
 export async function checkManifest(env: Env, path: string, { db }: DataDirectory, openingLog: Promise<RaftLog>): Promise<void> {
-  if ((await env.fs.sizeOf(`${db}/${MANIFEST}`)) === undefined && (await openingLog).lastIndex() > 0) {
-    await checkNotRenamed(env.fs, path, ['db'], 'db');
-    await checkNotRenamed(env.fs, db, [MANIFEST], 'db');
+  if ((await env.fs.sizeOf(`${db}/${MANIFEST}`)) === undefined && (await openingLog).lastIndex() > 0)
     throw damage('db', path, `${db}/${MANIFEST} is missing, but this member has run before`);
-  }
   const canContinueFrom = async (state: StoreState | undefined): Promise<boolean> => {
     const log = await openingLog;
     // Without a state, this is a joining member that is waiting for its snapshot, or the store has lost everything.

@@ -33,7 +33,6 @@ import { checkLogEnd, missingLog } from '../../data-dir/storage/missing-data.ts'
 import { type Storage, type StorageOptions, openStorage } from '../../data-dir/storage/storage.ts';
 import { type ReplaceOptions, replaceStoreFromPeer } from './replace-store.ts';
 import { clearPart } from '../../data-dir/own-files.ts';
-import { checkLogNotRenamed } from '../../data-dir/renamed-files.ts';
 
 /** The prefix of the marker's text if an SSTable read failed with an I/O error, which may be transient. */
 const READ_ERROR_PREFIX = 'unread: ';
@@ -136,7 +135,6 @@ function replaceStore(options: RecoveryOptions, cause: DamageError): Promise<voi
   const { config, env, logger } = options;
   const path = config.dataDirectory;
   return withLock(env, path, async () => {
-    await checkLogNotRenamed(env.fs, path);
     const log = await RaftLog.open({ env, logger, directory: dataPath(path, 'raft'), identity: missingLog(path), onFatal: () => {} });
     await log.close();
     const { identity, hardState } = log;

@@ -21,9 +21,8 @@ import type { Loss } from '../../data-dir/losses.ts';
 import { beginNewHistory, leadOverClock } from '../../data-dir/new-history.ts';
 import { withEngine } from '../../data-dir/offline-engine.ts';
 import { type RebuiltMember, type RepairPosition, rebuild } from '../../data-dir/rebuild.ts';
-import { checkLogNotRenamed, checkNotRenamed } from '../../data-dir/renamed-files.ts';
 import { nextKeptPath } from '../../data-dir/set-aside.ts';
-import { MANIFEST, cloneStore, discardStaging, stagedStore } from '../../data-dir/staging.ts';
+import { cloneStore, discardStaging, stagedStore } from '../../data-dir/staging.ts';
 
 /** The losses that wrong indexes reveal. The others arise only if the log is applied. */
 const INDEX_LOSSES: readonly Loss['kind'][] = ['key', 'part'];
@@ -108,9 +107,7 @@ export async function prepareRepair(
   try {
     await finishInstall(fs, path);
     await discardStaging(fs, path);
-    await checkLogNotRenamed(fs, path);
     const rebuilt = await rebuild({ env, dataDirectory: path, to: stagedStore(path) });
-    if (rebuilt.losses.length > 0) await checkLossesAreReal(env, path, rebuilt);
     if (rebuilt.hasPeers && !allowsPeers)
       throw new ServerError(
         'corrupt',
@@ -139,14 +136,6 @@ export async function prepareRepair(
     await close().catch(() => {});
     throw asServerError(error, path);
   }
-}
-
-/** Throws if the repair would give up data that another program has only renamed. */
-async function checkLossesAreReal({ fs }: Env, path: string, { losses, report, flushed, reached }: RebuiltMember): Promise<void> {
-  await checkNotRenamed(fs, path, ['raft', 'db']);
-  const db = dataPath(path, 'db');
-  await checkNotRenamed(fs, db, [MANIFEST, ...(report?.faults ?? []).map(({ file }) => file.slice(db.length + 1))]);
-  await checkLogNotRenamed(fs, path, reached.entry === flushed.entry && losses.some(({ kind }) => kind === 'log'));
 }
 
 /** The faults of a store whose files are intact. */
