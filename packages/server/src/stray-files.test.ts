@@ -36,7 +36,13 @@ const recoveries: readonly (readonly [string, () => Promise<Run[]>, RegExp, ...R
   ['a repair without an SSTable', () => singleRuns(SINGLE), /^repair.*sst missing/, ...PARTS],
   ['a repair without a value file', () => singleRuns(SINGLE), /^repair.*val missing/, ...PARTS],
   ['a repair from the whole log', () => singleRuns({ ...SINGLE, truncatesLog: false }), /^repair.*sst missing/, ...PARTS],
-  ['a snapshot', () => clusterRuns(THREE, 1), /^start: [^|]*manifest missing \| intact \| intact/, /snapshot\.out\//, /snapshot\.in\/db/],
+  [
+    'a snapshot',
+    () => clusterRuns(THREE, 1),
+    /^start: (intact \| )*[^|]*manifest missing( \| intact)*$/,
+    /snapshot\.out\//,
+    /snapshot\.in\/db/,
+  ],
   ['a rejoin', () => clusterRuns(THREE, 1), /^start: (intact \| )*[^|]*raftlog missing( \| intact)*$/, ...PARTS],
 ];
 for (const [title, enumerate, name, ...listed] of recoveries)

@@ -80,6 +80,7 @@ export async function restoredState(parent: World, target: Target, point: Restor
 /** Returns whether the cluster had exactly these keys at this revision. */
 export async function isStateOf(cluster: World, { revision, keys }: State): Promise<boolean> {
   const leader = await untilLeader(cluster);
+  if (leader.store.skipped.resumedAt(revision) > revision) return false;
   return revision <= (await stateOf(cluster, leader)).revision && (await stateOf(cluster, leader, revision)).keys === keys;
 }
 

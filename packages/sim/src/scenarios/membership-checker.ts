@@ -59,8 +59,9 @@ export class MembershipChecker {
     return this.#revision;
   }
 
-  /** Checks that a client cannot continue from `revision`, which it saw before a recovery. */
-  async checkCompacted(machine: Machine, revision: number): Promise<void> {
+  /** Checks that a client cannot continue from `seen`, which it saw before a recovery. A restore keeps what its backup had. */
+  async checkCompacted(machine: Machine, seen: number): Promise<void> {
+    const revision = Math.max(seen, (machine.store.skipped.after(0).at(-1)?.from ?? 0) + 1);
     const range = pb.RangeRequest.create({ ...EVERYTHING, revision, countOnly: true });
     if (await machine.channel.unary(pb.KV.methods.range, range, { timeoutMs: TIMEOUT_MS }).catch(ignoreStatus))
       throw new Violation('membership', `${machine.name} still serves revision ${revision} after a recovery`);

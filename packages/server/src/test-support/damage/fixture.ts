@@ -3,11 +3,13 @@
 import assert from 'node:assert/strict';
 import { defined, fromUtf8, hex, seededRandom, utf8 } from '@distrokv/base';
 import type { MemoryFileSystem } from '@distrokv/env';
-import type { AuthRecords } from '@distrokv/mvcc';
+import type { Engine } from '@distrokv/lsm';
+import { type AuthRecords, ReplicatedState } from '@distrokv/mvcc';
 import { type Method, authpb, keyspb, type mvccpb, etcdserverpb as pb, quotapb } from '@distrokv/proto';
 import type { Machine } from '@distrokv/sim/world';
 import { followBackup } from '../../operations/backup/standby.ts';
 import { removeMarkers } from '../../common/data-files.ts';
+import { withEngine } from '../../data-dir/offline-engine.ts';
 import { readWitness } from '../../data-dir/witness.ts';
 import { DATA, ROOT_PASSWORD, Site } from './site.ts';
 
@@ -74,10 +76,11 @@ export async function stateOf(site: Site, machine: Machine): Promise<Acknowledge
 export async function buildFixture(variant: Variant): Promise<Fixture> {
   const site = new Site(variant);
   const writer = new Writer(site, variant.hasAuth);
-  for (const phase of [() => writer.create().then(() => writer.merge()), () => writer.change()]) {
+  for (const phase of [() => writer.create(), () => writer.merge(), () => writer.change()]) {
     await site.start(site.machines, { strictReconfigCheck: false });
     await phase();
     await site.stop();
+    for (const { disk } of site.machines) await site.finish(withEngine(site.envOn(disk.fs), `${DATA}/db`, addSkip));
   }
   await site.start(site.machines);
   if (variant.startsQuickly === true) assert.ok(writer.machine.process?.running?.storage.log.hasUnread, 'the start has skipped segments');
@@ -97,6 +100,15 @@ export async function buildFixture(variant: Variant): Promise<Fixture> {
   const { changedAt } = writer;
   const unflushed = new Set([...changedAt].flatMap(([key, at]) => (variant.crashes && at > flushedRevision ? key : [])));
   return { variant, disks, storeFiles, backups, endMs: site.world.time.monotonicMs(), acknowledged, changedAt, unflushed };
+}
+
+/** Only a restore makes this record, and a restored member never has the whole log. This one skips no revision. */
+async function addSkip(engine: Engine): Promise<void> {
+  const { skipped, spaces } = new ReplicatedState(engine);
+  if (skipped.sum !== 0) return;
+  skipped.set([{ from: 1, to: 2 }]);
+  await spaces.writer.commit();
+  await engine.flush();
 }
 
 /** Returns a site on which the fixture's disks are mounted. No member is running. */
