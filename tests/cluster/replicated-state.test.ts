@@ -45,7 +45,8 @@ test('members that are restored from one backup', async (t) => {
     const directory = cluster.dataDirectory(member);
     fs.rmSync(directory, { recursive: true, force: true });
     const identity = ['--name', `n${member + 1}`, '--data-dir', directory, '--initial-advertise-peer-urls', cluster.peerUrl(member)];
-    await run(['restore', backup, '--position', `${position}`, ...identity, ...clusterFlags], program);
+    // Skipping revisions would raise the store's feature level.
+    await run(['restore', backup, '--position', `${position}`, '--bump-revision=0', ...identity, ...clusterFlags], program);
     cluster.program = program;
     return cluster.launch(member, clusterFlags);
   };

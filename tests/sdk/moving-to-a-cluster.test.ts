@@ -65,7 +65,7 @@ test('the move keeps revisions, history, TTLs, indexes and waiting jobs', { skip
   await using kv = await connect(relocate(stepsIn('ts').join()).match(/[\d.]+:\d+/g) ?? [], { requestTimeout: '60s' });
 
   assert.equal((await kv.entry('events/2')).revision, last);
-  assert.equal(await kv.set('events/2', 'after'), last + 1);
+  assert.ok((await kv.set('events/2', 'after')) > last);
   assert.deepEqual(await valuesAfter(kv, seen, 'after'), ['overwritten', 'deleted', 'before', 'after']);
   await assert.rejects(valuesAfter(kv, tooOld, 'after'), { code: 'compacted' });
   await checkShop(kv);

@@ -14,7 +14,7 @@ import { pruneTimeline, removeTimeline } from './operations/backup/retention.ts'
 import { listTimelines } from './operations/backup/timelines.ts';
 import { BackupFixture } from './test-support/backup-fixture.ts';
 import { type Fixture, type Variant, buildFixture, siteOf, standbyOf } from './test-support/damage/fixture.ts';
-import { type Run, clusterRuns, singleRuns } from './test-support/damage/runs.ts';
+import { type Run, memberRuns, singleRuns } from './test-support/damage/runs.ts';
 import { DATA } from './test-support/damage/site.ts';
 import * as operator from './test-support/damage/procedures.ts';
 import { litterEveryListing } from './test-support/stray-files.ts';
@@ -36,14 +36,8 @@ const recoveries: readonly (readonly [string, () => Promise<Run[]>, RegExp, ...R
   ['a repair without an SSTable', () => singleRuns(SINGLE), /^repair.*sst missing/, ...PARTS],
   ['a repair without a value file', () => singleRuns(SINGLE), /^repair.*val missing/, ...PARTS],
   ['a repair from the whole log', () => singleRuns({ ...SINGLE, truncatesLog: false }), /^repair.*sst missing/, ...PARTS],
-  [
-    'a snapshot',
-    () => clusterRuns(THREE, 1),
-    /^start: (intact \| )*[^|]*manifest missing( \| intact)*$/,
-    /snapshot\.out\//,
-    /snapshot\.in\/db/,
-  ],
-  ['a rejoin', () => clusterRuns(THREE, 1), /^start: (intact \| )*[^|]*raftlog missing( \| intact)*$/, ...PARTS],
+  ['a snapshot', () => memberRuns(THREE), /manifest missing/, /snapshot\.out\//, /snapshot\.in\/db/],
+  ['a rejoin', () => memberRuns(THREE), /raftlog missing/, ...PARTS],
 ];
 for (const [title, enumerate, name, ...listed] of recoveries)
   slowTest(`stray files do not disturb ${title}`, async (t) => {

@@ -16,7 +16,7 @@ const OUT_OF_REACH = {
   'needs a setting that `open` lacks':
     /^server\/src\/(auto-membership|api\/audit)\/|--(root-password-file|members-file|hold-feature-level|quota-backend-bytes|dashboard=read)|members-file: /,
   'is printed by a command':
-    /^server\/src\/(operations\/(backup|etcd-snapshot|migration)\/|operations\/recovery\/offline-repair|data-dir\/(new-member|losses|revision-warning))/,
+    /^server\/src\/(operations\/(backup|etcd-snapshot|migration)\/|operations\/recovery\/offline-repair|data-dir\/(new-member|losses|new-history))/,
   'goes to the log or to a remote client':
     /^server\/src\/(http\/|api\/auth\/peer-port-warning|api\/tasks\/auto-compactor|consensus\/membership\/member-addresses)/,
   'is prevented by the checks of `open`': /start it with --name=|add it, or set --name|requires a certificate: set --/,

@@ -168,7 +168,7 @@ export class IncarnationRegistry {
   }
 }
 
-const RESTORE_ADVICE = '; if it was restored, every member needs the same version, --bump-revision and --mark-compacted';
+const RESTORE_ADVICE = '; if it was restored, restore every member with the same version, --bump-revision and --mark-compacted';
 
 /** Returns a rejection if the data of the two members belongs to different clusters. */
 export function checkCluster(member: MemberId, remote: Omit<Greeting, keyof Incarnation>, local: Greeting): PeerRejection | undefined {

@@ -113,7 +113,7 @@ test('members that were restored with different bumps reject each other, and nam
   };
   const [a, b, c] = [await greetingAfter('a'), await greetingAfter('b'), await greetingAfter('c', 0)];
   assert.equal(checkCluster(memberId(2n), b, a), undefined);
-  assert.match(checkCluster(memberId(3n), c, a)?.why ?? '', /every member needs the same version, --bump-revision/);
+  assert.match(checkCluster(memberId(3n), c, a)?.why ?? '', /restore every member with the same version, --bump-revision/);
 });
 
 test('a restore accepts a new volume with certificates, and leaves them alone whether it fails or not', async () => {

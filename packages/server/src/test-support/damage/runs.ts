@@ -94,6 +94,15 @@ export async function standbyRuns(variant: Variant): Promise<Run[]> {
   return damages.map((damage) => runOf('promote', fixture, [damage], procedures.promote));
 }
 
+/** Every damage of one member, with a start of the whole cluster. */
+export async function memberRuns(variant: Variant): Promise<Run[]> {
+  const {
+    fixture,
+    damages: [damages = []],
+  } = await subjectOf(variant);
+  return damages.map((damage) => runOf('start', fixture, [damage, undefined, undefined], procedures.startCluster));
+}
+
 /**
  * Every damage on the only survivor of three, and on one, two and all three members, which take turns. Then every
  * combination of intact members and kinds of files, with damages that `seed` picks.
