@@ -24,7 +24,5 @@ test('two releases take turns on the log of a killed member, and the loss of its
   }
   await cluster.kill(0);
   fs.rmSync(path.join(raft, newest()));
-  const refused = cluster.launch(0);
-  assert.equal((await refused.exited).code, 1);
-  assert.match(refused.output, /raftlog: segment is missing/);
+  await assert.rejects(cluster.startAll(), /exited before [^]*raftlog: segment is missing/);
 });
