@@ -29,7 +29,7 @@ Examples:
   distrokv server
   distrokv server --name n1 --data-dir /var/lib/distrokv --listen-client-urls http://10.0.0.1:2379
   distrokv server --config-file etcd.conf.yml
-  distrokv server node1 50051        legacy form: member node1, serving clients on port 50051 of all interfaces
+  distrokv server node1 50051        legacy form: member node1, serving clients on 127.0.0.1:50051
 
 To start the first member of a three-machine cluster:
   distrokv server --name n1 \\
@@ -48,7 +48,7 @@ export function addServerCommand(program: Command, host: Host): void {
     .command('server')
     .description('run a member, either standalone or as part of a cluster')
     .argument('[name]', 'member name (legacy form of --name)')
-    .argument('[client-port]', 'client port on all interfaces (legacy form of --listen-client-urls)')
+    .argument('[client-port]', 'client port on 127.0.0.1 (legacy form of --listen-client-urls)')
     .configureHelp({ showGlobalOptions: false })
     .addHelpText('after', examples);
   let group = '';

@@ -1,5 +1,5 @@
 // Translates the legacy positional arguments, as in `distrokv server node1 50051`, into flags. They start a single
-// member that listens for clients on all interfaces.
+// member that listens for clients on this machine only.
 import { CommandError, usage } from '../errors.ts';
 import { firstFreePort } from '../ports.ts';
 import type { RawSetting } from './settings.ts';
@@ -26,8 +26,7 @@ export async function expandLegacyArguments(name: string, clientPort: string | u
   return {
     flags: [
       flag('name', name),
-      flag('listen-client-urls', `http://0.0.0.0:${port}`),
-      flag('advertise-client-urls', `http://127.0.0.1:${port}`),
+      flag('listen-client-urls', `http://127.0.0.1:${port}`),
       flag('listen-peer-urls', `http://127.0.0.1:${peerPort}`),
     ],
     warning: peerPort === preferred ? undefined : `port ${preferred} is in use: the peer port is ${peerPort}`,

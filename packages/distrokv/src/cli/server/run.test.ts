@@ -150,7 +150,7 @@ test('the legacy positional arguments set the name and client port, and explicit
   const { host, member, done } = run({ positionals: ['node1', '50051'], flags: [flag('data-dir', '/x')] });
   await host.waitForOutput('started');
   const config = member.options[0]?.config;
-  assert.deepEqual([config?.name, config?.dataDirectory, config?.listenClientUrls[0]?.text], ['node1', '/x', 'http://0.0.0.0:50051']);
+  assert.deepEqual([config?.name, config?.dataDirectory, config?.listenClientUrls[0]?.text], ['node1', '/x', 'http://127.0.0.1:50051']);
   assert.equal(config?.listenPeerUrls[0]?.host, '127.0.0.1');
   host.requestStop('SIGTERM');
   await done;
