@@ -46,3 +46,10 @@ export async function canProbe(heartbeat: string, scope: string): Promise<boolea
   const [[boot, network], [ownBoot, ownNetwork]] = [scope.split(' '), own.split(' ')];
   return scope === own || (boot !== ownBoot && network === ownNetwork);
 }
+
+/** Whether a holder with that scope has locked this very directory on this kernel, from another network namespace. */
+export async function isInOtherNetwork(heartbeat: string, scope: string): Promise<boolean> {
+  const withoutNetwork = (text: string): string => text.replace(/ \S+/, '');
+  const own = await scopeOf(heartbeat);
+  return own !== undefined && own !== scope && withoutNetwork(own) === withoutNetwork(scope);
+}

@@ -10,6 +10,7 @@ import { rename, stat } from 'node:fs/promises';
 import { defined } from '@distrokv/base';
 import { isMissing } from '../errors.ts';
 import { monotonicMs, wallMs } from '../host-time.ts';
+import { wantsAbstractSocket } from './abstract-socket.ts';
 import { probe, isBound, removeIfExists } from './heartbeat.ts';
 import { type Claim, EVICTED, type OwnClaim, isOurs, readClaimInfo, readClaims, removeClaim } from './claim.ts';
 import { type ProcessIdentity, isRunning } from './process-identity.ts';
@@ -18,8 +19,11 @@ const HEARTBEAT_TIMEOUT_MS = 10_000;
 /** The timeout for claims written by the first release, which renews them every 5 s. */
 export const LEGACY_HEARTBEAT_TIMEOUT_MS = 20_000;
 
-/** `silent` means that there is no evidence either way yet. */
-type Liveness = 'alive' | 'silent' | 'dead';
+/**
+ * `silent` means that there is no evidence either way yet. An `unreachable` holder runs or ran on this kernel, which this
+ * process cannot ask, so it keeps its lock.
+ */
+type Liveness = 'alive' | 'unreachable' | 'silent' | 'dead';
 
 export interface Contender {
   readonly claim: Claim;
@@ -85,7 +89,7 @@ export class Contenders {
         continue;
       }
       const contender = { claim, liveness, isVisible: this.#isVisible(claim) };
-      if (liveness === 'alive') return contender;
+      if (liveness !== 'silent') return contender;
       silent = contender;
     }
     return silent;
@@ -102,6 +106,12 @@ export class Contenders {
   async #livenessOf(claim: Claim): Promise<Liveness> {
     const result = claim.heartbeat === undefined ? 'unknown' : await probe(claim.heartbeat);
     if (result === 'alive' || result === 'moved') return 'alive';
+    if (result === 'unreachable') {
+      if (this.#isVisible(claim)) return (await this.#isRunning(claim)) ? 'alive' : 'dead';
+      // A kubelet starts a member only after its predecessor has ended. If the node is itself a container, as with kind,
+      // a restart gives it a new network namespace on the same kernel.
+      return wantsAbstractSocket() ? await this.#livenessByTimeout(claim) : 'unreachable';
+    }
     if (result !== 'unknown' && (this.#isLocal || this.#isSameKernel(claim)))
       return result === 'refused' && (await this.#mayStillListen(claim)) ? 'alive' : 'dead';
     if (result === 'unknown' && this.#isVisible(claim) && (claim.heartbeat !== undefined || (await isLegacyClaim(claim))))

@@ -19,7 +19,7 @@ import { type Server, connect, createServer } from 'node:net';
 import { basename, dirname } from 'node:path';
 import { isErrno, isMissing } from '../errors.ts';
 import { MAX_SOCKET_PATH_BYTES } from '../unix-socket.ts';
-import { abstractNameOf, canProbe, scopeOf, wantsAbstractSocket } from './abstract-socket.ts';
+import { abstractNameOf, canProbe, isInOtherNetwork, scopeOf, wantsAbstractSocket } from './abstract-socket.ts';
 
 /**
  * libuv's UV_FS_O_EXLOCK, which Node passes on but does not export. It fails with EBUSY while the file is open
@@ -76,9 +76,10 @@ export class Heartbeat {
  * - `dead`: no process has the file open.
  * - `refused`: no process on this kernel is listening, or the listener's backlog is full.
  * - `moved`: the file was just renamed or removed.
+ * - `unreachable`: the socket is on this kernel, but in another network namespace.
  * - `unknown`: the heartbeat has no socket, or this process cannot connect to it.
  */
-export type ProbeResult = 'alive' | 'dead' | 'refused' | 'moved' | 'unknown';
+export type ProbeResult = 'alive' | 'dead' | 'refused' | 'moved' | 'unreachable' | 'unknown';
 
 export async function probe(heartbeat: string): Promise<ProbeResult> {
   try {
@@ -92,7 +93,9 @@ export async function probe(heartbeat: string): Promise<ProbeResult> {
 }
 
 async function probeAbstractly(heartbeat: string): Promise<ProbeResult> {
-  return (await canProbe(heartbeat, await readFile(heartbeat, 'utf8'))) ? await tryConnect(`\0${abstractNameOf(heartbeat)}`) : 'unknown';
+  const scope = await readFile(heartbeat, 'utf8');
+  if (await canProbe(heartbeat, scope)) return await tryConnect(`\0${abstractNameOf(heartbeat)}`);
+  return (await isInOtherNetwork(heartbeat, scope)) ? 'unreachable' : 'unknown';
 }
 
 async function openExclusively(heartbeat: string): Promise<ProbeResult> {

@@ -17,6 +17,7 @@ import { fsError } from '../../errors.ts';
 import { createNodeEnv } from '../env.ts';
 import { isMissing } from '../errors.ts';
 import { Heartbeat, probe } from './heartbeat.ts';
+import { readClaims } from './claim.ts';
 import { Contenders } from './contenders.ts';
 import { announcePresence } from './presence.ts';
 import { ownIdentity } from './process-identity.ts';
@@ -401,9 +402,13 @@ test('a holder with an abstract socket and another boot ID is dead at once, as a
   await (await fs.lock(path, { onWait: assert.fail, onTakeover: () => assert.fail('a dead holder needs no fence') })).release();
 });
 
-test('a holder whose abstract socket is in another network namespace is not taken for dead', withContainers, async (t) => {
+test('a paused holder in another network namespace keeps its lock, except from the next member of its node', withContainers, async (t) => {
   const path = await lockPath(t);
-  signal(await startHolder(t, path, ...ABSTRACT, 'unshare', '--net', '--pid', '--fork', '--mount-proc'), 'SIGSTOP');
-  assert.equal(await probe(`${path}/${await heartbeatIn(path)}`), 'unknown');
-  assert.notEqual(await new Contenders(path, ownIdentity(), false).find(), undefined);
+  const holder = await startHolder(t, path, ...ABSTRACT, 'unshare', '--net', '--pid', '--fork', '--mount-proc');
+  signal(holder, 'SIGSTOP');
+  const { file } = (await readClaims(path)).claims[0] ?? assert.fail('no claim');
+  await utimes(file, 1, 1);
+  await assert.rejects(fs.lock(path, { graceMs: 0 }), { code: 'locked', message: /in another network namespace: stop it first/ });
+  await kill(holder);
+  await startHolder(t, path, ...ABSTRACT);
 });

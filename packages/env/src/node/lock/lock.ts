@@ -56,6 +56,12 @@ export async function acquireLock(
         path,
         `${await describeHolder(path, found, self)}: ${isThisProcess(found, self) ? 'close' : 'stop'} it first`,
       );
+    if (hasWaited && found.liveness === 'unreachable')
+      throw new FsError(
+        'locked',
+        path,
+        `${await describeHolder(path, found, self)}, in another network namespace: stop it first; if it has crashed, run this on its node, or remove ${found.claim.file}`,
+      );
     if (hasWaited && !isWaiting) {
       isWaiting = true;
       onWait?.(
