@@ -1,7 +1,10 @@
 // Tests how the configuration is checked at startup, including against the data directory.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { etcdserverpb as pb } from '@distrokv/proto';
+import { httpStatus } from '@distrokv/sim/world';
 import { parseEndpointUrls } from './common/config.ts';
+import type { OwnServer } from './running-server.ts';
 import { Members } from './test-support/members.ts';
 
 test('--initial-cluster is validated on the first start, and may be outdated on later starts', async () => {
@@ -111,5 +114,26 @@ test('a member that has long waited for its peers is ready as soon as they are',
     const [earlyMs = 0, ...othersMs] = started.map(({ readyMs }) => readyMs);
     if (lateMs > 0) assert.ok(earlyMs < Math.max(...othersMs) + 100, `${earlyMs} ms, and the others at ${othersMs.join()}`);
     await members.stop(...started.map(({ server }) => server));
+  }
+});
+
+test('a new member passes no probe and serves no gRPC connection before it is listed with its name and client URLs', async () => {
+  for (const probe of ['GET /health', 'GET /readyz', 'gRPC']) {
+    const members = new Members(6);
+    members.diskOf('n1').delayBy((kind) => (kind === 'sync' ? members.time.timers.sleep(100) : undefined));
+    const server = await members.waitFor(
+      (async () => {
+        const started = await members.start('n1', 'http://n1:2380', 'n1=http://n1:2380');
+        const channel = members.channel('n1');
+        if (probe === 'gRPC') await channel.ready();
+        else while ((await httpStatus(members.world, { name: 'n1' }, probe)) !== 200);
+        const own = (started as OwnServer).connect('own');
+        const listed = (await own.unary(pb.Cluster.methods.memberList, { linearizable: false })).members[0];
+        assert.deepEqual([listed?.name, listed?.clientURLs.length], ['n1', 1], probe);
+        for (const each of [channel, own]) each.close();
+        return started;
+      })(),
+    );
+    await members.stop(server);
   }
 });

@@ -4,6 +4,7 @@ import { deferred, messageOf } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import type { ServerEvents } from './observability/metrics/server-metrics.ts';
 import type { MaintenanceMetrics } from '../api/handlers/maintenance-metrics.ts';
+import { isPublished } from '../consensus/membership/attributes.ts';
 import { NotReady } from '../consensus/replica/errors.ts';
 import { activeAlarms, describeAlarm, alarmName } from '../api/handlers/alarms.ts';
 import type { ServiceContext } from '../api/handlers/context.ts';
@@ -29,13 +30,14 @@ async function servesLocalReads(context: ServiceContext): Promise<string | undef
 }
 
 /** A read succeeds on a member whose disk hangs, and even in a cluster that cannot commit, so fitness counts too. */
-async function linearizable({ replica }: ServiceContext): Promise<string | undefined> {
+async function linearizable({ replica, store, memberId, config }: ServiceContext): Promise<string | undefined> {
   try {
     const unfit = deferred<void>();
     using _listening = replica.fitness.onChange(({ problem }) => problem !== undefined && unfit.resolve());
     if (replica.fitness.problem === undefined) await Promise.race([replica.linearize(), unfit.promise]);
     const { problem } = replica.fitness;
-    return problem === undefined ? undefined : `this member ${problem}`;
+    if (problem !== undefined) return `this member ${problem}`;
+    return isPublished(store, memberId, config) ? undefined : 'this member has not published its name and client URLs yet';
   } catch (error) {
     return messageOf(error);
   }

@@ -49,6 +49,8 @@ export interface ReplicaOptions {
    * it may be `skip-revisions`.
    */
   readonly firstCommand?: (canSkip: boolean) => Command | undefined;
+  /** Whether the store lists this member's name and client URLs. Until then, it holds back new connections. */
+  readonly isPublished?: () => boolean;
   /** Larger commands are rejected. */
   readonly maxCommandBytes: number;
   /** New commands are rejected while this many bytes of commands are waiting. */

@@ -14,8 +14,9 @@
 //   nothing.
 //
 // The rule is enforced for every request in `api/handlers/context.ts`. To spare requests the wait, the member also holds
-// back new connections until it is ready, as etcd does, so that clients stay with the other members. Only a member
-// without a leader accepts them, because its clients may have no better one, and it can tell them what is wrong.
+// back new connections until it is ready and has published its name, as etcd does, so that clients stay with the other
+// members. Only a member without a leader accepts them, because its clients may have no better one, and it can tell
+// them what is wrong.
 import { type LogIndex, logIndex } from '@distrokv/base';
 import { type Store, commandKindOf } from '@distrokv/mvcc';
 import type { Entry, RaftStatus } from '@distrokv/raft';
@@ -35,6 +36,7 @@ type State = 'starting' | 'stale' | 'catching-up' | 'caught-up';
 export class Readiness {
   readonly #store: Pick<Store, 'auth' | 'members'>;
   readonly #log: Pick<RaftLog, 'entries'>;
+  readonly #isPublished: () => boolean;
   readonly #listeners: ((isReady: boolean) => void)[] = [];
   #state: State = 'starting';
   /** The unapplied entries up to this index contain no auth change. */
@@ -43,7 +45,8 @@ export class Readiness {
   #isAccepting = false;
   #onAcceptingChange: (isAccepting: boolean) => void = () => {};
 
-  constructor(store: Pick<Store, 'auth' | 'members'>, log: Pick<RaftLog, 'entries'>) {
+  constructor(store: Pick<Store, 'auth' | 'members'>, log: Pick<RaftLog, 'entries'>, isPublished: () => boolean = () => true) {
+    this.#isPublished = isPublished;
     this.#store = store;
     this.#log = log;
     this.#authSum = store.auth.sum;
@@ -64,7 +67,16 @@ export class Readiness {
 
   tick(leaderSilentMs: number, electionMs: number): void {
     const holdMs = Math.min(HOLD_ELECTIONS * electionMs, this.#state === 'starting' ? MAX_STARTING_HOLD_MS : Infinity);
-    this.#setAccepting(this.isReady || leaderSilentMs >= holdMs);
+    this.#setAccepting(this.#isServing || leaderSilentMs >= holdMs);
+  }
+
+  /** Accepts connections without waiting for the next tick, if the member now serves them. */
+  acceptIfServing(): void {
+    if (!this.#isAccepting && this.#isServing) this.#setAccepting(true);
+  }
+
+  get #isServing(): boolean {
+    return this.isStale || (this.isReady && this.#isPublished());
   }
 
   #setAccepting(isAccepting: boolean): void {
@@ -115,7 +127,7 @@ export class Readiness {
   #enter(state: State): void {
     const wasReady = this.isReady;
     this.#state = state;
-    if (this.isReady) this.#setAccepting(true);
+    this.acceptIfServing();
     if (this.isReady !== wasReady) for (const listener of this.#listeners) listener(this.isReady);
   }
 }
