@@ -1,6 +1,8 @@
 // Tests that /metrics provides what etcd's alerts, Grafana dashboard and tests expect.
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { type IncomingMessage, get } from 'node:http';
 import { after, before, describe, test } from 'node:test';
 import { createClient } from '@distrokv/client';
 import { createCertificate } from '../support/certificates.ts';
@@ -363,6 +365,13 @@ test('the metrics that name folders and clients are bounded, and are served only
     return Object.keys(types).some((name) => /^distrokv_(prefix|client|quota_used|quota_limit)_/.test(name));
   };
   assert.equal(await hasNames(monitoring), false);
+  const showsNames = async (headers: Record<string, string>): Promise<boolean> => {
+    const [response] = (await once(get(`http://${endpoint}/metrics`, { headers }), 'response')) as [IncomingMessage];
+    return (await response.toArray()).join('').includes('distrokv_quota_used_keys');
+  };
+  assert.equal(await showsNames({ host: 'other-site.example', 'accept-language': '' }), false, 'a page after DNS rebinding');
+  assert.equal(await showsNames({ host: 'localhost', 'accept-language': 'en' }), true, 'a browser');
+  assert.equal(await showsNames({ host: 'store.example' }), true, 'a scraper');
   const auth = async (method: string, request: object = {}): Promise<string | undefined> => {
     const response = await fetch(`http://${endpoint}/v3/auth/${method}`, { method: 'POST', body: JSON.stringify(request) });
     return ((await response.json()) as { token?: string }).token;

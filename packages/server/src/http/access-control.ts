@@ -7,7 +7,7 @@
 import type { Logger } from '@distrokv/env';
 import { isReadMethod, text } from '../common/http-responses.ts';
 import type { HttpRequest, HttpResponse } from '../common/http-types.ts';
-import { isIpOrLocalhost, hostnameOf } from '../common/http-host.ts';
+import { isFromBrowser, isIpOrLocalhost, hostnameOf } from '../common/http-host.ts';
 
 export interface AccessControlOptions {
   /** The origins that have full access, such as "https://app.example.com", or `*` for all. */
@@ -102,17 +102,14 @@ export class AccessControl {
  * that out. The absence of such headers is not enough, so the origin must also be one that no page on another site can
  * have.
  */
-function isFromClientLibrary({ headers }: HttpRequest, origin: string, host: string): boolean {
-  const isBrowser =
-    String(headers['user-agent']).startsWith('Mozilla/') ||
-    Object.keys(headers).some((name) => name === 'accept-language' || name.startsWith('sec-fetch-'));
-  if (isBrowser || origin === 'null') return false;
+function isFromClientLibrary(request: HttpRequest, origin: string, host: string): boolean {
+  if (isFromBrowser(request) || origin === 'null') return false;
   // A browser sends a scheme and a host, and no path. Go's x/net/websocket is commonly given "http://localhost/".
   const [, authority] = /^[a-z][a-z\d+.-]*:\/\/([^/]*)$/i.exec(origin) ?? [];
   if (authority === undefined) return true;
   // WebSocket libraries send the server itself as the origin, and so does a page after DNS rebinding. Such a page can
   // replace the browser's headers in an ordinary request, but not in a WebSocket handshake.
-  return headers['sec-websocket-key'] !== undefined && [hostnameOf(host), 'localhost'].includes(hostnameOf(authority.toLowerCase()));
+  return request.headers['sec-websocket-key'] !== undefined && [hostnameOf(host), 'localhost'].includes(hostnameOf(authority.toLowerCase()));
 }
 
 /** Normalizes a URL to an origin as browsers send it, without the default port or a path. */

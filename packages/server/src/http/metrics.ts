@@ -25,6 +25,7 @@ import type { TrafficService } from '../api/handlers/usage/traffic.ts';
 import type { RangePipeline } from '../api/handlers/read/range-pipeline.ts';
 import type { WatchService } from '../api/handlers/watch.ts';
 import type { ClientTransport } from '../consensus/peers/transport.ts';
+import { hostnameOf, isFromBrowser, ownHostTest } from '../common/http-host.ts';
 import { isReadMethod, methodNotAllowed } from '../common/http-responses.ts';
 import type { HttpHandler, HttpRequest } from '../common/http-types.ts';
 
@@ -65,7 +66,10 @@ export function metricsHandlers(sources: MetricsSources): { readonly forClients:
         scrapes.inFlight--;
       }
     };
-  return { forClients: handler((request) => hasFullAccess(context, request)), forMonitors: handler(() => false) };
+  // A page on another site can point its own host name at this member. A scraper may use any name.
+  const isOwnHost = ownHostTest(context.config);
+  const mayBeRebound = (request: HttpRequest): boolean => isFromBrowser(request) && !isOwnHost(hostnameOf(String(request.headers['host']).toLowerCase()));
+  return { forClients: handler((request) => !mayBeRebound(request) && hasFullAccess(context, request)), forMonitors: handler(() => false) };
 }
 
 function hasFullAccess(context: ServiceContext, request: HttpRequest): boolean {

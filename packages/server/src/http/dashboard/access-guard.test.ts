@@ -1,13 +1,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { HttpRequest } from '../../common/http-types.ts';
+import { parseEndpointUrls } from '../../common/config.ts';
 import { AccessGuard } from './access-guard.ts';
 
 function requestFrom(peer: string, host: string, headers: Record<string, string> = {}): HttpRequest {
   return { method: 'GET', path: '/', headers: { host, ...headers }, peer } as unknown as HttpRequest;
 }
 
-const guard = new AccessGuard('local', ['http://db1.example.com:2379', 'unix:///run/kv.sock'], ['kv.internal']);
+const urls = parseEndpointUrls('http://db1.example.com:2379,unix:///run/kv.sock', 'test');
+const config = { listenClientUrls: urls, advertiseClientUrls: [], hostWhitelist: ['kv.internal'] };
+const guard = new AccessGuard('local', config);
 
 test('unknown host names are rejected to prevent DNS rebinding', () => {
   for (const host of ['127.0.0.1:2379', 'localhost', '[::1]:2379', '10.0.0.11', 'db1.example.com:2379', 'DB1.example.com', 'kv.internal'])
@@ -34,6 +37,6 @@ test('only localhost may make changes, unless --dashboard says otherwise', () =>
   // These requests arrive through a proxy on this machine.
   assert.equal(guard.readOnlyReason(requestFrom('127.0.0.1:5', 'localhost:2379', { 'x-forwarded-for': '10.0.0.9' })), reason);
   assert.equal(guard.readOnlyReason(requestFrom('127.0.0.1:5', 'db1.example.com')), reason);
-  assert.equal(new AccessGuard('write', [], []).readOnlyReason(requestFrom('10.0.0.9:5', '10.0.0.11')), undefined);
-  assert.equal(new AccessGuard('read', [], []).readOnlyReason(requestFrom('127.0.0.1:5', 'localhost')), 'started with --dashboard=read');
+  assert.equal(new AccessGuard('write', config).readOnlyReason(requestFrom('10.0.0.9:5', '10.0.0.11')), undefined);
+  assert.equal(new AccessGuard('read', config).readOnlyReason(requestFrom('127.0.0.1:5', 'localhost')), 'started with --dashboard=read');
 });

@@ -2,7 +2,7 @@
 //
 // A malicious web page can reach a server on the user's machine by pointing its own host name at that machine (DNS
 // rebinding). The Host header must therefore be an IP address, localhost or a known name.
-import { isIpOrLocalhost, hostnameOf } from '../../common/http-host.ts';
+import { hostnameOf, ownHostTest } from '../../common/http-host.ts';
 import { text } from '../../common/http-responses.ts';
 import type { HttpRequest, HttpResponse } from '../../common/http-types.ts';
 import type { DashboardAccess } from '../../common/config.ts';
@@ -12,21 +12,18 @@ const PROXY_HEADERS = ['forwarded', 'x-forwarded-for', 'via'];
 
 export class AccessGuard {
   readonly #access: DashboardAccess;
-  readonly #allowedHosts: ReadonlySet<string>;
+  readonly #isOwnHost: (name: string) => boolean;
 
-  /** The allowed host names are those in the member's own `urls`, plus `hosts`. */
-  constructor(access: DashboardAccess, urls: readonly string[], hosts: readonly string[]) {
+  constructor(access: DashboardAccess, config: Parameters<typeof ownHostTest>[0]) {
     this.#access = access;
-    const memberHosts = urls.flatMap((url) => (URL.canParse(url) ? [new URL(url).hostname] : []));
-    // The URL of a Unix domain socket has an empty host name.
-    this.#allowedHosts = new Set([...memberHosts, ...hosts].filter((name) => name !== '').map((name) => name.toLowerCase()));
+    this.#isOwnHost = ownHostTest(config);
   }
 
   /** Returns the error response for a request that must be rejected, or undefined if the request is allowed. */
   check({ headers }: HttpRequest): HttpResponse | undefined {
     const host = lowerCaseHeader(headers['host']);
     const name = hostnameOf(host);
-    if (!isIpOrLocalhost(name) && !this.#allowedHosts.has(name)) {
+    if (!this.#isOwnHost(name)) {
       const advice = "Use the member's IP address, or add the host to --host-whitelist or --advertise-client-urls.";
       return text(421, `The host ${JSON.stringify(name)} is not allowed for the dashboard. ${advice}`);
     }

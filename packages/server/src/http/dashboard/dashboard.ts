@@ -70,8 +70,7 @@ export class Dashboard {
     const { env, config, replica } = context;
     this.#context = context;
     this.#clients = clients;
-    const urls = [...config.listenClientUrls, ...(config.listenClientHttpUrls ?? []), ...config.advertiseClientUrls].map((url) => url.text);
-    this.#guard = new AccessGuard(access, urls, config.hostWhitelist ?? []);
+    this.#guard = new AccessGuard(access, config);
     this.#poller = new ClusterPoller(context, () => statusReporter.observe({ withPast: false }));
     this.#broadcaster = new Broadcaster(env, { prepare: () => this.#poller.poll(), status: () => this.#poller.status() });
     this.#history = new MetricsHistory({
