@@ -94,6 +94,22 @@ export interface RevocationList {
   isRevoked(certificate: Uint8Array): boolean;
 }
 
+/** What a remote certificate is checked against. */
+export interface Trust {
+  readonly ca: Uint8Array | undefined;
+  readonly rules: CertificateRules | undefined;
+}
+
+/** An open connection whose remote side has presented a certificate. */
+export interface VerifiedConnection {
+  readonly remote: string;
+  /** Closes the connection if `trust` rejects its certificate, and returns the reason. */
+  recheck(trust: Trust): string | undefined;
+}
+
+/** Is told of each verified connection, and returns the function to call when that connection has closed. */
+export type OnVerified = (connection: VerifiedConnection) => () => void;
+
 export interface ServerTls {
   readonly identity: TlsIdentity;
   /** The PEM-encoded CA certificates that verify client certificates. Defaults to the host's trust store. */
@@ -109,6 +125,7 @@ export interface ServerTls {
    * Rejects a client whose certificate lists hosts, none of which matches the client's IP address. Defaults to false.
    */
   readonly checkClientAddress?: boolean;
+  readonly onVerified?: OnVerified;
   readonly limits?: TlsLimits;
   /** ALPN protocols, in order of preference. */
   readonly protocols: readonly string[];
@@ -118,6 +135,9 @@ export interface ClientTls {
   /** The PEM-encoded CA certificates that verify the server's certificate. Defaults to the host's trust store. */
   readonly ca?: Uint8Array;
   readonly identity?: TlsIdentity;
+  /** The IP address to connect from, for a server that compares it with the certificate. */
+  readonly localAddress?: string;
+  readonly onVerified?: OnVerified;
   /** The name to verify the server's certificate against, instead of the host that is dialed. */
   readonly serverName?: string;
   /** Accepts any server certificate. The connection is encrypted, but the server is not authenticated. */

@@ -1,4 +1,5 @@
 // The `Network` implementation for Node.js: a thin layer over node:net and node:tls that hides their stream interface.
+import type { X509Certificate } from 'node:crypto';
 import type { Socket as NodeSocket, Server as NodeServer } from 'node:net';
 import type * as Tls from 'node:tls';
 import { messageOf } from '@distrokv/base';
@@ -9,6 +10,7 @@ import {
   type Listener,
   type NetErrorCode,
   type Network,
+  type OnVerified,
   type ServerTls,
   type Socket,
   type SocketEvents,
@@ -19,7 +21,8 @@ import {
 } from '../net.ts';
 import { lookupOption, resolveHost, remoteAddressOf } from './addresses.ts';
 import { nodeNet, nodeTls } from './builtin.ts';
-import { saveChains } from './certificates/chain.ts';
+import { chainOf, saveChains } from './certificates/chain.ts';
+import { verifiedConnection } from './certificates/recheck.ts';
 import { createCertificateCheck } from './certificates/rules.ts';
 import { connectionGuard, freeConnections } from './connection-budget.ts';
 import { setImmediate } from './host-time.ts';
@@ -58,15 +61,17 @@ function secureServer(tls: ServerTls, onRefused: ListenOptions['onRefused'], onC
     socket.allowHalfOpen = true;
     const connection = new NodeConnection(socket, tlsStateOf(socket));
     try {
-      check(socket);
+      const chain = chainOf(socket);
+      check(chain);
+      reportVerified(socket, chain, current.clientCa, current.onVerified);
       // Imported lazily, like node:dns, because few configurations need it.
-      if (current.checkClientAddress === true) await (await import('./certificates/address.ts')).checkAddress(socket);
+      if (current.checkClientAddress === true) await (await import('./certificates/address.ts')).checkAddress(socket, chain[0]);
     } catch (error) {
       onRefused?.(connection.remote, error as Error);
       socket.destroy();
       return;
     }
-    onConnection(connection);
+    if (!socket.destroyed) onConnection(connection);
   };
   const server = withTlsError(() =>
     nodeTls().createServer(
@@ -77,7 +82,7 @@ function secureServer(tls: ServerTls, onRefused: ListenOptions['onRefused'], onC
   // A client that hangs up during its handshake would otherwise hold the socket until the timeout.
   server.prependListener('connection', (socket: NodeSocket) => (socket.allowHalfOpen = false));
   trustIntermediates(server);
-  if (tls.rules?.revoked !== undefined) saveChains(server);
+  if (tls.rules?.revoked !== undefined || tls.clientCa !== undefined) saveChains(server);
   // Node closes the socket before it reports a handshake error, so the remote address must be recorded in advance.
   const remotes = new WeakMap<NodeSocket, string>();
   server.on('connection', (socket: NodeSocket) => remotes.set(socket, remoteOf(socket)));
@@ -94,6 +99,10 @@ function secureServer(tls: ServerTls, onRefused: ListenOptions['onRefused'], onC
     current = next;
   };
   return { server, setTls };
+}
+
+function reportVerified(socket: Tls.TLSSocket, chain: readonly X509Certificate[], ca: Uint8Array | undefined, onVerified?: OnVerified): void {
+  if (onVerified && chain.length > 0 && !socket.destroyed) socket.once('close', onVerified(verifiedConnection(socket, remoteOf(socket), chain, ca)));
 }
 
 /** The first byte of a TLS handshake (RFC 8446 §5.1). None of the plaintext protocols served here starts with it. */
@@ -235,7 +244,7 @@ function connect(options: ConnectOptions, isQuiet: boolean): Promise<Socket> {
       return;
     }
     const path = pathOf(host);
-    const target = path !== undefined ? { path } : { host, port, ...lookupOption(attempt) };
+    const target = path !== undefined ? { path } : { host, port, ...lookupOption(attempt), ...(tls?.localAddress !== undefined && { localAddress: tls.localAddress }) };
     const common = { ...target, allowHalfOpen: true, noDelay: true, highWaterMark: SOCKET_QUEUE_BYTES };
     const socket: NodeSocket | Tls.TLSSocket =
       tls === undefined ? nodeNet().connect(common) : withTlsError(() => nodeTls().connect({ ...common, ...clientTlsOptions(tls, host) }));
@@ -252,7 +261,11 @@ function connect(options: ConnectOptions, isQuiet: boolean): Promise<Socket> {
     const ended = (): void => fail(new NetError('reset'));
     const ready = (): void => {
       try {
-        if (tls?.rules !== undefined) createCertificateCheck(tls.rules, tls.ca)(socket as Tls.TLSSocket);
+        if (tls?.rules !== undefined || tls?.onVerified !== undefined) {
+          const chain = chainOf(socket as Tls.TLSSocket);
+          createCertificateCheck(tls.rules, tls.ca)(chain);
+          reportVerified(socket as Tls.TLSSocket, chain, tls.ca, tls.onVerified);
+        }
       } catch (error) {
         fail(error as Error);
         return;

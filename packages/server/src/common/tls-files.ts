@@ -1,16 +1,19 @@
 // Loads the TLS certificate files that etcd's flags name, and reloads them when they change.
 //
 // The files are polled every few seconds, so a renewed certificate takes effect without a restart. New connections use
-// it, and established connections are unaffected.
+// it. An established connection ends only if its certificate has been revoked, or its CA has been removed.
 import { equalBytes, messageOf } from '@distrokv/base';
 import {
   type CertificateRules,
   type ClientTls,
   type Env,
   type Logger,
+  type OnVerified,
   type RevocationList,
   type Timer,
   type TlsLimits,
+  type Trust,
+  type VerifiedConnection,
   readCrlFile,
 } from '@distrokv/env';
 import type { ListenTls } from '@distrokv/grpc';
@@ -57,6 +60,8 @@ export interface TlsConfig extends Omit<CertificateRules, 'revoked'> {
    * @defaultValue `false`
    */
   readonly checkClientAddress?: boolean;
+  /** The IP address from which to connect to other members. By default, the operating system chooses it. */
+  readonly localAddress?: string;
   /**
    * Whether to skip verifying the certificates of the members that this one connects to, because they are self-signed.
    *
@@ -65,6 +70,11 @@ export interface TlsConfig extends Omit<CertificateRules, 'revoked'> {
   readonly isSelfSigned?: boolean;
   /** The allowed TLS versions and cipher suites, for both incoming and outgoing connections. */
   readonly limits?: TlsLimits;
+}
+
+/** Whether a TLS listener with these settings admits only clients that present a certificate. */
+export function requiresCertificates(tls: TlsConfig | undefined): boolean {
+  return tls !== undefined && (tls.clientCertAuth || tls.trustedCaFile !== undefined);
 }
 
 interface Contents {
@@ -82,6 +92,8 @@ export class TlsFiles {
   #contents: Contents;
   /** Parsed from `#contents.crl`. */
   #revoked: RevocationList | undefined;
+  /** The open connections in both directions. */
+  readonly #connections = new Set<VerifiedConnection>();
   #pollTimer: Timer | undefined;
   #certificates: readonly ExpiringFile[] | undefined;
   #isReloading = false;
@@ -106,6 +118,7 @@ export class TlsFiles {
     return {
       identity: { cert, key },
       rules: this.#rules,
+      onVerified: this.#tracker(),
       checkClientAddress: this.#config.checkClientAddress === true,
       ...(ca !== undefined && { clientCa: ca }),
       requireClientCertificate: ca !== undefined || this.#config.clientCertAuth,
@@ -120,6 +133,8 @@ export class TlsFiles {
       identity: { cert: clientCert, key: clientKey },
       ...(ca !== undefined && { ca }),
       rules: this.#rules,
+      onVerified: this.#tracker(),
+      ...(this.#config.localAddress !== undefined && { localAddress: this.#config.localAddress }),
       insecureSkipVerify: this.#config.isSelfSigned === true,
       ...this.#limits,
     };
@@ -140,6 +155,29 @@ export class TlsFiles {
     const { allowedNames, allowedHostnames } = this.#config;
     const revoked = this.#revoked;
     return { ...(revoked && { revoked }), ...(allowedNames && { allowedNames }), ...(allowedHostnames && { allowedHostnames }) };
+  }
+
+  get #trust(): Trust {
+    return { ca: this.#contents.ca, rules: this.#rules };
+  }
+
+  /** A handshake may have begun before a reload, and end after it. */
+  #tracker(): OnVerified {
+    const contents = this.#contents;
+    return (connection) => {
+      this.#connections.add(connection);
+      if (contents !== this.#contents) connection.recheck(this.#trust);
+      return () => void this.#connections.delete(connection);
+    };
+  }
+
+  /** Each check verifies a signature, so other events run in between. */
+  async #recheckConnections(logger: Logger): Promise<void> {
+    for (const connection of [...this.#connections]) {
+      const reason = connection.recheck(this.#trust);
+      if (reason !== undefined) logger.warn('closed a connection whose certificate is no longer accepted', { remote: connection.remote, reason });
+      await this.#env.timers.yield();
+    }
   }
 
   get #limits(): { readonly limits?: TlsLimits } {
@@ -168,6 +206,7 @@ export class TlsFiles {
       onChange();
       this.#certificates = undefined;
       this.#lastLoggedReason = '';
+      await this.#recheckConnections(logger);
       logger.info('reloaded TLS certificates', { file: this.#config.certFile });
     } catch (error) {
       this.#contents = previous;

@@ -77,7 +77,7 @@ test("kubeadm's static pod flags start a member that passes its probes and requi
       healthRequest.end();
     });
   assert.deepEqual([await statusOf({ cert, key }), await statusOf({})], [200, undefined]);
-  assert.match(host.err, /"--snapshot-count, --feature-gates: ignored, no effect in this version"/);
+  assert.match(host.err, /"--snapshot-count: ignored, no effect in this version"/);
   host.requestStop('enough');
   assert.equal(await ended, 0, host.err);
 });

@@ -23,7 +23,6 @@ const booleans = (...names: string[]): UnsupportedFlag[] => names.map((name) => 
 /** Flags that are accepted with a warning and have no effect. */
 export const ignoredFlags: readonly UnsupportedFlag[] = [
   ...values('snapshot-count', 'max-snapshots', 'max-wals'),
-  ...values('feature-gates'),
   ...values('compaction-batch-limit', 'compaction-sleep-interval'),
   ...values('compact-hash-check-time'),
   ...values('backend-batch-interval', 'backend-batch-limit', 'backend-bbolt-freelist-type'),

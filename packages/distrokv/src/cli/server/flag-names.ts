@@ -69,6 +69,7 @@ export type ServerFlagName =
   | 'peer-cert-allowed-cn'
   | 'peer-cert-allowed-hostname'
   | 'peer-skip-client-san-verification'
+  | 'feature-gates'
   | 'peer-auto-tls'
   | 'self-signed-cert-validity'
   | 'tls-min-version'

@@ -213,9 +213,10 @@ export const flagTable: Readonly<Record<ServerFlagName, FlagRow>> = {
   ),
   'peer-skip-client-san-verification': boolean(
     'TLS',
-    'true',
+    'false',
     "skip checking a connecting peer's address against the subject alternative names (SAN) of its certificate",
   ),
+  'feature-gates': list('TLS', 'GATES', '', "etcd's feature gates; only SetMemberLocalAddr=true has an effect: TLS connections to peers come from the advertised IP address"),
   'peer-auto-tls': boolean(
     'TLS',
     'false',
@@ -391,6 +392,6 @@ export const flagTable: Readonly<Record<ServerFlagName, FlagRow>> = {
     'config file',
     'FILE',
     '',
-    'path to a YAML config file with flag names as keys; if set, other flags and environment variables are ignored, except --backup-key-file',
+    'path to a YAML config file with flag names as keys; if set, other flags and environment variables are ignored, or rejected if they would protect the data',
   ),
 };

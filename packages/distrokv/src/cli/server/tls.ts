@@ -1,7 +1,9 @@
 // Parses the TLS flags: certificate files, client certificate verification, protocol versions and cipher suites.
+import { isIP } from 'node:net';
 import { join, resolve } from 'node:path';
 import { cipherSuites, isTls13Suite, type TlsLimits } from '@distrokv/env';
 import type { TlsConfig } from '@distrokv/server';
+import { parseBoolean } from '../boolean.ts';
 import { usage } from '../errors.ts';
 import type { ServerFlagName } from './flags.ts';
 import type { SettingsReader } from './settings-reader.ts';
@@ -22,9 +24,16 @@ export function tlsOf(read: SettingsReader, prefix: '' | 'peer-', dataDirectory:
   if (files === undefined) return undefined;
   if (prefix === '') return { certFile: files[0], keyFile: files[1], ...verification, limits };
   const [clientCertFile, clientKeyFile] = filePair(read, 'peer-client-cert-file', 'peer-client-key-file') ?? files;
-  // etcd verifies the address by default. Here the check is opt-in, so that clusters deployed without it keep working.
-  const checkClientAddress = read.boolean('peer-skip-client-san-verification') === false;
-  return { certFile: files[0], keyFile: files[1], clientCertFile, clientKeyFile, checkClientAddress, ...verification, limits };
+  const checkClientAddress = read.boolean('peer-skip-client-san-verification') !== true;
+  return { certFile: files[0], keyFile: files[1], clientCertFile, clientKeyFile, checkClientAddress, ...localAddressOf(read), ...verification, limits };
+}
+
+/** With this gate of etcd, a member that has several addresses connects from the advertised one, which its certificate names. */
+function localAddressOf(read: SettingsReader): Pick<TlsConfig, 'localAddress'> {
+  const [, value = 'false'] = /\bSetMemberLocalAddr *= *(\w+)/.exec(read.text('feature-gates') ?? '') ?? [];
+  const hosts = (read.urls('initial-advertise-peer-urls') ?? read.urls('listen-peer-urls') ?? []).map(({ host }) => host);
+  const localAddress = hosts.find((host) => isIP(host) !== 0 && !/^(127\.|::1?$|0\.0\.0\.0$)/.test(host));
+  return parseBoolean(value) === true && localAddress !== undefined ? { localAddress } : {};
 }
 
 function filePair(read: SettingsReader, cert: ServerFlagName, key: ServerFlagName): readonly [string, string] | undefined {

@@ -4,12 +4,10 @@ import type { X509Certificate } from 'node:crypto';
 import { NetError } from '../../net-error.ts';
 import { remoteAddressOf, resolveHost } from '../addresses.ts';
 import { nodeDns } from '../builtin.ts';
-import { chainOf } from './chain.ts';
 import { altNamesOf, isForHost } from './names.ts';
 
 /** Implements `ServerTls.checkClientAddress`. Rejects with NetError `tls`. */
-export async function checkAddress(socket: TLSSocket): Promise<void> {
-  const [leaf] = chainOf(socket);
+export async function checkAddress(socket: TLSSocket, leaf: X509Certificate | undefined): Promise<void> {
   const address = remoteAddressOf(socket);
   // A client on a Unix socket has no address.
   if (leaf !== undefined && address !== undefined) await verifyAddress(leaf, address);
@@ -33,7 +31,8 @@ async function verifyAddress(certificate: X509Certificate, address: string): Pro
   const lookups =
     names.length === 0 ? [] : [matchesReverseLookup(), ...names.filter((name) => !name.startsWith('*.')).map(matchesForwardLookup)];
   if (await anyTrue(lookups)) return;
-  throw new NetError('tls', `TLS: client certificate is valid for ${subjectAltName}, but the client connected from ${address}`);
+  const remedy = 'add that address to the certificate, or start this member with --peer-skip-client-san-verification';
+  throw new NetError('tls', `TLS: client certificate is valid for ${subjectAltName}, but the client connected from ${address}: ${remedy}`);
 }
 
 /** Resolves to true as soon as any check does. A rejected check counts as false. */

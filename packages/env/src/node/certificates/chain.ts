@@ -66,7 +66,10 @@ export function revocableIn(chain: readonly X509Certificate[], anchors: readonly
   const path = new Set(chain);
   if (anchors !== undefined) {
     const trusted = anchors.map(({ certificate }) => certificate);
-    const trustedPart = new Set([lastBelowAnchors(chain, trusted)]);
+    const last = lastBelowAnchors(chain, anchors);
+    if (last === undefined)
+      throw new Error('the chain cannot be checked against the CRL: remove expired and unrelated CAs from the certificate file');
+    const trustedPart = new Set([last]);
     // Iterating over a Set also visits the elements added on the way.
     for (const certificate of trustedPart) {
       path.add(certificate);
@@ -76,13 +79,14 @@ export function revocableIn(chain: readonly X509Certificate[], anchors: readonly
   return [...path].filter((certificate) => certificate === chain[0] || !isRoot(certificate));
 }
 
-function lastBelowAnchors(chain: readonly X509Certificate[], trusted: readonly X509Certificate[]): X509Certificate {
+/** Returns the certificate at which `chain` reaches one of the anchors, if it does. */
+export function lastBelowAnchors(chain: readonly X509Certificate[], anchors: readonly Anchor[]): X509Certificate | undefined {
   for (const [i, certificate] of chain.entries()) {
-    if (trusted.some((anchor) => anchor.raw.equals(certificate.raw) || isIssuedBy(certificate, anchor))) return certificate;
+    if (anchors.some(({ certificate: anchor }) => anchor.raw.equals(certificate.raw) || isIssuedBy(certificate, anchor))) return certificate;
     const issuer = chain[i + 1];
     if (issuer === undefined || !isIssuedBy(certificate, issuer) || !isValidNow(issuer)) break;
   }
-  throw new Error('the chain cannot be checked against the CRL: remove expired and unrelated CAs from the certificate file');
+  return undefined;
 }
 
 function isIssuedBy(certificate: X509Certificate, issuer: X509Certificate): boolean {

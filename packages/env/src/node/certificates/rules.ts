@@ -1,14 +1,13 @@
 // The checks that follow a TLS handshake: revocation, and the allowed common names and hosts.
 import type { X509Certificate } from 'node:crypto';
-import type { TLSSocket } from 'node:tls';
 import { messageOf } from '@distrokv/base';
 import { NetError } from '../../net-error.ts';
 import type { CertificateRules } from '../../net.ts';
-import { anchorsIn, chainOf, revocableIn } from './chain.ts';
+import { anchorsIn, revocableIn } from './chain.ts';
 import { commonNameOf, isForHost } from './names.ts';
 
 /** Throws NetError `tls` if the connection's certificates are rejected. */
-export type CertificateCheck = (socket: TLSSocket) => void;
+export type CertificateCheck = (chain: readonly X509Certificate[]) => void;
 
 /**
  * Builds the check for `rules`. `ca` is the CA file that the handshake verifies against. Throws if that file is needed
@@ -18,9 +17,8 @@ export function createCertificateCheck(rules: CertificateRules | undefined, ca: 
   if (rules === undefined) return () => undefined;
   const { revoked } = rules;
   const anchors = revoked && ca && anchorsIn(ca);
-  return (socket) => {
+  return (chain) => {
     try {
-      const chain = chainOf(socket);
       if (chain[0] === undefined) return;
       const found = revoked && revocableIn(chain, anchors).find(({ raw }) => revoked.isRevoked(raw));
       if (found !== undefined) throw new Error(`certificate with serial number ${found.serialNumber} has been revoked`);
