@@ -1,7 +1,9 @@
 // Validation of a `ServerConfig`: the ranges of its settings, and the constraints between them.
+import { socketPathOf } from '@distrokv/env';
 import { type EndpointUrl, type ServerConfig, serverDefaults } from './config.ts';
 import { ServerError } from './errors.ts';
-import type { TlsConfig } from './tls-files.ts';
+import { isLoopback } from './endpoint-urls.ts';
+import { type TlsConfig, requiresCertificates } from './tls-files.ts';
 
 /**
  * Validates the name, the timing settings and the constraints between settings. `startServer` calls this on every
@@ -92,7 +94,7 @@ function checkAuditLog({ auditLog }: ServerConfig): void {
     throw new ServerError('invalid-config', `audit-log-max-files: ${maxFiles} is not an integer of at least 0`);
 }
 
-/** Rejects a TLS listen URL that has no certificate, as etcd does. */
+/** Rejects a TLS listen URL that has no certificate, as etcd does, and a demand for certificates that no URL enforces. */
 function checkTls({ clientTls, peerTls, ...config }: ServerConfig): void {
   const check = (urls: readonly EndpointUrl[], tls: TlsConfig | undefined, flag: string, prefix: string): void => {
     const secure = urls.find((url) => url.isSecure);
@@ -106,6 +108,20 @@ function checkTls({ clientTls, peerTls, ...config }: ServerConfig): void {
   check(config.listenClientHttpUrls ?? [], clientTls, 'listen-client-http-urls', '');
   check(config.listenMetricsUrls ?? [], clientTls, 'listen-metrics-urls', '');
   check(config.listenPeerUrls, peerTls, 'listen-peer-urls', 'peer-');
+
+  const checkIsEnforced = (urls: readonly EndpointUrl[], tls: TlsConfig | undefined, flag: string, prefix: string): void => {
+    // File permissions protect a Unix socket.
+    const open = urls.find(({ host }) => socketPathOf(host) === undefined);
+    if (requiresCertificates(tls) && open !== undefined && !urls.some((url) => url.isSecure))
+      invalid(
+        `${flag}: no URL uses https, so ${open.text} would serve everybody without a certificate: write https, add an https URL while you move to TLS, or remove --${prefix}client-cert-auth and --${prefix}trusted-ca-file`,
+      );
+  };
+  const clientUrls = [...config.listenClientUrls, ...(config.listenClientHttpUrls ?? []), ...(config.listenMetricsUrls ?? [])];
+  checkIsEnforced(clientUrls, clientTls, 'listen-client-urls', '');
+  // Templates for a single member often set the peer certificates, and leave the unused peer URL at its default.
+  const isAlone = config.initialCluster.length === 1 && config.listenPeerUrls.every(({ host }) => isLoopback(host));
+  if (!isAlone) checkIsEnforced(config.listenPeerUrls, peerTls, 'listen-peer-urls', 'peer-');
 }
 
 function invalid(message: string): never {

@@ -141,3 +141,8 @@ function parseMembers(parts: readonly string[]): InitialMember[] {
   }
   return members;
 }
+
+/** Whether the host of an `EndpointUrl` is a loopback address. */
+export function isLoopback(host: string): boolean {
+  return /^(127\.[\d.]+|::1|localhost)$/.test(host);
+}

@@ -1,4 +1,5 @@
 // Converts the raw settings into a validated ServerConfig. Every error names the setting that caused it.
+import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { redactUrl } from '@distrokv/base';
 import {
@@ -64,7 +65,7 @@ export function buildServerSetup(settings: Settings, hostAddress: string, variab
   const advertiseClientUrls =
     read.urls('advertise-client-urls') ?? defaultAdvertiseUrls(listenClientUrls, 'listen-client-urls', hostAddress);
   const initialAdvertisePeerUrls = read.urls('initial-advertise-peer-urls') ?? defaultPeerUrls(read, listenPeerUrls, hostAddress);
-  const dataDirectory = resolve(read.text('data-dir') ?? `${name}.distrokv`);
+  const dataDirectory = resolve(read.text('data-dir') ?? defaultDataDirectory(name));
   const walDirectory = read.text('wal-dir');
   const quota = read.integer('quota-backend-bytes') ?? 0;
   const config: ServerConfig = {
@@ -134,6 +135,15 @@ export function buildServerSetup(settings: Settings, hostAddress: string, variab
     logRotation: logRotationOf(read),
     warnings: [...warnings],
   };
+}
+
+/** A member that takes the place of an etcd without `--data-dir` must not start empty beside that etcd's data. */
+function defaultDataDirectory(name: string): string {
+  const [own, etcds] = [`${name}.distrokv`, `${name}.etcd`];
+  if (existsSync(`${own}/VERSION`) || !existsSync(`${etcds}/member`)) return own;
+  throw usage(
+    `data-dir: ${resolve(etcds)} has the data of an etcd, in a different format; stop etcd, then convert it: distrokv snapshot restore ${etcds}/member/snap/db --skip-hash-check --name ${name}; or pass --data-dir ${own} to start empty`,
+  );
 }
 
 function auditLogOf(read: SettingsReader): ServerConfig['auditLog'] {

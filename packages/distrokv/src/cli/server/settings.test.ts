@@ -1,10 +1,12 @@
 // Tests the precedence, defaults and validation of server settings.
 import assert from 'node:assert/strict';
-import { mkdirSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { buildServerSetup, type ServerSetup } from './config.ts';
 import { parseConfig } from './config-file.ts';
+import { environmentName, serverFlags } from './flags.ts';
+import { isProtection } from './protections.ts';
 import { gatherSettings, type RawSetting, type Settings } from './settings.ts';
 import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
 
@@ -169,8 +171,80 @@ test('a backup key file applies from any source, and a misspelled one is an erro
     assert.deepEqual([values.get('backup-key-file')?.value, warnings], ['/key', []]);
   }
   assert.equal((await gather({ flags, file: `${file}backup-key-file: /own`, env })).values.get('backup-key-file')?.value, '/own');
-  await assert.rejects(gather({ flags, file: `${file}backup_key_file: /key` }), /backups would not be encrypted/);
-  await assert.rejects(gather({ flags, file, env: { DISTROKV_BACKUP_KEY: 'k' } }), /backups would not be encrypted/);
+  await assert.rejects(gather({ flags, file: `${file}backup_key_file: /key` }), /unknown setting, which would be ignored; set backup-key-file/);
+  await assert.rejects(gather({ flags, file, env: { DISTROKV_BACKUP_KEY: 'k' } }), /unknown setting, which would be ignored; set backup-key-file/);
+});
+
+test('a config file hides no protection', async () => {
+  const protections = serverFlags.filter((flag) => isProtection(flag) && flag.name !== 'backup-key-file');
+  for (const name of ['root-password-file', 'backup-to', 'backup-keep', 'client-cert-auth', 'peer-secret-file', 'hold-feature-level'])
+    assert.ok(protections.some((flag) => flag.name === name), name);
+  for (const { name, kind } of protections) {
+    const [value, flags] = [kind === 'boolean' ? 'true' : '7', { 'config-file': 'f' }];
+    const message = new RegExp(`: would be ignored because the config file f is in use; set ${name} in that file`);
+    await assert.rejects(gather({ flags: { ...flags, [name]: value } }), { message });
+    await assert.rejects(gather({ flags, env: { [environmentName('ETCD', name)]: value }, file: `${name}: ''` }), { message });
+    await gather({ flags: { ...flags, [name]: value }, file: `${name}: ${value}` });
+  }
+});
+
+test('a misspelled or empty protection is an error', async () => {
+  const flags = { 'config-file': 'f' };
+  for (const [name, keys] of Object.entries({
+    'backup-to': ['backup_to', 'backupTo', 'bakup-to', 'backup-dir', 'backup'],
+    'root-password-file': ['root-password', 'root_password_file', 'rootPasswordFile'],
+    'audit-log-dir': ['audit-log', 'audit-dir'],
+    'client-cert-auth': ['client_cert_auth'],
+  }))
+    for (const key of keys) {
+      const message = new RegExp(`: unknown setting, which would be ignored; set ${name} instead`);
+      await assert.rejects(gather({ flags, file: `${key}: x` }), { message });
+      await assert.rejects(gather({ env: { [environmentName('DISTROKV', `${key}x`)]: 'x' } }), { message });
+    }
+  for (const name of ['root-password-file', 'backup-to', 'audit-log-dir', 'peer-secret-file'])
+    await assert.rejects(gather({ flags: { [name]: '' } }), { message: new RegExp(`^--${name}: the value is empty`) });
+});
+
+test('what deployments of etcd leave in the environment is no lost protection', async () => {
+  const defaults = { ETCD_CLIENT_CERT_AUTH: 'False', ETCD_TRUSTED_CA_FILE: '', ETCD_HOST_WHITELIST: '*', ETCD_DATA_DIR: '/data' };
+  const env = { ...defaults, ETCD_ROOT_PASSWORD: 'for a script', ETCD_BACKUP_DIR: '/backups', DISTROKV_BACKUP_KEY_FILE: '/key' };
+  await gather({ env, flags: { 'trusted-ca-file': '' } });
+  await gather({ env, flags: { 'config-file': 'f' }, file: "root-password-file: ''" });
+});
+
+test('a demand for certificates needs a URL that enforces it', async () => {
+  const client = { 'cert-file': '/c', 'key-file': '/k' };
+  const peer = { 'peer-cert-file': '/c', 'peer-key-file': '/k', 'peer-trusted-ca-file': '/ca' };
+  for (const demand of [{ 'client-cert-auth': 'true' }, { 'trusted-ca-file': '/ca' }]) {
+    await assert.rejects(setup({ flags: { ...client, ...demand } }), { message: /^listen-client-urls: no URL uses https/ });
+    for (const urls of ['https://10.0.0.1:2379,http://127.0.0.1:2379', 'unix:///run/kv.sock'])
+      await setup({ flags: { ...client, ...demand, 'listen-client-urls': urls } });
+  }
+  await setup({ flags: { ...client, ...peer } });
+  for (const others of [{ 'listen-peer-urls': 'http://0.0.0.0:2380' }, { 'initial-cluster': 'default=http://127.0.0.1:2380,b=http://b:1' }])
+    await assert.rejects(setup({ flags: { ...peer, ...others } }), { message: /^listen-peer-urls: no URL uses https/ });
+  await setup({ flags: { ...peer, 'listen-peer-urls': 'http://10.0.0.1:2380,https://10.0.0.1:2380' } });
+});
+
+test("a peer's address is checked by default, and etcd's gate makes a member connect from its advertised address", async () => {
+  const peerTlsWith = async (flags: Record<string, string>): Promise<unknown[]> => {
+    const urls = { 'initial-advertise-peer-urls': 'https://n1:1,https://127.0.0.1:1,https://10.0.0.1:1' };
+    const { peerTls } = (await setup({ flags: { 'peer-cert-file': '/c', 'peer-key-file': '/k', ...urls, ...flags } })).config;
+    return [peerTls?.checkClientAddress, peerTls?.localAddress];
+  };
+  assert.deepEqual(await peerTlsWith({ 'feature-gates': 'SetMemberLocalAddr=false' }), [true, undefined]);
+  assert.deepEqual(await peerTlsWith({ 'peer-skip-client-san-verification': 'true' }), [false, undefined]);
+  assert.deepEqual(await peerTlsWith({ 'feature-gates': 'InitialCorruptCheck=true,SetMemberLocalAddr=true' }), [true, '10.0.0.1']);
+});
+
+test("a member does not start empty beside etcd's default directory", async (t) => {
+  const name = join(temporaryDirectory(t), 'n1');
+  mkdirSync(`${name}.etcd/member`, { recursive: true });
+  await assert.rejects(setup({ flags: { name } }), { message: /n1\.etcd has the data of an etcd.*snapshot restore/ });
+  await setup({ flags: { name, 'data-dir': `${name}.distrokv` } });
+  mkdirSync(`${name}.distrokv`);
+  writeFileSync(`${name}.distrokv/VERSION`, '');
+  assert.equal((await setup({ flags: { name } })).config.dataDirectory, `${name}.distrokv`);
 });
 
 test('TLS access restrictions are never silently ignored', async () => {

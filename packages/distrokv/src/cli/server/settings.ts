@@ -1,6 +1,6 @@
 // Collects a server's settings in etcd's order of precedence: flags, then DISTROKV_* and ETCD_* environment variables,
 // then defaults. If a config file is given, it is the only source, and flags and environment variables are ignored.
-// The exception is the backup key file, which applies from any source.
+// The backup key file applies from any source, and any other protection that would be ignored is an error.
 // Values remain strings here. `config.ts` validates them, so the same rules apply to every source.
 import { existsSync } from 'node:fs';
 import { withoutFileMarks } from '@distrokv/base';
@@ -8,6 +8,7 @@ import { usage } from '../errors.ts';
 import { globalVariables } from '../client/variables.ts';
 import { environmentName, findServerFlag, serverFlagNames, type ServerFlagName } from './flags.ts';
 import { isRefused, unsupportedFlags } from './etcd-flags.ts';
+import { rejectLostProtections } from './protections.ts';
 import { nearestSetting, unknownSetting } from './unknown-setting.ts';
 
 /** An unparsed value and its source, such as "--name", "ETCD_NAME" or "etcd.yml:3: name". */
@@ -33,8 +34,8 @@ export interface SettingsSources {
 }
 
 /**
- * Throws CommandError `usage` for a flag that enables an unsupported feature, and propagates errors from
- * `readConfigFile`.
+ * Throws CommandError `usage` for a flag that enables an unsupported feature, or for a protection that would be ignored.
+ * Propagates errors from `readConfigFile`.
  */
 export async function gatherSettings(sources: SettingsSources): Promise<Settings> {
   const environment = readEnvironment(sources.env);
@@ -48,7 +49,7 @@ export async function gatherSettings(sources: SettingsSources): Promise<Settings
       warnings.push(`${overridden.join(', ')}: ignored because the config file ${file.value} is in use; move these settings into the file`);
   }
   const { values, ignored, unknown } = classify(effective);
-  if (values.get('backup-to')?.value && !values.get(KEY_FILE)?.value) rejectMisspelledKey([...unknown, ...environment.unknown]);
+  rejectLostProtections([...given, ...unknown, ...environment.unknown], values, file?.value);
   warnings.push(...unknown.map(({ source, flag }) => `${unknownSetting(source, flag).message}; ignored`));
   if (ignored.length > 0) warnings.push(`${ignored.join(', ')}: ignored, no effect in this version`);
   return { values, ...(file && { configFile: file.value }), warnings };
@@ -60,13 +61,6 @@ const KEY_FILE = 'backup-key-file';
 function withBackupKey(effective: readonly RawSetting[], given: readonly RawSetting[]): readonly RawSetting[] {
   const key = [...effective, ...given].find(({ flag, value }) => flag === KEY_FILE && value !== '');
   return key && effective.find(({ flag }) => flag === 'backup-to')?.value ? [key, ...effective] : effective;
-}
-
-function rejectMisspelledKey(unknown: readonly RawSetting[]): void {
-  const key = unknown.find(
-    ({ flag, value }) => value !== '' && (/^backup.?(encryption.?)?keys?.?(file|path)?$/i.test(flag) || nearestSetting(flag) === KEY_FILE),
-  );
-  if (key) throw usage(`${key.source}: unknown setting, so backups would not be encrypted; set ${KEY_FILE} instead, or remove it`);
 }
 
 /**

@@ -8,6 +8,7 @@ import { ApiError, requestTooLarge } from '@distrokv/mvcc';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { type Configuration, type TargetConfiguration, majority } from '@distrokv/raft';
 import { parseEndpointUrl, serverDefaults } from '../../common/config.ts';
+import { isLoopback } from '../../common/endpoint-urls.ts';
 import { toListedUrls } from '../../common/peer-urls.ts';
 import { afterEffect, noLeader } from '../../consensus/replica/errors.ts';
 import type { JoinedAs } from '../../consensus/peers/transport.ts';
@@ -84,8 +85,8 @@ export class ClusterService {
    */
   #withAdvertisedUrls(current: Configuration): Configuration {
     const { config, memberId: self } = this.#context;
-    const isLoopback = (url: string): boolean => /^(127\.[\d.]+|::1|localhost)$/.test(parseEndpointUrl(url, 'a peer URL').host);
-    if (current.addresses.size > 1 || current.addresses.get(self)?.every(isLoopback) !== true) return current;
+    const isLocal = (url: string): boolean => isLoopback(parseEndpointUrl(url, 'a peer URL').host);
+    if (current.addresses.size > 1 || current.addresses.get(self)?.every(isLocal) !== true) return current;
     return { ...current, addresses: new Map([[self, config.initialAdvertisePeerUrls.map(({ text }) => text)]]) };
   }
 
