@@ -82,8 +82,18 @@ test('open connections in both directions end when their certificate is revoked 
     return path.join(directory, name);
   };
   const [ours, former] = await Promise.all([createAuthority('ours'), createAuthority('former')]);
-  const [own, alice, bob, carol, peer] = await Promise.all([ours.issue('n1'), ours.issue('alice'), ours.issue('bob'), former.issue('carol'), ours.issue('n2')]);
-  const files = { 'cert-file': await save('crt', own.cert), 'key-file': await save('key', own.key), 'trusted-ca-file': await save('ca', ours.cert + former.cert) };
+  const [own, alice, bob, carol, peer] = await Promise.all([
+    ours.issue('n1'),
+    ours.issue('alice'),
+    ours.issue('bob'),
+    former.issue('carol'),
+    ours.issue('n2'),
+  ]);
+  const files = {
+    'cert-file': await save('crt', own.cert),
+    'key-file': await save('key', own.key),
+    'trusted-ca-file': await save('ca', ours.cert + former.cert),
+  };
   const crl = await save('crl', await ours.revoke());
   const flags = Object.entries(files).flatMap(([flag, file]) => [`--${flag}`, file, `--peer-${flag}`, file]);
   await using cluster = await TestCluster.start(1, [...flags, '--client-crl-file', crl, '--peer-crl-file', crl], 1);
@@ -99,7 +109,9 @@ test('open connections in both directions end when their certificate is revoked 
   // A stand-in for a learner, which keeps the member's stream open and never dials.
   const learner = createSecureServer(peer).listen(Number(new URL(cluster.peerUrl(1)).port), '127.0.0.1');
   t.after(() => learner.close());
-  learner.on('session', (session) => session.on('error', () => undefined).on('stream', () => (open.add('peer'), session.on('close', () => open.delete('peer')))));
+  learner.on('session', (session) =>
+    session.on('error', () => undefined).on('stream', () => (open.add('peer'), session.on('close', () => open.delete('peer')))),
+  );
   const tls = { ca: utf8(ours.cert), cert: utf8(alice.cert), key: utf8(alice.key) };
   await using client = createClient({ endpoints: [`https://${cluster.endpoint(0)}`], tls, requestTimeoutMs: 60_000 });
   await client.memberAdd([cluster.peerUrl(1)], { learner: true });

@@ -1,10 +1,14 @@
 // Tests rolling upgrades and downgrades. Members of the previous release and of this version form one cluster, and
 // clients see no errors.
 import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import path from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fromUtf8 } from '@distrokv/base';
 import { type Client, createClient } from '@distrokv/client';
+import { createChannel } from '@distrokv/grpc';
+import { peer } from '@distrokv/proto';
 import { OWN_LEVEL } from '@distrokv/server';
 import { READY, TestCluster, distrokv } from '../support/cluster.ts';
 import { previousRelease, releasedProgram } from '../support/released.ts';
@@ -71,13 +75,13 @@ class Load {
   }
 }
 
-async function rollingRestart(cluster: TestCluster, load: Load, program: string): Promise<void> {
+async function rollingRestart(cluster: TestCluster, load: Load, program: string, flags: readonly string[] = []): Promise<void> {
   cluster.program = program;
   for (const member of cluster.members) {
     await load.waitForRounds();
     assert.equal((await cluster.kill(member, 'SIGTERM')).code, 0);
     load.isResting = true;
-    await cluster.launch(member).waitForOutput(READY);
+    await cluster.launch(member, flags).waitForOutput(READY);
     load.isResting = false;
   }
   await load.waitForRounds();
@@ -101,4 +105,35 @@ test('three members of the previous release survive a rolling upgrade and a roll
   const hashes = await Promise.all(cluster.endpoints.map((endpoint) => client.hashKv(endpoint)));
   assert.equal(new Set(hashes.map(({ hash, hashRevision }) => `${hash} at ${hashRevision}`)).size, 1);
   await client.close();
+});
+
+test('with a members file and its secret, a held upgrade rolls back, and a finished one closes the peer port', async (t) => {
+  const released = releasedProgram(previousRelease);
+  if ('missing' in released) return t.skip(released.missing);
+  await using cluster = await TestCluster.start(3, [], 0, released.program);
+  const [members, secret] = [path.join(cluster.directory, 'members'), path.join(cluster.directory, 'secret')];
+  writeFileSync(members, cluster.members.map((member) => `n${member + 1}=${cluster.peerUrl(member)}\n`).join(''));
+  writeFileSync(secret, 'the secret of this cluster');
+  const flags = ['--initial-cluster=', '--members-file', members, '--peer-secret-file', secret];
+  const channel = createChannel(new URL(cluster.peerUrl(0)).host);
+  t.after(() => channel.close());
+  const observe = (): Promise<unknown> => channel.unary(peer.Peer.methods.observe, peer.ObserveRequest.create(), { waitForReady: true });
+  const load = new Load(cluster.endpoints);
+  await rollingRestart(cluster, load, distrokv, [...flags, '--hold-feature-level']);
+  await rollingRestart(cluster, load, released.program, flags);
+  await observe();
+  await rollingRestart(cluster, load, distrokv, flags);
+  await waitUntil('the peer port is closed', () =>
+    observe().then(
+      () => false,
+      (error: unknown) => /requires the peer secret/.test(String(error)),
+    ),
+  );
+  await load.waitForRounds();
+  const kept = await load.stop();
+  const contents = await assertConsistent(cluster.endpoints);
+  assert.deepEqual(
+    kept.filter((key) => !contents.has(key)),
+    [],
+  );
 });

@@ -19,6 +19,7 @@ export const LEVELS: readonly string[] = [
   'limits on the leases, watches and write rate of a user',
   'closing a write session',
   'skipping revisions after a restore, without compacting the history',
+  'requiring the peer secret on every peer connection',
 ];
 
 /**
@@ -43,6 +44,7 @@ export const LEVEL = {
   userLimits: 6,
   closedSessions: 7,
   skippedRevisions: 8,
+  peerSecret: 9,
 } as const;
 
 const LEVEL_KEY = utf8('level');

@@ -241,9 +241,9 @@ for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
     await client.logIn();
     for (const member of cluster.names) assert.deepEqual(await client.stateOf(member), expected, `the replica of ${member}`);
     await cluster.stop();
-    // Clients cannot influence these three commands.
+    // Clients cannot influence these commands.
     assert.deepEqual(
-      [...kinds, 'timeline', 'separate-values', 'skip-revisions'].sort(),
+      [...kinds, 'timeline', 'separate-values', 'skip-revisions', 'require-peer-secret'].sort(),
       ['guarded', ...Object.keys(commands)].sort(),
       'a kind of command was never applied: extend this test',
     );

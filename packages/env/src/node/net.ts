@@ -101,8 +101,14 @@ function secureServer(tls: ServerTls, onRefused: ListenOptions['onRefused'], onC
   return { server, setTls };
 }
 
-function reportVerified(socket: Tls.TLSSocket, chain: readonly X509Certificate[], ca: Uint8Array | undefined, onVerified?: OnVerified): void {
-  if (onVerified && chain.length > 0 && !socket.destroyed) socket.once('close', onVerified(verifiedConnection(socket, remoteOf(socket), chain, ca)));
+function reportVerified(
+  socket: Tls.TLSSocket,
+  chain: readonly X509Certificate[],
+  ca: Uint8Array | undefined,
+  onVerified?: OnVerified,
+): void {
+  if (onVerified && chain.length > 0 && !socket.destroyed)
+    socket.once('close', onVerified(verifiedConnection(socket, remoteOf(socket), chain, ca)));
 }
 
 /** The first byte of a TLS handshake (RFC 8446 §5.1). None of the plaintext protocols served here starts with it. */
@@ -244,7 +250,10 @@ function connect(options: ConnectOptions, isQuiet: boolean): Promise<Socket> {
       return;
     }
     const path = pathOf(host);
-    const target = path !== undefined ? { path } : { host, port, ...lookupOption(attempt), ...(tls?.localAddress !== undefined && { localAddress: tls.localAddress }) };
+    const target =
+      path !== undefined
+        ? { path }
+        : { host, port, ...lookupOption(attempt), ...(tls?.localAddress !== undefined && { localAddress: tls.localAddress }) };
     const common = { ...target, allowHalfOpen: true, noDelay: true, highWaterMark: SOCKET_QUEUE_BYTES };
     const socket: NodeSocket | Tls.TLSSocket =
       tls === undefined ? nodeNet().connect(common) : withTlsError(() => nodeTls().connect({ ...common, ...clientTlsOptions(tls, host) }));

@@ -34,6 +34,8 @@ export const adminCommands: {
   readonly timeline: CommandDefinition<Uint8Array, undefined>;
   /** Allows the storage engine to write value files. Its only effect is its feature level. */
   readonly 'separate-values': CommandDefinition<undefined, undefined>;
+  /** From now on, members reject a peer that has not proved that it has the peer secret. */
+  readonly 'require-peer-secret': CommandDefinition<undefined, undefined>;
   /** Skips revisions, so that a cluster can take over from one whose revision is higher. */
   readonly 'raise-revision': CommandDefinition<pb.CompactionRequest, pb.CompactionResponse>;
   /** Like `raise-revision`, but keeps the history. Only the first leader of a restored cluster proposes it. */
@@ -127,6 +129,17 @@ export const adminCommands: {
     ifCorrupt: 'apply',
     scope: everything,
     apply: () => undefined,
+  },
+  'require-peer-secret': {
+    tag: 33,
+    codec: { encode: () => new Uint8Array(1), decode: () => undefined },
+    level: LEVEL.peerSecret,
+    lane: 'internal',
+    authorize: 'proposer-only',
+    addedBytes: () => 0,
+    ifCorrupt: 'apply',
+    scope: noKeys,
+    apply: ({ cluster }) => cluster.requirePeerSecret(),
   },
   'raise-revision': {
     tag: 30,

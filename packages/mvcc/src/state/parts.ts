@@ -159,10 +159,10 @@ const parts: Readonly<Record<PartName, StatePart>> = {
     check: PRIMARY,
   },
   cluster: {
-    records: inMeta('member/', 'removed/', 'membership', 'cluster-uuid', 'initial-digest', 'timeline'),
+    records: inMeta('member/', 'removed/', 'membership', 'cluster-uuid', 'initial-digest', 'timeline', 'requires-peer-secret'),
     digest: ({ cluster }) => cluster.sum,
     // The UUID came with the same level as authentication.
-    level: ({ cluster }) => (cluster.timeline ? LEVEL.timelines : LEVEL.auth),
+    level: ({ cluster }) => (cluster.requiresPeerSecret ? LEVEL.peerSecret : cluster.timeline ? LEVEL.timelines : LEVEL.auth),
     export: OF_OLD_CLUSTER,
     import: OF_OLD_CLUSTER,
     adopt: OF_OLD_CLUSTER,

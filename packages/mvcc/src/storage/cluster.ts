@@ -15,6 +15,7 @@ const MEMBERSHIP_KEY = utf8('membership');
 const UUID_KEY = utf8('cluster-uuid');
 const INITIAL_DIGEST_KEY = utf8('initial-digest');
 const TIMELINE_KEY = utf8('timeline');
+const PEER_SECRET_KEY = utf8('requires-peer-secret');
 
 /** The server's opaque encoding of the Raft configuration, and the index of the log entry that introduced it. */
 export interface Membership {
@@ -27,6 +28,8 @@ export class Cluster {
   members: readonly pb.Member[] = [];
   /** A checksum of the current and the removed members. */
   sum = 0;
+  /** Called while the entry that makes `requiresPeerSecret` true is applied. */
+  onPeerSecretRequired: () => void = () => {};
   readonly #spaces: StoreKeyspaces;
   /** The stored records, by the `latin1` form of their keys. */
   readonly #records = new Map<string, Uint8Array>();
@@ -36,7 +39,7 @@ export class Cluster {
     this.#spaces = spaces;
     for (const prefix of [MEMBER_PREFIX, REMOVED_PREFIX])
       for (const { key, value } of scan(spaces.meta, prefix)) this.#records.set(latin1(key), value);
-    for (const key of [MEMBERSHIP_KEY, UUID_KEY, INITIAL_DIGEST_KEY, TIMELINE_KEY]) {
+    for (const key of [MEMBERSHIP_KEY, UUID_KEY, INITIAL_DIGEST_KEY, TIMELINE_KEY, PEER_SECRET_KEY]) {
       const value = spaces.meta.getSync(key);
       if (value !== undefined) this.#records.set(latin1(key), value);
     }
@@ -124,6 +127,16 @@ export class Cluster {
 
   setTimeline(record: Uint8Array): undefined {
     this.#put(TIMELINE_KEY, record);
+  }
+
+  /** Whether members reject a peer that has not proved that it has the peer secret. */
+  get requiresPeerSecret(): boolean {
+    return this.#records.has(latin1(PEER_SECRET_KEY));
+  }
+
+  requirePeerSecret(): undefined {
+    this.#put(PEER_SECRET_KEY, EMPTY);
+    this.onPeerSecretRequired();
   }
 
   #get(key: Uint8Array): Uint8Array | undefined {

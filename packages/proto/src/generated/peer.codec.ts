@@ -36,6 +36,7 @@ import type {
   PreVoteResponse,
   PromoteRequest,
   PromoteResponse,
+  Proof,
   Propose,
   ProposeConfiguration,
   ReadIndex,
@@ -54,6 +55,44 @@ import type {
   UnfitMember,
   Vitals,
 } from './peer.ts';
+
+export function createProof(fields: Partial<Proof>): Proof {
+  return { nonce: fields.nonce ?? EMPTY, mac: fields.mac ?? EMPTY, memberId: fields.memberId ?? 0n, peerUrls: fields.peerUrls ?? noItems };
+}
+
+export function readProof(r: Reader, end: number, before: Proof): Proof {
+  let { nonce, mac, memberId, peerUrls } = before;
+  while (r.at < end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10:
+        nonce = r.bytes();
+        break;
+      case 18:
+        mac = r.bytes();
+        break;
+      case 24:
+        memberId = r.uint64();
+        break;
+      case 34:
+        peerUrls = append(peerUrls, r.string());
+        break;
+      default:
+        r.unknown(tag, [1, 2, 3, 4]);
+    }
+  }
+  r.leave(end);
+  return { nonce, mac, memberId, peerUrls };
+}
+
+export function writeProof(w: Writer, m: Proof): void {
+  for (let i = m.peerUrls.length - 1; i >= 0; i--) {
+    w.string(34, m.peerUrls[i] as string);
+  }
+  if (m.memberId !== 0n) w.int64(24, m.memberId);
+  if (m.mac.length > 0) w.bytes(18, m.mac);
+  if (m.nonce.length > 0) w.bytes(10, m.nonce);
+}
 
 export function createSurveyRequest(fields: Partial<SurveyRequest>): SurveyRequest {
   return { report: fields.report ?? EMPTY, proof: fields.proof ?? EMPTY, nonce: fields.nonce ?? EMPTY };

@@ -51,6 +51,23 @@ export const FitnessProblem: {
   STALLED_QUORUM: 5,
 };
 
+/** The request of `Peer.Prove`. */
+export interface Proof {
+  /** 16 random bytes. The caller's second message has none. */
+  readonly nonce: Uint8Array;
+  /** An HMAC-SHA-256 of the sender's role, both nonces and the responder's identity, keyed with the peer secret. */
+  readonly mac: Uint8Array;
+  /** The responder's identity. */
+  readonly memberId: bigint;
+  readonly peerUrls: readonly string[];
+}
+export const Proof: GeneratedType<Proof> = messageType('distrokv.peer.Proof', codec.createProof, codec.readProof, codec.writeProof, {
+  nonce: 1,
+  mac: 2,
+  memberId: 3,
+  peerUrls: 4,
+});
+
 /** The request of `Peer.Survey`. */
 export interface SurveyRequest {
   /** The caller's encoded MemberReport. */
@@ -934,6 +951,11 @@ export const Peer: {
      * is not a member yet serves only this call.
      */
     readonly survey: Method<SurveyRequest, SurveyResponse, 'unary'>;
+    /**
+     * Both sides of a connection prove that they have the peer secret: the caller sends a nonce, the responder its own
+     * nonce and its proof, and the caller its proof. A member without a secret responds with UNIMPLEMENTED.
+     */
+    readonly prove: Method<Proof, Proof, 'bidi-stream'>;
   };
 } = {
   typeName: 'distrokv.peer.Peer',
@@ -949,5 +971,6 @@ export const Peer: {
     ping: { path: '/distrokv.peer.Peer/Ping', kind: 'unary', request: PingRequest, response: PingResponse },
     observe: { path: '/distrokv.peer.Peer/Observe', kind: 'unary', request: ObserveRequest, response: ObserveResponse },
     survey: { path: '/distrokv.peer.Peer/Survey', kind: 'unary', request: SurveyRequest, response: SurveyResponse },
+    prove: { path: '/distrokv.peer.Peer/Prove', kind: 'bidi-stream', request: Proof, response: Proof },
   },
 };

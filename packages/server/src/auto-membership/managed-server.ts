@@ -25,6 +25,7 @@ import { peer as pb } from '@distrokv/proto';
 import { type AutoMembershipConfig, serverDefaults } from '../common/config.ts';
 import { ServerError } from '../common/errors.ts';
 import { hasPeerError } from '../common/peer-errors.ts';
+import { PeerSecret } from '../common/peer-secret.ts';
 import { TlsFiles } from '../common/tls-files.ts';
 import { OwnChannel } from '../in-process-channel.ts';
 import type { ManagedMember, MembershipManager, MembershipStatus } from '../consensus/membership/manager.ts';
@@ -61,17 +62,19 @@ export async function startManagedServer(options: StartOptions, settings: AutoMe
   const { env, config } = options;
   const desired = await readMembersFile(env.fs, settings.membersFile);
   const tls = config.peerTls && (await TlsFiles.open(env, config.peerTls));
-  const surveyor = new Surveyor(options, tls);
-  await surveyor.loadSecret(settings);
+  const secret = new PeerSecret(env, config);
+  await secret.load();
+  const surveyor = new Surveyor(options, tls, secret);
   // The listeners watch the same files and log any problem with them.
   tls?.watch(silentLogger, () => {});
-  const server = new ManagedServer(options, { settings, desired, surveyor, start });
+  const server = new ManagedServer(options, { settings, desired, secret, surveyor, start });
   return await server.start(() => tls?.close());
 }
 
 interface Parts {
   readonly settings: AutoMembershipConfig;
   readonly desired: DesiredMembership;
+  readonly secret: PeerSecret;
   readonly surveyor: Surveyor;
   readonly start: StartMember;
 }
@@ -264,11 +267,11 @@ class ManagedServer implements MembershipManager, RoleHost {
   }
 
   async survey(report: () => Report, seats: readonly Seat[]): ReturnType<RoleHost['survey']> {
-    const { settings, surveyor } = this.#parts;
+    const { settings, secret, surveyor } = this.#parts;
     const problems: string[] = [];
     const keepPrevious = (error: unknown): undefined => void problems.push(`${messageOf(error)}; its previous contents stay in effect`);
     this.desired = (await readMembersFile(this.#options.env.fs, settings.membersFile).catch(keepPrevious)) ?? this.desired;
-    await surveyor.loadSecret(settings).catch(keepPrevious);
+    await secret.load().catch(keepPrevious);
     this.#fileProblems = problems;
     const own = report();
     if (holdsState(own)) this.#callers.clear();

@@ -4,21 +4,16 @@
 // Both reports carry an HMAC over the cluster token and the caller's nonce, keyed with the peer secret, so a response
 // can be neither forged nor replayed. Without a secret, mutual TLS authenticates both sides, and the HMAC only tells
 // apart clusters that share a CA.
-import { createHmac, timingSafeEqual } from 'node:crypto';
-import { EMPTY, fromUtf8, messageOf, utf8 } from '@distrokv/base';
+import { messageOf } from '@distrokv/base';
 import { type Channel, GrpcError } from '@distrokv/grpc';
 import { peer as pb } from '@distrokv/proto';
-import type { AutoMembershipConfig } from '../common/config.ts';
-import { ServerError } from '../common/errors.ts';
 import type { ListenerOptions } from '../common/listeners.ts';
+import { NONCE_BYTES, type PeerSecret } from '../common/peer-secret.ts';
 import type { TlsFiles } from '../common/tls-files.ts';
 import { dial, targetOf } from '../consensus/peers/address.ts';
 import { peerTimeoutMs } from '../common/peer-timeouts.ts';
 import { type Seat, addressOf } from './members-file.ts';
 
-const NONCE_BYTES = 16;
-const MIN_SECRET_BYTES = 16;
-const MAX_SECRET_BYTES = 4096;
 const MAX_RESPONSE_BYTES = 1 << 20;
 const NOT_PROVEN = 'the peer secret or --initial-cluster-token differs between the two members';
 
@@ -35,26 +30,12 @@ export class Surveyor {
   readonly #options: ListenerOptions;
   readonly #tls: TlsFiles | undefined;
   readonly #channels = new Map<string, Channel>();
-  #secret: Uint8Array = EMPTY;
+  readonly #secret: PeerSecret;
 
-  /** Call `loadSecret` before any other method. */
-  constructor(options: ListenerOptions, tls: TlsFiles | undefined) {
+  constructor(options: ListenerOptions, tls: TlsFiles | undefined, secret: PeerSecret) {
     this.#options = options;
     this.#tls = tls;
-  }
-
-  /** Throws `ServerError` with code `invalid-config`, in which case the previous secret stays in use. */
-  async loadSecret({ secretFile }: AutoMembershipConfig): Promise<void> {
-    if (secretFile === undefined) return;
-    try {
-      // An editor or `echo` adds a line feed, which must not make two secrets differ.
-      const secret = utf8(fromUtf8(await this.#options.env.fs.readFile(secretFile, MAX_SECRET_BYTES)).trim());
-      if (secret.length < MIN_SECRET_BYTES)
-        throw new Error(`the secret is shorter than ${MIN_SECRET_BYTES} bytes: generate one with "openssl rand -hex 32"`);
-      this.#secret = secret;
-    } catch (cause) {
-      throw new ServerError('invalid-config', `peer-secret-file: ${secretFile}: ${messageOf(cause)}`, { cause });
-    }
+    this.#secret = secret;
   }
 
   /** Surveys `seats` concurrently. The result includes `own`, this process's report. Never rejects. */
@@ -96,8 +77,7 @@ export class Surveyor {
   async #call(own: Report, url: string): Promise<Report> {
     const { env } = this.#options;
     const target = targetOf(url);
-    if (this.#secret.length === 0 && !target.startsWith('https://'))
-      throw new Error(`${url} has no TLS, which requires --peer-secret-file`);
+    if (!this.#secret.isSet && !target.startsWith('https://')) throw new Error(`${url} has no TLS, which requires --peer-secret-file`);
     const channel = this.#channels.get(url) ?? dial(target, { env, maxReceiveBytes: MAX_RESPONSE_BYTES, tls: () => this.#tls?.client });
     this.#channels.set(url, channel);
     const [nonce, report] = [env.random.bytes(NONCE_BYTES), pb.MemberReport.encode(own)];
@@ -115,15 +95,13 @@ export class Surveyor {
   }
 
   #verified(direction: 'request' | 'response', nonce: Uint8Array, { report, proof }: pb.SurveyResponse): Report {
-    const expected = this.#proof(direction, nonce, report);
-    if (nonce.length !== NONCE_BYTES || proof.length !== expected.length || !timingSafeEqual(proof, expected))
+    if (nonce.length !== NONCE_BYTES || !this.#secret.verify(proof, [direction, this.#options.config.initialClusterToken], nonce, report))
       throw new GrpcError('unauthenticated', NOT_PROVEN, { isAnswer: true });
     return pb.MemberReport.decode(report);
   }
 
   #proof(direction: 'request' | 'response', nonce: Uint8Array, report: Uint8Array): Uint8Array {
-    const context = JSON.stringify([direction, this.#options.config.initialClusterToken]);
-    return createHmac('sha256', this.#secret).update(context).update(nonce).update(report).digest();
+    return this.#secret.sign([direction, this.#options.config.initialClusterToken], nonce, report);
   }
 
   #disconnect(url: string): void {

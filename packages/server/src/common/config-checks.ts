@@ -3,6 +3,7 @@ import { socketPathOf } from '@distrokv/env';
 import { type EndpointUrl, type ServerConfig, serverDefaults } from './config.ts';
 import { ServerError } from './errors.ts';
 import { isLoopback } from './endpoint-urls.ts';
+import { peerSecretFileOf } from './peer-secret.ts';
 import { type TlsConfig, requiresCertificates } from './tls-files.ts';
 
 /**
@@ -74,13 +75,14 @@ export function checkFirstStart(
   }
 }
 
-function checkAutoMembership({ autoMembership, listenPeerUrls, peerTls, ...config }: ServerConfig): void {
+function checkAutoMembership(config: ServerConfig): void {
+  const { autoMembership, listenPeerUrls, peerTls } = config;
   if (autoMembership === undefined) return;
   if (config.initialCluster.length > 1 || config.initialClusterState !== 'new' || config.rejoin === true)
     invalid('members-file: replaces --initial-cluster, --initial-cluster-state and --rejoin: remove them');
   if (listenPeerUrls.length === 0) invalid('members-file: requires a peer port: set --listen-peer-urls');
   const isMutualTls = listenPeerUrls.every((url) => url.isSecure) && peerTls?.trustedCaFile !== undefined && peerTls.isSelfSigned !== true;
-  if (!isMutualTls && autoMembership.secretFile === undefined)
+  if (!isMutualTls && peerSecretFileOf(config) === undefined)
     invalid(
       'members-file: a peer must prove that it belongs to the cluster: set --peer-secret-file, or use https peer URLs with --peer-trusted-ca-file',
     );

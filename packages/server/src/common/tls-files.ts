@@ -175,7 +175,8 @@ export class TlsFiles {
   async #recheckConnections(logger: Logger): Promise<void> {
     for (const connection of [...this.#connections]) {
       const reason = connection.recheck(this.#trust);
-      if (reason !== undefined) logger.warn('closed a connection whose certificate is no longer accepted', { remote: connection.remote, reason });
+      if (reason !== undefined)
+        logger.warn('closed a connection whose certificate is no longer accepted', { remote: connection.remote, reason });
       await this.#env.timers.yield();
     }
   }

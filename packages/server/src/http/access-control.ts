@@ -109,7 +109,9 @@ function isFromClientLibrary(request: HttpRequest, origin: string, host: string)
   if (authority === undefined) return true;
   // WebSocket libraries send the server itself as the origin, and so does a page after DNS rebinding. Such a page can
   // replace the browser's headers in an ordinary request, but not in a WebSocket handshake.
-  return request.headers['sec-websocket-key'] !== undefined && [hostnameOf(host), 'localhost'].includes(hostnameOf(authority.toLowerCase()));
+  return (
+    request.headers['sec-websocket-key'] !== undefined && [hostnameOf(host), 'localhost'].includes(hostnameOf(authority.toLowerCase()))
+  );
 }
 
 /** Normalizes a URL to an origin as browsers send it, without the default port or a path. */

@@ -68,7 +68,8 @@ export function metricsHandlers(sources: MetricsSources): { readonly forClients:
     };
   // A page on another site can point its own host name at this member. A scraper may use any name.
   const isOwnHost = ownHostTest(context.config);
-  const mayBeRebound = (request: HttpRequest): boolean => isFromBrowser(request) && !isOwnHost(hostnameOf(String(request.headers['host']).toLowerCase()));
+  const mayBeRebound = (request: HttpRequest): boolean =>
+    isFromBrowser(request) && !isOwnHost(hostnameOf(String(request.headers['host']).toLowerCase()));
   return { forClients: handler((request) => !mayBeRebound(request) && hasFullAccess(context, request)), forMonitors: handler(() => false) };
 }
 

@@ -9,11 +9,12 @@ import { authpb, etcdserverpb as pb } from '@distrokv/proto';
 import type { StorageSizes } from '@distrokv/server';
 import { pick, shuffled } from '../random-choice.ts';
 import { Violation } from '../violation.ts';
-import { startCluster, untilHealthy, untilLeader } from '../world/health.ts';
+import { untilHealthy, untilLeader } from '../world/health.ts';
 import { Session } from '../world/session.ts';
 import type { World } from '../world/world.ts';
 import { LIFECYCLE_EVENTS } from './lifecycle-events.ts';
 import type { Machine } from '../world/machine.ts';
+import { SECRET as PEER_SECRET, SECRET_FILE } from '../world/members-file.ts';
 import { SECRET, SECRET_KEY, SECRET_LEASE, expectDenied } from '../workload/access-probes.ts';
 
 const PASSWORD = 'correct horse';
@@ -33,7 +34,13 @@ export async function accessScenario(cluster: World): Promise<void> {
     recentBytes: 16 << 10,
     keptEntries: pick(random, [5, 5000]),
   };
-  await startCluster(cluster, 3, sizes);
+  for (let index = 0; index < 3; index++) {
+    // With authentication, only a member that has the peer secret may rejoin.
+    const machine = cluster.addMachine(3, sizes, { peerSecretFile: SECRET_FILE });
+    machine.files.set(SECRET_FILE, PEER_SECRET);
+    machine.start();
+  }
+  await untilHealthy(cluster);
   await enableAuthentication(cluster);
   // A member cannot enforce authentication until it has applied the entry that enables it.
   await untilHealthy(cluster);

@@ -172,7 +172,7 @@ export class DirectTransport {
       );
       const other = others[this.#joinAttempts++ % others.length];
       try {
-        const identity = await this.#request(process, other, (peer) => peer.onJoin(urls, replace));
+        const identity = await this.#request(process, other, (peer) => peer.onJoin(urls, replace, true));
         this.#host.trace.note(config.name, `joined through ${other?.name}`);
         return identity;
       } catch (error) {

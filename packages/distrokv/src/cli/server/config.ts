@@ -67,6 +67,7 @@ export function buildServerSetup(settings: Settings, hostAddress: string, variab
   const initialAdvertisePeerUrls = read.urls('initial-advertise-peer-urls') ?? defaultPeerUrls(read, listenPeerUrls, hostAddress);
   const dataDirectory = resolve(read.text('data-dir') ?? defaultDataDirectory(name));
   const walDirectory = read.text('wal-dir');
+  const peerSecretFile = read.text('peer-secret-file');
   const quota = read.integer('quota-backend-bytes') ?? 0;
   const config: ServerConfig = {
     name,
@@ -109,6 +110,7 @@ export function buildServerSetup(settings: Settings, hostAddress: string, variab
     maxTxnOps: read.integer('max-txn-ops') ?? serverDefaults.maxTxnOps,
     clientTls: tlsOf(read, '', dataDirectory),
     peerTls: tlsOf(read, 'peer-', dataDirectory),
+    peerSecretFile: peerSecretFile && resolve(peerSecretFile),
     watchProgressNotifyMs: Math.max(100, read.duration('watch-progress-notify-interval') || serverDefaults.watchProgressNotifyMs),
     jwt: jwtOf(read),
     tokenTtlMs: 1000 * (read.integer('auth-token-ttl') || serverDefaults.tokenTtlMs / 1000),
@@ -159,14 +161,14 @@ function auditLogOf(read: SettingsReader): ServerConfig['auditLog'] {
 }
 
 function autoMembershipOf(read: SettingsReader, name: string): ServerConfig['autoMembership'] {
-  const [membersFile, secretFile, stopWaitMs] = [read.text('members-file'), read.text('peer-secret-file'), read.duration('stop-wait')];
+  const [membersFile, stopWaitMs] = [read.text('members-file'), read.duration('stop-wait')];
   if (membersFile === undefined) {
-    if (secretFile !== undefined || stopWaitMs !== undefined) throw usage('peer-secret-file and stop-wait require --members-file');
+    if (stopWaitMs !== undefined) throw usage('stop-wait requires --members-file');
     return undefined;
   }
   if ((initialClusterOf(read, name) ?? read.text('discovery-srv') ?? read.text('discovery-token')) !== undefined)
     throw usage('members-file: replaces --initial-cluster and discovery: remove them');
-  return { membersFile: resolve(membersFile), secretFile: secretFile && resolve(secretFile), stopWaitMs };
+  return { membersFile: resolve(membersFile), stopWaitMs };
 }
 
 function backupOf(read: SettingsReader, variables: Host['env']): BackupSettings | undefined {

@@ -94,7 +94,7 @@ export const flagTable: Readonly<Record<ServerFlagName, FlagRow>> = {
     'cluster',
     'FILE',
     '',
-    'path to a secret of at least 16 bytes that all members share; --members-file requires it unless peers use mutual TLS',
+    'path to a secret of at least 16 bytes that all members share, which closes the peer port to others; --members-file requires it unless peers use mutual TLS',
   ),
   'stop-wait': duration(
     'cluster',
@@ -216,7 +216,12 @@ export const flagTable: Readonly<Record<ServerFlagName, FlagRow>> = {
     'false',
     "skip checking a connecting peer's address against the subject alternative names (SAN) of its certificate",
   ),
-  'feature-gates': list('TLS', 'GATES', '', "etcd's feature gates; only SetMemberLocalAddr=true has an effect: TLS connections to peers come from the advertised IP address"),
+  'feature-gates': list(
+    'TLS',
+    'GATES',
+    '',
+    "etcd's feature gates; only SetMemberLocalAddr=true has an effect: TLS connections to peers come from the advertised IP address",
+  ),
   'peer-auto-tls': boolean(
     'TLS',
     'false',

@@ -50,7 +50,11 @@ export function isProtection({ name, group }: ServerFlag): boolean {
  * `given` has the settings from every source, known or not, and `values` those that take effect. Throws CommandError
  * `usage`.
  */
-export function rejectLostProtections(given: readonly RawSetting[], values: ReadonlyMap<ServerFlagName, RawSetting>, configFile?: string): void {
+export function rejectLostProtections(
+  given: readonly RawSetting[],
+  values: ReadonlyMap<ServerFlagName, RawSetting>,
+  configFile?: string,
+): void {
   const isOn = (flag: ServerFlag): boolean => turnsOn(flag, values.get(flag.name)?.value ?? '');
   for (const setting of given) {
     const { value, source } = setting;
@@ -64,7 +68,9 @@ export function rejectLostProtections(given: readonly RawSetting[], values: Read
     if (!turnsOn(flag, value)) continue;
     if (known === undefined) throw usage(`${source}: unknown setting, which would be ignored; set ${flag.name} instead, or remove it`);
     if (configFile !== undefined)
-      throw usage(`${source}: would be ignored because the config file ${configFile} is in use; set ${flag.name} in that file, or remove it`);
+      throw usage(
+        `${source}: would be ignored because the config file ${configFile} is in use; set ${flag.name} in that file, or remove it`,
+      );
   }
 }
 

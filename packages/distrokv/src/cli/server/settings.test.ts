@@ -171,14 +171,23 @@ test('a backup key file applies from any source, and a misspelled one is an erro
     assert.deepEqual([values.get('backup-key-file')?.value, warnings], ['/key', []]);
   }
   assert.equal((await gather({ flags, file: `${file}backup-key-file: /own`, env })).values.get('backup-key-file')?.value, '/own');
-  await assert.rejects(gather({ flags, file: `${file}backup_key_file: /key` }), /unknown setting, which would be ignored; set backup-key-file/);
-  await assert.rejects(gather({ flags, file, env: { DISTROKV_BACKUP_KEY: 'k' } }), /unknown setting, which would be ignored; set backup-key-file/);
+  await assert.rejects(
+    gather({ flags, file: `${file}backup_key_file: /key` }),
+    /unknown setting, which would be ignored; set backup-key-file/,
+  );
+  await assert.rejects(
+    gather({ flags, file, env: { DISTROKV_BACKUP_KEY: 'k' } }),
+    /unknown setting, which would be ignored; set backup-key-file/,
+  );
 });
 
 test('a config file hides no protection', async () => {
   const protections = serverFlags.filter((flag) => isProtection(flag) && flag.name !== 'backup-key-file');
   for (const name of ['root-password-file', 'backup-to', 'backup-keep', 'client-cert-auth', 'peer-secret-file', 'hold-feature-level'])
-    assert.ok(protections.some((flag) => flag.name === name), name);
+    assert.ok(
+      protections.some((flag) => flag.name === name),
+      name,
+    );
   for (const { name, kind } of protections) {
     const [value, flags] = [kind === 'boolean' ? 'true' : '7', { 'config-file': 'f' }];
     const message = new RegExp(`: would be ignored because the config file f is in use; set ${name} in that file`);

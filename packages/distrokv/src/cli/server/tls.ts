@@ -25,7 +25,16 @@ export function tlsOf(read: SettingsReader, prefix: '' | 'peer-', dataDirectory:
   if (prefix === '') return { certFile: files[0], keyFile: files[1], ...verification, limits };
   const [clientCertFile, clientKeyFile] = filePair(read, 'peer-client-cert-file', 'peer-client-key-file') ?? files;
   const checkClientAddress = read.boolean('peer-skip-client-san-verification') !== true;
-  return { certFile: files[0], keyFile: files[1], clientCertFile, clientKeyFile, checkClientAddress, ...localAddressOf(read), ...verification, limits };
+  return {
+    certFile: files[0],
+    keyFile: files[1],
+    clientCertFile,
+    clientKeyFile,
+    checkClientAddress,
+    ...localAddressOf(read),
+    ...verification,
+    limits,
+  };
 }
 
 /** With this gate of etcd, a member that has several addresses connects from the advertised one, which its certificate names. */

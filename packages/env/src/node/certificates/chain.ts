@@ -82,7 +82,8 @@ export function revocableIn(chain: readonly X509Certificate[], anchors: readonly
 /** Returns the certificate at which `chain` reaches one of the anchors, if it does. */
 export function lastBelowAnchors(chain: readonly X509Certificate[], anchors: readonly Anchor[]): X509Certificate | undefined {
   for (const [i, certificate] of chain.entries()) {
-    if (anchors.some(({ certificate: anchor }) => anchor.raw.equals(certificate.raw) || isIssuedBy(certificate, anchor))) return certificate;
+    if (anchors.some(({ certificate: anchor }) => anchor.raw.equals(certificate.raw) || isIssuedBy(certificate, anchor)))
+      return certificate;
     const issuer = chain[i + 1];
     if (issuer === undefined || !isIssuedBy(certificate, issuer) || !isValidNow(issuer)) break;
   }

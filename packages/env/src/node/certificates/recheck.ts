@@ -8,13 +8,22 @@ import { anchorsIn, lastBelowAnchors } from './chain.ts';
 import { createCertificateCheck } from './rules.ts';
 
 /** `ca` is the CA file against which the handshake has verified `chain`. */
-export function verifiedConnection(socket: TLSSocket, remote: string, chain: readonly X509Certificate[], ca: Uint8Array | undefined): VerifiedConnection {
+export function verifiedConnection(
+  socket: TLSSocket,
+  remote: string,
+  chain: readonly X509Certificate[],
+  ca: Uint8Array | undefined,
+): VerifiedConnection {
   // A parsed certificate takes several times the memory.
   const encoded = chain.map(({ raw }) => raw);
   return {
     remote,
     recheck(trust) {
-      const reason = rejectionOf(encoded.map((raw) => new (nodeCrypto().X509Certificate)(raw)), ca, trust);
+      const reason = rejectionOf(
+        encoded.map((raw) => new (nodeCrypto().X509Certificate)(raw)),
+        ca,
+        trust,
+      );
       if (reason !== undefined) socket.destroy();
       return reason;
     },

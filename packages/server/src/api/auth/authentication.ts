@@ -15,7 +15,7 @@
 // Each member decides from its own copy of the state, which may lag. A member therefore serves nothing until it is
 // ready (`consensus/replica/readiness.ts`), and it catches up before it rejects a token that is newer than its state.
 //
-// Authentication protects only the client port. The peer port needs client certificates (`peer-port-warning.ts`).
+// Authentication protects only the client port. The peer port needs certificates or the peer secret (`peer-port-warning.ts`).
 //
 // This file assembles the parts for one member.
 import type { Env, Logger } from '@distrokv/env';
@@ -52,7 +52,7 @@ export class Authentication {
   readonly failedLogins: FailedLoginLog;
   /** Undefined without `--root-password-file`. */
   readonly rootPassword: RootPassword | undefined;
-  readonly #auth: Auth;
+  readonly #store: Store;
   readonly #peerPortWarning: string | undefined;
 
   constructor({ env, logger, config, store, replica, tokens, issued }: AuthenticationOptions) {
@@ -70,7 +70,7 @@ export class Authentication {
     const path = config.rootPasswordFile;
     this.rootPassword =
       path === undefined ? undefined : new RootPassword({ env, logger, path, auth: store.auth, passwords: this.passwords, replica });
-    this.#auth = store.auth;
+    this.#store = store;
     this.#peerPortWarning = peerPortWarning(config);
     const warn = (): void => this.warnings.forEach((warning) => logger.warn(warning));
     store.auth.listen({ onSwitch: warn });
@@ -79,7 +79,8 @@ export class Authentication {
 
   /** Settings that undermine authentication. They do not make the member unhealthy. */
   get warnings(): string[] {
-    return this.#auth.isOn && this.#peerPortWarning !== undefined ? [this.#peerPortWarning] : [];
+    const { auth, cluster } = this.#store;
+    return auth.isOn && !cluster.requiresPeerSecret && this.#peerPortWarning !== undefined ? [this.#peerPortWarning] : [];
   }
 
   async stop(): Promise<void> {

@@ -31,12 +31,12 @@ test('MemberRemove: the last voter cannot be removed, with or without strict rec
     await replicas.time.settle();
     await rejected;
     const unknown = assert.rejects(
-      service.join(['http://m2:1'], false),
+      service.join(['http://m2:1'], false, true),
       /^GrpcError: no member has the peer URLs http:\/\/m2:1; member 1 was added at http:\/\/m1:1 and .* run "distrokv member update 1 --peer-urls=http:\/\/m2:1"$/,
     );
     await replicas.time.settle();
     await unknown;
-    const joined = assert.rejects(service.join(['http://m1:1'], true), /member ID already exist/);
+    const joined = assert.rejects(service.join(['http://m1:1'], true, true), /member ID already exist/);
     await replicas.time.settle();
     await joined;
   }

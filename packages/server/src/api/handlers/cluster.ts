@@ -162,7 +162,7 @@ export class ClusterService {
   }
 
   /** Returns the cluster ID and member ID for a joining member; see `consensus/membership/join.ts`. */
-  async join(advertised: readonly string[], replace: boolean): Promise<JoinedAs> {
+  async join(advertised: readonly string[], replace: boolean, isProven: boolean): Promise<JoinedAs> {
     checkUrls(advertised);
     this.#checkIsManual();
     const { env, replica, peers, store, clusterId } = this.#context;
@@ -182,6 +182,12 @@ export class ClusterService {
     // The member has run before, and two processes must not share an ID. The member that serves this call has evidently
     // not lost its disk.
     if (!replace || existing.id === this.#context.memberId) throw new ApiError('member-exists');
+    // Otherwise anybody could get all data while a member is down.
+    if (store.auth.isOn && !isProven)
+      throw new GrpcError(
+        'unauthenticated',
+        `authentication is enabled, so a rejoin needs a peer certificate or --peer-secret-file on every member; without them, run "distrokv member remove ${hexId(existing.id)}" and "distrokv member add ${existing.name || 'NAME'} --peer-urls=${peerURLs.join()}" as root, and start the member on an empty directory without --rejoin`,
+      );
     // The operator may have named a member that is running and healthy. A connection briefly outlives a machine that
     // has vanished, so the joining member retries.
     if (peers.connectedSinceMs(memberId(existing.id)) !== undefined)

@@ -11,6 +11,7 @@ import { peer as pb } from '@distrokv/proto';
 import type { ServerConfig } from '../../common/config.ts';
 import { ServerError } from '../../common/errors.ts';
 import { type DialOptions, dial, targetOf } from '../peers/address.ts';
+import { type PeerAuth, callerAuth } from '../peers/peer-auth.ts';
 import { peerTimeoutMs } from '../../common/peer-timeouts.ts';
 import type { LogIdentity } from '../raft-log/codec.ts';
 import { knownPeerUrls } from './peers-file.ts';
@@ -27,6 +28,7 @@ export async function joinCluster({ config, env, logger }: { config: ServerConfi
   if (others.length === 0) throw cannotJoin('--initial-cluster lists no other member: add a running member as NAME=http://HOST:PORT');
   const files = config.peerTls && (await TlsFiles.open(env, config.peerTls));
   const dialOptions = { env, electionMs: config.electionMs, tls: () => files?.client };
+  const auth = await callerAuth({ env, config });
   // The errors of the latest round. A rejection is reported in preference to an unavailable peer.
   let [rejection, outage] = ['', ''];
   for (let round = 0; round < ROUNDS; round++) {
@@ -36,9 +38,10 @@ export async function joinCluster({ config, env, logger }: { config: ServerConfi
     rejection = '';
     for (const url of others) {
       try {
-        return await requestJoin(url, config, dialOptions);
+        return await requestJoin(url, config, dialOptions, auth);
       } catch (error) {
         const reason = `${url}: ${messageOf(error)}`;
+        if (error instanceof GrpcError && error.code === 'unauthenticated') throw cannotJoin(reason);
         if (error instanceof GrpcError && (error.code === 'unavailable' || error.code === 'deadline-exceeded')) outage = reason;
         else rejection = reason;
         logger.warn('join request failed', { url, reason: messageOf(error) });
@@ -55,9 +58,10 @@ function cannotJoin(reason: string): ServerError {
   return new ServerError('cannot-join', `cannot join the running cluster: ${reason}`);
 }
 
-async function requestJoin(url: string, config: ServerConfig, dialOptions: DialOptions): Promise<LogIdentity> {
+async function requestJoin(url: string, config: ServerConfig, dialOptions: DialOptions, auth: PeerAuth): Promise<LogIdentity> {
   const channel = dial(targetOf(url), dialOptions);
   try {
+    await auth.introduce(channel, targetOf(url));
     const request = { peerUrls: config.initialAdvertisePeerUrls.map(({ text }) => text), replace: config.rejoin === true };
     const response = await channel.unary(pb.Peer.methods.join, request, { timeoutMs: peerTimeoutMs('join', config.electionMs) });
     return { clusterId: clusterId(response.clusterId), memberId: memberId(response.memberId) };

@@ -11,11 +11,13 @@ import { GrpcError } from '@distrokv/grpc';
 import { peer as pb } from '@distrokv/proto';
 import { type DialOptions, dial, targetsOf, urlOf } from './address.ts';
 import { formatRejection } from './handshake.ts';
+import type { PeerAuth } from './peer-auth.ts';
 import { peerTimeoutMs } from '../../common/peer-timeouts.ts';
 import { type PeerDirectory, currentTargetsOf } from './transport.ts';
 
 export interface CopyCheckOptions extends DialOptions {
   readonly directory: PeerDirectory;
+  readonly auth?: PeerAuth | undefined;
   readonly hello: () => pb.PeerHello;
   readonly isConnected: (member: MemberId) => boolean;
   /** Runs the checks of `handshake.ts` on the process that a probe has found. */
@@ -50,7 +52,7 @@ export class CopyCheck {
     const hasRival = (): boolean => isConnected(member) && (this.#runs.get(member) ?? run) !== run;
     if (isRegistered && !hasRival()) return undefined;
 
-    const hellos = await Promise.all(currentTargetsOf(address).map((target) => this.#probe(target)));
+    const hellos = await Promise.all(currentTargetsOf(address).map((target) => this.#probe(target, member)));
     if (this.#closing.signal.aborted) return 'this member is stopping';
     const occupant = hellos.find((hello) => hello?.memberId === member);
     if (occupant?.run === run) return undefined;
@@ -65,11 +67,13 @@ export class CopyCheck {
   }
 
   /** Returns the hello of the member of this cluster that responds at `target`, if any. */
-  async #probe(target: string): Promise<pb.PeerHello | undefined> {
+  async #probe(target: string, member: MemberId): Promise<pb.PeerHello | undefined> {
     const channel = dial(target, this.#options);
     try {
       const timeoutMs = peerTimeoutMs('query', this.#options.electionMs);
-      const stream = channel.stream(pb.Peer.methods.exchange, { timeoutMs, signal: this.#closing.signal });
+      const within = { timeoutMs, signal: this.#closing.signal };
+      await this.#options.auth?.introduce(channel, target, member, within);
+      const stream = channel.stream(pb.Peer.methods.exchange, within);
       stream.send({ messages: [], hello: { ...this.#options.hello(), startNumber: 0, run: 0, peerUrls: [] } });
       for await (const { hello } of stream.responses) if (hello !== undefined) return hello;
     } catch (error) {

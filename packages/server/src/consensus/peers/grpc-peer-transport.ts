@@ -1,4 +1,7 @@
 // The gRPC implementation of `PeerTransport`: the peer listeners and the outgoing connections to other members.
+import type { Timer } from '@distrokv/env';
+import { PeerSecret } from '../../common/peer-secret.ts';
+import { PeerAuth } from './peer-auth.ts';
 import { budgetOf } from '../../common/memory-budget.ts';
 import { Peers } from './peers.ts';
 import { SNAPSHOT_WINDOW } from './snapshot-stream.ts';
@@ -17,6 +20,9 @@ const maxReceiveBytes = PEER_BATCH_BYTES + budgetOf(Infinity).proposalQueueBytes
 
 export function grpcPeerTransport(options: PeerOptions, { config, env, logger, http2 }: ListenerOptions): PeerTransport {
   let tls: TlsFiles | undefined;
+  let reloading: Timer | undefined;
+  const secret = new PeerSecret(env, config);
+  const auth = new PeerAuth({ env, config }, secret, () => options.requiresSecret?.() === true);
   const maxQueuedBytes = budgetOf(config.memoryLimitBytes).peerQueueBytes;
   const peers = new Peers({
     ...options,
@@ -24,6 +30,7 @@ export function grpcPeerTransport(options: PeerOptions, { config, env, logger, h
     logger,
     maxReceiveBytes,
     maxQueuedBytes,
+    auth,
     electionMs: config.electionMs,
     tls: () => tls?.client,
   });
@@ -50,12 +57,17 @@ export function grpcPeerTransport(options: PeerOptions, { config, env, logger, h
     compare: (peer, comparison) => peers.compare(peer, comparison),
     promote: (leader, learner) => peers.promote(leader, learner),
     renew: (leader, request) => peers.renew(leader, request),
+    ...(secret.isSet && { hasSecret: (peer) => peers.hasSecret(peer) }),
+    enforceSecret: () => env.timers.defer(() => auth.enforce()),
     certificates: () => tls?.certificates ?? [],
     async listen() {
+      await secret.load();
+      if (secret.isSet) reloading = secret.watch(logger);
       tls = config.peerTls && (await TlsFiles.open(env, config.peerTls));
       await listenOn([{ server, urls: config.listenPeerUrls }], config, tls, logger);
     },
     async close() {
+      reloading?.cancel();
       tls?.close();
       await peers.close();
       await server.close({ graceMs: 0 });

@@ -6,6 +6,7 @@ import { type ClientTls, type Env, type Logger, NetError, type Timer, interrupti
 import { GrpcError, type Channel, type ClientStream } from '@distrokv/grpc';
 import { peer as pb } from '@distrokv/proto';
 import { dial } from './address.ts';
+import type { PeerAuth } from './peer-auth.ts';
 import { EMPTY_BATCH, SilenceDetector, ackIntervalMsOf } from './silence-detector.ts';
 import { peerTimeoutMs } from '../../common/peer-timeouts.ts';
 
@@ -21,6 +22,7 @@ export interface LinkOptions {
   readonly logger: Logger;
   readonly hello: () => pb.PeerHello;
   readonly peerId: bigint;
+  readonly auth?: PeerAuth | undefined;
   readonly maxReceiveBytes: number;
   readonly electionMs: number;
   /** Checks the peer's hello. Returns the reason to reject the peer, or undefined to accept it. */
@@ -163,12 +165,13 @@ export class PeerLink {
 
   /** Connects to `target` and resolves when the stream has ended. Returns whether the handshake succeeded. */
   async #connectTo(target: string): Promise<boolean> {
-    const { logger, peerId, onFailure, onRefused } = this.#options;
+    const { logger, peerId, auth, onFailure, onRefused } = this.#options;
     const channel = dial(target, this.#options);
     this.#channel = channel;
     this.#target = target;
     let wasOpen = false;
     try {
+      using _tolerated = auth && !(await auth.introduce(channel, target, peerId)) ? auth.tolerate(() => channel.close()) : undefined;
       await this.#runStream(channel, target, () => {
         wasOpen = true;
         this.#loggedFailures.clear();

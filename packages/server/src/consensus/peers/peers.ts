@@ -10,7 +10,7 @@
 // open.
 import { type LogIndex, type MemberId, RELEASE, hexId, logIndex, memberId } from '@distrokv/base';
 import type { ClientTls, Env, Logger, Timer } from '@distrokv/env';
-import { GrpcError, type Server, type ServerStream } from '@distrokv/grpc';
+import { GrpcError, type Handlers, type Server, type ServerStream } from '@distrokv/grpc';
 import { ApiError, OWN_LEVEL } from '@distrokv/mvcc';
 import { peer as pb } from '@distrokv/proto';
 import type { Message } from '@distrokv/raft';
@@ -23,6 +23,7 @@ import { CopyCheck } from './copy-check.ts';
 import { checkCluster, parseRejection, formatRejection } from './handshake.ts';
 import { queryStanding, standingToProto } from './bootstrap-query.ts';
 import { Outbound } from './outbound.ts';
+import type { PeerAuth } from './peer-auth.ts';
 import { estimateMessageBytes } from './peer-traffic.ts';
 import { acknowledgeData } from './silence-detector.ts';
 import { borrowSnapshot, lendSnapshot, offerSnapshot, receiveSnapshot } from './snapshot-stream.ts';
@@ -52,6 +53,8 @@ export interface PeersOptions extends PeerOptions {
   readonly electionMs?: number;
   /** The size limit of each peer's send queue. Defaults to 32 MiB. */
   readonly maxQueuedBytes?: number | undefined;
+  /** Absent from tests that need no authentication. */
+  readonly auth?: PeerAuth;
   /** Returns this member's TLS options for https targets. */
   readonly tls: () => Omit<ClientTls, 'protocols'> | undefined;
 }
@@ -109,7 +112,8 @@ export class Peers implements PeerSender {
 
   /** Registers the Peer service on `server`. */
   serve(server: Server): void {
-    server.addService(pb.Peer, {
+    const { auth, memberId: localId } = this.#options;
+    const handlers: Handlers<typeof pb.Peer> = {
       exchange: (stream) => this.#receive(stream),
       snapshot: (stream) =>
         receiveSnapshot(
@@ -119,8 +123,8 @@ export class Peers implements PeerSender {
         ),
       borrow: (stream) => lendSnapshot(stream, (hello) => this.#checkHello(hello), this.#options.onBorrow),
       compare: async (comparison) => await withGrpcStatus(this.#options.onCompare(comparison)),
-      join: async ({ peerUrls, replace }) => {
-        const identity = await withGrpcStatus(this.#options.onJoin(peerUrls, replace));
+      join: async ({ peerUrls, replace }, call) => {
+        const identity = await withGrpcStatus(this.#options.onJoin(peerUrls, replace, auth?.isMember(call) === true));
         this.#outbound.get(memberId(identity.memberId))?.onJoin();
         return identity;
       },
@@ -138,7 +142,8 @@ export class Peers implements PeerSender {
       meet: async ({ clusterId, memberId: requester }) => ({
         standing: standingToProto[await this.#options.onBootstrapCheck(clusterId, memberId(requester))],
       }),
-    });
+    };
+    server.addService(pb.Peer, auth?.guard(localId, handlers) ?? handlers);
   }
 
   /** Closes the connections to and from `member`, which forces a new handshake in both directions. */
@@ -148,8 +153,8 @@ export class Peers implements PeerSender {
   }
 
   /** Asks a peer whether this member, whose data directory is empty, has participated before. */
-  meet({ targets }: PeerAddress): Promise<Standing> {
-    return queryStanding(targets, this.#options);
+  meet(other: PeerAddress): Promise<Standing> {
+    return queryStanding(other, this.#options);
   }
 
   update(peers: readonly PeerAddress[]): void {
@@ -178,6 +183,7 @@ export class Peers implements PeerSender {
       logger,
       hello: () => this.#hello(),
       peerId,
+      auth: this.#options.auth,
       maxReceiveBytes,
       maxQueuedBytes,
       electionMs,
@@ -282,9 +288,16 @@ export class Peers implements PeerSender {
       if (target === undefined) throw notConnected(sender);
       const channel = dial(target, this.#options);
       signal.addEventListener('abort', () => channel.close());
+      await this.#options.auth?.introduce(channel, target, sender);
       return await borrowSnapshot(channel, this.#hello(), logIndex(0), this.#options.env.timers);
     });
     return await this.#options.onSnapshot(striped);
+  }
+
+  /** Rejects with GrpcError. */
+  async hasSecret(peer: MemberId): Promise<boolean> {
+    const target = this.#outboundTo(peer)?.target ?? '';
+    return (await this.#options.auth?.introduce(this.#channelTo(peer), target, peer)) === true;
   }
 
   compare(peer: MemberId, comparison: Comparison): Promise<StateHash> {

@@ -149,6 +149,8 @@ export interface PeerOptions {
   readonly isRemoved: (member: MemberId) => boolean;
   /** Whether this member's cluster was forced, and so supersedes the one that its removed members belong to. */
   readonly wasForced: () => boolean;
+  /** Whether the store has recorded that peers must prove that they have the peer secret. */
+  readonly requiresSecret?: () => boolean;
   /** Called when a peer reports that this member was removed. */
   readonly onRemoved: () => void;
   /** Returns the feature level that this member's applied state requires. Peers below it are rejected. */
@@ -164,9 +166,9 @@ export interface PeerOptions {
   readonly onCompare: (comparison: Comparison) => Promise<StateHash>;
   /**
    * Handles a joining member's request for its identity. If `replace` is set, it replaces the member that has these
-   * URLs. Rejects with ApiError or GrpcError.
+   * URLs. `isProven` says that it has a peer certificate or the peer secret. Rejects with ApiError or GrpcError.
    */
-  readonly onJoin: (peerUrls: readonly string[], replace: boolean) => Promise<JoinedAs>;
+  readonly onJoin: (peerUrls: readonly string[], replace: boolean, isProven: boolean) => Promise<JoinedAs>;
   /** Handles a peer's request for this member's status, for the dashboard. */
   readonly onObserve?: (request: pb.ObserveRequest) => pb.ObserveResponse;
   /** Handles a survey of automatic membership. Absent if the member runs without it. Throws GrpcError. */
@@ -233,6 +235,10 @@ export interface PeerTransport extends PeerSender {
    * version is too old.
    */
   observe?(member: MemberId, request: pb.ObserveRequest): Promise<pb.ObserveResponse>;
+  /** Asks a peer to prove that it has this member's secret. Rejects with GrpcError. Absent without a secret. */
+  hasSecret?(peer: MemberId): Promise<boolean>;
+  /** Call it when `requiresSecret` has become true. It ends what has been admitted without a proof. */
+  enforceSecret?(): void;
   /** Requests a peer's state hash. Rejects with GrpcError. */
   compare?(peer: MemberId, comparison: Comparison): Promise<StateHash>;
   /** Returns the validity of the certificates in use. Absent from transports without ports. */
