@@ -6,6 +6,7 @@ import fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, after, before, describe, test } from 'node:test';
+import { createClient } from '@distrokv/client';
 import { underLoad } from '../support/kubernetes/load.ts';
 import type { StatefulSet } from '../support/kubernetes/objects.ts';
 import { type Kubernetes, Release, chart, chartOf, productionValues, startKubernetes } from '../support/kubernetes/release.ts';
@@ -127,6 +128,33 @@ describe('on a Kubernetes control plane', { skip, timeout: 800_000 }, () => {
     await assert.rejects(release.membersFile(), /not found/);
   });
 
+  test('a new release gets a root password and keeps it, and one that exists without a password gets none', async () => {
+    await using release = await Release.prepare(kubernetes, 'generated');
+    const anonymous = createClient({ endpoints: ['http://store-0.store-members.generated.svc:2379'], requestTimeoutMs: 60_000 });
+    const expectClosed = async (): Promise<void> => {
+      await release.client.put('key', 'value');
+      await assert.rejects(anonymous.put('key', 'other'), /user name is empty/);
+    };
+    await release.install({ members: 1 });
+    await expectClosed();
+    assert.match(await release.pod(0).exec('distrokv', 'get', 'key', '--command-timeout=60s'), /value/);
+    await release.upgrade('podLabels.restart=now');
+    await release.uninstall({ keepVolumes: true });
+    await release.install({ members: 1 });
+    await expectClosed();
+    await anonymous.close();
+
+    await using open = await Release.prepare(kubernetes, 'open');
+    const hasPassword = async (): Promise<boolean> =>
+      (await kubernetes.plane.helm('get', 'manifest', 'store', '--namespace=open')).includes('--root-password-file');
+    await open.install({ members: 1, auth: { generate: false } });
+    await open.upgrade('auth.generate=true');
+    assert.equal(await hasPassword(), false);
+    await open.uninstall({ keepVolumes: true });
+    await open.install({ members: 1 });
+    assert.equal(await hasPassword(), false);
+  });
+
   test('a failed upgrade removes no member, and a rollback does not return to the restore Job', async () => {
     await using release = await Release.prepare(kubernetes, 'guarded');
     const helm = (...args: string[]): Promise<string> => kubernetes.plane.helm(...args, '--namespace=guarded');
@@ -160,18 +188,20 @@ describe('on a Kubernetes control plane', { skip, timeout: 800_000 }, () => {
   if (!isSoak) return;
 
   test(
-    'an installation of the previous release is upgraded with its values, one pod at a time',
+    'an installation of the previous release is upgraded with its values, and rolled back, one pod at a time',
     { skip: 'missing' in released && released.missing },
     async () => {
       await using release = await Release.prepare(kubernetes, 'earlier');
       await release.install({ image: { tag: 'previous' }, copies: { claim: 'copies' } }, chartOf(kubernetes, previousRelease));
       await underLoad(release.client, load, async () => {
+        await release.upgrade('image.tag=next', 'args={--hold-feature-level}');
+        await release.rollback(1);
         await release.upgrade('image.tag=next');
         // The new member needs the same generated secret as the others, so this also shows that an upgrade keeps it.
         await release.upgrade('members=4');
       });
       assert.deepEqual(
-        release.pods.slice(3).map(({ pod }) => pod.metadata.name),
+        release.pods.slice(9).map(({ pod }) => pod.metadata.name),
         ['store-2', 'store-1', 'store-0', 'store-3'],
       );
     },

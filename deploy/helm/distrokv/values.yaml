@@ -61,6 +61,9 @@ tls:
 auth:
   # An existing Secret whose entry `password` is the password of root. If set, authentication is enabled.
   secret: ''
+  # Whether a new release that has neither that Secret nor TLS on the client port gets a generated password, in the
+  # Secret NAME-generated-auth. If false, every pod can use such a release. It has no effect under `helm template`.
+  generate: true
 
 auditLog:
   # Each member keeps an audit log of at most 1,000 MiB in /data/audit, on its own volume.

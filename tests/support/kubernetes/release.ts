@@ -189,12 +189,13 @@ export class Release implements AsyncDisposable {
   async #connect(): Promise<Client> {
     const { items } = await this.#kubernetes.plane.call<{ items: DataObject[] }>('GET', `${this.#core}/secrets`);
     const files = items.find(({ metadata }) => metadata.name === `${NAME}-client-tls`)?.data;
+    const generated = items.find(({ metadata }) => metadata.name === `${NAME}-generated-auth`)?.data?.['password'];
     const pem = (name: string): Uint8Array => Buffer.from(files?.[name] ?? '', 'base64');
     return createClient({
       endpoints: [0, 1, 2].map((i) => `${files ? 'https' : 'http'}://${NAME}-${i}.${NAME}-members.${this.#namespace}.svc:2379`),
       ...(files && { tls: { ca: pem('ca.crt'), cert: pem('tls.crt'), key: pem('tls.key') } }),
       username: 'root',
-      password: PASSWORD,
+      password: generated === undefined ? PASSWORD : atob(generated),
     });
   }
 

@@ -18,6 +18,26 @@ app.kubernetes.io/instance: {{ include "distrokv.name" . }}
 {{- (.Values.tls).peerSecret | default (((.Values.tls).certManager).peer | empty | ternary "" (print (include "distrokv.name" .) "-peer-tls")) }}
 {{- end }}
 
+{{/* The Secret with the password of root. The result is empty if the chart does not enable authentication. */}}
+{{- define "distrokv.auth-secret" }}{{ (.Values.auth).secret | default (include "distrokv.generated-auth" .) }}{{ end }}
+
+{{/*
+The name of the Secret that the chart generates, if any. A release gets one if it is new and nothing else protects its
+client port, and then keeps it. Under `helm template`, `lookup` returns nothing, so no release is known to be new.
+*/}}
+{{- define "distrokv.generated-auth" }}
+{{- $name := include "distrokv.name" . }}
+{{- $hasOwn := or (.Values.auth).secret (regexMatch "(?i)root[-_]password[-_]file" (toJson (list .Values.args .Values.extraEnv))) }}
+{{- if and (dig "generate" true (.Values.auth | default dict)) (not $hasOwn) (lookup "apps/v1" "StatefulSet" .Release.Namespace "") }}
+{{- $exists := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- range $i := until (int .Values.members) }}
+{{- $exists = or $exists (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-%d" $name $i)) }}
+{{- end }}
+{{- $secret := print $name "-generated-auth" }}
+{{- if or (lookup "v1" "Secret" .Release.Namespace $secret) (not (or $exists (include "distrokv.client-tls" .))) }}{{ $secret }}{{ end }}
+{{- end }}
+{{- end }}
+
 {{/* The URL scheme of each port. */}}
 {{- define "distrokv.client" }}{{ if include "distrokv.client-tls" . }}https{{ else }}http{{ end }}{{ end }}
 {{- define "distrokv.peer" }}{{ if include "distrokv.peer-tls" . }}https{{ else }}http{{ end }}{{ end }}
@@ -122,7 +142,7 @@ resources: { requests: { storage: {{ .Values.storage.size }} } }
 - { name: DISTROKV_CERT, value: /tls/client/tls.crt }
 - { name: DISTROKV_KEY, value: /tls/client/tls.key }
 {{- end }}
-{{- if (.Values.auth).secret }}
+{{- if include "distrokv.auth-secret" . }}
 - { name: DISTROKV_USER, value: root }
 - { name: DISTROKV_PASSWORD_FILE, value: /secrets/auth/password }
 {{- end }}
@@ -132,7 +152,7 @@ resources: { requests: { storage: {{ .Values.storage.size }} } }
 {{- if include "distrokv.client-tls" . }}
 - { name: client-tls, mountPath: /tls/client, readOnly: true }
 {{- end }}
-{{- if (.Values.auth).secret }}
+{{- if include "distrokv.auth-secret" . }}
 - { name: auth, mountPath: /secrets/auth, readOnly: true }
 {{- end }}
 {{- end }}
@@ -141,7 +161,7 @@ resources: { requests: { storage: {{ .Values.storage.size }} } }
 {{- with include "distrokv.client-tls" . }}
 - { name: client-tls, secret: { secretName: {{ quote . }}, defaultMode: 0440 } }
 {{- end }}
-{{- with (.Values.auth).secret }}
+{{- with include "distrokv.auth-secret" . }}
 - { name: auth, secret: { secretName: {{ quote . }}, defaultMode: 0440, items: [{ key: password, path: password }] } }
 {{- end }}
 {{- end }}

@@ -81,10 +81,12 @@ spec:
             - --peer-key-file=/tls/peer/tls.key
             - --peer-trusted-ca-file=/tls/peer/ca.crt
             - --peer-client-cert-auth
+            # The CA signs only members, and DNS knows the address of a new pod only late.
+            - --peer-skip-client-san-verification
             {{- else }}
             - --peer-secret-file=/secrets/peer/secret
             {{- end }}
-            {{- if (.Values.auth).secret }}
+            {{- if include "distrokv.auth-secret" . }}
             - --root-password-file=/secrets/auth/password
             {{- end }}
             {{- if (.Values.auditLog).enabled }}
