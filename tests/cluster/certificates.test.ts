@@ -109,9 +109,11 @@ test('open connections in both directions end when their certificate is revoked 
   // A stand-in for a learner, which keeps the member's stream open and never dials.
   const learner = createSecureServer(peer).listen(Number(new URL(cluster.peerUrl(1)).port), '127.0.0.1');
   t.after(() => learner.close());
-  learner.on('session', (session) =>
-    session.on('error', () => undefined).on('stream', () => (open.add('peer'), session.on('close', () => open.delete('peer')))),
-  );
+  learner.on('session', (session) => session.on('error', () => undefined));
+  learner.on('stream', (stream) => {
+    open.add('peer');
+    stream.on('error', () => undefined).session?.on('close', () => open.delete('peer'));
+  });
   const tls = { ca: utf8(ours.cert), cert: utf8(alice.cert), key: utf8(alice.key) };
   await using client = createClient({ endpoints: [`https://${cluster.endpoint(0)}`], tls, requestTimeoutMs: 60_000 });
   await client.memberAdd([cluster.peerUrl(1)], { learner: true });

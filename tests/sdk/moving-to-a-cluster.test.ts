@@ -8,11 +8,12 @@ import { test } from 'node:test';
 import { type Store, connect, open } from 'distrokv';
 import { READY, distrokv, freePorts, temporaryDirectory } from '../support/cluster.ts';
 import { blocksOf } from '../support/manual.ts';
+import { unless } from '../support/programs.ts';
 import { checkShop, fillShop } from '../support/shop.ts';
 import { waitUntil } from '../support/wait.ts';
 
 const stepsIn = (language: string): string[] => blocksOf('guides/moving-to-a-cluster', 'Moving an embedded store to a cluster', language);
-const skip = process.platform !== 'linux' && 'it needs several loopback addresses';
+const skip = process.platform === 'linux' ? unless('openssl') : 'it needs several loopback addresses';
 
 async function valuesAfter(kv: Store, after: number, last: string): Promise<string[]> {
   const values: string[] = [];
@@ -32,7 +33,10 @@ test('the move keeps revisions, history, TTLs, indexes and waiting jobs', { skip
   t.after(() => Promise.all(stops.map((stop) => stop())).then(() => fs.rmSync(directory, { recursive: true })));
   let output = '';
   const shell = (script: string): Promise<unknown[]> => {
-    const local = relocate(script).replaceAll('/var/tmp/', '').replaceAll('/var/lib/distrokv', '$NAME');
+    const local = relocate(script)
+      .replaceAll('/var/tmp/', '')
+      .replaceAll('/var/lib/distrokv', '$NAME.data')
+      .replaceAll('/etc/distrokv', '$NAME');
     const commands = local.replace(/^distrokv server/m, 'exec $&').replaceAll(/(?:npx )?distrokv /g, '"$0" "$$1" ');
     const child = spawn('sh', ['-ec', commands, process.execPath, distrokv], { cwd: directory });
     for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (output += chunk));
@@ -58,11 +62,22 @@ test('the move keeps revisions, history, TTLs, indexes and waiting jobs', { skip
 
   const [save = '', member = ''] = stepsIn('sh');
   assert.deepEqual(await shell(save), [0, null], output);
-  const exits = [1, 2, 3].map((i) => shell(member.replace('NAME=n1 IP=10.0.0.1', `NAME=n${i} IP=10.0.0.${i}`)));
+  assert.deepEqual(await shell(blocksOf('operations/deploy', 'Create the certificates', 'sh').join('')), [0, null], output);
+  // The certificates are in place already. On loopback, every member connects from 127.0.0.1.
+  const configure = blocksOf('operations/deploy', 'Configure the members', 'sh root')
+    .join('')
+    .replace(/^install .*\n/m, '')
+    .replace(/^END/m, 'peer-skip-client-san-verification: true\nEND');
+  const exits = [1, 2, 3].map((i) => shell((configure + member).replaceAll('NAME=n1 IP=10.0.0.1', `NAME=n${i} IP=10.0.0.${i}`)));
   const areReady = (): boolean => [1, 2, 3].every((i) => new RegExp(`"n${i}".*${READY}`).test(output));
   await Promise.race([waitUntil('all members serve', areReady), ...exits]);
   assert.ok(areReady(), output);
-  await using kv = await connect(relocate(stepsIn('ts').join()).match(/[\d.]+:\d+/g) ?? [], { requestTimeout: '60s' });
+  const [ca, cert, key] = ['clients-ca.pem', 'app.pem', 'app-key.pem'].map((name) => fs.readFileSync(join(directory, name)));
+  assert.ok(ca && cert && key);
+  await using kv = await connect(relocate(stepsIn('ts').join()).match(/https:[^']+/g) ?? [], {
+    tls: { ca, cert, key },
+    requestTimeout: '60s',
+  });
 
   assert.equal((await kv.entry('events/2')).revision, last);
   assert.ok((await kv.set('events/2', 'after')) > last);

@@ -14,6 +14,7 @@ const sources = {
   deno: 'npm package deno',
   curl: 'Debian package curl',
   jq: 'Debian package jq',
+  openssl: 'Debian package openssl',
   script: 'Debian package bsdutils',
   nghttp: 'Debian package nghttp2-client',
   h2load: 'Debian package nghttp2-client',
@@ -31,7 +32,7 @@ const versions = new Map<Program, string | undefined>();
 /** Returns MAJOR.MINOR, or undefined if the program is not on the PATH. */
 export function versionOf(program: Program): string | undefined {
   if (!versions.has(program)) {
-    const argument = ['etcdctl', 'etcdutl', 'helm'].includes(program) ? 'version' : '--version';
+    const argument = ['etcdctl', 'etcdutl', 'helm', 'openssl'].includes(program) ? 'version' : '--version';
     const { status, stdout } = spawnSync(program, [argument], { encoding: 'utf8' });
     versions.set(program, status === 0 ? /\d+\.\d+/.exec(stdout)?.[0] : undefined);
   }

@@ -125,6 +125,7 @@ export interface ServerTls {
    * Rejects a client whose certificate lists hosts, none of which matches the client's IP address. Defaults to false.
    */
   readonly checkClientAddress?: boolean;
+  /** @internal */
   readonly onVerified?: OnVerified;
   readonly limits?: TlsLimits;
   /** ALPN protocols, in order of preference. */
@@ -137,6 +138,7 @@ export interface ClientTls {
   readonly identity?: TlsIdentity;
   /** The IP address to connect from, for a server that compares it with the certificate. */
   readonly localAddress?: string;
+  /** @internal */
   readonly onVerified?: OnVerified;
   /** The name to verify the server's certificate against, instead of the host that is dialed. */
   readonly serverName?: string;

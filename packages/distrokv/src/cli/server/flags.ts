@@ -9,6 +9,13 @@ export interface ServerFlag extends FlagRow {
   readonly name: ServerFlagName;
 }
 
+/** An unparsed value and its source, such as "--name", "ETCD_NAME" or "etcd.yml:3: name". */
+export interface RawSetting {
+  readonly flag: string;
+  readonly value: string;
+  readonly source: string;
+}
+
 export const serverFlags: readonly ServerFlag[] = (Object.keys(flagTable) as ServerFlagName[]).map((name) => ({
   name,
   ...flagTable[name],

@@ -4,8 +4,7 @@
 // the default. A member that lost its password or its backup in one of these ways would still look healthy.
 import { parseBoolean } from '../boolean.ts';
 import { usage } from '../errors.ts';
-import { type ServerFlag, type ServerFlagName, findServerFlag } from './flags.ts';
-import type { RawSetting } from './settings.ts';
+import { type RawSetting, type ServerFlag, type ServerFlagName, findServerFlag } from './flags.ts';
 import { nearestSetting } from './unknown-setting.ts';
 
 /**

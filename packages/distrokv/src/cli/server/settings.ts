@@ -6,17 +6,12 @@ import { existsSync } from 'node:fs';
 import { withoutFileMarks } from '@distrokv/base';
 import { usage } from '../errors.ts';
 import { globalVariables } from '../client/variables.ts';
-import { environmentName, findServerFlag, serverFlagNames, type ServerFlagName } from './flags.ts';
+import { environmentName, findServerFlag, serverFlagNames, type RawSetting, type ServerFlagName } from './flags.ts';
 import { isRefused, unsupportedFlags } from './etcd-flags.ts';
 import { rejectLostProtections } from './protections.ts';
 import { nearestSetting, unknownSetting } from './unknown-setting.ts';
 
-/** An unparsed value and its source, such as "--name", "ETCD_NAME" or "etcd.yml:3: name". */
-export interface RawSetting {
-  readonly flag: string;
-  readonly value: string;
-  readonly source: string;
-}
+export type { RawSetting };
 
 export interface Settings {
   readonly values: ReadonlyMap<ServerFlagName, RawSetting>;
