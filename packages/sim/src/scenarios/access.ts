@@ -14,7 +14,7 @@ import { Session } from '../world/session.ts';
 import type { World } from '../world/world.ts';
 import { LIFECYCLE_EVENTS } from './lifecycle-events.ts';
 import type { Machine } from '../world/machine.ts';
-import { SECRET as PEER_SECRET, SECRET_FILE } from '../world/members-file.ts';
+import { withPeerSecret } from '../world/members-file.ts';
 import { SECRET, SECRET_KEY, SECRET_LEASE, expectDenied } from '../workload/access-probes.ts';
 
 const PASSWORD = 'correct horse';
@@ -34,12 +34,7 @@ export async function accessScenario(cluster: World): Promise<void> {
     recentBytes: 16 << 10,
     keptEntries: pick(random, [5, 5000]),
   };
-  for (let index = 0; index < 3; index++) {
-    // With authentication, only a member that has the peer secret may rejoin.
-    const machine = cluster.addMachine(3, sizes, { peerSecretFile: SECRET_FILE });
-    machine.files.set(SECRET_FILE, PEER_SECRET);
-    machine.start();
-  }
+  for (let index = 0; index < 3; index++) withPeerSecret(cluster.addMachine(3, sizes)).start();
   await untilHealthy(cluster);
   await enableAuthentication(cluster);
   // A member cannot enforce authentication until it has applied the entry that enables it.

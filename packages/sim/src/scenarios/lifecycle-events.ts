@@ -7,6 +7,7 @@ import { pick } from '../random-choice.ts';
 import { untilHealthy, untilLeader } from '../world/health.ts';
 import { ignoreStatus } from '../world/session.ts';
 import type { World } from '../world/world.ts';
+import { withPeerSecret } from '../world/members-file.ts';
 import type { Machine } from '../world/machine.ts';
 
 /** Longer than a member waits for a leader before it rejects requests. */
@@ -57,7 +58,7 @@ export const LIFECYCLE_EVENTS: Readonly<Record<string, (context: LifecycleEventC
     const leader = await untilLeader(cluster);
     // A voter can be added only after the existing members have been connected for this long.
     await cluster.sleep(5000);
-    const machine = cluster.addMachine(cluster.machines.length + 1, sizes, { initialClusterState: 'existing' });
+    const machine = withPeerSecret(cluster.addMachine(cluster.machines.length + 1, sizes, { initialClusterState: 'existing' }));
     const request = pb.MemberAddRequest.create({ peerURLs: [`http://${machine.name}:2380`] });
     await cluster.operator.unary(leader, pb.Cluster.methods.memberAdd, request, 10_000);
     focusOn(machine);

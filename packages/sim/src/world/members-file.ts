@@ -11,6 +11,13 @@ export interface Desired {
   readonly restore: boolean;
 }
 
+/** Gives a machine the peer secret from its next start. With authentication, it could not rejoin otherwise. */
+export function withPeerSecret(machine: Machine): Machine {
+  machine.config = { ...machine.config, peerSecretFile: SECRET_FILE };
+  machine.files.set(SECRET_FILE, SECRET);
+  return machine;
+}
+
 /** Makes a machine follow its members file from its next start. */
 export function useMembersFile(machine: Machine, stopWaitMs: number): void {
   const { config } = machine;
