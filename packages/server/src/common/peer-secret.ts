@@ -1,5 +1,5 @@
 // The secret with which members prove to each other that they belong to the cluster (`--peer-secret-file`).
-import { createHmac, timingSafeEqual } from 'node:crypto';
+import { getBuiltinModule } from 'node:process';
 import { EMPTY, fromUtf8, messageOf, utf8 } from '@distrokv/base';
 import { type Env, type Logger, type Timer, socketPathOf } from '@distrokv/env';
 import type { ServerConfig } from './config.ts';
@@ -54,12 +54,14 @@ export class PeerSecret {
 
   /** Returns an HMAC of `context`, which sets this use of the secret apart from all others, followed by `parts`. */
   sign(context: readonly string[], ...parts: readonly Uint8Array[]): Uint8Array {
+    // Most members have no secret, and need not load `node:crypto`.
+    const { createHmac } = getBuiltinModule('node:crypto');
     return parts.reduce((mac, part) => mac.update(part), createHmac('sha256', this.#secret).update(JSON.stringify(context))).digest();
   }
 
   verify(mac: Uint8Array, context: readonly string[], ...parts: readonly Uint8Array[]): boolean {
     const expected = this.sign(context, ...parts);
-    return mac.length === expected.length && timingSafeEqual(mac, expected);
+    return mac.length === expected.length && getBuiltinModule('node:crypto').timingSafeEqual(mac, expected);
   }
 }
 

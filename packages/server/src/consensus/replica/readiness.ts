@@ -70,8 +70,13 @@ export class Readiness {
     this.#setAccepting(this.#isServing || leaderSilentMs >= holdMs);
   }
 
-  /** Accepts connections without waiting for the next tick, if the member now serves them. */
-  acceptIfServing(): void {
+  /** Entries have been applied, one of which may have published this member. The only member of a cluster `isCurrent`. */
+  applied(isCurrent: boolean): void {
+    if (isCurrent) this.caughtUp();
+    else this.#acceptIfServing();
+  }
+
+  #acceptIfServing(): void {
     if (!this.#isAccepting && this.#isServing) this.#setAccepting(true);
   }
 
@@ -127,7 +132,7 @@ export class Readiness {
   #enter(state: State): void {
     const wasReady = this.isReady;
     this.#state = state;
-    this.acceptIfServing();
+    this.#acceptIfServing();
     if (this.isReady !== wasReady) for (const listener of this.#listeners) listener(this.isReady);
   }
 }
