@@ -6,6 +6,7 @@ import { createMemoryEnv } from '@distrokv/env';
 import { type Channel, type GrpcError, createChannel, createServer } from '@distrokv/grpc';
 import { type Method, etcdserverpb as pb, peer } from '@distrokv/proto';
 import type { ServerConfig } from './common/config.ts';
+import { writeMarker } from './common/data-files.ts';
 import type { RunningServer } from './running-server.ts';
 import { Members } from './test-support/members.ts';
 
@@ -141,6 +142,15 @@ test('the secret is rotated without a restart', async () => {
     await cluster.call(pb.KV.methods.put, pb.PutRequest.create({ key: utf8(name) }));
   }
   await cluster.restart('c', withSecret);
+});
+
+test('a member with the secret replaces its damaged store from a peer', async () => {
+  const cluster = await Cluster.begin(withSecret);
+  await cluster.stop('c');
+  const { members } = cluster;
+  await members.waitFor(writeMarker(members.diskOf('c'), members.machine('c').config.dataDirectory, 'DAMAGED', 'a test'));
+  await members.waitFor(cluster.launch('c', withSecret));
+  assert.ok(members.warnings.includes('c: replaced the corrupt store with a snapshot from a peer'));
 });
 
 test("a member sends nothing to a process at its peer's address that has no secret, or passes the call on to another member", async () => {
