@@ -9,11 +9,17 @@ const TERMS_OF_OPEN: Readonly<Record<string, string>> = {
   '--listen-peer-urls': 'cluster.listen',
   '--initial-cluster-state existing --rejoin': "cluster.joins: 'again'",
   '--initial-cluster-state existing': "cluster.joins: 'new'",
+  'without --rejoin': "with cluster.joins: 'new'",
   '--rejoin': "cluster.joins: 'again'",
   '--initial-cluster and --initial-cluster-token': 'cluster.members',
   '--initial-cluster lists': 'cluster.members lists',
   'as NAME=http://HOST:PORT': 'with its peer URL',
   'with --force-new-cluster': 'with "distrokv server --force-new-cluster"',
+  'write https, add an https URL while you move to TLS, or remove --peer-client-cert-auth and --peer-trusted-ca-file':
+    'write https, or remove cluster.tls',
+  'a peer certificate or --peer-secret-file on every member': 'cluster.tls with a ca on every member',
+  'give every member the same --peer-secret-file':
+    'run this member with "distrokv server --peer-secret-file", or give every member cluster.tls with a ca',
   'choose another --data-dir': 'choose another directory',
 };
 /** The name of a setting, which starts a message. */
