@@ -247,7 +247,7 @@ for (const kind of ['distrokv', 'etcd'] as const) {
       const pairs = range(most + 1).map((i): Pair<string, number> => [`k${i}`, i]);
       await assert.rejects(numbers.setMany(pairs), {
         code: 'too-large',
-        message: kind === 'etcd' ? /--max-txn-ops/ : /at most 4096 keys, not 4097: split it$/,
+        message: kind === 'etcd' ? /--max-txn-ops/ : /at most 4096 keys: split it$/,
       });
       const at = await numbers.setMany(pairs.slice(1));
       await numbers.setMany(

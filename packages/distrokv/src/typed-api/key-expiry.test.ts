@@ -324,7 +324,7 @@ test('a member that holds its feature level serves counters and TTLs through the
   });
 });
 
-slowTest('a cluster falls back to leases until every member is known to support counters, and then keeps TTLs exact', async () => {
+slowTest('a new cluster has counters and exact TTLs while a member is down, and so has that member when it starts', async () => {
   const world = new World();
   const members = { a: 'http://a:2380', b: 'http://b:2380', c: 'http://c:2380' };
   const running = new Map<string, OwnServer>();
@@ -339,7 +339,7 @@ slowTest('a cluster falls back to leases until every member is known to support 
   const stores = Object.keys(members).map(storeOf);
   const [kv] = stores as [Store];
   const leaseCount = (): number => [...(running.get('a')?.leases() ?? [])].length;
-  assert.deepEqual([await world.until(kv.increment('old', 2, { ttl: '1h' })), leaseCount()], [2, 1]);
+  assert.deepEqual([await world.until(kv.increment('old', 2, { ttl: '1h' })), leaseCount()], [2, 0]);
 
   await start('c');
   await world.time.advance(3000);
@@ -352,7 +352,7 @@ slowTest('a cluster falls back to leases until every member is known to support 
     await world.time.advance(startMs + 4950 - world.nowMs);
     assert.equal(await world.until(store.get('new')), 'x');
     await world.time.advance(startMs + 6000 - world.nowMs);
-    assert.deepEqual([await world.until(store.count()), leaseCount()], [0, 1]);
+    assert.deepEqual([await world.until(store.count()), leaseCount()], [0, 0]);
   }
   await world.until(
     Promise.all([...stores.map((store) => store.close()), ...[...running.values()].map((each) => each.stop({ graceMs: 0 }))]),
