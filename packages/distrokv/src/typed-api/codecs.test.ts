@@ -239,6 +239,23 @@ test('a transaction that has no room for the guard of a bounded counter is too l
   assert.equal(await space.get('n'), 4998, 'a counter that was read needs no guard');
 });
 
+test('a counter that was read as absent keeps its bound, although it comes and goes before the commit', async (t) => {
+  let meanwhile: (() => Promise<unknown>) | undefined;
+  const { kv, connect } = await setUp(t, async (path, send) => {
+    if (path.endsWith('Keys/Write')) await meanwhile?.();
+    return send();
+  });
+  const [space, other] = [kv.space('c/', strict(z.int().min(0))), connect()];
+  const taking = space.transaction(async (tx) => {
+    await tx.get('n');
+    if (meanwhile === undefined) await other.set('c/n', '5');
+    meanwhile = () => other.delete('c/n');
+    tx.increment('n', -1);
+  });
+  await assert.rejects(taking, SchemaError);
+  assert.equal(await kv.get('c/n'), undefined);
+});
+
 test('setMany refuses too many keys before it has read them all', async (t) => {
   const { kv } = await setUp(t);
   let taken = 0;
