@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
-import { SchemaError, json, strict } from '@distrokv/kv';
+import { SchemaError, json } from '@distrokv/kv';
 import { ObjectId } from 'bson';
 import dayjs from 'dayjs';
 import { Decimal } from 'decimal.js';
@@ -39,16 +39,4 @@ test('a schema that cannot read its own output is a mistake of the program, and 
     .transform((digits) => digits.slice(-4));
   assert.throws(() => codecWith(card).encode({ field: '41111234' }), isMistake);
   assert.throws(() => codecWith(z.string().min(1).trim()).encode({ field: ' ' }), SchemaError);
-});
-
-test('a schema that reads the clock at each read is always rejected, and one that derives a time is not', () => {
-  const created = z.number().default(() => Date.now());
-  for (const codecOf of [json, strict] as ((schema: z.ZodType) => ReturnType<typeof json>)[]) {
-    for (const schema of [
-      z.object({ created_at: created }).transform((post) => ({ createdAt: post.created_at })),
-      z.object({}).transform(() => ({ updatedAt: new Date().toISOString() })),
-    ])
-      for (let i = 0; i < 20; i++) assert.throws(() => codecOf(schema).encode({}), { name: 'TypeError', message: /"(created|updated)At"/ });
-    codecOf(z.object({ created }).transform((post) => ({ ...post, due: post.created + 1000 }))).encode({});
-  }
 });

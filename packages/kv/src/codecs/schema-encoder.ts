@@ -11,7 +11,6 @@ import { type StandardSchemaV1, validatorOf } from './standard-schema.ts';
 import { isFaultOfInput } from './strict/blame.ts';
 import { findNotPlain } from './strict/plain-data.ts';
 import { fieldsOf, tryValidate } from './strict/rejections.ts';
-import { checkAfterTick } from './times.ts';
 
 /** A format without a schema. */
 export interface Format {
@@ -56,17 +55,12 @@ export function schemaEncoder<T>(schema: StandardSchemaV1<unknown, T>, { name, w
     const isPlain = findNotPlain(output) === undefined;
     // A read then repeats what has just been done.
     if (isPlain && equalBytes(stored, input)) return stored;
-    checkAfterTick(
-      schema,
-      () => ({ input: parse(input), data: parse(stored) }),
-      () => {
-        const read = readBack(stored, input);
-        // Writing an instance can fill its caches, so both are written before they are compared.
-        if (!isPlain && !equalBytes(writeOutput(read), stored)) throw changed(findUnlike(output, read) ?? []);
-        const path = findUnlike(output, read) ?? (isPlain ? undefined : findOmitted(output, parse(stored)));
-        if (path !== undefined) throw changed(path);
-      },
-    );
+
+    const read = readBack(stored, input);
+    // Writing an instance can fill its caches, so both are written before they are compared.
+    if (!isPlain && !equalBytes(writeOutput(read), stored)) throw changed(findUnlike(output, read) ?? []);
+    const path = findUnlike(output, read) ?? (isPlain ? undefined : findOmitted(output, parse(stored)));
+    if (path !== undefined) throw changed(path);
     return stored;
   };
   const encodeKey = (key: T): Uint8Array => {

@@ -1,6 +1,6 @@
 // One place in the three versions of a value, and the questions that records, instances and leaves all ask about it.
+import { isDate } from '../../../date.ts';
 import { type Path, type WatchedFields, fieldAt, fieldOf, isRecord, nameOf, watchFields } from '../../fields.ts';
-import { mayBeTime } from '../../times.ts';
 import { findDifference, findNotPlain, mapStrings, somePart } from '../plain-data.ts';
 
 /** A value, its encoding, and the schema's output for that. */
@@ -53,5 +53,11 @@ export function isRestored(given: unknown, read: unknown): boolean {
   if (typeof given === 'object' && given === read) return true;
   return findNotPlain(read) === undefined && findDifference(read, given) === undefined && !somePart(read, mayBeTime);
 }
+
+/** Recognizes a date, a Unix time, and either of them or a time of day as text. */
+const mayBeTime = (part: unknown): boolean =>
+  isDate(part) ||
+  ((typeof part === 'string' || typeof part === 'number' || typeof part === 'bigint') &&
+    /\d{10}|\d[-/]\d+[-/]\d|\d\.\d+\.\d{4}|\d:\d\d/.test(String(part)));
 
 export const leftOut = (path: Path): string => `encode leaves out ${nameOf(path)}`;
