@@ -49,7 +49,7 @@ test('a full store refuses to cancel the running job of a group, and names the w
   const { other, started, until, setNospace } = await runFirst(t, () => untilEnd(t));
   await until(() => started.includes('first'));
   await setNospace(true);
-  await assert.rejects(other.cancel('first'), { reason: 'no-space', maybeApplied: false, message: /stop its worker first/ });
+  await assert.rejects(other.cancel('first'), { reason: 'no-space', maybeApplied: false, message: /first end its worker/ });
   assert.equal(await other.cancel('next'), true);
   await setNospace(false);
 });

@@ -5,7 +5,7 @@ import { type TestContext, test } from 'node:test';
 import { deferred, fromUtf8, utf8 } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/client';
 import { GrpcError } from '@distrokv/grpc';
-import { PermanentError, PostponeError, type Queue, type SendOptions, text } from '@distrokv/kv';
+import { KvError, PermanentError, PostponeError, type Queue, type SendOptions, text } from '@distrokv/kv';
 import { QueueKeys, type QueueReader, requeueDeadJobs } from '@distrokv/proto';
 import { type Fixture, type Interceptor, setUp } from '../test-support/store-fixture.ts';
 
@@ -319,7 +319,8 @@ test('a job that cannot be retried holds up only its own group', async (t) => {
     await until(async () => (await queue.counts()).dead === 102);
   }
   const read: QueueReader = ({ key, rangeEnd }, options) => admin.get(key, { rangeEnd, ...options });
-  const retry = ({ id }: { id: string }): Promise<boolean> => (id === 'stuck' ? Promise.reject(new Error('too large')) : queue.retry(id));
+  const retry = ({ id }: { id: string }): Promise<boolean> =>
+    id === 'stuck' ? Promise.reject(new KvError('too-large', 'too large')) : queue.retry(id);
   await assert.rejects(requeueDeadJobs(new QueueKeys('q'), read, retry), /too large/);
   assert.deepEqual(await queue.dead.keys().toArray(), ['behind', 'stuck']);
 });
