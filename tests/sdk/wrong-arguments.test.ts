@@ -32,7 +32,8 @@ test('the engine takes only bytes, with or without a log', async (t) => {
     }
   }
   const [data, writer] = [unlogged.keyspace('data'), unlogged.unlogged()];
-  writer.put(data, KEY, [300 >> 8, 300, true, '7'] as never);
+  assert.throws(() => writer.put(data, KEY, [300] as never), { code: 'invalid' });
+  writer.put(data, KEY, [1, 44, true, '7'] as never);
   await writer.commit();
   assert.deepEqual([...((await data.get(KEY)) ?? [])], [1, 44, 1, 7]);
 });
