@@ -6,11 +6,11 @@ import { ServerError } from '@distrokv/server';
 import crypto from 'node:crypto';
 import type { Readable } from 'node:stream';
 import { S3Credentials } from './s3-credentials.ts';
-import { type Action, S3Error, explain, isMissingObject, redirectedRegion } from './s3-errors.ts';
+import { type Action, S3Error, explain, inTermsOf, isMissingObject, redirectedRegion } from './s3-errors.ts';
 import { type Entry, type ListQuery, Listing } from './s3-listing.ts';
 import { type S3Settings, resolveSettings } from './s3-settings.ts';
 import { type Transport, createTransport } from './s3-transport.ts';
-import type { S3Target } from './s3-target.ts';
+import type { S3Options, S3Target } from './s3-target.ts';
 
 const MAX_ATTEMPTS = 4;
 /** The timeout of a request whose caller passes no signal. */
@@ -29,6 +29,7 @@ type Request<T> = (client: S3Client, abortSignal: AbortSignal) => Promise<T>;
 export class S3Bucket {
   readonly #env: Env;
   readonly #name: string;
+  readonly #options: S3Options;
   readonly #settings: S3Settings;
   readonly #transport: Transport;
   readonly #credentials: S3Credentials;
@@ -39,16 +40,17 @@ export class S3Bucket {
     // The warning concerns later versions of the SDK than the bundled one, and would be a line of plain text in a JSON
     // log.
     process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
-    const settings = await resolveSettings(target.bucket, target.variables);
+    const settings = await resolveSettings(target.bucket, target.variables, target.options);
     return new S3Bucket(target, settings, await createTransport(target.variables, settings.caBundle));
   }
 
-  private constructor({ env, bucket, variables }: S3Target, settings: S3Settings, transport: Transport) {
+  private constructor({ env, bucket, variables, options = {} }: S3Target, settings: S3Settings, transport: Transport) {
     this.#env = env;
     this.#name = bucket;
     this.#settings = settings;
     this.#transport = transport;
-    this.#credentials = new S3Credentials(variables);
+    this.#credentials = new S3Credentials(variables, options.credentials);
+    this.#options = options;
     this.#current = { region: settings.region, client: this.#createClient(settings.region) };
   }
 
@@ -113,7 +115,7 @@ export class S3Bucket {
       const reason = abortSignal.aborted
         ? `${store} did not respond within ${DEFAULT_TIMEOUT_MS / 1000} s; check the network and the health of the store`
         : explain(error, action, store, (text) => this.#credentials.redact(text));
-      throw new S3Error(`${action} s3://${this.#name}/${key}: ${reason}`);
+      throw new S3Error(`${action} s3://${this.#name}/${key}: ${inTermsOf(this.#options, reason)}`);
     }
   }
 

@@ -6,7 +6,7 @@ import { messageOf } from '@distrokv/base';
 import { access, constants } from 'node:fs/promises';
 import { S3Error } from './s3-errors.ts';
 import { isProcessEnvironment, readProfile } from './s3-settings.ts';
-import type { Variables } from './s3-target.ts';
+import type { S3Options, Variables } from './s3-target.ts';
 
 type Chain = ReturnType<typeof defaultProvider>;
 type Identity = Awaited<ReturnType<Chain>>;
@@ -17,11 +17,13 @@ const NONE_FOUND =
 
 export class S3Credentials {
   readonly #variables: Variables;
+  readonly #given: Identity | undefined;
   #chain: Chain | undefined;
   #latest: Identity | undefined;
 
-  constructor(variables: Variables) {
+  constructor(variables: Variables, given?: S3Options['credentials']) {
     this.#variables = variables;
+    this.#given = identityOf(given?.accessKeyId, given?.secretAccessKey, given?.sessionToken);
   }
 
   /**
@@ -29,7 +31,7 @@ export class S3Credentials {
    * same proxy.
    */
   async provide(caller: Caller): Promise<Identity> {
-    this.#latest = this.#fromVariables() ?? (await this.#fromProfile()) ?? (await this.#fromChain(caller));
+    this.#latest = this.#given ?? this.#fromVariables() ?? (await this.#fromProfile()) ?? (await this.#fromChain(caller));
     return this.#latest;
   }
 

@@ -1,5 +1,6 @@
 // Turns the errors of the AWS SDK into messages that name a cause and a remedy.
 import { messageOf } from '@distrokv/base';
+import type { S3Options } from './s3-target.ts';
 
 /**
  * A failure whose message is ready for an operator. It never has an SDK error as its `cause`: those hold the signed
@@ -68,6 +69,16 @@ export function explain(error: unknown, action: Action, store: string, redact: (
   // The SDK substitutes a placeholder when the response has no message.
   const detail = /^(Unknown(Error)?)?$/.test(message) ? '' : ` (${quote(message)})`;
   return `${status} ${quote(Code)}${detail}; ${remedies[Code] ?? statusRemedy(status, action)}`;
+}
+
+/** A remedy must not name a variable that an option overrides. */
+export function inTermsOf({ endpoint, region, credentials }: S3Options, text: string): string {
+  const overrides = [
+    [endpoint, /AWS_ENDPOINT_URL/g, 'endpoint'],
+    [region, /AWS_REGION/g, 'region'],
+    [credentials, /AWS_(ACCESS_KEY_ID|SECRET_ACCESS_KEY|SESSION_TOKEN)( or the profile)?/g, 'credentials'],
+  ] as const;
+  return overrides.reduce((rest, [given, variable, name]) => (given ? rest.replace(variable, `the option ${name}`) : rest), text);
 }
 
 function statusRemedy(status: number, action: Action): string {

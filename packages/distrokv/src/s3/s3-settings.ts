@@ -1,8 +1,8 @@
-// Resolves the region, endpoint and CA bundle of an S3 target: from environment variables first, then from the AWS
-// profile.
+// Resolves the region, endpoint and CA bundle of an S3 target: from its options first, then from environment variables,
+// and then from the AWS profile.
 import { loadSharedConfigFiles } from '@smithy/core/config';
 import { devNull } from 'node:os';
-import { type Variables, checkedEndpoint, endpointVariable } from './s3-target.ts';
+import { type S3Options, type Variables, checkedEndpoint, configuredEndpoint } from './s3-target.ts';
 
 /** Any region will do for the first request, because S3 responds with the bucket's region. */
 const DEFAULT_REGION = 'us-east-1';
@@ -52,14 +52,14 @@ export async function readProfile(variables: Variables): Promise<Profile> {
   return { name, values, services: configFile[`services.${values?.['services']}`] };
 }
 
-export async function resolveSettings(bucket: string, variables: Variables): Promise<S3Settings> {
+export async function resolveSettings(bucket: string, variables: Variables, options: S3Options = {}): Promise<S3Settings> {
   const { name, values = {}, services } = await readProfile(variables);
   const endpoint =
-    endpointVariable(variables) ??
+    configuredEndpoint({ variables, options }) ??
     checkedEndpoint(services?.['s3.endpoint_url'] ?? values['endpoint_url'], `endpoint_url of the AWS profile ${name}`);
   const style = values['s3.addressing_style'];
   return {
-    region: variables['AWS_REGION'] || variables['AWS_DEFAULT_REGION'] || values['region'] || DEFAULT_REGION,
+    region: options.region || variables['AWS_REGION'] || variables['AWS_DEFAULT_REGION'] || values['region'] || DEFAULT_REGION,
     endpoint,
     // A wildcard certificate does not cover a bucket name that contains a dot, and most S3-compatible stores have no
     // per-bucket DNS names.

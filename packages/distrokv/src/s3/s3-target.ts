@@ -5,16 +5,41 @@ import type { Env } from '@distrokv/env';
 /** The environment variables. */
 export type Variables = Readonly<Record<string, string | undefined>>;
 
+/** Options for {@link s3Target}. Each takes the place of the `AWS_*` variables and the AWS profile. */
+export interface S3Options {
+  /**
+   * The URL of an S3-compatible store, such as `'https://minio.example.com:9000'`.
+   *
+   * @defaultValue `AWS_ENDPOINT_URL_S3`, or else Amazon S3
+   */
+  readonly endpoint?: string | undefined;
+  /**
+   * The region of the bucket.
+   *
+   * @defaultValue `AWS_REGION`, or else `'us-east-1'`
+   */
+  readonly region?: string | undefined;
+  /**
+   * The access key, which then is the only one that is tried.
+   *
+   * @defaultValue the `AWS_*` variables, the profile, or the role of the machine
+   */
+  readonly credentials?:
+    { readonly accessKeyId: string; readonly secretAccessKey: string; readonly sessionToken?: string | undefined } | undefined;
+}
+
 export interface S3Target {
   readonly env: Env;
   readonly bucket: string;
   /** The key prefix, without leading or trailing slashes. May be empty. */
   readonly prefix: string;
   readonly variables: Variables;
+  readonly options?: S3Options;
 }
 
-/** Returns the endpoint set in the environment, if any. Throws if it is malformed. */
-export function endpointVariable(variables: Variables): string | undefined {
+/** Returns the endpoint that the options or the environment set, if any. Throws if it is malformed. */
+export function configuredEndpoint({ variables, options }: Pick<S3Target, 'variables' | 'options'>): string | undefined {
+  if (options?.endpoint !== undefined) return checkedEndpoint(options.endpoint, 'endpoint');
   const name = variables['AWS_ENDPOINT_URL_S3'] ? 'AWS_ENDPOINT_URL_S3' : 'AWS_ENDPOINT_URL';
   return checkedEndpoint(variables[name], name);
 }

@@ -2,20 +2,21 @@
 // loads it, so a process that does not use S3 spends neither time nor memory on it.
 import type { BackupPlace, ScanOptions, StoredObject } from '@distrokv/server';
 import type { S3Bucket } from './s3-bucket.ts';
-import { type S3Target, endpointVariable } from './s3-target.ts';
+import { type S3Target, configuredEndpoint } from './s3-target.ts';
 
 /**
- * Opens the target without sending a request. Throws if the URL or the endpoint in the environment is malformed. The message
+ * Opens the target without sending a request. Throws if the URL or the endpoint is malformed. The message
  * says that it `expected` something else, and omits the URL, which may contain a secret.
  */
-export function openS3(url: string, context: Pick<S3Target, 'env' | 'variables'>, expected: string): BackupPlace {
+export function openS3(url: string, context: Pick<S3Target, 'env' | 'variables' | 'options'>, expected: string): BackupPlace {
   if (/^\w+:\/\/[^/]*@/.test(url))
     throw new TypeError('the URL must not contain credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY instead');
-  const [, bucket, path = ''] = /^s3:\/\/([a-z0-9][a-z0-9.-]{1,61}[a-z0-9])(?:\/([^?#]*))?$/.exec(url) ?? [];
+  // Other stores allow more than Amazon does: Google has underscores and longer names, and Backblaze has capitals.
+  const [, bucket, path = ''] = /^s3:\/\/([a-zA-Z0-9][\w.-]{1,220}[a-zA-Z0-9])(?:\/([^?#]*))?$/.exec(url) ?? [];
   if (bucket === undefined) throw new TypeError(`expected ${expected}; for other S3-compatible stores, also set AWS_ENDPOINT_URL`);
   // Proxies and some stores resolve such segments in the path of an object, but not in the prefix of a listing.
   if (/(^|\/)\.\.?(\/|$)/.test(path)) throw new TypeError('the prefix of an s3:// URL must not have "." or ".." as a segment');
-  endpointVariable(context.variables);
+  configuredEndpoint(context);
   const prefix = path.replace(/^\/+|\/+$/g, '');
   const target = { ...context, bucket, prefix };
   const root = prefix === '' ? '' : `${prefix}/`;

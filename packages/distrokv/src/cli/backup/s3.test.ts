@@ -55,6 +55,8 @@ test('every form of URL addresses the named bucket', async (t) => {
     ['s3://bucket//x', '/bucket/x/n'],
     ['s3://bucket/x//', '/bucket/x/n'],
     ['s3://bucket/x//y', '/bucket/x//y/n'],
+    ['s3://shop_backups/x', '/shop_backups/x/n'],
+    ['s3://ShopBackups/x', '/ShopBackups/x/n'],
     ['s3://dotted.bucket/a b+%41', '/dotted.bucket/a%20b%2B%2541/n'],
   ];
   for (const [target, path] of cases) {
