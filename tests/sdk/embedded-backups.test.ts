@@ -1,7 +1,10 @@
 // Snapshots and continuous backups of embedded stores, restored with the commands of their guide.
 import assert from 'node:assert/strict';
 import { type ChildProcess, execFile } from 'node:child_process';
+import { once } from 'node:events';
 import fs from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
@@ -170,6 +173,97 @@ test('close finishes the backup of an owner that has just died', async (t) => {
   assert.deepEqual(project.warnings, []);
 });
 
+test('a process with a backup takes the store from one without, and gets it back after a restart', async (t) => {
+  const project = new Project(t);
+  const options = { shared: true, backup: project.backup, onWarning: project.onWarning };
+  await using script = await open(project.data, { shared: true });
+  for (const key of ['first', 'second']) {
+    await script.set(`script/${key}`, '');
+    const application = await open(project.data, options);
+    await application.set(key, '');
+    await application.close();
+    await using restored = await open(await project.restore(FROM_BACKUP));
+    assert.deepEqual([await restored.get(key), await restored.get(`script/${key}`)], ['', '']);
+  }
+  assert.deepEqual(project.warnings, []);
+});
+
+test('a process is refused if another backs the store up elsewhere, or differs in encrypting it', async (t) => {
+  const { path, data, backup } = new Project(t);
+  const keyFile = join(path, 'backup.key');
+  fs.writeFileSync(keyFile, 'ab'.repeat(32));
+  const first = await open(data, { shared: true, backup: { ...backup, keyFile } });
+  for (const other of [{ to: join(path, 'elsewhere'), keyFile }, backup])
+    await assert.rejects(open(data, { shared: true, backup: other }), { code: 'refused', message: /another process backs this store up/ });
+  await first.close();
+  for (const shared of [false, true])
+    await assert.rejects(open(data, { shared, backup }), { code: 'refused', message: /holds an encrypted backup.*set backup\.keyFile/ });
+});
+
+test('once a process that is not the owner has closed, the backup has its writes, or it has been told', async (t) => {
+  const project = new Project(t);
+  const options = { shared: true, backup: project.backup };
+  const owner = await startOwner(t, project.data, options);
+  const session = async (key: string): Promise<void> => {
+    const kv = await open(project.data, { ...options, onWarning: project.onWarning });
+    await kv.set(key, 'value');
+    await kv.close();
+  };
+  await session('first');
+  assert.equal(project.warnings.length, 0);
+  // A timer of the owner could ship one write by chance, but hardly several.
+  for (const key of ['second', 'third']) {
+    await session(key);
+    fs.cpSync(project.backup.to, join(project.path, key), { recursive: true, filter: (name) => !name.endsWith('.tmp') });
+  }
+  fs.renameSync(project.backup.to, join(project.path, 'moved'));
+  fs.writeFileSync(project.backup.to, 'a file is in the way');
+  await session('fourth');
+  owner.kill('SIGKILL');
+  assert.deepEqual(
+    project.warnings.map(({ code }) => code),
+    ['backup-incomplete'],
+  );
+  for (const key of ['second', 'third']) {
+    await using restored = await open(await project.restore(FROM_BACKUP.replace('./backups', key)));
+    assert.equal(await restored.get(key), 'value');
+  }
+});
+
+test('a lost directory is refused, and with restore: true, the processes of a shared store restore it once', async (t) => {
+  const project = new Project(t);
+  const { data, onWarning, warnings } = project;
+  const backup = { ...project.backup, restore: true };
+  const first = await open(data, { backup, onWarning });
+  await fillShop(first);
+  await first.close();
+  fs.rmSync(data, { recursive: true });
+  for (const shared of [false, true])
+    await assert.rejects(open(data, { shared, backup: project.backup }), {
+      code: 'refused',
+      message: /restore it with backup\.restore or/,
+    });
+
+  const options = { shared: true, backup };
+  const [kv, other] = await Promise.all([open(data, { ...options, onWarning }), open(data, options), startOwner(t, data, options)]);
+  await checkShop(kv);
+  await Promise.all([kv.close(), other.close()]);
+  assert.deepEqual([fs.readdirSync(backup.to).length, warnings], [2, []]);
+});
+
+test('many stores with backups share their listeners on the process', async (t) => {
+  const { path } = new Project(t);
+  const count = (): number => process.listenerCount('beforeExit');
+  const before = count();
+  const opening = [false, true, false, true].map((shared, i) =>
+    open(join(path, `data-${i}`), { shared, backup: { to: join(path, `${i}`) } }),
+  );
+  const stores = await Promise.all(opening);
+  assert.equal(count(), before + 1);
+  await Promise.all(stores.map((kv) => kv.close()));
+  assert.equal(count(), before);
+});
+
 test('close warns about the backup only if the owner does not respond', { skip: process.platform === 'win32' }, async (t) => {
   const { data, backup, onWarning, warnings } = new Project(t);
   const owner = await startOwner(t, data, { shared: true, backup });
@@ -224,10 +318,53 @@ for (const shared of [false, true])
     assert.equal(await restored.get('key'), 'value');
   });
 
+/** Runs a script that writes a key and ends without `close`, and returns its warnings. `to` is an expression. */
+async function runToItsEnd(directory: string, to: string): Promise<string> {
+  const program = `import fs from 'node:fs';
+    import { open } from 'distrokv';
+    import { createNodeEnv } from 'distrokv/lsm';
+    import { s3Target } from 'distrokv/s3';
+    import { DirectoryBackupTarget } from 'distrokv/server';
+    const kv = await open(process.argv[1], { backup: { to: ${to} }, onWarning: ({ code }) => fs.writeSync(1, code + ' ') });
+    await kv.set('key', 'value');`;
+  const options = { cwd: repository, timeout: HANG_MS };
+  return (await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program, directory], options)).stdout;
+}
+
+test('a process without close stays for as long as its backup makes progress', async (t) => {
+  const project = new Project(t);
+  // The timer does not keep the process alive, like that of the rate limit.
+  const slow = `new (class extends DirectoryBackupTarget {
+    async put(name, bytes) {
+      if (name.endsWith('/files')) await new Promise((resolve) => setTimeout(resolve, 6000).unref());
+      return super.put(name, bytes);
+    }
+  })(createNodeEnv(), ${JSON.stringify(project.backup.to)})`;
+  const remote = `((target) => ({ title: 'slow', ...Object.fromEntries(['put', 'get', 'list', 'remove'].map((name) => [name, target[name].bind(target)])) }))(${slow})`;
+  assert.equal(await runToItsEnd(project.data, remote), '');
+  await using restored = await open(await project.restore(FROM_BACKUP));
+  assert.equal(await restored.get('key'), 'value');
+});
+
+test('a process without close gives a silent endpoint one try, and reports its backup as incomplete', async (t) => {
+  const { data } = new Project(t);
+  await (await open(data)).close();
+  let requests = 0;
+  const silent = createServer(() => requests++).listen(0, '127.0.0.1');
+  t.after(() => silent.close());
+  await once(silent, 'listening');
+  const endpoint = `http://127.0.0.1:${(silent.address() as AddressInfo).port}`;
+  const options = JSON.stringify({ endpoint, credentials: { accessKeyId: 'id', secretAccessKey: 'secret' } });
+  assert.equal(await runToItsEnd(data, `s3Target('s3://backups/shop', ${options})`), 'backup-failed backup-incomplete ');
+  assert.ok(requests <= 2, 'one is the check at the start');
+});
+
 test('a failing backup is reported while the store runs and when it closes, and catches up later', async (t) => {
   const project = new Project(t);
   const { backup, onWarning, warnings } = project;
   fs.writeFileSync(backup.to, 'a file is in the way');
+  await assert.rejects(open(project.data, { backup }), { code: 'refused', message: /cannot be read .* without the option backup$/ });
+  await (await open(project.data)).close();
   const kv = await open(project.data, { backup, onWarning });
   await kv.set('key', 'value');
   await waitUntil('the failure is reported', () => warnings.length > 0);
@@ -245,6 +382,7 @@ test('a failing backup is reported while the store runs and when it closes, and 
 test('close keeps its timeout if the target never responds', async (t) => {
   const { data, onWarning, warnings } = new Project(t);
   const never = (): Promise<never> => new Promise(() => {});
+  await (await open(data)).close();
   const kv = await open(data, { onWarning, backup: { to: { title: 'silent', put: never, get: never, list: never, remove: never } } });
   await kv.close({ timeout: '100ms' });
   // Without the timeout, a call to the target would fail first.
@@ -257,22 +395,36 @@ test('close keeps its timeout if the target never responds', async (t) => {
 test('a wrong option of the backup is rejected by its name, before the store is created', async (t) => {
   const { data, backup } = new Project(t);
   const wrong = ['./backups', null, {}, { to: '' }, { to: 's3://bucket' }, { to: data }, { to: join(data, 'backups') }];
-  const details = [{ evry: '1h' }, { every: 5 }, { keep: '0s' }, { keyFile: 'ab'.repeat(32) }].map((more) => ({ ...backup, ...more }));
+  for (const to of ['"s3://bucket"', ' s3://bucket', "'/backups'", '~/backups', '$HOME/backups', '/backups/${NAME}']) wrong.push({ to });
+  const details = [{ evry: '1h' }, { every: 5 }, { keep: '0s' }, { restore: 'true' }, { keyFile: 'ab'.repeat(32) }].map((more) => ({
+    ...backup,
+    ...more,
+  }));
   for (const option of [...wrong, ...details])
     await assert.rejects(open(data, { backup: option as never }), { name: 'TypeError', message: /^backup[.:](?!.*abab)/ });
   await assert.rejects(open(data, { backup: { ...backup, keyFile: data } }), { code: 'refused', message: /backup\.keyFile/ });
   for (const url of ['bucket', 's3://key:secret@bucket'])
     assert.throws(() => s3Target(url), { name: 'TypeError', message: /^(?!.*secret)/ });
+  for (const options of [{ endpoint: '' }, { endpoint: 'minio:9000' }, { credentials: { accessKeyId: 'id' } }, { regoin: 'x' }])
+    assert.throws(() => s3Target('s3://bucket', options as never), TypeError);
+  const cluster = { name: 'a', members: { a: 'http://127.0.0.1:1' } };
+  await assert.rejects(open(data, { cluster, backup: { ...backup, restore: true } }), { name: 'TypeError', message: /^backup\.restore/ });
   assert.equal(fs.existsSync(data), false);
 });
 
 test('a backup in S3 is restored', { skip: unless('minio') }, async (t) => {
   const project = new Project(t);
   await using minio = await startMinio();
-  Object.assign(process.env, minio.variables);
-  const kv = await open(project.data, { backup: { to: s3Target('s3://backups/shop') }, onWarning: project.onWarning });
+  const { AWS_ENDPOINT_URL: endpoint, AWS_ACCESS_KEY_ID: accessKeyId = '', AWS_SECRET_ACCESS_KEY: secretAccessKey = '' } = minio.variables;
+  // The options take the place of the application's own variables.
+  Object.assign(process.env, minio.variables, { AWS_ENDPOINT_URL_S3: `${endpoint}/wrong`, AWS_ACCESS_KEY_ID: 'wrong' });
+  const to = s3Target('s3://backups/shop', { endpoint, credentials: { accessKeyId, secretAccessKey } });
+  const kv = await open(project.data, { backup: { to }, onWarning: project.onWarning });
   await fillShop(kv);
   await kv.close();
+  const denied = s3Target('s3://backups/shop', { endpoint, credentials: { accessKeyId, secretAccessKey: 'wrong' } });
+  await assert.rejects(open(join(project.path, 'empty'), { backup: { to: denied, restore: true } }), /check the option credentials/);
+  Object.assign(process.env, minio.variables);
   await using restored = await open(await project.restore(FROM_BACKUP.replace('./backups', 's3://backups/shop')));
   await checkShop(restored);
   assert.deepEqual(project.warnings, []);

@@ -100,8 +100,9 @@ await startDnsServer({
   services: { '_etcd-server._tcp.kv.cluster.test': targetsAt(3380), '_etcd-client._tcp.kv.cluster.test': targetsAt(3379) },
   silent: 'n3',
 });
-// It never responds, so the backup keeps trying.
+// It shows a first start that it is empty. After that it never responds, so the backup keeps trying.
 const s3 = createServer().listen(S3_PORT, '127.0.0.1');
+s3.once('request', (_, response) => response.end('<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>'));
 
 const n1 = startMember(1, [1]);
 const list = new Distrokv(['backup', 'list', 's3://bucket/prefix'], { env: { ...s3At('n3'), RES_OPTIONS: 'timeout:1 attempts:1' } });

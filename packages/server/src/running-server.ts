@@ -107,11 +107,12 @@ export interface OwnServer extends RunningServer {
    */
   leases(): Iterable<Lease>;
   /**
-   * Brings the continuous backup up to date now, if this member writes one, and waits up to `withinMs` for that. It never rejects.
+   * Brings the continuous backup up to date now, if this member writes one, and waits up to `withinMs` for that. It never rejects,
+   * but resolves to the reason if the backup lacks writes.
    *
    * @internal
    */
-  completeBackup(withinMs: number): Promise<void>;
+  completeBackup(withinMs: number): Promise<string | undefined>;
   /**
    * Resolves once every write that has been acknowledged is durable, and rejects with the disk's error otherwise. It also
    * works after the server has stopped. Only `sync: 'periodic'` acknowledges a write earlier.

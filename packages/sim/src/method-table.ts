@@ -162,6 +162,7 @@ const table: { readonly [S in ClientService as S['typeName']]: Readonly<Record<k
     prefixes: [keyLoads.browsing, keys.browsing],
     traffic: [trivial, operators.usageReports],
     digest: [denied, operators.migration],
+    backup: [denied, operators.migration],
   },
   'grpc.health.v1.Health': {
     check: [trivial, operators.probes],

@@ -4,25 +4,30 @@ import { messageOf } from '@distrokv/base';
 import type { Env } from '@distrokv/env';
 import { KvError, checkOptions, toPositiveMs, warn } from '@distrokv/kv';
 import { type BackupPlace, type BackupSettings, DirectoryBackupTarget, parseBackupKeys, serverDefaults } from '@distrokv/server';
+import { shellSyntaxIn } from '../shell-syntax.ts';
+import { inTermsOfOpen } from './option-names.ts';
 import type { BackupOptions } from './options.ts';
 
 const MAX_KEY_FILE_BYTES = 1 << 20;
 
 /** Throws a TypeError if the options are invalid, or a KvError if the key file is. */
 export async function backupSettings(env: Env, dataDirectory: string, options: BackupOptions): Promise<BackupSettings> {
-  const { to, every, keep, keyFile } = checkOptions('backup', options, { to: true, every: true, keep: true, keyFile: true });
+  const names = { to: true, every: true, keep: true, keyFile: true, restore: true } as const;
+  const { to, every, keep, keyFile, restore = false } = checkOptions('backup', options, names);
+  if (typeof restore !== 'boolean') throw new TypeError(`backup.restore: expected true or false, got ${JSON.stringify(restore)}`);
   const place = typeof to === 'string' && to !== '' ? directoryTarget(env, to, dataDirectory) : checkTarget(to);
   return {
     place,
     everyMs: every === undefined ? serverDefaults.backupEveryMs : toPositiveMs(every, 'backup.every'),
     keepMs: keep === undefined ? serverDefaults.backupKeepMs : toPositiveMs(keep, 'backup.keep'),
     keys: keyFile === undefined ? undefined : await readKeys(env, keyFile),
+    restores: restore,
     onFailure: ({ message, error, isAtStop }) =>
       warn(env, {
         code: isAtStop ? 'backup-incomplete' : 'backup-failed',
         message: isAtStop
-          ? `the backup to ${place.title} may lack the last writes, which are copied when the store runs again: ${message}`
-          : `the backup to ${place.title} is failing, and will be retried: ${message}`,
+          ? `the backup to ${place.title} may lack the last writes, which are copied when the store runs again: ${inTermsOfOpen(message)}`
+          : `the backup to ${place.title} is failing, and will be retried: ${inTermsOfOpen(message)}`,
         fields: { to: place.title },
         error,
       }),
@@ -30,6 +35,8 @@ export async function backupSettings(env: Env, dataDirectory: string, options: B
 }
 
 function directoryTarget(env: Env, to: string, dataDirectory: string): BackupPlace {
+  const problem = shellSyntaxIn(to);
+  if (problem !== undefined) throw new TypeError(`backup.to: ${problem}`);
   // "C:" is a Windows drive. The message omits the URL, which may contain a secret.
   if (/^\w{2,}:/.test(to)) throw new TypeError("backup.to: expected a directory, not a URL; for S3, pass s3Target(url) from 'distrokv/s3'");
   const fromData = relative(dataDirectory, to);

@@ -1,9 +1,7 @@
 // Brings the backup of an embedded member up to date before the member stops, or before its process exits without `close`.
 import type { Env } from '@distrokv/env';
-import type { OwnServer } from '@distrokv/server';
-
-/** How long the backup may delay the exit of a process that has nothing else to do. */
-export const EXIT_BACKUP_MS = 5000;
+import type { BackupSettings, OwnServer } from '@distrokv/server';
+import { offProcess, onProcess } from './process-events.ts';
 
 /**
  * It can take long, so the member still serves its other clients meanwhile. Only a graceful stop then ships what those have
@@ -11,14 +9,22 @@ export const EXIT_BACKUP_MS = 5000;
  */
 export type FinishBackup = (withinMs?: number) => Promise<void>;
 
-export function backupFinisher(env: Env, server: OwnServer): FinishBackup {
-  const beforeExit = (): void => {
+export function backupFinisher(env: Env, server: OwnServer, { onFailure }: BackupSettings): FinishBackup {
+  let isStopping = false;
+  const finishAtExit = async (): Promise<void> => {
     env.stay?.begin();
-    void server.completeBackup(EXIT_BACKUP_MS).finally(() => env.stay?.end());
+    const message = await server.completeBackup(Infinity);
+    if (message !== undefined && !isStopping) onFailure?.({ message, error: new Error(message), isAtStop: true });
+    env.stay?.end();
   };
-  process.once('beforeExit', beforeExit);
-  return (withinMs = Infinity) => {
-    process.off('beforeExit', beforeExit);
-    return server.completeBackup(withinMs);
+  const beforeExit = (): void => {
+    offProcess('beforeExit', beforeExit);
+    void finishAtExit();
+  };
+  onProcess('beforeExit', beforeExit);
+  return async (withinMs = Infinity) => {
+    isStopping = true;
+    offProcess('beforeExit', beforeExit);
+    await server.completeBackup(withinMs);
   };
 }

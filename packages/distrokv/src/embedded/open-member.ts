@@ -33,7 +33,7 @@ export async function openMember(directory: string, options: OpenOptions): Promi
     const client = createInProcessClient(server, { name: directory, env, isClustered: options.cluster !== undefined });
     // If this fails, the leases expire.
     if (options.cluster === undefined) await revokeOrphanedLeases(server, client).catch(() => undefined);
-    const finishBackup = backup && backupFinisher(env, server);
+    const finishBackup = backup && backupFinisher(env, server, backup);
     const periodic = config.sync === 'periodic' ? periodicSync(env, server) : undefined;
     const close = async (remainingMs?: number): Promise<void> => {
       env.stay?.begin();

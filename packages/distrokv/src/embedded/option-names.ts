@@ -13,6 +13,11 @@ const TERMS_OF_OPEN: Readonly<Record<string, string>> = {
   '--rejoin': "cluster.joins: 'again'",
   '--initial-cluster and --initial-cluster-token': 'cluster.members',
   '--initial-cluster lists': 'cluster.members lists',
+  'set --backup-key-file': 'set backup.keyFile',
+  'pass a --backup-key-file': 'pass a backup.keyFile',
+  'with --backup-restore': 'with backup.restore',
+  'without --backup-to': 'without the option backup',
+  '--backup-to': 'backup.to',
   'as NAME=http://HOST:PORT': 'with its peer URL',
   'with --force-new-cluster': 'with "distrokv server --force-new-cluster"',
   'write https, add an https URL while you move to TLS, or remove --peer-client-cert-auth and --peer-trusted-ca-file':

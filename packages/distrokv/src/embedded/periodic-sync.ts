@@ -3,20 +3,7 @@ import { messageOf } from '@distrokv/base';
 import type { Env } from '@distrokv/env';
 import { KvError } from '@distrokv/kv';
 import type { OwnServer } from '@distrokv/server';
-
-/** The open stores share one listener, because Node.js warns of more than ten. */
-const servers = new Set<OwnServer>();
-
-/** A warning would never be delivered at this point, so a failure goes to standard error. */
-function syncAll(): void {
-  for (const server of servers)
-    try {
-      server.syncAtExit();
-    } catch (error) {
-      process.stderr.write(`distrokv: ${mayBeLost(error)}\n`);
-      process.exitCode ||= 1;
-    }
-}
+import { offProcess, onProcess } from './process-events.ts';
 
 function mayBeLost(error: unknown): string {
   return `the store has stopped, and its latest writes may be lost: ${messageOf(error)}; check the disk, and open it again`;
@@ -30,8 +17,16 @@ export interface PeriodicSync {
 }
 
 export function periodicSync(env: Env, server: OwnServer): PeriodicSync {
-  if (servers.size === 0) process.on('exit', syncAll);
-  servers.add(server);
+  // A warning would never be delivered at this point, so a failure goes to standard error.
+  const syncAtExit = (): void => {
+    try {
+      server.syncAtExit();
+    } catch (error) {
+      process.stderr.write(`distrokv: ${mayBeLost(error)}\n`);
+      process.exitCode ||= 1;
+    }
+  };
+  onProcess('exit', syncAtExit);
   const sync = async (): Promise<void> => {
     env.stay?.begin();
     try {
@@ -43,8 +38,7 @@ export function periodicSync(env: Env, server: OwnServer): PeriodicSync {
     }
   };
   const end = (): Promise<void> => {
-    servers.delete(server);
-    if (servers.size === 0) process.off('exit', syncAll);
+    offProcess('exit', syncAtExit);
     return sync();
   };
   return { sync, end };

@@ -30,6 +30,12 @@ export interface VerifyOptions {
    */
   readonly bytesPerSecond?: number;
   /**
+   * Takes the place of `bytesPerSecond`, for a caller that changes the rate meanwhile.
+   *
+   * @internal
+   */
+  readonly pacer?: { spend(bytes: number): Promise<void> };
+  /**
    * Whether to verify only the checksums of SSTables. That detects disk corruption with a fraction of the work, but
    * does not check that the entries are ordered and consistent with the index and filter.
    *

@@ -195,13 +195,13 @@ class ProgressTracker {
   readonly totalBytes: number;
   readonly #env: Env;
   readonly #options: VerifyOptions;
-  readonly #pacer: Pacer;
+  readonly #pacer: Pick<Pacer, 'spend'>;
   #doneBytes = 0;
 
   constructor(env: Env, options: VerifyOptions, tables: readonly { readonly byteLength: number }[]) {
     this.#env = env;
     this.#options = options;
-    this.#pacer = new Pacer(env, options.bytesPerSecond ?? Infinity);
+    this.#pacer = options.pacer ?? new Pacer(env, options.bytesPerSecond ?? Infinity);
     this.totalBytes = tables.reduce((sum, { byteLength }) => sum + byteLength, 0);
   }
 

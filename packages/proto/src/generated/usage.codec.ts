@@ -5,6 +5,8 @@ import { noItems } from '../codec.ts';
 import { append, type Reader } from '../reader.ts';
 import type { Writer } from '../writer.ts';
 import type {
+  BackupRequest,
+  BackupResponse,
   ClientTraffic,
   DigestRequest,
   DigestResponse,
@@ -26,6 +28,62 @@ import type {
 import type { Quota } from './quota.ts';
 import { emptyResponseHeader, readResponseHeader, writeResponseHeader } from './rpc.codec.ts';
 import { emptyQuota, readQuota, writeQuota } from './quota.codec.ts';
+
+export function createBackupRequest(fields: Partial<BackupRequest>): BackupRequest {
+  return { flushes: fields.flushes ?? false };
+}
+
+export function readBackupRequest(r: Reader, end: number, before: BackupRequest): BackupRequest {
+  let { flushes } = before;
+  while (r.at < end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8:
+        flushes = r.bool();
+        break;
+      default:
+        r.unknown(tag, [1]);
+    }
+  }
+  r.leave(end);
+  return { flushes };
+}
+
+export function writeBackupRequest(w: Writer, m: BackupRequest): void {
+  if (m.flushes) w.bool(8, m.flushes);
+}
+
+export function createBackupResponse(fields: Partial<BackupResponse>): BackupResponse {
+  return { target: fields.target ?? '', isEncrypted: fields.isEncrypted ?? false, shortfall: fields.shortfall ?? '' };
+}
+
+export function readBackupResponse(r: Reader, end: number, before: BackupResponse): BackupResponse {
+  let { target, isEncrypted, shortfall } = before;
+  while (r.at < end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10:
+        target = r.string();
+        break;
+      case 16:
+        isEncrypted = r.bool();
+        break;
+      case 26:
+        shortfall = r.string();
+        break;
+      default:
+        r.unknown(tag, [1, 2, 3]);
+    }
+  }
+  r.leave(end);
+  return { target, isEncrypted, shortfall };
+}
+
+export function writeBackupResponse(w: Writer, m: BackupResponse): void {
+  if (m.shortfall !== '') w.string(26, m.shortfall);
+  if (m.isEncrypted) w.bool(16, m.isEncrypted);
+  if (m.target !== '') w.string(10, m.target);
+}
 
 export function createDigestRequest(fields: Partial<DigestRequest>): DigestRequest {
   return { timeline: fields.timeline ?? '', index: fields.index ?? 0 };

@@ -6,6 +6,35 @@ import type { ResponseHeader } from './rpc.ts';
 import type { Quota } from './quota.ts';
 import * as codec from './usage.codec.ts';
 
+/** The request of `Usage.Backup`. */
+export interface BackupRequest {
+  /** Whether to respond only when the backup has every write so far, or has failed. */
+  readonly flushes: boolean;
+}
+export const BackupRequest: GeneratedType<BackupRequest> = messageType(
+  'distrokv.BackupRequest',
+  codec.createBackupRequest,
+  codec.readBackupRequest,
+  codec.writeBackupRequest,
+  { flushes: 1 },
+);
+
+/** The response of `Usage.Backup`. */
+export interface BackupResponse {
+  /** Empty if the member has no backup. */
+  readonly target: string;
+  readonly isEncrypted: boolean;
+  /** After a flush, the reason why the backup lacks writes, if it does. */
+  readonly shortfall: string;
+}
+export const BackupResponse: GeneratedType<BackupResponse> = messageType(
+  'distrokv.BackupResponse',
+  codec.createBackupResponse,
+  codec.readBackupResponse,
+  codec.writeBackupResponse,
+  { target: 1, isEncrypted: 2, shortfall: 3 },
+);
+
 /** The request of `Usage.Digest`. */
 export interface DigestRequest {
   /** The ID of the backup timeline whose log `index` refers to. */
@@ -296,6 +325,11 @@ export const Usage: {
      * the root role, and works without a leader.
      */
     readonly digest: Method<DigestRequest, DigestResponse, 'unary'>;
+    /**
+     * Describes the member's continuous backup, and on request brings it up to date. The processes of a shared store ask
+     * its owner with this call. It requires the root role.
+     */
+    readonly backup: Method<BackupRequest, BackupResponse, 'unary'>;
   };
 } = {
   typeName: 'distrokv.Usage',
@@ -305,5 +339,6 @@ export const Usage: {
     prefixes: { path: '/distrokv.Usage/Prefixes', kind: 'unary', request: PrefixesRequest, response: PrefixesResponse },
     traffic: { path: '/distrokv.Usage/Traffic', kind: 'unary', request: TrafficRequest, response: TrafficResponse },
     digest: { path: '/distrokv.Usage/Digest', kind: 'unary', request: DigestRequest, response: DigestResponse },
+    backup: { path: '/distrokv.Usage/Backup', kind: 'unary', request: BackupRequest, response: BackupResponse },
   },
 };

@@ -1,7 +1,7 @@
 // Consults the backup target before a cluster is created or recovered. It is the only witness of a cluster whose disks
 // are all gone, and of one that is still running where this process cannot reach it.
 import type { Env } from '@distrokv/env';
-import { Archive } from '../operations/backup/archive.ts';
+import { Archive, callTimeoutMs } from '../operations/backup/archive.ts';
 import { type RestorePlan, planRestore } from '../operations/backup/restore-plan.ts';
 import { readHead } from '../operations/backup/timeline-head.ts';
 import {
@@ -20,8 +20,7 @@ import type { DesiredMembership } from './members-file.ts';
 
 /** How often a waiting process reads the backup target, whose calls may be billed. */
 export const BACKUP_POLL_MS = 5000;
-const CALL_TIMEOUT_MS = 30_000;
-/** A leader updates the head of its timeline every 5 seconds, even if the cluster is idle. */
+/** A leader updates the head of its timeline every 5 seconds, unless that head announces a longer pause. */
 const IDLE_MS = 15_000;
 
 /** Whether an object is corrupt or missing. Unlike an outage or a missing key, waiting does not remedy that. */
@@ -35,7 +34,7 @@ export class BackupCheck {
 
   constructor(env: Env, { place, keys }: BackupSettings, signal: AbortSignal) {
     this.#env = env;
-    this.archive = new Archive(place, { env, keys, timeoutMs: CALL_TIMEOUT_MS, signal });
+    this.archive = new Archive(place, { env, keys, timeoutMs: callTimeoutMs(place), signal });
   }
 
   /** Whether any cluster has ever written to the target. */
@@ -78,10 +77,11 @@ export class BackupCheck {
   async isIdle({ id, end }: Timeline): Promise<boolean> {
     const head = await readHead(this.archive, id).catch((error: unknown) => {
       if (!isDamage(error)) throw error;
+      return undefined;
     });
     const [text, nowMs] = [JSON.stringify([await timelineIds(this.archive), id, end, head]), this.#env.clock.monotonicMs()];
     if (text !== this.#head.text) this.#head = { text, sinceMs: nowMs };
-    return nowMs - this.#head.sinceMs >= IDLE_MS;
+    return nowMs - this.#head.sinceMs >= IDLE_MS + (head?.idleMs ?? 0);
   }
 
   /** Plans a restore to the entry `index`, or to the end of the timeline. Rejects if the log has a gap before it. */

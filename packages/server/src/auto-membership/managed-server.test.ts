@@ -6,7 +6,7 @@ import { createMemoryEnv } from '@distrokv/env';
 import { type Method, etcdserverpb as pb } from '@distrokv/proto';
 import { DirectoryBackupTarget } from '../operations/backup/directory-target.ts';
 import { listTimelines } from '../operations/backup/timelines.ts';
-import type { BackupSettings } from '../common/backup-target.ts';
+import type { BackupPlace, BackupSettings } from '../common/backup-target.ts';
 import type { ServerConfig } from '../common/config.ts';
 import { listDirectory, writeFileAtomically } from '../common/files.ts';
 import type { RunningServer } from '../running-server.ts';
@@ -40,7 +40,17 @@ class Managed extends Members {
   async startUnmanaged(name: string, backup: BackupSettings): Promise<RunningServer> {
     this.setDisk(name, createMemoryEnv({ seed: 1, time: this.time }).fs);
     this.forgetCommittedLog();
-    const server = await this.waitFor(this.start(name, `http://${name}:2380`, lineOf(name), { backup }));
+    // Earlier releases start a cluster without looking at what else the target holds.
+    const { place } = backup;
+    const blind: BackupPlace = {
+      title: place.title,
+      put: (object, bytes) => place.put(object, bytes),
+      get: (object) => place.get(object),
+      list: (prefix) => place.list(prefix),
+      remove: (object) => place.remove(object),
+      directories: () => Promise.resolve([]),
+    };
+    const server = await this.waitFor(this.start(name, `http://${name}:2380`, lineOf(name), { backup: { ...backup, place: blind } }));
     await this.time.advance(6000);
     return server;
   }

@@ -63,6 +63,19 @@ export interface BackupSettings {
    */
   readonly keys?: readonly Uint8Array[] | undefined;
   /**
+   * Whether a sole member with an empty data directory restores the latest state of the backup. Otherwise it refuses to start
+   * if the target holds one.
+   *
+   * @defaultValue `false`
+   */
+  readonly restores?: boolean | undefined;
+  /**
+   * Set if another process has already started this store with the same settings, so that this start need not wait for the target.
+   *
+   * @internal
+   */
+  readonly isTakeover?: boolean;
+  /**
    * Called whenever a failure is logged, which is at most once a minute, and if a stop leaves writes out of the backup.
    *
    * @internal

@@ -32,6 +32,8 @@ export function checkConfig(config: ServerConfig): void {
     invalid(`sync: ${config.sync} is only for a member that does not listen for peers`);
   if (config.sync === 'periodic' && config.listenClientUrls.length > 0)
     invalid('sync: periodic is only for a member that does not listen for clients');
+  if (config.backup?.restores === true && !startsAlone(config))
+    invalid('backup-restore: is only for a single server; a cluster restores itself with "restore: true" in its members file');
   if (config.rejoin === true && config.initialClusterState !== 'existing')
     invalid('rejoin: requires --initial-cluster-state existing, because the member rejoins a running cluster');
 }
@@ -73,6 +75,11 @@ export function checkFirstStart(
     if (seen.has(url)) invalid(`initial-cluster: duplicate peer URL ${url}`);
     seen.add(url);
   }
+}
+
+/** Whether a first start with these settings creates a cluster of one, without asking any peer. */
+export function startsAlone({ autoMembership, initialCluster, initialClusterState }: ServerConfig): boolean {
+  return autoMembership === undefined && initialCluster.length === 1 && initialClusterState === 'new';
 }
 
 function checkAutoMembership(config: ServerConfig): void {

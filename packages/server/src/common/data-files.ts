@@ -82,6 +82,9 @@ export const DATA_FILES: Readonly<Record<DataFile, Row>> = {
 /** Begins the marker DAMAGED of a repaired member of a larger cluster. Its store has all that its log can give. */
 export const REPAIRED_PREFIX = 'repaired: ';
 
+/** The text of the marker RESTORING if the member itself is restoring its backup. That of a command is empty. */
+export const OWN_RESTORE = 'at start';
+
 const MAX_MARKER_BYTES = 1 << 20;
 const UNREADABLE_TEXT = '(unreadable)';
 
@@ -109,6 +112,11 @@ export async function readMarker(fs: FileSystem, directory: string, name: DataFi
   if (!(await hasMarker(fs, directory, name))) return undefined;
   const bytes = await readUnlessBadSector(fs, dataPath(directory, name), MAX_MARKER_BYTES);
   return bytes === undefined ? UNREADABLE_TEXT : textOf(bytes);
+}
+
+/** Whether a member has begun to restore its backup into this directory (`first-start.ts`). */
+export async function isRestoringItself(fs: FileSystem, directory: string): Promise<boolean> {
+  return (await readMarker(fs, directory, 'RESTORING')) === OWN_RESTORE;
 }
 
 /** Returns the error for a marker whose `text` is not valid. A failed read says nothing about its contents. */

@@ -1,5 +1,5 @@
 // A fixture for backup tests: members that back up to an in-memory directory, in simulated time.
-import { assert, fromUtf8, utf8 } from '@distrokv/base';
+import { assert, defined, fromUtf8, utf8 } from '@distrokv/base';
 import { type MemoryEnv, createMemoryEnv } from '@distrokv/env';
 import type { Channel } from '@distrokv/grpc';
 import { type Method, etcdserverpb as pb } from '@distrokv/proto';
@@ -11,7 +11,7 @@ import { type RebuiltPoint, rebuildStore } from '../operations/backup/rebuild.ts
 import { readStoreRange } from '../operations/backup/rebuilt-store.ts';
 import type { RestorePoint } from '../operations/backup/restore-point.ts';
 import type { ServerConfig } from '../common/config.ts';
-import type { RunningServer } from '../running-server.ts';
+import type { OwnServer, RunningServer } from '../running-server.ts';
 import { Members } from './members.ts';
 
 const HOUR_MS = 3_600_000;
@@ -40,7 +40,7 @@ export class BackupFixture {
     const server = await this.waitFor(
       this.members.start(name, `http://${name}:2380`, `${name}=http://${name}:2380`, { ...all, ...settings }),
     );
-    await this.waitFor(server.ready);
+    await this.waitFor(server.ready.catch((error: Error) => server.stopped.then(() => Promise.reject(error))));
     this.#running.set(name, { server, channel: this.members.channel(name) });
   }
 
@@ -68,6 +68,35 @@ export class BackupFixture {
 
   async put(key: string, value = '', name = 'n1'): Promise<number> {
     return (await this.waitFor(this.send(pb.KV.methods.put, { key: utf8(key), value: utf8(value) }, name))).header?.revision ?? 0;
+  }
+
+  /** Creates the store of `name` without a backup, so that a later start does not need the target. */
+  async create(name = 'n1'): Promise<void> {
+    await this.launch({}, name, { backup: undefined });
+    await this.stop(name);
+  }
+
+  /** Returns the target as an object store, which awaits `before` ahead of each call. */
+  intercepted(before: (call: 'put' | 'get' | 'list' | 'remove', name: string, bytes: number) => unknown): BackupPlace {
+    const { target } = this;
+    const after = async <T>(work: unknown, call: () => Promise<T>): Promise<T> => Promise.resolve(await work).then(call);
+    return {
+      title: 's3://bucket',
+      put: async (name, bytes) => after(before('put', name, bytes.length), () => target.put(name, bytes)),
+      get: async (name) => after(before('get', name, 0), () => target.get(name)),
+      list: async (prefix) => after(before('list', prefix, 0), () => target.list(prefix)),
+      remove: async (name) => after(before('remove', name, 0), () => target.remove(name)),
+    };
+  }
+
+  server(name = 'n1'): OwnServer {
+    return defined(this.#running.get(name), name).server as OwnServer;
+  }
+
+  /** Returns the keys of a running member, separated by commas. */
+  async keys(name = 'n1'): Promise<string> {
+    const { kvs } = await this.waitFor(this.send(pb.KV.methods.range, { key: ALL_KEYS, rangeEnd: ALL_KEYS }, name));
+    return kvs.map(({ key }) => fromUtf8(key)).join();
   }
 
   async names(pattern: RegExp = /./): Promise<string[]> {

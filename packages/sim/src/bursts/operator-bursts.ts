@@ -132,6 +132,7 @@ export const migration: Burst = {
     return async () => {
       await client.call(keyspb.Keys.methods.raiseRevision, { revision: revision + 1000 });
       await client.call(usage.Usage.methods.digest, {});
+      await client.call(usage.Usage.methods.backup, { flushes: true });
     };
   },
 };

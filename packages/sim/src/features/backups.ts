@@ -23,14 +23,20 @@ export const backups: Feature = ({ world, random }) => {
   const settings = { store, keys, everyMs: pick(random, [15_000, HOUR_MS]), keepMs: pick(random, [30_000, HOUR_MS]) };
   for (const machine of world.machines) machine.backup = settings;
   const place = store.client(new EventGate());
+  let firstClockMs: number | undefined;
   const hasEntry = async (index: number): Promise<boolean> => {
     const timelines = await listTimelines(new Archive(place, { keys }));
     if (timelines.length > 1) throw new Violation('backup', `a single cluster wrote ${timelines.length} timelines`);
-    // The head is the leader's claim that the backup can be restored up to there.
-    return timelines.some(({ head }) => (head?.index ?? 0) >= index) || (await world.sleep(POLL_MS).then(() => false));
+    const head = timelines[0]?.head;
+    firstClockMs ??= head?.clockMs;
+    // The head is the leader's claim that the backup can be restored up to there. An idle one leaves out only ticks of the clocks.
+    const isRenewed = head?.idleMs !== undefined && head.clockMs > (firstClockMs ?? 0) + POLL_MS;
+    return (head?.index ?? 0) >= index || isRenewed || (await world.sleep(POLL_MS).then(() => false));
   };
   return {
     async run() {
+      // No cluster is created while its target cannot be read.
+      while (!world.isHealing && (await place.list('')).length === 0) await world.sleep(200);
       for (; !world.isHealing; await world.sleep(8000 * random.float())) {
         store.fault = random.chance(0.3) ? pick(random, STORE_FAULTS) : undefined;
         world.trace.note('fault', `backup target: ${store.fault ?? 'healthy'}`);

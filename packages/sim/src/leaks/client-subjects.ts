@@ -66,6 +66,7 @@ const CLIENT: ClientCalls = {
   listQuotas: ({ client, call }) => client.listQuotas(call),
   prefixUsage: ({ client, call, newName }) => client.prefixUsage(newName(), call),
   traffic: ({ client, call, newName }) => client.traffic(newName(), call),
+  backup: { fails: ({ client, call }) => client.backup({ flushes: true }, call) },
 };
 
 /** The rows of the sweep of calls always use the same names, which would hide a table that grows with each new one. */

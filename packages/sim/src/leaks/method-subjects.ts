@@ -147,7 +147,7 @@ const table: Table = {
     removeRateLimit: { fails: ({ newName }) => ({ user: newName() }) },
     listQuotas: none,
   },
-  'distrokv.Usage': { memory: none, storage: none, prefixes: prefix, traffic: prefix, digest: { fails: none } },
+  'distrokv.Usage': { memory: none, storage: none, prefixes: prefix, traffic: prefix, digest: { fails: none }, backup: { fails: none } },
   'grpc.health.v1.Health': { check: none, list: none, watch: none },
 };
 

@@ -1,6 +1,7 @@
 // The backup scenarios: faults in the cluster and the backup target, cloned clusters that share a target, and retention
 // over several weeks. checkers/restore.ts has the checks.
 import { defined, seededRandom } from '@distrokv/base';
+import { etcdserverpb as pb } from '@distrokv/proto';
 import { Archive, type RestorePoint, ServerError, type Timeline, followBackup, listTimelines } from '@distrokv/server';
 import { pick, range, shuffled } from '../random-choice.ts';
 import { Violation } from '../violation.ts';
@@ -208,13 +209,14 @@ export async function backupFaultsScenario(cluster: World, _seed: number, witnes
   await witness.checkRestored(standby);
 }
 
-/** The newest segment disappears from the target. The leader must make the latest state restorable again. */
+/** The newest segment disappears from the target. After the next write, the latest state must be restorable again. */
 async function loseSegment(fixture: BackupFixture): Promise<void> {
   const { cluster, target } = fixture;
   const segment = (await target.place.list('')).findLast(({ name }) => name.includes('/segments/'));
   if (segment === undefined) return;
   cluster.trace.note('fault', `${segment.name} is lost`);
   await target.place.remove(segment.name);
+  await cluster.operator.unary(await untilLeader(cluster), pb.Auth.methods.roleAdd, { name: 'after the loss' });
   await cluster.sleep(12_000);
   await fixture.expectComplete(cluster);
 }

@@ -102,15 +102,16 @@ export class MembershipChecker {
   /**
    * Waits until exactly `desired` are the voters and each has every acknowledged write. Returns their member IDs.
    */
-  async converge(desired: readonly Machine[]): Promise<Map<Machine, bigint>> {
+  async converge(desired: readonly Machine[], extraMs = 0): Promise<Map<Machine, bigint>> {
     const { time, trace } = this.#cluster;
-    for (const deadlineMs = time.monotonicMs() + CONVERGENCE_MS; time.monotonicMs() < deadlineMs; await this.#cluster.sleep(500)) {
+    const limitMs = CONVERGENCE_MS + extraMs;
+    for (const deadlineMs = time.monotonicMs() + limitMs; time.monotonicMs() < deadlineMs; await this.#cluster.sleep(500)) {
       const ids = await this.#verify(desired).catch(ignoreStatus);
       if (ids === undefined) continue;
       trace.note('checker', `the voters are ${desired.map(({ name }) => name).join()}`);
       return ids;
     }
-    throw new Violation('liveness', `the voters are not ${desired.map(({ name }) => name).join()} after ${CONVERGENCE_MS / 1000} s`);
+    throw new Violation('liveness', `the voters are not ${desired.map(({ name }) => name).join()} after ${limitMs / 1000} s`);
   }
 
   async #verify(desired: readonly Machine[]): Promise<Map<Machine, bigint> | undefined> {

@@ -21,6 +21,8 @@ const GRACE_MS = 9000;
 const SILENCE_MS = 20_000;
 /** Two shipping intervals, after which the backup has every write. */
 const BACKUP_LAG_MS = 11_000;
+/** A recovery waits for as long as a cluster that is idle, but alive, may leave its backup alone, and again after a power loss. */
+const IDLE_BACKUP_MS = 2 * 60_000;
 /** The longest election timeout, and the time until a client writes again. */
 const MAX_PAUSE_MS = 2 * serverDefaults.electionMs + 1000;
 
@@ -344,7 +346,7 @@ async function disaster(context: Context, victims: readonly Machine[], obstacle:
     await cluster.sleep(12_000 * random.float());
     pick(random, members).crash(pick(random, ['killed', 'lost', 'torn'] as const));
   }
-  await checker.converge(members);
+  await checker.converge(members, orchestrator.backup ? IDLE_BACKUP_MS : 0);
   for (const machine of members) await checker.checkCompacted(machine, revision);
   await context.witness.checkRecovered(members);
   orchestrator.apply({ restore: false }, 0);

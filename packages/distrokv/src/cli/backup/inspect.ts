@@ -56,7 +56,7 @@ export async function runBackupStatus(host: Host, { format }: Globals, url: stri
   const id = source.timeline ?? (await withTargetErrors(source, chooseTimeline(source.archive, Infinity)));
   const all = await withTargetErrors(source, listTimelines(source.archive));
   const timeline = findTimeline(source, all, id);
-  const { first, end, bases, gaps, segments, objects, bytes, headError } = timeline;
+  const { first, end, bases, gaps, segments, objects, bytes, head, headError } = timeline;
   const lagSeconds = lagOf(source, end);
   const newest = bases.at(-1) ?? first;
   const rows = {
@@ -65,7 +65,7 @@ export async function runBackupStatus(host: Host, { format }: Globals, url: stri
     members: membersOf(timeline),
     oldest: describeMark(first),
     newest: describeMark(end),
-    lag: `${lagSeconds} s`,
+    lag: `${lagSeconds} s${head?.idleMs === undefined ? '' : `, of which up to ${head.idleMs / 1000} s are expected while nothing is written`}`,
     'base backups': `${bases.length}, latest at ${describeMark(newest)}`,
     'log segments': `${segments}`,
     gaps: gaps.map(({ from, to }) => `positions ${from} to ${to}`).join(', ') || 'none',
@@ -76,7 +76,8 @@ export async function runBackupStatus(host: Host, { format }: Globals, url: stri
   if (headError !== undefined) throw new CommandError('failed', headError);
   if (gaps.some(({ to }) => to > newest.index))
     throw new CommandError('failed', 'the log has a gap after the last base backup, so the newest state cannot be restored');
-  if (lagSeconds * 1000 > maxLagMs)
+  // An idle leader announces how long it will leave the target alone.
+  if (lagSeconds * 1000 > maxLagMs + (head?.idleMs ?? 0))
     throw new CommandError(
       'failed',
       `backup lag of ${lagSeconds} s exceeds --max-lag; if the cluster is running, "distrokv status" shows the cause`,
@@ -111,6 +112,7 @@ function jsonOf(source: Source, timeline: Timeline, all: readonly Timeline[]): o
     oldest: markOf(first),
     newest: markOf(end),
     lagSeconds: lagOf(source, end),
+    idleSeconds: (head?.idleMs ?? 0) / 1000,
     baseBackups: bases.map((base) => ({ ...markOf(base), bytes: base.bytes })),
     ...{ gaps, segments, objects, bytes, error: headError },
   };

@@ -1,5 +1,5 @@
-// Implements `backup prune`, which deletes old data from a backup target. The leader already prunes its own timeline,
-// so this command is for applying a shorter retention period and for deleting inactive timelines.
+// Implements `backup prune`, which deletes old data from a backup target. The leader already prunes its own timeline and
+// those that it has replaced, so this command is for applying a shorter retention period and for deleting other timelines.
 import { type Pruned, chooseTimeline, formatTime, listTimelines, pruneTimeline, removeTimeline } from '@distrokv/server';
 import type { Globals } from '../client/globals.ts';
 import { parseDuration } from '../duration.ts';
@@ -35,10 +35,10 @@ async function removeInactive({ env, archive }: Source, id: string, isDryRun: bo
   const timeline = (await listTimelines(archive)).find((each) => each.id === id);
   if (timeline?.headError !== undefined)
     throw new CommandError('failed', `cannot determine whether a cluster is still writing to this timeline: ${timeline.headError}`);
-  if (timeline && Math.abs(env.clock.wallMs() - timeline.end.timeMs) < ACTIVE_WINDOW_MS)
+  if (timeline && Math.abs(env.clock.wallMs() - timeline.end.timeMs) < ACTIVE_WINDOW_MS + (timeline.head?.idleMs ?? 0))
     throw new CommandError(
       'failed',
-      `timeline ${id} is still active (last write at ${formatTime(timeline.end.timeMs)}); stop its cluster and retry after one minute`,
+      `timeline ${id} is still active (last write at ${formatTime(timeline.end.timeMs)}); stop its cluster and retry after two minutes`,
     );
   return removeTimeline(archive, id, isDryRun);
 }

@@ -4,7 +4,9 @@ import { cp, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { createClient } from '@distrokv/client';
+import { createNodeEnv } from '@distrokv/env';
 import { connect } from '@distrokv/kv';
+import { Archive } from '@distrokv/server';
 import { runCommandLine } from '../program.ts';
 import { open } from '../../open.ts';
 import { FakeHost } from '../../test-support/fake-host.ts';
@@ -156,6 +158,30 @@ describe('the restore and backup commands', () => {
     assert.match((await run('backup', 'prune', target, '--timeline', timeline, '--all')).err, /stop its cluster/);
     assert.match((await run('backup', 'prune', target, '--keep', '1h')).out, /^removed 0 objects/);
     for (const flags of [[], ['--all'], ['--keep', 'long']]) assert.equal((await run('backup', 'prune', target, ...flags)).code, 2);
+  });
+
+  test('status and prune allow for the pause that an idle leader has announced, and for no more', async () => {
+    const [target, timeline] = [join(root, 'idle'), 'cd'.repeat(16)];
+    const archive = new Archive(openTarget(target, {}), { env: createNodeEnv() });
+    const codesAfter = async (agoMs: number, idleMs: number | undefined): Promise<number[]> => {
+      const head = {
+        index: 5,
+        revision: 3,
+        timeMs: Date.now() - agoMs,
+        clockMs: 0,
+        origin: 'first-start',
+        members: [],
+        follows: {},
+        idleMs,
+      };
+      await archive.put(`${timeline}/copy/${['5', '3', '1'].map((each) => each.padStart(16, '0')).join('-')}/files`, Buffer.from('{}'));
+      await archive.write(`${timeline}/head`, Buffer.from(JSON.stringify(head)));
+      const pruned = await run('backup', 'prune', target, '--timeline', timeline, '--all', '--dry-run');
+      return [(await run('backup', 'status', target)).code, pruned.code];
+    };
+    assert.deepEqual(await codesAfter(62_000, undefined), [1, 0]);
+    assert.deepEqual(await codesAfter(62_000, 60_000), [0, 1]);
+    assert.deepEqual(await codesAfter(122_000, 60_000), [1, 0]);
   });
 
   test('status fails for an inactive timeline, and prune can delete it', async () => {

@@ -13,6 +13,7 @@ import {
   serverDefaults,
 } from '@distrokv/server';
 import type { LogLevel } from '@distrokv/env';
+import { shellSyntaxIn } from '../../shell-syntax.ts';
 import { readBackupKeys } from '../backup/key-file.ts';
 import { tryParseDuration } from '../duration.ts';
 import { openTarget } from '../backup/open-target.ts';
@@ -173,17 +174,22 @@ function autoMembershipOf(read: SettingsReader, name: string): ServerConfig['aut
 
 function backupOf(read: SettingsReader, variables: Host['env']): BackupSettings | undefined {
   const to = read.text('backup-to');
+  const problem = to && shellSyntaxIn(to);
+  if (problem) throw usage(`backup-to: ${problem}`);
   const [everyMs, keepMs] = [read.age('backup-every'), read.age('backup-keep')];
   const keyFile = read.text('backup-key-file');
+  const restores = read.boolean('backup-restore') ?? false;
   if (to !== undefined)
     return {
       place: openTarget(to, variables),
       everyMs: everyMs ?? serverDefaults.backupEveryMs,
       keepMs: keepMs ?? serverDefaults.backupKeepMs,
+      restores,
       ...(keyFile !== undefined && { keys: readBackupKeys(keyFile) }),
     };
   if (everyMs !== undefined || keepMs !== undefined)
     throw usage('backup-every and backup-keep require --backup-to; backups are disabled without it');
+  if (restores) throw usage('backup-restore requires --backup-to, which names the backup to restore');
   // A key file set in the environment may be intended for restore commands on the same machine.
   if (keyFile !== undefined && keyFile !== variables['DISTROKV_BACKUP_KEY_FILE'])
     throw usage('backup-key-file requires --backup-to; set a backup target or remove the key file setting');

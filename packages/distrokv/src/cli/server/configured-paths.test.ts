@@ -1,6 +1,6 @@
 // The first start of a member that has only one volume.
 import assert from 'node:assert/strict';
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { test } from 'node:test';
 import { startServer } from '@distrokv/server';
@@ -40,28 +40,36 @@ test('a server starts in a directory that holds the files that its settings name
   assert.match(readFileSync(at('db.log'), 'utf8'), /ready to serve/);
 });
 
-for (const spelling of ['directly', 'through a link', 'through two links'])
-  test(`a server does not start empty beside the backups of a lost store, which its settings name ${spelling}`, async () => {
+for (const spelling of ['directly', 'through a link', 'through two links', 'with a dot'])
+  test(`a server starts beside an unused folder for backups, but not beside a lost store's, which its settings name ${spelling}`, async () => {
     const lost = join(directory, `lost ${spelling}`);
-    mkdirSync(join(lost, 'audit'), { recursive: true });
+    mkdirSync(join(lost, 'copies'), { recursive: true });
     if (spelling === 'through two links') {
       mkdirSync(`${lost}.backups`);
-      symlinkSync(`${lost}.backups`, join(lost, 'audit', 'backups'));
-    }
-    mkdirSync(join(lost, 'audit', 'backups', 'timeline'), { recursive: true });
-    symlinkSync(join(lost, 'audit'), `${lost}.link`);
-    const backups = join(spelling === 'directly' ? join(lost, 'audit') : `${lost}.link`, 'backups');
-    const urls = {
-      'listen-client-urls': 'http://127.0.0.1:0',
-      'advertise-client-urls': 'http://127.0.0.1:1',
-      'listen-peer-urls': 'http://127.0.0.1:0',
+      symlinkSync(`${lost}.backups`, join(lost, 'copies', 'backups'));
+    } else mkdirSync(join(lost, spelling === 'with a dot' ? '.backups' : 'copies/backups'));
+    symlinkSync(join(lost, 'copies'), `${lost}.link`);
+    const backups =
+      spelling === 'with a dot' ? join(lost, '.backups') : join(spelling === 'directly' ? join(lost, 'copies') : `${lost}.link`, 'backups');
+    const run = (more = {}): Promise<unknown> => {
+      const urls = {
+        'listen-client-urls': 'http://127.0.0.1:0',
+        'advertise-client-urls': 'http://127.0.0.1:1',
+        'listen-peer-urls': 'http://127.0.0.1:0',
+      };
+      const settings = { 'data-dir': lost, 'audit-log-dir': join(lost, 'copies', 'audit'), 'backup-to': backups, ...urls, ...more };
+      const flags = Object.entries(settings).map(([flag, value]) => ({ flag, value, source: `--${flag}` }));
+      return runServer(new FakeHost(), { positionals: [], flags, supervised: false }, async (options) => {
+        const server = await startServer(options);
+        await server.ready;
+        await server.completeBackup(Infinity);
+        await server.stop({ graceMs: 0 });
+        return server;
+      });
     };
-    const settings = { 'data-dir': lost, 'audit-log-dir': join(lost, 'audit'), 'backup-to': backups, ...urls };
-    const flags = Object.entries(settings).map(([flag, value]) => ({ flag, value, source: `--${flag}` }));
-    const running = runServer(new FakeHost(), { positionals: [], flags, supervised: false }, async (options) => {
-      const server = await startServer(options);
-      await server.stop({ graceMs: 0 });
-      return server;
-    });
-    await assert.rejects(running, /is not empty .*it contains audit/);
+    await run();
+    for (const name of readdirSync(lost)) if (!/^(LOCK|copies|\.backups)$/.test(name)) rmSync(join(lost, name), { recursive: true });
+    await assert.rejects(run(), /has no store, but .* holds the backup of one/);
+    await run({ 'backup-restore': 'true' });
+    assert.equal(readdirSync(backups).length, 2);
   });

@@ -50,6 +50,7 @@ export type ServerFlagName =
   | 'backup-every'
   | 'backup-keep'
   | 'backup-key-file'
+  | 'backup-restore'
   | 'snapshot-catchup-entries'
   | 'cert-file'
   | 'key-file'

@@ -122,6 +122,11 @@ export const flagTable: Readonly<Record<ServerFlagName, FlagRow>> = {
     '',
     'path to a file of 32-byte keys, one per line in hex or base64; backups are encrypted with the first key',
   ),
+  'backup-restore': boolean(
+    'backup',
+    'false',
+    'for a single server: fill an empty data directory with the latest state of the backup, if there is one',
+  ),
   'discovery-srv': text(
     'discovery',
     'DOMAIN',

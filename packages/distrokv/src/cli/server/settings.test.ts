@@ -363,6 +363,8 @@ const invalidSettings: readonly [string, Given, RegExp][] = [
     { flags: { 'lease-reads': 'true', 'max-clock-drift': '1%' } },
     /^max-clock-drift: "1%" is not a fraction such as 0.01$/,
   ],
+  ['a restore without a target', { flags: { 'backup-restore': 'true' } }, /^backup-restore requires --backup-to/],
+  ['a target that has kept its quotes', { env: { DISTROKV_BACKUP_TO: '"s3://backups/shop"' } }, /^backup-to: the target has quotes/],
   ['a backup retention period without a target', { flags: { 'backup-keep': '720h' } }, /^backup-every and backup-keep require --backup-to/],
   [
     'log rotation without a log file',

@@ -20,6 +20,11 @@ interface Sample {
   readonly revision: number;
 }
 
+/** Returns the contents of the file. The samples are ordered from oldest to newest. */
+export function encodeRevisionTimes(wallMs: number, samples: readonly { readonly ageMs: number; readonly revision: number }[]): string {
+  return `${Math.ceil(wallMs)}\n${samples.map(({ ageMs, revision }) => `${Math.floor(ageMs)} ${revision}\n`).join('')}`;
+}
+
 export class RevisionTimes {
   readonly #context: ServiceContext;
   /** Ordered from oldest to newest. */
@@ -89,9 +94,9 @@ export class RevisionTimes {
   async #save(): Promise<void> {
     const { env, config, logger } = this.#context;
     const nowMs = env.clock.monotonicMs();
-    const lines = this.#samples.map(({ atMs, revision }) => `${Math.floor(nowMs - atMs)} ${revision}\n`);
+    const samples = this.#samples.map(({ atMs, revision }) => ({ ageMs: nowMs - atMs, revision }));
     try {
-      await writeFileAtomically(env.fs, config.dataDirectory, FILE, `${Math.ceil(env.clock.wallMs())}\n${lines.join('')}`);
+      await writeFileAtomically(env.fs, config.dataDirectory, FILE, encodeRevisionTimes(env.clock.wallMs(), samples));
       this.#hasFailed = false;
     } catch (error) {
       if (!this.#hasFailed) logger.warn('failed to save the revision times: a restart would delay auto-compaction', { error });

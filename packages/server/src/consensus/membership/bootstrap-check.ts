@@ -8,7 +8,7 @@
 // A member with an empty directory therefore sends and accepts no Raft messages until its peers confirm that it is new.
 // Either of these is enough:
 // - A majority of the initial members, including this one, has no data, and no member that responds has any. The
-//   cluster is being bootstrapped.
+//   cluster is being bootstrapped, unless its backup target holds an earlier one.
 // - A leader that was elected without this member confirms that it has never participated.
 //
 // If a peer remembers the member, the member stops with an error that explains how to rejoin under a new ID. The check
@@ -38,6 +38,12 @@ interface QueryResult {
   /** Undefined if the query failed. */
   readonly standing: Standing | undefined;
   readonly reason: string;
+}
+
+/** Why the backup target forbids a new cluster. One that cannot be read is waited for, like a peer. */
+export interface BackupObstacle {
+  readonly error: Error;
+  readonly isFinal: boolean;
 }
 
 export interface BootstrapCheckOptions {
@@ -74,10 +80,16 @@ export class BootstrapCheck {
   /**
    * Resolves to whether this member may participate. Peers are queried only if the member has no state and is not
    * alone. `persist` must durably record the participation. It runs before any peer learns of it, because a member that
-   * peers know is rejected if it restarts with an empty directory.
+   * peers know is rejected if it restarts with an empty directory. No cluster is created while `findObstacle` finds one, and
+   * this rejects if it is final.
    */
-  async run(hasState: boolean, others: readonly PeerAddress[], persist: () => Promise<void>): Promise<boolean> {
-    if (!hasState && others.length > 0 && !(await this.#isNew(others))) return false;
+  async run(
+    hasState: boolean,
+    others: readonly PeerAddress[],
+    persist: () => Promise<void>,
+    findObstacle: () => Promise<BackupObstacle | undefined>,
+  ): Promise<boolean> {
+    if (!hasState && others.length > 0 && !(await this.#isNew(others, findObstacle))) return false;
     await persist();
     this.#isParticipating = true;
     return true;
@@ -221,11 +233,19 @@ export class BootstrapCheck {
    * Queries the peers with backoff until they give a decision. Returns false if the member is not new, or if it is
    * stopped first.
    */
-  async #isNew(others: readonly PeerAddress[]): Promise<boolean> {
+  async #isNew(others: readonly PeerAddress[], findObstacle: () => Promise<BackupObstacle | undefined>): Promise<boolean> {
     const { env } = this.#options;
+    let obstacle: BackupObstacle | undefined;
     for (let backoffMs = INITIAL_BACKOFF_MS; !this.#stopped; backoffMs = Math.min(2 * backoffMs, MAX_BACKOFF_MS)) {
-      const results = await Promise.all(others.map((other) => this.#query(other)));
-      const decision = this.#decide(results);
+      let results = await Promise.all(others.map((other) => this.#query(other)));
+      let decision = this.#decide(results);
+      if (decision === true && !results.some(({ standing }) => standing === 'new')) {
+        // The others may have created the cluster and its backup since they responded, so only a second round is final.
+        if (obstacle?.isFinal === true) throw obstacle.error;
+        obstacle = await findObstacle();
+        if (obstacle)
+          [decision, results] = [undefined, [{ address: 'the backup target', standing: undefined, reason: obstacle.error.message }]];
+      }
       if (decision !== undefined) return decision;
       if (backoffMs === MAX_BACKOFF_MS) this.#logWaiting(results);
       await env.timers.sleep(backoffMs);

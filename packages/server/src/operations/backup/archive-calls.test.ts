@@ -1,4 +1,5 @@
-// Tests that a hung backup directory blocks only a bounded number of threads.
+// Tests that a hung backup directory blocks only a bounded number of threads, and that a slow link is not taken for a
+// silent target.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EMPTY, deferred } from '@distrokv/base';
@@ -30,3 +31,25 @@ test('no call reaches a directory until the aborted and timed-out ones have retu
   assert.equal(await last, EMPTY);
   assert.deepEqual(started, ['term 1', 'last']);
 });
+
+for (const [title, uploadMs, isSilent, outcome, atMs] of [
+  ['goes on over a slow link', 100_000, false, /^done$/, 100_000],
+  ['fails soon if the target is silent', Infinity, true, /did not respond within 15 s/, 30_000],
+  ['fails in the end if only its own connection is dead', Infinity, false, /too slow: it must carry at least 64 kbit\/s/, 150_000],
+] as const)
+  test(`a large upload ${title}`, async () => {
+    const env = createMemoryEnv({ seed: 1 });
+    const never = new Promise<never>(() => {});
+    const unused = (): never => assert.fail('not called');
+    const put = (): Promise<void> => (uploadMs === Infinity ? never : env.timers.sleep(uploadMs));
+    const get = (): Promise<never> => (isSilent ? never : Promise.reject(new Error('no such object')));
+    const archive = new Archive({ title: 's3://slow', get, put, list: unused, remove: unused }, { env, timeoutMs: 15_000 });
+    const ended = archive.put('part', new Uint8Array(1 << 20)).then(
+      () => 'done',
+      (error: Error) => error.message,
+    );
+    const endedAtMs = ended.then(() => env.clock.monotonicMs());
+    await env.time.advance(200_000);
+    assert.match(await ended, outcome);
+    assert.equal(await endedAtMs, atMs);
+  });

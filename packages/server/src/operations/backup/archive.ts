@@ -1,7 +1,7 @@
 // A backup target combined with the encryption keys and timeouts that apply to it. All backup I/O goes through this
 // class, so no call waits for a target forever, and when keys are configured, no object is trusted unless one of them
 // authenticates it.
-import type { Env } from '@distrokv/env';
+import type { Env, Timer } from '@distrokv/env';
 import { ServerError } from '../../common/errors.ts';
 import { readKeyId, seal, unseal } from './envelope.ts';
 import { NO_KEY } from './encryption-keys.ts';
@@ -21,7 +21,8 @@ export interface ArchiveOptions {
    */
   readonly allowsUnencrypted?: boolean | undefined;
   /**
-   * The timeout of each call to the target, in milliseconds.
+   * The timeout of each call to the target, in milliseconds. The transfer of a large object may take longer, as long as the
+   * target responds to other calls.
    * @defaultValue 300000 (five minutes)
    */
   readonly timeoutMs?: number | undefined;
@@ -43,7 +44,17 @@ export class KeyMismatchError extends ServerError {
   }
 }
 
+/** The target has not responded in time. */
+export class SilentTargetError extends Error {}
+
+/** The timeout for a member's calls. A disk may have to spin up, and an object store has no such excuse. */
+export const callTimeoutMs = ({ folder }: BackupPlace): number => (folder === undefined ? 15_000 : 30_000);
+
 const DEFAULT_TIMEOUT_MS = 300_000;
+/** The slowest link that can carry a backup has 64 kbit/s. */
+const MIN_BYTES_PER_MS = 8;
+/** Even that link transfers a smaller object within a timeout. */
+const LARGE_BYTES = 64 << 10;
 /**
  * Settles when those calls to a directory target have returned that timed out or were aborted. Each may still block a libuv
  * thread, and the Raft log shares that thread pool, so new calls wait for them.
@@ -83,13 +94,23 @@ export class Archive implements BackupPlace {
     this.keyId = keyIdOf(this.options.keys?.[0]);
   }
 
+  /** How many calls to make at once. A directory shares the thread pool with the Raft log. */
+  get concurrency(): number {
+    return this.folder === undefined ? 16 : 1;
+  }
+
   put(name: string, bytes: Uint8Array): Promise<void> {
-    return this.#call((signal) => this.#target.put(name, bytes, signal));
+    return this.#call((signal) => this.#target.put(name, bytes, signal), bytes.length);
   }
 
   /** Returns the raw bytes of an object. Throws `MissingObjectError` if it does not exist. */
   get(name: string): Promise<Uint8Array> {
-    return this.#call((signal) => this.#target.get(name, signal)).catch((error: unknown) => {
+    return this.download(name, 0);
+  }
+
+  /** Like `get`, for an object that may be large. `bytes` is its approximate size. */
+  download(name: string, bytes: number): Promise<Uint8Array> {
+    return this.#call((signal) => this.#target.get(name, signal), bytes).catch((error: unknown) => {
       throw error instanceof ServerError && error.code === 'corrupt' ? new MissingObjectError(error) : error;
     });
   }
@@ -107,7 +128,7 @@ export class Archive implements BackupPlace {
     const pages = this.#target.scan?.(prefix, { after: after || undefined, signal: abort.signal })[Symbol.asyncIterator]();
     if (pages === undefined) return yield (await this.list(prefix)).filter(({ name }) => name > after);
     for (;;) {
-      const page = await this.#call(() => pages.next(), abort);
+      const page = await this.#call(() => pages.next(), 0, abort);
       if (page.done === true) return;
       yield page.value;
     }
@@ -140,8 +161,8 @@ export class Archive implements BackupPlace {
     await this.put(name, await this.seal(name, plaintext));
   }
 
-  async read(name: string): Promise<Uint8Array> {
-    return this.unseal(name, await this.get(name));
+  async read(name: string, bytes = 0): Promise<Uint8Array> {
+    return this.unseal(name, await this.download(name, bytes));
   }
 
   /**
@@ -167,14 +188,20 @@ export class Archive implements BackupPlace {
     return `${this.title.replace(/\/$/, '')}/${name}`;
   }
 
-  /** Runs one call to the target. Stops waiting at the timeout even if the target ignores the signal. */
-  #call<T>(operation: (signal: AbortSignal) => Promise<T>, abort = new AbortController()): Promise<T> {
+  /**
+   * Runs one call to the target, which transfers about `bytes`. Stops waiting at the timeout even if the target ignores the signal.
+   *
+   * Socket buffers and proxies hide the progress of a transfer. A slow link is therefore told from a silent target by small calls.
+   */
+  #call<T>(operation: (signal: AbortSignal) => Promise<T>, bytes = 0, abort = new AbortController()): Promise<T> {
     const { env, signal, timeoutMs = DEFAULT_TIMEOUT_MS } = this.options;
     const target = this.#target;
     return new Promise<T>((resolve, reject) => {
       signal?.throwIfAborted();
       const running = abandonedCalls.get(target)?.then(() => operation(abort.signal)) ?? operation(abort.signal);
+      let isFinished = false;
       const finish = (): void => {
+        isFinished = true;
         timer?.cancel();
         signal?.removeEventListener('abort', onAbort);
       };
@@ -192,11 +219,27 @@ export class Archive implements BackupPlace {
       };
       const onAbort = (): void => fail(signal?.reason as Error);
       const advice = target.folder === undefined ? '' : '; if it has been mounted again since it hung, restart this process';
-      const timer = env?.timers.after(timeoutMs, () =>
-        fail(new Error(`${this.title} did not respond within ${timeoutMs / 1000} s${advice}`)),
-      );
+      let graceMs = bytes / MIN_BYTES_PER_MS;
+      const onTimeout = async (): Promise<void> => {
+        if (bytes < LARGE_BYTES || !(await this.#responds()))
+          throw new SilentTargetError(`${this.title} did not respond within ${timeoutMs / 1000} s${advice}`);
+        if (graceMs <= 0) throw new Error(`the link to ${this.title} is too slow: it must carry at least ${8 * MIN_BYTES_PER_MS} kbit/s`);
+        graceMs -= timeoutMs;
+        if (!isFinished) timer = startTimer();
+      };
+      const startTimer = (): Timer | undefined =>
+        env?.timers.after(timeoutMs, () => void onTimeout().catch((error: Error) => isFinished || fail(error)));
+      let timer = startTimer();
       signal?.addEventListener('abort', onAbort);
       running.finally(finish).then(resolve, reject);
     });
+  }
+
+  /** Any response counts, including the usual one that there is no such object. */
+  #responds(): Promise<boolean> {
+    return this.get('probe').then(
+      () => true,
+      (error: unknown) => !(error instanceof SilentTargetError),
+    );
   }
 }

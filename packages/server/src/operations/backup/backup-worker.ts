@@ -10,8 +10,8 @@ lowerThreadPriority(NICE_INCREMENT);
 const watch = FileWatch.of(createNodeEnv());
 const { env } = watch;
 
-serveRequests(
-  ({ folder, keys, ...job }: DirectoryBackupJob) =>
-    writeBaseBackup(env, new Archive(new DirectoryBackupTarget(env, folder), { env, keys }), new Pacer(env, BACKUP_BYTES_PER_SECOND), job),
-  watch,
-);
+serveRequests(({ folder, keys, hurry, ...job }: DirectoryBackupJob) => {
+  const pacer = new Pacer(env, BACKUP_BYTES_PER_SECOND);
+  const spend = (bytes: number): Promise<void> => (Atomics.load(hurry, 0) === 0 ? pacer.spend(bytes) : Promise.resolve());
+  return writeBaseBackup(env, new Archive(new DirectoryBackupTarget(env, folder), { env, keys }), { spend }, job);
+}, watch);

@@ -18,8 +18,9 @@ test('a worker thread writes a base backup to a directory, reports failures, and
     await env.fs.makeDirectory(directory);
     await writeFile(join(directory, 'manifest'), 'as it was');
     const job = { folder, keys: [new Uint8Array(32)], metadata: {} };
+    const never = new Promise<void>(() => {});
     const controller = new AbortController();
-    assert.equal(await writeOnThread(env.fs, { ...job, base: 'copy', directory }, controller.signal), 9);
+    assert.equal(await writeOnThread(env.fs, { ...job, base: 'copy', directory }, controller.signal, never), 9);
     await readBaseBackup(
       env,
       new Archive(new DirectoryBackupTarget(env, folder), job),
@@ -28,10 +29,10 @@ test('a worker thread writes a base backup to a directory, reports failures, and
     );
     assert.equal(Buffer.from(await env.fs.readFile(join(root, 'restored/manifest'), 100)).toString(), 'as it was');
     await assert.rejects(
-      async () => writeOnThread(env.fs, { ...job, base: 'copy', directory: join(root, 'none') }, controller.signal),
+      async () => writeOnThread(env.fs, { ...job, base: 'copy', directory: join(root, 'none') }, controller.signal, never),
       /none: no such file/,
     );
-    const aborted = writeOnThread(env.fs, { ...job, base: 'again', directory }, controller.signal);
+    const aborted = writeOnThread(env.fs, { ...job, base: 'again', directory }, controller.signal, never);
     controller.abort(new Error('enough'));
     await assert.rejects(async () => aborted, /enough/);
   } finally {

@@ -55,7 +55,7 @@ export interface BaseBackupJob {
 export async function writeBaseBackup(
   env: Env,
   archive: Archive,
-  pacer: Pacer,
+  pacer: Pick<Pacer, 'spend'>,
   { base, directory, metadata }: BaseBackupJob,
 ): Promise<number> {
   const files: BaseBackupFile[] = [];
@@ -73,7 +73,7 @@ export async function writeBaseBackup(
         const object = partName(base, name, offset / PART_BYTES);
         const sealed = await archive.seal(object, part);
         await archive.put(object, sealed);
-        if (Buffer.compare(sealed, await archive.get(object)) !== 0)
+        if (Buffer.compare(sealed, await archive.download(object, sealed.length)) !== 0)
           throw new ServerError(
             'corrupt',
             `${archive.titleOf(object)} failed verification: the data read back differs from the data written`,
@@ -145,9 +145,11 @@ export async function readBaseBackup(
 ): Promise<Manifest> {
   const manifest = await readManifest(archive, base);
   const objects = manifest.files.flatMap((file) => partsOf(base, file));
+  // The parts in flight share the link.
+  const sharedBytes = Math.min(manifest.bytes, PARTS_IN_FLIGHT * PART_BYTES);
   const parts = prefetch(objects, { count: PARTS_IN_FLIGHT }, async ({ name, hash }) => {
-    if (!manifest.isLegacy) return archive.read(name);
-    const part = await archive.get(name);
+    if (!manifest.isLegacy) return archive.read(name, sharedBytes);
+    const part = await archive.download(name, sharedBytes);
     if ((await sha256(env, part)).toString('hex') !== hash) throw corruptError(archive, name);
     return part;
   });

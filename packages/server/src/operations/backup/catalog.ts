@@ -65,7 +65,9 @@ const padded = (...numbers: readonly number[]): string => numbers.map((each) => 
 const SUCCESSOR_NAME = /^[^/]+\/next\/([0-9a-f]{32})-(\d{16})$/;
 
 /** Whether a backup writes an object of this name. Other programs may leave files in a backup's directories. */
-export function isBackupObject(name: string): boolean {
+export function isBackupObject(listedName: string): boolean {
+  // A directory target lists what is left of an interrupted write.
+  const name = listedName.replace(/((?<=\/head)\.[0-9a-f]{8})?\.tmp$/, '');
   const file = BASE_BACKUP_NAME.exec(name)?.[5];
   if (file !== undefined) return file === 'files' || isStoreFile(/^(.+)\.\d{6}$/.exec(file)?.[1] ?? '');
   return /^[^/]+\/head$/.test(name) || SUCCESSOR_NAME.test(name) || SEGMENT_NAME.test(name) || LEGACY_SEGMENT_NAME.test(name);

@@ -48,12 +48,12 @@ test('a hanging target is reported in the status and does not delay shutdown pas
   const t = new BackupFixture();
   const never = (): Promise<never> => new Promise(() => {});
   const target: BackupPlace = { title: 's3://silent', put: never, get: never, list: never, remove: never };
+  await t.create();
   await t.start({ place: target });
   const problems = async (): Promise<string> => (await t.waitFor(t.send(pb.Maintenance.methods.status, {}))).errors.join('\n');
   await t.advance(15_000);
-  assert.match(await problems(), /^the backup to s3:\/\/silent is 1\d s behind$/);
-  await t.advance(20_000);
-  assert.match(await problems(), /^the log could not be backed up: s3:\/\/silent did not respond within 30 s\n/);
+  assert.match(await problems(), /^the backup to s3:\/\/silent is 1\d s behind$/m);
+  assert.match(await problems(), /^the log could not be backed up: s3:\/\/silent did not respond within 15 s\n/);
   await t.put('writes go on');
   const startMs = t.env.clock.monotonicMs();
   await t.stop();

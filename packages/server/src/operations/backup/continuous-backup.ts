@@ -11,30 +11,39 @@
 // then diverge, so each incarnation of a cluster writes to its own timeline, a separate directory in the backup target
 // (`timelines.ts`).
 //
+// A target may bill each request. While nothing is written, the leader therefore only renews the head, once a minute.
+//
 // This file schedules the work and reports its health. A slow or failing target never blocks the member. A new base
 // backup is due when the last one uses a different key, is older than `everyMs`, or is followed by more log than half
 // its own size, and when an object that the latest state depends on is lost.
-import { type LogIndex, Throttle, deferred, hex, logIndex, messageOf } from '@distrokv/base';
-import { type Env, type Logger, Pacer, type Timer, allowManyListeners } from '@distrokv/env';
+import { type Deferred, type LogIndex, Throttle, deferred, hex, logIndex, messageOf } from '@distrokv/base';
+import { type Env, type Logger, type Timer, allowManyListeners } from '@distrokv/env';
 import { type Store } from '@distrokv/mvcc';
 import type { RaftLog } from '../../consensus/raft-log/raft-log.ts';
 import type { Replica } from '../../consensus/replica/replica.ts';
-import { Archive } from './archive.ts';
-import { BACKUP_BYTES_PER_SECOND } from './base-backup.ts';
+import { Archive, SilentTargetError, callTimeoutMs } from './archive.ts';
 import type { Segment } from './catalog.ts';
-import { TimeMarks } from './time-marks.ts';
+import { RefusedTargetError, checkTarget } from './check-target.ts';
+import { type ConfirmedMark, TimeMarks } from './time-marks.ts';
 import { mergeOldest } from './segment-merge.ts';
 import type { BackupSettings } from '../../common/backup-target.ts';
 import { DamageError } from '../../common/errors.ts';
-import { pruneTimeline } from './retention.ts';
+import { pruneReplacedTimelines } from './replaced-timelines.ts';
+import { pruneTimeline, removeUnfinishedBases } from './retention.ts';
 import { ForkDetectedError, LogShipper, type LogShipperOptions } from './log-shipper.ts';
 import { takeBaseBackup } from './take-base-backup.ts';
 import { type TimelineRecord, encodeTimeline, timelineIdOf, timelineOf } from '../../data-dir/timeline-record.ts';
 import { timelineDirectory } from './timelines.ts';
+import type { Position } from './unshipped-writes.ts';
 
 const TICK_MS = 1000;
 const TICKS_PER_ROUND = 5;
-const CALL_TIMEOUT_MS = 30_000;
+/** Even an idle leader runs a whole round this often, which finds the objects that the target has lost. */
+const MAX_IDLE_MS = 3_600_000;
+/** A round may find the target emptied, the next takes the base backup, and the last writes the head. */
+const ROUNDS_TO_CATCH_UP = 3;
+/** How long a start waits for a target to say whether it may be used. No write reaches it before it has. */
+const START_CHECK_MS = 3000;
 /** After three missed rounds, the lag is reported in the member's status. */
 const LAG_THRESHOLD_MS = 15_000;
 /** Log growth alone triggers a new base backup only above this size. */
@@ -48,6 +57,7 @@ const FAILURE_MESSAGES = {
   ship: 'the log could not be backed up',
   base: 'the base backup failed',
   merge: 'the log segments of the backup could not be merged',
+  prune: 'the expired parts of the backup could not be removed',
 } as const;
 
 type Task = keyof typeof FAILURE_MESSAGES;
@@ -64,8 +74,8 @@ export interface ContinuousBackupOptions {
    * leftovers from earlier runs at startup.
    */
   readonly directory: string;
-  /** Called if an entry cannot be shipped because the Raft log is corrupt, and there are peers to recover from. */
-  readonly onCorruptLog: (error: DamageError) => void;
+  /** Called if the target is refused at the start, or if the Raft log is corrupt and there are peers to recover from. */
+  readonly onFatal: (error: DamageError | RefusedTargetError) => void;
 }
 
 /** Runs the backup of one member. Every member takes time marks, but only the leader runs shipping rounds. */
@@ -75,10 +85,14 @@ export class ContinuousBackup {
   losses = 0;
   readonly #options: ContinuousBackupOptions;
   readonly #marks: TimeMarks;
-  readonly #pacer: Pacer;
   #timer: Timer | undefined;
   #isMarking = false;
+  /** Once this is set, only the work that a restore needs is started. */
+  #isStopping = false;
   #isStopped = false;
+  /** Lifts the rate limit of the running base backup. */
+  #hurry: Deferred<void> | undefined;
+  #lastRoundAtMs = -Infinity;
   /** Undefined on a follower, and on the leader until it has read the state of the target. */
   #shipper: LogShipper | undefined;
   /** Aborts all calls of the current shipper. */
@@ -86,13 +100,12 @@ export class ContinuousBackup {
   /** Undefined unless this member is the leader. */
   #leaderState: { ticks: number; completeAtMs: number } | undefined;
   readonly #running = new Map<Task, Promise<void>>();
-  readonly #failing = new Map<Task, { readonly reason: string; readonly atMs: number }>();
+  readonly #failing = new Map<Task, { readonly error: unknown; readonly atMs: number }>();
   readonly #errors = new Throttle(LOG_INTERVAL_MS);
 
   constructor(options: ContinuousBackupOptions) {
     this.#options = options;
     this.#marks = new TimeMarks(options.env.clock, options.store, options.replica);
-    this.#pacer = new Pacer(options.env, BACKUP_BYTES_PER_SECOND);
   }
 
   start(): void {
@@ -104,67 +117,106 @@ export class ContinuousBackup {
    * writes of the time when it was down. An embedded one also starts a round, because its process may exit before the first tick.
    */
   async onReady(isEmbedded: boolean): Promise<void> {
-    if (!this.#options.replica.isCurrent) return;
-    await this.#marks.take();
-    if (isEmbedded && !this.#isStopped) this.#tick();
+    const { replica, settings, store, onFatal } = this.#options;
+    if (replica.isCurrent) await this.#marks.take();
+    const check = settings.isTakeover === true ? Promise.resolve() : checkTarget(this.#shipperOptions().archive, timelineOf(store));
+    const refusal = await this.#within(START_CHECK_MS, check).catch((error: unknown) => error);
+    if (refusal instanceof RefusedTargetError) onFatal(refusal);
+    else if (isEmbedded && replica.isCurrent && !this.#isStopped) this.#tick();
   }
 
   /**
    * On the leader, brings the backup up to date now, and waits up to `withinMs` for that and for a base backup that is due.
    * A member that runs only briefly would otherwise never complete one. Failures are reported like those of any round.
+   *
+   * @returns The reason why the backup lacks a write from before the call, if it does.
    */
-  async complete(withinMs: number): Promise<void> {
-    const { env, replica } = this.#options;
-    if (replica.leader !== replica.id || this.#isStopped) return;
-    this.#leaderState ??= { ticks: 0, completeAtMs: env.clock.monotonicMs() };
-    const deadline = deferred<void>();
-    const timer = withinMs === Infinity ? undefined : env.timers.after(withinMs, () => deadline.resolve());
-    await Promise.race([this.#runRoundsNow(), deadline.promise]);
-    timer?.cancel();
+  async complete(withinMs: number): Promise<string | undefined> {
+    const { replica } = this.#options;
+    if (replica.leader !== replica.id || this.#isStopped) return undefined;
+    const position = this.#position;
+    await this.#within(withinMs, this.#catchUp(position, true)).catch(() => {});
+    return this.#shortfall(position);
   }
 
-  /** A round that finds the target emptied, or written by another cluster, leaves the base backup to a second one. */
-  async #runRoundsNow(): Promise<void> {
-    const { clock } = this.#options.env;
-    // A target that has let one call time out gets no further one.
-    const giveUpMs = clock.monotonicMs() + CALL_TIMEOUT_MS / 2;
-    await this.#running.get('ship');
+  /** Like `complete`, but it does nothing that a restore of the writes so far does not need. */
+  async flush(): Promise<string | undefined> {
+    const { replica } = this.#options;
+    if (replica.leader !== replica.id) return 'this member is not the leader';
+    const position = this.#position;
+    if (this.#shortfall(position) !== undefined) await this.#catchUp(position, false);
+    return this.#shortfall(position);
+  }
+
+  /** Runs rounds, without a rate limit, until the backup has `position`, or the target is found to be silent. */
+  async #catchUp(position: Position, isThorough: boolean): Promise<void> {
+    this.#leaderState ??= { ticks: 0, completeAtMs: this.#options.env.clock.monotonicMs() };
     this.#failing.delete('base');
-    for (let round = 0; round < 2 && !this.#isStopped && clock.monotonicMs() < giveUpMs; round++) {
+    for (let round = 0; round < ROUNDS_TO_CATCH_UP; round++) {
+      await this.#running.get('ship');
+      // A stop has a deadline of its own, so it can afford to try again.
+      if (this.#isStopped || (this.#failing.get('ship')?.error instanceof SilentTargetError && !this.#isStopping)) return;
       this.#run('ship', () => this.#shipRound());
+      await this.#running.get('ship');
+      if (isThorough || this.#shipper?.base === undefined) {
+        this.#hurry?.resolve();
+        await this.#running.get('base');
+      }
       // The first base backup starts another round.
-      for (const task of ['ship', 'base', 'ship', 'merge'] as const) await this.#running.get(task);
-      if (this.#shipper?.base !== undefined) return;
+      for (const task of isThorough ? (['ship', 'merge', 'prune'] as const) : (['ship'] as const)) await this.#running.get(task);
+      if (this.#shortfall(position) === undefined) return;
     }
+  }
+
+  get #position(): Position {
+    const { state, watches } = this.#options.store;
+    return { index: state.appliedIndex, revision: watches.revision };
+  }
+
+  /** Returns the reason why a restore may lack a write up to `position`, if there is one. */
+  #shortfall(position: Position): string | undefined {
+    try {
+      if (this.#shipper?.hasWritesUpTo(position) === true) return undefined;
+    } catch (error) {
+      return messageOf(error); // The log cannot be read.
+    }
+    const failure = this.#failing.get('ship') ?? this.#failing.get('base');
+    return failure ? messageOf(failure.error) : 'the backup is still being written';
+  }
+
+  /** Rejects if `work` has not settled in time, but does not end it. */
+  async #within(limitMs: number, work: Promise<void>): Promise<void> {
+    const deadline = deferred<void>();
+    const onTimeout = (): void => deadline.reject(new Error(`timed out after ${limitMs / 1000} s`));
+    const timer = limitMs === Infinity ? undefined : this.#options.env.timers.after(limitMs, onTimeout);
+    await Promise.race([work, deadline.promise]).finally(() => timer?.cancel());
   }
 
   /** Stops scheduling work. A running base backup then survives the leadership transfer, so that `stop` can await it. */
   prepareStop(): void {
+    this.#isStopping = true;
     this.#timer?.cancel();
   }
 
   /**
    * Stops the backup, after trying for up to `withinMs` to ship the tail of the log. The member must no longer be
-   * acknowledging writes.
+   * acknowledging writes. If it `hasFailed`, its replica is not used.
    */
-  async stop(withinMs = 0): Promise<void> {
-    const { env, logger, settings, store } = this.#options;
+  async stop(withinMs = 0, hasFailed = false): Promise<void> {
+    const { logger, settings } = this.#options;
     this.prepareStop();
-    if (withinMs > 0 && store.state.appliedIndex > 0) {
-      const deadline = new Promise<never>((_, reject) => {
-        this.#timer = env.timers.after(withinMs, () => reject(new Error(`timed out after ${withinMs / 1000} s`)));
-      });
-      await Promise.race([this.#shipTail(), deadline]).catch((error: unknown) => {
+    const position = this.#position;
+    if (withinMs > 0 && position.index > 0)
+      await this.#within(withinMs, this.#shipTail(position, hasFailed)).catch((error: unknown) => {
+        if (this.#shortfall(position) === undefined) return;
         const reason = messageOf(error);
         logger.warn('the last entries of the log are not in the backup; the next leader will ship them', { reason });
         settings.onFailure?.({ message: reason, error, isAtStop: true });
       });
-      this.#timer?.cancel();
-    }
     this.#leaderState = undefined;
     this.#isStopped = true;
     this.#detach('this member is shutting down');
-    this.#pacer.stop();
+    this.#hurry?.resolve();
     // The base backup is the only task that still uses this member's files after its calls are aborted.
     await this.#running.get('base');
   }
@@ -194,7 +246,7 @@ export class ContinuousBackup {
 
   /** The problems to report in this member's status, one line each. */
   get problems(): readonly string[] {
-    const failing = [...this.#failing].map(([task, { reason }]) => `${FAILURE_MESSAGES[task]}: ${reason}`);
+    const failing = [...this.#failing].map(([task, { error }]) => `${FAILURE_MESSAGES[task]}: ${messageOf(error)}`);
     const age = this.ages?.age ?? 0;
     if (age * 1000 < LAG_THRESHOLD_MS) return failing;
     const cause =
@@ -216,19 +268,21 @@ export class ContinuousBackup {
       return;
     }
     this.#leaderState ??= { ticks: 0, completeAtMs: env.clock.monotonicMs() };
-    if (this.#leaderState.ticks++ % TICKS_PER_ROUND === 0) this.#run('ship', () => this.#shipRound());
+    if (this.#leaderState.ticks++ % TICKS_PER_ROUND === 0) this.#run('ship', () => this.#scheduledRound());
   }
 
   #run(task: Task, work: () => Promise<void>): void {
-    const { env, logger, settings, store, onCorruptLog } = this.#options;
+    const { env, logger, settings, store, onFatal } = this.#options;
     const failedAtMs = task === 'ship' ? undefined : this.#failing.get(task)?.atMs;
-    if (this.#running.has(task) || env.clock.monotonicMs() < (failedAtMs ?? -Infinity) + RETRY_MS) return;
+    if (this.#isStopped || this.#running.has(task) || env.clock.monotonicMs() < (failedAtMs ?? -Infinity) + RETRY_MS) return;
     const onFailure = (error: unknown): void => {
       if (error instanceof DetachedError || this.#leaderState === undefined) return;
-      if (error instanceof DamageError && error.part === 'raft' && store.members.length > 1) onCorruptLog(error);
+      if (error instanceof DamageError && error.part === 'raft' && store.members.length > 1) onFatal(error);
       const atMs = env.clock.monotonicMs();
       this.failures++;
-      this.#failing.set(task, { reason: messageOf(error), atMs });
+      this.#failing.set(task, { error, atMs });
+      // Calls keep a process alive. Without a pause between two silent ones, it would never notice that it has run out of work.
+      if (error instanceof SilentTargetError) this.#leaderState.ticks = 1;
       if (!this.#errors.admit(atMs)) return;
       logger.error(FAILURE_MESSAGES[task], { to: settings.place.title, reason: messageOf(error) });
       settings.onFailure?.({ message: `${FAILURE_MESSAGES[task]}: ${messageOf(error)}`, error, isAtStop: false });
@@ -240,7 +294,27 @@ export class ContinuousBackup {
     );
   }
 
+  /** Skips the round, or only renews the head, if the backup is healthy and nothing has been written. */
+  async #scheduledRound(): Promise<void> {
+    const shipper = this.#shipper;
+    const isRoundDue = this.#options.env.clock.monotonicMs() - this.#lastRoundAtMs >= MAX_IDLE_MS;
+    if (shipper === undefined || isRoundDue || this.#failing.size > 0) return this.#shipRound();
+    const now = await this.#marks.take();
+    if (!shipper.hasWritesUpTo(now) || this.#isBaseBackupDue(shipper, now.index) || !(await shipper.renewHead(now)))
+      return this.#shipRound();
+    this.#onComplete(shipper, now);
+  }
+
+  #onComplete(shipper: LogShipper, now: ConfirmedMark): void {
+    if (this.#leaderState) this.#leaderState.completeAtMs = now.confirmedAtMs;
+    // The periods are counted on the backup clock, so that they also end for a store that only ever runs briefly.
+    const periodMs = Math.min(this.#options.settings.everyMs, this.#options.settings.keepMs);
+    const isDue = shipper.prunedAtMs < shipper.clockMs - (shipper.clockMs % periodMs);
+    if (isDue && !this.#isStopping) this.#run('prune', () => this.#prune(shipper));
+  }
+
   async #shipRound(): Promise<void> {
+    this.#lastRoundAtMs = this.#options.env.clock.monotonicMs();
     try {
       const shipper = await this.#ensureAttached();
       const { recent, now } = await shipper.inspect();
@@ -258,28 +332,29 @@ export class ContinuousBackup {
       }
       if (this.#isBaseBackupDue(shipper, now.index)) this.#run('base', () => this.#takeBaseBackup(shipper));
       if (damage !== undefined) throw new Error(`${damage}, so a new base backup is being taken`);
-      if ((await shipper.ship(now)) && this.#leaderState) this.#leaderState.completeAtMs = now.confirmedAtMs;
-      this.#run('merge', () => this.#merge(shipper, recent));
+      if (await shipper.ship(now)) this.#onComplete(shipper, now);
+      if (!this.#isStopping) this.#run('merge', () => this.#merge(shipper, recent));
     } catch (error) {
       if (!(error instanceof ForkDetectedError)) throw error;
       await this.#leaveTimeline(error);
     }
   }
 
-  async #shipTail(): Promise<void> {
-    const { isCurrent: isSoleMember } = this.#options.replica;
-    // In a larger cluster, the running round may be waiting for a quorum that is gone.
-    if (isSoleMember) await this.#running.get('ship');
+  async #shipTail(position: Position, hasFailed: boolean): Promise<void> {
+    if (hasFailed) {
+      if (this.#shipper?.base === undefined) throw new Error('the store has stopped after an error');
+      if (this.#shipper.hasWritesUpTo(position)) return;
+    } else if (this.#options.replica.isCurrent) {
+      // A sole member knows that nothing else was acknowledged, so it can advance the head too.
+      await this.#catchUp(position, false);
+      const reason = this.#shortfall(position);
+      if (reason === undefined) return;
+      throw new Error(reason, { cause: this.#failing.get('ship')?.error });
+    }
+    // The running round is not awaited, because it may be waiting for a quorum that is gone.
     if (this.#shipper?.base === undefined) await this.#running.get('base');
-    // The first base backup starts another round.
-    if (isSoleMember) await this.#running.get('ship');
     if (this.#isStopped) return;
     const shipper = this.#shipper;
-    if (isSoleMember && shipper?.base) {
-      // A sole member knows that nothing else was acknowledged, so it can advance the head too.
-      await shipper.ship((await shipper.inspect()).now);
-      return;
-    }
     // Until a restored cluster has a timeline ID, `timelineIdOf` names a directory that other clusters use.
     const { id, origin } = timelineOf(this.#options.store);
     if (shipper === undefined && id === undefined && origin !== 'upgrade') throw new Error('the cluster has no timeline yet');
@@ -292,8 +367,9 @@ export class ContinuousBackup {
     const signal = allowManyListeners(this.#abort.signal);
     // Unencrypted objects are safe to read here: the shipper only compares them with its own log and never re-encrypts
     // them.
-    const archive = new Archive(settings.place, { env, keys: settings.keys, allowsUnencrypted: true, timeoutMs: CALL_TIMEOUT_MS, signal });
-    return { env, archive, timeline: timelineIdOf(store), store, log, marks: this.#marks };
+    const { place, keys, restores } = settings;
+    const archive = new Archive(place, { env, keys, allowsUnencrypted: true, timeoutMs: callTimeoutMs(place), signal });
+    return { env, archive, timeline: timelineIdOf(store), store, log, marks: this.#marks, restoresItself: restores === true };
   }
 
   async #ensureAttached(): Promise<LogShipper> {
@@ -310,7 +386,9 @@ export class ContinuousBackup {
       this.#detach('the cluster has a new timeline');
       return this.#ensureAttached();
     }
-    const shipper = await LogShipper.attach(this.#shipperOptions());
+    const options = this.#shipperOptions();
+    await checkTarget(options.archive, timelineOf(store));
+    const shipper = await LogShipper.attach(options);
     signal.throwIfAborted();
     return (this.#shipper = shipper);
   }
@@ -346,6 +424,7 @@ export class ContinuousBackup {
   }
 
   #isBaseBackupDue({ base, logBytes, clockMs, archive }: LogShipper, index: number): boolean {
+    if (this.#isStopping) return base === undefined;
     if (base?.clockMs === undefined || base.keyId !== archive.keyId) return true;
     return (
       index > base.index && (clockMs - base.clockMs >= this.#options.settings.everyMs || logBytes > Math.max(MIN_LOG_BYTES, base.bytes / 2))
@@ -353,16 +432,16 @@ export class ContinuousBackup {
   }
 
   async #takeBaseBackup(shipper: LogShipper): Promise<void> {
-    const { env, logger, settings, store, log, directory } = this.#options;
+    const { env, logger, store, log, directory } = this.#options;
     const { archive, timeline, logBytes } = shipper;
-    const base = await takeBaseBackup(shipper, {
-      env,
-      logger,
-      store,
-      log,
-      pacer: this.#pacer,
-      directory: `${directory}/backup`,
-      signal: this.#abort.signal,
+    const { promise: hurried } = (this.#hurry = deferred<void>());
+    const job = { env, logger, store, log, hurried, directory: `${directory}/backup`, signal: this.#abort.signal };
+    // Their room may be what this attempt or the log needs. A failure to remove them must not prevent a backup.
+    const removeUnfinished = (): Promise<void> => removeUnfinishedBases(archive, timeline, store.members.length > 1).catch(() => {});
+    await removeUnfinished();
+    const base = await takeBaseBackup(shipper, job).catch(async (error: unknown) => {
+      if (!(error instanceof SilentTargetError)) await removeUnfinished();
+      throw error;
     });
     const isFirst = shipper.base === undefined;
     shipper.base = base;
@@ -372,12 +451,22 @@ export class ContinuousBackup {
       bytes: base.bytes,
       revision: base.revision,
     });
+    shipper.prunedAtMs = -Infinity;
     if (isFirst) this.#run('ship', () => this.#shipRound());
-    // An unencrypted manifest could be forged to look old, so pruning does not trust one.
-    await pruneTimeline(new Archive(archive, { allowsUnencrypted: false }), timeline, {
-      keepMs: settings.keepMs,
-      clockMs: shipper.clockMs,
-    });
+    else if (!this.#isStopping) this.#run('prune', () => this.#prune(shipper));
+  }
+
+  async #prune(shipper: LogShipper): Promise<void> {
+    const { env, logger, settings } = this.#options;
+    const { timeline, clockMs, head, base } = shipper;
+    const { keepMs } = settings;
+    // An unencrypted manifest or head could be forged to look old, so pruning does not trust one.
+    const archive = new Archive(shipper.archive, { allowsUnencrypted: false });
+    await pruneTimeline(archive, timeline, { keepMs, clockMs });
+    const own = { id: timeline, head: head && { ...head, clockMs } };
+    for (const id of await pruneReplacedTimelines(archive, own, keepMs, env.clock.wallMs()))
+      logger.info('removed a replaced timeline from the backup, because its retention period has passed', { timeline: id });
+    if (shipper.base === base) shipper.prunedAtMs = clockMs;
   }
 
   async #merge(shipper: LogShipper, recent: readonly Segment[]): Promise<void> {

@@ -72,17 +72,20 @@ test('a restore skips a base backup of a corrupt store, and accepts it only on r
   assert.equal(raise?.compacts, true, 'a store that has lost a key passes for no old revision, even with a bump of 0');
 });
 
-for (const [title, pattern, position, withinMs] of [
-  ['a segment in the middle of the log', /segments/, -2, 6000],
-  ['the last segment', /segments/, -1, 6000],
-  ['a part of the base backup', /copy.*\.\d{6}$/, 0, 306_000],
+for (const [title, pattern, position, idleMs, isWritten] of [
+  ['a segment in the middle of the log at the next write', /segments/, -2, 0, true],
+  ['the last segment at the next write', /segments/, -1, 0, true],
+  ['a part of the base backup at a write five minutes later', /copy.*\.\d{6}$/, 0, 300_000, true],
+  ['a part of the base backup within an idle hour', /copy.*\.\d{6}$/, 0, 3_600_000, false],
 ] as const)
-  test(`the leader reports the loss of ${title} and takes a new base backup`, async () => {
+  (isWritten ? test : slowTest)(`the leader reports the loss of ${title}, and takes a new base backup`, async () => {
     const t = new BackupFixture();
-    await t.start();
+    await t.start({ everyMs: 2 * 3_600_000 });
     for (const key of ['a', 'b', 'c']) await t.put(key).then(() => t.advance(6000));
     await t.target.remove((await t.names(pattern)).at(position) ?? assert.fail());
-    await t.advance(withinMs);
+    await t.advance(idleMs);
+    if (isWritten) await t.put('c');
+    await t.advance(6000);
     await t.stop('n1', 0);
     assert.deepEqual(t.members.errors, ['n1: the log could not be backed up']);
     assert.equal((await t.names(/files$/)).length, 2);

@@ -1,12 +1,14 @@
 // A backup target that stores objects as files in a directory, which several machines may share.
 import { hex } from '@distrokv/base';
-import { type Env, FsError } from '@distrokv/env';
+import { type Env, type FileSystem, FsError } from '@distrokv/env';
 import { ServerError } from '../../common/errors.ts';
-import { isDirectory, listDirectory, writeFileAtomically } from '../../common/files.ts';
+import { isDirectory, listDirectory, removeIfExists, writeFileAtomically } from '../../common/files.ts';
 import type { BackupPlace, ScanOptions, StoredObject } from '../../common/backup-target.ts';
+import { TIMELINE_ID } from './timelines.ts';
 
 const MAX_OBJECT_BYTES = 1 << 30;
 const PAGE_OBJECTS = 1000;
+const OWN_FOLDER = /^(copy|log|next|segments|\d{16}-\d{16}-\d{16})$/;
 const SEGMENT_DIRECTORY = /^[0-9a-f]{32}\/(log|segments)\/$/;
 
 /**
@@ -62,7 +64,7 @@ export class DirectoryBackupTarget implements BackupPlace {
     let page: StoredObject[] = [];
     for (const entry of await listDirectory(fs, `${this.folder}/${prefix}`)) {
       const name = `${prefix}${entry}`;
-      if (entry.endsWith('.tmp') || (name <= after && !after.startsWith(`${name}/`))) continue;
+      if (name <= after && !after.startsWith(`${name}/`)) continue;
       const path = `${this.folder}/${name}`;
       // `isDirectory` costs a failing system call per file. Segment directories hold very many files and no
       // subdirectories, so the check is skipped there.
@@ -81,18 +83,23 @@ export class DirectoryBackupTarget implements BackupPlace {
   async directories(): Promise<readonly string[]> {
     const { fs } = this.#env;
     const found: string[] = [];
-    for (const name of await listDirectory(fs, this.folder)) if (await isDirectory(fs, `${this.folder}/${name}`)) found.push(name);
+    for (const name of await listDirectory(fs, this.folder)) {
+      const path = `${this.folder}/${name}`;
+      // A timeline that may not be read is not missing, so its readers must get the error.
+      if ((await isDirectory(fs, path)) || (TIMELINE_ID.test(name) && (await isForbidden(fs, path)))) found.push(name);
+    }
     return found;
   }
 
   async remove(name: string): Promise<void> {
     const { fs } = this.#env;
-    const [directory] = this.#split(name);
+    const [directory, file] = this.#split(name);
     try {
-      await fs.removeFile(`${this.folder}/${name}`);
+      await removeIfExists(fs, `${this.folder}/${name}`);
       // Listing a segment directory after each removal would take quadratic time.
       if (SEGMENT_DIRECTORY.test(name.slice(0, name.lastIndexOf('/') + 1))) return;
-      if ((await fs.readDirectory(directory)).length === 0) await fs.removeDirectory(directory);
+      // The head is the last object of a timeline to go, and its folders would still be listed.
+      await removeEmptyFolders(fs, directory, file === 'head');
     } catch (error) {
       if (!(error instanceof FsError) || error.code !== 'not-found') throw error;
     }
@@ -102,4 +109,19 @@ export class DirectoryBackupTarget implements BackupPlace {
     const slash = name.lastIndexOf('/');
     return [`${this.folder}/${name.slice(0, Math.max(0, slash))}`, name.slice(slash + 1)];
   }
+}
+
+function isForbidden(fs: FileSystem, directory: string): Promise<boolean> {
+  return fs.readDirectory(directory).then(
+    () => false,
+    (error: unknown) => error instanceof FsError && error.code === 'permission',
+  );
+}
+
+/** Removes `directory` if it is empty. With `isDeep`, the backup's own empty folders in it are removed first. */
+async function removeEmptyFolders(fs: FileSystem, directory: string, isDeep: boolean): Promise<void> {
+  for (const name of isDeep ? await fs.readDirectory(directory) : [])
+    if (OWN_FOLDER.test(name) && (await isDirectory(fs, `${directory}/${name}`)))
+      await removeEmptyFolders(fs, `${directory}/${name}`, true);
+  if ((await fs.readDirectory(directory)).length === 0) await fs.removeDirectory(directory);
 }

@@ -5,7 +5,7 @@
 // 1. Only committed entries are shipped, so the segments of two members agree wherever they overlap.
 // 2. Apart from the first, a head is written only when a base backup and contiguous segments reach its position.
 // 3. Nothing more is written to a timeline once entries of another cluster were seen in it (`ForkDetectedError`).
-import { hex, logIndex } from '@distrokv/base';
+import { defined, hex, logIndex } from '@distrokv/base';
 import type { Env } from '@distrokv/env';
 import type { Store } from '@distrokv/mvcc';
 import { ServerError } from '../../common/errors.ts';
@@ -27,6 +27,7 @@ import type { ConfirmedMark, TimeMarks } from './time-marks.ts';
 import { digestOf, encodeGroup, readSegment } from './segment.ts';
 import { timelineOf } from '../../data-dir/timeline-record.ts';
 import { isSuperseded, listTimelines, markPredecessors, relatedTimelines } from './timelines.ts';
+import { type Position, hasWritesBetween } from './unshipped-writes.ts';
 
 /** The approximate size limit of a segment. */
 const SEGMENT_BYTES = 4 << 20;
@@ -34,6 +35,10 @@ const SEGMENT_BYTES = 4 << 20;
 const GROUP_BYTES = 256 << 10;
 /** The interval between listings of everything that a restore of the latest state needs. */
 const FULL_CHECK_MS = 300_000;
+/** The interval at which the head is renewed while nothing is written. */
+const IDLE_HEAD_MS = 60_000;
+/** Rounds are five seconds apart, and their timers are not exact. */
+const IDLE_HEAD_SLACK_MS = 2500;
 const TAIL_POLL_MS = 200;
 /** After this long without a quorum, the cluster may have been replaced by a restored one. */
 const ISOLATED_MS = 15_000;
@@ -48,6 +53,8 @@ export interface LogShipperOptions {
   readonly store: Store;
   readonly log: RaftLog;
   readonly marks: TimeMarks;
+  /** See `Head.restoresItself`. */
+  readonly restoresItself: boolean;
 }
 
 /** The newest base backup, from which the log continues without a gap. */
@@ -66,12 +73,16 @@ export class LogShipper {
   mergedIndex = 0;
   /** The last segment that was found to be corrupt. */
   corruptSegment: Segment | undefined;
+  /** The backup clock when the timeline was last pruned, or when this shipper attached. */
+  prunedAtMs = 0;
   readonly #options: LogShipperOptions;
   #end = 0;
   /** The last entry in a segment of layout 1. `inspect` does not list those. */
   #legacyEnd = 0;
   #fullyCheckedAtMs = -Infinity;
   #head: Head | undefined;
+  /** The last head with a base backup that this shipper has succeeded in writing. */
+  #written: Head | undefined;
   /** The backup clock minus the monotonic clock. */
   #clockOffsetMs = 0;
   /** The names of listed segments that are known to belong to this cluster. */
@@ -129,6 +140,17 @@ export class LogShipper {
     return this.#end;
   }
 
+  get head(): Head | undefined {
+    return this.#written;
+  }
+
+  /** Whether a restore is known to have every write up to `position`. */
+  hasWritesUpTo(position: Position): boolean {
+    const { base, corruptSegment, head } = this;
+    if (base === undefined || head === undefined || (corruptSegment?.index ?? 0) > base.index) return false;
+    return !hasWritesBetween(this.#options.log, head, position);
+  }
+
   /** The current backup clock. See `Head.clockMs`. */
   get clockMs(): number {
     return Math.round(this.#options.env.clock.monotonicMs() + this.#clockOffsetMs);
@@ -155,7 +177,13 @@ export class LogShipper {
     const mayBeLegacy = base && head === undefined && manifest?.isLegacy !== false;
     if (mayBeLegacy && !continues && store.cluster.timeline === undefined) throw this.#forkError();
     this.#clockOffsetMs = Math.max(head?.clockMs ?? 0, manifest?.clockMs ?? 0) - env.clock.monotonicMs();
+    this.prunedAtMs = this.clockMs;
     this.#end = continues ? end : now.index;
+    // A base backup may have been completed before the log that leads up to it was shipped.
+    if (continues && base && head && head.index > 0 && head.index < base.index) {
+      const shipped = contiguousEnd(await segmentsAfter(archive, timeline, head.index), head.index);
+      if (shipped < base.index && shipped >= log.firstIndex() - 1) this.#end = shipped;
+    }
     this.base = continues && base && manifest ? { ...base, ...manifest } : undefined;
     this.#legacyEnd = segments.findLast(({ kind }) => kind === 'legacy')?.index ?? 0;
     this.logBytes = segments.reduce((sum, { plainBytes }) => sum + plainBytes, 0);
@@ -276,6 +304,22 @@ export class LogShipper {
     if (this.#head?.index === 0) await markPredecessors(archive, timeline);
     this.#head = head;
     await writeHead(archive, timeline, head);
+    this.#written = head;
+    return true;
+  }
+
+  /**
+   * Takes the place of a round if `hasWritesUpTo(now)`. Returns false, without writing, if somebody else has replaced or removed
+   * the head, which a round must look into.
+   */
+  async renewHead({ confirmedMs: timeMs }: ConfirmedMark): Promise<boolean> {
+    const { archive, timeline, clockMs } = this;
+    const last = defined(this.#written, 'the head');
+    if (clockMs - last.clockMs < (last.idleMs ?? 0) - IDLE_HEAD_SLACK_MS) return true;
+    if (JSON.stringify(await unlessUnreadable(readHead(archive, timeline))) !== JSON.stringify(last)) return false;
+    const head = { ...last, timeMs, clockMs, idleMs: IDLE_HEAD_MS };
+    await writeHead(archive, timeline, head);
+    this.#head = this.#written = head;
     return true;
   }
 
@@ -290,8 +334,18 @@ export class LogShipper {
   async #headAt(end: Mark, previous: Head | undefined): Promise<Head> {
     const { archive, timeline, store } = this.#options;
     const { origin, parent } = timelineOf(store);
-    const { follows, followsRevision } = previous ?? (await relatedTimelines(archive, timeline, parent?.id));
-    return { ...end, clockMs: this.clockMs, origin, parent, follows, followsRevision, members: store.members.map(({ name }) => name) };
+    const restoresItself = this.#options.restoresItself || undefined;
+    const { follows, followsRevision } = previous ?? (await relatedTimelines(archive, timeline, parent?.id, restoresItself));
+    return {
+      ...end,
+      clockMs: this.clockMs,
+      origin,
+      parent,
+      follows,
+      followsRevision,
+      restoresItself,
+      members: store.members.map(({ name }) => name),
+    };
   }
 
   /** Whether the log still has the entries that follow the backup. */

@@ -198,8 +198,8 @@ test('a member reports a failing backup and its cause until the backup recovers'
     return errors.join();
   };
   // Put a file where the backup directory should be.
-  await (await scenario.env.fs.open('/backup', 'create')).close();
   await scenario.start();
+  await (await scenario.env.fs.open('/backup', 'create')).close();
   await scenario.members.time.advance(12_000);
   assert.match(await problems(), /^the log could not be backed up: .*\/backup/);
   await scenario.env.fs.removeFile('/backup');

@@ -5,6 +5,7 @@ import { utf8 } from '@distrokv/base';
 import { etcdserverpb as pb } from '@distrokv/proto';
 import { BackupFixture } from '../../test-support/backup-fixture.ts';
 import { planRestore } from './restore-plan.ts';
+import { DirectoryBackupTarget } from './directory-target.ts';
 import { findLastChange, rebuildStore } from './rebuild.ts';
 import { slowTest } from '../../test-support/tier.ts';
 
@@ -12,8 +13,8 @@ test('a time past the end of the backup is rejected, and an idle cluster keeps i
   const t = new BackupFixture();
   await t.start();
   await t.put('a');
-  await t.advance(60_000);
-  const idleMs = t.env.clock.wallMs() - 10_000;
+  await t.advance(180_000);
+  const idleMs = t.env.clock.wallMs() - 65_000;
   await t.put('b');
   await t.stop('n1', 0);
   await t.advance(20_000);
@@ -131,8 +132,11 @@ test('a lost cluster remains a restore candidate next to its empty successor', a
   await t.put('important');
   await t.stop();
   const { cluster } = await planRestore(t.target, {});
-  await t.start({}, 'n2');
+  // Earlier releases have started such a successor.
+  const other = new DirectoryBackupTarget(t.env, '/other');
+  await t.start({ place: other }, 'n2');
   await t.stop('n2');
+  for (const { name } of await other.list('')) await t.target.put(name, await other.get(name));
   await assert.rejects(
     t.rebuild(),
     new RegExp(`several clusters: choose one\\n  --timeline ${cluster} .*members n1, ends at .*revision 2.*\\n  --timeline`),

@@ -69,12 +69,28 @@ export async function removeTimeline(target: BackupPlace, timeline: string, isDr
   const archive = new Archive(target);
   const remover = new Remover(archive, isDryRun);
   // A timeline that is removed on purpose is not missing.
-  for (const id of isDryRun ? [] : await timelineIds(archive))
+  await forEachConcurrently(isDryRun ? [] : await timelineIds(archive), archive.concurrency, async (id) => {
     for (const { name, successor } of await listSuccessors(archive, id)) if (successor === timeline) await archive.remove(name);
+  });
   for (const { name } of await listAllBaseBackups(archive, timeline)) await remover.removeBase(name);
+  let head: StoredObject | undefined;
   for await (const page of archive.scan(`${timeline}/`))
-    for (const object of page) if (!object.name.startsWith(`${timeline}/copy/`)) await remover.add(object);
+    for (const object of page)
+      if (object.name === `${timeline}/head`) head = object;
+      else if (!object.name.startsWith(`${timeline}/copy/`)) await remover.add(object);
+  await remover.finish();
+  // The head says whose timeline this is, so an interrupted removal needs it in order to continue.
+  if (head) await remover.add(head);
+  else if (!isDryRun) await archive.remove(`${timeline}/head`); // A directory target removes the empty folders with it.
   return remover.finish();
+}
+
+/** Removes the base backups that have no manifest. With `keepsLast`, the newest stays, because a former leader may be writing it. */
+export async function removeUnfinishedBases(archive: Archive, timeline: string, keepsLast: boolean): Promise<void> {
+  const unfinished = (await listAllBaseBackups(archive, timeline)).filter(({ isComplete }) => !isComplete);
+  const remover = new Remover(archive, false);
+  for (const { name } of keepsLast ? unfinished.slice(0, -1) : unfinished) await remover.removeBase(name);
+  await remover.finish();
 }
 
 class Remover {
@@ -99,7 +115,7 @@ class Remover {
   }
 
   async finish(): Promise<Pruned> {
-    await forEachConcurrently(this.#batch.splice(0), this.#archive.folder === undefined ? 16 : 1, async ({ name, bytes }) => {
+    await forEachConcurrently(this.#batch.splice(0), this.#archive.concurrency, async ({ name, bytes }) => {
       if (!this.#isDryRun) await this.#archive.remove(name);
       this.#total.objects++;
       this.#total.bytes += bytes;

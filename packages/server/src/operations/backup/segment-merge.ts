@@ -31,11 +31,10 @@ export async function mergeOldest(
   const [first, last] = [run[0], run.at(-1)];
   if (first === undefined || last === undefined || (run.length === shipped.length && run.length < MAX_MERGED_SEGMENTS)) return undefined;
   if (run.length === 1) return last.index;
-  // A directory target shares the thread pool with the Raft log, so it gets one call at a time.
-  const count = archive.folder === undefined ? 16 : 1;
+  const count = archive.concurrency;
   const parts: Uint8Array[] = [];
   const read = (segment: Segment): Promise<Uint8Array> =>
-    archive.read(segment.name).catch((error: unknown) => {
+    archive.read(segment.name, segment.bytes).catch((error: unknown) => {
       if (error instanceof ServerError && error.code === 'corrupt' && !(error instanceof MissingObjectError)) onCorrupt(segment);
       throw error;
     });
@@ -51,7 +50,7 @@ export async function mergeOldest(
   );
   const sealed = await archive.seal(name, plain);
   await archive.put(name, sealed);
-  if (Buffer.compare(sealed, await archive.get(name)) !== 0) {
+  if (Buffer.compare(sealed, await archive.download(name, sealed.length)) !== 0) {
     await archive.remove(name);
     throw new Error(`${archive.titleOf(name)} failed verification: the data read back differs from the data written`);
   }

@@ -70,10 +70,10 @@ export function encodeGroup({ timeMs, earliestMs = 0, previous = NO_DIGEST, entr
 }
 
 /** Downloads and verifies a segment. The groups are decoded lazily. Throws the same errors as `Archive.read`. */
-export async function readSegment(archive: Archive, { name, kind, keyId }: Segment): Promise<Iterable<EntryGroup>> {
-  if (kind !== 'legacy') return decodeGroups(await archive.read(name), HEADER_BYTES, name);
+export async function readSegment(archive: Archive, { name, kind, keyId, bytes: size }: Segment): Promise<Iterable<EntryGroup>> {
+  if (kind !== 'legacy') return decodeGroups(await archive.read(name, size), HEADER_BYTES, name);
   archive.keyFor(keyId, name);
-  const bytes = await archive.get(name);
+  const bytes = await archive.download(name, size);
   const body = bytes.subarray(0, -HASH_BYTES);
   if (!createHash('sha256').update(body).digest().equals(bytes.subarray(-HASH_BYTES)))
     throw new ServerError('corrupt', `${archive.titleOf(name)} is corrupt: its checksum does not match`);

@@ -1,11 +1,11 @@
 // Takes a base backup of a running member's store.
 import { hex } from '@distrokv/base';
-import type { Env, Logger, Pacer } from '@distrokv/env';
+import { type Env, type Logger, Pacer } from '@distrokv/env';
 import { type Store, type StoreState, openStoreEngine, readState } from '@distrokv/mvcc';
 import { ServerError } from '../../common/errors.ts';
 import { discardCheckpoint, removeTree } from '../../common/files.ts';
 import type { RaftLog } from '../../consensus/raft-log/raft-log.ts';
-import { writeBaseBackup } from './base-backup.ts';
+import { BACKUP_BYTES_PER_SECOND, writeBaseBackup } from './base-backup.ts';
 import { baseBackupName } from './catalog.ts';
 import { writeOnThread } from './base-backup-thread.ts';
 import { type CurrentBaseBackup, type LogShipper, digestAt } from './log-shipper.ts';
@@ -21,7 +21,8 @@ export interface TakeBaseBackupOptions {
   readonly logger: Logger;
   readonly store: Store;
   readonly log: RaftLog;
-  readonly pacer: Pacer;
+  /** Resolves when somebody waits for the base backup, which lifts its rate limit. */
+  readonly hurried: Promise<void>;
   /** The parent directory for temporary checkpoints. */
   readonly directory: string;
   readonly signal: AbortSignal;
@@ -29,10 +30,12 @@ export interface TakeBaseBackupOptions {
 
 export async function takeBaseBackup(
   shipper: LogShipper,
-  { env, logger, store, log, pacer, directory: parent, signal }: TakeBaseBackupOptions,
+  { env, logger, store, log, hurried, directory: parent, signal }: TakeBaseBackupOptions,
 ): Promise<CurrentBaseBackup> {
   const { archive, timeline } = shipper;
   const directory = `${parent}/${hex(env.random.bytes(4))}`;
+  const pacer = new Pacer(env, VERIFY_BYTES_PER_SECOND);
+  void hurried.then(() => pacer.stop());
   try {
     // Retry earlier checkpoints whose removal failed. Those failures were already logged.
     await removeTree(env.fs, parent).catch(() => {});
@@ -42,15 +45,16 @@ export async function takeBaseBackup(
     const { appliedIndex: index, revision } = await readCheckpointState(env, directory);
     const name = baseBackupName(timeline, { index, revision, timeMs });
     const job = { base: name, directory, metadata: { clockMs, digest: digestAt(log, index) } };
-    const corruption = await findCorruption(env, directory, { signal, bytesPerSecond: VERIFY_BYTES_PER_SECOND });
+    const corruption = await findCorruption(env, directory, { signal, pacer });
     if (corruption !== undefined)
       throw new ServerError(
         'corrupt',
         `this member's store is corrupt (${corruption}): transfer leadership to another member, or restore or repair a single member`,
       );
+    pacer.restart(BACKUP_BYTES_PER_SECOND);
     const { folder, options } = archive;
     const onThread =
-      folder !== undefined && env.fs.isHost ? writeOnThread(env.fs, { ...job, folder, keys: options.keys }, signal) : undefined;
+      folder !== undefined && env.fs.isHost ? writeOnThread(env.fs, { ...job, folder, keys: options.keys }, signal, hurried) : undefined;
     const bytes = await (onThread ?? writeBaseBackup(env, archive, pacer, job));
     return { name, index, revision, timeMs, bytes, keyId: archive.keyId, clockMs };
   } finally {

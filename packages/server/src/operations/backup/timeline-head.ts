@@ -23,6 +23,10 @@ export interface Head extends Mark, Pick<TimelineRecord, 'origin' | 'parent'> {
   readonly followsRevision?: Readonly<Record<string, number>> | undefined;
   /** The end of the segments that stopping members have shipped beyond `index`. */
   readonly tail?: Mark | undefined;
+  /** Set while nothing is written: the time until the leader will renew the head, unless a write comes first. */
+  readonly idleMs?: number | undefined;
+  /** Whether the store is restored at each start on an empty directory, without an operator who could choose a timeline. */
+  readonly restoresItself?: boolean | undefined;
 }
 
 /** Returns the furthest point that the head knows the backup to have reached. */

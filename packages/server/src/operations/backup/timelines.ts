@@ -28,6 +28,7 @@ import {
 } from './catalog.ts';
 import { type Head, endOf, readHead } from './timeline-head.ts';
 import type { BackupPlace } from '../../common/backup-target.ts';
+import { prefetch } from './prefetch.ts';
 import { describeMark } from './restore-point.ts';
 import { SHARED_TIMELINE } from '../../data-dir/timeline-record.ts';
 
@@ -64,10 +65,8 @@ export async function timelineIds(archive: Archive): Promise<string[]> {
 export async function listTimelines(target: BackupPlace): Promise<Timeline[]> {
   const archive = new Archive(target);
   const timelines: Timeline[] = [];
-  for (const id of await timelineIds(archive)) {
-    const timeline = await readTimeline(archive, id);
+  for await (const timeline of prefetch(await timelineIds(archive), { count: archive.concurrency }, (id) => readTimeline(archive, id)))
     if (timeline) timelines.push(timeline);
-  }
   return timelines.sort((a, b) => a.first.timeMs - b.first.timeMs);
 }
 
@@ -75,7 +74,8 @@ export function highestRevision(timelines: readonly Timeline[]): number {
   return timelines.reduce((highest, { end }) => Math.max(highest, end.revision), 0);
 }
 
-async function readTimeline(archive: Archive, id: string): Promise<Timeline | undefined> {
+/** Resolves to undefined if the timeline has no complete base backup. */
+export async function readTimeline(archive: Archive, id: string): Promise<Timeline | undefined> {
   let headError: string | undefined;
   const head = await readHead(archive, id).catch((error: unknown) => {
     if (!(error instanceof ServerError)) throw error;
@@ -135,6 +135,7 @@ export async function relatedTimelines(
   archive: Archive,
   id: string,
   parent: string | undefined,
+  restoresItself = false,
 ): Promise<Pick<Head, 'follows' | 'followsRevision'>> {
   if (parent === undefined || parent === id) return { follows: {} };
   const timelines = (await listTimelines(archive)).filter((timeline) => timeline.id !== id);
@@ -142,7 +143,9 @@ export async function relatedTimelines(
   // Clusters that merely shared the legacy directory are not related.
   if (parent !== SHARED_TIMELINE)
     for (const ancestor of family) for (const each of timelines) if (each.head?.parent?.id === ancestor) family.add(each.id);
-  const related = timelines.filter((each) => family.has(each.id));
+  // The restore has passed over these, although they took writes during an overlap.
+  const hasLost = (each: Timeline): boolean => restoresItself && each.head?.restoresItself === true && !isSuperseded(each, timelines);
+  const related = timelines.filter((each) => family.has(each.id) || hasLost(each));
   return {
     follows: Object.fromEntries(related.map((each) => [each.id, `${each.end.index}/${each.head?.clockMs ?? 0}`])),
     followsRevision: Object.fromEntries(related.map((each) => [each.id, each.end.revision])),
@@ -206,6 +209,9 @@ async function chooseAmongSeveral(archive: Archive, timeMs: number): Promise<str
   const covering = current.filter(({ end }) => end.timeMs >= timeMs);
   const candidates = covering.length > 0 ? covering : current;
   if (candidates.length === 1) return (candidates[0] as Timeline).id;
+  // Deployments of such a store overlap, and a new one may be rolled back. The run that lasted longest has served its users since.
+  if (covering.length === 0 && candidates.length > 0 && candidates.every(({ head }) => head?.restoresItself === true))
+    return candidates.reduce((latest, each) => (each.end.timeMs > latest.end.timeMs ? each : latest)).id;
   throw new AmbiguityError(archive, candidates, 'choose one', '--timeline');
 }
 

@@ -1,5 +1,5 @@
 // Usage.Memory and Usage.Storage: how much memory each part of this member uses, and its limit in the memory budget,
-// and how the store's size divides into live data and history. Usage.Digest is here too.
+// and how the store's size divides into live data and history. Usage.Digest and Usage.Backup are here too.
 import { RELEASE } from '@distrokv/base';
 import type { ProcessUsage } from '@distrokv/env';
 import type { usage as pb } from '@distrokv/proto';
@@ -30,7 +30,12 @@ export function memberUsageHandlers(context: ServiceContext): Omit<ServiceHandle
     const { store } = context;
     return { header: header(context, store.state.revision), digest: timeline === timelineIdOf(store) ? store.digests.at(index) : 0 };
   };
-  return { memory, storage, digest };
+  const backup = async ({ flushes }: pb.BackupRequest): Promise<pb.BackupResponse> => {
+    const { place, keys = [] } = context.config.backup ?? {};
+    const shortfall = flushes ? await context.backups()?.flush() : undefined;
+    return { target: place?.title ?? '', isEncrypted: keys.length > 0, shortfall: shortfall ?? '' };
+  };
+  return { memory, storage, digest, backup };
 }
 
 /**

@@ -1,0 +1,22 @@
+// What a process of a shared store asks of the owner's backup, since only the owner writes one. An owner of release 0.8.0 cannot
+// be asked, and is trusted to continue the backup.
+import { type Client, type CallOptions, ClientError } from '@distrokv/client';
+import type { BackupSettings } from '@distrokv/server';
+
+/**
+ * Resolves to the reason why the owner does not write the backup that `settings` describe. With `flushes`, the owner first
+ * brings it up to date, and a failure of that is a reason too. Rejects if no owner responds.
+ */
+export async function askOwner(client: Client, settings: BackupSettings, flushes: boolean, call: CallOptions): Promise<string | undefined> {
+  try {
+    const { target, isEncrypted, shortfall } = await client.backup({ flushes }, call);
+    const advice = 'pass the same backup in every process, or none; to change it, first stop all of them';
+    if (target !== settings.place.title) return `another process backs this store up to ${target || 'no target'}: ${advice}`;
+    if (isEncrypted !== (settings.keys !== undefined))
+      return `another process backs this store up ${isEncrypted ? 'with' : 'without'} a keyFile: ${advice}`;
+    return shortfall || undefined;
+  } catch (error) {
+    if (error instanceof ClientError && error.status === 'unimplemented') return undefined;
+    throw error;
+  }
+}
