@@ -64,6 +64,7 @@ export const CI_SCENARIOS: Readonly<Record<ScenarioName, readonly [number, ...nu
   'backup-faults': [225],
   'backup-clones': [15],
   'backup-weeks': [35],
+  'backup-closes': [1, 2, 3],
   standby: [46],
   'low-space': [82],
   // In the second, every disk is lost while the witness would still be writing.

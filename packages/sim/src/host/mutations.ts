@@ -6,6 +6,7 @@
 //
 // A patch matches a snippet of compiled code, so mutation.test.ts fails when that code changes. Update the patch so
 // that it introduces the same bug.
+import { backupMutations } from './backup-mutations.ts';
 import type { Mutation, Patch } from './mutation-types.ts';
 
 /**
@@ -392,22 +393,7 @@ export const mutations: readonly Mutation[] = [
     scenario: 'repair',
     ciSeed: 3,
   },
-  // --- Backups ---
-  {
-    name: 'backup: a restore beyond the end or across a gap reports success',
-    file: 'server/dist/operations/backup/restore-plan.js',
-    find: 'if (restorePoint.allowsIncomplete === true)',
-    replace: 'if (true)',
-    scenario: 'backup-faults',
-  },
-  {
-    name: 'standby: progress is reported before it is durable',
-    file: 'server/dist/operations/backup/follower.js',
-    find: 'await engine.flush();',
-    replace: ';',
-    scenario: 'standby',
-    ciSeed: 46,
-  },
+  ...backupMutations,
   // --- Automatic membership ---
   {
     name: 'membership: members that do not respond are assumed to be empty',

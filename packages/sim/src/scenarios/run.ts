@@ -15,6 +15,7 @@
 // - registrations.ts: a registered key exists exactly while its process runs, and never replaces a successor's.
 // - stress.ts: the cluster stays available through silent connections, slow disks, stalls and large requests.
 // - backup.ts: a restore reproduces a state that the cluster really had, or is rejected.
+// - backup-closes.ts: if an embedded store closes without a report, a restore has every acknowledged write.
 // - standby.ts: a standby keeps what it has reported, and can be promoted without the backup target.
 // - copies.ts: processes on copies of the volumes do not affect the original cluster.
 // - leadership.ts: clients notice neither one slow disk nor, for long, a crashed leader, and the preferred member leads.
@@ -37,6 +38,7 @@ import { drawYields } from '../world/forced-yields.ts';
 import { accessScenario } from './access.ts';
 import { auditScenario } from './audit.ts';
 import { backupClonesScenario, backupFaultsScenario, backupWeeksScenario } from './backup.ts';
+import { backupClosesScenario } from './backup-closes.ts';
 import { batchedGetsScenario } from './batched-gets.ts';
 import { copiesScenario } from './copies.ts';
 import { World } from '../world/world.ts';
@@ -88,6 +90,7 @@ export type ScenarioName =
   | 'backup-faults'
   | 'backup-clones'
   | 'backup-weeks'
+  | 'backup-closes'
   | 'standby'
   | 'low-space'
   | 'membership'
@@ -126,6 +129,7 @@ const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   'backup-faults': backupFaultsScenario,
   'backup-clones': backupClonesScenario,
   'backup-weeks': backupWeeksScenario,
+  'backup-closes': backupClosesScenario,
   standby: standbyScenario,
   'low-space': lowSpaceScenario,
   membership: membershipScenario,
@@ -150,6 +154,7 @@ const UNWITNESSED: readonly ScenarioName[] = [
   'backup-faults',
   'backup-clones',
   'backup-weeks',
+  'backup-closes',
   'standby',
 ];
 
@@ -189,6 +194,7 @@ export function scenarioOf(seed: number): ScenarioName | undefined {
   if (seed % 100 === 88) return 'job-failures';
   if (seed % 200 === 38) return 'repair';
   if (seed % 100 === 54) return 'periodic-sync';
+  if (seed % 50 === 24) return 'backup-closes';
   if (seed % 100 === 36) return 'exactly-once';
   if (seed % 100 === 34) return 'order';
   if (seed % 100 === 56) return 'batched-gets';

@@ -1,0 +1,44 @@
+// The mutations of backups, restores and standbys. See mutations.ts.
+import type { Mutation } from './mutation-types.ts';
+
+export const backupMutations: readonly Mutation[] = [
+  {
+    name: 'backup: a restore beyond the end or across a gap reports success',
+    file: 'server/dist/operations/backup/restore-plan.js',
+    find: 'if (restorePoint.allowsIncomplete === true)',
+    replace: 'if (true)',
+    scenario: 'backup-faults',
+  },
+  {
+    name: 'backup: a store that has failed neither ships nor reports its last writes',
+    file: 'server/dist/member.js',
+    find: 'hasFailed && this.#options.storage.store.members.length === 1',
+    replace: 'false',
+    scenario: 'backup-closes',
+    ciSeed: 1,
+  },
+  {
+    name: 'backup: a write without a revision passes for idleness',
+    file: 'server/dist/operations/backup/unshipped-writes.js',
+    find: '!entries.every(isTimekeeping)',
+    replace: 'false',
+    scenario: 'backup-closes',
+    ciSeed: 1,
+  },
+  {
+    name: 'backup: a target that cannot be read counts as empty',
+    file: 'server/dist/first-start.js',
+    find: 'if (!(await hasStartedBefore(env.fs, dataDirectory, configuredPaths)))',
+    replace: "if (!String(error).includes('cannot be read'))",
+    scenario: 'backup-closes',
+    ciSeed: 2,
+  },
+  {
+    name: 'standby: progress is reported before it is durable',
+    file: 'server/dist/operations/backup/follower.js',
+    find: 'await engine.flush();',
+    replace: ';',
+    scenario: 'standby',
+    ciSeed: 46,
+  },
+];
