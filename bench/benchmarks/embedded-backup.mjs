@@ -2,9 +2,12 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
+import { loadavg } from 'node:os';
 import { join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { open } from 'distrokv';
+import { createNodeEnv } from '@distrokv/env';
+import { DirectoryBackupTarget } from '@distrokv/server';
 import { sleep } from '../lib/async.mjs';
 import { integer, list, number, string } from '../lib/options.mjs';
 import { startDialog, temporaryDirectory } from '../lib/processes.mjs';
@@ -17,19 +20,22 @@ const APPLICATION = fileURLToPath(new URL('embedded-backup/application.mjs', imp
 export const description = `The applications use the bundled package. "kills" kills one that writes, saves snapshots and has a continuous backup, in
 turn as the only process and as the owner of a shared store. After each kill it restores both kinds of backup, and fails unless they
 are consistent. "snapshot" saves a store of 1 KiB values while the application makes 100 writes per second. "start" opens a small
-store without a backup and reads a key, in turn with this checkout and with another.`;
+store without a backup and reads a key, in turn with this checkout and with another. "first" lets close wait for the first
+backup of a store to a directory, in turn with a plain copy of its files. "idle" counts the requests of a store without writes.`;
 
 export const options = {
-  only: list('measurements', ['kills', 'snapshot', 'start']),
+  only: list('measurements', ['kills', 'snapshot', 'start', 'first', 'idle']),
   kills: integer('kills, of which half strike an owner', 50),
   seconds: number('the longest time until a kill', 7),
   small: integer('size of the smaller store, in MB', 100),
   large: integer('size of the larger store, in MB', 1000),
   starts: integer('starts of each checkout', 41),
+  records: integer('records of 200 bytes in the store of "first"', 1_000_000),
+  minutes: number('duration of "idle"', 60),
   checkout: string('DIRECTORY', 'another built checkout, with which "start" compares'),
 };
 
-/** @typedef {{ only: string[], kills: number, seconds: number, small: number, large: number, starts: number, checkout?: string }} Settings */
+/** @typedef {{ only: string[], kills: number, seconds: number, small: number, large: number, starts: number, records: number, minutes: number, checkout?: string }} Settings */
 
 /** @param {Settings} settings */
 export async function run(settings) {
@@ -47,6 +53,8 @@ export async function run(settings) {
     printTable(['Store (MB)', 'Time (s)', 'Longest pause (ms)', 'Longest pause without a snapshot (ms)', 'Added memory (MiB)'], rows);
   }
   if (settings.only.includes('start')) await compareStarts(bundle.path, settings);
+  if (settings.only.includes('first')) await measureFirstBackup(bundle.path, settings);
+  if (settings.only.includes('idle')) await countIdleRequests(settings);
 }
 
 /** @param {string} checkout */
@@ -144,4 +152,59 @@ async function compareStarts(bundle, { checkout, starts }) {
     ['Median and range', 'Process start to first read (ms)', 'Resident memory (MiB)'],
     sides.map(({ name, samples }) => [name, spread(samples.map(({ ms }) => ms)), spread(samples.map(({ mib }) => mib))]),
   );
+}
+
+/** @param {string} bundle @param {Settings} settings */
+async function measureFirstBackup(bundle, { records }) {
+  using directory = temporaryDirectory();
+  const data = join(directory.path, 'data');
+  await resultOf(bundle, 'loadRecords', { data, records });
+  const rows = [];
+  for (let round = 1; round <= 3; round++) {
+    const [to, copy] = ['backups', 'copy'].map((name) => join(directory.path, name));
+    const startMs = performance.now();
+    fs.cpSync(join(data, 'db'), copy, { recursive: true });
+    let bytes = 0;
+    for (const name of fs.readdirSync(copy).filter((each) => fs.statSync(join(copy, each)).isFile())) {
+      await using file = await fs.promises.open(join(copy, name), 'r+');
+      await file.sync();
+      bytes += (await file.stat()).size;
+    }
+    const copySeconds = (performance.now() - startMs) / 1000;
+    const { seconds } = await resultOf(bundle, 'close', { data, openOptions: { backup: { to } } });
+    rows.push([round, ...[bytes / 1e6, seconds, copySeconds, loadavg()[0]].map(formatNumber)]);
+    for (const path of [to, copy]) fs.rmSync(path, { recursive: true });
+  }
+  printTable(['Round', 'Store (MB)', 'close with the first backup (s)', 'Copy and sync (s)', 'Load of the machine'], rows);
+}
+
+/** Each call of a target is one request to S3. @param {Settings} settings */
+async function countIdleRequests({ minutes }) {
+  /** @type {Record<string, (kv: import('distrokv').Store) => Promise<unknown>>} */
+  const states = {
+    'One key': (kv) => kv.set('key', 'value'),
+    'A TTL': (kv) => kv.set('key', 'value', { ttl: '30d' }),
+    'A TTL on the running clock': (kv) => kv.set('key', 'value', { ttl: '30d' }),
+    'A lock': (kv) => kv.lock('lock'),
+  };
+  const rows = Object.entries(states).map(async ([name, prepare]) => {
+    using directory = temporaryDirectory();
+    const target = new DirectoryBackupTarget(createNodeEnv({ isQuiet: true }), join(directory.path, 'backups'));
+    let counts = { put: 0, list: 0, get: 0 };
+    /** @type {import('@distrokv/server').BackupPlace} */
+    const to = {
+      title: name,
+      put: (object, bytes) => target.put(object, bytes).finally(() => counts.put++),
+      list: (prefix) => target.list(prefix).finally(() => counts.list++),
+      get: (object) => target.get(object).finally(() => counts.get++),
+      remove: (object) => target.remove(object),
+    };
+    await using kv = await open(join(directory.path, 'data'), { backup: { to }, ttlClock: name.includes('running') ? 'running' : 'wall' });
+    await prepare(kv);
+    await sleep(20_000);
+    counts = { put: 0, list: 0, get: 0 };
+    await sleep(minutes * 60_000);
+    return [name, ...[counts.put + counts.list, counts.get].map((count) => (count / minutes).toFixed(2))];
+  });
+  printTable(['Idle store', 'PUT and LIST per minute', 'GET per minute'], await Promise.all(rows));
 }

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 
-const { bundle, step, data, openOptions, snapshot, megabytes } = JSON.parse(process.argv[2]);
+const { bundle, step, data, openOptions, snapshot, megabytes, records } = JSON.parse(process.argv[2]);
 /** @type {typeof import('distrokv')} */
 const { open } = await import(pathToFileURL(join(bundle, 'dist/index.js')).href);
 const kv = await open(data, openOptions);
@@ -19,6 +19,19 @@ async function load() {
   for (let batch = 0; batch < megabytes; batch++)
     await kv.setMany(Array.from({ length: 1000 }, (_, i) => [`rows/${batch * 1000 + i}`, randomBytes(768).toString('base64')]));
   return {};
+}
+
+async function loadRecords() {
+  const { randomBytes } = await import('node:crypto');
+  for (let first = 0; first < records; first += 1000)
+    await kv.setMany(Array.from({ length: 1000 }, (_, i) => [`rows/${first + i}`, randomBytes(100).toString('hex')]));
+  return {};
+}
+
+async function close() {
+  const startMs = performance.now();
+  await kv.close();
+  return { seconds: (performance.now() - startMs) / 1000 };
 }
 
 /** Runs until it is killed. */
@@ -61,7 +74,7 @@ async function measureSnapshot() {
 }
 
 /** @type {Record<string, () => Promise<unknown>>} */
-const steps = { start, load, write, snapshot: measureSnapshot };
+const steps = { start, load, loadRecords, close, write, snapshot: measureSnapshot };
 const result = await steps[step]();
 await kv.close();
 console.log(JSON.stringify(result));
