@@ -7,7 +7,7 @@
 // It is reread before every survey, so that a change needs no restart.
 import { fromUtf8, messageOf } from '@distrokv/base';
 import type { FileSystem } from '@distrokv/env';
-import { TIMELINE_ID } from '../operations/backup/timelines.ts';
+import { TIMELINE_ID } from '../data-dir/timeline-record.ts';
 import { parseInitialCluster } from '../common/config.ts';
 import { ServerError } from '../common/errors.ts';
 import type { ListedMember } from '../consensus/membership/manager.ts';

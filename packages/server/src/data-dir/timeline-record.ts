@@ -7,6 +7,8 @@
 import { fromUtf8, hex, utf8 } from '@distrokv/base';
 import type { Store } from '@distrokv/mvcc';
 
+export const TIMELINE_ID: RegExp = /^[0-9a-f]{32}$/;
+
 /**
  * How a timeline began. `fork` means that another cluster with the same data, such as a clone of its volumes, wrote to
  * the previous timeline.

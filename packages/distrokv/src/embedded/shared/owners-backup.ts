@@ -1,5 +1,5 @@
-// What a process of a shared store asks of the owner's backup, since only the owner writes one. An owner of release 0.8.0 cannot
-// be asked, and is trusted to continue the backup.
+// What a process of a shared store asks of the owner's backup, since only the owner writes one. An owner of the last release
+// cannot be asked, and is trusted to continue the backup.
 import { type Client, type CallOptions, ClientError } from '@distrokv/client';
 import type { BackupSettings } from '@distrokv/server';
 

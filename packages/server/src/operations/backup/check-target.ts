@@ -14,7 +14,8 @@ import { readKeyId } from './envelope.ts';
 import { unlessUnreadable } from './log-shipper.ts';
 import { forEachConcurrently } from './prefetch.ts';
 import { readHead } from './timeline-head.ts';
-import { TIMELINE_ID, timelineIds } from './timelines.ts';
+import { timelineIds } from './timelines.ts';
+import { TIMELINE_ID } from '../../data-dir/timeline-record.ts';
 
 /** The target can be read, and must not be used with these settings. */
 export class RefusedTargetError extends ServerError {

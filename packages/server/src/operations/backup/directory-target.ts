@@ -4,7 +4,7 @@ import { type Env, type FileSystem, FsError } from '@distrokv/env';
 import { ServerError } from '../../common/errors.ts';
 import { isDirectory, listDirectory, removeIfExists, writeFileAtomically } from '../../common/files.ts';
 import type { BackupPlace, ScanOptions, StoredObject } from '../../common/backup-target.ts';
-import { TIMELINE_ID } from './timelines.ts';
+import { TIMELINE_ID } from '../../data-dir/timeline-record.ts';
 
 const MAX_OBJECT_BYTES = 1 << 30;
 const PAGE_OBJECTS = 1000;

@@ -19,7 +19,7 @@ export interface Head extends Mark, Pick<TimelineRecord, 'origin' | 'parent'> {
   readonly members: readonly string[];
   /** Maps each related timeline that existed when this one began to its last index and backup clock at that time. */
   readonly follows: Readonly<Record<string, string>>;
-  /** Maps the same timelines to their last revision. Versions up to 0.8.0 do not write it. */
+  /** Maps the same timelines to their last revision. Older heads lack it. */
   readonly followsRevision?: Readonly<Record<string, number>> | undefined;
   /** The end of the segments that stopping members have shipped beyond `index`. */
   readonly tail?: Mark | undefined;

@@ -30,9 +30,7 @@ import { type Head, endOf, readHead } from './timeline-head.ts';
 import type { BackupPlace } from '../../common/backup-target.ts';
 import { prefetch } from './prefetch.ts';
 import { describeMark } from './restore-point.ts';
-import { SHARED_TIMELINE } from '../../data-dir/timeline-record.ts';
-
-export const TIMELINE_ID: RegExp = /^[0-9a-f]{32}$/;
+import { SHARED_TIMELINE, TIMELINE_ID } from '../../data-dir/timeline-record.ts';
 
 /** A summary of one timeline in a backup target. */
 export interface Timeline {

@@ -2,7 +2,7 @@
 import { messageOf, seededRandom, utf8 } from '@distrokv/base';
 import { type Env, MemoryFileSystem, createMemoryEnv, silentLogger } from '@distrokv/env';
 import { type Method, etcdserverpb as pb, type mvccpb } from '@distrokv/proto';
-import { type Machine, World, hostConfig } from '@distrokv/sim/world';
+import { type Machine, World, hostConfig, withPeerSecret } from '@distrokv/sim/world';
 import { DirectoryBackupTarget } from '../../operations/backup/directory-target.ts';
 import type { BackupPlace } from '../../common/backup-target.ts';
 import type { ServerConfig } from '../../common/config.ts';
@@ -73,8 +73,11 @@ export class Site {
   launch(machine: Machine, settings: Partial<ServerConfig> = {}): void {
     const cluster = this.machines.map(({ name }) => `${name}=http://${name}:2380`).join();
     const backup = this.hasBackup ? { place: this.place, everyMs: HOUR_MS, keepMs: HOUR_MS } : undefined;
+    // With authentication, only a member that has the peer secret may rejoin.
+    const peerSecretFile = this.machines.length > 1 ? withPeerSecret(machine).config.peerSecretFile : undefined;
     // Heartbeats dominate the cost of a run, so they are infrequent.
-    const config = { ...hostConfig(machine.name, undefined, cluster), heartbeatMs: 400, electionMs: 2000, backup, ...settings };
+    const timing = { heartbeatMs: 400, electionMs: 2000 };
+    const config = { ...hostConfig(machine.name, undefined, cluster), ...timing, backup, peerSecretFile, ...settings };
     const record = (message: string, fields?: object): void =>
       void this.said.push(
         `${machine.name}: ${message} ${Object.values(fields ?? {})
