@@ -1,22 +1,19 @@
 // The `FileSystem` implementation for Node.js. Files and directories are accessible only to their owner (modes 0600 and
 // 0700).
 import fs from 'node:fs';
-import { constants, link, mkdir, readdir, readlink, rename, rmdir, stat, statfs, symlink, unlink } from 'node:fs/promises';
+import { constants, link, mkdir, readdir, readlink, rmdir, stat, statfs, symlink, unlink } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import type { File, FileLock, FileSystem, LockOptions, OpenMode } from '../env.ts';
 import { fsError } from '../errors.ts';
 import { fromNode, isErrno, withFsError } from './errors.ts';
-import { NodeFile, confirmLocks } from './file.ts';
+import { NodeFile, callsUnder, confirmLocks } from './file.ts';
 import { bytesOfBlocks, freeBytesOf } from './free-space.ts';
 import type { HeldLock } from './lock/held-lock.ts';
 import { nodeTimers } from './time.ts';
 import { renameOnWindows } from './windows-rename.ts';
 
-const openFd = promisify(fs.open);
-const closeFd = promisify(fs.close);
-const fstat = promisify(fs.fstat);
-const fsync = promisify(fs.fsync);
+const typeOf = ({ mode }: fs.Stats): number => mode & constants.S_IFMT;
 
 const flags: Readonly<Record<OpenMode, number>> = {
   read: constants.O_RDONLY,
@@ -30,10 +27,11 @@ export class NodeFileSystem implements FileSystem {
 
   async open(path: string, mode: OpenMode): Promise<File> {
     const locks = mode === 'read' ? [] : await this.#confirmLocks('open', path);
-    const fd = await withFsError(openFd(path, flags[mode], 0o600), 'open', path);
-    const stats = await withFsError(fstat(fd), 'open', path);
-    if (!stats.isDirectory()) return new NodeFile(path, fd, stats.size, locks);
-    await withFsError(closeFd(fd), 'close', path);
+    const calls = callsUnder(locks);
+    const fd = await withFsError(promisify(calls.open)(path, flags[mode], 0o600), 'open', path);
+    const stats = await withFsError(promisify(calls.fstat)(fd), 'open', path);
+    if (typeOf(stats) !== constants.S_IFDIR) return new NodeFile(path, fd, stats.size, locks, calls);
+    await withFsError(promisify(calls.close)(fd), 'close', path);
     throw fsError('os', 'open', path, 'is a directory');
   }
 
@@ -89,21 +87,22 @@ export class NodeFileSystem implements FileSystem {
 
   async syncDirectory(path: string): Promise<void> {
     if (process.platform === 'win32') return; // See `renameOnWindows` for what replaces the directory sync.
-    const fd = await withFsError(openFd(path, constants.O_RDONLY | constants.O_DIRECTORY), 'sync', path);
+    const calls = callsUnder(this.#locksOver(path));
+    const fd = await withFsError(promisify(calls.open)(path, constants.O_RDONLY | constants.O_DIRECTORY), 'sync', path);
     try {
-      await fsync(fd);
+      await promisify(calls.fsync)(fd);
     } catch (thrown) {
       throw isErrno(thrown, 'EINVAL') ? fsError('unsupported', 'sync', path, undefined, thrown) : fromNode(thrown, 'sync', path);
     } finally {
-      await withFsError(closeFd(fd), 'close', path);
+      await withFsError(promisify(calls.close)(fd), 'close', path);
     }
     await this.#confirmLocks('sync', path);
   }
 
   async rename(from: string, to: string): Promise<void> {
-    await this.#confirmLocks(`rename to ${to} from`, from);
+    const locks = await this.#confirmLocks(`rename to ${to} from`, from);
     if (process.platform === 'win32') await renameOnWindows(from, to, nodeTimers);
-    else await withFsError(rename(from, to), `rename to ${to} from`, from);
+    else await withFsError(promisify(callsUnder(locks).rename)(from, to), `rename to ${to} from`, from);
   }
 
   async link(existing: string, path: string): Promise<void> {
@@ -137,8 +136,8 @@ export class NodeFileSystem implements FileSystem {
 
   async sizeOf(path: string): Promise<number | undefined> {
     try {
-      const stats = await stat(path);
-      return stats.isFile() ? stats.size : undefined;
+      const stats = await promisify(callsUnder(this.#locksOver(path)).stat)(path);
+      return typeOf(stats) === constants.S_IFREG ? stats.size : undefined;
     } catch (thrown) {
       if (isErrno(thrown, 'ENOENT')) return undefined;
       throw fromNode(thrown, 'stat', path);
@@ -174,11 +173,15 @@ export class NodeFileSystem implements FileSystem {
 
   /** Returns the locks of this process that cover `path`. Throws FsError `lock-lost` if one of them has been lost. */
   async #confirmLocks(verb: string, path: string): Promise<HeldLock[]> {
-    if (this.#locks.size === 0) return [];
-    const absolute = resolve(path);
-    const locks = [...this.#locks].filter((lock) => lock.covers(absolute));
+    const locks = this.#locksOver(path);
     await confirmLocks(locks, verb, path);
     return locks;
+  }
+
+  #locksOver(path: string): HeldLock[] {
+    if (this.#locks.size === 0) return [];
+    const absolute = resolve(path);
+    return [...this.#locks].filter((lock) => lock.covers(absolute));
   }
 }
 

@@ -17,7 +17,9 @@ import { constants } from 'node:fs';
 import { type FileHandle, lstat, open, readFile, rename, unlink, writeFile } from 'node:fs/promises';
 import { type Server, connect, createServer } from 'node:net';
 import { basename, dirname } from 'node:path';
+import { promisify } from 'node:util';
 import { isErrno, isMissing } from '../errors.ts';
+import type { FileCalls } from '../file-thread.ts';
 import { MAX_SOCKET_PATH_BYTES } from '../unix-socket.ts';
 import { abstractNameOf, canProbe, isInOtherNetwork, scopeOf, wantsAbstractSocket } from './abstract-socket.ts';
 
@@ -54,8 +56,8 @@ export class Heartbeat {
    * Increments the counter in the file name. Throws errors from node:fs; `isMissing` is true for them if the heartbeat
    * was removed. Calls must not overlap.
    */
-  async renew(): Promise<void> {
-    await rename(this.#name(this.#count), this.#name(this.#count + 1));
+  async renew(calls: FileCalls): Promise<void> {
+    await promisify(calls.rename)(this.#name(this.#count), this.#name(this.#count + 1));
     this.#count++;
   }
 

@@ -1,11 +1,12 @@
 // A directory lock that this process holds. It renews its heartbeat periodically and detects when another machine has
 // taken the lock over.
-import { utimes } from 'node:fs/promises';
 import { dirname, join, sep } from 'node:path';
+import { promisify } from 'node:util';
 import type { FileLock } from '../../env.ts';
 import { FsError, fsError } from '../../errors.ts';
 import { isMissing } from '../errors.ts';
 import { clearInterval, setInterval, wallMs } from '../host-time.ts';
+import { PoolBypass } from '../pool-bypass.ts';
 import type { OwnClaim } from './claim.ts';
 import { addGitIgnore, removeGitIgnore } from './git-ignore.ts';
 import { Stopwatch } from './stopwatch.ts';
@@ -20,6 +21,8 @@ const VALIDITY_MS = 8_000;
 export class HeldLock implements FileLock {
   /** The processes that this lock was taken from. See `Contenders.evicted`. */
   readonly evicted: ReadonlySet<string>;
+  /** Makes the renewals, and the changes to the locked directory. */
+  readonly bypass: PoolBypass;
   readonly #path: string;
   readonly #claim: OwnClaim;
   readonly #onLost: ((error: FsError) => void) | undefined;
@@ -39,6 +42,7 @@ export class HeldLock implements FileLock {
 
   private constructor(path: string, claim: OwnClaim, evicted: ReadonlySet<string>, onLost: ((error: FsError) => void) | undefined) {
     this.evicted = evicted;
+    this.bypass = new PoolBypass(dirname(path));
     this.#path = path;
     this.#claim = claim;
     this.#onLost = onLost;
@@ -82,6 +86,7 @@ export class HeldLock implements FileLock {
     if (this.#isReleased) return;
     this.#isReleased = true;
     clearInterval(this.#timer);
+    this.bypass.close();
     await this.#claim.withdraw();
     await removeGitIgnore(this.#path);
   }
@@ -94,8 +99,9 @@ export class HeldLock implements FileLock {
   async #renewOnce(): Promise<void> {
     const sinceAttempt = new Stopwatch();
     const now = wallMs() / 1000;
+    const calls = this.bypass.calls();
     // The two calls share one wait for the thread pool, which the application may keep busy for seconds.
-    const results = await Promise.allSettled([utimes(this.#claim.file, now, now), this.#claim.heartbeat.renew()]);
+    const results = await Promise.allSettled([promisify(calls.utimes)(this.#claim.file, now, now), this.#claim.heartbeat.renew(calls)]);
     const failures = results.filter((result) => result.status === 'rejected');
     if (failures.length === 0) this.#sinceRenewal = sinceAttempt;
     for (const { reason } of failures) this.#onRenewalError(reason);

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
-import fsPromises, { cp, mkdir, mkdtemp, readFile, readdir, rename, rm, utimes, writeFile } from 'node:fs/promises';
+import nodeFs, { existsSync } from 'node:fs';
+import { cp, mkdir, mkdtemp, readFile, readdir, rename, rm, utimes, writeFile } from 'node:fs/promises';
 import net from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -261,9 +261,9 @@ test('exactly one of a concurrent heartbeat renewal and a takeover succeeds', as
   await mkdir(path);
   const stem = `${path}/00ff`;
   const heartbeat = await Heartbeat.start(stem);
-  await heartbeat.renew();
+  await heartbeat.renew(nodeFs);
   const [name = ''] = await readdir(path);
-  const renewed = heartbeat.renew().then(
+  const renewed = heartbeat.renew(nodeFs).then(
     () => true,
     (thrown: unknown) => !isMissing(thrown),
   );
@@ -273,7 +273,7 @@ test('exactly one of a concurrent heartbeat renewal and a takeover succeeds', as
   );
   assert.notEqual(await renewed, await taken);
   await heartbeat.stop();
-  await assert.rejects(heartbeat.renew(), isMissing);
+  await assert.rejects(heartbeat.renew(nodeFs), isMissing);
 });
 
 test('after a pause, a change fails if the lock has been taken meanwhile, and succeeds otherwise', async (t) => {
@@ -319,13 +319,14 @@ test('a renewal waits for the thread pool only once', async (t) => {
   const events: string[] = [];
   const traced =
     <Args extends unknown[]>(call: (...args: Args) => Promise<void>) =>
-    async (...args: Args): Promise<void> => {
+    (...args: [...Args, () => void]): void => {
       events.push('start');
-      await call(...args);
-      events.push('end');
+      void call(...(args.slice(0, -1) as Args))
+        .then(() => events.push('end'))
+        .then(args.at(-1) as () => void);
     };
-  replaceBuiltin(t, fsPromises, 'rename', traced(rename));
-  replaceBuiltin(t, fsPromises, 'utimes', traced(utimes));
+  t.mock.method(nodeFs, 'rename', traced(rename));
+  t.mock.method(nodeFs, 'utimes', traced(utimes));
   const laterMs = Date.now() + 9000;
   t.mock.method(Date, 'now', () => laterMs);
   await file.write(Uint8Array.of(1), 0);
