@@ -9,6 +9,7 @@ import { CommandError, usage } from '../errors.ts';
 import { parseGoInteger } from '../integer.ts';
 import { unsupportedFlags } from './etcd-flags.ts';
 import { findServerFlag, type ServerFlag } from './flags.ts';
+import { isProtection, isSwitch } from './protections.ts';
 import { unknownSetting } from './unknown-setting.ts';
 import type { RawSetting } from './settings.ts';
 import { invisibleCharacterIn } from './invisible-character.ts';
@@ -90,6 +91,7 @@ function parseYaml(text: string, path: string): readonly RawSetting[] {
   if (!document || !root || (isScalar(root) && root.value === null)) return [];
   if (!isMap(root)) throw usage(`${path}: expected a YAML mapping of "key: value" lines`);
   keepScalarsAsWritten(document);
+  for (const pair of root.items) rejectUnknownSection(pair, `${path}:${lineOf(pair, lines)}`);
   const locations = new Map(root.items.map((pair) => [keyOf(pair), `${path}:${lineOf(pair, lines)}`]));
   return entriesOf(toPlain(document, path)).flatMap(([key, value]) => {
     const source = `${locations.get(key) ?? path}: ${key}`;
@@ -99,6 +101,18 @@ function parseYaml(text: string, path: string): readonly RawSetting[] {
     if (key === 'discovery-config') return discoveryValues(value, source);
     return sections.has(key) ? sectionValues(key, value, source) : [valueOf(key, value, source)];
   });
+}
+
+/** An unknown section is otherwise ignored, with the protections in it. One with an anchor is there to be merged elsewhere. */
+function rejectUnknownSection(pair: Pair<unknown, unknown>, location: string): void {
+  const section = keyOf(pair);
+  if (!isMap(pair.value) || pair.value.anchor !== undefined || section === '<<' || sections.has(section) || kindOf(section)) return;
+  const lost = pair.value.items.map(keyOf).find((key) => {
+    const flag = findServerFlag(flagOf(section, key));
+    return flag !== undefined && isProtection(flag);
+  });
+  if (lost !== undefined)
+    throw usage(`${location}: ${section}: unknown section, so ${lost} would be ignored; correct its name, or move that setting out of it`);
 }
 
 /**
@@ -115,11 +129,11 @@ function keyOf({ key }: Pair<unknown, unknown>): string {
 
 /**
  * Returns the entries of a mapping with lowercase keys. As in etcd, a key with an empty value is ignored, even if it is
- * unknown.
+ * unknown. An empty protection is kept, to be refused.
  */
 function entriesOf(mapping: unknown): [string, unknown][] {
-  const filled = Object.entries(mapping as object).filter(([, value]) => value !== null);
-  return [...new Map(filled.map(([key, value]): [string, unknown] => [key.toLowerCase(), value]))];
+  const filled = Object.entries(mapping as object).filter(([key, value]) => value !== null || isSwitch(key.toLowerCase()));
+  return [...new Map(filled.map(([key, value]): [string, unknown] => [key.toLowerCase(), value ?? '']))];
 }
 
 /**

@@ -41,6 +41,10 @@ const RESTRICTIONS: ReadonlySet<ServerFlagName> = new Set([
   'audit-log-max-files',
 ]);
 
+export function isSwitch(name: string): boolean {
+  return SWITCHES.has(name as ServerFlagName);
+}
+
 export function isProtection({ name, group }: ServerFlag): boolean {
   return group === 'backup' || SWITCHES.has(name) || RESTRICTIONS.has(name);
 }
@@ -62,8 +66,8 @@ export function rejectLostProtections(
     if (flag === undefined || !isProtection(flag) || isOn(flag)) continue;
     // Without a backup, the key may be meant for the restore commands on this machine.
     if (flag.name === 'backup-key-file' && !values.get('backup-to')?.value) continue;
-    if (value === '' && SWITCHES.has(flag.name) && source.startsWith('--'))
-      throw usage(`${source}: the value is empty, perhaps because a variable is unset; give it a value, or leave the flag out`);
+    if (value === '' && known && SWITCHES.has(flag.name))
+      throw usage(`${source}: the value is empty, perhaps because a variable is unset; give it a value, or leave it out`);
     if (!turnsOn(flag, value)) continue;
     if (known === undefined) throw usage(`${source}: unknown setting, which would be ignored; set ${flag.name} instead, or remove it`);
     if (configFile !== undefined)

@@ -210,15 +210,27 @@ test('a misspelled or empty protection is an error', async () => {
       await assert.rejects(gather({ flags, file: `${key}: x` }), { message });
       await assert.rejects(gather({ env: { [environmentName('DISTROKV', `${key}x`)]: 'x' } }), { message });
     }
-  for (const name of ['root-password-file', 'backup-to', 'audit-log-dir', 'peer-secret-file'])
+  for (const name of ['root-password-file', 'backup-to', 'audit-log-dir', 'peer-secret-file']) {
     await assert.rejects(gather({ flags: { [name]: '' } }), { message: new RegExp(`^--${name}: the value is empty`) });
+    await assert.rejects(gather({ env: { [environmentName('DISTROKV', name)]: '' } }), /DISTROKV_\w+: the value is empty/);
+    for (const file of [`${name}:`, `${name}: ""`]) await assert.rejects(gather({ flags, file }), /: the value is empty/);
+  }
+  await assert.rejects(gather({ flags: { 'backup-to': '/b' }, env: { DISTROKV_BACKUP_KEY_FILE: '' } }), /the value is empty/);
+});
+
+test('a protection in an unknown section is an error, unless the section is there to be merged', async () => {
+  const flags = { 'config-file': 'f' };
+  for (const file of ['client-transport-securty:\n  client-cert-auth: true', 'auth:\n  root-password-file: /p', 'tls:\n  allowed-cn: a'])
+    await assert.rejects(gather({ flags, file }), /: unknown section, so [\w-]+ would be ignored/);
+  await gather({ flags, file: 'x-tls: &tls\n  client-cert-auth: true\npeer-transport-security: *tls' });
+  await gather({ flags, file: 'own:\n  name: a' });
 });
 
 test('what deployments of etcd leave in the environment is no lost protection', async () => {
   const defaults = { ETCD_CLIENT_CERT_AUTH: 'False', ETCD_TRUSTED_CA_FILE: '', ETCD_HOST_WHITELIST: '*', ETCD_DATA_DIR: '/data' };
   const env = { ...defaults, ETCD_ROOT_PASSWORD: 'for a script', ETCD_BACKUP_DIR: '/backups', DISTROKV_BACKUP_KEY_FILE: '/key' };
   await gather({ env, flags: { 'trusted-ca-file': '' } });
-  await gather({ env, flags: { 'config-file': 'f' }, file: "root-password-file: ''" });
+  await gather({ env, flags: { 'config-file': 'f' }, file: "trusted-ca-file: ''" });
 });
 
 test('a demand for certificates needs a URL that enforces it', async () => {

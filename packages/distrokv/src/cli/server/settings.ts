@@ -8,7 +8,7 @@ import { usage } from '../errors.ts';
 import { globalVariables } from '../client/variables.ts';
 import { environmentName, findServerFlag, serverFlagNames, type RawSetting, type ServerFlagName } from './flags.ts';
 import { isRefused, unsupportedFlags } from './etcd-flags.ts';
-import { rejectLostProtections } from './protections.ts';
+import { isSwitch, rejectLostProtections } from './protections.ts';
 import { nearestSetting, unknownSetting } from './unknown-setting.ts';
 
 export type { RawSetting };
@@ -44,7 +44,7 @@ export async function gatherSettings(sources: SettingsSources): Promise<Settings
       warnings.push(`${overridden.join(', ')}: ignored because the config file ${file.value} is in use; move these settings into the file`);
   }
   const { values, ignored, unknown } = classify(effective);
-  rejectLostProtections([...given, ...unknown, ...environment.unknown], values, file?.value);
+  rejectLostProtections([...given, ...effective, ...environment.unknown, ...environment.empty], values, file?.value);
   warnings.push(...unknown.map(({ source, flag }) => `${unknownSetting(source, flag).message}; ignored`));
   if (ignored.length > 0) warnings.push(`${ignored.join(', ')}: ignored, no effect in this version`);
   return { values, ...(file && { configFile: file.value }), warnings };
@@ -98,8 +98,9 @@ const foreignVariables = new Set([
 const foreignPatterns =
   /^(DISTROKV|ETCD)_(\w+_)?(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT_\d+_(TCP|UDP)(_\w+)?)=|_PORT=(tcp|udp):|^DISTROKV_TEST_/;
 
-function readEnvironment(env: SettingsSources['env']): { values: RawSetting[]; unknown: RawSetting[]; warnings: string[] } {
+function readEnvironment(env: SettingsSources['env']): Record<'values' | 'unknown' | 'empty', RawSetting[]> & { warnings: string[] } {
   const values: RawSetting[] = [];
+  const empty: RawSetting[] = [];
   const known = new Set(foreignVariables);
   for (const prefix of ['DISTROKV', 'ETCD'] as const) {
     for (const flag of [...serverFlagNames, ...unsupportedFlags.keys()]) {
@@ -108,6 +109,7 @@ function readEnvironment(env: SettingsSources['env']): { values: RawSetting[]; u
       const value = variableValue(flag, env[name] ?? '');
       // As in etcd, an empty variable counts as unset.
       if (value) values.push({ flag, value, source: name });
+      else if (env[name] !== undefined && isSwitch(flag)) empty.push({ flag, value, source: name });
     }
   }
   const unknown = Object.keys(env).filter(
@@ -115,6 +117,7 @@ function readEnvironment(env: SettingsSources['env']): { values: RawSetting[]; u
   );
   return {
     values,
+    empty,
     unknown: unknown.map((name) => ({ flag: name.slice(name.indexOf('_') + 1), value: env[name] ?? '', source: name })),
     warnings: unknown.length > 0 ? [`${unknown.sort().map(withSuggestion).join(', ')}: unrecognized environment variable, ignored`] : [],
   };
