@@ -1,12 +1,12 @@
 // Refuses a backup target that shows a mistake of the operator, before a store serves anybody or writes to the target.
 //
 // A backup without its store shows that the store was lost, or that its volume is not mounted. An encrypted backup without a
-// key shows that a setting was lost.
+// key shows that a setting was lost. A backup that has gone on without its store shows that the store is a leftover.
 import { messageOf } from '@distrokv/base';
 import type { Env } from '@distrokv/env';
 import type { BackupSettings } from '../../common/backup-target.ts';
 import { ServerError } from '../../common/errors.ts';
-import type { TimelineRecord } from '../../data-dir/timeline-record.ts';
+import { TIMELINE_ID, type TimelineRecord } from '../../data-dir/timeline-record.ts';
 import { Archive, callTimeoutMs } from './archive.ts';
 import { listBaseBackups } from './catalog.ts';
 import { NO_KEY } from './encryption-keys.ts';
@@ -14,8 +14,7 @@ import { readKeyId } from './envelope.ts';
 import { unlessUnreadable } from './log-shipper.ts';
 import { forEachConcurrently } from './prefetch.ts';
 import { readHead } from './timeline-head.ts';
-import { timelineIds } from './timelines.ts';
-import { TIMELINE_ID } from '../../data-dir/timeline-record.ts';
+import { chooseTimeline, readTimeline, timelineIds } from './timelines.ts';
 
 /** The target can be read, and must not be used with these settings. */
 export class RefusedTargetError extends ServerError {
@@ -28,12 +27,12 @@ export class RefusedTargetError extends ServerError {
  * For a first start: whether the target holds the backup of an earlier store. Throws `invalid-config` if it cannot be read, because
  * that never counts as empty.
  */
-export function hasEarlierBackup(env: Env, { place, keys }: BackupSettings, dataDirectory: string): Promise<boolean> {
+export function hasEarlierBackup(env: Env, { place, keys, restores }: BackupSettings, dataDirectory: string): Promise<boolean> {
   return holdsBackup(new Archive(place, { env, keys, timeoutMs: callTimeoutMs(place) })).catch((cause: unknown) => {
     const problem = `${dataDirectory} has no store, and ${place.title} may hold its backup, but cannot be read (${messageOf(cause)})`;
-    throw new ServerError('invalid-config', `${problem}: repair that, or if this store is new, start it once without --backup-to`, {
-      cause,
-    });
+    const ways =
+      restores === true ? 'repair that, and start again' : 'repair that, or if this store is new, start it once without --backup-to';
+    throw new ServerError('invalid-config', `${problem}: ${ways}`, { cause });
   });
 }
 
@@ -59,6 +58,25 @@ export async function checkTarget(archive: Archive, { id, origin }: TimelineReco
     await forEachConcurrently(ids, archive.concurrency, async (each) => checkKey(archive, (await keyOfHead(archive, each)) ?? NO_KEY));
 }
 
+/**
+ * For a store that restores itself: throws `RefusedTargetError` if a start on an empty disk would continue another run. This
+ * store would serve an old state, issue lower fencing tokens, and then take the place of that run in the backup.
+ */
+export async function checkIsLatestRun(archive: Archive, { id }: TimelineRecord, revision: number): Promise<void> {
+  // The store has just been restored.
+  if (id === undefined) return;
+  // Whatever makes a restore refuse leaves this store the best copy.
+  const latestId = await chooseTimeline(archive, Infinity).catch((error: unknown) =>
+    error instanceof ServerError ? id : Promise.reject(error),
+  );
+  const latest = latestId === id ? undefined : await readTimeline(archive, latestId);
+  // A timeline that the target lacks has either been pruned, or has no base backup yet. A restore raises the revision.
+  if (latest && (latest.end.revision > revision || (await readTimeline(archive, id))))
+    throw new RefusedTargetError(
+      `this store is out of date, because a later run has restored it and has continued its backup in ${archive.title}: move the data directory aside to restore the latest state, or choose another --backup-to to go on with this one`,
+    );
+}
+
 function checkKey(archive: Archive, usedKey: string): void {
   if (usedKey !== NO_KEY && archive.keyId === NO_KEY)
     throw new RefusedTargetError(
@@ -74,6 +92,8 @@ function keyOfHead(archive: Archive, timeline: string): Promise<string | undefin
 async function holdsBackup(archive: Archive, own?: string): Promise<boolean> {
   for (const folder of await archive.directories()) {
     if (folder === own) continue;
+    // The target is itself the directory of a timeline.
+    if (folder === 'copy' && (await archive.list('copy/')).some(({ name }) => name.endsWith('/files'))) return true;
     if ((await listBaseBackups(archive, folder)).length > 0 || (TIMELINE_ID.test(folder) && (await claimsBackup(archive, folder))))
       return true;
   }

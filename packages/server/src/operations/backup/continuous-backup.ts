@@ -23,7 +23,7 @@ import type { RaftLog } from '../../consensus/raft-log/raft-log.ts';
 import type { Replica } from '../../consensus/replica/replica.ts';
 import { Archive, SilentTargetError, callTimeoutMs } from './archive.ts';
 import type { Segment } from './catalog.ts';
-import { RefusedTargetError, checkTarget } from './check-target.ts';
+import { RefusedTargetError, checkIsLatestRun, checkTarget } from './check-target.ts';
 import { type ConfirmedMark, TimeMarks } from './time-marks.ts';
 import { mergeOldest } from './segment-merge.ts';
 import type { BackupSettings } from '../../common/backup-target.ts';
@@ -90,6 +90,8 @@ export class ContinuousBackup {
   /** Once this is set, only the work that a restore needs is started. */
   #isStopping = false;
   #isStopped = false;
+  /** Once this is known, it is not checked again, so a run that overlaps with its successor keeps its backup. */
+  #wasLatestRun = false;
   /** Lifts the rate limit of the running base backup. */
   #hurry: Deferred<void> | undefined;
   #lastRoundAtMs = -Infinity;
@@ -117,9 +119,9 @@ export class ContinuousBackup {
    * writes of the time when it was down. An embedded one also starts a round, because its process may exit before the first tick.
    */
   async onReady(isEmbedded: boolean): Promise<void> {
-    const { replica, settings, store, onFatal } = this.#options;
+    const { replica, settings, onFatal } = this.#options;
     if (replica.isCurrent) await this.#marks.take();
-    const check = settings.isTakeover === true ? Promise.resolve() : checkTarget(this.#shipperOptions().archive, timelineOf(store));
+    const check = settings.isTakeover === true ? Promise.resolve() : this.#checkTarget();
     const refusal = await this.#within(START_CHECK_MS, check).catch((error: unknown) => error);
     if (refusal instanceof RefusedTargetError) onFatal(refusal);
     else if (isEmbedded && replica.isCurrent && !this.#isStopped) this.#tick();
@@ -387,15 +389,25 @@ export class ContinuousBackup {
       return this.#ensureAttached();
     }
     const options = this.#shipperOptions();
-    await checkTarget(options.archive, timelineOf(store));
+    await this.#checkTarget();
     const shipper = await LogShipper.attach(options);
     signal.throwIfAborted();
     return (this.#shipper = shipper);
   }
 
+  async #checkTarget(): Promise<void> {
+    const { settings, store } = this.#options;
+    const { archive } = this.#shipperOptions();
+    await checkTarget(archive, timelineOf(store));
+    if (this.#wasLatestRun || settings.restores !== true || settings.isTakeover === true) return;
+    await checkIsLatestRun(archive, timelineOf(store), store.state.revision);
+    this.#wasLatestRun = true;
+  }
+
   async #beginTimeline(record: TimelineRecord): Promise<void> {
     const { env, logger, replica } = this.#options;
     const id = hex(env.random.bytes(TIMELINE_ID_BYTES));
+    this.#wasLatestRun = true;
     await replica.propose({ kind: 'timeline', request: encodeTimeline({ ...record, id }) });
     logger.info('the backup continues on a new timeline', { timeline: id, origin: record.origin, parent: record.parent?.id });
   }

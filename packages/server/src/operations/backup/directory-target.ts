@@ -83,6 +83,7 @@ export class DirectoryBackupTarget implements BackupPlace {
   async directories(): Promise<readonly string[]> {
     const { fs } = this.#env;
     const found: string[] = [];
+    await checkLinks(fs, this.folder);
     for (const name of await listDirectory(fs, this.folder)) {
       const path = `${this.folder}/${name}`;
       // A timeline that may not be read is not missing, so its readers must get the error.
@@ -109,6 +110,14 @@ export class DirectoryBackupTarget implements BackupPlace {
     const slash = name.lastIndexOf('/');
     return [`${this.folder}/${name.slice(0, Math.max(0, slash))}`, name.slice(slash + 1)];
   }
+}
+
+/** A folder that is missing is an empty target. A link that leads nowhere, as to a volume that is not mounted, is not. */
+async function checkLinks(fs: FileSystem, path: string): Promise<void> {
+  const [, parent, name = ''] = /^(.+)[/\\]([^/\\]+)$/.exec(path) ?? [];
+  if (parent === undefined || (await isDirectory(fs, path))) return;
+  await checkLinks(fs, parent);
+  if ((await listDirectory(fs, parent)).includes(name)) await fs.readDirectory(path);
 }
 
 function isForbidden(fs: FileSystem, directory: string): Promise<boolean> {

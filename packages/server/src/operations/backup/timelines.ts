@@ -141,8 +141,11 @@ export async function relatedTimelines(
   // Clusters that merely shared the legacy directory are not related.
   if (parent !== SHARED_TIMELINE)
     for (const ancestor of family) for (const each of timelines) if (each.head?.parent?.id === ancestor) family.add(each.id);
+  const ancestors = new Set<string | undefined>([parent]);
+  for (const ancestor of ancestors) ancestors.add(timelines.find((each) => each.id === ancestor)?.head?.parent?.id);
   // The restore has passed over these, although they took writes during an overlap.
-  const hasLost = (each: Timeline): boolean => restoresItself && each.head?.restoresItself === true && !isSuperseded(each, timelines);
+  const hasLost = (each: Timeline): boolean =>
+    restoresItself && (each.head?.restoresItself === true || ancestors.has(each.id)) && !isSuperseded(each, timelines);
   const related = timelines.filter((each) => family.has(each.id) || hasLost(each));
   return {
     follows: Object.fromEntries(related.map((each) => [each.id, `${each.end.index}/${each.head?.clockMs ?? 0}`])),
