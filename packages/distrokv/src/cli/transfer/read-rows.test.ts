@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { readRows } from './read-rows.ts';
-import { readText } from './read-text.ts';
+import { encodingOf, readText } from './read-text.ts';
 import { temporaryDirectory } from '../../test-support/temporary-directory.ts';
 import { FIELDS, LineError, MAX_ROW_CHARACTERS } from './row.ts';
 
@@ -14,8 +14,9 @@ async function read(contents: string | Uint8Array, encoding = 'utf-8', warnings:
   const path = join(directory, 'input');
   writeFileSync(path, contents);
   const rows: unknown[][] = [];
-  const text = readText(path, encoding, () => {});
-  for await (const { key, value, ttl } of readRows(text, (line, message) => warnings.push(`${line}: ${message}`)))
+  const found = await encodingOf(path, encoding);
+  const text = readText(path, found, () => {});
+  for await (const { key, value, ttl } of readRows(text, found, (line, message) => warnings.push(`${line}: ${message}`)))
     rows.push([Buffer.from(key).toString(), Buffer.from(value).toString(), ...(ttl === undefined ? [] : [ttl])]);
   return rows;
 }
@@ -77,7 +78,7 @@ test('a valid row that is too long is not called truncated', async () => {
     for (let length = 0; length <= MAX_ROW_CHARACTERS; length += chunk.length) yield chunk;
     yield '"}';
   }
-  await assert.rejects(readRows(text(), () => {}).next(), { line: 2, message: /longer than the limit of 128 MiB/ });
+  await assert.rejects(readRows(text(), 'utf-8', () => {}).next(), { line: 2, message: /longer than the limit of 128 MiB/ });
 });
 
 test('import reports a bad row with the number of its line', async () => {
@@ -89,6 +90,7 @@ test('import reports a bad row with the number of its line', async () => {
     [`${good}\n{"key":"a" "value":"b"}`, 3, /not valid JSON/],
     [`${good}{"key":"a","value":42}`, 2, /value must be a string/],
     [`${good}{"key":"a","valeu":"b"}`, 2, /field value is missing/],
+    [`${good}{"Key":"a","Value":"b"}`, 2, /field key is missing: write "Key" in lower case/],
     [`${good}{"key":"a","value":"\\ud800"}`, 2, /lone surrogate/],
     [`${good}{"key":"a","value_base64":"a!"}`, 2, /not valid base64/],
     [`${good}{"key":"a","value":"","ttl":60}`, 2, /use ttl_ms/],

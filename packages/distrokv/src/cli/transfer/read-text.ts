@@ -1,5 +1,6 @@
 // Reads a file as text, in the encoding that editors, spreadsheets or PowerShell saved it in.
 import { createReadStream } from 'node:fs';
+import { buffer } from 'node:stream/consumers';
 import { TextDecoder } from 'node:util';
 import { LineError } from './row.ts';
 
@@ -15,35 +16,35 @@ const OTHER_FORMATS: readonly (readonly [magic: string, advice: string])[] = [
  * Throws LineError for bytes that the encoding does not allow, because replacing them would corrupt values silently.
  */
 export async function* readText(path: string, encoding: string, onRead: (bytes: number) => void): AsyncGenerator<string> {
-  let decoder: TextDecoder | undefined;
+  const decoder = new TextDecoder(encoding, { fatal: true });
   let [line, bytes] = [1, 0];
-  const decode = (current: TextDecoder, chunk?: Buffer): string => {
+  const decode = (chunk?: Buffer): string => {
     try {
-      return current.decode(chunk, { stream: chunk !== undefined });
+      return decoder.decode(chunk, { stream: chunk !== undefined });
     } catch {
       // A chunk can start within a character, which is not the error.
-      const lossy = new TextDecoder(current.encoding).decode(chunk).replace(bytes > 0 ? /^\uFFFD{1,3}/ : /^/, '');
+      const lossy = new TextDecoder(encoding).decode(chunk).replace(bytes > 0 ? /^\uFFFD{1,3}/ : /^/, '');
       const advice = 'save the file as UTF-8, or name its encoding, as in --encoding windows-1252';
-      throw new LineError(line + countLines(lossy.split('\uFFFD', 1).join('')), `the text is not valid ${current.encoding}: ${advice}`);
+      throw new LineError(line + countLines(lossy.split('\uFFFD', 1).join('')), `the text is not valid ${encoding}: ${advice}`);
     }
   };
   for await (const chunk of createReadStream(path) as AsyncIterable<Buffer>) {
-    decoder ??= new TextDecoder(detectEncoding(chunk) ?? encoding, { fatal: true });
-    const text = decode(decoder, chunk);
+    const text = decode(chunk);
     line += countLines(text);
     onRead((bytes += chunk.length));
     yield text;
   }
-  if (decoder !== undefined) yield decode(decoder);
+  yield decode();
 }
 
-function detectEncoding(start: Buffer): string | undefined {
-  const head = start.toString('latin1', 0, 4);
+/** Returns the standard name of the encoding that the file's first bytes show, or else of `fallback`. Throws LineError. */
+export async function encodingOf(path: string, fallback: string): Promise<string> {
+  const head = (await buffer(createReadStream(path, { end: 3 }))).toString('latin1');
   for (const [magic, advice] of OTHER_FORMATS) if (head.startsWith(magic)) throw new LineError(1, advice);
   if (head.startsWith('\xef\xbb\xbf')) return 'utf-8';
   // Every format starts with ASCII, which has a zero byte in UTF-16.
   if (head.startsWith('\xff\xfe') || head[1] === '\0') return 'utf-16le';
-  return head.startsWith('\xfe\xff') || head[0] === '\0' ? 'utf-16be' : undefined;
+  return head.startsWith('\xfe\xff') || head[0] === '\0' ? 'utf-16be' : new TextDecoder(fallback).encoding;
 }
 
 function countLines(text: string): number {
