@@ -18,13 +18,13 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v6
         with:
           node-version: 20
-      - uses: azure/setup-helm@v4
+      - uses: azure/setup-helm@v5
         with:
           version: v4.2.0
       # The soak has run on the machine where the version was set.
@@ -35,7 +35,7 @@ jobs:
       - name: Check that the tagged commit had this version
         run: git diff --exit-code
       - run: npm test -- repo/publishing
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: release
           path: release/
@@ -49,22 +49,20 @@ jobs:
       id-token: write
     steps:
       # Trusted publishing needs npm 11.5.1 or later, which comes with Node 24.
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v6
         with:
           node-version: 24
           check-latest: true
           registry-url: https://registry.npmjs.org
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: release
           path: release
-      # npm tries trusted publishing first, and falls back to the token, which only the first release needs.
+      # npm trusts this workflow by its file's name, so it needs no token.
       - run: |
           version="${GITHUB_REF_NAME#v}"
           if [ "$PRERELEASE" = true ]; then tag=next; else tag=latest; fi
           npm publish "./release/$version/distrokv-$version.tgz" --provenance --access public --tag "$tag"
-        env:
-          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
 
   github:
     needs: npm
@@ -73,7 +71,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: release
           path: release

@@ -17,11 +17,11 @@ jobs:
       options: --privileged --init
     timeout-minutes: 350
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           # The upgrade tests build earlier releases.
           fetch-depth: 0
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-version: 2.9.0-0
           micromamba-binary-path: /usr/local/bin/micromamba

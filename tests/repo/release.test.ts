@@ -71,3 +71,10 @@ test('actionlint accepts the workflows', { skip: unless('actionlint') }, () => {
   const { status, stdout } = spawnSync('actionlint', [], { cwd: repository, encoding: 'utf8' });
   assert.equal(status, 0, stdout);
 });
+
+test('the workflow that RELEASING.md tells npm to trust publishes without a stored token', () => {
+  const read = (file: string): string => fs.readFileSync(path.join(repository, file), 'utf8');
+  const workflow = read(`.github/workflows/${/^npm trust github .*--file (\S+)/m.exec(read('RELEASING.md'))?.[1]}`);
+  assert.match(workflow, /id-token: write[^]*npm publish/);
+  assert.doesNotMatch(workflow, /secrets\./);
+});
