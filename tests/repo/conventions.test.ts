@@ -43,6 +43,7 @@ interface Manifest {
   readonly dependencies?: Readonly<Record<string, string>>;
   readonly devDependencies?: Readonly<Record<string, string>>;
   readonly optionalDependencies?: Readonly<Record<string, string>>;
+  readonly peerDependencies?: Readonly<Record<string, string>>;
 }
 
 interface Project {
@@ -149,7 +150,7 @@ test('every dependency is pinned to an exact version', () => {
   for (const folder of ['.', 'scripts', ...installedOnDemand, ...packages.map((name) => `packages/${name}`)]) {
     const { dependencies, devDependencies, optionalDependencies } = readJson<Manifest>(folder, 'package.json');
     for (const [name, version] of Object.entries({ ...dependencies, ...devDependencies, ...optionalDependencies })) {
-      assert.match(version, /^(\d+\.\d+\.\d+|file:scripts\/unused-dependency)$/, `${name} in ${folder}`);
+      assert.match(version, /^((npm:[\w-]+@)?\d+\.\d+\.\d+|file:scripts\/unused-dependency)$/, `${name} in ${folder}`);
     }
   }
 });
@@ -165,6 +166,12 @@ test('the only npm lifecycle scripts are those that build the package', () => {
 test('the published package has no dependencies, and in particular not the pinned Node', () => {
   const { dependencies, optionalDependencies } = readJson<Manifest>('package.json');
   assert.deepEqual({ ...dependencies, ...optionalDependencies }, {});
+});
+
+test('the package imports each of its peers, because npm refuses to install it beside another version of one', () => {
+  const shipped = sourceFiles.filter((file) => /^packages\/[^/]+\/src\//.test(file) && !/\.test\.ts$|\/test-support\//.test(file));
+  const imports = shipped.flatMap((file) => readText(file).match(/^import [^;]*;/gm) ?? []).join();
+  for (const name of Object.keys(readJson<Manifest>('package.json').peerDependencies ?? {})) assert.ok(imports.includes(`'${name}'`), name);
 });
 
 test('no runtime dependency has an install script', () => {

@@ -7,6 +7,7 @@ import { distroDriver } from '@distrokv/unstorage';
 import keyvSuite, { keyvIteratorTests } from '@keyv/test-suite';
 import { type Store, connect, open } from 'distrokv';
 import Keyv from 'keyv';
+import { Keyv as Keyv6, KeyvBridgeAdapter } from 'keyv6';
 import { type Storage, createStorage } from 'unstorage';
 import { freePorts, temporaryDirectory } from '../support/cluster.ts';
 import { withExpect } from '../support/expect.ts';
@@ -83,6 +84,23 @@ for (const mode of ['in this process', 'over the network']) {
         assert.equal(await store().delete(`apart/${key}`), true);
       }
     });
+
+    for (const [options, namespace, namespaceSeparator] of [
+      [{ namespace: 'pages' }, 'pages', ':'],
+      [{}, 'keyv', ':'],
+      [{ namespace: 'pages', useKeyPrefix: false }, 'pages', ';'],
+    ] as const)
+      it(`lets Keyv 6 continue with the values of Keyv 5 and ${JSON.stringify(options)}, as the README says`, async () => {
+        const adapter = (): DistroKeyv => new DistroKeyv(store(), { prefix: 'upgraded/' });
+        const [old, neighbor] = [new Keyv({ store: adapter(), ...options }), new Keyv6({ store: adapter(), namespace: 'other' })];
+        await Promise.all([old.set('a', { bytes: Buffer.from('1') }), old.set('b', 2, 3_600_000), neighbor.set('a', 3)]);
+        const cache = new Keyv6({ store: new KeyvBridgeAdapter(adapter(), { namespaceSeparator }), namespace });
+        assert.deepEqual(await cache.get(['a', 'b']), [{ bytes: Buffer.from('1') }, 2]);
+        await cache.set('b', 4);
+        assert.equal(await old.get('b'), 4);
+        await cache.clear();
+        assert.deepEqual([await old.get('a'), await old.get('b'), await neighbor.get('a')], [undefined, undefined, 3]);
+      });
   });
 
   describe(`unstorage ${mode}`, () => {

@@ -33,8 +33,8 @@ export interface DistroKeyvOptions {
 export class DistroKeyv {
   /** Keyv 5 supports iteration only for adapters that declare a known dialect. */
   readonly opts: Readonly<Record<string, unknown>> = { dialect: 'etcd' };
-  /** Set by Keyv, which also prepends it to the keys that it passes in, unless its `useKeyPrefix` is false. */
-  namespace: string | undefined;
+  /** Set by Keyv 5, which also prepends it to the keys that it passes in, unless its `useKeyPrefix` is false. */
+  namespace?: string;
   readonly #values: Space<string>;
 
   constructor(store: Pick<Store, 'space'>, { prefix = 'keyv/' }: DistroKeyvOptions = {}) {
@@ -79,9 +79,10 @@ export class DistroKeyv {
 
   /** Iterates over the keys and serialized values of a namespace, or over all keys under the prefix. */
   async *iterator(namespace?: string): AsyncGenerator<[string, string], void> {
-    const marker = `${namespace};`;
+    // Keyv 6 sets no namespace here, and expects its keys as it has passed them in.
+    const marker = this.namespace === undefined ? '' : `${this.namespace};`;
     for await (const [key, value] of this.#values.list(keysOf(namespace)))
-      yield [namespace !== undefined && key.startsWith(marker) ? key.slice(marker.length) : key, value];
+      yield [key.startsWith(marker) ? key.slice(marker.length) : key, value];
   }
 
   /**
