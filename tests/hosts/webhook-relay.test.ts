@@ -1,7 +1,7 @@
 // Copies examples/webhook-relay out of the repository and installs the packed package, as its README tells a user to. The copy
 // is type-checked and linted, passes its own tests, and then runs as a process, embedded and on a cluster of three members.
 import assert from 'node:assert/strict';
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
 import { type ServerResponse, createServer } from 'node:http';
@@ -21,6 +21,7 @@ import {
   temporaryDirectory,
 } from '../support/cluster.ts';
 import { npm, packedPackage } from '../support/package.ts';
+import { unless } from '../support/programs.ts';
 import { HANG_MS, waitUntil } from '../support/wait.ts';
 
 const TOKEN = 'the-token-of-the-tests';
@@ -82,10 +83,10 @@ class Service {
   static async create(t: TestContext): Promise<Service> {
     const service = new Service(t);
     const receiver = createServer(({ headers }, response) => {
-      const id = String(headers['relay-id']);
+      const id = String(headers['webhook-id']).replace('ada:', '');
       service.received.push(id);
       if (id.startsWith('held') && !service.held.has(id)) service.held.set(id, response);
-      else response.writeHead(id.startsWith('gone') ? 410 : 200).end();
+      else response.writeHead(id.startsWith('bad') ? 500 : 200).end();
     });
     await once(receiver.listen(0, '127.0.0.1'), 'listening');
     t.after(() => receiver.close().closeAllConnections());
@@ -95,7 +96,14 @@ class Service {
   }
 
   async start(settings: NodeJS.ProcessEnv): Promise<Distrokv> {
-    const env = { HOST: undefined, PORT: new URL(this.url).port, API_TOKEN: TOKEN, ALLOWED_ORIGINS: this.#origin, TIMEOUT_SECONDS: '600' };
+    const env = {
+      HOST: undefined,
+      PORT: new URL(this.url).port,
+      API_TOKEN: TOKEN,
+      ALLOWED_ORIGINS: this.#origin,
+      ATTEMPTS: '2',
+      TIMEOUT_SECONDS: '600',
+    };
     const relay = new Distrokv([], { program: path.join(project, 'src/main.ts'), cwd: project, env: { ...env, ...settings } });
     this.#t.after(() => relay.kill());
     await relay.waitForOutput(`Listening on ${this.url}\n`);
@@ -131,7 +139,7 @@ class Service {
 
   /** Reads the feed until it has a whole message that matches `last`, and returns the messages up to there. */
   async readFeed(lastId: string, last: RegExp): Promise<string[]> {
-    const { body } = await fetch(this.feed, { headers: { 'last-event-id': lastId } });
+    const { body } = await fetch(this.feed, { headers: { 'last-event-id': lastId }, signal: AbortSignal.timeout(HANG_MS) });
     let text = '';
     for await (const chunk of body?.pipeThrough(new TextDecoderStream()) ?? []) {
       const messages = (text += chunk)
@@ -169,7 +177,7 @@ async function survive(
   const crashing = await service.start(settings);
   await service.addCustomer();
   const firstId = await service.currentId();
-  await service.send('held1', 'gone', 'e1');
+  await service.send('held1', 'bad', 'e1');
   await waitUntil('the first delivery has arrived', () => service.held.has('held1'));
   await crashing.kill('SIGKILL');
   await afterCrash?.();
@@ -178,13 +186,13 @@ async function survive(
   await service.send('held1', 'e1'); // These are duplicates.
   const changes = changesIn(await service.readFeed(firstId, /"e1".*"delivered"/));
   // The group goes on while the failure is being moved to its event, so that change has no fixed place.
-  const expected = ['held1 pending', 'gone pending', 'e1 pending', 'held1 delivered', 'e1 delivered'];
+  const expected = ['held1 pending', 'bad pending', 'e1 pending', 'held1 delivered', 'e1 delivered'];
   assert.deepEqual(
-    changes.filter((each) => each !== 'gone failed'),
+    changes.filter((each) => each !== 'bad failed'),
     expected,
   );
-  await service.untilStatus('gone', 'failed');
-  assert.deepEqual(service.received.splice(0), ['held1', 'held1', 'gone', 'e1']);
+  await service.untilStatus('bad', 'failed');
+  assert.deepEqual(service.received.splice(0), ['held1', 'held1', 'bad', 'bad', 'e1']);
 
   await service.send('held2', 'e2');
   const response = await waitUntil('the second delivery has arrived', () => service.held.get('held2'));
@@ -254,6 +262,24 @@ test(
     await page.waitForText(/e1 delivered,e2 pending;e1 delivered,e2 delivered;/);
   },
 );
+
+test('behind nginx with its default settings, a feed delivers each message at once', { skip: unless('nginx') }, async (t) => {
+  const service = await Service.create(t);
+  await service.start({ STORE: './proxied' });
+  const [port] = await freePorts(1);
+  const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((name) => `${name}_temp_path nginx-${name};`).join(' ');
+  const server = `server { listen 127.0.0.1:${port}; location / { proxy_pass ${service.url}; } }`;
+  const settings = `daemon off; master_process off; pid nginx.pid; events {} http { access_log off; ${paths} ${server} }`;
+  fs.writeFileSync(path.join(project, 'nginx.conf'), settings);
+  const nginx = spawn('nginx', ['-p', project, '-c', 'nginx.conf', '-e', 'stderr'], { stdio: 'inherit' });
+  t.after(() => nginx.kill('SIGKILL'));
+
+  service.url = `http://127.0.0.1:${port}`;
+  await service.addCustomer();
+  const firstId = await service.currentId();
+  await service.send('e1');
+  assert.deepEqual(changesIn(await service.readFeed(firstId, /"e1".*"delivered"/)), ['e1 pending', 'e1 delivered']);
+});
 
 test('after a move to a cluster, the waiting events are delivered and a feed resumes', async (t) => {
   const service = await Service.create(t);

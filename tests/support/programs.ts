@@ -14,6 +14,7 @@ const sources = {
   deno: 'npm package deno',
   curl: 'Debian package curl',
   jq: 'Debian package jq',
+  nginx: 'Debian package nginx-light',
   openssl: 'Debian package openssl',
   script: 'Debian package bsdutils',
   nghttp: 'Debian package nghttp2-client',
@@ -33,8 +34,8 @@ const versions = new Map<Program, string | undefined>();
 export function versionOf(program: Program): string | undefined {
   if (!versions.has(program)) {
     const argument = ['etcdctl', 'etcdutl', 'helm', 'openssl'].includes(program) ? 'version' : '--version';
-    const { status, stdout } = spawnSync(program, [argument], { encoding: 'utf8' });
-    versions.set(program, status === 0 ? /\d+\.\d+/.exec(stdout)?.[0] : undefined);
+    const { status, stdout, stderr } = spawnSync(program, [program === 'nginx' ? '-v' : argument], { encoding: 'utf8' });
+    versions.set(program, status === 0 ? /\d+\.\d+/.exec(stdout + stderr)?.[0] : undefined);
   }
   return versions.get(program);
 }

@@ -1,19 +1,21 @@
-// The HTTP API. A caller that gets no response, or a 503, can safely repeat any request.
+// The HTTP API. A caller that gets no response, or a 502, 503 or 504, can safely repeat any request.
 import { isUtf8 } from 'node:buffer';
 import { randomBytes, randomUUID } from 'node:crypto';
-import { CursorError, IndexError, KvError, SchemaError, type Transaction } from 'distrokv';
+import { CursorError, IndexError, KvError, type Transaction } from 'distrokv';
 import { Hono } from 'hono';
 import { bearerAuth } from 'hono/bearer-auth';
 import { bodyLimit } from 'hono/body-limit';
 import { HTTPException } from 'hono/http-exception';
-import { ZodError } from 'zod';
+import { ZodError, z } from 'zod';
 import { type Config, isAllowed } from './config.ts';
 import { Customer, type Data, type Event, type EventKey, Id, pageOfEvents, summaryOf } from './data.ts';
 import { streamFeed } from './feed.ts';
 import type { Metrics } from './metrics.ts';
+import { newSecret, withNewSecret } from './secrets.ts';
 
 const MAX_BODY_BYTES = 64 * 1024;
 const CustomerInput = Customer.pick({ email: true, url: true });
+const SecretInput = z.object({ replaces: z.string() });
 
 export function createApp(data: Data, config: Config, metrics: Metrics, stopping: AbortSignal): Hono {
   const { customers, events, deliveries } = data;
@@ -21,8 +23,14 @@ export function createApp(data: Data, config: Config, metrics: Metrics, stopping
 
   // A browser's EventSource cannot send the header Authorization, so a feed has a token of its own in its URL.
   app.get('/feeds/:token', async (c) => {
-    const [customer] = (await customers.by.feedToken.find(c.req.param('token'))) ?? fail(404, 'no such feed');
-    return streamFeed(c, data, customer, stopping);
+    const token = c.req.param('token');
+    const [customer] = (await customers.by.feedToken.find(token)) ?? fail(404, 'no such feed');
+    return streamFeed(c, data, customer, token, stopping);
+  });
+
+  // Prometheus gets a token of its own, because the API token can read every secret.
+  app.get('/metrics', bearerAuth({ token: [config.API_TOKEN, config.METRICS_TOKEN].filter((each) => each !== undefined) }), async (c) => {
+    return c.text(await metrics.registry.metrics(), 200, { 'content-type': metrics.registry.contentType });
   });
 
   // Every route below needs the API token.
@@ -33,8 +41,23 @@ export function createApp(data: Data, config: Config, metrics: Metrics, stopping
     const id = Id.parse(c.req.param('customer'));
     const input = CustomerInput.parse(parseJson(toText(await c.req.arrayBuffer())));
     if (!isAllowed(config, input.url)) fail(400, 'the url must have one of the ALLOWED_ORIGINS, and no user or password');
-    const tokens = { secret: newToken(), feedToken: newToken() };
-    return c.json(await customers.update(id, (old) => ({ ...tokens, ...old, ...input })));
+    const tokens = { secret: newSecret(), feedToken: newToken() };
+    return c.json(shown(await customers.update(id, (old) => ({ ...tokens, ...old, ...input, isDisabled: false }))));
+  });
+
+  // The caller names the secret to replace. Otherwise, a repeated request would discard the one that the receiver still uses.
+  app.post('/customers/:customer/secret', async (c) => {
+    const { replaces } = SecretInput.parse(parseJson(toText(await c.req.arrayBuffer())));
+    const customer = await customers.update(Id.parse(c.req.param('customer')), (old = fail(404, 'no such customer')) => {
+      if (replaces === old.secret) return withNewSecret(old);
+      return replaces === old.replaced?.secret ? old : fail(409, 'the customer has another secret');
+    });
+    return c.json(shown(customer));
+  });
+
+  app.post('/customers/:customer/feed-token', async (c) => {
+    const id = Id.parse(c.req.param('customer'));
+    return c.json(shown(await customers.update(id, (old = fail(404, 'no such customer')) => ({ ...old, feedToken: newToken() }))));
   });
 
   // The caller chooses the ID of the event, by which the relay recognizes a duplicate.
@@ -64,11 +87,9 @@ export function createApp(data: Data, config: Config, metrics: Metrics, stopping
     return c.json(await pageOfEvents(data, Id.parse(c.req.param('customer')), c.req.query('cursor')));
   });
 
-  app.get('/metrics', async (c) => c.text(await metrics.registry.metrics(), 200, { 'content-type': metrics.registry.contentType }));
-
   app.onError((error, c) => {
     if (error instanceof HTTPException) return error.getResponse();
-    if (error instanceof ZodError || error instanceof SchemaError) return c.json({ error: 'invalid input', issues: error.issues }, 400);
+    if (error instanceof ZodError) return c.json({ error: 'invalid input', issues: error.issues }, 400);
     if (error instanceof CursorError) return c.json({ error: 'invalid cursor' }, 400);
     if (error instanceof IndexError && error.kind === 'duplicate')
       return c.json({ error: `another customer has this ${error.index}` }, 409);
@@ -90,6 +111,11 @@ export function createApp(data: Data, config: Config, metrics: Metrics, stopping
 
 function keyOf({ customer, event }: { customer: string; event: string }): EventKey {
   return [Id.parse(customer), Id.parse(event)];
+}
+
+/** What the API shows of a customer. */
+function shown({ email, url, secret, feedToken }: Customer) {
+  return { email, url, secret, feedToken };
 }
 
 function newToken(): string {

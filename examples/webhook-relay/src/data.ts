@@ -9,9 +9,14 @@ export const Customer = z.object({
   url: z.url({ protocol: /^https?$/ }).max(2000),
   /** Signs the deliveries. */
   secret: z.string(),
+  /** The previous secret, which also signs them for a while. */
+  replaced: z.object({ secret: z.string(), untilMs: z.number() }).optional(),
   /** Lets a browser follow this customer's events, and do nothing else. */
   feedToken: z.string(),
+  /** Set once the receiver has responded with 410, by which it asks for no more deliveries. */
+  isDisabled: z.boolean().optional(),
 });
+export type Customer = z.infer<typeof Customer>;
 
 const Event = z.object({
   customer: Id,
@@ -19,6 +24,7 @@ const Event = z.object({
   body: z.string(),
   receivedAt: z.iso.datetime(),
   status: z.enum(['pending', 'delivered', 'failed']),
+  /** The customer sees this text, so it must not describe the relay's network or store. */
   error: z.string().optional(),
   /** Only this job may change the status. An earlier job of the same event may still be among the dead ones. */
   jobId: z.string(),

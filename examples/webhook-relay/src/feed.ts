@@ -7,17 +7,23 @@ import type { Context } from 'hono';
 import { streamSSE } from 'hono/streaming';
 import { type Data, pageOfEvents, summaryOf } from './data.ts';
 
-export function streamFeed(c: Context, data: Data, customer: string, stopping: AbortSignal): Response {
+export function streamFeed(c: Context, data: Data, customer: string, token: string, stopping: AbortSignal): Response {
   if (c.req.method === 'HEAD') return c.body(null); // Nothing would read the stream, or end it.
   const lastId = c.req.header('last-event-id') ?? '';
   let from = /^\d{1,15}$/.test(lastId) ? Number(lastId) : undefined;
 
+  c.header('x-accel-buffering', 'no'); // Otherwise, nginx holds the messages back until its buffer is full.
   return streamSSE(c, async (stream) => {
     const left = new AbortController();
     stream.onAbort(() => left.abort());
     const signal = AbortSignal.any([left.signal, stopping]);
     signal.addEventListener('abort', () => stream.abort()); // This ends a write to a browser that has stopped reading.
-    const send = (event: string, id: number, value: unknown) => stream.writeSSE({ event, id: String(id), data: JSON.stringify(value) });
+
+    async function send(event: string, id: number, value: unknown): Promise<void> {
+      // A feed can stay open for days, and must not outlive its token.
+      if ((await data.customers.get(customer))?.feedToken !== token) return left.abort();
+      await stream.writeSSE({ event, id: String(id), data: JSON.stringify(value) });
+    }
 
     async function follow(): Promise<void> {
       if (from === undefined) {

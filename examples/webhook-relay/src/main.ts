@@ -28,7 +28,8 @@ const data = await openData(kv);
 const metrics = createMetrics(data);
 const app = createApp(data, config, metrics, stopping.signal);
 const listener = getRequestListener(app.fetch);
-const server = createServer({ requestTimeout: 30_000 }, (request, response) => void listener(request, response));
+// A proxy keeps an idle connection for about a minute, and responds with 502 if the relay closes it just as a request is sent.
+const server = createServer({ requestTimeout: 30_000, keepAliveTimeout: 75_000 }, (request, response) => void listener(request, response));
 await once(server.listen(config.PORT, config.HOST), 'listening');
 startWorker(data, config, metrics, stopping.signal);
 

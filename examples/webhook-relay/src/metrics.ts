@@ -1,5 +1,5 @@
 // The metrics for Prometheus. The gauges describe the shared queue, and the counter this process.
-import { Counter, Gauge, Registry } from 'prom-client';
+import { Counter, Gauge, Registry } from '@prometheus-io/client';
 import type { Data } from './data.ts';
 
 export function createMetrics({ deliveries }: Data) {

@@ -1,14 +1,26 @@
 // Tests the relay through its API. The store's clock skips the timeouts and the time for which events are kept.
 import assert from 'node:assert/strict';
-import { createHmac } from 'node:crypto';
 import type { ServerResponse } from 'node:http';
 import { test } from 'node:test';
-import { messagesOf, setUp, until } from './setup.ts';
+import { Webhook, WebhookVerificationError } from 'standardwebhooks';
+import { type Delivery, messagesOf, setUp, until } from './setup.ts';
+
+/** Checks a delivery as a receiver does, with the library of the Standard Webhooks specification. */
+function isSignedWith(secret: string, delivery: Delivery | undefined): boolean {
+  assert.ok(delivery);
+  try {
+    new Webhook(secret).verify(delivery.body, delivery.headers);
+    return true;
+  } catch (error) {
+    if (error instanceof WebhookVerificationError) return false;
+    throw error;
+  }
+}
 
 test('an event is delivered unchanged and signed, and a duplicate is not', async (t) => {
   const relay = await setUp(t);
   const { secret } = await relay.addCustomer('ada');
-  const body = '{ "cents": 12345678901234567890 }';
+  const body = '{ "cents": 12345678901234567890, "for": "Müller" }';
   assert.deepEqual(
     (await Promise.all([relay.send('ada', 'e1', body), relay.send('ada', 'e1', body)])).sort((a, b) => a - b),
     [200, 202],
@@ -24,10 +36,93 @@ test('an event is delivered unchanged and signed, and a duplicate is not', async
     relay.received.map(({ body }) => body),
     [body, '{}'],
   );
-  const headers = relay.received[0]?.headers ?? {};
-  const signed = `e1.${String(headers['relay-timestamp'])}.${body}`;
-  assert.equal(headers['relay-signature'], createHmac('sha256', secret).update(signed).digest('hex'));
+  assert.equal(relay.received[0]?.headers['webhook-id'], 'ada:e1');
+  assert.ok(isSignedWith(secret, relay.received[0]));
+  assert.ok(!isSignedWith((await relay.addCustomer('bob')).secret, relay.received[0]));
 });
+
+test('a replaced secret signs beside the new one for a day, also if the request is repeated', async (t) => {
+  const { call, addCustomer, send, work, untilStatus, received } = await setUp(t);
+  const { secret: old } = await addCustomer('ada');
+  const replace = (replaces: string, customer = 'ada') => call('POST', `/customers/${customer}/secret`, { replaces });
+  const response = await (await replace(old)).text();
+  assert.equal(await (await replace(old)).text(), response);
+  assert.ok(!response.includes(old));
+  assert.deepEqual([(await replace('mistyped')).status, (await replace(old, 'bob')).status], [409, 404]);
+  const secrets = [old, (JSON.parse(response) as { secret: string }).secret];
+
+  work();
+  async function signersOf(id: string): Promise<boolean[]> {
+    await send('ada', id);
+    await untilStatus('ada', id, 'delivered');
+    return secrets.map((secret) => isSignedWith(secret, received.at(-1)));
+  }
+  assert.deepEqual(await signersOf('e1'), [true, true]);
+  const { now } = Date;
+  t.mock.method(Date, 'now', () => now() + 24 * 3600 * 1000);
+  assert.deepEqual(await signersOf('e2'), [false, true]);
+});
+
+test('a replaced feed token opens no feed, and an open one sends nothing more', async (t) => {
+  const { app, call, addCustomer, send } = await setUp(t);
+  const old = (await addCustomer('ada')).feedToken;
+  const next = messagesOf(await app.request(`/feeds/${old}`));
+  await next();
+  const { feedToken } = (await (await call('POST', '/customers/ada/feed-token')).json()) as { feedToken: string };
+  await send('ada', 'e1');
+  await assert.rejects(next(), /the feed has ended/);
+  assert.equal((await app.request(`/feeds/${old}`)).status, 404);
+  assert.equal((await messagesOf(await app.request(`/feeds/${feedToken}`))()).event, 'snapshot');
+});
+
+test('the token for the metrics opens no other route', async (t) => {
+  const { app, config } = await setUp(t);
+  const headers = { authorization: `Bearer ${config.METRICS_TOKEN}` };
+  for (const { method, path } of app.routes.filter(({ method, path }) => method !== 'ALL' && !path.startsWith('/feeds/')))
+    assert.equal((await app.request(path, { method, headers })).status, path === '/metrics' ? 200 : 401, path);
+});
+
+test('the log names the cause of a failure, and the customer sees no address', async (t) => {
+  const relay = await setUp(t, (response) => response.destroy());
+  const warn = t.mock.method(console, 'warn', () => {});
+  await relay.addCustomer('ada');
+  await relay.send('ada', 'e1');
+  const worker = relay.data.deliveries.work(() => Promise.reject(new Error('10.0.0.1:2379: no leader')), { attempts: 1 });
+  await until(async () => (await relay.data.deliveries.counts()).dead === 1);
+  await worker[Symbol.asyncDispose]();
+  relay.work();
+  await relay.send('ada', 'e2');
+  for (const [id, error] of Object.entries({ e1: 'the attempt did not finish', e2: 'the receiver did not respond' })) {
+    await relay.untilStatus('ada', id, 'failed');
+    assert.equal((await relay.data.events.get(['ada', id]))?.error, error);
+  }
+  assert.match(String(warn.mock.calls.at(-1)?.arguments[0]), /^attempt 2 .* failed: .*did not respond \(.+\)$/);
+});
+
+test('a 410 stops the deliveries to a URL until the customer is saved again', async (t) => {
+  const relay = await setUp(t, (response, { id }) => response.writeHead(id === 'e1' ? 410 : 200).end());
+  await relay.addCustomer('ada');
+  relay.work();
+  for (const id of ['e1', 'e2']) await relay.send('ada', id);
+  await relay.untilStatus('ada', 'e2', 'failed');
+  assert.equal(relay.received.length, 1);
+  await relay.addCustomer('ada');
+  await relay.call('POST', '/customers/ada/events/e2/retry');
+  await relay.untilStatus('ada', 'e2', 'delivered');
+});
+
+for (const retryAfter of [() => '1800', () => new Date(Date.now() + 1_800_000).toUTCString()])
+  test(`the next attempt waits for a Retry-After such as ${retryAfter()}`, async (t) => {
+    const relay = await setUp(t, (response) => response.writeHead(429, { 'retry-after': retryAfter() }).end());
+    await relay.addCustomer('ada');
+    await relay.send('ada', 'e1');
+    relay.work();
+    await until(async () => (await relay.data.deliveries.counts()).delayed === 1);
+    await relay.kv.clock.advance('20m');
+    assert.equal((await relay.data.deliveries.counts()).delayed, 1);
+    await relay.kv.clock.advance('11m');
+    await until(() => relay.received.length === 2);
+  });
 
 test('invalid requests store nothing', async (t) => {
   const { app, call, send, addCustomer, data, url } = await setUp(t);

@@ -1,7 +1,7 @@
 // Gives each test a relay on a store in memory, and a real HTTP server that receives its deliveries.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { type IncomingHttpHeaders, type ServerResponse, createServer } from 'node:http';
+import { type ServerResponse, createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import type { TestContext } from 'node:test';
@@ -14,8 +14,9 @@ import { createMetrics } from '../src/metrics.ts';
 import { startWorker } from '../src/worker.ts';
 
 export interface Delivery {
+  /** The ID of the event, without that of its customer. */
   readonly id: string;
-  readonly headers: IncomingHttpHeaders;
+  readonly headers: Record<string, string>;
   readonly body: string;
 }
 
@@ -26,7 +27,11 @@ export async function setUp(
   const received: Delivery[] = [];
   const receiver = createServer((request, response) => {
     void text(request).then((body) => {
-      const delivery = { id: String(request.headers['relay-id']), headers: request.headers, body };
+      const delivery = {
+        id: String(request.headers['webhook-id']).replace(/.*:/, ''),
+        headers: request.headers as Record<string, string>,
+        body,
+      };
       received.push(delivery);
       respond(response, delivery);
     });
@@ -34,7 +39,13 @@ export async function setUp(
   await once(receiver.listen(0, '127.0.0.1'), 'listening');
   const url = `http://127.0.0.1:${(receiver.address() as AddressInfo).port}`;
 
-  const config = Config.parse({ API_TOKEN: 'the-token-of-the-tests', ALLOWED_ORIGINS: url, ATTEMPTS: 2, TIMEOUT_SECONDS: 600 });
+  const config = Config.parse({
+    API_TOKEN: 'the-token-of-the-tests',
+    METRICS_TOKEN: 'the-token-of-prometheus',
+    ALLOWED_ORIGINS: url,
+    ATTEMPTS: 2,
+    TIMEOUT_SECONDS: 600,
+  });
   const kv = await memoryStore({ onWarning() {} });
   const data = await openData(kv);
   const metrics = createMetrics(data);
